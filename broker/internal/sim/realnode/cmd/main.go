@@ -4,6 +4,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"iter"
@@ -105,6 +106,17 @@ func report(setup realnode.Setup, r realnode.Result) {
 	fmt.Printf("repeat: %s\n", command(setup, r.Seed))
 }
 
+// keepTrace writes the whole trace of a failure to a temporary file, because the seed may hold the next time.
+func keepTrace(r realnode.Result) error {
+	file, err := os.CreateTemp("", fmt.Sprintf("ister-seed-%d-*.txt", r.Seed))
+	if err != nil {
+		return err
+	}
+	fmt.Printf("trace:  %s\n", file.Name())
+	_, err = fmt.Fprintln(file, strings.Join(r.Trace, "\n"))
+	return errors.Join(err, file.Close())
+}
+
 // command is what to type to look into a failure.
 func command(setup realnode.Setup, seed uint64) string {
 	out := fmt.Sprintf("make sim-node SEED=%d", seed)
@@ -148,6 +160,9 @@ func many(seeds iter.Seq[realnode.Setup], setup realnode.Setup, workers int, exp
 		if !expect {
 			fmt.Println(strings.Join(r.Trace[max(0, len(r.Trace)-tailLines):], "\n"))
 			report(setup, r)
+			if err := keepTrace(r); err != nil {
+				fmt.Fprintln(os.Stderr, "The whole trace could not be kept:", err)
+			}
 		}
 	}
 	if expect {

@@ -66,6 +66,7 @@ func (s *sharers) join(id, topic string) {
 	member, err := kgo.NewClient(
 		kgo.SeedBrokers(s.cluster.bootstrap()...),
 		kgo.ShareGroup(id),
+		kgo.WithHooks(s),
 		kgo.ConsumeTopics(topic),
 		kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.MetadataMinAge(10*time.Millisecond),
@@ -107,6 +108,15 @@ func (s *sharers) join(id, topic string) {
 	})
 }
 
+// OnFetchRecordBuffered judges a record when it reaches a client, which may be long before it is polled.
+func (s *sharers) OnFetchRecordBuffered(r *kgo.Record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if value := string(r.Value); s.accepted[value] {
+		s.again = append(s.again, value)
+	}
+}
+
 // take answers records, and returns those that it accepted.
 func (s *sharers) take(records []*kgo.Record) []string {
 	s.mu.Lock()
@@ -115,9 +125,6 @@ func (s *sharers) take(records []*kgo.Record) []string {
 	for _, r := range records {
 		value := string(r.Value)
 		s.delivered[value]++
-		if s.accepted[value] {
-			s.again = append(s.again, value)
-		}
 		if s.delivered[value] == 1 && len(s.delivered)%10 == 0 {
 			r.Ack(kgo.AckRelease)
 			continue

@@ -76,7 +76,7 @@ func StartGroup(l *Load, id string, kind GroupKind, members int, recorder *histo
 	for i := range members {
 		name := fmt.Sprintf("%s-%d", id, i+1)
 		refused := &refusals{slots: map[history.Slot]bool{}}
-		options := g.shareOptions(refused)
+		options := g.shareOptions(name, refused)
 		if kind != Share {
 			options = g.options(name, kind)
 		}

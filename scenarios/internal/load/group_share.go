@@ -74,10 +74,35 @@ func (r *refusals) take() map[history.Slot]bool {
 	return slots
 }
 
-func (g *Group) shareOptions(refused *refusals) []kgo.Opt {
+func (g *Group) shareOptions(name string, refused *refusals) []kgo.Opt {
 	return []kgo.Opt{
-		kgo.ShareGroup(g.id), kgo.ConsumeTopics(g.load.config.Topics...), kgo.HeartbeatInterval(groupHeartbeat), kgo.ShareAckCallback(refused.hear),
+		kgo.ShareGroup(g.id), kgo.ConsumeTopics(g.load.config.Topics...), kgo.HeartbeatInterval(groupHeartbeat),
+		kgo.ShareAckCallback(refused.hear), kgo.WithHooks(arrivals{g, name}),
 	}
+}
+
+// arrivals records a delivery when it reaches the client, not when the member polls it. The client fetches ahead: a
+// record that came twice before it was acknowledged can lie in its buffer until after that.
+type arrivals struct {
+	group  *Group
+	member string
+}
+
+// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered.
+func (a arrivals) OnFetchRecordBuffered(r *kgo.Record) {
+	g := a.group
+	received := receiveOf(g.load.ID(), r)
+	received.Consumer, received.Subscription = a.member, g.id
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.shared[received.Slot] == nil {
+		g.shared[received.Slot] = map[int64]bool{}
+	}
+	// A leader that took over counts deliveries anew, so that its mark is not enough.
+	isAcked, again := g.shared[received.Slot][r.Offset]
+	received.Redelivered = again || r.DeliveryCount() > 1
+	g.shared[received.Slot][r.Offset] = isAcked
+	g.recorder.Receive(received)
 }
 
 // pollShared takes records and acknowledges them, before it asks for more.
@@ -87,25 +112,9 @@ func (g *Group) pollShared(client *kgo.Client, name string, refused *refusals) {
 		if fetches.IsClientClosed() {
 			return
 		}
-		records := fetches.Records()
-		if len(records) == 0 {
-			continue
+		if records := fetches.Records(); len(records) > 0 {
+			g.acknowledge(client, name, records, refused)
 		}
-		g.mu.Lock()
-		for _, r := range records {
-			received := receiveOf(g.load.ID(), r)
-			received.Consumer, received.Subscription = name, g.id
-			if g.shared[received.Slot] == nil {
-				g.shared[received.Slot] = map[int64]bool{}
-			}
-			// A leader that took over counts deliveries anew, so that its mark is not enough.
-			_, again := g.shared[received.Slot][r.Offset]
-			received.Redelivered = again || r.DeliveryCount() > 1
-			g.shared[received.Slot][r.Offset] = g.shared[received.Slot][r.Offset]
-			g.recorder.Receive(received)
-		}
-		g.mu.Unlock()
-		g.acknowledge(client, name, records, refused)
 	}
 }
 

@@ -145,9 +145,22 @@ func (p *Partition) skipTo(to model.Offset) {
 	}
 }
 
-// Nothing notes that the log holds no record for members in a range: marks of transactions, records
+// Pass goes over the ranges of a read that hold nothing for members. It stops at the first of the read's batches that
+// Lock has not reached yet, because everything before such a range counts as seen. Both lists ascend.
+func (p *Partition) Pass(empty, batches []Range) {
+	end := p.end()
+	unseen := slices.IndexFunc(batches, func(b Range) bool { return b.Last >= end })
+	for _, r := range empty {
+		if unseen >= 0 && r.First > batches[unseen].First {
+			return
+		}
+		p.nothing(r)
+	}
+}
+
+// nothing notes that the log holds no record for members in a range: marks of transactions, records
 // of aborted ones, or what compaction took.
-func (p *Partition) Nothing(r Range) {
+func (p *Partition) nothing(r Range) {
 	if r.Last < p.start {
 		return
 	}

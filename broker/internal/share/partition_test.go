@@ -65,7 +65,7 @@ func TestStories(t *testing.T) {
 			case "leave":
 				p.Leave(Member(d.CmdArgs[0].Key))
 			case "nothing":
-				p.Nothing(span(d.CmdArgs[0].Key))
+				p.Pass([]Range{span(d.CmdArgs[0].Key)}, nil)
 			case "trim":
 				p.Trim(span(d.CmdArgs[0].Key).First)
 			case "after":

@@ -172,7 +172,7 @@ func (p *partition) letter(source *metadata.Topic, d share.Dead, r record.Rec, i
 func (p *partition) eachRecord(ctx context.Context, within share.Range, use func(record.Rec) error) error {
 	for at := within.First; at <= within.Last; {
 		answer := p.owner.cfg.Log.Fetch(ctx, &kafka.FetchRequest{MaxBytes: deadReadBytes, Partitions: []kafka.FetchPartition{{
-			ID: p.id, Offset: at, LeaderEpoch: p.epoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: deadReadBytes,
+			ID: p.id, Offset: at, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: deadReadBytes,
 		}}})
 		read := answer.Partitions[0]
 		next, err := at, read.Err

@@ -164,10 +164,8 @@ func (p *partition) lock(now time.Time, member share.Member, read kafka.FetchRes
 		return out
 	}
 	out.Err = p.do(func(state *share.Partition) (bool, error) {
-		for _, r := range batches.marks {
-			state.Nothing(r)
-		}
 		out.Locked = state.Lock(now, member, batches.ranges, most, isWhole)
+		state.Pass(batches.marks, batches.ranges)
 		return false, nil
 	})
 	if n := len(out.Locked); n > 0 {

@@ -19,16 +19,17 @@ type key struct {
 	id    model.Partition
 }
 
-// partition is what a group does with a partition in one leader epoch of this node.
+// partition is what a group does with a partition while this node leads it without a break.
 type partition struct {
 	key
 	owner *Sharing
-	epoch model.LeaderEpoch
+	epoch model.LeaderEpoch // in which it was loaded; the coordinator knows this leader by it
 	// loaded is closed when state can be used, or err says why it never will.
 	loaded chan struct{}
 	err    error
 
 	members map[share.Member]bool // that have it in a session; guarded by owner.mu
+	latest  model.LeaderEpoch     // the newest in which it was used; guarded by owner.mu
 
 	mu      sync.Mutex // guards everything below; not held while anything is asked
 	state   *share.Partition
@@ -236,16 +237,20 @@ func (p *partition) succeeded(began time.Time, dead []share.Dead) {
 func (p *partition) failed(err error, dead []share.Dead) {
 	p.mu.Lock()
 	p.state.Unkept(dead)
-	isVoid := refusal.Is(err, refusal.FencedLeaderEpoch) || refusal.Is(err, refusal.FencedShareState) ||
-		refusal.Is(err, refusal.GroupNotFound)
-	if isVoid {
-		p.gone = errMoved
-		for w := range p.waiting {
-			w.wake()
-		}
-	}
 	p.mu.Unlock()
-	if isVoid {
+	if refusal.Is(err, refusal.FencedLeaderEpoch) || refusal.Is(err, refusal.FencedShareState) ||
+		refusal.Is(err, refusal.GroupNotFound) {
+		p.void()
 		p.owner.forget(p)
+	}
+}
+
+// void ends the use of the state, also by fetches that are waiting for records.
+func (p *partition) void() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.gone = errMoved
+	for w := range p.waiting {
+		w.wake()
 	}
 }

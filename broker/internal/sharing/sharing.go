@@ -110,7 +110,9 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 	}
 	k := key{who.Group, id}
 	p := s.partitions[k]
-	if p != nil && (p.epoch != state.LeaderEpoch || p.hasFailed()) {
+	// In the very next epoch no other node can have led in between, so the locks stand.
+	if p != nil && (state.LeaderEpoch > p.latest+1 || p.hasFailed()) {
+		p.void()
 		p = nil
 	}
 	if p == nil {
@@ -121,7 +123,7 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 		s.partitions[k] = p
 		s.work.Go(p.load)
 	}
-	p.members[who.Member] = true
+	p.members[who.Member], p.latest = true, max(p.latest, state.LeaderEpoch)
 	if !s.ticking {
 		s.ticking = true
 		s.work.Go(s.tick)

@@ -441,3 +441,48 @@ func TestClosingAClusterByHand(t *testing.T) {
 	run("topics list", 0, "") // it lists what anybody may see
 	run("users list", 7, "LOGIN_REQUIRED")
 }
+
+// A token is taken in place of a password. That must not turn it into a login without an end.
+func TestATokenInPlaceOfAPasswordIsStillAToken(t *testing.T) {
+	c, tokens := closed(t)
+	short, err := c.as(client.Options{Token: tokens["reader"]}, 1).Access.CreateToken(t.Context(),
+		&adminv1.CreateTokenRequest{ValidSeconds: 60})
+	if err != nil {
+		t.Fatal(err)
+	}
+	thief := c.as(client.Options{User: "reader", Password: short.GetToken()}, 1)
+	next, err := thief.Access.CreateToken(t.Context(), &adminv1.CreateTokenRequest{})
+	if err != nil || next.GetInfo().GetExpiresAt().AsTime() != short.GetInfo().GetExpiresAt().AsTime() {
+		t.Errorf("got %v %v, expected the end of %v", next.GetInfo(), err, short.GetInfo())
+	}
+	_, err = thief.Access.AlterUser(t.Context(), &adminv1.AlterUserRequest{Name: "reader", NewPassword: true})
+	if !client.IsReason(err, "NOT_AUTHORIZED") {
+		t.Errorf("a token changed the password: %v", err)
+	}
+}
+
+// A password would still count after the certificate has expired, or its CA was replaced.
+func TestACertificateSetsNoPassword(t *testing.T) {
+	authority, err := certs.NewAuthority(time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newSecureCluster(t, 1, authority)
+	var password string
+	for _, user := range []string{"anna", "bob"} {
+		if password, err = c.password(user); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.must(&metadata.ChangeUser{Name: "anna", Grant: []string{"admin"}})
+	c.must(&metadata.SwitchAccess{Enabled: true, By: "User:anna"})
+	login := client.Options{TLS: c.secure(certs.Identity{Role: certs.RoleClient, Name: "bob"})}
+	change := &adminv1.AlterUserRequest{Name: "bob", NewPassword: true}
+	if _, err := c.as(login, 1).Access.AlterUser(t.Context(), change); !client.IsReason(err, "NOT_AUTHORIZED") {
+		t.Fatalf("with the certificate alone: %v", err)
+	}
+	login.User, login.Password = "bob", password
+	if _, err := c.as(login, 1).Access.AlterUser(t.Context(), change); err != nil {
+		t.Errorf("with the old password: %v", err)
+	}
+}

@@ -131,6 +131,8 @@ type caller struct {
 	host      string
 	// until is when the token expires that the caller shows; zero for other logins.
 	until time.Time
+	// hasPassword reports that the caller has shown the user's password, and not only a token or a certificate.
+	hasPassword bool
 	// client is what the caller says of itself. Nobody checks it.
 	client string
 }
@@ -176,8 +178,14 @@ func (s *service) byPassword(ctx context.Context, c caller, name, password strin
 	case s.passwords <- struct{}{}:
 		defer func() { <-s.passwords }()
 		var err error
-		c.principal, err = s.backend.Access().Login(name, password, s.now())
-		return c, err
+		state := s.backend.Access()
+		if c.principal, err = state.Login(name, password, s.now()); err != nil {
+			return c, err
+		}
+		// The password may be a token, and then the login ends with it.
+		_, c.until, _ = state.Owner(access.LoginName(name, password))
+		c.hasPassword = c.until.IsZero()
+		return c, nil
 	case <-ctx.Done():
 		return c, ctx.Err()
 	case <-timeout.C:

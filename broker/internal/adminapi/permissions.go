@@ -186,7 +186,7 @@ var permissions = map[string]permission{
 		needs: access.On(access.Alter, access.AccessPart), note: "users may change their own password, logged in with it",
 		own: func(request any, c caller) bool {
 			r := request.(*adminv1.AlterUserRequest)
-			return access.User(r.GetName()) == c.principal && c.until.IsZero() && len(r.GetGrant())+len(r.GetRevoke()) == 0
+			return access.User(r.GetName()) == c.principal && c.hasPassword && len(r.GetGrant())+len(r.GetRevoke()) == 0
 		},
 	},
 	adminv1connect.AccessServiceDeleteUserProcedure:  on(access.Alter, access.AccessPart),

@@ -41,6 +41,8 @@ func TestDecisions(t *testing.T) {
 	s.Add(parse(t, Deny, "paul", "write", "topic:pay-roll"))
 	s.Add(parse(t, Deny, "mute", "all", "topic:*"))
 	s.Add(parse(t, Allow, "User:*", "read", "topic:public"))
+	s.Add(parse(t, Allow, "ANONYMOUS", "read", "topic:closed"))
+	s.Add(parse(t, Deny, "User:*", "read", "topic:closed"))
 	s.Add(parse(t, Allow, "chris", "alter", "cluster"))
 	s.Add(parse(t, Allow, "tom", "w", "cluster.node"))
 	here := parse(t, Allow, "ivan", "read", "topic:orders")
@@ -57,7 +59,9 @@ func TestDecisions(t *testing.T) {
 		{"anna", "10.0.0.1", "read", "topic:orders2", false, ""},
 		{"anna", "10.0.0.1", "read", "group:orders", false, ""},
 		{"ANONYMOUS", "10.0.0.1", "read", "topic:orders", false, ""},
-		{"ANONYMOUS", "10.0.0.1", "read", "topic:public", true, "User:*"},
+		{"anna", "10.0.0.1", "read", "topic:public", true, "User:*"},
+		{"ANONYMOUS", "10.0.0.1", "read", "topic:public", false, ""}, // a stranger is not one of all users
+		{"ANONYMOUS", "10.0.0.1", "read", "topic:closed", false, "deny User:*"},
 		{"paul", "10.0.0.1", "write", "topic:pay-out", true, "Role:payments write topic:pay-*"},
 		{"paul", "10.0.0.1", "write", "topic:pay-roll", false, "deny User:paul"},
 		{"paul", "10.0.0.1", "describe", "topic:pay-roll", true, "Role:payments"}, // only what is denied is denied

@@ -27,7 +27,12 @@ func (s *State) Authorize(p Principal, host string, a Action, r Resource) Decisi
 // Judge is Authorize as if authorization were on.
 func (s *State) Judge(p Principal, host string, a Action, r Resource) Decision {
 	var found Decision
-	done := s.look(p, host, a, r, &found) || s.look(Principal{p.Type, Everybody}, host, a, r, &found)
+	done := s.look(p, host, a, r, &found)
+	own := found
+	done = done || s.look(Principal{p.Type, Everybody}, host, a, r, &found)
+	if p == Anonymous && !done {
+		return own // Rules for all users can deny something to a caller without a login, but allow it nothing.
+	}
 	if p.Type == TypeUser && !done {
 		if u := s.Users[p.Name]; u != nil {
 			for _, role := range u.Roles {

@@ -118,7 +118,7 @@ func decideRevokeToken(im *Image, c *RevokeJoinToken) (Decision, error) {
 // same, so that nobody learns which tokens there are.
 func (im *Image) useToken(proof *JoinProof, by model.NodeID, now time.Time) (*JoinToken, error) {
 	t := im.JoinTokens[proof.ID]
-	if t == nil || subtle.ConstantTimeCompare(t.Hash, proof.Hash) != 1 || !now.Before(t.ExpiresAt) || t.Uses < 1 {
+	if !t.accepts(proof, now) || t.Uses < 1 {
 		return nil, refusal.New(refusal.JoinTokenInvalid, "join token", "the join token is unknown, used up, revoked or too old",
 			"make a new one with `cluster join-tokens create`, and put it into the file that --join-token-file names")
 	}
@@ -126,4 +126,18 @@ func (im *Image) useToken(proof *JoinProof, by model.NodeID, now time.Time) (*Jo
 	used.Uses--
 	used.Nodes = append(slices.Clone(t.Nodes), by)
 	return &used, nil
+}
+
+// joinedWith reports whether a node has joined with this token before. It may then repeat its request, although
+// the token is used up.
+func (im *Image) joinedWith(proof *JoinProof, incarnation model.Incarnation, now time.Time) bool {
+	t := im.JoinTokens[proof.ID]
+	return t.accepts(proof, now) && slices.ContainsFunc(t.Nodes, func(id model.NodeID) bool {
+		return im.Nodes[id] != nil && im.Nodes[id].Incarnation == incarnation
+	})
+}
+
+// accepts reports whether the token exists, has the secret of the proof and has not expired.
+func (t *JoinToken) accepts(proof *JoinProof, now time.Time) bool {
+	return t != nil && subtle.ConstantTimeCompare(t.Hash, proof.Hash) == 1 && now.Before(t.ExpiresAt)
 }

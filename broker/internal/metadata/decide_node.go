@@ -56,14 +56,15 @@ func decideAddNode(im *Image, c *AddNode, env Env) (Decision, error) {
 	if err := im.unreadable(n.Endpoints.Admin, n.Levels); err != nil {
 		return Decision{}, err
 	}
+	// The token comes first, also for a member's incarnation: that is no secret.
+	if c.Token != nil && !im.joinedWith(c.Token, n.Incarnation, env.Now) {
+		if _, err := im.useToken(c.Token, n.ID, env.Now); err != nil {
+			return Decision{}, err
+		}
+	}
 	for _, known := range im.SortedNodes() {
 		if known.Incarnation == n.Incarnation {
 			return Decision{Result: &NodeResult{ID: known.ID, Epoch: known.Epoch}}, nil
-		}
-	}
-	if c.Token != nil { // before anything else is said
-		if _, err := im.useToken(c.Token, n.ID, env.Now); err != nil {
-			return Decision{}, err
 		}
 	}
 	id := n.ID

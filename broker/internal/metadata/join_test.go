@@ -53,6 +53,17 @@ func TestJoinTokenLetsInWhomItIsFor(t *testing.T) {
 	if _, err := Decide(used, join("b", proof), Env{Now: now}); !refusal.Is(err, refusal.JoinTokenInvalid) {
 		t.Errorf("a token for one node let in two: %v", err)
 	}
+	// Every node tells its incarnation to whoever asks, so knowing one proves nothing.
+	used = after(t, used, join("c", nil), now)
+	for what, c := range map[string]*AddNode{
+		"another secret":           join("a", wrong),
+		"another id":               join("a", unknown),
+		"the token of another one": join("c", proof),
+	} {
+		if _, err := Decide(used, c, Env{Now: now}); !refusal.Is(err, refusal.JoinTokenInvalid) {
+			t.Errorf("the incarnation of a member with %s: %v", what, err)
+		}
+	}
 	revoked := after(t, im, &RevokeJoinToken{ID: "ab12"}, now)
 	if _, err := Decide(revoked, join("a", proof), Env{Now: now}); !refusal.Is(err, refusal.JoinTokenInvalid) {
 		t.Errorf("a revoked token let a node in: %v", err)

@@ -226,6 +226,8 @@ const (
 	usersMax       = 10_000
 	rolesMax       = 50 // of one user
 	accessTokenMax = 10_000
+	userTokensMax  = 1000 // of one user, so that nobody takes the room of all others
+	tokenNoteMax   = 256  // bytes
 	quotasMax      = 10_000
 	tokenValidMax  = 366 * 24 * time.Hour
 )
@@ -377,12 +379,25 @@ func (im *Image) createToken(c *CreateToken, now time.Time) ([]Record, error) {
 	case valid <= 0 || valid > tokenValidMax:
 		return nil, refusal.New(refusal.InvalidArgument, "valid_seconds",
 			fmt.Sprintf("the token would be good for %v, expected up to %v", valid.Round(time.Second), tokenValidMax), "choose a shorter time")
+	case len(t.Note) > tokenNoteMax:
+		return nil, refusal.New(refusal.InvalidArgument, "note",
+			fmt.Sprintf("the note has %d bytes, expected up to %d", len(t.Note), tokenNoteMax), "write a shorter one")
+	}
+	kept := expiredKept
+	if len(im.tokensOf(t.User)) >= userTokensMax || len(im.Access.Tokens) >= accessTokenMax {
+		kept = 0 // Expired tokens make room for the new one.
 	}
 	var out []Record
+	own := 0
 	for _, id := range sortedKeys(im.Access.Tokens) {
-		if !now.Before(im.Access.Tokens[id].ExpiresAt.Add(expiredKept)) {
+		if old := im.Access.Tokens[id]; !now.Before(old.ExpiresAt.Add(kept)) {
 			out = append(out, &TokenRemoved{ID: id})
+		} else if old.User == t.User {
+			own++
 		}
+	}
+	if own >= userTokensMax {
+		return nil, tooMany("tokens of a user", userTokensMax)
 	}
 	if len(im.Access.Tokens)-len(out) >= accessTokenMax {
 		return nil, tooMany("tokens", accessTokenMax)

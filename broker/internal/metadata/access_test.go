@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -132,5 +133,31 @@ func TestAccessRefusesWhatCannotBe(t *testing.T) {
 		if err := propose(c.command); !refusal.Is(err, c.want) {
 			t.Errorf("%T %+v: got %v, expected %s", c.command, c.command, err, c.want)
 		}
+	}
+}
+
+// Every user may make tokens. One who filled the table would keep the admins from logging in.
+func TestOneUserDoesNotFillTheTableOfTokens(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	im := formed(t, Level2, NewNode{ID: 1, Levels: Supported})
+	im = after(t, after(t, im, &ChangeUser{Name: "anna"}, now), &ChangeUser{Name: "bob"}, now)
+	create := func(user, note string) *CreateToken {
+		end := now.Add(time.Hour)
+		return &CreateToken{Token: access.Token{ID: "new", User: user, Hash: []byte{1}, ExpiresAt: end, Note: note}}
+	}
+	_, err := Decide(im, create("bob", strings.Repeat("x", 1000)), Env{Now: now})
+	if !refusal.Is(err, refusal.InvalidArgument) {
+		t.Errorf("a long note: %v", err)
+	}
+	for i := range 1000 {
+		id := strconv.Itoa(i)
+		im.Access.Tokens[id] = &access.Token{ID: id, User: "bob", ExpiresAt: now.Add(time.Minute)}
+	}
+	if _, err := Decide(im, create("bob", ""), Env{Now: now}); !refusal.Is(err, refusal.TooManyRows) {
+		t.Errorf("one more token: %v", err)
+	}
+	after(t, im, create("anna", ""), now)
+	if n := len(after(t, im, create("bob", ""), now.Add(time.Minute)).Access.Tokens); n != 1 {
+		t.Errorf("there are %d tokens, expected that the expired ones made room", n)
 	}
 }

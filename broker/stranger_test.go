@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,4 +114,30 @@ func TestRemovalIsNotBelievedOfAnybody(t *testing.T) {
 		t.Errorf("a node believed that it was removed: %v", err)
 	}
 	c.nodes[0].ready(t)
+}
+
+// Connections from before TLS was required stay open for some seconds. On them a caller is still who it says it is,
+// and everybody on the network can read along.
+func TestTheKeyOfTheCATravelsByTLSOnly(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	c.change(&adminv1.ChangeTlsRequest{Mode: adminv1.Tls_OPTIONAL})
+	im, e := c.nodes[0].broker.node.Image(), c.stranger(nil)
+	e.SetIdentity(peer.Identity{Cluster: im.Cluster, Node: 1, Incarnation: im.Nodes[1].Incarnation})
+	to := peer.Target{Address: c.nodes[0].config.RaftAddr}
+	if err := e.Call(c.context(), to, "controller", nil, nil); err != nil { // The connection is kept.
+		t.Fatal(err)
+	}
+	c.change(&adminv1.ChangeTlsRequest{Mode: adminv1.Tls_REQUIRED})
+	eventually(t, "the node requires TLS", func() bool {
+		mode, _ := os.ReadFile(filepath.Join(c.nodes[0].config.DataDir, keyring.DirName, "mode"))
+		return strings.TrimSpace(string(mode)) == string(keyring.Required)
+	})
+	var key []byte
+	eventually(t, "the node has decided", func() bool {
+		return !refusal.Is(e.Call(c.context(), to, "ca-key", nil, &key), refusal.NodeNotReady)
+	})
+	if len(key) > 0 {
+		t.Error("a caller without TLS was given the key of the CA")
+	}
 }

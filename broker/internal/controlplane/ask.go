@@ -263,7 +263,7 @@ func (p *Plane) handle() {
 	p.peer.Handle(methodJoin, peer.Anyone, p.handleJoin) // its token is looked at
 	p.peer.Handle(methodWaiting, peer.AnyNode, p.handleWaiting)
 	p.peer.Handle(methodRemoved, peer.AnyNode, p.handleRemoved)
-	p.peer.Handle(methodSigner, peer.MembersOnly, p.handleSigner)
+	p.peer.Handle(methodSigner, peer.MembersByTLS, p.handleSigner)
 	p.peer.Handle(methodShow, peer.MembersOnly, p.handleShow)
 	p.peer.Handle(methodController, peer.MembersOnly, p.handleController)
 	p.peer.Handle(methodSurvivor, peer.MembersOnly, p.handleSurvivor)

@@ -58,6 +58,7 @@ func (p *Plane) fetchSigners(ctx context.Context, members quorum.Members, self m
 		if !m.Voter || m.Node == self || !known {
 			continue
 		}
+		to.Secure = true // An idle connection from before TLS was required must not be used.
 		var text []byte
 		ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 		err := p.peer.Call(ctx, to, methodSigner, nothing{}, &text)

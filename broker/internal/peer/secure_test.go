@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -140,4 +141,34 @@ func TestFetchSessionRunsOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	carryEveryField(t, secure(t, ca, member(1), member(1)), secure(t, ca, member(2), member(2)))
+}
+
+// Raft believes whoever is connected, so a node that keeps its connection could still pose as the leader.
+func TestARemovedNodeLosesItsRaftConnection(t *testing.T) {
+	a, b := listen(t, member(1)), listen(t, member(2))
+	var isRemoved atomic.Bool
+	b.SetVerifier(func(Identity) *refusal.Refusal {
+		if isRemoved.Load() {
+			return refusal.New(refusal.NodeRemoved, "node 1", "it was removed", "format it")
+		}
+		return nil
+	})
+	b.Start()
+	out, err := a.Raft().Dial(to(b), 20*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in, err := b.Raft().Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, removed := range []bool{false, true} {
+		isRemoved.Store(removed)
+		if _, err := out.Write([]byte{1}); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := in.Read(make([]byte, 1)); (n == 0) != removed || (err != nil) != removed {
+			t.Errorf("removed is %v, and raft read %d bytes: %v", removed, n, err)
+		}
+	}
 }

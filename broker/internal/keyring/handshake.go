@@ -176,8 +176,9 @@ func (k *Keyring) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (certs
 		return certs.Identity{}, err
 	}
 	id, err := certs.ReadIdentity(chain[0])
-	if err != nil {
+	if err != nil || len(k.Trusted()) > 0 {
 		return id, err
 	}
+	// Only a node that joins learns its CA here. Any other would undo a change that came during the handshake.
 	return id, k.Trust(trusted)
 }

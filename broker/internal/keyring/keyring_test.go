@@ -298,3 +298,25 @@ func TestPortServesBothWhileModeIsOptional(t *testing.T) {
 	}
 	<-served
 }
+
+// The clock is read in the middle of a verification, which is where this test drops the old CA.
+func TestAHandshakeDoesNotBringBackADroppedCA(t *testing.T) {
+	old, next := newAuthority(t), newAuthority(t)
+	meanwhile := func() {}
+	k := open(t, Config{Secure: true, Authority: old, Now: func() time.Time {
+		meanwhile()
+		return time.Now()
+	}})
+	identify(t, k, node("c", 1))
+	meanwhile = func() {
+		if err := k.Trust([]*x509.Certificate{next.Certificate}); err != nil {
+			t.Error(err)
+		}
+	}
+	if _, err := k.verifyNode([]*x509.Certificate{k.Certificate()}); err != nil {
+		t.Fatal(err)
+	}
+	if !k.Trusted()[0].Equal(next.Certificate) {
+		t.Error("the old CA is trusted again")
+	}
+}

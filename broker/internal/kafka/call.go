@@ -88,6 +88,9 @@ func (k *call) encode(o *output) {
 		if k.amend != nil {
 			k.amend()
 		}
+		if shared, ok := k.response.(*kmsg.ShareFetchResponse); ok && k.limits != nil {
+			k.connection.throttle(k, k.limits.fetched.use(float64(sharedBytes(shared)), time.Now()))
+		}
 		tellPause(k.response, k.throttleMillis)
 		o.encoded = k.response.AppendTo(o.encoded)
 	}

@@ -184,7 +184,7 @@ func (n *fakeNode) AcknowledgeShares(_ context.Context, _ ShareMember, all []Sha
 
 func (n *fakeNode) FetchShares(_ context.Context, _ ShareMember, req *ShareFetch) (got ShareFetched) {
 	for _, id := range req.Partitions {
-		got.Partitions = append(got.Partitions, SharePartition{ID: id})
+		got.Partitions = append(got.Partitions, SharePartition{ID: id, Records: batch("shared")})
 	}
 	return got
 }

@@ -62,9 +62,9 @@ func (c *connection) meet(ctx context.Context) error {
 	return nil
 }
 
-// follow takes over new rules.
+// follow takes over new rules or a new login. Rights and limits depend on both.
 func (c *connection) follow(rules *access.State) {
-	c.rules, c.guard = rules, nil
+	c.rules, c.guard, c.limits = rules, nil, nil
 	if _, _, known := rules.Owner(c.login.name); c.login.name != "" && !known {
 		c.login.principal, c.login.name = access.Anonymous, ""
 	}

@@ -92,7 +92,6 @@ func (m *meter) use(units float64, now time.Time) time.Duration {
 
 // limits are those of one client of a connection. The reader replaces them, and never changes them.
 type limits struct {
-	rules                    *access.State
 	client                   string
 	produced, fetched, spent *meter // nil: no limit
 }
@@ -104,11 +103,11 @@ func (c *connection) limitsOf(k *call) *limits {
 	}
 	id := cursor{b: k.buf.b[headerMin:]}
 	client, _ := id.optionalString(false)
-	if c.limits == nil || c.limits.rules != c.rules || c.limits.client != client {
+	if c.limits == nil || c.limits.client != client {
 		client = string([]byte(client)) // the buffer is used again
 		find := func(key string) *meter { return c.cfg.Quotas.find(c.rules, c.login.principal.Name, client, key) }
 		c.limits = &limits{
-			rules: c.rules, client: client,
+			client:   client,
 			produced: find(access.ProducerByteRate), fetched: find(access.ConsumerByteRate), spent: find(access.RequestPercentage),
 		}
 	}

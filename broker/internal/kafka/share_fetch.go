@@ -240,3 +240,14 @@ func fillShared(out *kmsg.ShareFetchResponseTopicPartition, p *SharePartition, l
 		})
 	}
 }
+
+// sharedBytes is the size of the records in an answer.
+func sharedBytes(resp *kmsg.ShareFetchResponse) int {
+	bytes := 0
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			bytes += len(t.Partitions[i].Records)
+		}
+	}
+	return bytes
+}

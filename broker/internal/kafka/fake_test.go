@@ -202,7 +202,8 @@ func (f *fakeCluster) announce() {
 func (f *fakeCluster) Propose(_ context.Context, cmd metadata.Command) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	d, err := metadata.Decide(f.im, cmd, metadata.Env{Now: time.Unix(0, 0), NewUUID: func() [16]byte {
+	now := time.Unix(0, int64(f.im.Revision)) // Each change has a time of its own.
+	d, err := metadata.Decide(f.im, cmd, metadata.Env{Now: now, NewUUID: func() [16]byte {
 		f.uuids++
 		return [16]byte{15: f.uuids}
 	}})

@@ -30,6 +30,8 @@ type login struct {
 	principal access.Principal // access.Anonymous before
 	// name is what the client logged in with: a user, or a token of one; "" with a certificate. Once that is gone, so is the login.
 	name string
+	// created is when the user was made. It tells the user from a later one of the same name.
+	created time.Time
 	// expires is when the client has to log in again (KIP-368); zero: never.
 	expires time.Time
 	isTLS   bool
@@ -65,7 +67,8 @@ func (c *connection) meet(ctx context.Context) error {
 // follow takes over new rules or a new login. Rights and limits depend on both.
 func (c *connection) follow(rules *access.State) {
 	c.rules, c.guard, c.limits = rules, nil, nil
-	if _, _, known := rules.Owner(c.login.name); c.login.name != "" && !known {
+	owner, _, known := rules.Owner(c.login.name)
+	if c.login.name != "" && (!known || !rules.Users[owner].CreatedAt.Equal(c.login.created)) {
 		c.login.principal, c.login.name = access.Anonymous, ""
 	}
 	if rules.Enabled {
@@ -98,6 +101,9 @@ type strangers struct {
 func (c *connection) mayAsk(a *api) bool {
 	if !c.isStranger && (c.login.expires.IsZero() || time.Now().Before(c.login.expires)) {
 		return true
+	}
+	if c.isStranger && time.Since(c.since) >= loginTimeout {
+		return false
 	}
 	return a.key == kmsg.ApiVersions || a.key == kmsg.SASLHandshake || a.key == kmsg.SASLAuthenticate
 }

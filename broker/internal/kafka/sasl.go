@@ -82,6 +82,7 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 		return nil, err
 	}
 	c.login.principal, c.login.name, c.login.isRaw, c.login.expires = principal, user, false, until
+	c.login.created = rules.Users[owner].CreatedAt
 	if c.cfg.LoginMax > 0 && (until.IsZero() || time.Until(until) > c.cfg.LoginMax) {
 		c.login.expires = time.Now().Add(c.cfg.LoginMax)
 	}

@@ -110,6 +110,27 @@ func (s *State) AuthorizeAny(p Principal, host string, a Action, t ResourceType)
 	return Decision{}
 }
 
+// CheckDeadLetters refuses a dead letter topic to a principal that may neither write to it nor manage it. Brokers
+// write there later without asking for anybody's rights. The empty name stands for no topic.
+func (s *State) CheckDeadLetters(p Principal, host, topic string) error {
+	r := Resource{Topic, topic}
+	d := s.Authorize(p, host, Write, r)
+	if topic == "" || d.Allowed || s.Authorize(p, host, AlterConfigs, r).Allowed {
+		return nil
+	}
+	return d.Refusal(p, Write, r)
+}
+
+// CheckStandby refuses a standby topic in which a principal could read records that it may not read in the source.
+func (s *State) CheckStandby(p Principal, host, standby, source string) error {
+	r := Resource{Topic, source}
+	d := s.Authorize(p, host, Read, r)
+	if d.Allowed || !s.Authorize(p, host, Read, Resource{Topic, standby}).Allowed {
+		return nil
+	}
+	return d.Refusal(p, Read, r)
+}
+
 // isFor reports whether rules for one principal count for another.
 func (s *State) isFor(rules, p Principal) bool {
 	if rules == p || rules.Name == Everybody && rules.Type == p.Type {

@@ -486,3 +486,35 @@ func TestACertificateSetsNoPassword(t *testing.T) {
 		t.Errorf("with the old password: %v", err)
 	}
 }
+
+// Brokers copy records for standby topics and to dead letter topics without asking for anybody's rights.
+func TestBrokersCopyNoRecordsPastTheRules(t *testing.T) {
+	c, tokens := closed(t)
+	_, err := c.as(client.Options{Token: tokens["root"]}, 1).Access.ChangeRules(t.Context(),
+		&adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{
+			{Principal: "nobody", Action: "all", Resource: "topic:mine*"},
+			{Principal: "nobody", Action: "all", Resource: "group:mine"},
+			{Principal: "nobody", Action: "alter", Resource: "cluster.placement"},
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.must(&metadata.CreateTopic{Name: name("mine")})
+	for _, try := range []struct {
+		user, topic string
+		may         bool
+	}{{"nobody", "orders", false}, {"nobody", "mine", true}, {"operator", "orders", true}, {"root", "orders", true}} {
+		admin := c.as(client.Options{Token: tokens[try.user]}, 1)
+		_, followed := admin.Topics.FollowTopic(t.Context(), &adminv1.FollowTopicRequest{
+			Name: "mine-copy", Source: &adminv1.Source{Topic: "/default/" + try.topic}, DryRun: true,
+		})
+		_, altered := admin.Groups.AlterGroup(t.Context(), &adminv1.AlterGroupRequest{
+			GroupId: "mine", Config: map[string]string{metadata.KeyDeadLetterTopic: try.topic}, DryRun: true,
+		})
+		for what, err := range map[string]error{"follows": followed, "sends dead letters to": altered} {
+			if try.may && err != nil || !try.may && !client.IsReason(err, "NOT_AUTHORIZED") {
+				t.Errorf("%s %s %s: %v", try.user, what, try.topic, err)
+			}
+		}
+	}
+}

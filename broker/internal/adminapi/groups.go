@@ -168,6 +168,10 @@ func (s groupsService) AlterGroup(ctx context.Context,
 			return nil, invalid("delete_config", name+", which is also to be set", "one of the two")
 		}
 	}
+	who, deadLetters := callerOf(ctx), request.GetConfig()[metadata.KeyDeadLetterTopic]
+	if err := s.backend.Access().CheckDeadLetters(who.principal, who.host, deadLetters); err != nil {
+		return nil, err
+	}
 	result, err := s.backend.Propose(ctx, &metadata.ConfigureGroup{
 		Group: request.GetGroupId(), Set: request.GetConfig(), Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
 	})

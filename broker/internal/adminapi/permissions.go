@@ -135,6 +135,10 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceCreateTopicProcedure: {
 		needs: access.OnAny(access.Create, access.Topic), or: access.On(access.Create, access.ClusterResource), of: onTopic(access.Create).of,
 	},
+	adminv1connect.TopicsServiceFollowTopicProcedure: {
+		needs: access.On(access.Alter, access.PlacementPart),
+		note:  "and read for the source, if the caller may read the new topic",
+	},
 	adminv1connect.TopicsServiceListTopicsProcedure: listing(access.Topic, func(r *adminv1.ListTopicsResponse, sees func(string) bool) {
 		r.Topics = slices.DeleteFunc(r.GetTopics(), func(t *adminv1.Topic) bool { return !sees(t.GetKafkaName()) })
 	}),
@@ -143,7 +147,6 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceAlterTopicProcedure:     onTopic(access.AlterConfigs),
 	adminv1connect.TopicsServiceAddPartitionsProcedure:  onTopic(access.Alter),
 	adminv1connect.TopicsServiceDeleteRecordsProcedure:  onTopic(access.Delete),
-	adminv1connect.TopicsServiceFollowTopicProcedure:    on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceGetStandbyProcedure:     onTopic(access.Describe),
 	adminv1connect.TopicsServicePromoteTopicProcedure:   on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceMoveTopicProcedure:      on(access.Alter, access.PlacementPart),
@@ -159,8 +162,11 @@ var permissions = map[string]permission{
 	}),
 	adminv1connect.GroupsServiceDescribeGroupProcedure: onGroup(access.Describe),
 	adminv1connect.GroupsServiceResetOffsetsProcedure:  onGroup(access.Read),
-	adminv1connect.GroupsServiceAlterGroupProcedure:    onGroup(access.AlterConfigs),
-	adminv1connect.GroupsServiceDeleteGroupProcedure:   onGroup(access.Delete),
+	adminv1connect.GroupsServiceAlterGroupProcedure: {
+		needs: access.OnAny(access.AlterConfigs, access.Group), of: onGroup(access.AlterConfigs).of,
+		note: "and write or alter-configs for a dead letter topic",
+	},
+	adminv1connect.GroupsServiceDeleteGroupProcedure: onGroup(access.Delete),
 
 	adminv1connect.TransactionsServiceListTransactionsProcedure: listing(access.TransactionalID, func(r *adminv1.ListTransactionsResponse, sees func(string) bool) {
 		r.Transactions = slices.DeleteFunc(r.GetTransactions(), func(t *adminv1.Transaction) bool { return !sees(t.GetTransactionalId()) })

@@ -52,6 +52,10 @@ func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowT
 		if parsed, err := model.ParseTopicName(source.Topic); err == nil {
 			source.Topic = parsed.Kafka()
 		}
+		who := callerOf(ctx)
+		if err := s.backend.Access().CheckStandby(who.principal, who.host, name.Kafka(), source.Topic); err != nil {
+			return nil, err
+		}
 	}
 	if n := request.GetReplicationFactor(); n < 0 {
 		return nil, refusal.New(refusal.InvalidReplicas, name.String(), fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")

@@ -14,9 +14,31 @@ import (
 func init() {
 	register(api{
 		key: kmsg.AlterConfigs, name: "AlterConfigs", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
-		rights: rights{each: all(may(access.AlterConfigs, access.AnyType))},
+		rights: alterConfigsRights,
 		start:  small(alterConfigs),
 	})
+}
+
+// alterConfigsRights are those of both APIs that change settings.
+var alterConfigsRights = rights{
+	each: all(may(access.AlterConfigs, access.AnyType)), check: maySendDeadLetters,
+	note: "and write or alter-configs for a dead letter topic",
+}
+
+// maySendDeadLetters looks at the dead letter topics that a request names.
+func maySendDeadLetters(q *question) *access.Permission {
+	for _, r := range q.req.FieldByName("Resources").Seq2() {
+		for _, c := range r.FieldByName("Configs").Seq2() {
+			value := c.FieldByName("Value")
+			if c.FieldByName("Name").String() != metadata.KeyDeadLetterTopic || value.IsNil() {
+				continue
+			}
+			if topic := value.Elem().String(); q.state.CheckDeadLetters(q.principal, q.host, topic) != nil {
+				return &access.Permission{Action: access.Write, Type: access.Topic, Name: topic}
+			}
+		}
+	}
+	return nil
 }
 
 // resource is what settings belong to.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -13,7 +12,7 @@ import (
 func init() {
 	register(api{
 		key: kmsg.IncrementalAlterConfigs, name: "IncrementalAlterConfigs", min: 0, max: 1, flexible: 1, bytesMax: 2 << 20,
-		rights: rights{each: all(may(access.AlterConfigs, access.AnyType))},
+		rights: alterConfigsRights,
 		start:  small(incrementalAlterConfigs),
 	})
 }

@@ -672,3 +672,29 @@ func TestAMeterAllowsItsRate(t *testing.T) {
 		t.Errorf("far above: %s", pause)
 	}
 }
+
+// The owner of a group could otherwise have the broker write its records to any topic.
+func TestADeadLetterTopicNeedsARight(t *testing.T) {
+	f, addrs := startCluster(t, 1, Config{})
+	anna := access.User("anna")
+	secure(t, f, allow(anna, access.All, access.Group, "g"), allow(anna, access.Write, access.Topic, "mine"))
+	a := authenticator{rawClient: dial(t, addrs[0])}
+	a.login("anna", password)
+	const key = metadata.KeyDeadLetterTopic
+	for topic, want := range map[string]int16{"mine": 0, "": 0, "payments": kerr.TopicAuthorizationFailed.Code} {
+		whole := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &topic}},
+		}}}
+		if got := a.request(whole, 2).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode; got != want {
+			t.Errorf("AlterConfigs with %q: error %d, expected %d", topic, got, want)
+		}
+		one := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &topic}},
+		}}}
+		if got := a.request(one, 1).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode; got != want {
+			t.Errorf("IncrementalAlterConfigs with %q: error %d, expected %d", topic, got, want)
+		}
+	}
+}

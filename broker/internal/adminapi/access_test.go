@@ -518,3 +518,18 @@ func TestBrokersCopyNoRecordsPastTheRules(t *testing.T) {
 		}
 	}
 }
+
+// The address of a request that was passed on counts for no rule. A caller must not hide behind that.
+func TestAuditSaysFromWhere(t *testing.T) {
+	c, tokens := closed(t)
+	for onBehalf, want := range map[bool]string{false: "127.0.0.1", true: "via 127.0.0.1"} {
+		root := c.as(client.Options{Token: tokens["root"], OnBehalf: onBehalf}, 1)
+		if _, err := root.Access.CreateToken(t.Context(), &adminv1.CreateTokenRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		r, err := root.Access.ListAudit(t.Context(), &adminv1.ListAuditRequest{Limit: 1})
+		if err != nil || r.GetEntries()[0].GetHost() != want {
+			t.Errorf("got %v %v, expected the host %q", r, err, want)
+		}
+	}
+}

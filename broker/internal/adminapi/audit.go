@@ -60,7 +60,8 @@ func (s *service) note(ctx context.Context, request connect.AnyRequest, response
 	}
 	who := callerOf(ctx)
 	e := &adminv1.AuditEntry{
-		At: timestamppb.New(s.now().UTC().Truncate(time.Millisecond)), Principal: who.principal.String(), Client: who.client, Host: who.host,
+		At:        timestamppb.New(s.now().UTC().Truncate(time.Millisecond)),
+		Principal: who.principal.String(), Client: who.client, Host: originOf(ctx).shown,
 		Method: request.Spec().Procedure[strings.LastIndex(request.Spec().Procedure, "/")+1:], Request: requestWords(request.Any()), Outcome: "done",
 	}
 	if response != nil && err == nil {

@@ -34,6 +34,9 @@ type origin struct {
 	// host is the caller's IP address. It is access.AnyHost when it is not known, since a node sent the
 	// request on that did not prove to be one: then no rule for one address allows anything.
 	host string
+	// shown is the address for the audit log: host where that is known, else "via" and the address that the request
+	// was passed on from.
+	shown string
 	// certified is who showed a certificate, or access.Anonymous.
 	certified access.Principal
 	// login is the Authorization header.
@@ -56,6 +59,12 @@ func originOf(ctx context.Context) origin {
 func (s *service) noteOrigin(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o := s.readOrigin(r)
+		if o.host != access.AnyHost {
+			o.shown = o.host
+		} else if o.shown == "" {
+			address, _, _ := net.SplitHostPort(r.RemoteAddr)
+			o.shown = "via " + address
+		}
 		r.Header.Del(originHostHeader)
 		r.Header.Del(originPrincipalHeader)
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), originKey{}, o)))
@@ -74,7 +83,8 @@ func (s *service) readOrigin(r *http.Request) origin {
 	case isCertified && id.Role == certs.RoleNode:
 		// A node has no rights of its own. It carries those of the caller whose request it sends on.
 		if isForwarded && s.isMember(id) {
-			o.host = hostAddress(r.Header.Get(originHostHeader))
+			o.shown = r.Header.Get(originHostHeader)
+			o.host = hostAddress(o.shown)
 			if p, err := access.ParsePrincipal(r.Header.Get(originPrincipalHeader)); err == nil {
 				o.certified = p
 			}
@@ -110,7 +120,7 @@ func hostAddress(text string) string {
 
 // passOn gives another node what it has to know of the caller.
 func (o origin) passOn(header http.Header) {
-	header.Set(originHostHeader, o.host)
+	header.Set(originHostHeader, o.shown)
 	header.Set(originPrincipalHeader, o.certified.String())
 	if o.login != "" {
 		header.Set("Authorization", o.login)

@@ -14,7 +14,7 @@ func init() {
 	register(api{
 		key: kmsg.AlterClientQuotas, name: "AlterClientQuotas", min: 0, max: 1, flexible: 1, bytesMax: 256 << 10,
 		rights: rights{whole: all(mayCluster(access.AlterConfigs, access.AccessPart))},
-		start:  withCall(alterClientQuotas),
+		start:  withCall(alterClientQuotas), isChange: true,
 	})
 }
 

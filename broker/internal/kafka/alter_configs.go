@@ -15,7 +15,7 @@ func init() {
 	register(api{
 		key: kmsg.AlterConfigs, name: "AlterConfigs", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
 		rights: alterConfigsRights,
-		start:  small(alterConfigs),
+		start:  small(alterConfigs), isChange: true,
 	})
 }
 

@@ -16,7 +16,7 @@ func init() {
 	register(api{
 		key: kmsg.AlterPartitionAssignments, name: "AlterPartitionReassignments", min: 0, max: 1, flexible: 0, bytesMax: 2 << 20,
 		rights: rights{whole: all(mayCluster(access.Alter, access.PlacementPart))},
-		start:  small(alterReassignments),
+		start:  small(alterReassignments), isChange: true,
 	})
 }
 

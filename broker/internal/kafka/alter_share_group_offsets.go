@@ -15,7 +15,7 @@ func init() {
 	register(api{
 		key: kmsg.AlterShareGroupOffsets, name: "AlterShareGroupOffsets", min: 0, max: 0, flexible: 0, bytesMax: 1 << 20,
 		rights: rights{whole: all(may(access.Read, access.Group)), each: all(may(access.Read, access.Topic))},
-		start:  later(alterShareGroupOffsets),
+		start:  later(alterShareGroupOffsets), isChange: true,
 	})
 }
 

@@ -14,7 +14,7 @@ func init() {
 	register(api{
 		key: kmsg.AlterUserSCRAMCredentials, name: "AlterUserScramCredentials", min: 0, max: 0, flexible: 0, bytesMax: 256 << 10,
 		rights: rights{whole: all(mayCluster(access.Alter, access.AccessPart))},
-		start:  withCall(alterScramCredentials),
+		start:  withCall(alterScramCredentials), isChange: true,
 	})
 }
 

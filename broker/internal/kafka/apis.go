@@ -23,6 +23,8 @@ type api struct {
 	bytesMax int
 	// rights are what a client must be allowed to do.
 	rights rights
+	// isChange marks an API by which the cluster is managed. Its requests are logged with who sent them.
+	isChange bool
 	// start takes a request over: see small, later, startProduce and startFetch.
 	start starter
 }

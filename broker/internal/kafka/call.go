@@ -150,17 +150,12 @@ func withCall[Req kmsg.Request, Resp kmsg.Response](fill func(context.Context, *
 	}
 }
 
-// change proposes a change of who may do what, and notes in the log who made it.
+// change proposes a change of who may do what.
 func (k *call) change(ctx context.Context, cmd metadata.Command) error {
 	c := k.connection
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.WaitMax)
 	defer cancel()
 	_, err := c.backend.Propose(ctx, cmd)
-	outcome := "done"
-	if err != nil {
-		outcome = err.Error()
-	}
-	c.cfg.Logger.Info("access changed", "actor", "kafka:"+c.login.principal.Name, "peer", c.nc.RemoteAddr().String(), "api", k.api.name, "outcome", outcome)
 	return err
 }
 
@@ -202,11 +197,19 @@ func (c *connection) decode(ctx context.Context, k *call, body []byte) (kmsg.Req
 		return nil, c.refuse(k.header, "body is malformed")
 	}
 	k.response = req.ResponseKind()
+	names, isAudited := "", k.api.isAudited(req)
+	if isAudited {
+		names = namesIn(req, k.view.Image) // Authorization takes names out of the request.
+	}
+	var verdict judged
 	if c.guard != nil {
-		judged := c.guard.authorize(&k.api.rights, k.view.Image, req, k.response)
-		if k.amend = judged.amend; judged.refused {
-			return nil, c.pushAnswered(ctx, k)
-		}
+		verdict = c.guard.authorize(&k.api.rights, k.view.Image, req, k.response)
+	}
+	if k.amend = verdict.amend; isAudited {
+		k.audit(names)
+	}
+	if verdict.refused {
+		return nil, c.pushAnswered(ctx, k)
 	}
 	return req, nil
 }

@@ -13,7 +13,7 @@ func init() {
 	register(api{
 		key: kmsg.CreateACLs, name: "CreateACLs", min: 1, max: 3, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{whole: all(mayCluster(access.Alter, access.AccessPart))},
-		start:  withCall(createACLs),
+		start:  withCall(createACLs), isChange: true,
 	})
 }
 

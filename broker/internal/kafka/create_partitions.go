@@ -16,7 +16,7 @@ func init() {
 	register(api{
 		key: kmsg.CreatePartitions, name: "CreatePartitions", min: 0, max: 3, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Alter, access.Topic))},
-		start:  small(createPartitions),
+		start:  small(createPartitions), isChange: true,
 	})
 }
 

@@ -19,7 +19,7 @@ func init() {
 	register(api{
 		key: kmsg.CreateTopics, name: "CreateTopics", min: 2, max: 7, flexible: 5, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Create, access.Topic)), instead: mayCluster(access.Create, access.ClusterResource)},
-		start:  small(createTopics),
+		start:  small(createTopics), isChange: true,
 	})
 }
 

@@ -13,7 +13,7 @@ func init() {
 	register(api{
 		key: kmsg.DeleteACLs, name: "DeleteACLs", min: 1, max: 3, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{whole: all(mayCluster(access.Alter, access.AccessPart))},
-		start:  withCall(deleteACLs),
+		start:  withCall(deleteACLs), isChange: true,
 	})
 }
 

@@ -13,7 +13,7 @@ func init() {
 	register(api{
 		key: kmsg.DeleteGroups, name: "DeleteGroups", min: 0, max: 3, flexible: 2, bytesMax: 1 << 20,
 		rights: rights{each: all(may(access.Delete, access.Group))},
-		start:  later(deleteGroups),
+		start:  later(deleteGroups), isChange: true,
 	})
 }
 

@@ -14,7 +14,7 @@ func init() {
 	register(api{
 		key: kmsg.DeleteRecords, name: "DeleteRecords", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Delete, access.Topic))},
-		start:  small(deleteRecords),
+		start:  small(deleteRecords), isChange: true,
 	})
 }
 

@@ -16,7 +16,7 @@ func init() {
 	register(api{
 		key: kmsg.DeleteShareGroupOffsets, name: "DeleteShareGroupOffsets", min: 0, max: 0, flexible: 0, bytesMax: 1 << 20,
 		rights: rights{whole: all(may(access.Delete, access.Group)), each: all(may(access.Read, access.Topic))},
-		start:  later(deleteShareGroupOffsets),
+		start:  later(deleteShareGroupOffsets), isChange: true,
 	})
 }
 

@@ -15,7 +15,7 @@ func init() {
 	register(api{
 		key: kmsg.DeleteTopics, name: "DeleteTopics", min: 1, max: 6, flexible: 4, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Delete, access.Topic))},
-		start:  small(deleteTopics),
+		start:  small(deleteTopics), isChange: true,
 	})
 }
 

@@ -110,6 +110,7 @@
 //	txn_offset_commit.go                TxnOffsetCommit
 //	alter_client_quotas.go              AlterClientQuotas
 //	alter_user_scram_credentials.go     AlterUserScramCredentials
+//	audit.go                            the line in the log for each change
 //	authorize.go                        what a request may do, and the answers to what it may not
 //	login.go                            who the client of a connection is, and what it may do before it says so
 //	rights.go                           rights: what an API needs; guard: what a client has

@@ -17,7 +17,7 @@ func init() {
 	register(api{
 		key: kmsg.ElectLeaders, name: "ElectLeaders", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{whole: all(mayCluster(access.Alter, access.PlacementPart))},
-		start:  sized(electionBytes, electLeaders),
+		start:  sized(electionBytes, electLeaders), isChange: true,
 	})
 }
 

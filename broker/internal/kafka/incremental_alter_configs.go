@@ -13,7 +13,7 @@ func init() {
 	register(api{
 		key: kmsg.IncrementalAlterConfigs, name: "IncrementalAlterConfigs", min: 0, max: 1, flexible: 1, bytesMax: 2 << 20,
 		rights: alterConfigsRights,
-		start:  small(incrementalAlterConfigs),
+		start:  small(incrementalAlterConfigs), isChange: true,
 	})
 }
 

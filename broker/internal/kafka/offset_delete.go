@@ -15,7 +15,7 @@ func init() {
 	register(api{
 		key: kmsg.OffsetDelete, name: "OffsetDelete", min: 0, max: 0, flexible: 1, bytesMax: 1 << 20,
 		rights: rights{whole: all(may(access.Delete, access.Group)), each: all(may(access.Read, access.Topic))},
-		start:  later(offsetDelete),
+		start:  later(offsetDelete), isChange: true,
 	})
 }
 

@@ -698,3 +698,21 @@ func TestADeadLetterTopicNeedsARight(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesAreLoggedWithWhoAsked(t *testing.T) {
+	log := &logged{}
+	f, addrs := startCluster(t, 1, Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	topic := f.topic(t, "orders", 1)
+	secure(t, f)
+	for _, c := range [][2]string{{"anna", "TOPIC_AUTHORIZATION_FAILED:1"}, {"root", "done"}} {
+		a := authenticator{rawClient: dial(t, addrs[0])}
+		a.login(c[0], password)
+		a.request(&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}}}, 6)
+		want := fmt.Sprintf("api=DeleteTopics principal=User:%s host=127.0.0.1 request=orders outcome=%s", c[0], c[1])
+		log.mu.Lock()
+		if !strings.Contains(log.text.String(), want) {
+			t.Errorf("expected %q in:\n%s", want, log.text.String())
+		}
+		log.mu.Unlock()
+	}
+}

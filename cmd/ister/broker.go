@@ -31,6 +31,9 @@ network keeps strangers out. Nodes that form a secure cluster together share a C
 
   ister certs create-ca ca.pem     # copy the file to each, and give --ca-file ca.pem
 
+Without --insecure, clients on other machines have to log in. Make the first user on
+the machine of a broker: ister admin users create NAME --role admin
+
 Without --seed-nodes and --join the node is a cluster of one. Every setting can be
 given as a flag, as an environment variable (--data-dir is ISTER_DATA_DIR) or in
 the --config-file (data_dir: ...); the flag is the strongest, the file the weakest.

@@ -182,3 +182,10 @@ func invalid(subject, format string, args ...any) error {
 }
 
 func unprintable(r rune) bool { return !unicode.IsPrint(r) }
+
+// IsOtherMachine reports whether a connection comes from another machine, by the IP addresses and ports of its ends.
+func IsOtherMachine(remote, local string) bool {
+	from, err := netip.ParseAddrPort(remote)
+	to, _ := netip.ParseAddrPort(local)
+	return err != nil || !from.Addr().IsLoopback() && from.Addr() != to.Addr()
+}

@@ -2,10 +2,13 @@ package adminapi_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -530,6 +533,47 @@ func TestAuditSaysFromWhere(t *testing.T) {
 		r, err := root.Access.ListAudit(t.Context(), &adminv1.ListAuditRequest{Limit: 1})
 		if err != nil || r.GetEntries()[0].GetHost() != want {
 			t.Errorf("got %v %v, expected the host %q", r, err, want)
+		}
+	}
+}
+
+// Authorization is off here, as it is in a cluster that was just formed with TLS.
+func TestOtherMachinesLogInFromTheStart(t *testing.T) {
+	c := newCluster(t, 1)
+	password, err := c.password("anna")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	handler := adminapi.Handler(c.nodes[1], adminapi.Config{OthersLogIn: true, Console: page, Metrics: page})
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1})
+	const users = "POST /ister.admin.v1.AccessService/ListUsers"
+	for _, try := range []struct {
+		from, call, password string
+		want                 int
+	}{
+		{"127.0.0.1", users, "", http.StatusOK},
+		{"10.0.0.1", users, "", http.StatusOK},
+		{"10.0.0.2", users, password, http.StatusOK},
+		{"10.0.0.2", users, "", http.StatusUnauthorized},
+		{"10.0.0.2", users, "wrong", http.StatusUnauthorized},
+		{"10.0.0.2", "GET /metrics", "", http.StatusUnauthorized},
+		{"10.0.0.2", "GET /ui/records", "", http.StatusUnauthorized},
+		{"10.0.0.2", "GET /ui/state", "", http.StatusUnauthorized},
+		{"10.0.0.2", "GET /ui/index.html", "", http.StatusOK},
+		{"10.0.0.2", "GET /readyz", "", http.StatusOK},
+	} {
+		method, target, _ := strings.Cut(try.call, " ")
+		request := httptest.NewRequestWithContext(ctx, method, target, strings.NewReader("{}"))
+		request.RemoteAddr = try.from + ":1234"
+		request.Header.Set("Content-Type", "application/json")
+		request.Header.Set("Ister-Forwarded-By", "2") // Anybody can say so.
+		if try.password != "" {
+			request.SetBasicAuth("anna", try.password)
+		}
+		answer := httptest.NewRecorder()
+		if handler.ServeHTTP(answer, request); answer.Code != try.want {
+			t.Errorf("%+v: %d %s", try, answer.Code, answer.Body)
 		}
 	}
 }

@@ -45,6 +45,7 @@
 //	brokers.go        BrokersService
 //	topics.go         TopicsService and NamespacesService
 //	recover.go        RecoverCluster
+//	strangers.go      callers on other machines, while authorization is off
 //	standby.go        FollowTopic, GetStandby, PromoteTopic
 //	topics_change.go  SetReplication, DeleteRecords, RecoverTopic
 //	groups.go         GroupsService, which needs no controller

@@ -33,6 +33,8 @@ type Config struct {
 	// Dial connects to the controller, to which requests are sent on. Default TCP,
 	// with a timeout of 1 s. Over TLS it shows this node's certificate and negotiates h2.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// OthersLogIn has callers on other machines log in also while authorization is off. Default false.
+	OthersLogIn bool
 	// Settings are those that the node was started with.
 	Settings []NodeSetting
 	// LogLevel is the level of what the node logs; nil: it cannot be changed.
@@ -104,6 +106,9 @@ func Handler(backend Backend, config Config) http.Handler {
 	if config.Console != nil {
 		mux.Handle("/ui/", config.Console)
 		mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
+	}
+	if config.OthersLogIn {
+		return s.noteOrigin(s.refuseStrangers(mux))
 	}
 	return s.noteOrigin(mux)
 }

@@ -56,6 +56,8 @@ type Config struct {
 	DefaultPartitions, DefaultReplicas int
 	// Quotas count what clients use of their limits. Listeners of the same node share them. Default: its own.
 	Quotas *Quotas
+	// OthersLogIn has clients on other machines log in also while authorization is off. Default false.
+	OthersLogIn bool
 	// LoginMax is after how long clients with a password have to log in again (KIP-368). Those that do not are
 	// disconnected at their next request. Default 0: never.
 	LoginMax time.Duration

@@ -76,7 +76,15 @@ func (c *connection) follow(rules *access.State) {
 			state: rules, principal: c.login.principal, host: hostOf(c.nc.RemoteAddr().String()), creates: c.cfg.AutoCreateTopics,
 		}
 	}
-	c.isStranger = rules.Enabled && c.login.principal == access.Anonymous && !c.listener.admitsStrangers(rules)
+	c.isStranger = c.login.principal == access.Anonymous && c.needsLogin(rules)
+}
+
+// needsLogin reports whether this client is served only after a login.
+func (c *connection) needsLogin(rules *access.State) bool {
+	if rules.Enabled {
+		return !c.listener.admitsStrangers(rules)
+	}
+	return c.cfg.OthersLogIn && access.IsOtherMachine(c.nc.RemoteAddr().String(), c.nc.LocalAddr().String())
 }
 
 // admitsStrangers reports whether a rule allows something to clients that have not logged in. Rules for all users do not count.

@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
+	"net"
 	"testing"
 	"time"
 
@@ -60,4 +61,33 @@ func TestAProofForAnotherNonceIsRefused(t *testing.T) {
 			t.Errorf("nonce %s: got %v, expected %v", nonce, err, want)
 		}
 	}
+}
+
+// farListener has its connections seem to come from another machine.
+type farListener struct{ net.Listener }
+
+func (l farListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return farConn{c}, err
+}
+
+type farConn struct{ net.Conn }
+
+func (farConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1234} }
+
+// Authorization is off here, as it is in a cluster that was just formed with TLS.
+func TestOtherMachinesLogInFromTheStart(t *testing.T) {
+	_, near := startCluster(t, 1, Config{OthersLogIn: true})
+	dial(t, near[0]).request(kmsg.NewPtrMetadataRequest(), 9)
+
+	f, far := startClusterOn(t, 1, Config{OthersLogIn: true}, func(l net.Listener) net.Listener {
+		return farListener{l}
+	})
+	stranger := dial(t, far[0])
+	stranger.send(kmsg.NewPtrMetadataRequest(), 9)
+	stranger.closed()
+	user(t, f, "anna", password)
+	a := authenticator{rawClient: dial(t, far[0])}
+	a.login("anna", password)
+	a.request(kmsg.NewPtrMetadataRequest(), 9)
 }

@@ -118,6 +118,7 @@ func (n *Node) serveKafka() {
 		Logger:            n.logger,
 		Memory:            n.memory,
 		Quotas:            kafka.NewQuotas(),
+		OthersLogIn:       !n.cfg.Insecure,
 		LoginMax:          n.cfg.LoginLifetime,
 		ConnectionsMax:    n.cfg.ConnectionsMax,
 		AutoCreateTopics:  n.cfg.AutoCreateTopics,

@@ -76,6 +76,10 @@ func secure(config keyring.Config, c Config, self string) (*keyring.Keyring, err
 
 // checkExposure refuses to serve other machines without TLS unless that was asked for.
 func checkExposure(c Config, mode keyring.Mode) error {
+	if !c.Insecure && mode == keyring.Optional && !isLoopback(c.RaftAddr) {
+		return usage("--raft-addr %s lets anybody pose as a broker while TLS is optional: "+
+			"add --insecure until `ister admin cluster tls required` is done", c.RaftAddr)
+	}
 	if c.Insecure || mode != keyring.Plain {
 		return nil
 	}

@@ -35,3 +35,13 @@ func TestAJoiningNodeMayKnowTheCAAsClientsDo(t *testing.T) {
 		t.Errorf("with a join token: %v", err)
 	}
 }
+
+// While TLS is optional, the node-to-node port believes every caller.
+func TestOptionalTLSDoesNotOpenTheNodePortToOthers(t *testing.T) {
+	if err := checkExposure(Config{RaftAddr: ":7650"}, keyring.Optional); err == nil {
+		t.Error("the node starts without --insecure")
+	}
+	if err := checkExposure(Config{RaftAddr: ":7650", Insecure: true}, keyring.Optional); err != nil {
+		t.Error(err)
+	}
+}

@@ -118,9 +118,9 @@ spec:
             - --log-format=json
             {{- if .Values.tls.enabled }}
             - --secure
-            {{- else }}
-            - --insecure
             {{- end }}
+            {{- /* The operator has no login before authorization is on. */}}
+            - --insecure
           env: {{- include "ister.podEnv" . | nindent 12 }}
             {{- range $key, $value := .Values.settings }}
             - name: ISTER_{{ upper $key }}

@@ -172,6 +172,12 @@ func (c *calls) read(file *ast.File, tools map[string][]string) {
 					case *ast.Ident:
 						c.called[name][x.Name+"."+f.Sel.Name] = true
 					case *ast.SelectorExpr:
+						// The client has methods of its own that repeat the one of the same name.
+						for method := range c.methods {
+							if x.Sel.Name == "admin" && strings.HasSuffix(method, "/"+f.Sel.Name) {
+								c.reached[name][method] = true
+							}
+						}
 						if method := x.Sel.Name + "Service/" + f.Sel.Name; c.methods[method].Name != "" {
 							c.reached[name][method] = true
 						}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -152,6 +153,12 @@ func checkGroupConfig(config map[string]string) error {
 		if !isKnown {
 			return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("groups have no setting %q", name),
 				"see docs/reference/group-settings.md for those they have")
+		}
+		// A dead letter has the key and value that a client wrote, which a coordinator would take for its own.
+		topic := model.TopicName{Namespace: model.DefaultNamespace, Topic: value}
+		if name == KeyDeadLetterTopic && topic.IsInternal() {
+			return refusal.New(refusal.InvalidConfig, name, "the cluster writes "+value+" for itself",
+				"choose another topic")
 		}
 		if _, isAge := ResetAge(value); name == KeyDeadLetterTopic || name == KeyShareReset && isAge {
 			continue

@@ -30,6 +30,7 @@ func TestGroupSettings(t *testing.T) {
 	}
 	for name, value := range map[string]string{
 		KeyShareReset: "by_duration:PT", KeyShareDeliveries: "0", KeyShareIsolation: "dirty", "retention.ms": "1", KeyShareLock: "x",
+		KeyDeadLetterTopic: "__consumer_offsets",
 	} {
 		if err := configure(&ConfigureGroup{Group: "g", Set: map[string]string{name: value}}); !refusal.Is(err, refusal.InvalidConfig) {
 			t.Errorf("%s=%s: %v", name, value, err)

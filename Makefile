@@ -123,7 +123,7 @@ abuse: ## attack brokers of its own as a stranger could; an honest client must n
 .PHONY: conformance
 conformance: build ## seven foreign Kafka clients use a cluster of 3 brokers: client, check, result (needs a C compiler, kcat, Python clients)
 	go run ./cmd/internal/conformance -ister-bin bin/ister
-	for login in scram certificate; do \
+	for login in tls scram certificate; do \
 		go run ./cmd/internal/conformance -ister-bin bin/ister -login $$login -checks codec-none,idempotence,group-eager || exit 1; \
 	done
 

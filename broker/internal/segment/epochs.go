@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -33,7 +34,7 @@ func (e epochs) assign(epoch model.LeaderEpoch, start model.Offset) epochs {
 	for len(e) > 0 && (e[len(e)-1].Epoch >= epoch || e[len(e)-1].Start >= start) {
 		e = e[:len(e)-1]
 	}
-	return append(e, EpochStart{epoch, start})
+	return append(slices.Clip(e), EpochStart{epoch, start}) // a copy, since readers hold the old one
 }
 
 // truncateTo drops the epochs that begin at or after end.

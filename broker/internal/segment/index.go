@@ -85,10 +85,10 @@ func decodeIndex(name string, base model.Offset, b []byte) (index, error) {
 
 // floor is the position to look for off from: that of the last indexed batch that
 // does not begin after it.
-func floor(entries []indexEntry, base, off model.Offset) int64 {
+func floor(entries []indexEntry, base, off model.Offset) (at int64, first model.Offset) {
 	i := sort.Search(len(entries), func(i int) bool { return base+model.Offset(entries[i].Relative) > off })
 	if i == 0 {
-		return segmentHeader
+		return segmentHeader, base
 	}
-	return int64(entries[i-1].Position)
+	return int64(entries[i-1].Position), base + model.Offset(entries[i-1].Relative)
 }

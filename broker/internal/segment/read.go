@@ -99,11 +99,25 @@ func (l *Log) whileSteady(read func() error) error {
 // place is where to read, as seen at one moment.
 type place struct {
 	segment    *segment
-	at         int64 // at or before the wanted batch
+	at         int64        // at or before the wanted batch
+	first      model.Offset // of the batch at that position
+	epochs     epochs
 	limit      int64 // end of the segment's batches
 	next       model.Offset
 	generation uint64
 	start, end model.Offset
+}
+
+// check compares the fields of a header that its checksum does not cover with what the log knows from elsewhere.
+func (p *place) check(h *record.Header, next model.Offset) error {
+	if h.BaseOffset != next {
+		return fmt.Errorf("a batch of offset %d stands where offset %d is next", h.BaseOffset, next)
+	}
+	// No epoch is known below the log start.
+	if want := p.epochs.at(h.LastOffset()); want != model.NoEpoch && h.LeaderEpoch != want {
+		return fmt.Errorf("the batch at offset %d has leader epoch %d, expected %d", next, h.LeaderEpoch, want)
+	}
+	return nil
 }
 
 // locate finds the segment and a position for from; a nil segment when from is the
@@ -111,7 +125,7 @@ type place struct {
 func (l *Log) locate(from model.Offset) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p := place{generation: l.generation, start: l.start, end: l.end}
+	p := place{generation: l.generation, start: l.start, end: l.end, epochs: l.epochs}
 	switch {
 	case l.closed:
 		return p, ErrClosed
@@ -125,14 +139,14 @@ func (l *Log) locate(from model.Offset) (place, error) {
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > from })
 	s := l.segments[i]
 	p.segment, p.limit, p.next = s, s.size, s.next
-	p.at = l.positionIn(s, from)
+	p.at, p.first = l.positionIn(s, from)
 	return p, nil
 }
 
-// positionIn is the best known position at or before from in s; l.mu is held.
-func (l *Log) positionIn(s *segment, from model.Offset) int64 {
+// positionIn is the best known position at or before from in s, and the offset there; l.mu is held.
+func (l *Log) positionIn(s *segment, from model.Offset) (int64, model.Offset) {
 	if l.hint.segment == s && l.hint.offset == from {
-		return l.hint.at
+		return l.hint.at, from
 	}
 	if s == l.active() {
 		for k := 1; k <= recentBatches && k <= l.recentNext; k++ {
@@ -141,7 +155,7 @@ func (l *Log) positionIn(s *segment, from model.Offset) int64 {
 				break
 			}
 			if p.offset <= from {
-				return p.at
+				return p.at, p.offset
 			}
 		}
 	}
@@ -162,7 +176,7 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 	if p.at == segmentHeader {
 		// The index may have been loaded just now.
 		l.mu.Lock()
-		p.at = l.positionIn(p.segment, from)
+		p.at, p.first = l.positionIn(p.segment, from)
 		l.mu.Unlock()
 	}
 	want := int64(max(maxBytes, 0)) + readAhead
@@ -175,13 +189,13 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 		if int64(len(b)) < n {
 			return none, &CorruptError{segmentName(p.segment.base), p.at, from, io.ErrUnexpectedEOF}
 		}
-		t, err := take(b, from, upTo, maxBytes, atLeastOne)
+		t, err := p.take(b, from, upTo, maxBytes, atLeastOne)
 		if err != nil {
 			return none, &CorruptError{segmentName(p.segment.base), p.at + int64(t.skipped), from, err}
 		}
 		if t.need > 0 {
 			// The wanted batch lies beyond what was read, or is larger.
-			p.at += int64(t.skipped)
+			p.at, p.first = p.at+int64(t.skipped), t.next
 			if p.at+int64(t.need) > p.limit {
 				return none, &CorruptError{segmentName(p.segment.base), p.at, from, record.ErrShort}
 			}
@@ -229,8 +243,8 @@ type taken struct {
 }
 
 // take picks from b the batches to return. On an error skipped says where the bad one stands.
-func take(b []byte, from, upTo model.Offset, maxBytes int, atLeastOne bool) (taken, error) {
-	t := taken{next: from}
+func (p *place) take(b []byte, from, upTo model.Offset, maxBytes int, atLeastOne bool) (taken, error) {
+	t := taken{next: p.first}
 	for {
 		h, size, err := record.Parse(b[t.skipped+t.taken:])
 		if errors.Is(err, record.ErrShort) {
@@ -240,31 +254,32 @@ func take(b []byte, from, upTo model.Offset, maxBytes int, atLeastOne bool) (tak
 				t.need = record.HeaderSize
 			case h.LastOffset() < from:
 				t.need = size + record.HeaderSize
-			case h.LastOffset() >= upTo || !atLeastOne && size > maxBytes:
+			case !atLeastOne && size > maxBytes:
 			default:
 				t.need = size
 			}
 			return t, nil
+		}
+		if err == nil {
+			err = p.check(&h, t.next)
 		}
 		if err != nil {
 			t.skipped += t.taken
 			return t, err
 		}
 		if t.taken == 0 && h.LastOffset() < from {
-			t.skipped += size
+			t.skipped, t.next = t.skipped+size, h.NextOffset()
 			continue
 		}
-		// Offsets lie outside the checksum.
-		if t.taken == 0 && h.BaseOffset > from || t.taken > 0 && h.BaseOffset != t.next {
-			t.skipped += t.taken
-			return t, fmt.Errorf("a batch of offset %d stands where offset %d is next", h.BaseOffset, t.next)
-		}
-		if h.LastOffset() >= upTo || t.taken+size > maxBytes && (t.taken > 0 || !atLeastOne) {
+		if t.next >= upTo || t.taken+size > maxBytes && (t.taken > 0 || !atLeastOne) {
 			return t, nil
 		}
 		if _, err := record.Check(b[t.skipped+t.taken:]); err != nil {
 			t.skipped += t.taken
 			return t, err
+		}
+		if h.LastOffset() >= upTo { // after the checksum, or a damaged count would keep the reader waiting for ever
+			return t, nil
 		}
 		t.taken, t.next, t.hasEmpty = t.taken+size, h.NextOffset(), t.hasEmpty || h.Empty()
 	}
@@ -293,7 +308,7 @@ func (l *Log) each(from, to model.Offset, do func(h record.Header, batch []byte)
 }
 
 func eachIn(f io.ReaderAt, p place, from, to model.Offset, do func(record.Header, []byte) bool) (more bool, err error) {
-	next := model.Offset(-1)
+	next := p.first
 	for sc := newScanner(f, p.at, p.limit); ; {
 		at := sc.at
 		h, batch, err := sc.next(true)
@@ -306,9 +321,8 @@ func eachIn(f io.ReaderAt, p place, from, to model.Offset, do func(record.Header
 		if err != nil {
 			return false, fmt.Errorf("read %s: %w", segmentName(p.segment.base), err)
 		}
-		if next >= 0 && h.BaseOffset != next {
-			return false, &CorruptError{segmentName(p.segment.base), at, from,
-				fmt.Errorf("a batch of offset %d stands where offset %d is next", h.BaseOffset, next)}
+		if err := p.check(&h, next); err != nil {
+			return false, &CorruptError{segmentName(p.segment.base), at, from, err}
 		}
 		if next = h.NextOffset(); h.LastOffset() < from {
 			continue

@@ -72,7 +72,8 @@ func (l *Log) replayProducers(from model.Offset) error {
 			return err
 		}
 		next, at := from, int64(0)
-		at, err = replaySegment(h.file, floor(s.entries, s.base, from), s.size, from, func(p logged) {
+		begin, _ := floor(s.entries, s.base, from)
+		at, err = replaySegment(h.file, begin, s.size, from, func(p logged) {
 			l.producers.repeat(p, now)
 			next = p.NextOffset()
 		})

@@ -101,7 +101,8 @@ func TestAttach(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 	for _, b := range owner.Brokers() {
-		if !b.Running {
+		// The spare was removed from the cluster again, and a removed broker ends by itself.
+		if !b.Running && b.Name != spare.Name {
 			t.Errorf("%s does not run any more", b.Name)
 		}
 	}

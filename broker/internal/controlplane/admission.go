@@ -83,7 +83,7 @@ func (term *controllerTerm) addNode(ctx context.Context, r addNode) (NodeInfo, e
 		if err := term.judgeCandidate(ctx, info); err != nil {
 			return info, err
 		}
-		_, err := metadata.Decide(term.plane.Image(), &metadata.AddNode{Node: newNode(info)}, metadata.Env{Now: time.Now().UTC()})
+		_, err := metadata.Decide(term.plane.Image(), &metadata.AddNode{Node: newNode(info)}, metadata.Env{Now: term.plane.now().UTC()})
 		return info, err
 	}
 	return term.admitCandidate(ctx, info, nil)
@@ -102,7 +102,7 @@ func (term *controllerTerm) admitCandidate(ctx context.Context, info NodeInfo, p
 	cmd := &metadata.AddNode{Node: newNode(info), Token: proof}
 	if proof != nil {
 		// Nobody without a token has this node connect anywhere.
-		if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: time.Now().UTC()}); err != nil {
+		if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
 			return info, err
 		}
 		m, err := term.members()

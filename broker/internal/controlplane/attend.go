@@ -137,7 +137,7 @@ func (p *Plane) beat(ctx context.Context) {
 	for ctx.Err() == nil && p.ended.Load() == nil {
 		changed := p.controllers.C()
 		if !p.stepped.Load() {
-			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Revision: p.Image().Revision, Clock: time.Now()}
+			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Revision: p.Image().Revision, Clock: p.now()}
 			if q := p.quorum.Load(); q != nil {
 				h.Applied = q.Status().Applied
 			}

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -12,7 +11,7 @@ import (
 func (term *controllerTerm) balance(ctx context.Context) {
 	for pause(ctx, term.plane.timing.Balance) {
 		im := term.plane.Image()
-		if im.Balancing.Mode != metadata.BalancingOn || operation.BalancingWaits(im, time.Now()) != "" {
+		if im.Balancing.Mode != metadata.BalancingOn || operation.BalancingWaits(im, term.plane.now()) != "" {
 			continue
 		}
 		// Without a plan beyond the dead band nothing is begun. The revision has it refused if something else came first.

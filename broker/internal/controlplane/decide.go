@@ -135,7 +135,7 @@ func (term *controllerTerm) round(ctx context.Context, requests []*request) {
 // judge decides requests on successive images.
 func (term *controllerTerm) judge(requests []*request) ([]verdict, []byte, error) {
 	draft := metadata.NewDraft(term.plane.Image())
-	env := metadata.Env{Now: time.Now().UTC(), NewUUID: func() [16]byte { return uuid.New() }}
+	env := metadata.Env{Now: term.plane.now().UTC(), NewUUID: func() [16]byte { return uuid.New() }}
 	verdicts := make([]verdict, 0, len(requests))
 	var batches []metadata.Batch
 	for _, r := range requests {

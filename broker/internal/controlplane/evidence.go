@@ -150,7 +150,7 @@ func (p *Plane) ActivateNode(ctx context.Context, node model.NodeID, reason stri
 
 func (term *controllerTerm) activate(ctx context.Context, r activateRequest) error {
 	cmd := &metadata.SetNodeState{ID: r.Node, State: metadata.NodeActive, Reason: r.Reason}
-	if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: time.Now().UTC()}); err != nil {
+	if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
 		return err
 	}
 	if n := term.plane.Image().Nodes[r.Node]; n != nil && n.State == metadata.NodeJoining {

@@ -82,7 +82,7 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 	}
 	c.heard, c.epoch, c.revision, c.applied, c.gone = now, h.Epoch, h.Revision, h.Applied, false
 	if !h.Clock.IsZero() {
-		ahead := h.Clock.Round(0).Sub(now.Round(0)) // of the wall clocks, which Round leaves
+		ahead := h.Clock.Round(0).Sub(term.plane.now().Round(0)) // of the wall clocks, which Round leaves
 		c.clockAhead = &ahead
 	}
 	if h.Report != nil {

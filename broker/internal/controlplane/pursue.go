@@ -36,7 +36,7 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 			rest = pursueRest
 		}
 		if v, err := term.view(); err == nil {
-			for _, step := range operation.Pursue(im, v, time.Now()) {
+			for _, step := range operation.Pursue(im, v, term.plane.now()) {
 				if err := term.take(ctx, step, im.PlacementRevision); err != nil && ctx.Err() == nil {
 					rest = pursueRest
 					term.plane.log.Debug("node was not brought nearer to its goal yet", "node", step.Node, "step", string(step.Do), "reason", err)
@@ -134,7 +134,7 @@ func (term *controllerTerm) decommission(ctx context.Context, r DecommissionRequ
 		return Findings{}, err
 	}
 	cmd := &metadata.Decommission{Nodes: r.Nodes, Cancel: r.Cancel, Reason: r.Reason, Voters: votersNow(m), PlacementRevision: r.PlacementRevision}
-	if _, err := metadata.Decide(im, cmd, metadata.Env{Now: time.Now().UTC()}); err != nil {
+	if _, err := metadata.Decide(im, cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
 		return Findings{}, err
 	}
 	var out Findings

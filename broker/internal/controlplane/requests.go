@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -195,12 +194,12 @@ func (p *Plane) Observations() operation.Observations {
 	if term := p.term.Load(); term != nil {
 		return term.observations()
 	}
-	return operation.Observations{Now: time.Now(), Limits: p.cfg.Limits}
+	return operation.Observations{Now: p.now(), Limits: p.cfg.Limits}
 }
 
 func (term *controllerTerm) observations() operation.Observations {
 	obs := operation.Observations{
-		Now: time.Now(), Limits: term.plane.cfg.Limits,
+		Now: term.plane.now(), Limits: term.plane.cfg.Limits,
 		Progress: map[model.Partition]map[model.NodeID]operation.ReplicaProgress{},
 	}
 	if operation.NeedsSizes(term.plane.Image()) {

@@ -64,7 +64,7 @@ func (term *controllerTerm) secure(ctx context.Context, r metadata.SecurityReque
 		}
 	}
 	if r.DryRun {
-		_, err := metadata.Decide(im, &metadata.SetSecurity{Before: im.Security, After: after}, metadata.Env{Now: time.Now().UTC()})
+		_, err := metadata.Decide(im, &metadata.SetSecurity{Before: im.Security, After: after}, metadata.Env{Now: term.plane.now().UTC()})
 		return now, err
 	}
 	if out := term.submit(ctx, &metadata.SetSecurity{Before: im.Security, After: after}); out.err != nil {

@@ -36,6 +36,8 @@ type Config struct {
 	SnapshotBytes int
 	// Partitions is how many the topic of the groups is created with. Zero: the default.
 	Partitions int
+	// ClockAhead is added to the wall clock, so that simulated nodes can differ in it. Default 0.
+	ClockAhead time.Duration
 }
 
 // Coordinator implements kafka.Groups. Life: Start, Close.
@@ -57,7 +59,7 @@ func Start(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.host = statemachine.Start(statemachine.Config[*partition]{
-		Control: cfg.Control, Log: cfg.Log, Logger: cfg.Logger, Name: "consumer groups",
+		Control: cfg.Control, Log: cfg.Log, Logger: cfg.Logger, Name: "consumer groups", ClockAhead: cfg.ClockAhead,
 		Topic:  statemachine.InternalTopic(model.OffsetsTopic, cfg.Partitions),
 		New:    func(*machine) *partition { return newPartition(cfg.Limits, cfg.Control.Image) },
 		Marker: group.Marker(), SnapshotBytes: cfg.SnapshotBytes,

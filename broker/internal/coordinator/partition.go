@@ -78,9 +78,9 @@ func (p *partition) Tick(now time.Time, isExpiry bool, w statemachine.Writer) {
 
 // TopicsChanged implements statemachine.Machine. It drops the offsets of topics that the newest image does not have,
 // or has under another id, and has groups assigned anew whose topics changed.
-func (p *partition) TopicsChanged(im *metadata.Image, w statemachine.Writer) {
+func (p *partition) TopicsChanged(now time.Time, im *metadata.Image, w statemachine.Writer) {
 	p.carryOut(p.state.ForgetTopics(isGone(im)), w)
-	p.carryOut(p.state.SetCluster(time.Now(), kafka.GroupView{Image: im, Newest: p.newest}), w)
+	p.carryOut(p.state.SetCluster(now, kafka.GroupView{Image: im, Newest: p.newest}), w)
 }
 
 func isGone(im *metadata.Image) func(string, model.TopicID) bool {

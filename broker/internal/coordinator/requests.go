@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
@@ -54,7 +55,9 @@ func (c *Coordinator) Heartbeat(caller group.Caller) error {
 	if err != nil {
 		return err
 	}
-	return read(m, func(s *group.State) error { return s.Heartbeat(time.Now(), caller) })
+	var refused error
+	err = m.Do(func(p *partition, now time.Time, _ statemachine.Writer) { refused = p.state.Heartbeat(now, caller) })
+	return cmp.Or(err, refused)
 }
 
 // Beat implements kafka.Groups. It is answered even while the log takes no appends: the session of

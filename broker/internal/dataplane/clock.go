@@ -55,21 +55,21 @@ func (p *Plane) clockFile() string { return path.Join(p.cfg.Dir, "clock") }
 // writeClock notes the node's time. A note that fails leaves the one before, by which the
 // node was down for longer.
 func (p *Plane) writeClock() error {
-	return vfs.WriteFile(p.cfg.FS, p.clockFile(), encodeClock(p.clock.now(), time.Now()), true)
+	return vfs.WriteFile(p.cfg.FS, p.clockFile(), encodeClock(p.clock.now(), time.Now().Add(p.cfg.ClockAhead)), true)
 }
 
 // readClock continues the node's time. Without a note, it is the wall clock's.
 func (p *Plane) readClock() clock {
-	now := time.Now()
+	now, ahead := time.Now(), p.cfg.ClockAhead
 	b, err := vfs.ReadFile(p.cfg.FS, p.clockFile(), clockBytes)
 	if err != nil {
-		return clock{now, now}
+		return clock{now, now.Add(ahead)}
 	}
 	node, wall, ok := decodeClock(b)
 	if !ok {
-		return clock{now, now}
+		return clock{now, now.Add(ahead)}
 	}
-	return resume(node, wall, now)
+	return resume(node, wall.Add(-ahead), now)
 }
 
 func encodeClock(node, wall time.Time) []byte {

@@ -79,6 +79,8 @@ type Config struct {
 
 	Logger  *slog.Logger       // nil: silent
 	Metrics *telemetry.Metrics // nil: a private set
+	// ClockAhead is added to the wall clock, so that simulated nodes can differ in it. Default 0.
+	ClockAhead time.Duration
 }
 
 // Bounds of the plane.

@@ -122,3 +122,7 @@ type Request struct {
 	MaxMoves int             // rebalance
 	Factor   int             // resize: replicas of each partition
 }
+
+// since is the age of a time in the metadata. One in the future was written by a controller with another clock, and
+// counts as old: to wait until this clock gets there could take hours.
+func since(then, now time.Time) time.Duration { return now.Sub(then).Abs() }

@@ -111,7 +111,7 @@ func leave(im *metadata.Image, n *metadata.Node, now time.Time) Action {
 		return "" // what it holds has no other home until the cluster changes
 	}
 	for _, o := range im.Operations {
-		if o.Kind == metadata.OpUnload && o.Node == n.ID && now.Sub(o.EndedAt) < unloadPause {
+		if o.Kind == metadata.OpUnload && o.Node == n.ID && since(o.EndedAt, now) < unloadPause {
 			return ""
 		}
 	}

@@ -37,7 +37,7 @@ func drives(k metadata.OperationKind) bool {
 func stepOperation(im *metadata.Image, o *metadata.Operation, s *slots, obs Observations, limits Limits) []metadata.Command {
 	v := &mover{
 		image: im, slots: s, op: o, obs: obs,
-		giveUp:   waitsForDead(o) && obs.Now.Sub(o.UpdatedAt) >= limits.TargetGrace,
+		giveUp:   waitsForDead(o) && since(o.UpdatedAt, obs.Now) >= limits.TargetGrace,
 		outdated: outdated(im, o),
 		ended:    balancingEnded(im, o, obs.Now),
 	}

@@ -46,7 +46,7 @@ type Machine interface {
 	// Tick does what time brings. isExpiry is true once a minute, for what is seldom due.
 	Tick(now time.Time, isExpiry bool, w Writer)
 	// TopicsChanged tells of an image with other topics than the one before.
-	TopicsChanged(im *metadata.Image, w Writer)
+	TopicsChanged(now time.Time, im *metadata.Image, w Writer)
 	// Keys lists what the state consists of, and Snapshot writes one of them as it is now.
 	Keys() []string
 	Snapshot(key string, w Writer)
@@ -83,6 +83,8 @@ type Config[M Machine] struct {
 	Marker record.Rec
 	// SnapshotBytes is by how much the log of a partition grows, at least, before its state is written again. Default 8 MiB.
 	SnapshotBytes int
+	// ClockAhead is added to the wall clock, so that simulated nodes can differ in it. Default 0.
+	ClockAhead time.Duration
 }
 
 const (
@@ -169,6 +171,9 @@ func (h *Host[M]) wake() {
 	default:
 	}
 }
+
+// now is the time that machines are told, and may write to their logs.
+func (h *Host[M]) now() time.Time { return time.Now().Add(h.cfg.ClockAhead) }
 
 func (h *Host[M]) run() {
 	tick := time.NewTicker(tickInterval)

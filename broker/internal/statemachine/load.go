@@ -61,8 +61,8 @@ func (p *Partition[M]) begin(machine M, size int) {
 	}
 	p.machine, p.isLoaded, p.stored.bytes = machine, true, size
 	p.hasBegun.Store(true)
-	machine.Loaded(time.Now(), p)
-	machine.TopicsChanged(p.host.cfg.Control.Image(), p)
+	machine.Loaded(p.host.now(), p)
+	machine.TopicsChanged(p.host.now(), p.host.cfg.Control.Image(), p)
 }
 
 // replay reads everything that was committed before this epoch, or before this attempt.

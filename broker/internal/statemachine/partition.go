@@ -72,7 +72,7 @@ func (p *Partition[M]) Do(step func(machine M, now time.Time, w Writer)) error {
 	if err := p.ready(); err != nil {
 		return err
 	}
-	step(p.machine, time.Now(), p)
+	step(p.machine, p.host.now(), p)
 	return nil
 }
 
@@ -101,13 +101,13 @@ func (p *Partition[M]) tick(now time.Time, isExpiry bool) {
 		return
 	}
 	p.writeBacklog()
-	p.machine.Tick(now, isExpiry, p)
+	p.machine.Tick(p.host.now(), isExpiry, p)
 	p.maybeSnapshot()
 }
 
 // topicsChanged tells the machine of the newest image. One that is being loaded is told when it is done.
 func (p *Partition[M]) topicsChanged() {
-	_ = p.Do(func(m M, _ time.Time, w Writer) { m.TopicsChanged(p.host.cfg.Control.Image(), w) })
+	_ = p.Do(func(m M, now time.Time, w Writer) { m.TopicsChanged(now, p.host.cfg.Control.Image(), w) })
 }
 
 // giveUp answers everything that is open with why. Nothing is appended afterwards.

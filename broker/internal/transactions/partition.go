@@ -124,7 +124,7 @@ func (p *partition) Tick(now time.Time, isExpiry bool, w statemachine.Writer) {
 }
 
 // TopicsChanged implements statemachine.Machine. What belongs to deleted topics is passed over when its transaction ends.
-func (p *partition) TopicsChanged(*metadata.Image, statemachine.Writer) {}
+func (p *partition) TopicsChanged(time.Time, *metadata.Image, statemachine.Writer) {}
 
 // Keys implements statemachine.Machine.
 func (p *partition) Keys() []string {

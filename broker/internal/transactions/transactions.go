@@ -42,6 +42,8 @@ type Config struct {
 	SnapshotBytes int
 	// Partitions is how many the topic of the transactions is created with. Zero: the default.
 	Partitions int
+	// ClockAhead is added to the wall clock, so that simulated nodes can differ in it. Default 0.
+	ClockAhead time.Duration
 }
 
 // Coordinator implements kafka.Transactions. Life: Start, Close.
@@ -69,7 +71,7 @@ func Start(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.host = statemachine.Start(statemachine.Config[*partition]{
-		Control: cfg.Control, Log: cfg.Log, Logger: cfg.Logger, Name: "transactions",
+		Control: cfg.Control, Log: cfg.Log, Logger: cfg.Logger, Name: "transactions", ClockAhead: cfg.ClockAhead,
 		Topic: statemachine.InternalTopic(model.TransactionsTopic, cfg.Partitions), Marker: txn.Marker(), SnapshotBytes: cfg.SnapshotBytes,
 		New: func(m *machine) *partition { return newPartition(c, m) },
 	})

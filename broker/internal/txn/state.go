@@ -112,6 +112,9 @@ func (t *transaction) isIdle() bool { return t.phase != Ongoing && !t.phase.isEn
 func (s *State) Tick(now time.Time) Output {
 	var due []*transaction
 	for _, t := range s.open {
+		if t.started.After(now) {
+			t.started = now // The coordinator before this one had a clock that was ahead.
+		}
 		if now.Sub(t.started) >= t.timeout {
 			due = append(due, t)
 		}

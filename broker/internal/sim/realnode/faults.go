@@ -52,6 +52,7 @@ var kinds = []*kind{
 	{name: "topic-changes", weight: 2, nodesMin: 1, begin: changeTopic},
 	{name: "join-token", weight: 2, nodesMin: 1, begin: joinByToken},
 	{name: "lifecycle", weight: 5, nodesMin: 2, begin: wander},
+	{name: "clock", weight: 3, nodesMin: 1, begin: setClock},
 }
 
 // strike carries the plan out and returns when every fault is over.
@@ -120,6 +121,27 @@ func stopProcess(orderly bool) func(*cluster, fault) func() {
 		m.off(orderly)
 		return m.on
 	}
+}
+
+// clockError is longer than every bound of a run, and short enough for a join token to stay good.
+const clockError = 10 * time.Minute
+
+// setClock restarts a node with a wall clock that is ahead or behind, and later with the right one. Within one process
+// a jump could not be modelled: virtual time has no monotonic clock beside the wall clock.
+func setClock(c *cluster, f fault) func() {
+	m, by := c.machine(f.target), clockError
+	if f.seed%2 == 0 {
+		by = -by
+	}
+	jump := func(by time.Duration) {
+		m.off(false)
+		m.mu.Lock()
+		m.clockAhead += by
+		m.mu.Unlock()
+		m.on()
+	}
+	jump(by)
+	return func() { jump(-by) }
 }
 
 // cutLinks loses what is sent over each link until the returned function is called.

@@ -41,6 +41,8 @@ type machine struct {
 	refusal error    // why the node does not want to run again
 	damaged bool     // a byte was flipped on its disk
 	trouble trouble
+	// clockAhead is how wrong the wall clock of its next process is.
+	clockAhead time.Duration
 }
 
 // trouble is what is wrong with a disk now. The zero value is a sound disk.
@@ -59,6 +61,7 @@ type process struct {
 	machine *machine
 	net     *simnet.Machine
 	drive   *vfs.Faulty
+	ahead   time.Duration   // of its wall clock
 	ctx     context.Context // ends when the process must
 	end     context.CancelFunc
 	orderly bool          // how it ends; set before end is called
@@ -86,6 +89,7 @@ func (m *machine) on() {
 	m.refusal = nil
 	p := &process{machine: m, net: m.cluster.net.PowerOn(m.host), drive: vfs.NewFaulty(m.disk), ended: make(chan struct{})}
 	p.ctx, p.end = context.WithCancel(context.Background())
+	p.ahead = m.clockAhead
 	p.drive.Delay(p.beforeIO)
 	p.drive.Fail(p.failIO)
 	m.process = p
@@ -135,7 +139,7 @@ func (p *process) runOnce() error {
 	}
 	n, err := node.Start(p.machine.config, node.Options{
 		Version: "sim", Logger: slog.New(p.machine.cluster.trace.handler(p.machine.String())),
-		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial,
+		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
 		OpenStore: openRaftStores(p.drive, broken), RetentionInterval: retentionInterval, CompactionInterval: retentionInterval,
 		Timing: p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
 	})

@@ -65,7 +65,7 @@ func diagnoseTools() []tool {
 // leads are the calls that lead on from a finding; one that is not here has its remedy only, or needs more than a
 // table; see lead. What a call takes is the object of the finding.
 var leads = map[string]repair{
-	"NO_CONTROLLER":               {tool: "cluster_members", why: "see which voters are there"},
+	"NO_CONTROLLER":               {tool: "cluster_status", why: "see which voters are there"},
 	"CONTROLLERS_DIFFER":          {tool: "cluster_members", why: "see what this one says"},
 	"QUORUM_LOST":                 {tool: "cluster_members", why: "see which voters are there"},
 	"QUORUM_WITHOUT_SPARE":        {tool: "cluster_members", why: "see which voters are there"},

@@ -13,7 +13,7 @@ import (
 // The limits of what is fine.
 const (
 	leadersCVMax   = 0.25
-	leadersApart   = 2  // fewer leaders apart are no imbalance
+	leadersApart   = 2  // up to this difference is no imbalance, as long as every broker leads something
 	diskLowPercent = 10 // below it: warning
 	diskOutPercent = 3  // below it: error
 	clockApartMax  = 3 * time.Second
@@ -87,6 +87,9 @@ func (j *judge) unread(question string) string {
 	if why == "" {
 		why = "it was not asked"
 	}
+	if strings.HasPrefix(why, "NO_CONTROLLER") {
+		why = "there is no controller"
+	}
 	j.found(Unknown, "NOT_READ", question, "ask again, or ask another broker with --admin-addr", "%s could not be read: %s", question, why)
 	return "not known"
 }
@@ -146,6 +149,11 @@ func (j *judge) waits(address string) {
 	j.found(Info, "BROKER_NOT_ADDED", "broker at "+address, fmt.Sprintf("`brokers add %s --wait`", address), "a broker at %s waits to be added", address)
 }
 
+// withoutController is a remedy whose commands need no controller.
+const withoutController = "start the brokers that do not run: a majority of the voters must run and reach each " +
+	"other, and `cluster status` lists them. If the majority is lost for ever, " +
+	"`cluster recover --unsafe --dry-run` says how the others can go on"
+
 // controller checks that every broker that answered names one cluster and one
 // controller.
 func (j *judge) controller() string {
@@ -165,7 +173,8 @@ func (j *judge) controller() string {
 		return j.unread("status")
 	}
 	for _, id := range sortedIDs(views[0]) {
-		j.found(Error, "NO_CONTROLLER", node(id), "start the brokers that do not run: a majority of those that vote must run and reach each other; `cluster members` lists them", "broker %d sees no controller, so nothing can be changed", id)
+		j.found(Error, "NO_CONTROLLER", node(id), withoutController,
+			"broker %d sees no controller, so nothing can be changed", id)
 	}
 	delete(views, 0)
 	switch len(views) {
@@ -175,7 +184,7 @@ func (j *judge) controller() string {
 		for id := range views {
 			j.report.Controller = id
 		}
-		return node(j.report.Controller) + ", so say all that were asked"
+		return node(j.report.Controller) + "; all brokers that were asked agree"
 	}
 	j.found(Error, "CONTROLLERS_DIFFER", "controller", "ask again in a few seconds; if it stays so, look for brokers that others cannot reach", "brokers name different controllers: %s", said(views))
 	return "different ones are named"
@@ -271,7 +280,7 @@ func (j *judge) balance() string {
 		return "no broker leads anything"
 	}
 	least, most := slices.Min(leaders), slices.Max(leaders)
-	if most-least > leadersApart && (value > leadersCVMax || least == 0) {
+	if most-least > leadersApart && value > leadersCVMax || least == 0 && most > 1 {
 		j.found(Info, "LEADERS_UNBALANCED", "brokers", "`brokers rebalance --wait` spreads them evenly", "some brokers lead %d partitions, and others %d", most, least)
 	}
 	return fmt.Sprintf("brokers lead between %d and %d partitions", least, most)

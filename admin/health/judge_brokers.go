@@ -52,6 +52,8 @@ func (j *judge) down(b *adminv1.Broker) {
 	}
 	meaning := ""
 	switch {
+	case offline == 1:
+		meaning = ", and 1 partition has no leader"
 	case offline > 0:
 		meaning = fmt.Sprintf(", and %d partitions have no leader", offline)
 	case held > 0:

@@ -243,3 +243,12 @@ func TestABrokerThatIsDownIsNoImbalance(t *testing.T) {
 		t.Errorf("%+v, want %q", r.Checks[at], want)
 	}
 }
+
+func TestAnEmptyBrokerOfASmallClusterIsAnImbalance(t *testing.T) {
+	f := well()
+	f.Balance.CoefficientOfVariation.Value = 0.7
+	f.Balance.Brokers = []*adminv1.Load{{BrokerId: 1, Leaders: 2}, {BrokerId: 2, Leaders: 2}, {BrokerId: 3}}
+	if r := Judge(f); len(r.Findings) != 1 || r.Findings[0].Code != "LEADERS_UNBALANCED" {
+		t.Errorf("%+v", r.Findings)
+	}
+}

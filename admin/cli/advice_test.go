@@ -29,3 +29,14 @@ func TestNamesGiveTheTerminalNoOrders(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceReachesTheClusterAsTheCommandDid(t *testing.T) {
+	command := NewCommand()
+	if err := command.ParseFlags([]string{"--admin-addr=h:1", "--ca-file=my ca.pem", "--token-file=t"}); err != nil {
+		t.Fatal(err)
+	}
+	want := "see `ister admin verify --topic a --admin-addr h:1 --ca-file 'my ca.pem' --token-file t`"
+	if got := string(typed([]byte("see `verify --topic a`"), command)); got != want {
+		t.Errorf("got %s, expected %s", got, want)
+	}
+}

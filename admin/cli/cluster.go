@@ -175,7 +175,8 @@ an admitted node changes nothing and shows its id.`,
 				case r.GetDryRun():
 					fmt.Fprintf(w, "Dry run: the node at %s would be added as a learner; nothing was changed.\n", request.GetNodeAddr())
 				default:
-					fmt.Fprintf(w, "Added node %d as a learner.\nNext: cluster promote-node --node-id %d\n", r.GetNodeId(), r.GetNodeId())
+					fmt.Fprintf(w, "Added node %d as a learner.\nNext: `cluster promote-node --node-id %d`\n",
+						r.GetNodeId(), r.GetNodeId())
 				}
 			})
 		}),

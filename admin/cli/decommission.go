@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,13 +45,21 @@ moves. Until a broker is empty, --cancel takes it back.`,
 			if request.NodeIds, err = c.ids(c.args); err != nil {
 				return err
 			}
+			waits := waits && !request.GetDryRun() && !request.GetCancel()
+			anyBroker := c
+			if waits {
+				if anyBroker, err = c.toAllMembers(); err != nil {
+					return err
+				}
+				defer anyBroker.Close()
+			}
 			r, err := c.Cluster.Decommission(c.context, &request)
 			if err != nil {
 				return err
 			}
 			var waitErr error
-			if waits && !request.GetDryRun() && !request.GetCancel() {
-				r.Departures, waitErr = c.waitGone(r.GetDepartures())
+			if waits {
+				r.Departures, waitErr = anyBroker.waitGone(r.GetDepartures())
 			}
 			if err := c.print(r, func(w io.Writer) { printDepartures(w, &request, r) }); err != nil {
 				return err
@@ -83,6 +92,26 @@ func (c *call) ids(args []string) ([]int32, error) {
 	return out, nil
 }
 
+// toAllMembers is this call with a client that turns to the other members when the given brokers no longer answer.
+// A wait needs it when those may be the ones that leave. The caller closes it.
+func (c *call) toAllMembers() (*call, error) {
+	r, err := c.Cluster.ListMembers(c.context, &adminv1.ListMembersRequest{})
+	if err != nil {
+		return nil, err
+	}
+	wider := *c
+	wider.options.Endpoints = slices.Clone(c.options.Endpoints)
+	for _, m := range r.GetMembers() {
+		if _, err := client.ParseEndpoint(m.GetAdminAddress()); err == nil && !m.GetFenced() {
+			wider.options.Endpoints = append(wider.options.Endpoints, m.GetAdminAddress())
+		}
+	}
+	// The last attempt may meet the broker that has left, while the others still elect a controller.
+	wider.options.UnreachableFor = wider.options.RetryFor
+	wider.Client, err = client.New(wider.options)
+	return &wider, err
+}
+
 // waitGone follows nodes until all have left, and tells when something changes.
 func (c *call) waitGone(departures []*adminv1.Departure) ([]*adminv1.Departure, error) {
 	request := &adminv1.GetDecommissionRequest{}
@@ -93,22 +122,25 @@ func (c *call) waitGone(departures []*adminv1.Departure) ([]*adminv1.Departure, 
 	for {
 		left, words := false, []string{}
 		for _, d := range departures {
+			if !d.GetRemoved() && !d.GetLeaving() {
+				return departures, &client.Refusal{
+					Kind: adminv1.Refusal_PRECONDITION, Reason: "NODE_STATE_CONFLICT", Subject: number(d.GetNodeId()),
+					Message: fmt.Sprintf("broker %d stays: its removal was cancelled", d.GetNodeId()),
+					Advice:  "keep its machine, or repeat this command if the broker is to go after all",
+				}
+			}
 			left = left || !d.GetRemoved()
 			words = append(words, describeDeparture(d))
 		}
 		if line := strings.Join(words, "; "); line != said && c.output == formatTable {
 			said = line
-			fmt.Fprintln(c.stderr, line)
+			fmt.Fprintf(c.stderr, "%s\n", typed([]byte(line), c.command))
 		}
 		if !left {
 			return departures, nil
 		}
-		timer := time.NewTimer(departurePause)
-		select {
-		case <-timer.C:
-		case <-c.context.Done():
-			timer.Stop()
-			return departures, fmt.Errorf("the brokers have not left yet, and the controller goes on: %w", c.context.Err())
+		if err := c.pause(departurePause); err != nil {
+			return departures, fmt.Errorf("the brokers have not left yet, and the controller goes on: %w", err)
 		}
 		r, err := c.Cluster.GetDecommission(c.context, request)
 		var gone *client.Unreachable
@@ -126,10 +158,8 @@ func describeDeparture(d *adminv1.Departure) string {
 	switch {
 	case d.GetRemoved():
 		return fmt.Sprintf("node %d is removed", d.GetNodeId())
-	case !d.GetLeaving():
-		return fmt.Sprintf("node %d stays (%s)", d.GetNodeId(), lower(d.GetState()))
 	case len(d.GetBlockers()) > 0:
-		return fmt.Sprintf("node %d waits: %s", d.GetNodeId(), d.GetBlockers()[0].GetMessage())
+		return fmt.Sprintf("node %d waits: %s (see `cluster health`)", d.GetNodeId(), d.GetBlockers()[0].GetMessage())
 	}
 	return fmt.Sprintf("node %d is %s with %s", d.GetNodeId(), lower(d.GetState()), plural(int(d.GetReplicas()), "replica", "replicas"))
 }

@@ -30,7 +30,7 @@ With --placement-revision, exactly the plan that was shown is started, or none.`
 func (a *app) onboardingLook(use, short string) *cobra.Command {
 	var request adminv1.GetOnboardingRequest
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments,
+		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.GetOnboarding(c.context, &request)
 			if err != nil {
@@ -48,7 +48,7 @@ func (a *app) onboardingStep(step adminv1.OnboardRequest_Step, use, short string
 	request := adminv1.OnboardRequest{Step: step}
 	var waits bool
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments,
+		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.Onboard(c.context, &request)
 			if err != nil {
@@ -74,6 +74,10 @@ func (a *app) onboardingStep(step adminv1.OnboardRequest_Step, use, short string
 	return c
 }
 
+func requireNodeID(command *cobra.Command, _ []string) error {
+	return requireFlag(command, "node-id", "4")
+}
+
 func maxMovesFlag(c *cobra.Command, value *int32) {
 	c.Flags().Int32Var(value, "max-moves", 1, "moves of a batch, 1 to 5")
 }
@@ -97,6 +101,7 @@ func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 			step = "start"
 		}
 		fmt.Fprintf(w, "Next batch: %s; about %d more moves after it.\n", planSummary(r.GetPlan()), r.GetMoreMoves())
-		fmt.Fprintf(w, "Next: cluster onboarding %s --node-id %d --max-moves %d --placement-revision %d\n", step, r.GetNodeId(), maxMoves, r.GetPlan().GetPlacementRevision())
+		fmt.Fprintf(w, "Next: `cluster onboarding %s --node-id %d --max-moves %d --placement-revision %d`\n",
+			step, r.GetNodeId(), maxMoves, r.GetPlan().GetPlacementRevision())
 	}
 }

@@ -31,7 +31,7 @@ hand there is cluster decommission.`,
 func (a *app) scaleInLook(use, short string) *cobra.Command {
 	var request adminv1.GetScaleInRequest
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments,
+		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.GetScaleIn(c.context, &request)
 			if err != nil {
@@ -49,7 +49,7 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 	request := adminv1.TakeScaleInStepRequest{Step: step}
 	var waits bool
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments,
+		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.TakeScaleInStep(c.context, &request)
 			if err != nil {
@@ -64,7 +64,12 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 					return err
 				}
 			}
-			return c.print(r, func(w io.Writer) { printScaleIn(w, r) })
+			return c.print(r, func(w io.Writer) {
+				if step == adminv1.TakeScaleInStepRequest_CANCEL {
+					r.Blockers, r.NextCommand = nil, "" // The broker is to stay, so nothing stands in anybody's way.
+				}
+				printScaleIn(w, r)
+			})
 		}),
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the broker")
@@ -109,6 +114,6 @@ func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {
 		fmt.Fprintf(w, "Next batch: %s; %d more moves after it.\n", planSummary(r.GetPlan()), r.GetMoreMoves())
 	}
 	if r.GetNextCommand() != "" {
-		fmt.Fprintf(w, "Next: %s\n", r.GetNextCommand())
+		fmt.Fprintf(w, "Next: `%s`\n", r.GetNextCommand())
 	}
 }

@@ -93,6 +93,12 @@ command is fine, also after a failure.`,
 			if err != nil {
 				return err
 			}
+			if r.GetNodeId() == old[0] {
+				return &usageError{
+					message: fmt.Sprintf("--with: the broker there is broker %d itself", old[0]),
+					advice:  "start another one with --join", command: c.command.CommandPath(),
+				}
+			}
 			if added.GetDryRun() {
 				return c.print(r, func(w io.Writer) {
 					fmt.Fprintf(w, "Dry run: the broker at %s can be added, and then take the place of broker %d; nothing was changed.\n", added.GetNodeAddr(), old[0])
@@ -109,27 +115,30 @@ command is fine, also after a failure.`,
 
 // replace removes brokers once the new one can take what they hold.
 func (c *call) replace(old []int32, id int32, waits bool) error {
-	if slices.Contains(old, id) {
-		return &usageError{message: fmt.Sprintf("--with: the broker there is broker %d itself", id), advice: "start another one with --join", command: c.command.CommandPath()}
-	}
 	if err := c.follow(id, func(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTIVE && !m.GetFenced() }); err != nil {
 		return err
 	}
+	anyBroker, err := c.toAllMembers()
+	if err != nil {
+		return err
+	}
+	defer anyBroker.Close()
 	r, err := c.Cluster.Decommission(c.context, &adminv1.DecommissionRequest{NodeIds: old, Reason: fmt.Sprintf("replaced by broker %d", id)})
 	if err != nil {
 		return err
 	}
 	if waits {
-		if r.Departures, err = c.waitGone(r.GetDepartures()); err != nil {
+		if r.Departures, err = anyBroker.waitGone(r.GetDepartures()); err != nil {
 			return err
 		}
-		if err := c.waitInService(id); err != nil {
+		if err := anyBroker.waitInService(id); err != nil {
 			return err
 		}
 	}
 	return c.print(r, func(w io.Writer) {
 		if waits {
-			fmt.Fprintf(w, "Broker %d is in the place of broker %d%s. The old machine may go.\n", id, old[0], c.holdings(id))
+			fmt.Fprintf(w, "Broker %d is in the place of broker %d%s. The old machine may go.\n",
+				id, old[0], anyBroker.holdings(id))
 		} else {
 			fmt.Fprintf(w, "Broker %d takes the place of broker %d. `cluster decommission %d --wait` follows it to the end.\n", id, old[0], old[0])
 		}

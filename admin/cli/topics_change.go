@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 )
 
 func (a *app) topicsSetReplicationCommand() *cobra.Command {
@@ -175,7 +176,17 @@ would be lost.`,
 			if err != nil {
 				return err
 			}
-			return c.print(r, func(w io.Writer) { printRecovered(w, r) })
+			if err := c.print(r, func(w io.Writer) { printRecovered(w, request.GetName(), r) }); err != nil {
+				return err
+			}
+			if left := unrecovered(r); left > 0 && !r.GetDryRun() {
+				return &client.Refusal{
+					Kind: adminv1.Refusal_PRECONDITION, Reason: "UNCLEAN_ELECTION_REFUSED", Subject: request.GetName(),
+					Message: plural(left, "partition has", "partitions have") + " no leader yet",
+					Advice:  withoutCopies(request.GetName()),
+				}
+			}
+			return nil
 		}),
 	}
 	c.Flags().Int32SliceVar(&request.Partitions, "partition", nil, "only this partition; can be repeated (default: all without a leader)")
@@ -184,7 +195,23 @@ would be lost.`,
 	return c
 }
 
-func printRecovered(w io.Writer, r *adminv1.RecoverTopicResponse) {
+// unrecovered counts the partitions that stay without a leader.
+func unrecovered(r *adminv1.RecoverTopicResponse) (n int) {
+	for _, p := range r.GetPartitions() {
+		if p.GetError() != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// withoutCopies is the advice for a partition that cannot be recovered.
+func withoutCopies(topic string) string {
+	return "start a broker that holds a copy. If all copies of a partition are lost for ever, save what you need of " +
+		"the other partitions; then `topics delete " + topic + "` deletes the whole topic, and it can be created again"
+}
+
+func printRecovered(w io.Writer, topic string, r *adminv1.RecoverTopicResponse) {
 	if len(r.GetPartitions()) == 0 {
 		fmt.Fprintln(w, "Every partition has a leader: there is nothing to recover.")
 		return
@@ -203,7 +230,11 @@ func printRecovered(w io.Writer, r *adminv1.RecoverTopicResponse) {
 			fmt.Fprintf(w, "Partition %d stays without a leader: %s.\n", p.GetPartition(), p.GetError())
 		}
 	}
-	if r.GetDryRun() {
+	switch {
+	case !r.GetDryRun():
+	case unrecovered(r) == len(r.GetPartitions()):
+		fmt.Fprintf(w, "Dry run: nothing can be recovered.\nWhat to do: %s.\n", withoutCopies(topic))
+	default:
 		fmt.Fprintln(w, "Dry run: nothing was changed. To do it, give --accept-data-loss.")
 	}
 }

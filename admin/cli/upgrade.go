@@ -48,7 +48,7 @@ func printUpgrade(w io.Writer, r *adminv1.GetUpgradeResponse) {
 	case r.GetLevel() >= r.GetNewestLevel():
 		fmt.Fprintln(w, "The upgrade is finalized.")
 	case r.GetCommonLevel() >= r.GetNewestLevel():
-		fmt.Fprintln(w, "Next: cluster upgrade finalize")
+		fmt.Fprintln(w, "Next: `cluster upgrade finalize`")
 	default:
 		fmt.Fprintf(w, "Brokers that do not read level %d have to be upgraded first.\n", r.GetNewestLevel())
 	}

@@ -207,3 +207,18 @@ func commandWith(text, words string) string {
 	}
 	return ""
 }
+
+// onWord keeps what a command prints. The first time that it prints the word, the command waits for do.
+type onWord struct {
+	word string
+	do   func()
+	text bytes.Buffer
+	once sync.Once
+}
+
+func (w *onWord) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(w.word)) {
+		w.once.Do(w.do)
+	}
+	return w.text.Write(b)
+}

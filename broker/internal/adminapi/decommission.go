@@ -107,6 +107,13 @@ func departure(im *metadata.Image, quorum operation.QuorumView, id model.NodeID)
 	case c.Empty:
 		_, blockers := operation.SafeToRemove(im, id, quorum)
 		out.Blockers = findings(blockers)
+	case n.Fenced && c.LastCopy > 0:
+		// No unload is under way that could say so.
+		out.Blockers = findings([]placement.Finding{{
+			Code: refusal.NotEnoughReplicas, Severity: placement.SeverityError, Object: fmt.Sprintf("node %d", id),
+			Message: fmt.Sprintf("node %d holds the only in-sync copy of a partition and does not answer", id),
+			Remedy:  "start it again; if it is lost for ever, `cluster health` names the topics and what helps",
+		}})
 	case n.State == metadata.NodeDrained:
 		out.Blockers = findings([]placement.Finding{{
 			Code: refusal.NoPlacement, Severity: placement.SeverityError, Object: fmt.Sprintf("node %d", id),

@@ -1,16 +1,24 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/admin/adminv1"
 )
 
 // partitionsEvery is how often a consumer looks for partitions that were added. Somebody waits for their records.
@@ -18,6 +26,9 @@ const partitionsEvery = 5 * time.Second
 
 // quietMax ends --until-end where the last offsets of a partition hold no record, as after compaction.
 const quietMax = 5 * time.Second
+
+// fetchWait is how long a broker without records takes to say so. It does that several times within quietMax.
+const fetchWait = time.Second
 
 type consumeOptions struct {
 	from      string
@@ -46,22 +57,31 @@ goes on later where this command stopped.`,
   ister consume orders --from 2026-01-31T12:00:00Z --output json | jq .value`,
 		Args: oneArgument("TOPIC", "orders"),
 	}
-	c.Flags().StringVar(&o.from, "from", "earliest", "where to begin: earliest, latest, an offset, a time, or -N for the last N of each partition")
+	c.Flags().StringVar(&o.from, "from", "earliest",
+		"where to begin: earliest, latest, an offset, a time, an age (15m), or -N for the last N of each partition")
 	c.Flags().StringVarP(&o.group, "group", "g", "", "read as a member of this consumer group; --from counts where it has committed nothing")
 	c.Flags().Int32Var(&o.partition, "partition", -1, "read this partition only (default: all)")
 	c.Flags().IntVarP(&o.count, "count", "n", 0, "end after so many records (default: no bound)")
 	c.Flags().BoolVarP(&o.untilEnd, "until-end", "e", false, "end when everything was printed that is there now")
 	c.Flags().StringVarP(&o.format, "format", "f", lineFormat, "how a record is printed")
-	c.MarkFlagsMutuallyExclusive("group", "partition")
-	c.MarkFlagsMutuallyExclusive("group", "until-end")
 	c.RunE = a.run(func(c *call) error { return c.consume(o) })
 	return c
 }
 
 func (c *call) consume(o consumeOptions) error {
-	start, err := parseStart(o.from)
+	if o.count < 0 {
+		return c.wrong("--count", strconv.Itoa(o.count), "0 or more")
+	}
+	if o.group != "" && (o.untilEnd || o.partition >= 0) {
+		return &usageError{
+			message: "--group goes with neither --partition nor --until-end: the group says who reads which partition",
+			advice:  "leave one of them out; --count ends a member of a group", command: c.command.CommandPath(),
+		}
+	}
+	start, err := parseStart(o.from, c.started)
 	if err != nil {
-		return c.wrong("--from", fmt.Sprintf("%q", o.from), "earliest, latest, an offset, -N, or a time such as 2026-01-31T12:00:00Z")
+		return c.wrong("--from", fmt.Sprintf("%q", o.from),
+			"earliest, latest, an offset, -N, an age such as 15m, or a time such as 2026-01-31T12:00:00Z")
 	}
 	formatter, err := kgo.NewRecordFormatter(o.format)
 	if err != nil {
@@ -74,9 +94,10 @@ func (c *call) consume(o consumeOptions) error {
 	if err := c.checkPartition(t, o.partition); err != nil {
 		return err
 	}
+	heard := &fetchAnswers{}
 	options := []kgo.Opt{
 		kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(start), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.MetadataMaxAge(partitionsEvery),
+		kgo.MetadataMaxAge(partitionsEvery), kgo.FetchMaxWait(fetchWait), kgo.WithHooks(heard),
 	}
 	topic := t.topic.GetKafkaName()
 	switch {
@@ -92,7 +113,7 @@ func (c *call) consume(o consumeOptions) error {
 		return err
 	}
 	defer client.Close()
-	p := &printer{c: c, client: client, left: o.count, print: func(r *kgo.Record) error {
+	p := &printer{client: client, topic: topic, heard: heard, left: o.count, print: func(r *kgo.Record) error {
 		_, err := c.stdout.Write(formatter.AppendRecord(nil, r))
 		return err
 	}}
@@ -102,7 +123,8 @@ func (c *call) consume(o consumeOptions) error {
 		p.print = func(r *kgo.Record) error { return encoder.Encode(consumedOf(r)) }
 	}
 	if o.untilEnd {
-		if p.ends, err = endsOf(c.context, kadm.NewClient(client), topic, o.partition); err != nil {
+		p.patience = c.patience()
+		if p.ends, err = endsOf(c.context, kadm.NewClient(client), t.topic, o.partition); err != nil {
 			return err
 		}
 	}
@@ -118,7 +140,7 @@ func (c *call) consume(o consumeOptions) error {
 }
 
 // parseStart reads --from.
-func parseStart(text string) (kgo.Offset, error) {
+func parseStart(text string, now time.Time) (kgo.Offset, error) {
 	offset := kgo.NewOffset()
 	switch text {
 	case "earliest":
@@ -132,53 +154,59 @@ func parseStart(text string) (kgo.Offset, error) {
 		}
 		return offset.At(n), nil
 	}
+	if age, err := time.ParseDuration(text); err == nil {
+		return offset.AfterMilli(now.Add(-age.Abs()).UnixMilli()), nil
+	}
 	at, err := time.Parse(time.RFC3339, text)
 	return offset.AfterMilli(at.UnixMilli()), err
 }
 
 // endsOf are the offsets at which there is nothing to print for now, by partition. Empty partitions are
 // left out.
-func endsOf(ctx context.Context, admin *kadm.Client, topic string, only int32) (map[int32]int64, error) {
-	starts, err := admin.ListStartOffsets(ctx, topic)
-	if err == nil {
-		err = starts.Error()
-	}
-	if err != nil {
-		return nil, err
-	}
-	ends, err := admin.ListCommittedOffsets(ctx, topic)
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
+func endsOf(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
+	name := topic.GetKafkaName()
+	// Both calls give what they have when some partitions fail. Only those that are to be read matter.
+	starts, startsErr := admin.ListStartOffsets(ctx, name)
+	ends, endsErr := admin.ListCommittedOffsets(ctx, name)
+	if err := errors.Join(startsErr, endsErr); isDenied(err) || errors.Is(err, context.Canceled) {
 		return nil, err
 	}
 	out := map[int32]int64{}
-	ends.Each(func(end kadm.ListedOffset) {
-		start, _ := starts.Lookup(topic, end.Partition)
-		if end.Offset > start.Offset && (only < 0 || only == end.Partition) {
-			out[end.Partition] = end.Offset
+	for partition := range topic.GetPartitionCount() {
+		if only >= 0 && partition != only {
+			continue
 		}
-	})
+		start, hasStart := starts.Lookup(name, partition)
+		end, hasEnd := ends.Lookup(name, partition)
+		if !hasStart || !hasEnd || start.Err != nil || end.Err != nil {
+			cause := cmp.Or(start.Err, end.Err, startsErr, endsErr, errors.New("no broker lists it"))
+			return nil, notServed(fmt.Errorf("the end of partition %d is not known: %w", partition, cause))
+		}
+		if end.Offset > start.Offset {
+			out[partition] = end.Offset
+		}
+	}
 	return out, nil
 }
 
 // printer prints records until there is a reason to stop.
 type printer struct {
-	c      *call
-	client *kgo.Client
-	print  func(*kgo.Record) error
-	left   int             // records still to print; 0: no bound
-	ends   map[int32]int64 // partitions that are not read to their end; nil: go on for ever
+	topic    string
+	heard    *fetchAnswers
+	patience time.Duration // how long a leader may be silent while an end is awaited
+	client   *kgo.Client
+	print    func(*kgo.Record) error
+	left     int             // records still to print; 0: no bound
+	ends     map[int32]int64 // partitions that are not read to their end; nil: go on for ever
 }
 
 func (p *printer) run(ctx context.Context) error {
 	for p.ends == nil || len(p.ends) > 0 {
-		fetches, quiet := p.poll(ctx)
-		if ctx.Err() != nil || quiet {
+		fetches, err := p.poll(ctx)
+		if ctx.Err() != nil {
 			return nil // an interrupt is how this command is ended
 		}
-		if err := fetches.Err(); err != nil {
+		if err != nil {
 			return err
 		}
 		for _, r := range fetches.Records() {
@@ -200,15 +228,56 @@ func (p *printer) run(ctx context.Context) error {
 	return nil
 }
 
-// poll waits for records. quiet: none came in quietMax, though an end is awaited.
-func (p *printer) poll(ctx context.Context) (fetches kgo.Fetches, quiet bool) {
+// poll waits for records. When an end is awaited and none come, a partition is at its end only if its leader still
+// answers: silence says nothing about what is left.
+func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
 	if p.ends == nil {
-		return p.client.PollFetches(ctx), false
+		fetches := p.client.PollFetches(ctx)
+		return fetches, fetches.Err()
 	}
-	bounded, cancel := context.WithTimeout(ctx, quietMax)
-	defer cancel()
-	fetches = p.client.PollFetches(bounded)
-	return fetches, bounded.Err() != nil && fetches.NumRecords() == 0
+	for waited := time.Duration(0); len(p.ends) > 0; waited += quietMax {
+		if waited >= p.patience {
+			first := slices.Min(slices.Collect(maps.Keys(p.ends)))
+			return nil, notServed(fmt.Errorf("partition %d was not read to its end: its leader does not answer", first))
+		}
+		p.heard.take()
+		bounded, cancel := context.WithTimeout(ctx, quietMax)
+		fetches := p.client.PollFetches(bounded)
+		cancel()
+		if !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			return fetches, fetches.Err()
+		}
+		answers := p.heard.take()
+		maps.DeleteFunc(p.ends, func(partition int32, _ int64) bool {
+			leader, _, err := p.client.PartitionLeader(p.topic, partition)
+			return err == nil && answers[leader] > 1 // The first answer may be to a fetch without this partition.
+		})
+	}
+	return nil, nil
+}
+
+// fetchAnswers counts the fetches that each broker has answered.
+type fetchAnswers struct {
+	mu       sync.Mutex // guards byBroker
+	byBroker map[int32]int
+}
+
+// OnBrokerE2E implements kgo.HookBrokerE2E.
+func (f *fetchAnswers) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, exchange kgo.BrokerE2E) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byBroker != nil && key == kmsg.Fetch.Int16() && exchange.Err() == nil {
+		f.byBroker[broker.NodeID]++
+	}
+}
+
+// take returns the counts since it was last called.
+func (f *fetchAnswers) take() map[int32]int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken := f.byBroker
+	f.byBroker = map[int32]int{}
+	return taken
 }
 
 // consumed is a record as JSON.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -134,6 +135,9 @@ func noArguments(command *cobra.Command, args []string) error {
 		if command.Flags().Lookup(name) != nil {
 			out.advice = fmt.Sprintf("did you mean --%s %s?", name, args[0])
 		}
+	}
+	if _, err := time.ParseDuration(args[0]); err == nil && command.Flags().Changed("watch") {
+		out.advice = fmt.Sprintf("did you mean --watch=%s?", args[0])
 	}
 	return out
 }

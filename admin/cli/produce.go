@@ -1,20 +1,36 @@
 package cli
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
 )
 
 const lineFormat = `%v\n`
+
+// The Kafka client takes no bound on a batch outside of these.
+const (
+	batchBytesMin = 512
+	batchBytesMax = 64 << 20
+)
+
+var errMisfit = errors.New("does not fit --format")
+
+// plainLine matches a format for one line of keys and values, without sizes or encodings.
+var plainLine = regexp.MustCompile(`^(%[kv]|\\t|[^%\\{\n])*\\n$`)
 
 type produceOptions struct {
 	key         string
@@ -68,7 +84,9 @@ func (c *call) produce(o produceOptions) error {
 	if f, ok := input.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprintln(c.stderr, "Write a record on each line; end with Ctrl-D.")
 	}
-	reader, err := kgo.NewRecordReader(&lastLine{in: input}, o.format)
+	ctx, stop := context.WithCancelCause(c.command.Context())
+	defer stop(nil)
+	reader, err := kgo.NewRecordReader(&lastLine{in: interruptible(ctx, input)}, o.format)
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%k:%v\\n'")
 	}
@@ -80,6 +98,9 @@ func (c *call) produce(o produceOptions) error {
 		return err
 	}
 	options := []kgo.Opt{kgo.DefaultProduceTopic(t.topic.GetKafkaName()), kgo.ProducerBatchCompression(codecs[o.compression]), kgo.RecordDeliveryTimeout(c.patience())}
+	if most, err := strconv.Atoi(t.topic.GetConfig()["max.message.bytes"]); err == nil {
+		options = append(options, kgo.ProducerBatchMaxBytes(int32(min(max(most, batchBytesMin), batchBytesMax))))
+	}
 	if o.partition >= 0 {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -88,15 +109,20 @@ func (c *call) produce(o produceOptions) error {
 		return err
 	}
 	defer client.Close()
-	written, err := c.send(client, reader, func(r *kgo.Record) {
+	written, err := send(ctx, stop, client, func() (*kgo.Record, error) {
+		r, err := readRecord(reader, o.format)
+		if err != nil {
+			return nil, err
+		}
 		if o.key != "" {
 			r.Key = []byte(o.key)
 		}
 		r.Headers = append(r.Headers, headers...)
 		r.Partition = max(o.partition, 0)
+		return r, nil
 	})
 	if err != nil {
-		return fmt.Errorf("%d records were acknowledged, then: %w", written, err)
+		return c.stoppedAfter(written, t, err)
 	}
 	return c.printPlain(produced{Topic: t.topic.GetName(), Records: written}, func(w io.Writer) {
 		fmt.Fprintf(w, "Wrote %s to %s.\n", plural(written, "record", "records"), t.topic.GetName())
@@ -109,37 +135,72 @@ func (c *call) patience() time.Duration {
 	return max(time.Until(deadline), time.Second)
 }
 
-// send writes all that the reader has, as fast as the brokers acknowledge. It stops at the first record
-// that failed, and returns how many were acknowledged. Input may take longer than --timeout to come.
-func (c *call) send(client *kgo.Client, reader *kgo.RecordReader, complete func(*kgo.Record)) (int, error) {
-	ctx, stop := context.WithCancelCause(c.command.Context())
-	defer stop(nil)
-	var mu sync.Mutex // guards written
-	written := 0
-	for ctx.Err() == nil {
-		r, err := reader.ReadRecord()
-		if errors.Is(err, io.EOF) {
-			break
-		}
+// interruptible is the input, with reads that end when ctx does. Nothing can end a read of a terminal, so the
+// goroutine that waits in one ends with the input or with the process.
+func interruptible(ctx context.Context, input io.Reader) io.Reader {
+	out, in := io.Pipe()
+	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(in, input)
+		in.CloseWithError(err)
+	}()
+	return out
+}
+
+// readRecord reads the next record. The reader looks for a missing separator in the following lines too, and would
+// make one record of them.
+func readRecord(reader *kgo.RecordReader, format string) (*kgo.Record, error) {
+	r, err := reader.ReadRecord()
+	if err != nil {
+		return nil, err
+	}
+	if (bytes.ContainsRune(r.Key, '\n') || bytes.ContainsRune(r.Value, '\n')) && plainLine.MatchString(format) {
+		return nil, errors.New("a separator is missing")
+	}
+	return r, nil
+}
+
+// send writes all records that next gives, and returns how many were acknowledged. It calls stop for the first one
+// that fails. When the input does not fit, all records before that place are still written.
+func send(ctx context.Context, stop func(error), client *kgo.Client, next func() (*kgo.Record, error)) (int, error) {
+	var written atomic.Int64
+	var misfit error
+	for number := 1; ctx.Err() == nil; number++ {
+		r, err := next()
 		if err != nil {
-			stop(fmt.Errorf("the input does not fit --format: %w", err))
+			if !errors.Is(err, io.EOF) {
+				misfit = fmt.Errorf("record %d of the input %w: %w", number, errMisfit, err)
+			}
 			break
 		}
-		complete(r)
 		client.Produce(ctx, r, func(_ *kgo.Record, err error) {
 			if err != nil {
 				stop(err)
 				return
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			written++
+			written.Add(1)
 		})
 	}
-	_ = client.Flush(ctx) // what is left fails its record, which stops
-	mu.Lock()
-	defer mu.Unlock()
-	return written, context.Cause(ctx)
+	_ = client.Flush(ctx) // It fails only when ctx has ended, whose cause is returned.
+	return int(written.Load()), cmp.Or(context.Cause(ctx), misfit)
+}
+
+// stoppedAfter says why not all records were written, and what helps.
+func (c *call) stoppedAfter(written int, t target, err error) error {
+	if interrupt := c.command.Context().Err(); interrupt != nil {
+		err = interrupt
+	}
+	err = fmt.Errorf("stopped after %s acknowledged: %w", plural(written, "record was", "records were"), err)
+	switch {
+	case errors.Is(err, errMisfit):
+		return &usageError{message: err.Error(), advice: "correct the input or --format, and go on from that record"}
+	case errors.Is(err, kerr.MessageTooLarge):
+		advice := "`topics alter " + t.topic.GetName() + " --config max.message.bytes=BYTES` allows larger records"
+		return &usageError{message: err.Error(), advice: advice}
+	case errors.Is(err, kgo.ErrRecordTimeout):
+		return notServed(err)
+	}
+	return err
 }
 
 func (c *call) headers(pairs []string) ([]kgo.RecordHeader, error) {

@@ -42,6 +42,13 @@ type target struct {
 // target looks the topic up by its full name or by the one that Kafka clients use.
 func (c *call) target(name string) (target, error) {
 	found, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: fullName(name)})
+	if client.AsRefusal(err) != nil && strings.Contains(name, ".") && !strings.HasPrefix(name, "/") {
+		// The dot may belong to the name of a topic in the default namespace, such as orders.v1.
+		dotted, dottedErr := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: name})
+		if dottedErr == nil {
+			found, err = dotted, nil
+		}
+	}
 	if err != nil {
 		return target{}, err
 	}
@@ -108,4 +115,12 @@ func (c *call) checkPartition(t target, partition int32) error {
 
 func (c *call) wrong(flag, got, expected string) error {
 	return &usageError{message: flag + ": got " + got + ", expected " + expected, advice: "correct " + flag, command: c.command.CommandPath()}
+}
+
+// notServed is the error for partitions whose leader does not answer, or that have none.
+func notServed(err error) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_UNAVAILABLE, Reason: "UNREACHABLE", Message: err.Error(),
+		Advice: "`cluster health` names the brokers that are down, and the partitions without a leader",
+	}
 }

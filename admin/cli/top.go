@@ -30,6 +30,12 @@ Rates are those between two looks, so the first has none.`,
 			if every <= 0 {
 				return &usageError{message: fmt.Sprintf("--every: got %s, expected more than 0", every), advice: "give a time such as 2s", command: command.CommandPath()}
 			}
+			if looks < 0 {
+				return &usageError{
+					message: fmt.Sprintf("--looks: got %d, expected 0 or more", looks),
+					advice:  "correct --looks", command: command.CommandPath(),
+				}
+			}
 			before := map[int32]traffic{}
 			left := looks
 			show := a.run(func(c *call) error {

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/ister-mq/ister/admin/cli"
 )
 
 // In these tests a person knows nothing and types what the last answer advises. Each was once a circle, or an
@@ -62,5 +64,77 @@ func TestTwoVotersOfThreeBrokersAreNotHealthy(t *testing.T) {
 	c.healthy()
 	if out := c.do("ister admin cluster status"); !strings.Contains(out, "Voters:            2, 3, 4") {
 		t.Errorf("broker 4 does not vote:\n%s", out)
+	}
+}
+
+// The command line knows one broker only, and that one is to go. The wait ended with an error when it had gone.
+func TestTheBrokerThatIsAskedCanBeReplaced(t *testing.T) {
+	c := newCrew(t, 3)
+	c.do("ister admin topics create orders --partitions 4")
+	line := "admin brokers replace 1 --wait --with " + c.waiting().admin + " --admin-addr " + c.brokers[0].admin
+	out := &onWord{word: "node 1 is", do: c.brokers[0].stop}
+	status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), out, out)
+	if status != 0 || !strings.Contains(out.text.String(), "The old machine may go") {
+		t.Fatalf("status %d:\n%s", status, &out.text)
+	}
+	c.healthy()
+}
+
+// A removal is cancelled while somebody waits for it. The wait went on for an hour.
+func TestAWaitEndsWhenTheRemovalIsCancelled(t *testing.T) {
+	c := newCrew(t, 3)
+	c.do("ister admin topics create single --partitions 3 --replication-factor 1")
+	c.brokers[2].stop() // It has the only copy of a partition, so it cannot leave.
+	c.advised("ister admin cluster health", "replace 3")
+	out := &onWord{word: "node 3 waits", do: func() { c.do("ister admin brokers remove 3 --cancel") }}
+	const line = "admin brokers remove 3 --wait --timeout 1m"
+	status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), out, out)
+	if status != 4 || !strings.Contains(out.text.String(), "was cancelled") {
+		t.Errorf("status %d:\n%s", status, &out.text)
+	}
+}
+
+// A disk is lost with the only copy of a partition. Health advised to recover the topic, which did nothing and
+// exited with 0, and the broker never left.
+func TestLostOnlyCopyEndsWithoutItsTopic(t *testing.T) {
+	c := newCrew(t, 3)
+	c.do("ister admin topics create single --partitions 3 --replication-factor 1")
+	c.brokers[2].loseDisk(t)
+	c.waiting()
+	replace := c.advised("ister admin cluster health", "brokers replace 3 --with 127")
+	c.do(strings.TrimSuffix(replace, " --wait"))
+	plan := c.do(c.advised("ister admin cluster health", "topics recover /default/single"))
+	if out, status := c.try("ister admin topics recover single --accept-data-loss"); status != 4 {
+		t.Fatalf("nothing was recovered, and the status is %d:\n%s", status, out)
+	}
+	left := 0
+	for _, partition := range []string{"0", "1", "2"} {
+		if _, status := c.try("ister consume single --until-end --partition " + partition); status == 0 {
+			left++
+		}
+	}
+	if left != 2 {
+		t.Errorf("%d partitions can be saved, expected 2", left)
+	}
+	c.do(commandWith(plan, "topics delete"))
+	c.do(replace)
+	c.healthy()
+}
+
+// The majority is lost. Health advised a command that needs the majority.
+func TestAdviceWithoutAControllerNeedsNone(t *testing.T) {
+	c := newCrew(t, 3)
+	c.brokers[1].loseDisk(t)
+	c.brokers[2].loseDisk(t)
+	out := ""
+	c.until("the controller is missed", func() bool {
+		out, _ = c.quiet("ister admin cluster health")
+		return strings.Contains(out, "sees no controller")
+	})
+	if commandWith(out, "cluster recover") == "" {
+		t.Fatalf("nothing helps when the voters are lost for ever:\n%s", out)
+	}
+	for _, advised := range quoted.FindAllStringSubmatch(out, -1) {
+		c.until(advised[1]+" works", func() bool { _, status := c.quiet(advised[1]); return status == 0 })
 	}
 }

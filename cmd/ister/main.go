@@ -51,7 +51,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return broker.ExitFault
 	}
 	// A broker ends with its own exit status; what is left is wrong usage.
-	fmt.Fprintf(stderr, "Error: %v\nWhat to do: see %s --help\n", err, command.CommandPath())
+	advice := "see " + command.CommandPath() + " --help"
+	if meant, _, _ := cli.NewCommand().Find(args); command == root && meant.HasParent() {
+		advice = "did you mean ister " + meant.CommandPath() + "?"
+	}
+	fmt.Fprintf(stderr, "Error: %v\nWhat to do: %s\n", err, advice)
 	return broker.ExitUsage
 }
 

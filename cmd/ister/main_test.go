@@ -104,3 +104,12 @@ func TestScenarioHelpNamesWhatIsTyped(t *testing.T) {
 		t.Errorf("status %d: %s%s", status, out.String(), errOut.String())
 	}
 }
+
+// Other brokers have their commands for topics at the top.
+func TestACommandOfAdminIsFoundFromTheTop(t *testing.T) {
+	var out bytes.Buffer
+	status := run(t.Context(), []string{"topics", "list"}, &out, &out)
+	if status != 2 || !strings.Contains(out.String(), "ister admin topics list") {
+		t.Errorf("status %d: %s", status, &out)
+	}
+}

@@ -2,9 +2,12 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/broker"
@@ -60,9 +63,22 @@ func TestRecordsFromAShell(t *testing.T) {
 		{"produce orders --partition 7", "x\n", 2, "expected 0 to 0"},
 		{"produce orders --header x", "x\n", 2, "expected name=value"},
 		{"produce orders --compression best", "x\n", 2, "expected none, gzip"},
-		{"produce orders --format %k:%v\\n", "no colon\n", 1, "does not fit --format"},
+		{"produce orders --format %k:%v\\n", "no colon\n", 2, "does not fit --format"},
 		{"consume orders --from yesterday", "", 2, "expected earliest"},
 		{"consume orders --format %Q", "", 2, "--format"},
+		{"admin topics create orders.v1", "", 0, "Created /default/orders.v1"},
+		{"produce orders.v1 --format %k:%v\\n", "a:1\nno colon\nb:2\n", 2, "after 1 record was acknowledged: record 2"},
+		{"consume orders.v1 -e --from 1h --format [%k]", "", 0, "[a]"},
+		{"admin namespaces create shop", "", 0, "Created"},
+		{"admin topics create /shop/orders --config max.message.bytes=3000000", "", 0, "Created"},
+		{"produce shop.orders", strings.Repeat(longest, 40), 0, "Wrote 1 record to /shop/orders."},
+		{"produce orders", strings.Repeat(longest, 40), 2, "--config max.message.bytes="},
+		{"consume orders -e -n -1", "", 2, "--count"},
+		{"consume orders -e --group g", "", 2, "--group"},
+		{"admin topics alter orders --config retention.m=1", "", 2, "did you mean retention.ms?"},
+		{"admin topics list --watch 5s", "", 2, "did you mean --watch=5s?"},
+		{"admin cluster scale-in status", "", 2, "missing flag --node-id"},
+		{"top -n -1", "", 2, "--looks"},
 		{"consume", "", 2, "missing argument TOPIC"},
 	} {
 		var out, errOut bytes.Buffer
@@ -79,5 +95,48 @@ func TestRecordsFromAShell(t *testing.T) {
 		if strings.Contains(c.command, "json") && !json.Valid(out.Bytes()) {
 			t.Errorf("%s: not JSON: %s", c.command, out.String())
 		}
+	}
+}
+
+func TestInterruptEndsAProducerThatWaitsForInput(t *testing.T) {
+	c := newCrew(t, 1)
+	c.do("ister admin topics create orders")
+	input, keyboard := io.Pipe()
+	defer keyboard.Close()
+	root := newCommand()
+	root.SetIn(input)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ended := make(chan int, 1)
+	go func() { ended <- cli.Execute(ctx, root, []string{"produce", "orders"}, io.Discard, io.Discard) }()
+	if _, err := io.WriteString(keyboard, "hello\n"); err != nil {
+		t.Fatal(err)
+	}
+	c.do("ister consume orders -n 1")
+	interrupt()
+	select {
+	case status := <-ended:
+		if status != cli.ExitInterrupted {
+			t.Errorf("the status is %d", status)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("it still waits for input")
+	}
+}
+
+// The broker stops when the first record is printed. There are more records than a consumer fetches ahead.
+func TestASilentBrokerIsNotTheEndOfATopic(t *testing.T) {
+	c := newCrew(t, 1)
+	c.do("ister admin topics create orders")
+	root := newCommand()
+	root.SetIn(strings.NewReader(strings.Repeat(strings.Repeat("x", 600_000)+"\n", 10)))
+	if status := cli.Execute(t.Context(), root, []string{"produce", "orders"}, io.Discard, t.Output()); status != 0 {
+		t.Fatalf("the status is %d", status)
+	}
+	c.do("ister consume orders -e --from latest") // A broker that answers without records is at the end.
+	out := &onWord{word: "0;", do: c.brokers[0].stop}
+	status := cli.Execute(t.Context(), newCommand(), strings.Fields("consume orders -e -f %o; --timeout 5s"), out, out)
+	if status != cli.ExitUnavailable || !strings.Contains(out.text.String(), "not read to its end") {
+		t.Errorf("status %d: %s", status, &out.text)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/spelling"
 )
 
 // ConfigType is the type of a topic setting, by Kafka's names.
@@ -148,12 +149,23 @@ func CheckConfig(config map[string]string) error {
 	return nil
 }
 
+// typosMax is by how many letters a name may differ from the setting that is suggested for it.
+const typosMax = 3
+
 func errUnknownSetting(name string) error {
 	if instead, ok := formerSettings[name]; ok {
 		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q was removed from Kafka with version 4", name), instead)
 	}
-	return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name),
-		"use one of "+strings.Join(settingNames, ", "))
+	advice, least := "use one of "+strings.Join(settingNames, ", "), typosMax+1
+	for _, known := range settingNames {
+		if len(name) > len(known)+typosMax {
+			continue // Clients choose the name, and a long one is costly to compare.
+		}
+		if typos := spelling.Distance(name, known); typos < least {
+			advice, least = "did you mean "+known+"?", typos
+		}
+	}
+	return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name), advice)
 }
 
 // Setting is the value in force and whether it was set explicitly.

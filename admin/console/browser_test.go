@@ -19,9 +19,12 @@ import (
 // clickable names the cluster for the process that clicks; scenarios set it for their commands.
 const clickable = "SCENARIO_ADMIN"
 
+// waitingBrokers names two new brokers for it. The outer test starts them, since they must run until the verdict.
+const waitingBrokers = "WAITING_BROKERS"
+
 const binaries = "../../bin"
 
-// TestScalingByClicks adds a broker, balances, drains another and removes it, all by clicking, while a
+// TestScalingByClicks adds a broker, drains and removes another, and replaces a third, all by clicking, while a
 // scenario writes and reads. The scenario's verdict is the test's: nothing lost, doubled or out of order. The
 // scenario runs this same test as its command, which then finds a cluster and clicks.
 func TestScalingByClicks(t *testing.T) {
@@ -33,7 +36,8 @@ func TestScalingByClicks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	during := fmt.Sprintf("%s -test.run '^%s$' -test.v -test.timeout 4m", myself, t.Name())
+	during := fmt.Sprintf("%s=%s,%s %s -test.run '^%s$' -test.v -test.timeout 4m",
+		waitingBrokers, startWaiting(t), startWaiting(t), myself, t.Name())
 	runs := t.TempDir()
 	run := exec.Command(binaries+"/scenario", "run", "delivery-check", "--ister-bin", binaries+"/ister", "--runs-dir", runs, "--quiet",
 		"--param", "during="+during, "--param", "within=4m")
@@ -53,25 +57,35 @@ func scaleByClicks(t *testing.T, endpoint string) {
 		p.ui = "http://" + p.ui
 	}
 	p.browser.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1100, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
-	address := startWaiting(t)
+	address, replacement, _ := strings.Cut(os.Getenv(waitingBrokers), ",")
 
 	p.goTo("#/brokers")
 	p.click("Add a broker")
 	p.write("address", address)
+	p.see("ister admin brokers add " + address)
 	p.click("Add it")
-	p.see("Balance the brokers")
-	p.picture("plan")
-	p.click("Start")
-	p.see("succeeded")
+	p.waitFor("the balance", `/rebalance.*succeeded/.test(document.body.innerText)`)
+
+	p.click("Set the speed")
+	p.write("speed", "500")
+	p.see("ister admin cluster moves throttle 500MiB")
+	p.click("Set it")
+	p.click("Set the speed")
+	p.see("ister admin cluster moves throttle 500MiB") // The dialog begins with what the cluster says.
+	p.click("Cancel")
+	p.waitFor("the link for keyboards to stay on the page", `(document.querySelector(".skip").click(),
+		location.hash === "#/operations" && document.activeElement.id === "content")`)
 
 	p.goTo("#/")
 	p.see("4 of 4 brokers run")
+	p.see("3 of 3 voters are alive") // As after brokers add: a fourth voter would be of no use.
 	p.waitFor("the traffic", `document.querySelector(".tiles")`)
 	p.picture("overview")
 
 	p.goTo("#/brokers/2")
 	p.click("Drain")
 	p.see("Drain broker 2")
+	p.picture("plan")
 	p.click("Drain it")
 	p.see("It is safe to remove")
 	p.picture("removal")
@@ -79,6 +93,14 @@ func scaleByClicks(t *testing.T, endpoint string) {
 	p.click("Remove it")
 	p.see("Add a broker")
 	p.browser.Evaluate(`location.origin + "/ui/"`, &p.ui) // the removed broker may have served the page
+	p.goTo("#/")
+	p.see("3 of 3 brokers run")
+
+	p.goTo("#/brokers/3")
+	p.click("Replace")
+	p.write("address", replacement)
+	p.click("Replace it")
+	p.see("unload 3")
 	p.goTo("#/")
 	p.see("3 of 3 brokers run")
 
@@ -176,6 +198,7 @@ func (p *person) write(field, text string) {
 	p.waitFor("the field "+field, fmt.Sprintf(`(() => {
 		const input = document.querySelector("[name=" + %q + "]");
 		if (input) input.value = %q;
+		input?.dispatchEvent(new Event("input", {bubbles: true}));
 		return input;
 	})()`, field, text))
 }

@@ -9,6 +9,7 @@ const methods = {
   addBroker: "Cluster/AddNode", promote: "Cluster/PromoteNode", transfer: "Cluster/TransferLeadership", remove: "Cluster/RemoveNode",
   createTopic: "Topics/CreateTopic", addPartitions: "Topics/AddPartitions", alterTopic: "Topics/AlterTopic", deleteTopic: "Topics/DeleteTopic",
   resetOffsets: "Groups/ResetOffsets", deleteGroup: "Groups/DeleteGroup", cancelOperation: "Operations/CancelOperation",
+  replaceBroker: "Cluster/Decommission", throttle: "Operations/ThrottleMoves", keepVoters: "Cluster/SetVoters",
 };
 
 export function may(access, action) {

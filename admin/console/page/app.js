@@ -79,6 +79,11 @@ document.addEventListener("click", (event) => {
   const target = event.target.closest("button[data-do]");
   if (target) run(target);
 });
+// The address names the page, so following this link would leave the page.
+document.querySelector(".skip").addEventListener("click", (event) => {
+  event.preventDefault();
+  document.getElementById("content").focus();
+});
 document.addEventListener("submit", (event) => {
   if (!event.target.dataset.do) return; // a dialog's own form
   event.preventDefault();

@@ -1,12 +1,10 @@
 // Brokers: add one, take one away, and balance what they hold.
 import { call, Refused } from "./api.js";
-import { blockers, closeSteps, confirm, field, refusal, steps } from "./dialog.js";
+import { blockers, closeSteps, confirm, field, refusal, shellWord, steps } from "./dialog.js";
 import { button, bytes, element, isKnown, link, number, pill, table, word } from "./dom.js";
 import { propose } from "./plan.js";
 
 export const title = "Brokers";
-
-const votersUsual = 5; // more voters make each change slower and save nobody
 
 // load asks what stands in the way of removing the broker that is looked at.
 export async function load(id) {
@@ -29,12 +27,14 @@ export function view(state, data, id) {
     element("div", { class: "card" }, table("", ["broker", "address", "state", "role", "#leads", "#copies", "#data", "#disk free", "version"],
       (state.brokers || []).map((b) => [link("brokers/" + b.broker_id, String(b.broker_id)), b.endpoints.kafka, condition(b), role(b), number(b.leaders), number(b.replicas), bytes(b.bytes), room(nodes.get(b.broker_id)), b.version]),
       "Not known: the controller does not answer.")),
-    state.health.findings.filter((f) => f.code === "BROKER_NOT_ADDED").flatMap((f) => f.objects || [f.object]).map((object) => {
-      const address = object.replace("broker at ", "");
-      return element("p", { class: "card", "data-key": address }, `A broker at ${address} waits to be added. `, button("Add it", "addBroker", { address }));
-    }),
+    waiting(state).map((address) => element("p", { class: "card", "data-key": address },
+      `A broker at ${address} waits to be added. `, button("Add it", "addBroker", { address }))),
   ];
 }
+
+// waiting are the admin addresses of the brokers that wait to be added.
+const waiting = (state) => state.health.findings.filter((f) => f.code === "BROKER_NOT_ADDED")
+  .flatMap((f) => f.objects || [f.object]).map((object) => object.replace("broker at ", ""));
 
 function condition(b) {
   if (b.fenced) return pill("down", "bad");
@@ -51,6 +51,7 @@ function detail(state, data, id) {
   return [
     element("div", { class: "title" }, element("h1", null, "Broker ", String(id)), condition(b),
       b.state !== "ACTIVE" && button("Activate", "activate", { id }), b.role === "LEARNER" && button("Let it vote", "promote", { id }),
+      button("Replace", "replaceBroker", { id }),
       b.controller && button("Hand the controller's role on", "transfer", { id })),
     node && !node.answers && element("p", { class: "card warning" }, `It does not answer at ${node.address}.`),
     node && node.waits_for && node.waits_for.length > 0 && element("p", { class: "card warning" }, "It waits: ", node.waits_for.join("; ")),
@@ -81,8 +82,7 @@ const pause = (milliseconds) => new Promise((done) => setTimeout(done, milliseco
 
 // The reasons for which a call is made again: the broker is not ready yet, or the controller has just changed. After
 // OUTCOME_UNKNOWN the change may have been made; those that are repeated here then answer as if they had made it.
-const passing = ["NODE_NOT_CAUGHT_UP", "MEMBERSHIP_CHANGE_PENDING", "NODE_NOT_READY", "NODE_NOT_FOUND", "NODE_UNREACHABLE",
-  "NO_CONTROLLER", "NOT_CONTROLLER", "OUTCOME_UNKNOWN"];
+const passing = ["MEMBERSHIP_CHANGE_PENDING", "NODE_NOT_READY", "NO_CONTROLLER", "NOT_CONTROLLER", "OUTCOME_UNKNOWN"];
 
 // insist repeats a call while the reason against it passes by itself.
 async function insist(ask) {
@@ -97,44 +97,73 @@ async function insist(ask) {
   }
 }
 
-// add does the steps of adding a broker one after the other, and shows where it is. Each can be repeated.
-async function add(address, votes) {
+// admission is what `brokers add` does, as steps. After the first one the controller goes on without this page. The
+// broker at the address must not be the one that is replaced.
+function admission(address, replaced) {
   let id = 0;
-  const list = [
-    { text: `Admit the broker at ${address}`, run: async () => { id = (await insist(() => call("Cluster", "AddNode", { node_addr: address }))).node_id; } },
-    votes && { text: "Let it catch up and vote", run: () => insist(() => call("Cluster", "PromoteNode", { node_id: id })) },
-    { text: "Activate it", run: () => insist(() => call("Brokers", "Activate", { broker_id: id, reason: "added in the console" })) },
-  ].filter(Boolean);
+  const admit = async () => {
+    id = (await call("Cluster", "AddNode", { node_addr: address.trim(), serve: true })).node_id;
+    if (id === replaced) throw new Refused(`that is broker ${id} itself`, { advice: "start another one with --join" });
+  };
+  const checkActive = async () => {
+    const { members } = await call("Cluster", "ListMembers");
+    if (members.some((m) => m.node_id === id && m.state === "ACTIVE" && !m.fenced)) return;
+    throw new Refused(`broker ${id} is not active yet`,
+      { reason: "NODE_NOT_READY", advice: `\`cluster preflight join ${id}\` says what it waits for` });
+  };
+  return [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive }];
+}
+
+// carryOut does steps one after the other, shows where it is, and reports whether all were done. Each can be repeated.
+async function carryOut(title, list) {
   for (const step of list) {
     step.state = "now";
-    steps("Adding a broker", list);
+    steps(title, list);
     try {
-      await step.run();
+      await insist(step.run);
     } catch (error) {
       step.state = "stopped";
-      steps("Adding a broker", list, refusal(error), element("p", null, "What was done stays. Add the same address again to go on from there."),
+      steps(title, list, refusal(error), element("p", null, "What was done stays. Ask again to go on from there."),
         element("form", { method: "dialog", class: "buttons" }, element("button", null, "Close")));
-      return 0;
+      return false;
     }
     step.state = "done";
   }
   closeSteps();
-  return id;
+  return true;
+}
+
+const newBroker = (value) => [
+  element("p", null, "Start the new broker on its machine first. It waits until it is added:"),
+  element("pre", null, "ister broker --join --admin-addr HOST:50051 …"),
+  field("address", "Its admin address", { required: true, placeholder: "10.0.0.4:50051", value, autocomplete: "off" }),
+];
+
+// goOnWithout opens a page. A removed broker ends, so when it is the one that served this page, another has to go on.
+function goOnWithout(id, state, page) {
+  const other = state.brokers.find((b) => !b.fenced && b.broker_id !== Number(id));
+  if (state.self === Number(id) && other) location.href = `//${other.endpoints.admin}/ui/${page}`;
+  else location.hash = page;
 }
 
 export const actions = {
   async addBroker({ address }, state) {
-    const voters = (state.members || []).filter((m) => m.role === "VOTER").length;
-    const given = await confirm({
-      title: "Add a broker", goOn: "Add it",
-      content: [element("p", null, "Start it on its machine first. It waits until it is added:"), element("pre", null, "ister broker --join --admin-addr HOST:50051 …"),
-        field("address", "Its admin address", { required: true, placeholder: "10.0.0.4:50051", value: address, autocomplete: "off" }),
-        element("label", null, element("input", { type: "checkbox", name: "votes", checked: voters < votersUsual }), ` It votes in the quorum (${voters} do)`)],
-      command: `brokers add ${address || "ADDRESS"} --wait`,
-    });
+    const given = await confirm({ title: "Add a broker", goOn: "Add it",
+      content: [newBroker(address || waiting(state)[0]),
+        element("p", null, "It gets its share of the partitions, and votes if the cluster wants more voters.")],
+      command: (form) => `brokers add ${shellWord(form.address || "ADDRESS")}` });
+    if (given && await carryOut("Adding a broker", admission(given.address))) location.hash = "#/operations";
+  },
+
+  async replaceBroker({ id }, state) {
+    const given = await confirm({ title: `Replace broker ${id}`, goOn: "Replace it", danger: true,
+      content: [newBroker(waiting(state)[0]),
+        element("p", null, `All copies of broker ${id} go to other brokers. Then it is removed for ever.`)],
+      command: (form) => `brokers replace ${id} --with ${shellWord(form.address || "ADDRESS")}` });
     if (!given) return;
-    const id = await add(given.address.trim(), Boolean(given.votes));
-    if (id) await actions.balance();
+    const leave = () => call("Cluster", "Decommission", { node_ids: [Number(id)], reason: "replaced in the console" });
+    const list = [...admission(given.address, Number(id)), { text: `Have broker ${id} leave`, run: leave }];
+    if (await carryOut(`Replacing broker ${id}`, list)) goOnWithout(id, state, "#/operations");
   },
 
   async balance() {
@@ -152,18 +181,25 @@ export const actions = {
       content: element("p", null, "Its number is never used again, and its process ends. To use the machine again, start it with an empty data directory.") });
     if (!agreed) return;
     await call("Cluster", "RemoveNode", { ...request, reason: "removed in the console" });
-    // The removed broker ends. When it is the one that served this page, another has to go on.
-    const other = state.brokers.find((b) => !b.fenced && b.broker_id !== Number(id));
-    if (state.self === Number(id) && other) location.href = `http://${other.endpoints.admin}/ui/#/brokers`;
-    else location.hash = "#/brokers";
+    goOnWithout(id, state, "#/brokers");
   },
 
   async activate({ id }) {
-    await call("Brokers", "Activate", { broker_id: Number(id), reason: "activated in the console" });
+    const agreed = await confirm({ title: `Activate broker ${id}?`, goOn: "Activate it",
+      command: `brokers activate --broker-id ${id}`, content: element("p", null, "It may then take partitions.") });
+    if (agreed) await call("Brokers", "Activate", { broker_id: Number(id), reason: "activated in the console" });
   },
 
   async promote({ id }) {
-    await call("Cluster", "PromoteNode", { node_id: Number(id) });
+    const agreed = await confirm({ title: `Let broker ${id} vote?`, goOn: "Let it vote",
+      command: `cluster promote-node --node-id ${id}` });
+    if (agreed) await call("Cluster", "PromoteNode", { node_id: Number(id) });
+  },
+
+  async keepVoters() {
+    const agreed = await confirm({ title: "Let three brokers vote?", goOn: "Let them vote",
+      command: "cluster voters set 3", content: element("p", null, "The controller chooses them from now on.") });
+    if (agreed) await call("Cluster", "SetVoters", { voters: 3 });
   },
 
   async transfer({ id }) {

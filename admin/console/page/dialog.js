@@ -3,8 +3,8 @@ import { element, withCommands, show, table } from "./dom.js";
 
 const dialog = () => document.getElementById("dialog");
 
-// ask shows a dialog and returns what its form holds when the person goes on, or null. ready: null for a dialog
-// that only tells something.
+// open shows a dialog and returns what its form holds when the person goes on, or null. Without goOn, the text of
+// the button that agrees, the dialog only tells something.
 function open(title, content, goOn, danger) {
   const form = element("form", { method: "dialog" },
     element("h1", { id: "dialog-title" }, title), content,
@@ -23,10 +23,23 @@ function open(title, content, goOn, danger) {
 export const tell = (title, ...content) => open(title, content);
 
 // confirm asks before something is changed, and shows the command that does the same.
-export const confirm = ({ title, content, command, goOn, danger }) =>
-  open(title, [content, command && commandLine(command)], goOn, danger);
+// The command is a text, or a function of what the form holds.
+export function confirm({ title, content, command, goOn, danger }) {
+  const line = element("pre");
+  const caption = element("p", { class: "dim" }, "The same on the command line:");
+  const answer = open(title, [content, caption, line], goOn, danger);
+  const form = line.closest("form");
+  const write = () => {
+    const given = Object.fromEntries(new FormData(form));
+    line.textContent = "ister admin " + (typeof command === "function" ? command(given) : command);
+  };
+  form.addEventListener("input", write);
+  write();
+  return answer;
+}
 
-export const commandLine = (text) => [element("p", { class: "dim" }, "The same on the command line:"), element("pre", null, "ister admin " + text)];
+// shellWord makes one word of a text, so that a shell runs nothing of a name that a client has chosen.
+export const shellWord = (text) => (/^[\w./:=+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 export const field = (name, label, attributes) => element("label", null, label, element("input", { name, ...attributes }));
 
@@ -34,7 +47,7 @@ export const field = (name, label, attributes) => element("label", null, label, 
 export function refusal(error) {
   return element("div", { class: "card error", role: "alert" },
     element("h3", null, error.message),
-    error.advice && element("p", null, "What to do: ", error.advice, "."),
+    error.advice && element("p", null, "What to do: ", withCommands(error.advice), "."),
     error.blockers && error.blockers.length > 0 && blockers(error.blockers),
     error.reason && element("p", { class: "dim" }, error.reason));
 }
@@ -42,7 +55,7 @@ export function refusal(error) {
 export const blockers = (found) =>
   table("What stands in the way", ["what", "why", "what to do"], found.map((b) => [b.object, b.message, element("span", null, withCommands(b.remedy))]));
 
-// progress shows steps that the page does one after the other; each is {text, state} with done, now, stopped or nothing.
+// steps shows steps that the page does one after the other; each is {text, state} with done, now, stopped or nothing.
 export function steps(title, list, ...more) {
   const box = dialog();
   if (!box.open) {

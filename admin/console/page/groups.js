@@ -1,6 +1,6 @@
 // Consumer groups: how far they are behind, and where they go on.
 import { call } from "./api.js";
-import { confirm, field } from "./dialog.js";
+import { confirm, field, shellWord } from "./dialog.js";
 import { ago, button, element, isKnown, link, number, pill, table, word } from "./dom.js";
 
 export const title = "Groups";
@@ -38,18 +38,21 @@ function target(text) {
 
 export const actions = {
   async resetOffsets({ group }) {
-    const given = await confirm({ title: `Where should ${group} go on?`, goOn: "Show what changes", command: `groups reset-offsets ${group} --to earliest --dry-run`,
+    const given = await confirm({ title: `Where should ${group} go on?`, goOn: "Show what changes",
+      command: ({ to }) => `groups reset-offsets ${shellWord(group)} --to ${to} --dry-run`,
       content: field("to", "earliest, latest, an offset, a time such as 2026-01-31T12:00:00Z, +N or -N", { required: true, value: "earliest" }) });
     if (!given) return;
     const request = { group_id: group, ...target(given.to.trim()) };
     const { positions } = await call("Groups", "ResetOffsets", { ...request, dry_run: true });
-    const agreed = await confirm({ title: "This is what changes", goOn: "Change it", command: `groups reset-offsets ${group} --to ${given.to.trim()}`,
+    const agreed = await confirm({ title: "This is what changes", goOn: "Change it",
+      command: `groups reset-offsets ${shellWord(group)} --to ${given.to.trim()}`,
       content: table("", ["partition", "#from", "#to"], positions.map((p) => [`${p.topic} ${p.partition}`, isKnown(p.from) ? number(p.from) : "nothing", number(p.to)])) });
     if (agreed) await call("Groups", "ResetOffsets", request);
   },
 
   async deleteGroup({ group }) {
-    const agreed = await confirm({ title: `Delete the group ${group}?`, goOn: "Delete it", danger: true, command: `groups delete ${group}`,
+    const agreed = await confirm({ title: `Delete the group ${group}?`, goOn: "Delete it", danger: true,
+      command: `groups delete ${shellWord(group)}`,
       content: element("p", null, "What it has read is forgotten. A client that uses the name again begins anew.") });
     if (!agreed) return;
     await call("Groups", "DeleteGroup", { group_id: group });

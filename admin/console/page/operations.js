@@ -1,6 +1,6 @@
 // Operations: what moves in the cluster, how far it is, and what it waits for.
 import { call } from "./api.js";
-import { confirm } from "./dialog.js";
+import { confirm, field } from "./dialog.js";
 import { ago, button, bytes, duration, element, link, pill, table, word } from "./dom.js";
 
 export const title = "Operations";
@@ -12,7 +12,7 @@ export const load = async (id) => (id ? (await call("Operations", "GetOperation"
 
 export function view(state, operation) {
   if (operation) return detail(operation);
-  return [element("h1", null, "Operations"),
+  return [element("div", { class: "title" }, element("h1", null, "Operations"), button("Set the speed", "throttle")),
     element("div", { class: "card" }, table("", ["operation", "what", "state", "moves", "asked by", "began"],
       (state.operations || []).map((o) => [link("operations/" + o.operation_id, "op-" + o.operation_id), name(o), pill(word(o.state), tones[o.state]),
         `${o.moves_done} of ${o.moves_total}`, o.actor, ago(o.started_at)]), state.operations ? "Nothing was moved yet." : "Not known: the controller does not answer."))];
@@ -26,9 +26,11 @@ export function progress(o) {
   const spent = (Date.now() - Date.parse(o.started_at)) / 1000;
   return element("div", { class: "card" + (o.state === "BLOCKED" ? " error" : ""), "data-key": o.operation_id },
     element("div", { class: "title" }, element("h3", null, link("operations/" + o.operation_id, name(o))), pill(word(o.state), tones[o.state]),
+      isLive(o) && button("Set the speed", "throttle"),
       isLive(o) && o.state !== "CANCELLING" && button("Cancel", "cancelOperation", { id: o.operation_id })),
     element("progress", { value: done.toFixed(3), max: 1, "aria-label": "progress of " + name(o) }),
     element("p", { class: "dim" }, `${o.moves_done} of ${o.moves_total} moves, ${bytes(o.bytes_done)} of ${bytes(o.bytes_total)}`,
+      isLive(o) && spent > 0 && `, ${bytes(Number(o.bytes_done) / spent)}/s`,
       isLive(o) && done > 0.05 && done < 1 && `, about ${duration((spent / done) * (1 - done))} left`),
     o.reason && element("p", null, `Waits: ${o.message || word(o.reason)}`));
 }
@@ -40,7 +42,22 @@ function detail(o) {
         m.replicas_change ? `${bytes(m.bytes_done)} of ${bytes(m.bytes_total)}` : "only the leader"])))];
 }
 
+const mebibyte = 2 ** 20;
+const isRate = (speed) => /^\d/.test(speed);
+
 export const actions = {
+  async throttle() {
+    const { throttle: now } = await call("Operations", "ListMoves");
+    const value = now.mode === "FIXED" ? Number(now.bytes_per_second) / mebibyte : word(now.mode);
+    const given = await confirm({ title: "How fast may each broker give copies to others?", goOn: "Set it",
+      command: ({ speed }) => `cluster moves throttle ${speed}${isRate(speed) ? "MiB" : ""}`,
+      content: field("speed", "MiB a second; auto is as fast as producers allow, and off is no bound",
+        { value, required: true, pattern: "auto|off|\\d+(\\.\\d+)?", autocomplete: "off" }) });
+    if (!given) return;
+    const fixed = { mode: "FIXED", bytes_per_second: Math.round(given.speed * mebibyte) };
+    await call("Operations", "ThrottleMoves", isRate(given.speed) ? fixed : { mode: given.speed.toUpperCase() });
+  },
+
   async cancelOperation({ id }) {
     const agreed = await confirm({ title: `Cancel op-${id}?`, goOn: "Cancel the operation", command: `cluster operations cancel op-${id}`,
       content: element("p", null, "Moves that are done stay as they are; those under way go back. No record is lost.") });

@@ -13,7 +13,9 @@ const remedies = {
   BROKER_NOT_ADDED: (f) => button("Add it", "addBroker", { address: f.object.replace("broker at ", "") }),
   LEARNER: (f) => button("Let it vote", "promote", { id: idOf(f) }),
   BROKER_NOT_ACTIVE: (f) => button("Activate", "activate", { id: idOf(f) }),
-  BROKER_FENCED: (f) => link("brokers/" + idOf(f), "Show the broker"),
+  BROKER_FENCED: (f) => [
+    button("Replace it", "replaceBroker", { id: idOf(f) }), " ", link("brokers/" + idOf(f), "Show the broker")],
+  QUORUM_SMALL: (f) => f.severity === "warning" && button("Let three brokers vote", "keepVoters"),
   OPERATION_BLOCKED: (f) => link("operations/" + f.object.replace("op-", ""), "Show the operation"),
 };
 const idOf = (finding) => finding.object.replace("node ", "");

@@ -13,7 +13,8 @@ export async function propose({ title, service, method, request, command, goOn }
     await tell(title, element("p", null, "There is nothing to move."), findings(plan));
     return null;
   }
-  if (!(await confirm({ title, content: view(plan), command, goOn: goOn || "Start" }))) return null;
+  const fenced = `${command} --placement-revision ${plan.placement_revision}`;
+  if (!(await confirm({ title, content: view(plan), command: fenced, goOn: goOn || "Start" }))) return null;
   const started = await call(service, method, { ...request, placement_revision: plan.placement_revision });
   return started.operation;
 }

@@ -85,7 +85,9 @@ export const actions = {
   },
 
   async createTopic() {
-    const given = await confirm({ title: "Create a topic", goOn: "Create it", command: "topics create /default/NAME --partitions 12",
+    const given = await confirm({ title: "Create a topic", goOn: "Create it",
+      command: ({ name, partitions, copies }) =>
+        `topics create ${name || "NAME"} --partitions ${partitions}${copies && " --replication-factor " + copies}`,
       content: [field("name", "Name", { required: true, placeholder: "orders", autocomplete: "off" }), field("partitions", "Partitions", { type: "number", min: 1, value: 12, required: true }),
         field("copies", "Copies of each", { type: "number", min: 1, placeholder: "as the cluster sets it" })] });
     if (!given) return;
@@ -95,13 +97,16 @@ export const actions = {
   },
 
   async addPartitions({ topic, now }) {
-    const given = await confirm({ title: "Add partitions to " + topic, goOn: "Add them", command: `topics add-partitions ${topic} --partitions N`,
+    const given = await confirm({ title: "Add partitions to " + topic, goOn: "Add them",
+      command: ({ partitions }) => `topics add-partitions ${topic} --partitions ${partitions}`,
       content: [element("p", null, "Partitions cannot be taken away again, and keys go to other partitions from now on."), field("partitions", "How many in all", { type: "number", min: Number(now) + 1, value: Number(now) * 2, required: true })] });
     if (given) await call("Topics", "AddPartitions", { name: topic, partitions: Number(given.partitions) });
   },
 
   async alterTopic({ topic }) {
-    const given = await confirm({ title: "Change a setting of " + topic, goOn: "Change it", command: `topics alter ${topic} --config SETTING=VALUE`,
+    const given = await confirm({ title: "Change a setting of " + topic, goOn: "Change it",
+      command: ({ setting, value }) =>
+        `topics alter ${topic} ${value ? `--config ${setting}=${value}` : `--delete-config ${setting || "SETTING"}`}`,
       content: [field("setting", "Setting", { required: true, placeholder: "retention.ms", autocomplete: "off" }), field("value", "Value; leave it empty for the default", { autocomplete: "off" })] });
     if (!given) return;
     const [setting, value] = [given.setting.trim(), given.value.trim()];

@@ -44,13 +44,15 @@ order, and writing never stopped for long. The command finds the names of the to
 With --topics orders,payments the traffic is like that of your topics: prove-orders and prove-payments get their
 partitions, replicas and settings, as many records a second and of the same sizes. Your own topics are only read.
 
-The cluster is the one of --admin-addr, or of the context in use, with its login; with --broker-addr it can be any cluster that speaks the Kafka protocol, such as
-Apache Kafka or Redpanda, changed by its own tools.
+The cluster is the one of --admin-addr, or of the context in use, with its login. With --broker-addr it can be any
+cluster that speaks the Kafka protocol, such as Apache Kafka or Redpanda, changed by its own tools.
+
+The command has to wait for its change (--wait): the traffic ends a few seconds after the command does.
 
 ` + exitCodes,
 		Example: `  ister prove -- ister admin brokers rebalance --wait
   ister prove -- ister admin topics move prove-1 --wait
-  ister prove --topics orders,payments -- ister admin brokers remove 2
+  ister prove --topics orders,payments -- ister admin brokers remove 2 --wait
   ister prove --broker-addr 10.0.0.1:9092 -- kubectl rollout restart statefulset/kafka`,
 		SilenceErrors: true, SilenceUsage: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -50,6 +50,20 @@ func TestMonitoringFollowsTheTable(t *testing.T) {
 	}
 }
 
+func TestMonitoringReferenceHasEveryMetric(t *testing.T) {
+	page := "# Metrics\n\nEvery broker serves these at `/metrics`; see [monitoring](../operate/monitoring.md).\n" +
+		"This page is made by `go test ./broker/internal/telemetry -run TestMonitoring -rewrite`.\n\n" +
+		"| Metric | Kind | Label | Meaning |\n|---|---|---|---|\n"
+	for _, m := range telemetry.Table {
+		label := m.Label
+		if len(m.Values) > 0 {
+			label += ": " + strings.Join(m.Values, ", ")
+		}
+		page += fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.Name, m.Kind, label, m.Help)
+	}
+	holdTo(t, "../../../docs/reference/metrics.md", page)
+}
+
 func holdTo(t *testing.T, path, got string) {
 	t.Helper()
 	if *rewrite {

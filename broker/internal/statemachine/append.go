@@ -64,8 +64,10 @@ func (p *Partition[M]) send(b *batch) bool {
 			refused = true // such a refusal comes before Produce returns
 			return
 		}
-		if b.request.Partitions[0].Marker != nil && refusal.Is(err, refusal.InvalidProducerEpoch) {
-			err = nil // the log has a later epoch of the producer: this transaction was ended before
+		// When the log has a later epoch of the producer, this transaction was ended before.
+		if b.request.Partitions[0].Marker != nil && (err == nil || refusal.Is(err, refusal.InvalidProducerEpoch)) {
+			p.confirmations.confirmMarker(b.number)
+			return
 		}
 		p.confirmations.confirm(b.number, err)
 		if err != nil {

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ type confirmations struct {
 	committed uint64     // the highest batch number
 	failed    error
 	waiting   []waiting // in order
+	markers   []uint64  // numbers of answered markers that wait for earlier batches, ascending
 }
 
 type waiting struct {
@@ -46,6 +48,9 @@ func (c *confirmations) confirm(number uint64, err error) {
 	}
 	c.mu.Lock()
 	c.committed = max(c.committed, number)
+	for len(c.markers) > 0 && c.markers[0] <= c.committed+1 {
+		c.committed, c.markers = max(c.committed, c.markers[0]), c.markers[1:]
+	}
 	n := 0
 	for n < len(c.waiting) && c.waiting[n].number <= c.committed {
 		n++
@@ -57,6 +62,17 @@ func (c *confirmations) confirm(number uint64, err error) {
 	for _, w := range ready {
 		w.call(failed)
 	}
+}
+
+// confirmMarker is told that the log has the marker of a transaction. That says nothing about the batches before it:
+// a repeated marker is not appended, and is answered while they may still wait for the followers.
+func (c *confirmations) confirmMarker(number uint64) {
+	c.mu.Lock()
+	at, _ := slices.BinarySearch(c.markers, number)
+	c.markers = slices.Insert(c.markers, at, number)
+	committed := c.committed
+	c.mu.Unlock()
+	c.confirm(committed, nil)
 }
 
 // fail answers all that wait; nothing is confirmed afterwards.

@@ -102,7 +102,7 @@ func (p *partition) Keys() []string {
 	for _, id := range p.state.Transactions() {
 		out = append(out, transactionKey+strconv.FormatInt(int64(id), 10))
 	}
-	for _, id := range p.state.IDs() {
+	for _, id := range p.state.SnapshotIDs() {
 		out = append(out, groupKey+string(id))
 	}
 	return out

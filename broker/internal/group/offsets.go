@@ -34,7 +34,7 @@ func (s *State) Commit(now time.Time, r *CommitRequest) ([]error, Output, error)
 		case !isKnown && s.bytes > s.limits.StateBytesMax:
 			errs[i] = errStateFull
 		default:
-			c.CommittedAt = now.UnixMilli()
+			c.CommittedAt = s.commitTime(now, g.id, c.TopicPartition)
 			s.setOffset(g, c.TopicPartition, c.Offset)
 			s.write(offsetRecord(g.id, c.TopicPartition, c.Offset))
 		}

@@ -41,7 +41,8 @@ var errTransactionOver = refusal.New(refusal.TransactionAbortable, "group",
 // CommitInTransaction keeps positions that count when the transaction is committed. Errors are as in Commit. The output's
 // records belong to the transaction.
 func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transaction) ([]error, Output, error) {
-	if _, err := s.transactionCommitter(now, r); err != nil {
+	g, err := s.transactionCommitter(now, r)
+	if err != nil {
 		return nil, s.take(), err
 	}
 	if s.ended[t.Producer].number >= t.Number {
@@ -55,7 +56,7 @@ func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transacti
 		case s.bytes > s.limits.StateBytesMax:
 			errs[i] = errStateFull
 		default:
-			c.CommittedAt = now.UnixMilli()
+			c.CommittedAt = max(s.commitTime(now, g.id, c.TopicPartition), g.offsets[c.TopicPartition].CommittedAt)
 			s.setPending(t, r.Group, c.TopicPartition, c.Offset)
 			s.write(offsetRecord(r.Group, c.TopicPartition, c.Offset))
 		}
@@ -63,6 +64,18 @@ func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transacti
 	out := s.take()
 	out.Transaction = &t
 	return errs, out, nil
+}
+
+// commitTime returns a time for a new commit that is after those of the partition's pending offsets. EndTransaction
+// orders commits by their times, and the clock of this coordinator may be behind that of the one before.
+func (s *State) commitTime(now time.Time, id ID, at TopicPartition) int64 {
+	ms := now.UnixMilli()
+	for _, one := range s.transactions {
+		if pending, ok := one.offsets[id][at]; ok {
+			ms = max(ms, pending.CommittedAt+1)
+		}
+	}
+	return ms
 }
 
 // transactionCommitter judges who commits in a transaction. Older clients do not say which member they are; what fences them is
@@ -108,7 +121,7 @@ func (s *State) dropPending(one *transaction) {
 func (s *State) EndTransaction(now time.Time, m record.Marker) {
 	one := s.transactions[m.Producer]
 	if m.Decision != record.NoDecision {
-		if m.Decision <= s.ended[m.Producer].number {
+		if m.Decision <= s.ended[m.Producer].number || one != nil && m.Decision < one.Number {
 			return // a late repetition: what is pending belongs to a later transaction
 		}
 		s.ended[m.Producer] = endedTransaction{m.Decision, now}
@@ -181,6 +194,17 @@ func (s *State) ReplayBatch(h record.Header, r record.Rec) error {
 
 // Transactions lists the producers whose transactions have pending offsets, sorted.
 func (s *State) Transactions() []model.ProducerID { return slices.Sorted(maps.Keys(s.transactions)) }
+
+// SnapshotIDs lists the groups that a snapshot has to write, sorted. A group that has only pending offsets is among
+// them, because a marker may create it while the snapshot is being written.
+func (s *State) SnapshotIDs() []ID {
+	ids := s.IDs()
+	for _, one := range s.transactions {
+		ids = slices.AppendSeq(ids, maps.Keys(one.offsets))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
 
 // TransactionSnapshot returns the records that make up the pending offsets of a producer, to be written in its transaction.
 func (s *State) TransactionSnapshot(id model.ProducerID) (Transaction, []record.Rec) {

@@ -1,0 +1,61 @@
+package group
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+)
+
+// commitAt commits an offset of the group g. The zero Transaction stands for a commit outside of one.
+func commitAt(t *testing.T, s *State, now time.Time, offset model.Offset, in Transaction) {
+	t.Helper()
+	r := &CommitRequest{
+		Caller:  Caller{Group: "g", Generation: -1},
+		Offsets: []Commit{{TopicPartition{Topic: "t"}, Offset{Offset: offset}}},
+	}
+	var err error
+	if in == (Transaction{}) {
+		_, _, err = s.Commit(now, r)
+	} else {
+		_, _, err = s.CommitInTransaction(now, r, in)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The clock of the next coordinator may be behind, and two commits may come within one millisecond.
+func TestLaterCommitCountsWhateverTheClockSays(t *testing.T) {
+	now := time.Unix(1000, 0)
+	one, other := Transaction{Producer: 1, Number: 1}, Transaction{Producer: 2, Number: 1}
+	for _, behind := range []time.Duration{0, time.Minute} {
+		for _, order := range [][2]Transaction{{{}, one}, {one, {}}, {one, other}, {other, one}} {
+			s := New(DefaultLimits())
+			commitAt(t, s, now, 10, order[0])
+			commitAt(t, s, now.Add(-behind), 20, order[1])
+			s.EndTransaction(now, record.Marker{Producer: 1, Decision: 1, Commit: true})
+			s.EndTransaction(now, record.Marker{Producer: 2, Decision: 1, Commit: true})
+			if got, _ := s.Offset("g", TopicPartition{Topic: "t"}); got.Offset != 20 {
+				t.Errorf("commits in %v, the clock %v behind: the offset is %d", order, behind, got.Offset)
+			}
+		}
+	}
+}
+
+// A coordinator of transactions that was cut off for long repeats its last marker when it is back.
+func TestOldMarkerDoesNotEndALaterTransaction(t *testing.T) {
+	now, s := time.Unix(1000, 0), New(DefaultLimits())
+	old := record.Marker{Producer: 1, Decision: 1, Commit: true}
+	commitAt(t, s, now, 10, Transaction{Producer: 1, Number: 1})
+	s.EndTransaction(now, old)
+	now = now.Add(2 * endedKept)
+	s.Expire(now)
+	commitAt(t, s, now, 20, Transaction{Producer: 1, Number: 2})
+	s.EndTransaction(now, old)
+	s.EndTransaction(now, record.Marker{Producer: 1, Decision: 2})
+	if got, _ := s.Offset("g", TopicPartition{Topic: "t"}); got.Offset != 10 {
+		t.Errorf("the offset is %d, which an aborted transaction committed", got.Offset)
+	}
+}

@@ -145,15 +145,17 @@ type unstableOffsets struct {
 	some map[group.TopicPartition]bool
 }
 
-// findUnstable looks at the positions that are asked for; nil are all. An error is that of the offsets, too.
+// findUnstable looks at the positions that are asked for; nil are all. After an error they count as unstable,
+// because a coordinator that is still loading now may be ready when it is asked for the offsets.
 func findUnstable(backend Backend, id group.ID, positions []group.TopicPartition) unstableOffsets {
 	var out unstableOffsets
 	if positions == nil {
-		out.all, _ = backend.IsUnstable(id, nil)
+		is, err := backend.IsUnstable(id, nil)
+		out.all = is || err != nil
 		return out
 	}
 	for _, at := range positions {
-		if is, _ := backend.IsUnstable(id, &at); is {
+		if is, err := backend.IsUnstable(id, &at); is || err != nil {
 			if out.some == nil {
 				out.some = map[group.TopicPartition]bool{}
 			}

@@ -55,6 +55,12 @@ func (c *Coordinator) Join(ctx context.Context, caller txn.Caller, partitions []
 }
 
 func (c *Coordinator) join(ctx context.Context, r joinRequest) (int64, error) {
+	// The node that asks may have newer metadata. A partition that is unknown here would be taken for a deleted one
+	// when the transaction ends, and would get no marker.
+	im := c.cfg.Control.Image()
+	if slices.ContainsFunc(r.Partitions, func(at model.TopicPartition) bool { return partitionOf(im, at) == nil }) {
+		return 0, statemachine.ErrUnavailable
+	}
 	type answer struct {
 		number int64
 		err    error

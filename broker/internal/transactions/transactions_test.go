@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/txn"
 )
@@ -159,4 +160,28 @@ func TestMarkerInTheLogOfTransactionsIsPassedOver(t *testing.T) {
 	if err := p.Replay(batch.Header(), records[0]); err != nil {
 		t.Errorf("the log would not load any more: %v", err)
 	}
+}
+
+// The leader of a new partition may know of it before the coordinator does. The coordinator would take the partition
+// for a deleted one, and end the transaction without a marker there.
+func TestPartitionJoinsOnlyOnceTheCoordinatorKnowsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		c := Start(Config{Control: w, Log: w})
+		defer c.Close()
+		synctest.Wait()
+		answer := make(chan txn.Producer, 1)
+		first := txn.InitRequest{ID: "x", Timeout: time.Minute, Known: txn.NoProducer}
+		c.InitProducer(first, func(p txn.Producer, _ error) { answer <- p })
+		caller := txn.Caller{ID: "x", Producer: <-answer}
+		if _, err := c.Join(t.Context(), caller, []model.TopicPartition{{Topic: "t"}}, true); err != nil {
+			t.Fatal(err)
+		}
+		for _, at := range []model.TopicPartition{{Topic: "new"}, {Topic: "t", Partition: 1}} {
+			_, err := c.Join(t.Context(), caller, []model.TopicPartition{at}, true)
+			if !refusal.Is(err, refusal.CoordinatorUnavailable) {
+				t.Errorf("%v joins with the error %v", at, err)
+			}
+		}
+	})
 }

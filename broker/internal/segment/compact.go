@@ -187,6 +187,9 @@ func (c *compaction) explain(err error) error {
 // begin looks at the log as its owner.
 func (c *compaction) begin() error {
 	l := c.log
+	if first, isOpen := l.FirstOpen(); isOpen {
+		c.UpTo = min(c.UpTo, first) // A marker may have been cut since the caller looked.
+	}
 	c.identity = l.identity
 	c.last, c.open = map[model.Offset]bool{}, map[model.ProducerID]bool{}
 	for _, p := range l.producers.byID {

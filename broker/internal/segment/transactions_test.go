@@ -238,3 +238,24 @@ func TestTransactionsAgainstHistory(t *testing.T) {
 		})
 	}
 }
+
+// A marker above the high watermark may be cut after the caller of Compact has looked up the last stable offset.
+func TestCompactionStopsAtATransactionWhoseMarkerWasCut(t *testing.T) {
+	cfg := testConfig(newMemory(t))
+	cfg.SegmentBytes = 1 << 10
+	l := mustOpen(t, cfg)
+	mustAppend(t, l, record.Build(record.BuildOptions{}, record.Rec{Key: []byte("k"), Value: []byte("kept")}), 0)
+	for sequence := range int32(5) {
+		options := record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 1, Sequence: sequence}}
+		mustAppend(t, l, record.Build(options, record.Rec{Key: []byte("k"), Value: make([]byte, 600)}), 0)
+	}
+	options := everythingClean()
+	options.UpTo = mustEnd(t, l, record.Marker{Producer: 1, Decision: 1})
+	if err := l.TruncateTo(options.UpTo); err != nil {
+		t.Fatal(err)
+	}
+	mustCompact(t, l, options)
+	if records, _ := contents(t, l); records[0].Offset != 0 {
+		t.Error("a record of an aborted transaction has replaced the last value of its key")
+	}
+}

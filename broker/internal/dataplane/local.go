@@ -121,6 +121,11 @@ func settingsOf(t *metadata.Topic) *settings {
 	if ms := t.RetentionMs(); ms >= 0 {
 		s.retention = milliseconds(ms)
 	}
+	if t.Name == model.OffsetsTopic {
+		// Snapshots keep this log short. One that is taken during a transaction writes a group's older offset after the
+		// pending one, under the same key. Compaction would keep the older one, even when the transaction commits.
+		s.compaction = nil
+	}
 	if s.compaction != nil {
 		// Only closed segments are compacted.
 		s.segmentAge = min(s.segmentAge, milliseconds(s.compaction.LagMax))

@@ -215,7 +215,7 @@ func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, ma
 	}
 	result.Records = records
 	if request.Committed {
-		if result.Aborted, err = abortedIn(log, part.Offset, records); err != nil {
+		if result.Aborted, err = abortedIn(part.ID, log, part.Offset, records); err != nil {
 			lent.put()
 			result.Records, result.Err = nil, l.readError(err)
 			return result, buffer{}
@@ -225,7 +225,7 @@ func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, ma
 }
 
 // abortedIn lists the transactions that do not count among the records that were read from an offset on.
-func abortedIn(log *segment.Log, from model.Offset, records []byte) ([]kafka.Aborted, error) {
+func abortedIn(id model.Partition, log *segment.Log, from model.Offset, records []byte) ([]kafka.Aborted, error) {
 	end := from
 	for rest := records; len(rest) > 0; {
 		_, after, h, err := record.Next(rest)
@@ -235,6 +235,13 @@ func abortedIn(log *segment.Log, from model.Offset, records []byte) ([]kafka.Abo
 		end, rest = h.NextOffset(), after
 	}
 	found, err := log.Aborted(from, end)
+	// A marker that was deleted or cut since the records were read is missing from the list.
+	if start := log.LogStart(); from < start {
+		return nil, outOfRange(id, from, start, log.LogEnd())
+	}
+	if first, isOpen := log.FirstOpen(); isOpen && first < end {
+		return nil, errNotLeading(id)
+	}
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

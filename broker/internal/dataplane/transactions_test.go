@@ -2,15 +2,18 @@ package dataplane
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
 // join writes a batch that may begin the transaction with this number.
@@ -104,5 +107,42 @@ func TestReadersOfCommittedRecordsAcrossAFailover(t *testing.T) {
 	latest := c.leader(id).plane.ListOffsets(t.Context(), []kafka.OffsetQuery{{ID: id, Timestamp: kafka.TimestampLatest, LeaderEpoch: model.NoEpoch, Committed: true}})
 	if latest[0].Offset != 5 {
 		t.Errorf("the latest stable offset is %+v", latest[0])
+	}
+}
+
+// A fetch reads its records first, and then looks up which of them were aborted. The marker may go in between.
+func TestAbortedRecordsAreNotServedWhenTheirMarkerGoesMeanwhile(t *testing.T) {
+	for name, remove := range map[string]func(*segment.Log) error{
+		"deleted": func(log *segment.Log) error {
+			_, err := log.Roll(0)
+			return errors.Join(err, log.DeleteTo(2))
+		},
+		"cut": func(log *segment.Log) error { return log.TruncateTo(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 1, nil)
+			id := c.topic("orders", nil, 1)
+			batch := record.Build(record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 7}},
+				record.Rec{Timestamp: 1})
+			leader := c.leader(id)
+			joined := leader.join(id, checked(batch), 1)
+			ended := leader.end(id, record.Marker{Producer: 7, Decision: 1})
+			l := leader.plane.local(id)
+			log, _ := l.committed()
+			removed := l.changeLog(log, func() error { return remove(log) })
+			if err := errors.Join(joined.Err, ended.Err, removed); err != nil {
+				t.Fatal(err)
+			}
+			if aborted, err := abortedIn(id, log, 0, batch); refusal.As(err) == nil {
+				t.Errorf("the records are served with the aborted transactions %v, error %v", aborted, err)
+			}
+		})
+	}
+}
+
+func TestLogOfGroupsIsNotCompacted(t *testing.T) {
+	config := map[string]string{metadata.KeyCleanup: metadata.CleanupCompact}
+	if settingsOf(&metadata.Topic{Name: model.OffsetsTopic, Config: config}).compaction != nil {
+		t.Error("compaction would keep a snapshot's older offset instead of the one that a transaction committed")
 	}
 }

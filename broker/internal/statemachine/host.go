@@ -328,8 +328,8 @@ func (h *Host[M]) createTopic(ctx context.Context) error {
 	defer cancel()
 	topic := h.cfg.Topic
 	if h.cfg.Control.Image().Needs(metadata.Level2, "compacted topics") == nil {
-		// Only the last record of each key counts, which this tells tools that look. Until a cluster is upgraded,
-		// snapshots alone keep the log short.
+		// Only the last record of each key counts, which this tells tools that look. Snapshots keep the log short
+		// also where nothing compacts it: in the log of groups, and until a cluster is upgraded.
 		topic.Config = maps.Clone(topic.Config)
 		topic.Config[metadata.KeyCleanup] = metadata.CleanupCompact
 	}

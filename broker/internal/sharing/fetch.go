@@ -77,7 +77,7 @@ func (s *Sharing) fetchOnce(
 			out.Partitions = append(out.Partitions, kafka.SharePartition{ID: p.id, Err: errs[i]})
 			continue
 		}
-		one := p.lock(now, who.Member, got.Partitions[i], left, !req.IsStrict)
+		one := p.lock(now, who.Member, reads.Partitions[i].Offset, got.Partitions[i], left, !req.IsStrict)
 		for _, l := range one.Locked {
 			left -= int(l.Last-l.First) + 1
 		}
@@ -85,7 +85,20 @@ func (s *Sharing) fetchOnce(
 			out.Partitions = append(out.Partitions, one)
 		}
 	}
+	if len(out.Partitions) == 0 && isBeyondEnd(reads.Partitions, got.Partitions) {
+		pause(waiting, min(tickInterval, time.Until(until)))
+	}
 	return out, len(out.Partitions) > 0
+}
+
+// isBeyondEnd reports whether a read began after the end of its log. The log refuses that without waiting for records.
+func isBeyondEnd(asked []kafka.FetchPartition, read []kafka.FetchResult) bool {
+	for i, r := range read {
+		if refusal.Is(r.Err, refusal.OffsetOutOfRange) && asked[i].Offset >= r.LogStart {
+			return true
+		}
+	}
+	return false
 }
 
 // confirmAll returns why records that were read may not be delivered, for each partition.
@@ -145,8 +158,10 @@ func (p *partition) next() (at model.Offset, ok bool) {
 	return at, ok
 }
 
-// lock gives a member what it can have of records that were read.
-func (p *partition) lock(now time.Time, member share.Member, read kafka.FetchResult, most int, isWhole bool) kafka.SharePartition {
+// lock gives a member what it can have of records that were read from an offset on.
+func (p *partition) lock(
+	now time.Time, member share.Member, from model.Offset, read kafka.FetchResult, most int, isWhole bool,
+) kafka.SharePartition {
 	out := kafka.SharePartition{ID: p.id, Err: read.Err}
 	if refusal.Is(read.Err, refusal.OffsetOutOfRange) {
 		out.Err = p.do(func(state *share.Partition) (bool, error) { // retention was faster
@@ -158,7 +173,7 @@ func (p *partition) lock(now time.Time, member share.Member, read kafka.FetchRes
 	if read.Err != nil || len(read.Records) == 0 || most <= 0 {
 		return out
 	}
-	batches, err := rangesOf(read.Records, read.Aborted)
+	batches, err := rangesOf(from, read.Records, read.Aborted)
 	if err != nil {
 		out.Err = err
 		return out
@@ -177,12 +192,12 @@ func (p *partition) lock(now time.Time, member share.Member, read kafka.FetchRes
 // batches are the batches of what was read, with their offsets.
 type batches struct {
 	ranges []share.Range
-	marks  []share.Range // of transactions, and their records when they do not count
+	marks  []share.Range // markers, records of aborted transactions, and offsets that compaction left empty
 	ends   []int         // of each of the ranges, in all
 	all    []byte
 }
 
-func rangesOf(records []byte, aborted []kafka.Aborted) (batches, error) {
+func rangesOf(from model.Offset, records []byte, aborted []kafka.Aborted) (batches, error) {
 	out := batches{all: records}
 	aborted = slices.SortedFunc(slices.Values(aborted), func(a, b kafka.Aborted) int { return cmp.Compare(a.First, b.First) })
 	void := map[model.ProducerID]bool{} // whose transactional records do not count here
@@ -196,6 +211,10 @@ func rangesOf(records []byte, aborted []kafka.Aborted) (batches, error) {
 		}
 		rest = after
 		r := share.Range{First: h.BaseOffset, Last: h.LastOffset()}
+		if from < r.First {
+			out.marks = append(out.marks, share.Range{First: from, Last: r.First - 1})
+		}
+		from = r.Last + 1
 		for len(aborted) > 0 && aborted[0].First <= r.Last {
 			void[aborted[0].Producer] = true
 			aborted = aborted[1:]

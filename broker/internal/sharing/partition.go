@@ -210,22 +210,27 @@ func (p *partition) write() {
 		ctx, cancel := context.WithTimeout(p.owner.ctx, keepTimeout)
 		began := time.Now()
 		if w.err = p.bury(ctx, dead); w.err == nil {
+			p.countGivenUp(dead)
+			dead = nil // They are not sent again when only the state has to be repeated.
 			w.err = p.owner.cfg.States.KeepShared(ctx, r)
 		}
 		cancel()
 		if w.err != nil {
 			p.failed(w.err, dead)
 		} else {
-			p.succeeded(began, dead)
+			p.succeeded(began)
 		}
 		close(w.done)
 	}
 }
 
-func (p *partition) succeeded(began time.Time, dead []share.Dead) {
+func (p *partition) succeeded(began time.Time) {
 	p.mu.Lock()
 	p.confirmed = began
 	p.mu.Unlock()
+}
+
+func (p *partition) countGivenUp(dead []share.Dead) {
 	for _, d := range dead {
 		if p.owner.cfg.OnGivenUp != nil {
 			p.owner.cfg.OnGivenUp(d.IsRejected, int(d.Last-d.First)+1)

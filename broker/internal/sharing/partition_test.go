@@ -55,19 +55,19 @@ func TestLocksLastAsLongAsTheLeaderStays(t *testing.T) {
 	}
 	read := kafka.FetchResult{Records: record.Build(record.BuildOptions{}, record.Rec{})}
 	first := open(4)
-	if got := first.lock(time.Now(), "m", read, 10, true); len(got.Locked) != 1 {
+	if got := first.lock(time.Now(), "m", 0, read, 10, true); len(got.Locked) != 1 {
 		t.Fatalf("the first fetch got %+v", got)
 	}
 	for _, epoch := range []model.LeaderEpoch{5, 6} {
-		if got := open(epoch).lock(time.Now(), "m", read, 10, true); len(got.Locked) > 0 || got.Err != nil {
+		if got := open(epoch).lock(time.Now(), "m", 0, read, 10, true); len(got.Locked) > 0 || got.Err != nil {
 			t.Errorf("in epoch %d, while the record is locked: %v, error %v", epoch, got.Locked, got.Err)
 		}
 	}
 	// Another node may have led in epoch 7.
-	if got := open(8).lock(time.Now(), "m", read, 10, true); len(got.Locked) != 1 {
+	if got := open(8).lock(time.Now(), "m", 0, read, 10, true); len(got.Locked) != 1 {
 		t.Errorf("after another leader: %+v", got)
 	}
-	if got := first.lock(time.Now(), "m", read, 10, true); !refusal.Is(got.Err, refusal.NotLeader) {
+	if got := first.lock(time.Now(), "m", 0, read, 10, true); !refusal.Is(got.Err, refusal.NotLeader) {
 		t.Errorf("a fetch that has waited since epoch 4 goes on beside the new ones: %+v", got)
 	}
 }
@@ -94,5 +94,21 @@ func TestLeaderThatItsCoordinatorDoesNotAnswerDeliversNothing(t *testing.T) {
 	kept.err = nil
 	if err := ask(); err != nil || !p.confirmed.After(old) {
 		t.Errorf("once it answers: %v", err)
+	}
+}
+
+// A write that the coordinator does not take is repeated at every tick. Its dead letters have been sent by then.
+func TestDeadLettersAreNotSentAgainWhileTheCoordinatorIsAway(t *testing.T) {
+	s := &Sharing{cfg: Config{Control: &control{}, States: &coordinator{errors.New("no answer")}}, ctx: t.Context()}
+	p := &partition{owner: s, state: share.New(share.Limits{Deliveries: 1, LocksMax: 100}, share.State{})}
+	p.state.Lock(time.Now(), "m", []share.Range{{}}, 1, true)
+	p.state.Leave("m")
+	err := p.keep(t.Context())
+	s.work.Wait()
+	if err == nil || !p.state.IsChanged() {
+		t.Fatalf("the state counts as kept, error %v", err)
+	}
+	if _, dead := p.state.State(); len(dead) > 0 {
+		t.Errorf("the next write sends %v again", dead)
 	}
 }

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -243,5 +245,49 @@ func TestDeadLettersOfAShareGroup(t *testing.T) {
 			}
 			delete(want, string(r.Value))
 		}
+	}
+}
+
+// One transaction in three is aborted. A share group gets the records that its isolation level allows, and no others.
+func TestShareGroupsReadTransactions(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	topic := c.topics(1)[0]
+	writer := c.client(kgo.DefaultProduceTopic(topic), kgo.TransactionalID("writer"))
+	want := map[string][]string{} // by isolation level, which also names the group
+	for n := range 10 {
+		if err := writer.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		commits := n%3 != 0
+		var records []*kgo.Record
+		for i := range 5 {
+			value := fmt.Sprint(n, "-", i)
+			records = append(records, kgo.StringRecord(value))
+			want["read_uncommitted"] = append(want["read_uncommitted"], value)
+			if commits {
+				want["read_committed"] = append(want["read_committed"], value)
+			}
+		}
+		if err := writer.ProduceSync(c.context(), records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		if err := writer.EndTransaction(c.context(), kgo.TransactionEndTry(commits)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for level, values := range want {
+		c.configureGroup(level, map[string]string{"share.isolation.level": level})
+		s := c.startSharers(level, topic, 2)
+		eventually(t, level+" has nothing left to read", func() bool {
+			shown, err := c.admin.Groups.DescribeGroup(c.context(), &adminv1.DescribeGroupRequest{GroupId: level})
+			lag := shown.GetGroup().GetLag()
+			return err == nil && s.seen() >= len(values) && lag != nil && lag.GetValue() == 0
+		})
+		s.mu.Lock()
+		if got := slices.Sorted(maps.Keys(s.delivered)); !slices.Equal(got, values) || len(s.again) > 0 {
+			t.Errorf("%s got %v, and %v after they were accepted; want %v", level, got, s.again, values)
+		}
+		s.mu.Unlock()
 	}
 }

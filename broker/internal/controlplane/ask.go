@@ -39,6 +39,8 @@ type verb[Req, Resp any] struct {
 	// outcome is tried again.
 	repeatable func(*Req) bool
 	run        func(*controllerTerm, context.Context, Req) (Resp, error)
+	// check, when set, refuses a request that the node which sent it may not make.
+	check func(from model.NodeID, req *Req) error
 }
 
 func always[T any](*T) bool { return true }
@@ -178,7 +180,7 @@ func (p *Plane) inquire(ctx context.Context) (peer.Target, bool) {
 		}()
 	}
 	for range addresses {
-		if to := <-answers; to.Address != "" && to.Address != p.cfg.Endpoints.Raft {
+		if to := <-answers; to.Address != "" && to.Address != p.cfg.Endpoints.Raft && p.store.get().believes(to.Node) {
 			p.hint.Store(&to)
 			return to, true
 		}
@@ -238,6 +240,11 @@ func serve[Req, Resp any](p *Plane, v verb[Req, Resp]) {
 		if err := json.Unmarshal(body, &req); err != nil {
 			return nil, fmt.Errorf("decode %s: %w", v.name, err)
 		}
+		if v.check != nil {
+			if err := v.check(from.Node, &req); err != nil {
+				return nil, err
+			}
+		}
 		if d, ok := ctx.Deadline(); ok { // answer before the caller gives up
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithDeadline(ctx, d.Add(-askReserve))
@@ -293,6 +300,20 @@ func (p *Plane) handle() {
 // proposal is a command on its way to the controller.
 type proposal struct {
 	Command json.RawMessage `json:"command"`
+	decoded metadata.Command
+}
+
+// decode reads the command only once, since it may name thousands of partitions.
+func (r *proposal) decode() (metadata.Command, error) {
+	if r.decoded == nil {
+		cmd, err := metadata.DecodeCommand(r.Command)
+		if err != nil {
+			return nil, refusal.New(refusal.InvalidArgument, "command", err.Error(),
+				"run the same version on every node")
+		}
+		r.decoded = cmd
+	}
+	return r.decoded, nil
 }
 
 // proposed is the controller's answer. Result is encoded only on the way to
@@ -308,10 +329,17 @@ var verbPropose = verb[proposal, proposed]{
 		cmd, err := metadata.DecodeCommand(r.Command)
 		return err == nil && repeatable(cmd)
 	},
-	run: func(term *controllerTerm, ctx context.Context, r proposal) (proposed, error) {
-		cmd, err := metadata.DecodeCommand(r.Command)
+	check: func(from model.NodeID, r *proposal) error {
+		cmd, err := r.decode()
 		if err != nil {
-			return proposed{}, refusal.New(refusal.InvalidArgument, "command", err.Error(), "run the same version on every node")
+			return err
+		}
+		return checkSender(from, cmd)
+	},
+	run: func(term *controllerTerm, ctx context.Context, r proposal) (proposed, error) {
+		cmd, err := r.decode()
+		if err != nil {
+			return proposed{}, err
 		}
 		out := term.submit(ctx, cmd)
 		if out.err != nil {

@@ -47,6 +47,7 @@ type heartbeatAnswer struct {
 var verbHeartbeat = verb[heartbeat, heartbeatAnswer]{
 	name:       "heartbeat",
 	repeatable: always[heartbeat],
+	check:      func(from model.NodeID, h *heartbeat) error { return checkOwn(from, h.Node) },
 	run: func(term *controllerTerm, _ context.Context, h heartbeat) (heartbeatAnswer, error) {
 		answer, err := term.hear(h)
 		if err == nil && term.quorum.DiskHangs() {
@@ -354,6 +355,7 @@ type stepDown struct {
 var verbStepDown = verb[stepDown, nothing]{
 	name:       "step-down",
 	repeatable: always[stepDown],
+	check:      func(from model.NodeID, r *stepDown) error { return checkOwn(from, r.Node) },
 	run: func(term *controllerTerm, ctx context.Context, r stepDown) (nothing, error) {
 		// Noted first: a heartbeat on its way must not unfence the node again.
 		term.mu.Lock()

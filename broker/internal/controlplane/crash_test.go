@@ -24,7 +24,8 @@ func TestAdmissionIsFinishedAfterACrash(t *testing.T) {
 	n, err := start(t, reserve(t, 1)[0], joining)
 	must(t, n, err)
 	i := n.Info()
-	if _, err := nodes[0].Propose(t.Context(), &metadata.AddNode{Node: metadata.NewNode{Levels: metadata.Supported, Incarnation: i.Incarnation, Endpoints: i.Endpoints}}); err != nil {
+	added := metadata.NewNode{Levels: metadata.Supported, Incarnation: i.Incarnation, Endpoints: i.Endpoints}
+	if _, err := controllerOf(t, nodes...).Propose(t.Context(), &metadata.AddNode{Node: added}); err != nil {
 		t.Fatal(err)
 	}
 	allReady(t, n)
@@ -64,7 +65,7 @@ func TestTombstonedMemberLeavesTheQuorum(t *testing.T) {
 	if err := nodes[0].PromoteNode(t.Context(), 4); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := nodes[0].Propose(t.Context(), &metadata.RemoveNode{ID: 4}); err != nil {
+	if _, err := controllerOf(t, nodes...).Propose(t.Context(), &metadata.RemoveNode{ID: 4}); err != nil {
 		t.Fatal(err)
 	}
 	if e := <-n.removed; e.Code != CodeNodeRemoved {

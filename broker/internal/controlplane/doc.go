@@ -31,6 +31,7 @@
 //	machine.go          the metadata image and its listeners
 //	attend.go           registration, heartbeats and the lease of a node
 //	ask.go              calling the controller from any node
+//	trust.go            what other nodes may send, and which of them are believed
 //	controller_term.go  becoming, being and ceasing to be the controller
 //	decide.go           the controller's queue of commands
 //	reach.go            links that fail in one direction, and a controller that nobody reaches

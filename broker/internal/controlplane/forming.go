@@ -369,7 +369,7 @@ func (p *Plane) askKnownNodes(ctx context.Context, id identity) error {
 }
 
 func (p *Plane) judgeKnownNode(id identity, address string, by peer.Identity, err error, seed bool) error {
-	if refusal.Is(err, refusal.NodeRemoved) && by.Cluster == id.Cluster {
+	if refusal.Is(err, refusal.NodeRemoved) && by.Cluster == id.Cluster && id.believes(by.Node) {
 		if werr := p.store.update(func(i *identity) { i.State = StateRemoved }); werr != nil {
 			return errors.Join(removedError(id.Node, id.Cluster), werr)
 		}

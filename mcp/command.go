@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -18,6 +19,7 @@ const TokenVariable = "ISTER_MCP_TOKEN"
 type flags struct {
 	http          string
 	tokenFile     string
+	clusterTokens bool
 	origins       []string
 	hosts         []string
 	readOnly      bool
@@ -44,7 +46,8 @@ or with --http over streamable HTTP. Runs that a tool starts go on when the clie
 Tools that can disturb or destroy something in a cluster show a plan first and act only with its plan_id.
 --read-only leaves only tools that change nothing; --no-destructive leaves out those that can disturb or
 destroy. A tool may do in the cluster what the user may whose login the server has: make one for it with
-ister admin users create and tokens create. Commands of a client are run by no shell, unless --allow-commands is given: then with a plan_id. HTTP always needs a bearer token: --token-file, or ` + TokenVariable + `.`,
+ister admin users create and tokens create. Commands of a client are run by no shell, unless --allow-commands is given: then with a plan_id. HTTP always needs a bearer token: --token-file, or ` + TokenVariable + `.
+With --cluster-tokens each caller shows a token of the cluster instead, and may do what its user may.`,
 		Example: `  ister mcp                                        # stdio, for an agent on this machine
   ister mcp --read-only --toolsets diagnose,cluster --admin-addr 10.0.0.1:50051,10.0.0.2:50051
   ister mcp --http 127.0.0.1:8765 --token-file token`,
@@ -53,6 +56,8 @@ ister admin users create and tokens create. Commands of a client are run by no s
 	}
 	c.Flags().StringVar(&f.http, "http", "", "serve HTTP on this address instead of stdio; a bare port is of the loopback interface")
 	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file with the bearer token for --http (default: "+TokenVariable+")")
+	c.Flags().BoolVar(&f.clusterTokens, "cluster-tokens", false,
+		"with --http: callers show their own tokens of the cluster and act as those users; no scenario tools")
 	c.Flags().StringSliceVar(&f.origins, "allow-origin", nil, "origin of pages that may call, besides those of this machine; may be repeated")
 	c.Flags().StringSliceVar(&f.hosts, "allow-host", nil, "host name that requests may call this by, besides loopback names and IP addresses; may be repeated")
 	c.Flags().BoolVar(&f.readOnly, "read-only", false, "only tools that change nothing")
@@ -75,6 +80,9 @@ ister admin users create and tokens create. Commands of a client are run by no s
 func (f *flags) run(c *cobra.Command) error {
 	if f.format != "json" && f.format != "markdown" {
 		return fmt.Errorf("--format %s is not known: json or markdown", f.format)
+	}
+	if f.clusterTokens && (f.http == "" && !f.listTools || f.tokenFile != "" || f.allowCommands) {
+		return errors.New("--cluster-tokens needs --http, and goes with neither --token-file nor --allow-commands")
 	}
 	config, closeAudit, err := f.config(c)
 	if err != nil {
@@ -108,7 +116,7 @@ func (f *flags) run(c *cobra.Command) error {
 		}
 		options.Token = strings.TrimSpace(string(raw))
 	}
-	if err := options.check(); err != nil {
+	if err := options.check(config); err != nil {
 		return err
 	}
 	address := f.http
@@ -154,6 +162,7 @@ func (f *flags) config(c *cobra.Command) (Config, func(), error) {
 	}
 	config := Config{
 		Filter: Filter{f.toolsets, f.readOnly, f.noDestructive, f.allowCommands}, Endpoints: login.Endpoints, TLS: login.TLS, Token: login.Token, RunsDir: f.runsDir, Runner: runner, Warn: warn, Version: version(c),
+		ClusterTokens: f.clusterTokens,
 	}
 	switch f.auditLog {
 	case "":

@@ -20,7 +20,8 @@
 //
 //	command.go        flags
 //	stdio.go          one client on a pair of streams; answers after the end of the input
-//	http.go           bearer token, Origin, bounds of HTTP
+//	http.go           Host, Origin, bounds of HTTP
+//	callers.go        bearer tokens: the one of the server, or those of the cluster
 //	server.go         Config, New, what happens around every call
 //	requests.go       what is refused before a tool is called
 //	table.go          the type of a row of the table, risks, filters

@@ -3,8 +3,6 @@ package mcp
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,7 +31,7 @@ const (
 
 // HTTPOptions of Serve over HTTP.
 type HTTPOptions struct {
-	// Token that every request must bear. At least 16 bytes.
+	// Token that every request must bear. At least 16 bytes. It does not count with Config.ClusterTokens.
 	Token string
 	// Origins that pages may call from, such as https://app.example.com, besides
 	// those of this machine.
@@ -43,8 +41,8 @@ type HTTPOptions struct {
 	Hosts []string
 }
 
-func (o HTTPOptions) check() error {
-	if len(o.Token) < tokenMin {
+func (o HTTPOptions) check(c Config) error {
+	if !c.ClusterTokens && len(o.Token) < tokenMin {
 		return fmt.Errorf("HTTP needs a bearer token of at least %d bytes, got %d: give --token-file, or set %s", tokenMin, len(o.Token), TokenVariable)
 	}
 	for _, origin := range o.Origins {
@@ -59,7 +57,7 @@ func (o HTTPOptions) check() error {
 // client may come back after a restart and go on. Both the revisions with a
 // handshake and the stateless one are served.
 func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
-	if err := o.check(); err != nil {
+	if err := o.check(s.config); err != nil {
 		return nil, err
 	}
 	transport := server.NewStreamableHTTPServer(s.mcp, server.WithStateLess(true), server.WithDisableLocalhostProtection(true), // knowsHost does it, for every interface
@@ -69,7 +67,6 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 		}))
 	mux := http.NewServeMux()
 	mux.Handle(Path, transport)
-	want := sha256.Sum256([]byte(o.Token))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !o.knowsHost(r.Host) {
 			refuseHTTP(w, http.StatusForbidden, "HOST_REFUSED", "the request names the host "+abridge(r.Host)+", which is not known to be this server; allow it with --allow-host")
@@ -87,11 +84,8 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 				return
 			}
 		}
-		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		got := sha256.Sum256([]byte(strings.TrimSpace(token)))
-		if !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="ister mcp"`)
-			refuseHTTP(w, http.StatusUnauthorized, "TOKEN_REFUSED", "expected the header Authorization: Bearer TOKEN with the token that this was started with")
+		ctx, isKnown := s.authenticate(w, r, o)
+		if !isKnown {
 			return
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, requestMax))
@@ -111,7 +105,7 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 			}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		mux.ServeHTTP(w, r)
+		mux.ServeHTTP(w, r.WithContext(ctx))
 	}), nil
 }
 

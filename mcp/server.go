@@ -35,6 +35,9 @@ type Config struct {
 	// TLS and Token are the login at that cluster, as client.Options has them. A tool may what its user may.
 	TLS   *tls.Config
 	Token string
+	// ClusterTokens has each caller over HTTP show a token of the cluster, and act as its user. The login above is not
+	// used then. Scenarios and their runs are not offered, since no right in a cluster is a right on this machine.
+	ClusterTokens bool
 	// RunsDir is the directory of the runs of scenarios. It becomes absolute.
 	RunsDir string
 	// Runner is the command that runs the scenario command, such as
@@ -55,7 +58,11 @@ type Config struct {
 }
 
 func (c Config) client() client.Options {
-	return client.Options{Endpoints: c.Endpoints, TLS: c.TLS, Token: c.Token, Actor: actorName}
+	o := client.Options{Endpoints: c.Endpoints, TLS: c.TLS, Token: c.Token, Actor: actorName}
+	if c.ClusterTokens {
+		return withoutLogin(o)
+	}
+	return o
 }
 
 // Server is the tools, resources and prompts, behind any transport.
@@ -115,8 +122,11 @@ func New(config Config) (*Server, error) {
 	serving := []server.ServerOption{
 		server.WithTitle("Ister"), server.WithInstructions(instructions), server.WithToolCapabilities(true), server.WithResourceCapabilities(false, false),
 		server.WithPromptCapabilities(false), server.WithCompletions(), server.WithResourceRecovery(), server.WithRecovery(),
-		server.WithPromptCompletionProvider(completer{s}), server.WithResourceCompletionProvider(completer{s}),
 		server.WithCacheHints(0, protocol.CacheScopePrivate), server.WithPaginationLimit(100),
+	}
+	if !config.ClusterTokens {
+		serving = append(serving,
+			server.WithPromptCompletionProvider(completer{s}), server.WithResourceCompletionProvider(completer{s}))
 	}
 	if config.checkResults {
 		serving = append(serving, server.WithOutputSchemaValidation())
@@ -124,6 +134,9 @@ func New(config Config) (*Server, error) {
 	s.mcp = server.NewMCPServer("ister", config.Version, serving...)
 	if err := s.addTools(); err != nil {
 		return nil, err
+	}
+	if config.ClusterTokens {
+		return s, nil
 	}
 	if err := s.addResources(); err != nil {
 		return nil, err
@@ -149,6 +162,9 @@ func (s *Server) addTools() error {
 	}
 	toolsets, on := []string{}, []string{}
 	for _, row := range append(table(), rows...) {
+		if s.config.ClusterTokens && (row.toolset == toolsetScenario || !slices.Contains(Toolsets, row.toolset)) {
+			continue
+		}
 		if row.name == startName && s.config.Filter.commands() {
 			row = withCommands(row)
 		}
@@ -232,6 +248,9 @@ func actor(ctx context.Context) string {
 	from := "stdio"
 	if remote, ok := ctx.Value(remoteKey{}).(string); ok {
 		from = "http " + remote
+	}
+	if principal, ok := ctx.Value(principalKey{}).(string); ok {
+		from = principal + " " + from
 	}
 	if name == "" {
 		return from

@@ -52,6 +52,13 @@ func (e *endpoints) names() []string {
 
 type endpointKey struct{}
 
+type tokenKey struct{}
+
+// WithToken returns a context whose calls show this token in place of the client's own token or password.
+func WithToken(ctx context.Context, token string) context.Context {
+	return context.WithValue(ctx, tokenKey{}, token)
+}
+
 func withEndpoint(ctx context.Context, u *url.URL) context.Context {
 	return context.WithValue(ctx, endpointKey{}, u)
 }
@@ -73,7 +80,9 @@ func (t endpointTransport) RoundTrip(request *http.Request) (*http.Response, err
 	if t.onBehalf {
 		out.Header.Set(OnBehalfHeader, "true")
 	}
-	if t.login != "" {
+	if token, ok := request.Context().Value(tokenKey{}).(string); ok {
+		out.Header.Set("Authorization", "Bearer "+token)
+	} else if t.login != "" {
 		out.Header.Set("Authorization", t.login)
 	}
 	return t.next.RoundTrip(out)

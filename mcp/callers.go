@@ -1,0 +1,67 @@
+package mcp
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"net/http"
+	"strings"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// principalKey is the key of the caller's principal in a context, where the cluster has named one.
+type principalKey struct{}
+
+// authenticate checks the bearer token of a request, and returns the context in which its tools run. When it returns
+// false, it has answered the request.
+func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOptions) (context.Context, bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	token = strings.TrimSpace(token)
+	if !strings.EqualFold(scheme, "Bearer") || token == "" {
+		refuseToken(w, "expected the header Authorization: Bearer TOKEN")
+		return nil, false
+	}
+	if s.config.ClusterTokens {
+		return s.askCluster(client.WithToken(r.Context(), token), w)
+	}
+	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(o.Token))
+	if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
+		refuseToken(w, "expected the header Authorization: Bearer TOKEN with the token that this was started with")
+		return nil, false
+	}
+	return r.Context(), true
+}
+
+// askCluster asks whose token the context carries. No answer is kept, so that a revoked token ends at once.
+func (s *Server) askCluster(ctx context.Context, w http.ResponseWriter) (context.Context, bool) {
+	who, err := s.admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
+	if err == nil {
+		return context.WithValue(ctx, principalKey{}, who.GetPrincipal()), true
+	}
+	if no := client.AsRefusal(err); no != nil && no.Kind == adminv1.Refusal_UNAUTHENTICATED {
+		refuseToken(w, no.Error())
+		return nil, false
+	}
+	// The error names addresses of the cluster, which a stranger is not told.
+	s.config.Warn("check a token: " + err.Error())
+	refuseHTTP(w, http.StatusServiceUnavailable, "TOKEN_UNCHECKED", "the cluster could not check the token; try again")
+	return nil, false
+}
+
+func refuseToken(w http.ResponseWriter, message string) {
+	w.Header().Set("WWW-Authenticate", `Bearer realm="ister mcp"`)
+	refuseHTTP(w, http.StatusUnauthorized, "TOKEN_REFUSED", message)
+}
+
+// withoutLogin returns options that give a caller no right of this server: neither by its token or its certificate,
+// nor by a rule for its address.
+func withoutLogin(o client.Options) client.Options {
+	o.Token, o.OnBehalf = "", true
+	if o.TLS != nil {
+		o.TLS = o.TLS.Clone()
+		o.TLS.Certificates, o.TLS.GetClientCertificate, o.TLS.ClientSessionCache = nil, nil, nil
+	}
+	return o
+}

@@ -239,8 +239,27 @@ func (s *Sharing) send(ctx context.Context, b burial) error {
 	return s.cfg.Peers.Call(ctx, to, buryQuestion, b, nil)
 }
 
+// checkTarget refuses a topic whose next offsets belong to records of a source or of a backup. A restore ends, so
+// its refusal is one after which the letters are sent again. A standby may stay one for ever.
+func checkTarget(t *metadata.Topic) error {
+	switch {
+	case t == nil:
+		return errNotLeader
+	case t.Follows != nil:
+		return refusal.New(refusal.InvalidArgument, t.Name.String(), "a standby topic takes no dead letters",
+			"promote it, or give the group another dead letter topic")
+	case t.Restoring():
+		return refusal.New(refusal.NotLeader, t.Name.String(), "the dead letter topic is being restored",
+			"wait until the restore has ended")
+	}
+	return nil
+}
+
 // append writes a batch of dead letters, and waits until it is committed.
 func (s *Sharing) append(ctx context.Context, b burial) error {
+	if err := checkTarget(s.cfg.Control.Image().Topics[b.Partition.Topic]); err != nil {
+		return err
+	}
 	checked, err := record.CheckProduce(b.Batch)
 	if err != nil {
 		return err

@@ -199,6 +199,10 @@ func (c *cluster) request(b *broker, image string, args []string) testcontainers
 		bindings[port] = []network.PortBinding{{HostIP: c.engine.Bind, HostPort: strconv.Itoa(b.ports[i])}}
 		exposed = append(exposed, port.String())
 	}
+	env := map[string]string{}
+	if c.caFile == "" {
+		env["ISTER_INSECURE"] = "true" // on networks of their own; older builds refuse the flag
+	}
 	var files []testcontainers.ContainerFile
 	if c.caFile != "" {
 		files = append(files, testcontainers.ContainerFile{HostFilePath: c.caFile, ContainerFilePath: caFile, FileMode: 0o600})
@@ -209,7 +213,7 @@ func (c *cluster) request(b *broker, image string, args []string) testcontainers
 	return testcontainers.ContainerRequest{
 		Files: files,
 		Image: image, Name: c.Run.Name(b.Name), Cmd: args, Labels: c.labels(b.Name),
-		Env:            map[string]string{"ISTER_INSECURE": "true"}, // on networks of their own; older builds refuse the flag
+		Env:            env,
 		Networks:       []string{c.networks.clients, c.networks.cluster},
 		NetworkAliases: map[string][]string{c.networks.cluster: {clusterName(b.Name)}},
 		ExposedPorts:   exposed,

@@ -338,7 +338,7 @@ func (c *cluster) launch(b *broker) error {
 	defer log.Close()
 	cmd := exec.Command(b.path, b.args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, log, log
-	cmd.Env = environment()
+	cmd.Env = environment(len(c.secure) > 0)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -356,8 +356,12 @@ func (c *cluster) launch(b *broker) error {
 // environment is this process's without settings of brokers, which would reach
 // every broker alike. Brokers may listen on networks that this program made for
 // them; a variable says so, since builds of older releases refuse unknown flags.
-func environment() []string {
+// Brokers with TLS do not get the variable, so that they ask for logins as they do in production.
+func environment(isSecure bool) []string {
 	own := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "ISTER_") })
+	if isSecure {
+		return own
+	}
 	return append(own, "ISTER_INSECURE=true")
 }
 

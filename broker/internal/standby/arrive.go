@@ -47,7 +47,8 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 		if h.NextOffset() <= end {
 			continue
 		}
-		if h.BaseOffset < out.next {
+		// Compaction joins batches that it has emptied, so the standby may end inside a gap.
+		if h.BaseOffset < out.next && !h.Empty() {
 			return out, fmt.Errorf("the source has a batch with the offsets %d to %d, and the standby ends at %d", h.BaseOffset, h.LastOffset(), out.next)
 		}
 		if h.LastOffset()-end >= record.GapMax { // more than one append may cover

@@ -174,3 +174,12 @@ func TestClustersAreFoundByAddressOrName(t *testing.T) {
 		t.Error("a file that everybody may read:", err)
 	}
 }
+
+// Compaction joins batches that lost all their records into one gap, and a standby that was behind may end inside it.
+func TestStandbyGoesOnInsideAGapOfTheSource(t *testing.T) {
+	got := fetched{records: append(record.NewGap(0, 4, 0), at(5, "ab", 0)...), stable: 7}
+	came, err := arrive(3, got, rules{isDue: func(record.Header) bool { return true }})
+	if err != nil || came.next != 7 || shown(t, came.batches) != "..ab" {
+		t.Errorf("%q arrived, up to offset %d: %v", shown(t, came.batches), came.next, err)
+	}
+}

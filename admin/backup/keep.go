@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 // getChunk reads a chunk and compares it with its name.
@@ -106,7 +108,8 @@ type Pruned struct {
 	Bytes   int64    `json:"bytes"`
 }
 
-// Prune removes all but the newest backups, and the chunks that no other needs. No backup may be
+// Prune removes all but the newest backups of each cluster, and the chunks that no other needs. Clusters count apart,
+// so that the backups of an empty cluster never push out those of the lost one which it replaces. No backup may be
 // made at the same place meanwhile.
 func Prune(ctx context.Context, store Store, keep int) (Pruned, error) {
 	if keep < 1 {
@@ -116,13 +119,19 @@ func Prune(ctx context.Context, store Store, keep int) (Pruned, error) {
 	if err != nil {
 		return Pruned{}, err
 	}
-	out := Pruned{Backups: ids[:max(0, len(ids)-keep)]}
-	needed := map[string]bool{}
-	for _, id := range ids[len(out.Backups):] {
+	out := Pruned{Backups: []string{}}
+	needed, kept := map[string]bool{}, map[string]int{}
+	for i, id := range slices.Backward(ids) {
 		m, err := Load(ctx, store, id)
-		if err != nil {
+		isUseless := i < len(ids)-keep && client.IsReason(err, ReasonDamaged)
+		if err != nil && !isUseless {
 			return Pruned{}, err // what it needs is not known: nothing may go
 		}
+		if isUseless || kept[m.Cluster] == keep {
+			out.Backups = slices.Insert(out.Backups, 0, id)
+			continue
+		}
+		kept[m.Cluster]++
 		for _, t := range m.Topics {
 			for i, p := range t.Partitions {
 				for _, name := range p.Chunks {

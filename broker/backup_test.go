@@ -214,3 +214,61 @@ func TestTopicsThatAreRestoredTakeNoOtherRecords(t *testing.T) {
 		t.Error("the next record got offset", r.Offset, err)
 	}
 }
+
+// withoutRecords is a backup of one partition that ends at an offset, and of a group that is at a position in it.
+func withoutRecords(end int64, position backup.Position) *backup.Manifest {
+	position.Topic = "back"
+	return &backup.Manifest{
+		Topics: []backup.Topic{{Name: "/default/back", KafkaName: "back", Partitions: []backup.Partition{{End: end}}}},
+		Groups: []backup.Group{{Name: "readers", Offsets: []backup.Position{position}}},
+	}
+}
+
+// A backup ends before an open transaction, and a group that reads uncommitted records may have been further.
+func TestRestoredGroupIsNotBeyondTheLog(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	m := withoutRecords(10, backup.Position{Offset: 15})
+	if _, err := backup.Restore(c.context(), c.backupOptions(nil), m, backup.What{}); err != nil {
+		t.Fatal(err)
+	}
+	offsets, err := kadm.NewClient(c.client()).FetchOffsets(c.context(), "readers")
+	if at, _ := offsets.Lookup("back", 0); err != nil || at.At != 10 {
+		t.Error("the group is at", at.At, err)
+	}
+}
+
+func TestRestoreThatFailsAtTheGroupsCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	restore := func(end int64, note string) (backup.Restored, error) {
+		m := withoutRecords(end, backup.Position{Offset: 3, Note: note})
+		return backup.Restore(c.context(), c.backupOptions(nil), m, backup.What{})
+	}
+	if got, err := restore(10, string(make([]byte, 30_000))); !errors.Is(err, kerr.OffsetMetadataTooLarge) {
+		t.Errorf("a position that the cluster refuses: %+v, %v", got, err)
+	}
+	if _, err := restore(5, ""); err == nil {
+		t.Error("an older backup was reported as restored over a longer log")
+	}
+	if got, err := restore(10, ""); err != nil || got.Groups != 1 {
+		t.Errorf("the second attempt: %+v, %v", got, err)
+	}
+}
+
+func TestRestoreLeavesGroupsWithMembersAlone(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	topic := c.topics(1)[0]
+	member := c.client(kgo.ConsumerGroup("readers"), kgo.ConsumeTopics(topic), kgo.DefaultProduceTopic(topic))
+	if err := member.ProduceSync(c.context(), kgo.StringRecord("x")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if err := member.PollFetches(c.context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	got, err := backup.Restore(c.context(), c.backupOptions(nil), withoutRecords(1, backup.Position{}), backup.What{})
+	if err != nil || len(got.Busy) != 1 {
+		t.Error(got, err)
+	}
+}

@@ -38,6 +38,7 @@ func (b batch) next() int64      { return b.last() + 1 }
 func (b batch) epoch() int32     { return int32(binary.BigEndian.Uint32(b[atEpoch:])) }
 func (b batch) attributes() int  { return int(binary.BigEndian.Uint16(b[atAttributes:])) }
 func (b batch) producer() int64  { return int64(binary.BigEndian.Uint64(b[atProducer:])) }
+func (b batch) isGap() bool      { return binary.BigEndian.Uint32(b[atRecords:]) == 0 }
 func (b batch) intact() bool     { return binary.BigEndian.Uint32(b[atCRC:]) == b.checksum() }
 func (b batch) checksum() uint32 { return crc32.Checksum(b[atAttributes:], castagnoli) }
 func (b batch) seal()            { binary.BigEndian.PutUint32(b[atCRC:], b.checksum()) }

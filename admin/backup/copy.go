@@ -228,8 +228,17 @@ func (c *copying) take(ctx context.Context, got fetched, at, end int64) (int64, 
 		if err != nil {
 			return at, fmt.Errorf("copy %s: %w", c.of, err)
 		}
-		if b == nil || b.first() >= end {
+		if b == nil {
 			return at, nil
+		}
+		if b.first() >= end {
+			return max(at, end), nil
+		}
+		if b.isGap() && b.intact() {
+			// Compaction joins gaps, so this one may begin before the chunk or end after the backup. It is left out:
+			// a restore makes its own gaps.
+			at, rest, c.epoch = max(at, min(b.next(), end)), after, b.epoch()
+			continue
 		}
 		kept, err := got.aborted.keep(b)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -97,16 +98,19 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 	if err := o.writeAll(ctx, c, targets); err != nil {
 		return Restored{}, err
 	}
+	// The groups come first: once its topics are open, a restore cannot be repeated.
+	if what.As == "" {
+		if out.Groups, out.Busy, err = c.commit(ctx, m.Groups, targets); err != nil {
+			return Restored{}, err
+		}
+	}
 	for _, t := range targets {
 		request := &adminv1.AlterTopicRequest{Name: t.Name, DeleteConfig: []string{settingRestoring}}
 		if _, err := o.Admin.Topics.AlterTopic(ctx, request); err != nil {
 			return Restored{}, fmt.Errorf("open topic %s for producers: %w", t.Name, err)
 		}
 	}
-	if what.As == "" {
-		out.Groups, out.Busy, err = c.commit(ctx, m.Groups, targets)
-	}
-	return out, err
+	return out, nil
 }
 
 // choose gives the topics that are wanted.
@@ -214,14 +218,16 @@ func (o Options) writeAll(ctx context.Context, c *cluster, topics []Topic) error
 
 // commit puts the groups where they were in the topics that came back.
 func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (done int, busy []string, err error) {
-	back := map[string]bool{}
+	back := map[string][]Partition{}
 	for _, t := range topics {
-		back[t.KafkaName] = true
+		back[t.KafkaName] = t.Partitions
 	}
 	for _, g := range groups {
 		var offsets kadm.Offsets
 		for _, p := range g.Offsets {
-			if back[p.Topic] {
+			if parts := back[p.Topic]; int(p.Partition) < len(parts) {
+				// A backup ends before an open transaction. A group that was further would skip new records.
+				p.Offset = min(p.Offset, parts[p.Partition].End)
 				offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.Offset, LeaderEpoch: -1, Metadata: p.Note})
 			}
 		}
@@ -232,6 +238,9 @@ func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (d
 		if err := errors.Join(err, answers.Error()); err != nil {
 			if ctx.Err() != nil {
 				return done, busy, context.Cause(ctx)
+			}
+			if !errors.Is(err, kerr.UnknownMemberID) {
+				return done, busy, fmt.Errorf("restore the offsets of group %s: %w", g.Name, err)
 			}
 			busy = append(busy, g.Name)
 			continue

@@ -37,6 +37,10 @@ func (w *writing) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if end > w.part.End {
+		return fmt.Errorf("restore %s: the log ends at offset %d, the backup at %d: "+
+			"go on with the backup that the restore began with, or delete the topic", w.of, end, w.part.End)
+	}
 	w.at, w.first = end, end
 	for _, name := range w.part.Chunks {
 		one, ok := parseChunk(name, 0)
@@ -74,6 +78,9 @@ func (w *writing) chunk(ctx context.Context, data []byte) error {
 			return nil
 		}
 		rest = after
+		if b.isGap() {
+			continue // It may overlap what the log has. skipTo covers the rest of it.
+		}
 		if b.next() <= max(w.at, w.part.Start) {
 			continue // it is there already, or was deleted when the backup was made
 		}

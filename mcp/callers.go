@@ -11,6 +11,9 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 )
 
+// anonymous is the principal of a caller who has not logged in.
+const anonymous = "User:ANONYMOUS"
+
 // principalKey is the key of the caller's principal in a context, where the cluster has named one.
 type principalKey struct{}
 
@@ -37,6 +40,11 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOpti
 // askCluster asks whose token the context carries. No answer is kept, so that a revoked token ends at once.
 func (s *Server) askCluster(ctx context.Context, w http.ResponseWriter) (context.Context, bool) {
 	who, err := s.admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
+	// While authorization is off, a cluster does not refuse a bad token: it takes the caller for anonymous.
+	if err == nil && who.GetPrincipal() == anonymous {
+		refuseToken(w, "the cluster does not accept the token; make one with `ister admin tokens create`")
+		return nil, false
+	}
 	if err == nil {
 		return context.WithValue(ctx, principalKey{}, who.GetPrincipal()), true
 	}

@@ -20,10 +20,13 @@ import (
 // annasLogin is the access service of a cluster in which every token is Anna's, until it expires.
 type annasLogin struct {
 	adminv1connect.UnimplementedAccessServiceHandler
-	isExpired atomic.Bool
+	isExpired, isUnknown atomic.Bool
 }
 
 func (a *annasLogin) GetAccess(context.Context, *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
+	if a.isUnknown.Load() { // This is how a cluster answers while its authorization is off.
+		return &adminv1.GetAccessResponse{Principal: "User:ANONYMOUS"}, nil
+	}
 	if a.isExpired.Load() {
 		no := connect.NewError(connect.CodeUnauthenticated, errors.New("the token has expired"))
 		detail, err := connect.NewErrorDetail(&adminv1.Refusal{Kind: adminv1.Refusal_UNAUTHENTICATED})
@@ -87,5 +90,9 @@ func TestCallersActWithTheirOwnTokensOnly(t *testing.T) {
 		if got := call(token, "topics_list"); got.Code != http.StatusUnauthorized {
 			t.Errorf("with the token %q: %d %s", token, got.Code, got.Body)
 		}
+	}
+	login.isUnknown.Store(true)
+	if got := call("of-anna", "topics_list"); got.Code != http.StatusUnauthorized {
+		t.Errorf("with a token that an open cluster does not know: %d", got.Code)
 	}
 }

@@ -46,7 +46,8 @@ or with --http over streamable HTTP. Runs that a tool starts go on when the clie
 Tools that can disturb or destroy something in a cluster show a plan first and act only with its plan_id.
 --read-only leaves only tools that change nothing; --no-destructive leaves out those that can disturb or
 destroy. A tool may do in the cluster what the user may whose login the server has: make one for it with
-ister admin users create and tokens create. Commands of a client are run by no shell, unless --allow-commands is given: then with a plan_id. HTTP always needs a bearer token: --token-file, or ` + TokenVariable + `.
+ister admin users create and tokens create. Commands of a client are run by no shell, unless --allow-commands is
+given: then with a plan_id. HTTP always needs a bearer token: --token-file, or ` + TokenVariable + `.
 With --cluster-tokens each caller shows a token of the cluster instead, and may do what its user may.`,
 		Example: `  ister mcp                                        # stdio, for an agent on this machine
   ister mcp --read-only --toolsets diagnose,cluster --admin-addr 10.0.0.1:50051,10.0.0.2:50051

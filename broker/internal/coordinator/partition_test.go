@@ -30,3 +30,25 @@ func TestSnapshotHoldsAGroupThatAMarkerCreatesMeanwhile(t *testing.T) {
 		t.Errorf("the snapshot writes %v, and the group has %v", keys, p.state.Offsets("g"))
 	}
 }
+
+// A snapshot holds no markers. The next coordinator still knows that an old one does not end what is pending.
+func TestOldMarkerEndsNothingAfterASnapshot(t *testing.T) {
+	now, before := time.Now(), group.New(group.DefaultLimits())
+	if _, _, err := before.CommitInTransaction(now, &group.CommitRequest{
+		Caller:  group.Caller{Group: "g", Generation: -1},
+		Offsets: []group.Commit{{TopicPartition: group.TopicPartition{Topic: "t"}}},
+	}, group.Transaction{Producer: 1, Number: 7}); err != nil {
+		t.Fatal(err)
+	}
+	in, records := before.TransactionSnapshot(1)
+	p := newPartition(group.DefaultLimits(), nil)
+	if err := p.Replay(record.BuildChecked(inTransaction(in), records...).Header(), records[0]); err != nil {
+		t.Fatal(err)
+	}
+	for _, number := range []int64{6, 7} {
+		p.state.EndTransaction(now, record.Marker{Producer: 1, Decision: number, Commit: true})
+		if isPending := p.state.IsPending("g", nil); isPending != (number < 7) {
+			t.Errorf("after marker %d, transaction 7 is pending: %v", number, isPending)
+		}
+	}
+}

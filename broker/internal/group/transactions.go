@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
@@ -16,6 +17,15 @@ type Transaction struct {
 	Epoch    model.ProducerEpoch
 	// Number is that of the markers it will end with, by its coordinator.
 	Number int64
+}
+
+// numberHeader names the header in which a pending offset has the number of its transaction, as 8 bytes.
+const numberHeader = "ister.transaction"
+
+// mark adds the transaction's number to a record. A replay that begins at a snapshot has no markers to tell it from.
+func (t Transaction) mark(r record.Rec) record.Rec {
+	r.Headers = []record.KV{{Key: numberHeader, Value: appendInt64(nil, t.Number)}}
+	return r
 }
 
 // transaction is what an open transaction has committed for groups here. It counts once its marker says so.
@@ -58,7 +68,7 @@ func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transacti
 		default:
 			c.CommittedAt = max(s.commitTime(now, g.id, c.TopicPartition), g.offsets[c.TopicPartition].CommittedAt)
 			s.setPending(t, r.Group, c.TopicPartition, c.Offset)
-			s.write(offsetRecord(r.Group, c.TopicPartition, c.Offset))
+			s.write(t.mark(offsetRecord(r.Group, c.TopicPartition, c.Offset)))
 		}
 	}
 	out := s.take()
@@ -186,8 +196,11 @@ func (s *State) ReplayBatch(h record.Header, r record.Rec) error {
 	if err != nil {
 		return err
 	}
-	// The log does not say the transaction's number: it is above every one that has ended.
+	// Where the record does not say the transaction's number, it is above every one that has ended.
 	t := Transaction{Producer: h.ProducerID, Epoch: h.ProducerEpoch, Number: s.ended[h.ProducerID].number + 1}
+	if len(r.Headers) > 0 && r.Headers[0].Key == numberHeader && len(r.Headers[0].Value) == 8 {
+		t.Number = int64(binary.BigEndian.Uint64(r.Headers[0].Value))
+	}
 	s.setPending(t, key.group, key.at, offset)
 	return nil
 }
@@ -216,7 +229,7 @@ func (s *State) TransactionSnapshot(id model.ProducerID) (Transaction, []record.
 	for _, id := range slices.Sorted(maps.Keys(one.offsets)) {
 		offsets := one.offsets[id]
 		for _, at := range slices.SortedFunc(maps.Keys(offsets), TopicPartition.Compare) {
-			out = append(out, offsetRecord(id, at, offsets[at]))
+			out = append(out, one.mark(offsetRecord(id, at, offsets[at])))
 		}
 	}
 	return one.Transaction, out

@@ -244,10 +244,18 @@ func (p *partition) failed(err error, dead []share.Dead) {
 	p.state.Unkept(dead)
 	p.mu.Unlock()
 	if refusal.Is(err, refusal.FencedLeaderEpoch) || refusal.Is(err, refusal.FencedShareState) ||
-		refusal.Is(err, refusal.GroupNotFound) {
+		refusal.Is(err, refusal.GroupNotFound) || !p.isLedHere() {
 		p.void()
 		p.owner.forget(p)
 	}
+}
+
+// isLedHere reports whether this node still leads the partition. Otherwise it cannot read dead letters any more, and
+// the next leader delivers those records again.
+func (p *partition) isLedHere() bool {
+	self, _ := p.owner.cfg.Control.Self()
+	state := p.owner.cfg.Control.Image().Partition(p.id)
+	return state != nil && state.Leader == self
 }
 
 // void ends the use of the state, also by fetches that are waiting for records.

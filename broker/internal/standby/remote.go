@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +24,9 @@ type remote struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	topic  string
-	id     [16]byte
+
+	mu sync.Mutex
+	id [16]byte // guarded by mu: leaders are looked up while fetches run
 }
 
 func (s *Standbys) connect(from *metadata.Source) (source, error) {
@@ -55,7 +58,9 @@ func (r *remote) leaders(ctx context.Context) ([]model.NodeID, error) {
 	if t.Err != nil {
 		return nil, fmt.Errorf("topic %s at the source: %w", r.topic, t.Err)
 	}
+	r.mu.Lock()
 	r.id = t.ID
+	r.mu.Unlock()
 	out := make([]model.NodeID, len(t.Partitions))
 	for i := range out {
 		if p, ok := t.Partitions[int32(i)]; ok && p.Leader >= 0 {
@@ -67,7 +72,9 @@ func (r *remote) leaders(ctx context.Context) ([]model.NodeID, error) {
 
 func (r *remote) fetch(ctx context.Context, leader model.NodeID, wanted []want) ([]fetched, error) {
 	topic := kmsg.NewFetchRequestTopic()
+	r.mu.Lock()
 	topic.Topic, topic.TopicID = r.topic, r.id
+	r.mu.Unlock()
 	for _, w := range wanted {
 		one := kmsg.NewFetchRequestTopicPartition()
 		one.Partition, one.FetchOffset, one.PartitionMaxBytes = w.Partition, int64(w.From), int32(w.MaxBytes)

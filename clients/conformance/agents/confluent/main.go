@@ -144,7 +144,8 @@ func withReader(r agent.Request, do func(*kafka.Consumer) ([]agent.Record, error
 	if r.Committed {
 		isolation = "read_committed"
 	}
-	consumer, err := kafka.NewConsumer(with(kafka.ConfigMap{"group.id": "none", "enable.auto.commit": false, "isolation.level": isolation}))
+	// Commits are automatic, as by default. Close then waits for a coordinator, although the consumer joins no group.
+	consumer, err := kafka.NewConsumer(with(kafka.ConfigMap{"group.id": r.Topic + "-reader", "isolation.level": isolation}))
 	if err != nil {
 		return agent.Answer{}, err
 	}

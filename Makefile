@@ -34,7 +34,7 @@ check: fmt vet words test sim ## what every change must pass: fmt, vet, words, a
 
 .PHONY: check-busy
 check-busy: ## make check, while four other programs take all the CPU time they get
-	./.ci/busy $(MAKE) check
+	GOFLAGS=-count=1 ./.ci/busy $(MAKE) check
 
 .PHONY: fmt
 fmt: ## fail on files that gofmt would change

@@ -89,6 +89,17 @@ func newcomer(im *metadata.Image) bool {
 	return false
 }
 
+// isAnyJoining reports whether a node is on its way into service. An unload that began before it is active would find
+// no room for the replicas, and the next one would have to wait for unloadPause.
+func isAnyJoining(im *metadata.Image) bool {
+	for _, n := range im.Nodes {
+		if n.Goal == metadata.GoalServe {
+			return true
+		}
+	}
+	return false
+}
+
 func unloadOf(im *metadata.Image, node model.NodeID) *metadata.Operation {
 	for _, o := range im.LiveOperations() {
 		if o.Kind == metadata.OpUnload && o.Node == node {
@@ -107,7 +118,7 @@ func leave(im *metadata.Image, n *metadata.Node, now time.Time) Action {
 	switch {
 	case c.Empty:
 		return ActRemove
-	case n.State == metadata.NodeDrained && c.Movable == 0 && c.Leaders == 0:
+	case c.Movable == 0 && c.Leaders == 0 && (n.State == metadata.NodeDrained || isAnyJoining(im)):
 		return "" // what it holds has no other home until the cluster changes
 	}
 	for _, o := range im.Operations {

@@ -18,7 +18,7 @@ params:
   rate: {type: int, default: 10, min: 1, max: 1000, doc: "records per second on each topic"}
   cv_max: {type: float, default: 0.25, doc: "bound on the coefficient of variation of leaders per broker"}
   large: {type: int, default: 1, min: 0, max: 256, doc: "records of 64 KiB that each topic has before; 16 are 1 MiB"}
-  gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
+  gap_max: {type: float, default: 1000, doc: "bound on the longest produce gap, ms"}
 
 setup:
   - {id: cluster, title: Start 3 brokers, use: cluster.start, otherwise: "all three must be up: see their logs"}

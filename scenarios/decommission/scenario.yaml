@@ -13,7 +13,7 @@ deadline: 5m
 cluster: {brokers: 3}
 
 params:
-  topics: {type: int, default: 20, min: 4, max: 300, doc: "reliable topics under load"}
+  topics: {type: int, default: 20, min: 10, max: 300, doc: "reliable topics under load"}
   rate: {type: int, default: 10, min: 1, max: 1000, doc: "records per second on each topic"}
   gap_max: {type: float, default: 10000, doc: "bound on the longest produce gap while a killed broker is decommissioned, ms"}
 
@@ -33,6 +33,8 @@ setup:
     with: {load: "${load.id}", acked: "${params.topics * params.rate * 2}"}
   - {id: same_before, title: Compare the replicas of every partition, use: replicas.verify, until: {path: unknown, op: "==", value: 0, every: 1s, within: 30s}}
   - {id: spare, title: Have two more brokers join, use: broker.join, with: {brokers: 2}}
+  # An empty broker would leave at once, and there would be nothing to take back.
+  - {id: share, title: Wait until they have their share, use: brokers.balance, until: {path: cv, op: "<", value: 0.25, within: 45s, stable: 3}}
 
 aspects:
   - id: cancel

@@ -14,7 +14,7 @@ cluster: {brokers: 4}
 params:
   topics: {type: int, default: 400, min: 4, max: 1000, doc: "reliable topics under load"}
   rate: {type: int, default: 1, min: 1, max: 1000, doc: "records per second on each topic"}
-  gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
+  gap_max: {type: float, default: 1000, doc: "bound on the longest produce gap, ms"}
 
 setup:
   - {id: cluster, title: Start 4 brokers, use: cluster.start, otherwise: "all must be up: see their logs"}

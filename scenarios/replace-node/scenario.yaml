@@ -38,15 +38,16 @@ aspects:
     steps:
       - {id: role, title: Make the second broker the controller, use: cluster.transfer, with: {node_id: "${cluster.node_ids[1]}"}}
       - {id: killed, title: Kill it, use: broker.kill, with: {broker: "${cluster.names[1]}"}}
-      - {id: during, title: Look at the load meanwhile, use: load.during, with: {load: "${load.id}", step: killed, settle: 2s}}
       - {id: joined, title: Start a new one in its place, use: broker.join, with: {replaces: "${cluster.names[1]}"}, otherwise: "NODE_STATE_CONFLICT: the old one is not fenced yet; the broker asks again"}
       - {id: status, title: Wait for full replication, use: cluster.status, until: {path: under_replicated, op: "==", value: 0, within: 30s}}
       - {id: after, title: Let the load go on, use: load.wait, with: {load: "${load.id}", more: "${params.topics * 5}"}}
+      - {id: during, title: Look at the load after the kill, use: load.during, with: {load: "${load.id}", step: killed, settle: 2s}}
+      - {id: during_join, title: Look at the load during the replacement, use: load.during, with: {load: "${load.id}", step: joined}}
       - {id: same, title: Compare the replicas again, use: replicas.verify, until: {path: unknown, op: "==", value: 0, every: 1s, within: 30s}, otherwise: "`ister admin verify` names the offsets that differ"}
       - {id: verify, title: Read everything and judge the history, use: load.verify, with: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, metric: verify.baseline_records, op: ">=", value: "${params.topics * params.rate}"}
-      - {id: in_flight, title: sends were in flight, metric: during.in_flight, op: ">=", value: 1}
+      - {id: in_flight, title: sends were in flight, metric: during_join.in_flight, op: ">=", value: 1}
     criteria:
       - {id: brokers, title: active brokers, metric: status.active_count, op: "==", value: 3, timed: true, detail: "the old one was removed after ${joined.replaced_ms} ms"}
       - {id: voters, title: voters, metric: status.voter_count, op: "==", value: 3}

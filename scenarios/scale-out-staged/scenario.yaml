@@ -15,7 +15,7 @@ cluster: {brokers: 3}
 params:
   topics: {type: int, default: 12, min: 4, max: 300, doc: "reliable topics under load"}
   rate: {type: int, default: 20, min: 1, max: 1000, doc: "records per second on each topic"}
-  gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
+  gap_max: {type: float, default: 1000, doc: "bound on the longest produce gap, ms"}
 
 setup:
   - {id: cluster, title: Start 3 brokers, use: cluster.start, otherwise: "all three must be up: see their logs"}

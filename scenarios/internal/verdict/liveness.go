@@ -35,8 +35,9 @@ const millisecond = 1e6
 // until end+settle. end 0 stands for the end of the history.
 func Observe(h *history.History, load string, start, end, settle int64) Window {
 	own := h.Of(load)
+	last := lastInstant(own)
 	if end == 0 {
-		end = lastInstant(own)
+		end = last
 	}
 	w := Window{StartNS: start, EndNS: end}
 	var latencies []float64
@@ -45,7 +46,10 @@ func Observe(h *history.History, load string, start, end, settle int64) Window {
 		s := &own.Sends[i]
 		ended := s.Return
 		if s.Outcome == history.Pending {
-			ended = lastInstant(own)
+			// A gap that has not ended is at least as long as it has lasted so far.
+			waiting := *s
+			waiting.Return, ended = last, last
+			bySlot[s.Slot] = append(bySlot[s.Slot], &waiting)
 		}
 		overlaps := s.Call <= end && ended >= start
 		if overlaps {
@@ -90,7 +94,7 @@ func lastInstant(h *history.History) int64 {
 }
 
 // produceGap finds the longest wait between two acks of one partition while a
-// send was outstanding. Sends still outstanding do not count; they show as such.
+// send was outstanding.
 func produceGap(sends []*history.Send, from, to int64) float64 {
 	sort.Slice(sends, func(a, b int) bool { return sendLess(sends[a].Return, sends[b].Return, sends[a], sends[b]) })
 	// earliest[i] is the earliest call among sends that returned at i or later.

@@ -147,3 +147,14 @@ func TestPausesOfSubscriptions(t *testing.T) {
 		t.Errorf("pauses %v", got)
 	}
 }
+
+func TestGapThatHasNotEndedCounts(t *testing.T) {
+	stuck, well := history.Slot{Topic: "stuck"}, history.Slot{Topic: "well"}
+	h := &history.History{Sends: []history.Send{
+		{Slot: stuck, Load: "l", Outcome: history.Pending, Call: 10 * millisecond},
+		{Slot: well, Load: "l", Outcome: history.OK, Call: 905 * millisecond, Return: 910 * millisecond},
+	}}
+	if w := Observe(h, "l", 5*millisecond, 20*millisecond, 0); w.ProduceGapMS != 900 {
+		t.Errorf("gap of %v ms, expected 900", w.ProduceGapMS)
+	}
+}

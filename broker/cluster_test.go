@@ -134,7 +134,9 @@ func (n *testNode) start(t *testing.T) {
 	}
 	logger := slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelDebug})).With("on", n.config.RaftAddr)
 	eventually(t, "node starts", func() bool {
-		b, err := New(n.config, Options{Version: "test", Logger: logger})
+		options := Options{Version: "test", Logger: logger}
+		options.Timing.Patience = 3 // A disk that other tests keep busy must not cause elections.
+		b, err := New(n.config, options)
 		if ExitStatus(err) == ExitAddressInUse {
 			return false
 		}

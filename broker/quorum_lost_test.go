@@ -22,6 +22,9 @@ func TestDataGoesOnWithoutAQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	survivor := c.nodes[0]
+	eventually(t, "the survivor knows the topic", func() bool {
+		return survivor.broker.node.Image().TopicByKafkaName("alone") != nil
+	})
 	var held []int32
 	for _, p := range survivor.broker.node.Image().TopicByKafkaName("alone").Partitions {
 		if int32(p.Leader) == survivor.id() {

@@ -45,8 +45,13 @@ func (term *controllerTerm) evidence(asked time.Time) (operation.Evidence, error
 }
 
 // gather waits, for a bounded time, until every node has said that it knows the latest placement.
-func (term *controllerTerm) gather(ctx context.Context) (operation.Evidence, error) {
+// Once the term has ended nodes report elsewhere, and the request goes to the next controller. One that has acted
+// already must not be sent again, and gets the evidence that there is.
+func (term *controllerTerm) gather(ctx context.Context, hasActed bool) (operation.Evidence, error) {
 	for began := time.Now(); ; {
+		if !hasActed && term.plane.term.Load() != term {
+			return operation.Evidence{}, term.plane.notController()
+		}
 		e, err := term.evidence(began)
 		if err != nil || e.Complete() || time.Since(began) > evidenceWait || !pause(ctx, term.plane.timing.Heartbeat/lookEvery) {
 			return e, err
@@ -87,7 +92,7 @@ func (term *controllerTerm) reachedFrom(ctx context.Context, node model.NodeID) 
 
 // check answers what stands in the way of a change.
 func (term *controllerTerm) check(ctx context.Context, q operation.Question) (operation.Check, error) {
-	e, err := term.gather(ctx)
+	e, err := term.gather(ctx, false)
 	if err != nil {
 		return operation.Check{}, err
 	}

@@ -101,8 +101,8 @@ func start(t testing.TB, raft string, opts ...option) (*node, error) {
 		},
 		OnRemoved: func(e *Error) { n.removed <- e },
 		Logger:    testLog(raft),
-		// Kept in the test of its own; elsewhere a slow machine must not fence.
-		Timing: Timing{Heartbeat: 50 * time.Millisecond},
+		// A slow disk must not cause elections here. Tests in virtual time have raft's usual timeouts.
+		Timing: Timing{Heartbeat: 50 * time.Millisecond, Patience: 4},
 	}
 	for _, o := range opts {
 		o(&n.cfg)

@@ -50,7 +50,7 @@ func (p *Plane) ScaleIn(ctx context.Context, r operation.StageRequest) (operatio
 
 func (term *controllerTerm) onboard(ctx context.Context, r operation.StageRequest) (operation.Onboarding, error) {
 	for acted := false; ; acted = true {
-		e, err := term.gather(ctx)
+		e, err := term.gather(ctx, acted)
 		if err != nil {
 			return operation.Onboarding{}, err
 		}
@@ -72,7 +72,7 @@ func (term *controllerTerm) onboard(ctx context.Context, r operation.StageReques
 
 func (term *controllerTerm) scaleIn(ctx context.Context, r operation.StageRequest) (operation.ScaleIn, error) {
 	for acted := false; ; acted = true {
-		e, err := term.gather(ctx)
+		e, err := term.gather(ctx, acted)
 		if err != nil {
 			return operation.ScaleIn{}, err
 		}

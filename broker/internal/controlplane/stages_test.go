@@ -77,3 +77,18 @@ func TestNodePassesItsGatesBeforeItVotes(t *testing.T) {
 		}
 	}
 }
+
+// Nodes send their heartbeats to the next controller. The one before must not report them as silent for that.
+func TestStatusComesFromTheNextControllerWhenTheTermEnds(t *testing.T) {
+	inVirtualTime(t, 4, func(t *testing.T, _ *wires, nodes []*node) {
+		c := controllerOf(t, nodes...)
+		ended, rest := c.term.Load(), others(nodes, c)
+		if _, err := c.TransferLeadership(t.Context(), Transfer{To: id(rest[0])}); err != nil {
+			t.Fatal(err)
+		}
+		look := operation.StageRequest{Node: id(rest[1]), Step: operation.StepLook, MaxMoves: 1}
+		if got, err := ended.scaleIn(t.Context(), look); !refusal.Is(err, refusal.NotController) {
+			t.Errorf("a term that has ended answers with blockers %v, error %v", got.Blockers, err)
+		}
+	})
+}

@@ -218,7 +218,7 @@ func TestChangeCutOffByTheCallerIsUnknown(t *testing.T) {
 	release := make(chan struct{})
 	n := newNode(t, func() error { <-release; return nil })
 	t.Cleanup(func() { close(release) })
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // time to connect, also on a busy machine
 	defer cancel()
 	c := newClient(t, Options{Endpoints: []string{n.url}})
 	if _, err := c.Topics.CreateTopic(ctx, &adminv1.CreateTopicRequest{}); !IsReason(err, ReasonOutcomeUnknown) {

@@ -140,13 +140,14 @@ func TestCallAfterRestartOfTheOtherSideIsSent(t *testing.T) {
 
 func TestCallEndsWithItsContext(t *testing.T) {
 	a, b := listen(t, member(1)), listen(t, member(2))
-	b.Handle("slow", MembersOnly, func(ctx context.Context, _ Identity, _ json.RawMessage) (any, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	b.Handle("slow", MembersOnly, func(context.Context, Identity, json.RawMessage) (any, error) {
+		cancel()
+		<-t.Context().Done()
+		return nil, nil
 	})
 	b.Start()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
 	if err := a.Call(ctx, to(b), "slow", nil, nil); err == nil || Unsent(err) {
 		t.Errorf("%v, want a sent error", err)
 	}

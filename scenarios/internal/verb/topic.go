@@ -297,7 +297,16 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 		return out, err
 	}
 	start := time.Now()
-	answer, err := admin.Topics.MoveTopic(ctx, &adminv1.MoveTopicRequest{Name: in.Name, ToBrokerId: int32(in.To), Replicas: in.Replicas})
+	request := &adminv1.MoveTopicRequest{Name: in.Name, ToBrokerId: int32(in.To), Replicas: in.Replicas}
+	var answer *adminv1.MoveTopicResponse
+	err = poll(ctx, lookEvery, func() (done bool, waitingFor string, err error) {
+		answer, err = admin.Topics.MoveTopic(ctx, request)
+		// On a busy machine a sound broker may be fenced for a moment.
+		if client.IsReason(err, "NODE_STATE_CONFLICT") && strings.Contains(err.Error(), "active, fenced") {
+			return false, err.Error(), nil
+		}
+		return true, "", err
+	})
 	if err != nil {
 		return out, fmt.Errorf("move topic %s: %w", in.Name, err)
 	}

@@ -126,7 +126,8 @@ func TestBatchLargerThanAnyShareIsRead(t *testing.T) {
 	if r.Hold(size) {
 		t.Fatal("it was granted although others may need the memory")
 	}
-	if err := r.Await(t.Context(), size); err != nil || !r.Hold(size) {
+	// The backend holds a buffer before it knows the size of the batch, and then the rest.
+	if err := r.Await(t.Context(), size); err != nil || !r.Hold(budget.Reserve) || !r.Hold(size-budget.Reserve) {
 		t.Fatalf("it is never granted: %v", err)
 	}
 	if r.Hold(size) {

@@ -176,11 +176,11 @@ type FetchRequest struct {
 // room for them: the backend then gives them up and answers without.
 func (r *FetchRequest) Hold(n int) bool {
 	switch {
-	case r.memory == nil:
+	case r.memory == nil || r.memory.TryTake(n):
 	case r.whole:
 		r.whole = false
 		r.memory.Force(n)
-	case !r.memory.TryTake(n):
+	default:
 		return false
 	}
 	r.held += n

@@ -52,7 +52,8 @@ func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 	for _, m := range c.host.Partitions() {
 		_ = read(m, func(s *group.State) error { // one that is loading is left out
 			for _, id := range s.IDs() {
-				if o, err := s.Overview(id); err == nil && len(o.Positions) > 0 {
+				if o := (group.Overview{Positions: s.Positions(id)}); len(o.Positions) > 0 {
+					o.ID = id
 					groups = append(groups, o)
 					positions = append(positions, o.Positions...)
 				}

@@ -47,6 +47,26 @@ func (o Overview) Lag() (records int64, known bool) {
 	return records, true
 }
 
+// Positions lists what a group has stored of its progress, without members and high watermarks.
+func (s *State) Positions(id ID) []Position {
+	var out []Position
+	for _, c := range s.Offsets(id) {
+		out = append(out, Position{TopicPartition: c.TopicPartition, Committed: &c.Offset})
+	}
+	if g := s.groups[id]; g == nil || g.kind() != Share {
+		return out
+	}
+	starts, _ := s.ShareStarts(id) // It fails only for groups of other kinds.
+	for _, at := range starts {
+		one := Position{TopicPartition: at.TopicPartition, Done: at.Done}
+		if at.Start != share.NoStart {
+			one.Committed = &Offset{Offset: at.Start, LeaderEpoch: model.NoEpoch, TopicID: at.ID.Topic}
+		}
+		out = append(out, one)
+	}
+	return out
+}
+
 // Overview describes a group without the high watermarks. What members say of themselves
 // to each other is left out.
 func (s *State) Overview(id ID) (Overview, error) {
@@ -54,24 +74,12 @@ func (s *State) Overview(id ID) (Overview, error) {
 	if err != nil {
 		return Overview{Description: d}, err
 	}
-	o := Overview{Description: d}
+	o := Overview{Description: d, Positions: s.Positions(id)}
 	owners := d.Owners()
-	for _, c := range s.Offsets(id) {
-		committed := c.Offset
-		o.Positions = append(
-			o.Positions,
-			Position{TopicPartition: c.TopicPartition, Committed: &committed, Member: owners[c.TopicPartition]},
-		)
-		delete(owners, c.TopicPartition)
-	}
-	if starts, err := s.ShareStarts(id); err == nil {
-		for _, at := range starts {
-			one := Position{TopicPartition: at.TopicPartition, Done: at.Done}
-			if at.Start != share.NoStart {
-				one.Committed = &Offset{Offset: at.Start, LeaderEpoch: model.NoEpoch, TopicID: at.ID.Topic}
-			}
-			o.Positions = append(o.Positions, one)
-		}
+	for i := range o.Positions {
+		p := &o.Positions[i]
+		p.Member = owners[p.TopicPartition]
+		delete(owners, p.TopicPartition)
 	}
 	for at, member := range owners {
 		o.Positions = append(o.Positions, Position{TopicPartition: at, Member: member})

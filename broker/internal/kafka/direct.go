@@ -49,7 +49,7 @@ func (d *direct) try(b []byte) (int, error) {
 // writeNow makes one attempt. It never asks to be called again once the socket has room.
 func (d *direct) writeNow(fd uintptr) bool {
 	for {
-		n, err := syscall.Write(int(fd), d.b)
+		n, err := send(fd, d.b)
 		switch err {
 		case nil:
 			d.n = n

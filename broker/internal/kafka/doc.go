@@ -37,6 +37,8 @@
 //	call.go                             one request: dispatch and its answer
 //	output.go                           answers on their way to one vectored write
 //	direct.go                           small answers that need no writer
+//	socket_linux.go                     reads and writes that never wait, on Linux
+//	socket_other.go                     the same on other systems
 //	buffers.go                          pooled request buffers
 //	wire.go                             primitive types and the request header
 //	apis.go                             the table of APIs, which their files fill

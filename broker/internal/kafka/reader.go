@@ -120,7 +120,7 @@ func (r *reader) acquire() {
 func (r *reader) readNow(fd uintptr) bool {
 	r.acquire()
 	for {
-		n, err := syscall.Read(int(fd), r.buf.b[r.to:])
+		n, err := receive(fd, r.buf.b[r.to:])
 		switch {
 		case err == syscall.EINTR:
 			continue

@@ -21,6 +21,8 @@ const (
 	idleGroups     = 1000
 	idleMembers    = 10 // of each group
 	heartbeatEvery = 3 * time.Second
+	// groupsFor is a whole number of heartbeats: members that joined together send them together.
+	groupsFor = 10 * heartbeatEvery
 )
 
 // groupFigures measures what the brokers use while the members of 1,000 consumer groups do
@@ -71,7 +73,7 @@ func groupFigures(ctx context.Context, c *cluster) error {
 		return ctx.Err()
 	case <-time.After(5 * heartbeatEvery):
 	}
-	used, err := c.load(ctx, idleFor)
+	used, err := c.load(ctx, groupsFor)
 	if err != nil {
 		return err
 	}

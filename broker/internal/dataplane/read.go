@@ -234,12 +234,15 @@ func abortedIn(id model.Partition, log *segment.Log, from model.Offset, records 
 		}
 		end, rest = h.NextOffset(), after
 	}
+	// A marker that was deleted or cut since the records were read is missing from the list. The order matters, because
+	// a cut marker may be appended again: first all transactions have ended, then the list is made, without a cut.
+	cuts := log.Cuts()
+	first, isOpen := log.FirstOpen()
 	found, err := log.Aborted(from, end)
-	// A marker that was deleted or cut since the records were read is missing from the list.
 	if start := log.LogStart(); from < start {
 		return nil, outOfRange(id, from, start, log.LogEnd())
 	}
-	if first, isOpen := log.FirstOpen(); isOpen && first < end {
+	if isOpen && first < end || log.Cuts() != cuts {
 		return nil, errNotLeading(id)
 	}
 	if err != nil || len(found) == 0 {

@@ -162,7 +162,8 @@ func (l *Log) abortedOnce(from, upTo model.Offset) (out []Aborted, generation ui
 }
 
 // FirstOpen is where the oldest transaction begins that has not ended here, so that nothing
-// from there on is sure to count; false when none is open. It may run at any time.
+// from there on is sure to count; false when none is open. It may run at any time; during a truncation
+// it may answer with the log start.
 func (l *Log) FirstOpen() (model.Offset, bool) {
 	if first := model.Offset(l.firstOpen.Load()); first != record.NoOffset {
 		return max(first, l.LogStart()), true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
 func transactional(id model.ProducerID, epoch model.ProducerEpoch, sequence int32, n int) []byte {
@@ -258,4 +259,26 @@ func TestCompactionStopsAtATransactionWhoseMarkerWasCut(t *testing.T) {
 	if records, _ := contents(t, l); records[0].Offset != 0 {
 		t.Error("a record of an aborted transaction has replaced the last value of its key")
 	}
+}
+
+// Readers do not wait for a truncation. The test looks as one of them whenever the truncation uses the disk.
+func TestTransactionIsAbortedOrOpenWhileItsMarkerIsCut(t *testing.T) {
+	disk := vfs.NewFaulty(newMemory(t))
+	l := mustOpen(t, testConfig(disk))
+	mustAppend(t, l, transactional(7, 0, 0, 1), 0)
+	marker := mustEnd(t, l, record.Marker{Producer: 7, Decision: 1})
+	looks := 0
+	disk.Delay(func(op vfs.Op, name string) {
+		if l.LogEnd() > marker {
+			return
+		}
+		looks++
+		if first, isOpen := l.FirstOpen(); !isOpen || first != 0 {
+			t.Errorf("at the %s of %s the marker is gone, and the transaction is not open", op, name)
+		}
+	})
+	if err := l.TruncateTo(marker); err != nil || looks == 0 {
+		t.Fatalf("%d looks after the cut, error %v", looks, err)
+	}
+	disk.Delay(nil)
 }

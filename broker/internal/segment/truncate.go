@@ -100,6 +100,13 @@ func (l *Log) change(run func() error) error {
 	return l.poison(err)
 }
 
+// Cuts counts the truncations and resets since the log was opened. It may run at any time.
+func (l *Log) Cuts() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.cuts
+}
+
 // ErrBelowStart reports a truncation to before the log start; ResetTo is for that.
 var ErrBelowStart = errors.New("segment: the offset is below the log start")
 
@@ -201,6 +208,11 @@ func (l *Log) truncate(off model.Offset) error {
 			return err
 		}
 	}
+	if l.producers.last >= cut.next {
+		// A marker may go, and which transaction that opens again is known only once the producers are rebuilt. Readers
+		// do not wait for that. Until then all is open to them, or they would take aborted records for committed ones.
+		l.firstOpen.Store(0)
+	}
 	l.publishCut(i, cut)
 	return l.rollBackProducers(snapshots)
 }
@@ -293,9 +305,11 @@ func (l *Log) rollBackProducers(snapshots []model.Offset) error {
 		return err
 	}
 	l.producers = state
-	err = l.replayProducers(from)
+	if err := l.replayProducers(from); err != nil {
+		return err
+	}
 	l.noteOpen()
-	return err
+	return nil
 }
 
 // DeleteTo moves the log start up to off, which retention or a user decided, and

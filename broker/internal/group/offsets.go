@@ -142,6 +142,18 @@ func (s *State) forget(g *group, at TopicPartition) {
 	s.write(record.Rec{Key: offsetKey(g.id, at)})
 }
 
+// deleteOffset drops an offset on request. As in Kafka, what open transactions have committed for the partition goes
+// too, or their markers would bring the offset and its group back.
+func (s *State) deleteOffset(g *group, at TopicPartition) {
+	if s.IsPending(g.id, &at) {
+		s.deletePending(g.id, at)
+		s.write(record.Rec{Key: offsetKey(g.id, at), Headers: []record.KV{{Key: pendingHeader}}})
+	}
+	if _, ok := g.offsets[at]; ok {
+		s.forget(g, at)
+	}
+}
+
 // Offset returns what a group committed for a partition.
 func (s *State) Offset(id ID, at TopicPartition) (Offset, bool) {
 	g := s.groups[id]
@@ -186,8 +198,8 @@ func (s *State) DeleteOffsets(id ID, positions []TopicPartition) ([]error, Outpu
 	for i, at := range positions {
 		if subscribed[at.Topic] {
 			errs[i] = errSubscribed
-		} else if _, ok := g.offsets[at]; ok {
-			s.forget(g, at)
+		} else {
+			s.deleteOffset(g, at)
 		}
 	}
 	return errs, s.take(), nil
@@ -225,8 +237,8 @@ func (s *State) Delete(id ID) (Output, error) {
 	case g.phase() != Empty:
 		return Output{}, errNotEmpty
 	}
-	for _, at := range g.positions() {
-		s.forget(g, at)
+	for _, at := range append(g.positions(), s.pendingPositions(id)...) {
+		s.deleteOffset(g, at)
 	}
 	s.drop(g)
 	return s.take(), nil

@@ -24,6 +24,9 @@ func (s *State) Replay(r record.Rec) error {
 	if err != nil {
 		return err
 	}
+	if len(r.Headers) > 0 && r.Headers[0].Key == pendingHeader {
+		s.deletePending(key.group, key.at)
+	}
 	g := s.groups[key.group]
 	switch {
 	case r.Value == nil && g == nil:
@@ -78,7 +81,7 @@ func (s *State) Loaded(now time.Time, c Cluster) {
 			s.loadedModern(now, g)
 			continue
 		}
-		if g.record == nil && len(g.offsets) == 0 {
+		if g.record == nil && len(g.offsets) == 0 && !s.IsPending(id, nil) {
 			s.drop(g)
 			continue
 		}

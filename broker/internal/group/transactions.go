@@ -22,6 +22,10 @@ type Transaction struct {
 // numberHeader names the header in which a pending offset has the number of its transaction, as 8 bytes.
 const numberHeader = "ister.transaction"
 
+// pendingHeader marks the tombstone of an offset that deletes the pending ones too. Other tombstones must not: when the
+// offset of a deleted topic is forgotten, a pending one may belong to a new topic of that name.
+const pendingHeader = "ister.pending"
+
 // mark adds the transaction's number to a record. A replay that begins at a snapshot has no markers to tell it from.
 func (t Transaction) mark(r record.Rec) record.Rec {
 	r.Headers = []record.KV{{Key: numberHeader, Value: appendInt64(nil, t.Number)}}
@@ -113,11 +117,39 @@ func (s *State) setPending(t Transaction, id ID, at TopicPartition, o Offset) {
 	if one.offsets[id] == nil {
 		one.offsets[id] = map[TopicPartition]Offset{}
 	}
-	if _, ok := one.offsets[id][at]; !ok {
-		one.bytes += sizeOf(at, o)
-		s.bytes += sizeOf(at, o)
+	grown := sizeOf(at, o)
+	if was, ok := one.offsets[id][at]; ok {
+		grown -= sizeOf(at, was)
 	}
+	one.bytes += grown
+	s.bytes += grown
 	one.offsets[id][at] = o
+}
+
+// pendingPositions lists the partitions for which a group has pending offsets, sorted.
+func (s *State) pendingPositions(id ID) []TopicPartition {
+	var out []TopicPartition
+	for _, one := range s.transactions {
+		out = slices.AppendSeq(out, maps.Keys(one.offsets[id]))
+	}
+	slices.SortFunc(out, TopicPartition.Compare)
+	return slices.Compact(out)
+}
+
+// deletePending takes a group's offset for a partition out of every open transaction.
+func (s *State) deletePending(id ID, at TopicPartition) {
+	for _, one := range s.transactions {
+		was, ok := one.offsets[id][at]
+		if !ok {
+			continue
+		}
+		one.bytes -= sizeOf(at, was)
+		s.bytes -= sizeOf(at, was)
+		delete(one.offsets[id], at)
+		if len(one.offsets[id]) == 0 {
+			delete(one.offsets, id)
+		}
+	}
 }
 
 func (s *State) dropPending(one *transaction) {
@@ -200,6 +232,9 @@ func (s *State) ReplayBatch(h record.Header, r record.Rec) error {
 	t := Transaction{Producer: h.ProducerID, Epoch: h.ProducerEpoch, Number: s.ended[h.ProducerID].number + 1}
 	if len(r.Headers) > 0 && r.Headers[0].Key == numberHeader && len(r.Headers[0].Value) == 8 {
 		t.Number = int64(binary.BigEndian.Uint64(r.Headers[0].Value))
+	}
+	if s.groups[key.group] == nil {
+		s.create(key.group, time.UnixMilli(r.Timestamp)) // The commit did so too; without it nobody could delete it.
 	}
 	s.setPending(t, key.group, key.at, offset)
 	return nil

@@ -59,3 +59,70 @@ func TestOldMarkerDoesNotEndALaterTransaction(t *testing.T) {
 		t.Errorf("the offset is %d, which an aborted transaction committed", got.Offset)
 	}
 }
+
+// Each case is judged on the coordinator that deleted, and on one that replays its records.
+func TestDeletedOffsetsDoNotReturnWithTheirTransaction(t *testing.T) {
+	now, at := time.Unix(1000, 0), TopicPartition{Topic: "t"}
+	deletions := map[string]func(*State) (Output, error){
+		"group": func(s *State) (Output, error) { return s.Delete("g") },
+		"offset": func(s *State) (Output, error) {
+			_, out, err := s.DeleteOffsets("g", []TopicPartition{at})
+			return out, err
+		},
+	}
+	for name, remove := range deletions {
+		for _, before := range []string{"nothing", "a commit", "another coordinator"} {
+			t.Run(name+" after "+before, func(t *testing.T) {
+				s := New(DefaultLimits())
+				if before == "a commit" {
+					commitAt(t, s, now, 10, Transaction{})
+				}
+				commitAt(t, s, now, 20, Transaction{Producer: 1, Number: 1})
+				next := fromSnapshot(t, s)
+				if before == "another coordinator" {
+					s = fromSnapshot(t, s)
+					s.Loaded(now, nil)
+				}
+				out, err := remove(s)
+				if err != nil {
+					t.Fatal(err)
+				}
+				replayAll(t, next, record.Header{}, out.Records)
+				next.Loaded(now, nil)
+				for _, s := range []*State{s, next} {
+					s.EndTransaction(now, record.Marker{Producer: 1, Decision: 1, Commit: true})
+					if got, ok := s.Offset("g", at); ok {
+						t.Errorf("offset %d is back", got.Offset)
+					}
+					if name == "group" && (len(s.IDs()) > 0 || s.bytes != 0) {
+						t.Errorf("the groups %v and %d bytes are left", s.IDs(), s.bytes)
+					}
+				}
+			})
+		}
+	}
+}
+
+// fromSnapshot replays the group g and the transaction of producer 1 into a new State.
+func fromSnapshot(t *testing.T, s *State) *State {
+	t.Helper()
+	next := New(DefaultLimits())
+	replayAll(t, next, record.Header{}, s.Snapshot("g"))
+	_, pending := s.TransactionSnapshot(1)
+	options := record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 1}}
+	_, _, h, err := record.Next(record.Build(options, pending...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	replayAll(t, next, h, pending)
+	return next
+}
+
+func replayAll(t *testing.T, s *State, h record.Header, records []record.Rec) {
+	t.Helper()
+	for _, r := range records {
+		if err := s.ReplayBatch(h, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -26,13 +26,15 @@ func MoveTopic(w World, topic model.TopicName, to model.NodeID, replicas bool) (
 		if err := checkNode(w.Image, to); err != nil {
 			return Plan{}, err
 		}
-		if n := s.byID[to]; !n.target {
-			state := string(n.State)
-			if n.Fenced {
-				state += ", fenced"
-			}
+		switch n := s.byID[to]; {
+		case n.State == metadata.NodeActive && n.Fenced:
+			return Plan{}, refusal.New(refusal.NodeUnreachable, object(to),
+				fmt.Sprintf("node %d cannot take topic %s: it is fenced", to, topic),
+				"wait until it answers the controller, or choose another node")
+		case !n.target:
 			return Plan{}, refusal.New(refusal.NodeStateConflict, object(to),
-				fmt.Sprintf("node %d cannot take topic %s: it is %s", to, topic, state), "choose a node that is active and reachable")
+				fmt.Sprintf("node %d cannot take topic %s: it is %s", to, topic, n.State),
+				"choose a node that is active and reachable")
 		}
 	}
 	for _, p := range s.parts {

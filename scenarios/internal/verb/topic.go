@@ -302,7 +302,7 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 	err = poll(ctx, lookEvery, func() (done bool, waitingFor string, err error) {
 		answer, err = admin.Topics.MoveTopic(ctx, request)
 		// On a busy machine a sound broker may be fenced for a moment.
-		if client.IsReason(err, "NODE_STATE_CONFLICT") && strings.Contains(err.Error(), "active, fenced") {
+		if client.IsReason(err, "NODE_UNREACHABLE") {
 			return false, err.Error(), nil
 		}
 		return true, "", err

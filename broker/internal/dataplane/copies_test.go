@@ -151,9 +151,9 @@ func TestCopyWithALeaderEpochThatNeverWasIsSetAside(t *testing.T) {
 	c.isr(id, 1, 2, 3)
 }
 
-// Of three members one has a damaged copy and the others do not start. It waits for a
-// second one to compare with.
-func TestCutCopyWaitsForAnotherToCompareWith(t *testing.T) {
+// twoDamagedCopies cuts the power of three members with 50 records, and starts two of them with 25 and 30.
+func twoDamagedCopies(t *testing.T) (*cluster, model.Partition) {
+	t.Helper()
 	c := newCluster(t, 3, nil)
 	id := c.topic("orders", nil, 1, 2, 3)
 	for i := range 50 {
@@ -167,15 +167,35 @@ func TestCutCopyWaitsForAnotherToCompareWith(t *testing.T) {
 		})
 	}
 	flipBit(t, c.nodes[0].memory, id, "v25")
-	tearTail(t, c.nodes[2].memory, id, 40)
-	c.start(c.nodes[0], false)
-	eventually(t, "the copy is reported", func() bool { return c.image().Partition(id).Impairment(1) != nil })
-	if leader := c.image().Partition(id).Leader; leader != model.NoNode {
-		t.Fatalf("node %d leads", leader)
+	flipBit(t, c.nodes[1].memory, id, "v30")
+	for _, m := range c.nodes[:2] {
+		c.start(m, false)
+		eventually(t, "the copy is reported", func() bool { return c.image().Partition(id).Impairment(m.id) != nil })
+		if why := c.image().WhyOffline(c.image().Partition(id)); !strings.Contains(why, "3, which may hold") {
+			t.Fatalf("node %d leads, and the partition says %q", c.image().Partition(id).Leader, why)
+		}
 	}
-	c.start(c.nodes[2], false)
-	c.holds(t, id, 50)
-	c.isr(id, 1, 3)
+	return c, id
+}
+
+func TestDamagedCopiesWaitForTheLastMember(t *testing.T) {
+	for _, isTorn := range []bool{false, true} {
+		c, id := twoDamagedCopies(t)
+		if isTorn {
+			tearTail(t, c.nodes[2].memory, id, 40)
+		}
+		c.start(c.nodes[2], false)
+		c.holds(t, id, 50)
+		c.isr(id, 1, 2, 3)
+	}
+}
+
+func TestDamagedCopyLeadsOnceTheLossIsAccepted(t *testing.T) {
+	c, id := twoDamagedCopies(t)
+	c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}, AcceptLoss: true})
+	c.holds(t, id, 30)
+	c.isr(id, 1, 2)
+	c.send(id, "after")
 }
 
 // When the others never come back, the operator declares the copy whole.
@@ -191,7 +211,7 @@ func TestCutCopyLeadsOnceItsDoubtIsDeletedByHand(t *testing.T) {
 	flipBit(t, m.memory, id, "v25")
 	c.start(m, false)
 	eventually(t, "the partition says what it waits for", func() bool {
-		return strings.Contains(c.image().WhyOffline(c.image().Partition(id)), "*.doubt")
+		return strings.Contains(c.image().WhyOffline(c.image().Partition(id)), "was cut by a recovery")
 	})
 	c.stop(m)
 	dir := "/data/logs/" + id.String()

@@ -143,40 +143,26 @@ func (im *Image) bestLeader(p *Partition) model.NodeID {
 	return im.farthest(p)
 }
 
-// comparedMin is how many cut copies have to be compared before one of them may lead:
-// then a single damaged copy cannot make the others drop what it lacks.
-const comparedMin = 2
-
-// farthest is the live cut copy that reaches farthest, once enough copies are known to
-// be compared with it; else NoNode, and the partition waits for another member.
+// farthest is a live cut copy that no other member can exceed. Without one it is NoNode, and the partition waits: every
+// copy that is here may be damaged, so a member that is away may be the only one with some acknowledged records.
 func (im *Image) farthest(p *Partition) model.NodeID {
 	var best *Impairment
-	live, known, beaten := 0, 0, false
 	for i := range p.Impaired {
 		c := &p.Impaired[i]
-		if c.State != CopyCut && c.State != CopyIncomplete {
-			continue
-		}
-		known++
-		if c.State != CopyCut || !im.Unfenced(c.Node) {
-			continue
-		}
-		live++
-		if best == nil || compareReach(*c, *best) > 0 {
+		if c.State == CopyCut && im.Unfenced(c.Node) && (best == nil || compareReach(*c, *best) > 0) {
 			best = c
 		}
 	}
 	if best == nil {
 		return model.NoNode
 	}
-	for _, c := range p.Impaired {
-		beaten = beaten || c.State == CopyCut && compareReach(c, *best) > 0
+	for _, id := range slices.Concat(p.ISR, p.Eligible) {
+		c := p.Impairment(id)
+		if c == nil || !c.State.Suspect() || c.State == CopyCut && compareReach(*c, *best) > 0 {
+			return model.NoNode
+		}
 	}
-	members := len(p.ISR) + len(p.Eligible)
-	if live >= comparedMin || !beaten && known >= min(comparedMin, members) {
-		return best.Node
-	}
-	return model.NoNode
+	return best.Node
 }
 
 // lead gives a changed partition its best leader, in a new leader epoch if it is
@@ -256,7 +242,8 @@ func (im *Image) WhyOffline(p *Partition) string {
 	}
 	if len(cut) > 0 {
 		out = append(out, fmt.Sprintf("the copy on node %s was cut by a recovery and may lack records: "+
-			"it leads once another one can be compared with it, or once you delete its *.doubt file and restart the node", strings.Join(cut, ", ")))
+			"the longest copy leads once all members can be compared, or once you accept the loss with `topics recover`",
+			strings.Join(cut, ", ")))
 	}
 	if len(lost) > 0 {
 		out = append(out, fmt.Sprintf("the copy on node %s cannot lead: see the log of the node", strings.Join(lost, ", ")))

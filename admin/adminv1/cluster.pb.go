@@ -2385,7 +2385,10 @@ type Departure struct {
 	// operation_id is that of the unload under way, else 0.
 	OperationId uint64 `protobuf:"varint,8,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
 	// blockers keep it from going on at present.
-	Blockers      []*Finding `protobuf:"bytes,9,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	Blockers []*Finding `protobuf:"bytes,9,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	// emptied: it is removed, and had itself given up every replica. Otherwise its disk may
+	// hold records that no other broker has.
+	Emptied       bool `protobuf:"varint,10,opt,name=emptied,proto3" json:"emptied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2481,6 +2484,13 @@ func (x *Departure) GetBlockers() []*Finding {
 		return x.Blockers
 	}
 	return nil
+}
+
+func (x *Departure) GetEmptied() bool {
+	if x != nil {
+		return x.Emptied
+	}
+	return false
 }
 
 type GetDecommissionRequest struct {
@@ -3388,7 +3398,7 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"departures\x18\x01 \x03(\v2\x19.ister.admin.v1.DepartureR\n" +
 	"departures\x125\n" +
 	"\tobstacles\x18\x02 \x03(\v2\x17.ister.admin.v1.FindingR\tobstacles\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xae\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xc8\x02\n" +
 	"\tDeparture\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x18\n" +
@@ -3398,7 +3408,9 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\breplicas\x18\x06 \x01(\x05R\breplicas\x12\x14\n" +
 	"\x05moves\x18\a \x01(\x05R\x05moves\x12!\n" +
 	"\foperation_id\x18\b \x01(\x04R\voperationId\x123\n" +
-	"\bblockers\x18\t \x03(\v2\x17.ister.admin.v1.FindingR\bblockers\"3\n" +
+	"\bblockers\x18\t \x03(\v2\x17.ister.admin.v1.FindingR\bblockers\x12\x18\n" +
+	"\aemptied\x18\n" +
+	" \x01(\bR\aemptied\"3\n" +
 	"\x16GetDecommissionRequest\x12\x19\n" +
 	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\"T\n" +
 	"\x17GetDecommissionResponse\x129\n" +

@@ -153,7 +153,8 @@ func (b *beginning) mark(ctx context.Context, s Start, role Role) error {
 	if err != nil {
 		return fmt.Errorf("read the volume claim: %w", err)
 	}
-	return b.kube.annotate(ctx, claim, map[string]string{markAnnotation: s.Volume.ID})
+	// The claim has other data than before. That its earlier broker has left must not have this data deleted.
+	return b.kube.annotate(ctx, claim, map[string]string{markAnnotation: s.Volume.ID, leavingAnnotation: ""})
 }
 
 // writeSynced replaces a file so that a power cut leaves the old one or the new one.

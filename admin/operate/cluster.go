@@ -100,14 +100,14 @@ var errPartial = errors.New("no controller answers")
 
 // state is the cluster as its controller sees it.
 type state struct {
-	brokers []Broker
-	behind  int
-	removed map[int32]bool
+	brokers    []Broker
+	behind     int
+	departures map[int32]*adminv1.Departure // of the nodes in question that are no members
 }
 
 // askCluster reads the members, and which of the nodes in question are out for ever.
 func askCluster(ctx context.Context, c *client.Client, nodes []int32) (state, error) {
-	s := state{removed: map[int32]bool{}}
+	s := state{departures: map[int32]*adminv1.Departure{}}
 	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout)
 	defer cancel()
 	status, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
@@ -147,7 +147,9 @@ func askCluster(ctx context.Context, c *client.Client, nodes []int32) (state, er
 		if err != nil {
 			return s, err
 		}
-		s.removed[node] = len(answer.GetDepartures()) == 1 && answer.GetDepartures()[0].GetRemoved()
+		for _, d := range answer.GetDepartures() {
+			s.departures[d.GetNodeId()] = d
+		}
 	}
 	return s, nil
 }

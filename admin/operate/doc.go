@@ -9,7 +9,7 @@
 //
 //   - Next and Begin decide, from values alone; everything else carries out.
 //   - What is not known holds a pod, a volume or a start back. It is never taken for fine.
-//   - A volume is deleted only after the cluster has said that its broker was taken out in order.
+//   - A volume is deleted only after the cluster has said that its broker gave up every replica and was removed.
 //   - The operator keeps nothing in memory that a new one could not find again.
 //
 // File map:

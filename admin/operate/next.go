@@ -50,6 +50,9 @@ type Claim struct {
 	Leaving bool
 	// Removed: the cluster says that the broker is out for ever.
 	Removed bool
+	// Emptied: the broker had itself given up every replica before it was removed. One that was away has not, and
+	// after an accepted loss its volume may hold the only records of a partition.
+	Emptied bool
 }
 
 // Broker is a member of the cluster.
@@ -86,6 +89,8 @@ type Plan struct {
 	Actions []Action
 	// Waits says of each pod that asks and may not go yet what it waits for.
 	Waits map[int]string
+	// Kept are the volumes of removed brokers that may still hold records. A person decides about them.
+	Kept []Claim
 }
 
 // Next decides what to do. Repeating it after everything was done gives nothing new.
@@ -227,7 +232,7 @@ func (n *next) leave() {
 	}
 }
 
-// tidy takes brokers back that are to stay after all, and deletes the volumes of those that are out.
+// tidy takes brokers back that are to stay after all, and deletes the volumes of those that left empty.
 func (n *next) tidy() {
 	for _, c := range n.Claims {
 		p := n.pod(c.Ordinal)
@@ -236,6 +241,8 @@ func (n *next) tidy() {
 		case !c.Removed && c.Ordinal < n.Wanted && n.broker(c.Node) != nil:
 			n.do(TakeBack, c.Ordinal, c.Node, "%d brokers are wanted again", n.Wanted)
 		case !c.Removed || n.KeepVolumes:
+		case !c.Emptied:
+			n.plan.Kept = append(n.plan.Kept, c)
 		case p == nil:
 			n.do(DeleteClaim, c.Ordinal, c.Node, "its broker was taken out in order")
 		case c.Ordinal < n.Wanted && !p.Ending:

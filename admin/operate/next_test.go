@@ -39,9 +39,17 @@ func leaving(ordinal int) func(*View) {
 // removed: the broker is out of the cluster, and its process has ended.
 func removed(ordinal int) func(*View) {
 	return func(v *View) {
-		v.Claims[ordinal].Leaving, v.Claims[ordinal].Removed = true, true
+		v.Claims[ordinal].Leaving, v.Claims[ordinal].Removed, v.Claims[ordinal].Emptied = true, true, true
 		v.Pods[ordinal].Serves = Unknown
 		v.Brokers = slices.DeleteFunc(v.Brokers, func(b Broker) bool { return b.Node == v.Claims[ordinal].Node })
+	}
+}
+
+// givenUp: the broker was removed while it was away, as after an accepted loss.
+func givenUp(ordinal int) func(*View) {
+	return func(v *View) {
+		removed(ordinal)(v)
+		v.Claims[ordinal].Emptied = false
 	}
 }
 
@@ -69,6 +77,9 @@ func words(p Plan) string {
 	for _, ordinal := range slices.Sorted(maps.Keys(p.Waits)) {
 		out = append(out, fmt.Sprintf("%d waits: %s", ordinal, p.Waits[ordinal]))
 	}
+	for _, c := range p.Kept {
+		out = append(out, fmt.Sprintf("volume %d is kept", c.Ordinal))
+	}
 	return strings.Join(out, "; ")
 }
 
@@ -86,6 +97,8 @@ func TestNext(t *testing.T) {
 		{"then the next", cluster(5, 3, told(3, 4), removed(4)), "decommission node 4; let go 4; 3 waits: other brokers leave first"},
 		{"the volume goes after the pod", cluster(5, 3, told(3), removed(4), gone(4), leaving(3)), "delete volume 4; 3 waits: its data moves to other brokers"},
 		{"unless it is to be kept", cluster(4, 3, removed(3), gone(3), keepVolumes), ""},
+		{"or may hold the last copy", cluster(4, 3, givenUp(3), gone(3)), "volume 3 is kept"},
+		{"even when its pod is wanted again", cluster(4, 4, givenUp(3)), "volume 3 is kept"},
 		{"a pod is killed before its data has moved: the broker is still taken out, and its volume stays", cluster(5, 3, gone(3, 4)), "decommission node 5"},
 		{"the cluster does not answer: nobody leaves", cluster(5, 3, told(3, 4), silent), "3 waits: the cluster does not answer; 4 waits: the cluster does not answer"},
 		{"a volume of which nobody knows whose data it has stays", cluster(5, 3, gone(3, 4), func(v *View) { v.Claims[3].Node, v.Claims[4].Node = 0, 0 }), ""},

@@ -106,6 +106,12 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 	for ordinal, why := range plan.Waits {
 		o.tell(ctx, now.set, fmt.Sprint("waits", ordinal), "Normal", "Waiting", fmt.Sprintf("%s-%d serves on: %s", o.set, ordinal, why))
 	}
+	for _, c := range plan.Kept {
+		o.tell(ctx, now.set, fmt.Sprint("kept", c.Ordinal), "Warning", "VolumeKept", fmt.Sprintf(
+			"volume claim %s stays: broker %d was removed before it gave up its replicas, so it may hold records "+
+				"that no other has. Delete the claim and its pod when nothing is missing; no broker can start on it",
+			now.claims[c.Ordinal].GetName(), c.Node))
+	}
 	if now.Brokers != nil && !now.Ending {
 		failures = append(failures, o.keepToken(ctx, now))
 	}
@@ -230,7 +236,8 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 	}
 	now.Brokers, now.Behind = found.brokers, found.behind
 	for i := range now.Claims {
-		now.Claims[i].Removed = found.removed[now.Claims[i].Node]
+		d := found.departures[now.Claims[i].Node]
+		now.Claims[i].Removed, now.Claims[i].Emptied = d.GetRemoved(), d.GetEmptied()
 	}
 }
 

@@ -100,6 +100,26 @@ func TestOneClusterIsFormed(t *testing.T) {
 	}
 }
 
+func TestClaimWithOtherDataIsNotLeaving(t *testing.T) {
+	kube := newKubernetes(t)
+	claim := func() *unstructured.Unstructured {
+		found, err := kube.in(claims).Get(t.Context(), "data-ister-2", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found
+	}
+	if err := kube.annotate(t.Context(), claim(), map[string]string{leavingAnnotation: "true"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := start(t, kube, 2, t.TempDir()).mark(t.Context(), Start{Claim: "earlier"}, Joins); err != nil {
+		t.Fatal(err)
+	}
+	if got := claim().GetAnnotations(); got[leavingAnnotation] != "" {
+		t.Errorf("the claim of the new broker would be deleted: %v", got)
+	}
+}
+
 func TestAddressOutside(t *testing.T) {
 	for _, one := range []struct {
 		b    beginning

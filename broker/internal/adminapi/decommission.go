@@ -83,6 +83,7 @@ func departure(im *metadata.Image, quorum operation.QuorumView, id model.NodeID)
 	n := im.Nodes[id]
 	if n == nil {
 		out.Removed = im.Tombstones[id] != nil
+		out.Emptied = out.Removed && im.Tombstones[id].Emptied
 		return out
 	}
 	c := operation.CertificateOf(im, id)

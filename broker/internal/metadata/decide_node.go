@@ -359,6 +359,9 @@ func decideRemoveNode(im *Image, c *RemoveNode, env Env) (Decision, error) {
 	}
 	d.Records = append(d.Records, &NodeRemoved{Tombstone: &Tombstone{
 		ID: n.ID, Incarnation: n.Incarnation, RemovedAt: env.Now, Reason: c.Reason,
+		// An unfinished removal leaves at least one retiring replica to its last step, so the count still tells.
+		// A lost node may have replicas that the recovered metadata does not list.
+		Emptied: !n.Lost && im.NodeLoad(n.ID).Retiring == 0,
 	}})
 	return d, nil
 }

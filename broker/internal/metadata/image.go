@@ -134,6 +134,9 @@ type Tombstone struct {
 	Incarnation model.Incarnation `json:"incarnation"`
 	RemovedAt   time.Time         `json:"removed_at"`
 	Reason      string            `json:"reason,omitempty"`
+	// Emptied reports that the node itself had given up every replica. Otherwise replicas are left on its disk, and
+	// after an accepted loss, earlier or later, they may hold records that no other node has.
+	Emptied bool `json:"emptied,omitempty"`
 }
 
 // Namespace groups topics.

@@ -131,3 +131,32 @@ func TestServeIsForNodesThatAreNotInService(t *testing.T) {
 		t.Errorf("a node that is not there: %v", err)
 	}
 }
+
+func TestRemovedNodeIsEmptiedOnlyIfItGaveUpEveryReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		retiring      int
+		lost, emptied bool
+	}{
+		"it gave up all":                {emptied: true},
+		"a replica is left":             {retiring: 1},
+		"as many as one step takes":     {retiring: PropagateMax},
+		"more than one step takes":      {retiring: PropagateMax + 1},
+		"the cluster recovered without": {lost: true},
+	} {
+		im := formed(t, Level2, NewNode{ID: 1}, NewNode{ID: 2})
+		im.Nodes[2].Lost = c.lost
+		topic := &Topic{ID: model.TopicID{1}, Name: model.TopicName{Namespace: "default", Topic: "orders"}}
+		for id := (model.Partition{Topic: topic.ID}); len(topic.Partitions) < c.retiring; id.Index++ {
+			topic.Partitions = append(topic.Partitions, &Partition{
+				ID: id, Replicas: []model.NodeID{1}, ISR: []model.NodeID{1}, Retiring: []model.NodeID{2},
+			})
+		}
+		im, _ = im.Apply(Batch{Base: im.Revision, Records: []Record{&TopicCreated{Topic: topic}}})
+		for range 2 {
+			im = after(t, im, &RemoveNode{ID: 2}, time.Unix(1e9, 0))
+		}
+		if got := im.Tombstones[2].Emptied; got != c.emptied {
+			t.Errorf("%s: emptied is %v, expected %v", name, got, c.emptied)
+		}
+	}
+}

@@ -24,21 +24,30 @@ const (
 
 // access is how the brokers' admin ports are reached.
 type access struct {
-	authority *x509.Certificate // nil: they speak no TLS
-	tokenFile string            // "": nobody has to log in
+	port      string
+	authority *certs.Authority // nil: they speak no TLS
+	tokenFile string           // "": the operator logs in with a certificate, or not at all without TLS
 }
 
-func (a access) client(addresses ...string) (*client.Client, error) {
+func (a access) options(addresses []string) client.Options {
 	options := client.Options{Actor: "api:operator", RetryFor: askTimeout}
 	for _, address := range addresses {
-		options.Endpoints = append(options.Endpoints, net.JoinHostPort(address, adminPort))
+		options.Endpoints = append(options.Endpoints, net.JoinHostPort(address, a.port))
 	}
 	if a.authority != nil {
 		pool := x509.NewCertPool()
-		pool.AddCert(a.authority)
+		pool.AddCert(a.authority.Certificate)
 		// Pods are asked by address, and each broker's certificate has this name.
 		options.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool, ServerName: certs.NodeName}
+		if a.authority.Key != nil {
+			options.TLS.GetClientCertificate = a.certificate
+		}
 	}
+	return options
+}
+
+func (a access) client(addresses ...string) (*client.Client, error) {
+	options := a.options(addresses)
 	if a.tokenFile != "" {
 		token, err := os.ReadFile(a.tokenFile)
 		if err != nil {

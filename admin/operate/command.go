@@ -29,6 +29,9 @@ What it does is in the events of the StatefulSet: kubectl describe statefulset N
 		Example: `  ister operate --stateful-set ister --join-secret ister-join`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if s.adminSecret != "" && s.caSecret == "" {
+				return errors.New("--admin-secret needs --ca-secret, since the operator logs in with a certificate")
+			}
 			kube, err := connect()
 			if err != nil {
 				return err
@@ -43,7 +46,10 @@ What it does is in the events of the StatefulSet: kubectl describe statefulset N
 	f.StringVar(&s.caSecret, "ca-secret", "", "NAME/KEY of the Secret with the brokers' CA and its key; empty: they speak no TLS")
 	f.BoolVar(&s.makeCA, "make-ca", false, "make that Secret when there is none")
 	f.BoolVar(&s.keepVolumes, "keep-volumes", false, "leave the volumes of brokers that were taken out")
-	f.StringVar(&s.tokenFile, "token-file", "", "file with a token of the admin API, where authorization is on")
+	f.StringVar(&s.tokenFile, "token-file", "", "file with a token of the admin API, in place of a certificate")
+	f.StringVar(&s.adminSecret, "admin-secret", "",
+		"name of the Secret with the password of the user admin: make that user and switch authorization on")
+	f.BoolVar(&s.makeAdminSecret, "make-admin-secret", false, "make the Secret of --admin-secret when there is none")
 	require(c, "stateful-set", "join-secret")
 	c.AddCommand(newBeforeStart(), newBeforeStop())
 	return c
@@ -59,7 +65,8 @@ func require(c *cobra.Command, names ...string) {
 
 // serve runs the operator until ctx ends.
 func serve(ctx context.Context, s settings, kube *kubernetes, log *slog.Logger) error {
-	o := &operator{settings: s, kube: kube, log: log, answers: newAnswers(), access: access{tokenFile: s.tokenFile}, told: map[string]string{}}
+	o := &operator{settings: s, kube: kube, log: log, answers: newAnswers(), told: map[string]string{}}
+	o.access = access{port: adminPort, tokenFile: s.tokenFile}
 	listener, err := net.Listen("tcp", s.listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)

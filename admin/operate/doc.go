@@ -22,6 +22,7 @@
 //	operator.go     the loop: look, decide, carry out
 //	answers.go      what pods that are told to end are answered
 //	secrets.go      the join token and the CA
+//	logins.go       the login of the operator, and the first users
 //	before_start.go the first container of a broker's pod
 //	before_stop.go  the preStop hook of a broker
 //	command.go      the commands

@@ -36,6 +36,9 @@ type settings struct {
 	makeCA      bool
 	keepVolumes bool
 	tokenFile   string
+	// adminSecret has the password of the first admin; "": authorization is left as it is.
+	adminSecret     string
+	makeAdminSecret bool
 }
 
 // operator looks at Kubernetes and at the cluster, asks Next, and carries out.
@@ -57,6 +60,8 @@ type look struct {
 	pods   map[int]*unstructured.Unstructured
 	claims map[int]*unstructured.Unstructured
 	client *client.Client // of the brokers that run; nil: none does
+	// addresses are those of the pods that the client asks.
+	addresses []string
 }
 
 // run works until ctx ends. What fails is tried again, since everything is looked at anew.
@@ -113,7 +118,7 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 			now.claims[c.Ordinal].GetName(), c.Node))
 	}
 	if now.Brokers != nil && !now.Ending {
-		failures = append(failures, o.keepToken(ctx, now))
+		failures = append(failures, o.keepClosed(ctx, now), o.keepToken(ctx, now))
 	}
 	busy = now.Brokers == nil || len(plan.Actions)+len(plan.Waits) > 0
 	for _, b := range now.Brokers {
@@ -224,12 +229,15 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 		o.tell(ctx, now.set, "cluster", "Warning", "Login", err.Error())
 		return
 	}
-	now.client = c
+	now.client, now.addresses = c, all
 	var nodes []int32
 	for _, claim := range now.Claims {
 		nodes = append(nodes, claim.Node)
 	}
 	found, err := askCluster(ctx, c, nodes)
+	if isLockedOut(err) {
+		o.tell(ctx, now.set, "cluster", "Warning", "Login", "the cluster does not let the operator in: "+err.Error())
+	}
 	if err != nil {
 		o.log.Debug("the cluster did not answer", "reason", err)
 		return

@@ -137,6 +137,6 @@ func (o *operator) readAuthority(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.access.authority = found[0].Certificate
+	o.access.authority = found[0]
 	return nil
 }

@@ -37,7 +37,8 @@ var sets = map[string]string{
 	"one broker":        `{replicas: 1, replicationFactor: 1, voters: 1}`,
 	"none":              `{replicas: 0}`,
 	"five copies":       `{replicas: 9, replicationFactor: 5, voters: 5}`,
-	"no TLS":            `{tls: {enabled: false}}`,
+	"no TLS":            `{tls: {enabled: false}, logins: {enabled: false}}`,
+	"own password":      `{logins: {adminSecret: company-login}}`,
 	"a CA of one's own": `{tls: {caSecret: company-ca, caKey: both.pem}}`,
 	"cert-manager":      `{tls: {certManager: {enabled: true, issuerRef: {name: root, kind: ClusterIssuer}}}}`,
 	"node ports":        `{replicas: 4, external: {enabled: true, port: 31000, brokersMax: 6}}`,
@@ -48,7 +49,8 @@ var sets = map[string]string{
 	"narrow network": `{networkPolicy: {clientsFrom: [{namespaceSelector: {matchLabels: {team: shop}}}], adminFrom: [{podSelector: {}}]}}`,
 	"placed": `{nodeSelector: {disk: nvme}, tolerations: [{key: broker, operator: Exists}], priorityClassName: high, podLabels: {team: shop},
 		podAnnotations: {a: b}, storage: {className: fast, size: 2Ti, deleteRetired: false}, image: {repository: registry.example.com/ister, tag: "9.9", pullSecrets: [{name: pull}]}}`,
-	"closed cluster": `{operator: {tokenSecret: operator-login}, waits: {restart: 30m, leave: 72h}}`,
+	"closed by hand": `{logins: {enabled: false}, operator: {tokenSecret: operator-login},
+		waits: {restart: 30m, leave: 72h}}`,
 }
 
 func render(t *testing.T, text string) []Object {
@@ -289,6 +291,35 @@ func TestScalingRestartsNoPod(t *testing.T) {
 	}
 }
 
+func TestClusterIsClosedUnlessLoginsAreOff(t *testing.T) {
+	for name, secret := range map[string]string{"defaults": "ister-admin", "own password": "company-login", "no TLS": ""} {
+		objects := render(t, sets[name])
+		c := read(t, objects)
+		broker, operator := c.set.Spec.Template.Spec.Containers[0].Args, c.operator.Spec.Template.Spec.Containers[0].Args
+		closed := secret != ""
+		if slices.Contains(broker, "--insecure") == closed ||
+			slices.Contains(operator, "--admin-secret="+secret) != closed ||
+			slices.Contains(operator, "--make-admin-secret") != (name == "defaults") {
+			t.Errorf("%s: the brokers get %v, and the operator %v", name, broker, operator)
+		}
+		for _, o := range objects {
+			if closed && o.Kind == "Role" && bytes.Contains(o.YAML, []byte(secret)) != (o.Name == "ister-operator") {
+				t.Errorf("%s: the operator alone must be able to read the password, got\n%s", name, o.YAML)
+			}
+		}
+	}
+}
+
+func TestSettingsArriveAsTheyWereWritten(t *testing.T) {
+	for _, value := range []string{"67108864", "64MiB", "false"} {
+		c := read(t, render(t, "{settings: {any: "+value+"}}"))
+		env := c.set.Spec.Template.Spec.Containers[0].Env
+		if !slices.Contains(env, corev1.EnvVar{Name: "ISTER_ANY", Value: value}) {
+			t.Errorf("got %v, expected the value %s", env, value)
+		}
+	}
+}
+
 func TestBudgetFollowsTheCopies(t *testing.T) {
 	for _, one := range []struct{ copies, voters, away int }{{1, 1, 1}, {2, 3, 1}, {3, 3, 1}, {5, 3, 1}, {5, 5, 2}, {7, 7, 3}} {
 		c := read(t, render(t, fmt.Sprintf(`{replicas: 9, replicationFactor: %d, voters: %d}`, one.copies, one.voters)))
@@ -329,6 +360,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 	for text, words := range map[string]string{
 		`{replica: 5}`:                          "replica",
 		`{replicas: "5"}`:                       "replicas",
+		`{tls: {enabled: false}}`:               "logins.enabled=false",
 		`{voters: 2}`:                           "voters",
 		`{settings: {node_id: 4}}`:              "node_id",
 		`{external: {enabled: true, port: 80}}`: "port",
@@ -350,7 +382,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 func TestPlayedChartIsThisOne(t *testing.T) {
 	var out bytes.Buffer
 	out.WriteString("# Made from the chart by `make chart REWRITE=1`; do not change it by hand.\n")
-	for _, o := range render(t, `{tls: {enabled: false}}`) {
+	for _, o := range render(t, sets["no TLS"]) {
 		fmt.Fprintf(&out, "---\n%s\n", o.YAML)
 	}
 	if *rewrite {

@@ -44,6 +44,14 @@ tls:
     enabled: false
     issuerRef: {}              # {name: root, kind: ClusterIssuer}
 
+logins:
+  # Nobody gets in without a login, from the first moment. The user admin may do everything, and makes the other users.
+  # It needs TLS. With false, whoever reaches a broker may do everything.
+  enabled: true
+  # The admin's password is made at the first start and kept in the Secret NAME-admin. Or name a Secret of your own,
+  # with the key password and 8 characters or more. It is the first password; changing the Secret later changes nothing.
+  adminSecret: ""
+
 # Copies of a partition are spread over the zones of the machines (topology.kubernetes.io/zone). Reading the zone
 # of a machine needs a ClusterRole.
 racks:
@@ -75,7 +83,7 @@ operator:
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}
-  # With authorization on: a Secret with the key token, from `ister admin tokens create`.
+  # Only if you switched authorization on by hand: a Secret with the key token, from `ister admin tokens create`.
   tokenSecret: ""
 
 networkPolicy:

@@ -27,6 +27,10 @@ $(POD_NAME).{{ include "ister.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .
 {{ .Values.tls.caSecret | default (printf "%s-ca" (include "ister.name" .)) }}
 {{- end }}
 
+{{- define "ister.adminSecret" -}}
+{{ .Values.logins.adminSecret | default (printf "%s-admin" (include "ister.name" .)) }}
+{{- end }}
+
 {{- define "ister.caKey" -}}
 {{ if .Values.tls.certManager.enabled }}tls-combined.pem{{ else if .Values.tls.caSecret }}{{ .Values.tls.caKey }}{{ else }}ca.pem{{ end }}
 {{- end }}

@@ -43,6 +43,9 @@ rules:
     resources: [secrets]
     resourceNames: {{ concat (list (printf "%s-join" $name)) (ternary (list (include "ister.caSecret" .)) list .Values.tls.enabled) | toJson }}
     verbs: [get, update]
+  {{- if .Values.logins.enabled }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ include "ister.adminSecret" . | quote }}], verbs: [get]}
+  {{- end }}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-ca], verbs: [get, update]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
 {{- if .Values.racks.fromZones }}

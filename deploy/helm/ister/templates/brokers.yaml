@@ -119,12 +119,16 @@ spec:
             {{- if .Values.tls.enabled }}
             - --secure
             {{- end }}
-            {{- /* The operator has no login before authorization is on. */}}
+            {{- if not .Values.logins.enabled }}
             - --insecure
+            {{- else if not .Values.tls.enabled }}
+            {{- fail "logins need TLS: set tls.enabled=true, or logins.enabled=false to serve everybody" }}
+            {{- end }}
           env: {{- include "ister.podEnv" . | nindent 12 }}
             {{- range $key, $value := .Values.settings }}
             - name: ISTER_{{ upper $key }}
-              value: {{ $value | toString | quote }}
+              {{- /* Helm reads numbers as floats, and would write a million as 1e+06. */}}
+              value: {{ ternary (int64 $value) $value (kindIs "float64" $value) | quote }}
             {{- end }}
           ports:
             - {name: kafka, containerPort: 6650}

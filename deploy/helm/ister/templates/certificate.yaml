@@ -1,6 +1,6 @@
 {{- if and .Values.tls.enabled .Values.tls.certManager.enabled }}
-# The CA with which brokers sign their certificates. cert-manager renews it; how the brokers take the next one over is
-# in the docs.
+# The CA with which brokers sign their certificates. A renewal keeps the key: the brokers read the CA only when they
+# form the cluster, and would not know the operator by another one.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -11,7 +11,7 @@ spec:
   commonName: {{ include "ister.name" . }}
   secretName: {{ include "ister.caSecret" . }}
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   usages: [cert sign, crl sign, digital signature]
   additionalOutputFormats: [{type: CombinedPEM}]
   issuerRef: {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}

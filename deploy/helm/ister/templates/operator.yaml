@@ -44,6 +44,12 @@ spec:
             - --make-ca
             {{- end }}
             {{- end }}
+            {{- if .Values.logins.enabled }}
+            - --admin-secret={{ include "ister.adminSecret" . }}
+            {{- if not .Values.logins.adminSecret }}
+            - --make-admin-secret
+            {{- end }}
+            {{- end }}
             {{- if not .Values.storage.deleteRetired }}
             - --keep-volumes
             {{- end }}

@@ -454,6 +454,176 @@ func (x *AbortTransactionResponse) GetDryRun() bool {
 	return false
 }
 
+type HoldCommitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldCommitsRequest) Reset() {
+	*x = HoldCommitsRequest{}
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldCommitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldCommitsRequest) ProtoMessage() {}
+
+func (x *HoldCommitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldCommitsRequest.ProtoReflect.Descriptor instead.
+func (*HoldCommitsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_transactions_proto_rawDescGZIP(), []int{8}
+}
+
+type HoldCommitsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HoldId        string                 `protobuf:"bytes,1,opt,name=hold_id,json=holdId,proto3" json:"hold_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldCommitsResponse) Reset() {
+	*x = HoldCommitsResponse{}
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldCommitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldCommitsResponse) ProtoMessage() {}
+
+func (x *HoldCommitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldCommitsResponse.ProtoReflect.Descriptor instead.
+func (*HoldCommitsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_transactions_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *HoldCommitsResponse) GetHoldId() string {
+	if x != nil {
+		return x.HoldId
+	}
+	return ""
+}
+
+type ReleaseCommitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HoldId        string                 `protobuf:"bytes,1,opt,name=hold_id,json=holdId,proto3" json:"hold_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseCommitsRequest) Reset() {
+	*x = ReleaseCommitsRequest{}
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseCommitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseCommitsRequest) ProtoMessage() {}
+
+func (x *ReleaseCommitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseCommitsRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseCommitsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_transactions_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReleaseCommitsRequest) GetHoldId() string {
+	if x != nil {
+		return x.HoldId
+	}
+	return ""
+}
+
+type ReleaseCommitsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// unbroken is true if no transaction was committed since HoldCommits answered. It is false if one may have been: the
+	// hold has expired, or a coordinator has changed or does not answer.
+	Unbroken      bool `protobuf:"varint,1,opt,name=unbroken,proto3" json:"unbroken,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseCommitsResponse) Reset() {
+	*x = ReleaseCommitsResponse{}
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseCommitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseCommitsResponse) ProtoMessage() {}
+
+func (x *ReleaseCommitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_transactions_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseCommitsResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseCommitsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_transactions_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReleaseCommitsResponse) GetUnbroken() bool {
+	if x != nil {
+		return x.Unbroken
+	}
+	return false
+}
+
 var File_admin_adminv1_transactions_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_transactions_proto_rawDesc = "" +
@@ -487,11 +657,20 @@ const file_admin_adminv1_transactions_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"r\n" +
 	"\x18AbortTransactionResponse\x12=\n" +
 	"\vtransaction\x18\x01 \x01(\v2\x1b.ister.admin.v1.TransactionR\vtransaction\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun2\xdd\x02\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x14\n" +
+	"\x12HoldCommitsRequest\".\n" +
+	"\x13HoldCommitsResponse\x12\x17\n" +
+	"\ahold_id\x18\x01 \x01(\tR\x06holdId\"0\n" +
+	"\x15ReleaseCommitsRequest\x12\x17\n" +
+	"\ahold_id\x18\x01 \x01(\tR\x06holdId\"4\n" +
+	"\x16ReleaseCommitsResponse\x12\x1a\n" +
+	"\bunbroken\x18\x01 \x01(\bR\bunbroken2\x96\x04\n" +
 	"\x13TransactionsService\x12j\n" +
 	"\x10ListTransactions\x12'.ister.admin.v1.ListTransactionsRequest\x1a(.ister.admin.v1.ListTransactionsResponse\"\x03\x90\x02\x01\x12s\n" +
 	"\x13DescribeTransaction\x12*.ister.admin.v1.DescribeTransactionRequest\x1a+.ister.admin.v1.DescribeTransactionResponse\"\x03\x90\x02\x01\x12e\n" +
-	"\x10AbortTransaction\x12'.ister.admin.v1.AbortTransactionRequest\x1a(.ister.admin.v1.AbortTransactionResponseB1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
+	"\x10AbortTransaction\x12'.ister.admin.v1.AbortTransactionRequest\x1a(.ister.admin.v1.AbortTransactionResponse\x12V\n" +
+	"\vHoldCommits\x12\".ister.admin.v1.HoldCommitsRequest\x1a#.ister.admin.v1.HoldCommitsResponse\x12_\n" +
+	"\x0eReleaseCommits\x12%.ister.admin.v1.ReleaseCommitsRequest\x1a&.ister.admin.v1.ReleaseCommitsResponseB1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
 
 var (
 	file_admin_adminv1_transactions_proto_rawDescOnce sync.Once
@@ -505,7 +684,7 @@ func file_admin_adminv1_transactions_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_transactions_proto_rawDescData
 }
 
-var file_admin_adminv1_transactions_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_admin_adminv1_transactions_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_admin_adminv1_transactions_proto_goTypes = []any{
 	(*Transaction)(nil),                 // 0: ister.admin.v1.Transaction
 	(*TransactionPartition)(nil),        // 1: ister.admin.v1.TransactionPartition
@@ -515,27 +694,35 @@ var file_admin_adminv1_transactions_proto_goTypes = []any{
 	(*DescribeTransactionResponse)(nil), // 5: ister.admin.v1.DescribeTransactionResponse
 	(*AbortTransactionRequest)(nil),     // 6: ister.admin.v1.AbortTransactionRequest
 	(*AbortTransactionResponse)(nil),    // 7: ister.admin.v1.AbortTransactionResponse
-	(*timestamppb.Timestamp)(nil),       // 8: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 9: google.protobuf.Duration
+	(*HoldCommitsRequest)(nil),          // 8: ister.admin.v1.HoldCommitsRequest
+	(*HoldCommitsResponse)(nil),         // 9: ister.admin.v1.HoldCommitsResponse
+	(*ReleaseCommitsRequest)(nil),       // 10: ister.admin.v1.ReleaseCommitsRequest
+	(*ReleaseCommitsResponse)(nil),      // 11: ister.admin.v1.ReleaseCommitsResponse
+	(*timestamppb.Timestamp)(nil),       // 12: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 13: google.protobuf.Duration
 }
 var file_admin_adminv1_transactions_proto_depIdxs = []int32{
-	8, // 0: ister.admin.v1.Transaction.started_at:type_name -> google.protobuf.Timestamp
-	9, // 1: ister.admin.v1.Transaction.timeout:type_name -> google.protobuf.Duration
-	1, // 2: ister.admin.v1.Transaction.partitions:type_name -> ister.admin.v1.TransactionPartition
-	0, // 3: ister.admin.v1.ListTransactionsResponse.transactions:type_name -> ister.admin.v1.Transaction
-	0, // 4: ister.admin.v1.DescribeTransactionResponse.transaction:type_name -> ister.admin.v1.Transaction
-	0, // 5: ister.admin.v1.AbortTransactionResponse.transaction:type_name -> ister.admin.v1.Transaction
-	2, // 6: ister.admin.v1.TransactionsService.ListTransactions:input_type -> ister.admin.v1.ListTransactionsRequest
-	4, // 7: ister.admin.v1.TransactionsService.DescribeTransaction:input_type -> ister.admin.v1.DescribeTransactionRequest
-	6, // 8: ister.admin.v1.TransactionsService.AbortTransaction:input_type -> ister.admin.v1.AbortTransactionRequest
-	3, // 9: ister.admin.v1.TransactionsService.ListTransactions:output_type -> ister.admin.v1.ListTransactionsResponse
-	5, // 10: ister.admin.v1.TransactionsService.DescribeTransaction:output_type -> ister.admin.v1.DescribeTransactionResponse
-	7, // 11: ister.admin.v1.TransactionsService.AbortTransaction:output_type -> ister.admin.v1.AbortTransactionResponse
-	9, // [9:12] is the sub-list for method output_type
-	6, // [6:9] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	12, // 0: ister.admin.v1.Transaction.started_at:type_name -> google.protobuf.Timestamp
+	13, // 1: ister.admin.v1.Transaction.timeout:type_name -> google.protobuf.Duration
+	1,  // 2: ister.admin.v1.Transaction.partitions:type_name -> ister.admin.v1.TransactionPartition
+	0,  // 3: ister.admin.v1.ListTransactionsResponse.transactions:type_name -> ister.admin.v1.Transaction
+	0,  // 4: ister.admin.v1.DescribeTransactionResponse.transaction:type_name -> ister.admin.v1.Transaction
+	0,  // 5: ister.admin.v1.AbortTransactionResponse.transaction:type_name -> ister.admin.v1.Transaction
+	2,  // 6: ister.admin.v1.TransactionsService.ListTransactions:input_type -> ister.admin.v1.ListTransactionsRequest
+	4,  // 7: ister.admin.v1.TransactionsService.DescribeTransaction:input_type -> ister.admin.v1.DescribeTransactionRequest
+	6,  // 8: ister.admin.v1.TransactionsService.AbortTransaction:input_type -> ister.admin.v1.AbortTransactionRequest
+	8,  // 9: ister.admin.v1.TransactionsService.HoldCommits:input_type -> ister.admin.v1.HoldCommitsRequest
+	10, // 10: ister.admin.v1.TransactionsService.ReleaseCommits:input_type -> ister.admin.v1.ReleaseCommitsRequest
+	3,  // 11: ister.admin.v1.TransactionsService.ListTransactions:output_type -> ister.admin.v1.ListTransactionsResponse
+	5,  // 12: ister.admin.v1.TransactionsService.DescribeTransaction:output_type -> ister.admin.v1.DescribeTransactionResponse
+	7,  // 13: ister.admin.v1.TransactionsService.AbortTransaction:output_type -> ister.admin.v1.AbortTransactionResponse
+	9,  // 14: ister.admin.v1.TransactionsService.HoldCommits:output_type -> ister.admin.v1.HoldCommitsResponse
+	11, // 15: ister.admin.v1.TransactionsService.ReleaseCommits:output_type -> ister.admin.v1.ReleaseCommitsResponse
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_transactions_proto_init() }
@@ -549,7 +736,7 @@ func file_admin_adminv1_transactions_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_transactions_proto_rawDesc), len(file_admin_adminv1_transactions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

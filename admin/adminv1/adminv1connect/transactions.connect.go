@@ -42,6 +42,12 @@ const (
 	// TransactionsServiceAbortTransactionProcedure is the fully-qualified name of the
 	// TransactionsService's AbortTransaction RPC.
 	TransactionsServiceAbortTransactionProcedure = "/ister.admin.v1.TransactionsService/AbortTransaction"
+	// TransactionsServiceHoldCommitsProcedure is the fully-qualified name of the TransactionsService's
+	// HoldCommits RPC.
+	TransactionsServiceHoldCommitsProcedure = "/ister.admin.v1.TransactionsService/HoldCommits"
+	// TransactionsServiceReleaseCommitsProcedure is the fully-qualified name of the
+	// TransactionsService's ReleaseCommits RPC.
+	TransactionsServiceReleaseCommitsProcedure = "/ister.admin.v1.TransactionsService/ReleaseCommits"
 )
 
 // TransactionsServiceClient is a client for the ister.admin.v1.TransactionsService service.
@@ -50,6 +56,11 @@ type TransactionsServiceClient interface {
 	DescribeTransaction(context.Context, *adminv1.DescribeTransactionRequest) (*adminv1.DescribeTransactionResponse, error)
 	// AbortTransaction aborts the open transaction of a transactional id, as its timeout would.
 	AbortTransaction(context.Context, *adminv1.AbortTransactionRequest) (*adminv1.AbortTransactionResponse, error)
+	// HoldCommits answers once every committed transaction has its marker in all of its partitions. Further commits wait
+	// until ReleaseCommits, for five seconds at most. A backup looks up the ends of the logs in between.
+	HoldCommits(context.Context, *adminv1.HoldCommitsRequest) (*adminv1.HoldCommitsResponse, error)
+	// ReleaseCommits ends a hold, and says whether it has lasted.
+	ReleaseCommits(context.Context, *adminv1.ReleaseCommitsRequest) (*adminv1.ReleaseCommitsResponse, error)
 }
 
 // NewTransactionsServiceClient constructs a client for the ister.admin.v1.TransactionsService
@@ -83,6 +94,18 @@ func NewTransactionsServiceClient(httpClient connect.HTTPClient, baseURL string,
 			connect.WithSchema(transactionsServiceMethods.ByName("AbortTransaction")),
 			connect.WithClientOptions(opts...),
 		),
+		holdCommits: connect.NewClient[adminv1.HoldCommitsRequest, adminv1.HoldCommitsResponse](
+			httpClient,
+			baseURL+TransactionsServiceHoldCommitsProcedure,
+			connect.WithSchema(transactionsServiceMethods.ByName("HoldCommits")),
+			connect.WithClientOptions(opts...),
+		),
+		releaseCommits: connect.NewClient[adminv1.ReleaseCommitsRequest, adminv1.ReleaseCommitsResponse](
+			httpClient,
+			baseURL+TransactionsServiceReleaseCommitsProcedure,
+			connect.WithSchema(transactionsServiceMethods.ByName("ReleaseCommits")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -91,6 +114,8 @@ type transactionsServiceClient struct {
 	listTransactions    *connect.Client[adminv1.ListTransactionsRequest, adminv1.ListTransactionsResponse]
 	describeTransaction *connect.Client[adminv1.DescribeTransactionRequest, adminv1.DescribeTransactionResponse]
 	abortTransaction    *connect.Client[adminv1.AbortTransactionRequest, adminv1.AbortTransactionResponse]
+	holdCommits         *connect.Client[adminv1.HoldCommitsRequest, adminv1.HoldCommitsResponse]
+	releaseCommits      *connect.Client[adminv1.ReleaseCommitsRequest, adminv1.ReleaseCommitsResponse]
 }
 
 // ListTransactions calls ister.admin.v1.TransactionsService.ListTransactions.
@@ -120,6 +145,24 @@ func (c *transactionsServiceClient) AbortTransaction(ctx context.Context, req *a
 	return nil, err
 }
 
+// HoldCommits calls ister.admin.v1.TransactionsService.HoldCommits.
+func (c *transactionsServiceClient) HoldCommits(ctx context.Context, req *adminv1.HoldCommitsRequest) (*adminv1.HoldCommitsResponse, error) {
+	response, err := c.holdCommits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ReleaseCommits calls ister.admin.v1.TransactionsService.ReleaseCommits.
+func (c *transactionsServiceClient) ReleaseCommits(ctx context.Context, req *adminv1.ReleaseCommitsRequest) (*adminv1.ReleaseCommitsResponse, error) {
+	response, err := c.releaseCommits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // TransactionsServiceHandler is an implementation of the ister.admin.v1.TransactionsService
 // service.
 type TransactionsServiceHandler interface {
@@ -127,6 +170,11 @@ type TransactionsServiceHandler interface {
 	DescribeTransaction(context.Context, *adminv1.DescribeTransactionRequest) (*adminv1.DescribeTransactionResponse, error)
 	// AbortTransaction aborts the open transaction of a transactional id, as its timeout would.
 	AbortTransaction(context.Context, *adminv1.AbortTransactionRequest) (*adminv1.AbortTransactionResponse, error)
+	// HoldCommits answers once every committed transaction has its marker in all of its partitions. Further commits wait
+	// until ReleaseCommits, for five seconds at most. A backup looks up the ends of the logs in between.
+	HoldCommits(context.Context, *adminv1.HoldCommitsRequest) (*adminv1.HoldCommitsResponse, error)
+	// ReleaseCommits ends a hold, and says whether it has lasted.
+	ReleaseCommits(context.Context, *adminv1.ReleaseCommitsRequest) (*adminv1.ReleaseCommitsResponse, error)
 }
 
 // NewTransactionsServiceHandler builds an HTTP handler from the service implementation. It returns
@@ -156,6 +204,18 @@ func NewTransactionsServiceHandler(svc TransactionsServiceHandler, opts ...conne
 		connect.WithSchema(transactionsServiceMethods.ByName("AbortTransaction")),
 		connect.WithHandlerOptions(opts...),
 	)
+	transactionsServiceHoldCommitsHandler := connect.NewUnaryHandlerSimple(
+		TransactionsServiceHoldCommitsProcedure,
+		svc.HoldCommits,
+		connect.WithSchema(transactionsServiceMethods.ByName("HoldCommits")),
+		connect.WithHandlerOptions(opts...),
+	)
+	transactionsServiceReleaseCommitsHandler := connect.NewUnaryHandlerSimple(
+		TransactionsServiceReleaseCommitsProcedure,
+		svc.ReleaseCommits,
+		connect.WithSchema(transactionsServiceMethods.ByName("ReleaseCommits")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/ister.admin.v1.TransactionsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case TransactionsServiceListTransactionsProcedure:
@@ -164,6 +224,10 @@ func NewTransactionsServiceHandler(svc TransactionsServiceHandler, opts ...conne
 			transactionsServiceDescribeTransactionHandler.ServeHTTP(w, r)
 		case TransactionsServiceAbortTransactionProcedure:
 			transactionsServiceAbortTransactionHandler.ServeHTTP(w, r)
+		case TransactionsServiceHoldCommitsProcedure:
+			transactionsServiceHoldCommitsHandler.ServeHTTP(w, r)
+		case TransactionsServiceReleaseCommitsProcedure:
+			transactionsServiceReleaseCommitsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -183,4 +247,12 @@ func (UnimplementedTransactionsServiceHandler) DescribeTransaction(context.Conte
 
 func (UnimplementedTransactionsServiceHandler) AbortTransaction(context.Context, *adminv1.AbortTransactionRequest) (*adminv1.AbortTransactionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TransactionsService.AbortTransaction is not implemented"))
+}
+
+func (UnimplementedTransactionsServiceHandler) HoldCommits(context.Context, *adminv1.HoldCommitsRequest) (*adminv1.HoldCommitsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TransactionsService.HoldCommits is not implemented"))
+}
+
+func (UnimplementedTransactionsServiceHandler) ReleaseCommits(context.Context, *adminv1.ReleaseCommitsRequest) (*adminv1.ReleaseCommitsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TransactionsService.ReleaseCommits is not implemented"))
 }

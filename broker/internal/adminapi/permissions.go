@@ -173,6 +173,8 @@ var permissions = map[string]permission{
 	}),
 	adminv1connect.TransactionsServiceDescribeTransactionProcedure: onTransaction(access.Describe),
 	adminv1connect.TransactionsServiceAbortTransactionProcedure:    onTransaction(access.Write),
+	adminv1connect.TransactionsServiceHoldCommitsProcedure:         on(access.Alter, access.PlacementPart),
+	adminv1connect.TransactionsServiceReleaseCommitsProcedure:      on(access.Alter, access.PlacementPart),
 
 	adminv1connect.AccessServiceGetAccessProcedure: {note: "says who the caller is"},
 	adminv1connect.AccessServiceExplainProcedure: {

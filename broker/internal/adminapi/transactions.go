@@ -17,6 +17,9 @@ type Transactions interface {
 	// FindTransaction also returns the node that coordinates.
 	FindTransaction(ctx context.Context, id txn.ID) (txn.Description, model.NodeID, error)
 	AbortTransaction(ctx context.Context, id txn.ID) error
+	// HoldCommits delays all commits for some seconds, or until ReleaseCommits is given the id.
+	HoldCommits(ctx context.Context) (id string, err error)
+	ReleaseCommits(ctx context.Context, id string) (wasUnbroken bool)
 }
 
 // transactionsService needs no controller: it asks the nodes that coordinate.
@@ -81,4 +84,17 @@ func (s transactionsService) AbortTransaction(ctx context.Context,
 		}
 	}
 	return &adminv1.AbortTransactionResponse{Transaction: t, DryRun: request.GetDryRun()}, nil
+}
+
+// HoldCommits begins a short time in which no transaction is committed.
+func (s transactionsService) HoldCommits(ctx context.Context,
+	_ *adminv1.HoldCommitsRequest) (*adminv1.HoldCommitsResponse, error) {
+	id, err := s.backend.HoldCommits(ctx)
+	return &adminv1.HoldCommitsResponse{HoldId: id}, err
+}
+
+// ReleaseCommits lets commits go on.
+func (s transactionsService) ReleaseCommits(ctx context.Context,
+	request *adminv1.ReleaseCommitsRequest) (*adminv1.ReleaseCommitsResponse, error) {
+	return &adminv1.ReleaseCommitsResponse{Unbroken: s.backend.ReleaseCommits(ctx, request.GetHoldId())}, nil
 }

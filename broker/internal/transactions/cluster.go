@@ -23,6 +23,9 @@ var (
 	showHere  = question[txn.ID, txn.Description]{Name: "transactions.show", Answer: (*Coordinator).show}
 	abortHere = question[txn.ID, struct{}]{Name: "transactions.abort", Answer: (*Coordinator).abort}
 	joinHere  = question[joinRequest, int64]{Name: "transactions.join", Answer: (*Coordinator).join}
+
+	holdHere    = question[string, []int32]{Name: "transactions.hold", Answer: (*Coordinator).hold}
+	releaseHere = question[string, []int32]{Name: "transactions.release", Answer: (*Coordinator).release}
 )
 
 func (c *Coordinator) handle(peers Peers) {
@@ -31,6 +34,8 @@ func (c *Coordinator) handle(peers Peers) {
 	statemachine.On(peers, c, listHere)
 	statemachine.On(peers, c, showHere)
 	statemachine.On(peers, c, abortHere)
+	statemachine.On(peers, c, holdHere)
+	statemachine.On(peers, c, releaseHere)
 }
 
 func ask[Request, Response any](ctx context.Context, c *Coordinator, id model.NodeID,

@@ -17,6 +17,7 @@
 //	partition.go     partition: transactions as a state machine, and who waits for them
 //	requests.go      kafka.Transactions
 //	markers.go       the end of a transaction in its partitions
+//	hold.go          a short time without commits, for backups
 //	hanging.go       transactions that no coordinator knows of
 //	cluster.go       questions between nodes
 package transactions

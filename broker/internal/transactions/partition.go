@@ -16,6 +16,7 @@ type partition struct {
 	machine *machine
 	state   *txn.State
 	waiting map[txn.ID][]waiter // for the end of a transaction
+	hold    hold
 }
 
 // machine is a partition in the hands of its host.
@@ -108,6 +109,9 @@ func (p *partition) Loaded(_ time.Time, _ statemachine.Writer) {
 
 // Tick implements statemachine.Machine.
 func (p *partition) Tick(now time.Time, isExpiry bool, w statemachine.Writer) {
+	if !now.Before(p.hold.until) {
+		p.endHold(now, w)
+	}
 	late := p.state.Tick(now)
 	for _, e := range late.Endings {
 		p.owner.cfg.Metrics.TransactionsTimedOut.Inc()
@@ -143,6 +147,9 @@ func (p *partition) Snapshot(key string, w statemachine.Writer) {
 
 // Closed implements statemachine.Machine.
 func (p *partition) Closed(why error) {
+	for _, r := range p.hold.delayed {
+		r.done(why)
+	}
 	for id := range p.waiting {
 		p.answer(id, func(waiter) bool { return true }, false, why)
 	}

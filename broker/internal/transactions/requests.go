@@ -22,6 +22,8 @@ type request struct {
 	isPatient bool
 	// awaitsEnd: the answer waits until the transaction that the step ends is over, for endWait at most.
 	awaitsEnd bool
+	// obeysHold: the step is delayed while commits are held.
+	obeysHold bool
 }
 
 // do takes a step on the partition of a transactional id. It never waits.
@@ -38,6 +40,10 @@ func (c *Coordinator) attempt(r request, fresh model.ProducerID) {
 }
 
 func (p *partition) attempt(r request, fresh model.ProducerID, now time.Time, w statemachine.Writer) {
+	if r.obeysHold && len(p.hold.ids) > 0 {
+		p.hold.delayed = append(p.hold.delayed, r)
+		return
+	}
 	if w.IsBehind() {
 		r.done(statemachine.ErrUnavailable)
 		return
@@ -127,7 +133,7 @@ func (c *Coordinator) VerifyPartitions(caller txn.Caller, partitions []model.Top
 func (c *Coordinator) EndTransaction(r txn.EndRequest, done func(txn.Producer, error)) {
 	producer := txn.NoProducer
 	c.do(request{
-		id: r.ID, awaitsEnd: true, done: func(err error) { done(producer, err) },
+		id: r.ID, awaitsEnd: true, obeysHold: true, done: func(err error) { done(producer, err) },
 		take: func(s *txn.State, now time.Time, fresh model.ProducerID) (out txn.Output, err error) {
 			r.Fresh = fresh
 			producer, out, err = s.End(now, r)

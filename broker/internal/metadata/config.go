@@ -35,7 +35,7 @@ type ConfigKey struct {
 	// Min and Max are the inclusive bounds of numbers.
 	Min, Max int64
 	// Values are the allowed values of strings and booleans, and the elements that a list may
-	// have. A list without them may hold anything.
+	// have. A string or list without them may hold anything.
 	Values []string
 	// Why says why no other value is allowed, where a user of Kafka would expect one.
 	Why string
@@ -85,6 +85,9 @@ func (k ConfigKey) DefaultFor(d Dispatch) string {
 	return k.Default
 }
 
+// settingBytesMax bounds the value of a setting that may be any text.
+const settingBytesMax = 255
+
 // Check judges one value.
 func (k ConfigKey) Check(value string) error {
 	expected := ""
@@ -103,7 +106,9 @@ func (k ConfigKey) Check(value string) error {
 			expected = "a list of " + strings.Join(k.Values, ", ")
 		}
 	default:
-		if !slices.Contains(k.Values, value) {
+		if k.Values == nil && len(value) > settingBytesMax {
+			expected = fmt.Sprintf("at most %d bytes", settingBytesMax)
+		} else if k.Values != nil && !slices.Contains(k.Values, value) {
 			expected = "one of " + strings.Join(k.Values, ", ")
 		}
 	}

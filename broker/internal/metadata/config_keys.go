@@ -23,6 +23,7 @@ const (
 	KeyMinISR           = "min.insync.replicas"
 	KeyRetentionBytes   = "retention.bytes"
 	KeyRetentionMs      = "retention.ms"
+	KeyRestoreBackup    = "restore.backup"
 	KeyRestoring        = "restore.in.progress"
 	KeySegmentBytes     = "segment.bytes"
 	KeySegmentMs        = "segment.ms"
@@ -103,6 +104,9 @@ var ConfigKeys = []ConfigKey{
 		Doc: "No effect: the journal, which small appends are synced to, is preallocated for all topics."},
 	{Name: "remote.storage.enable", Type: ConfigBoolean, Default: "false", Values: []string{"false"}, Why: whyLocal,
 		Doc: "Always false: there is no tiered storage."},
+	{Name: KeyRestoreBackup, Type: ConfigString, Default: "",
+		Doc: "Set by `ister admin backup restore` until the topic is whole: the backup and the topic in it that the " +
+			"records come from. A restore that was interrupted goes on only with the same."},
 	{Name: KeyRestoring, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
 		Doc: "While true, the topic takes only batches that name their own offsets, as `ister admin backup restore` sends them, and refuses all other producers."},
 	{Name: KeyRetentionBytes, Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64,

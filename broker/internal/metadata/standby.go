@@ -87,6 +87,7 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 		taken.Config = map[string]string{}
 	}
 	delete(taken.Config, KeyRestoring)
+	delete(taken.Config, KeyRestoreBackup)
 	maps.Copy(taken.Config, c.Config)
 	return &taken, nil
 }

@@ -13,10 +13,44 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/client"
 )
 
 func (c *testCluster) backupOptions(store backup.Store) backup.Options {
 	return backup.Options{Admin: c.admin, Kafka: c.client(), Store: store}
+}
+
+func newStore(t *testing.T) (store backup.Store, dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	store, err := backup.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store, dir
+}
+
+// backUp makes a backup of everything, and verifies it.
+func (c *testCluster) backUp(store backup.Store) backup.Created {
+	c.t.Helper()
+	options := c.backupOptions(store)
+	made, err := backup.Create(c.context(), options, nil)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if checked, err := backup.Verify(c.context(), options, made.Manifest); err != nil || len(checked.Faults) > 0 {
+		c.t.Fatal(checked, err)
+	}
+	return made
+}
+
+func restoredCluster(t *testing.T, store backup.Store, m *backup.Manifest) *testCluster {
+	t.Helper()
+	c := newTestCluster(t, 1)
+	if _, err := backup.Restore(c.context(), c.backupOptions(store), m, backup.What{}); err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 // kept reads what a topic holds for readers of committed records: offset and value.
@@ -97,7 +131,7 @@ func TestBackupComesBackInAnotherCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	made, err := backup.Create(c.context(), c.backupOptions(store), nil)
-	if err != nil || len(made.Open) > 0 {
+	if err != nil || !made.Manifest.Consistent {
 		t.Fatal(made, err)
 	}
 	want := c.kept(topic)
@@ -191,7 +225,7 @@ func TestNextBackupCopiesOnlyWhatIsNew(t *testing.T) {
 func TestTopicsThatAreRestoredTakeNoOtherRecords(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1)
-	config := map[string]string{"restore.in.progress": "true"}
+	config := map[string]string{"restore.in.progress": "true", "restore.backup": "1 of topic x"}
 	if _, err := c.admin.Topics.CreateTopic(c.context(), &adminv1.CreateTopicRequest{Name: "/default/back", Config: config}); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +239,9 @@ func TestTopicsThatAreRestoredTakeNoOtherRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	const end = 10_000_000_000
-	m := &backup.Manifest{Topics: []backup.Topic{{Name: "/default/back", ID: "x", Reliable: true, Partitions: []backup.Partition{{Start: end, End: end}}}}}
+	m := &backup.Manifest{ID: "1", Topics: []backup.Topic{
+		{Name: "/default/back", ID: "x", Reliable: true, Partitions: []backup.Partition{{Start: end, End: end}}},
+	}}
 	if _, err := backup.Restore(c.context(), c.backupOptions(store), m, backup.What{}); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +260,7 @@ func withoutRecords(end int64, position backup.Position) *backup.Manifest {
 	}
 }
 
-// A backup ends before an open transaction, and a group that reads uncommitted records may have been further.
+// A group may commit any offset.
 func TestRestoredGroupIsNotBeyondTheLog(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1)
@@ -251,6 +287,12 @@ func TestRestoreThatFailsAtTheGroupsCanBeRepeated(t *testing.T) {
 	if _, err := restore(5, ""); err == nil {
 		t.Error("an older backup was reported as restored over a longer log")
 	}
+	newer := withoutRecords(20, backup.Position{})
+	newer.ID = "newer"
+	_, err := backup.Restore(c.context(), c.backupOptions(nil), newer, backup.What{})
+	if !client.IsReason(err, backup.ReasonDiffers) {
+		t.Error("going on with another backup:", err)
+	}
 	if got, err := restore(10, ""); err != nil || got.Groups != 1 {
 		t.Errorf("the second attempt: %+v, %v", got, err)
 	}
@@ -267,8 +309,71 @@ func TestRestoreLeavesGroupsWithMembersAlone(t *testing.T) {
 	if err := member.PollFetches(c.context()).Err(); err != nil {
 		t.Fatal(err)
 	}
-	got, err := backup.Restore(c.context(), c.backupOptions(nil), withoutRecords(1, backup.Position{}), backup.What{})
-	if err != nil || len(got.Busy) != 1 {
-		t.Error(got, err)
+	m := withoutRecords(1, backup.Position{})
+	for _, what := range []backup.What{{DryRun: true}, {}} {
+		got, err := backup.Restore(c.context(), c.backupOptions(nil), m, what)
+		if err != nil || len(got.Busy) != 1 || got.Groups != 0 {
+			t.Error(got, err)
+		}
+	}
+}
+
+func TestDryRunOfARestoreCountsTheGroupsThatWouldComeBack(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	m := withoutRecords(1, backup.Position{})
+	m.Groups = append(m.Groups, backup.Group{Name: "others", Offsets: []backup.Position{{Topic: "other"}}})
+	for as, want := range map[string]int{"": 1, "/default/beside": 0} {
+		what := backup.What{Topics: []string{"back"}, As: as, DryRun: true}
+		if got, err := backup.Restore(c.context(), c.backupOptions(nil), m, what); err != nil || got.Groups != want {
+			t.Errorf("as %q: got %d groups, expected %d: %v", as, got.Groups, want, err)
+		}
+	}
+}
+
+func TestNextBackupMendsADamagedChunk(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	c.fill(c.topics(1)[0])
+	store, dir := newStore(t)
+	topic := c.backUp(store).Manifest.Topics[0]
+	name := topic.Partitions[0].Chunks[0]
+	if err := os.WriteFile(filepath.Join(dir, "records", topic.ID, "0", name), []byte("rot"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if next := c.backUp(store); len(next.Damaged) != 1 || next.Manifest.Topics[0].Partitions[0].Chunks[0] != name {
+		t.Error(next.Damaged, next.Manifest.Topics)
+	}
+}
+
+// Whenever a topic was compacted, a key of an old chunk may have been deleted without a trace.
+func TestBackupOfACompactedTopicBuildsOnNoOther(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	topic := c.topics(1)[0]
+	if err := c.client().ProduceSync(c.context(), &kgo.Record{Topic: topic, Key: []byte("k")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	store, _ := newStore(t)
+	for _, policy := range []string{"compact", "compact", "delete", "compact,delete"} {
+		config := map[string]string{"cleanup.policy": policy}
+		request := &adminv1.AlterTopicRequest{Name: "/default/" + topic, Config: config}
+		if _, err := c.admin.Topics.AlterTopic(c.context(), request); err != nil {
+			t.Fatal(err)
+		}
+		if made := c.backUp(store); made.BytesReused > 0 || made.BytesCopied == 0 {
+			t.Errorf("%s: %d bytes were reused, and %d copied", policy, made.BytesReused, made.BytesCopied)
+		}
+	}
+}
+
+func TestBackupKeepsThePositionsOfShareGroups(t *testing.T) {
+	t.Parallel()
+	m := withoutRecords(10, backup.Position{Offset: 4})
+	m.Groups[0].Share = true
+	c := restoredCluster(t, nil, m)
+	store, _ := newStore(t)
+	if got := c.backUp(store).Manifest.Groups; fmt.Sprint(got) != fmt.Sprint(m.Groups) {
+		t.Errorf("got %v, expected %v", got, m.Groups)
 	}
 }

@@ -135,3 +135,36 @@ func (a *aborted) keep(b batch) (batch, error) {
 	}
 	return b, nil
 }
+
+// outcomes follows the transactions of a log by their markers. It knows batches by their first offsets.
+type outcomes struct {
+	uncommitted map[int64]bool    // batches whose transaction is open or aborted
+	open        map[int64][]int64 // batches of the open transaction of each producer
+}
+
+// note looks at the batches of an answer that begin before end, and returns the offset after them.
+func (o outcomes) note(records []byte, at, end int64) (int64, error) {
+	for {
+		b, rest, err := split(records)
+		switch {
+		case err != nil || b == nil:
+			return at, err
+		case b.first() >= end:
+			return end, nil
+		case !b.intact():
+			return at, fmt.Errorf("offset %d: %w", b.first(), errDamaged)
+		case b.isGap() || b.next() <= at:
+		case b.attributes()&control != 0:
+			if b.controlKind() == 1 {
+				for _, first := range o.open[b.producer()] {
+					delete(o.uncommitted, first)
+				}
+			}
+			delete(o.open, b.producer())
+		case b.attributes()&transactional != 0:
+			o.uncommitted[b.first()] = true
+			o.open[b.producer()] = append(o.open[b.producer()], b.first())
+		}
+		at, records = max(at, b.next()), rest
+	}
+}

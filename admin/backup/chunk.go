@@ -18,6 +18,9 @@ const (
 	// with what follows them, so that frequent backups leave no crumbs.
 	chunkBytes = 32 << 20
 	crumbBytes = chunkBytes / 4
+
+	// momentary ends the name of a chunk that later backups must not build on.
+	momentary = ".momentary"
 )
 
 // chunk is an object with the record batches of the offsets from first to before next. There
@@ -27,6 +30,8 @@ type chunk struct {
 	epoch       int32 // leader epoch of the last batch; -1: there is none
 	sum         string
 	bytes       int64
+	// isMomentary is set if the offsets may read differently later: a transaction was open or the topic is compacted.
+	isMomentary bool
 }
 
 func newChunk(first, next int64, epoch int32, data []byte) chunk {
@@ -38,9 +43,13 @@ func sumOf(data []byte) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// name says all about a chunk, so that a list of names is all that the next backup has to read.
+// name says all about a chunk, so that the next backup can tell from a list of names what is left to copy.
 func (c chunk) name() string {
-	return fmt.Sprintf("%020d-%020d-%d-%s", c.first, c.next, c.epoch, c.sum)
+	name := fmt.Sprintf("%020d-%020d-%d-%s", c.first, c.next, c.epoch, c.sum)
+	if c.isMomentary {
+		name += momentary
+	}
+	return name
 }
 
 func parseChunk(name string, bytes int64) (chunk, bool) {
@@ -58,7 +67,8 @@ func parseChunk(name string, bytes int64) (chunk, bool) {
 	first, err1 := strconv.ParseInt(fields[0], 10, 64)
 	next, err2 := strconv.ParseInt(fields[1], 10, 64)
 	epoch, err3 := strconv.ParseInt(fields[2], 10, 32)
-	c := chunk{first: first, next: next, epoch: int32(epoch), sum: fields[3], bytes: bytes}
+	c := chunk{first: first, next: next, epoch: int32(epoch), bytes: bytes}
+	c.sum, c.isMomentary = strings.CutSuffix(fields[3], momentary)
 	return c, cmp.Or(err1, err2, err3) == nil && first < next && c.name() == name
 }
 
@@ -87,7 +97,7 @@ func stored(ctx context.Context, store Store) (map[string][]chunk, error) {
 // it. They end at or before end. Of two that begin together the longer one is taken. What is
 // left to copy begins where the last of them ends.
 func reusable(have []chunk, start, end int64) []chunk {
-	have = slices.Clone(have)
+	have = slices.DeleteFunc(slices.Clone(have), func(c chunk) bool { return c.isMomentary })
 	slices.SortFunc(have, func(a, b chunk) int {
 		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.next, a.next), cmp.Compare(a.sum, b.sum))
 	})

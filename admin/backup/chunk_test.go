@@ -18,6 +18,7 @@ func TestChunksThatAreReused(t *testing.T) {
 	}{
 		{"nothing is there", nil, 0, 100, "[]"},
 		{"all of them join up", []chunk{part(50, 100, whole), part(0, 50, whole)}, 0, 120, "[0-50 50-100]"},
+		{"one is momentary", []chunk{{next: 50, bytes: whole, isMomentary: true}}, 0, 120, "[]"},
 		{"one is missing between", []chunk{part(0, 50, whole), part(60, 100, whole)}, 0, 120, "[0-50]"},
 		{"the log begins in the middle of one", []chunk{part(0, 50, whole), part(50, 100, whole)}, 20, 120, "[0-50 50-100]"},
 		{"the log begins behind them", []chunk{part(0, 50, whole)}, 50, 120, "[]"},

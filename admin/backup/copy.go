@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,14 +18,21 @@ import (
 const (
 	fetchBytes = 8 << 20
 	fetchWait  = 500 * time.Millisecond
-	// retryPause is between two attempts where a partition has no leader, or another one.
-	retryPause = 200 * time.Millisecond
+	// The pause between two attempts, where a partition has no leader or another one, doubles up to the longest.
+	retryPause    = 5 * time.Millisecond
+	retryPauseMax = 200 * time.Millisecond
 	// retriesMax ends a backup or a restore whose partition does not come back.
 	retriesMax = 150
 	// emptyMin is how many fetches in a row find nothing before the end of a log counts as empty.
 	emptyMin = 3
-	// transactionWait is how long a transaction that was open when the backup began is waited for.
-	transactionWait = 10 * time.Second
+)
+
+// isolation is the isolation level of a fetch.
+type isolation int8
+
+const (
+	readUncommitted isolation = 0
+	readCommitted   isolation = 1
 )
 
 // partitionOf names a partition, by the name that Kafka clients use.
@@ -40,24 +49,35 @@ type cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	limit  *rate.Limiter // of record bytes; nil: none
+	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
+	// small partitions are no harder on the brokers than a large one, and no backup ends with a rest.
+	unrested atomic.Int64
 }
 
-// leader looks the leader of a partition up, and waits while there is none.
-func (c *cluster) leader(ctx context.Context, p partitionOf) (*kgo.Broker, error) {
-	var err error
-	for range retriesMax {
-		var m kadm.Metadata
-		if m, err = c.admin.Metadata(ctx, p.topic); err == nil {
-			one := m.Topics[p.topic].Partitions[p.index]
-			if err = one.Err; err == nil && one.Leader >= 0 {
-				return c.client.Broker(int(one.Leader)), nil
-			}
-		}
-		if !pause(ctx) {
-			return nil, context.Cause(ctx)
-		}
+// leader looks up the leader of a partition, and the id that its topic has now.
+func (c *cluster) leader(ctx context.Context, p partitionOf) (*kgo.Broker, [16]byte, error) {
+	m, err := c.admin.Metadata(ctx, p.topic)
+	if err != nil {
+		return nil, [16]byte{}, err
 	}
-	return nil, fmt.Errorf("%s has no leader: %w", p, err)
+	topic := m.Topics[p.topic]
+	one, ok := topic.Partitions[p.index]
+	if !ok || one.Leader < 0 {
+		return nil, topic.ID, cmp.Or[error](topic.Err, one.Err, kerr.LeaderNotAvailable)
+	}
+	return c.client.Broker(int(one.Leader)), topic.ID, nil
+}
+
+// retry repeats an attempt until it succeeds or its error is final. Only the first one may use cached metadata.
+func retry(ctx context.Context, attempt func(context.Context) error) error {
+	err := attempt(ctx)
+	for n, wait := 0, retryPause; err != nil && !isFinal(err) && n < retriesMax; n++ {
+		if !pause(ctx, wait) {
+			return context.Cause(ctx)
+		}
+		err, wait = attempt(uncached(ctx)), min(2*wait, retryPauseMax)
+	}
+	return err
 }
 
 // isFinal reports an answer that will not change when the same is asked again.
@@ -67,8 +87,8 @@ func isFinal(err error) bool {
 }
 
 // pause reports false when ctx ended instead.
-func pause(ctx context.Context) bool {
-	timer := time.NewTimer(retryPause)
+func pause(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -99,17 +119,10 @@ const (
 
 // rest leaves the brokers to others after a piece that took so long, where no rate was asked for.
 func (c *cluster) rest(ctx context.Context, took time.Duration) error {
-	if c.limit != nil {
-		return nil
-	}
-	timer := time.NewTimer(min(restShare*took, restMax))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if c.limit == nil && !pause(ctx, min(restShare*took, restMax)) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // fetched is an answer for one partition.
@@ -117,18 +130,22 @@ type fetched struct {
 	records  []byte
 	aborted  *aborted
 	logStart int64
-	stable   int64 // every transaction before it has ended
+	readable int64 // how far the log can be read at the isolation level
 }
 
-// fetch reads committed records of one partition from its leader.
-func (c *cluster) fetch(ctx context.Context, leader *kgo.Broker, p partitionOf, from int64) (fetched, error) {
+// fetch reads records of one partition from its leader.
+func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level isolation) (fetched, error) {
+	leader, _, err := c.leader(ctx, p)
+	if err != nil {
+		return fetched{}, err
+	}
 	one := kmsg.NewFetchRequestTopicPartition()
 	one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.index, from, fetchBytes
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID, topic.Partitions = p.topic, p.id, []kmsg.FetchRequestTopicPartition{one}
 	request := kmsg.NewPtrFetchRequest()
 	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
-	request.IsolationLevel = 1 // committed transactions only
+	request.IsolationLevel = int8(level)
 	request.Topics = []kmsg.FetchRequestTopic{topic}
 	answer, err := leader.RetriableRequest(ctx, request)
 	if err != nil {
@@ -142,91 +159,106 @@ func (c *cluster) fetch(ctx context.Context, leader *kgo.Broker, p partitionOf, 
 		return fetched{}, errors.New("the answer to a fetch of one partition has another number of them")
 	}
 	got := r.Topics[0].Partitions[0]
-	return fetched{got.RecordBatches, newAborted(got.AbortedTransactions), got.LogStartOffset, got.LastStableOffset}, kerr.ErrorForCode(got.ErrorCode)
+	out := fetched{got.RecordBatches, newAborted(got.AbortedTransactions), got.LogStartOffset, got.HighWatermark}
+	if level == readCommitted {
+		out.readable = got.LastStableOffset
+	}
+	return out, kerr.ErrorForCode(got.ErrorCode)
+}
+
+// read fetches the offsets from one to before end. It gives each answer to take, which returns where to go on.
+func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, level isolation,
+	take func(got fetched, at int64) (int64, error)) error {
+	for at, empty := from, 0; at < end; {
+		var got fetched
+		var asked time.Time
+		err := retry(ctx, func(ctx context.Context) (err error) {
+			asked = time.Now()
+			if got, err = c.fetch(ctx, p, at, level); err == nil && len(got.records) == 0 && got.readable < end {
+				return kerr.OffsetNotAvailable // A new leader does not know yet how much is committed.
+			}
+			return err
+		})
+		if errors.Is(err, kerr.OffsetOutOfRange) && got.logStart > at {
+			at = got.logStart // retention was faster
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s from offset %d: %w", p, at, err)
+		}
+		if err := c.throttle(ctx, len(got.records)); err != nil {
+			return err
+		}
+		next, err := take(got, at)
+		switch {
+		case err != nil:
+			return fmt.Errorf("copy %s: %w", p, err)
+		case next >= end:
+			c.unrested.Add(int64(time.Since(asked)))
+			return nil
+		case next > at:
+			if err := c.rest(ctx, time.Since(asked)); err != nil {
+				return err
+			}
+			at, empty = next, 0
+		case time.Since(asked) >= fetchWait:
+			// Offsets without records can end a log: compaction or a restore left them. The leader says so by
+			// finding nothing for the whole time that it may look.
+			if empty++; empty == emptyMin {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// uncommitted finds the transactional batches from an offset on that have no commit marker before end. It returns
+// their first offsets.
+func (c *cluster) uncommitted(ctx context.Context, p partitionOf, from, end int64) (map[int64]bool, error) {
+	o := outcomes{uncommitted: map[int64]bool{}, open: map[int64][]int64{}}
+	return o.uncommitted, c.read(ctx, p, from, end, readUncommitted, func(got fetched, at int64) (int64, error) {
+		return o.note(got.records, at, end)
+	})
 }
 
 // copying is one partition on its way to the store.
 type copying struct {
 	*cluster
-	store   Store
-	place   string
-	of      partitionOf
-	copied  func(bytes int)
-	begun   int64 // first offset of data
-	data    []byte
-	epoch   int32
-	written []chunk
+	store       Store
+	trustsStore bool
+	place       string
+	of          partitionOf
+	copied      func(bytes int)
+	leftOut     map[int64]bool // first offsets of batches that were not committed at the backup's moment
+
+	// The chunk that is being filled.
+	begun       int64 // first offset of data
+	data        []byte
+	epoch       int32
+	isMomentary bool
+
+	// The results so far.
+	chunks  []string
+	damaged []string
+	reused  int64 // bytes
 }
 
-// run copies from an offset to before end, or to the first open transaction that does not end.
-func (c *copying) run(ctx context.Context, from, end int64) (reached int64, err error) {
-	leader, err := c.leader(ctx, c.of)
-	if err != nil {
-		return from, err
-	}
+// run copies from an offset to before end, into chunks of their own.
+func (c *copying) run(ctx context.Context, from, end int64, level isolation) error {
 	c.begun, c.epoch = from, -1
-	failures, empty, idle := 0, 0, time.Now()
-	for at := from; at < end; {
-		asked := time.Now()
-		got, err := c.fetch(ctx, leader, c.of, at)
-		switch {
-		case ctx.Err() != nil:
-			return at, context.Cause(ctx)
-		case errors.Is(err, kerr.OffsetOutOfRange) && got.logStart > at:
-			at = got.logStart // retention was faster
-			continue
-		case err != nil:
-			if failures++; failures > retriesMax || isFinal(err) {
-				return at, fmt.Errorf("copy %s from offset %d: %w", c.of, at, err)
-			}
-			if !pause(ctx) {
-				return at, context.Cause(ctx)
-			}
-			if leader, err = c.leader(ctx, c.of); err != nil {
-				return at, err
-			}
-			continue
-		}
-		next, err := c.take(ctx, got, at, end)
-		if err != nil {
-			return at, err
-		}
-		if next > at {
-			if next < end {
-				if err := c.rest(ctx, time.Since(asked)); err != nil {
-					return at, err
-				}
-			}
-			at, failures, empty, idle = next, 0, 0, time.Now()
-			continue
-		}
-		if got.stable < end {
-			if time.Since(idle) > transactionWait {
-				return at, c.flush(ctx, at)
-			}
-			continue
-		}
-		// Offsets without records can end a log: compaction or a restore left them. The leader says so by
-		// finding nothing for the whole time that it may look.
-		if time.Since(asked) >= fetchWait {
-			empty++
-		}
-		if empty == emptyMin {
-			at = end
-		}
+	take := func(got fetched, at int64) (int64, error) { return c.take(ctx, got, at, end) }
+	if err := c.read(ctx, c.of, from, end, level, take); err != nil {
+		return err
 	}
-	return end, c.flush(ctx, end)
+	return c.flush(ctx, end)
 }
 
 // take keeps the batches of an answer, and returns the offset after them.
 func (c *copying) take(ctx context.Context, got fetched, at, end int64) (int64, error) {
-	if err := c.throttle(ctx, len(got.records)); err != nil {
-		return at, err
-	}
 	for rest := got.records; ; {
 		b, after, err := split(rest)
 		if err != nil {
-			return at, fmt.Errorf("copy %s: %w", c.of, err)
+			return at, err
 		}
 		if b == nil {
 			return at, nil
@@ -242,9 +274,9 @@ func (c *copying) take(ctx context.Context, got fetched, at, end int64) (int64, 
 		}
 		kept, err := got.aborted.keep(b)
 		if err != nil {
-			return at, fmt.Errorf("copy %s: %w", c.of, err)
+			return at, err
 		}
-		if kept != nil && kept.next() > at {
+		if kept != nil && kept.next() > at && !c.leftOut[kept.first()] {
 			c.data, c.epoch = append(c.data, kept...), kept.epoch()
 			c.copied(len(kept))
 		}
@@ -263,10 +295,11 @@ func (c *copying) flush(ctx context.Context, next int64) error {
 		return nil
 	}
 	one := newChunk(c.begun, next, c.epoch, c.data)
+	one.isMomentary = c.isMomentary
 	if err := c.store.Put(ctx, c.place+one.name(), c.data); err != nil {
 		return err
 	}
-	c.written = append(c.written, one)
+	c.chunks = append(c.chunks, one.name())
 	c.begun, c.data = next, c.data[:0]
 	return nil
 }

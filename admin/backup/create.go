@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +28,8 @@ type Options struct {
 	Store Store
 	// BytesPerSecond bounds what is copied. 0: a backup rests for most of the time, and a restore goes as fast as it can.
 	BytesPerSecond int64
+	// TrustStore has Create build on the chunks of earlier backups without reading them.
+	TrustStore bool
 	// Progress, when set, is called now and then, from one goroutine at a time.
 	Progress func(Progress)
 }
@@ -52,9 +53,8 @@ type Created struct {
 	Manifest    *Manifest
 	BytesCopied int64
 	BytesReused int64
-	// Open are the partitions in which a transaction did not end in time. Records behind its
-	// beginning are not in the backup.
-	Open []string
+	// Damaged are the chunks of earlier backups that were found damaged. Their records were copied again.
+	Damaged []string
 }
 
 // Create makes a backup of the topics named, or of all.
@@ -66,44 +66,38 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 		return Created{}, err
 	}
 	c := o.cluster()
-	ids, err := c.topicIDs(ctx)
+	status, err := o.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
 	if err != nil {
 		return Created{}, err
 	}
-	if err := o.describe(ctx, m, topics, ids); err != nil {
-		return Created{}, err
-	}
-	// Groups first: what they have committed lies before the log ends that are looked up next.
-	if m.Groups, err = c.groups(ctx, m); err != nil {
-		return Created{}, err
-	}
+	m.Cluster = status.GetClusterId()
 	if len(topics) == 0 {
 		if m.Access, err = o.access(ctx, c); err != nil {
 			return Created{}, err
 		}
 	}
-	if err := c.bounds(ctx, m); err != nil {
+	if err := o.moment(ctx, c, m, topics); err != nil {
 		return Created{}, err
 	}
 	out := Created{Manifest: m}
-	if err := o.copyAll(ctx, c, ids, have, &out); err != nil {
+	if err := o.copyAll(ctx, c, have, &out); err != nil {
 		return out, err
 	}
 	m.Ended = time.Now().UTC()
 	return out, m.save(ctx, o.Store)
 }
 
-// describe fills in the topics with their settings. Those that the cluster keeps for itself are not among ids.
-func (o Options) describe(ctx context.Context, m *Manifest, wanted []string, ids map[string][16]byte) error {
-	status, err := o.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-	if err != nil {
-		return err
-	}
-	m.Cluster = status.GetClusterId()
+// describe lists the topics with their settings, except those that the cluster keeps for itself.
+func (o Options) describe(ctx context.Context, c *cluster, wanted []string) ([]Topic, error) {
 	listed, err := o.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
 	if err != nil {
-		return err
+		return nil, err
 	}
+	ids, err := c.topicIDs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var out []Topic
 	missing := slices.Clone(wanted)
 	for _, t := range listed.GetTopics() {
 		isWanted := slices.Contains(wanted, t.GetName()) || slices.Contains(wanted, t.GetKafkaName())
@@ -111,124 +105,101 @@ func (o Options) describe(ctx context.Context, m *Manifest, wanted []string, ids
 			continue
 		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return name == t.GetName() || name == t.GetKafkaName() })
-		m.Topics = append(m.Topics, Topic{
+		out = append(out, Topic{
 			Name: t.GetName(), KafkaName: t.GetKafkaName(), ID: t.GetTopicId(), Config: t.GetConfig(),
 			Reliable: t.GetDispatch() == adminv1.Dispatch_RELIABLE, ReplicationFactor: t.GetReplicationFactor(),
-			Partitions: make([]Partition, t.GetPartitionCount()),
+			Partitions: make([]Partition, t.GetPartitionCount()), kafkaID: ids[t.GetKafkaName()],
 		})
 	}
 	if len(missing) > 0 {
-		return &client.Refusal{
+		return nil, &client.Refusal{
 			Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: missing[0],
 			Message: fmt.Sprintf("there is no topic %s", missing[0]), Advice: "see `ister admin topics list`",
 		}
 	}
-	return nil
-}
-
-// groups looks up what every group has committed in the topics of the backup.
-func (c *cluster) groups(ctx context.Context, m *Manifest) ([]Group, error) {
-	listed, err := c.admin.ListGroups(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list consumer groups: %w", err)
-	}
-	has := map[string]bool{}
-	for _, t := range m.Topics {
-		has[t.KafkaName] = true
-	}
-	var out []Group
-	for name, answer := range c.admin.FetchManyOffsets(ctx, listed.Groups()...) {
-		if answer.Err != nil {
-			return nil, fmt.Errorf("offsets of group %s: %w", name, answer.Err)
-		}
-		g := Group{Name: name}
-		for _, o := range answer.Fetched.Sorted() {
-			if o.Err == nil && o.At >= 0 && has[o.Topic] {
-				g.Offsets = append(g.Offsets, Position{Topic: o.Topic, Partition: o.Partition, Offset: o.At, Note: o.Metadata})
-			}
-		}
-		if len(g.Offsets) > 0 {
-			out = append(out, g)
-		}
-	}
-	slices.SortFunc(out, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
-// bounds looks up where each log begins and ends.
-func (c *cluster) bounds(ctx context.Context, m *Manifest) error {
-	if len(m.Topics) == 0 {
-		return nil
-	}
-	names := make([]string, len(m.Topics))
-	for i, t := range m.Topics {
-		names[i] = t.KafkaName
-	}
-	starts, err1 := c.admin.ListStartOffsets(ctx, names...)
-	ends, err2 := c.admin.ListEndOffsets(ctx, names...)
-	if err := errors.Join(err1, err2, starts.Error(), ends.Error()); err != nil {
-		return fmt.Errorf("look up where the logs begin and end: %w", err)
-	}
-	for _, t := range m.Topics {
-		for i := range t.Partitions {
-			start, ok1 := starts.Lookup(t.KafkaName, int32(i))
-			end, ok2 := ends.Lookup(t.KafkaName, int32(i))
-			if !ok1 || !ok2 {
-				return fmt.Errorf("%s, partition %d did not say where its log begins and ends", t.KafkaName, i)
-			}
-			t.Partitions[i] = Partition{Start: start.Offset, End: end.Offset}
-		}
-	}
-	return nil
-}
-
-// copyAll copies every partition, some at a time. It fills in the chunks and the ends.
-func (o Options) copyAll(ctx context.Context, c *cluster, ids map[string][16]byte, have map[string][]chunk, out *Created) error {
-	var todo []func(context.Context) error
+// copyAll copies every partition, some at a time. It fills in the chunks.
+func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chunk, out *Created) error {
+	// Compacted topics come first, before records that were written after the moment replace those of the backup.
+	var compacted, others []func(context.Context) error
 	t := newTally(o.Progress)
-	for i := range out.Manifest.Topics {
-		topic := &out.Manifest.Topics[i]
-		for j := range topic.Partitions {
-			at := place(topic.ID, int32(j))
-			one := &copying{cluster: c, store: o.Store, place: at, of: partitionOf{topic.KafkaName, ids[topic.KafkaName], int32(j)}, copied: t.add}
-			todo = append(todo, func(ctx context.Context) error {
-				reused, isOpen, err := one.partition(ctx, &topic.Partitions[j], have[at])
+	for _, topic := range out.Manifest.Topics {
+		for i := range topic.Partitions {
+			do := func(ctx context.Context) error {
+				one := &copying{
+					cluster: c, store: o.Store, trustsStore: o.TrustStore, place: place(topic.ID, int32(i)),
+					of: partitionOf{topic.KafkaName, topic.kafkaID, int32(i)}, copied: t.add,
+				}
+				err := one.partition(ctx, topic.Partitions[i], topic.isCompacted(), have[one.place])
+				topic.Partitions[i].Chunks = one.chunks
 				t.done(func() {
-					out.BytesReused += reused
-					if isOpen {
-						out.Open = append(out.Open, one.of.String())
-					}
+					out.BytesReused += one.reused
+					out.Damaged = append(out.Damaged, one.damaged...)
 				})
 				return err
-			})
+			}
+			if topic.isCompacted() {
+				compacted = append(compacted, do)
+			} else {
+				others = append(others, do)
+			}
 		}
 	}
-	t.now.Partitions = len(todo)
-	err := together(ctx, atOnce, todo)
+	t.now.Partitions = len(compacted) + len(others)
+	err := together(ctx, atOnce, append(compacted, others...))
 	out.BytesCopied = t.now.Bytes
-	slices.Sort(out.Open)
+	slices.Sort(out.Damaged)
 	return err
 }
 
-// partition copies what the store does not have, and fills in the chunks and where they end.
-func (c *copying) partition(ctx context.Context, to *Partition, stored []chunk) (reused int64, isOpen bool, err error) {
-	have, err := c.valid(ctx, c.of, reusable(stored, to.Start, to.End))
-	if err != nil {
-		return 0, false, err
+// partition copies what the store does not have.
+func (c *copying) partition(ctx context.Context, p Partition, isCompacted bool, stored []chunk) error {
+	if err := c.rest(ctx, time.Duration(c.unrested.Swap(0))); err != nil {
+		return err
 	}
-	from := to.Start
+	if isCompacted {
+		// An old chunk may have the value of a key whose tombstone came and went between two backups.
+		stored, c.isMomentary = nil, true
+	}
+	have, err := c.valid(ctx, c.of, reusable(stored, p.Start, p.stable))
+	if err != nil {
+		return err
+	}
+	from := p.Start
 	for _, one := range have {
-		from, reused = one.next, reused+one.bytes
+		if err := c.reuse(ctx, one, from); err != nil {
+			return err
+		}
+		from = one.next
 	}
-	reached, err := c.run(ctx, from, to.End)
-	if err != nil {
-		return reused, false, err
+	if err := c.run(ctx, from, p.stable, readCommitted); err != nil {
+		return err
 	}
-	isOpen, to.End = reached < to.End, reached
-	for _, one := range append(have, c.written...) {
-		to.Chunks = append(to.Chunks, one.name())
+	// Readers of committed records stop at an open transaction, but acknowledged records of others lie behind it.
+	if c.leftOut, err = c.uncommitted(ctx, c.of, p.stable, p.End); err != nil {
+		return err
 	}
-	return reused, isOpen, nil
+	c.isMomentary = true
+	return c.run(ctx, p.stable, p.End, readUncommitted)
+}
+
+// reuse makes a stored chunk part of the backup. If it is damaged, its records are copied again from an offset on.
+// The same records get the same name, which also mends the earlier backups.
+func (c *copying) reuse(ctx context.Context, one chunk, from int64) error {
+	if !c.trustsStore {
+		_, err := getChunk(ctx, c.store, c.place, one)
+		if client.IsReason(err, ReasonDamaged) || errors.Is(err, ErrNotFound) {
+			c.damaged = append(c.damaged, c.place+one.name())
+			return c.run(ctx, from, one.next, readCommitted)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.chunks, c.reused = append(c.chunks, one.name()), c.reused+one.bytes
+	return nil
 }
 
 // valid drops chunks whose offsets were given out again: a topic was recovered without its last

@@ -6,16 +6,18 @@
 //
 // What holds:
 //   - Every record that was acknowledged before a backup began is in it, unless retention or
-//     compaction removed it meanwhile. A transaction that has ended is in it with its result.
+//     compaction removed it meanwhile.
+//   - A transaction is in it with all of its records and group offsets, or with none. Commits are
+//     held while the ends of the logs are looked up, and only markers before those ends count.
 //   - A backup is there as a whole or not at all: its manifest is written last.
-//   - Nothing is copied twice. Records lie in chunks that are named after what they hold, so
+//   - Records lie in chunks that are named after what they hold, so
 //     the next backup, or one that was interrupted, goes on where the last one stopped.
+//     Compacted topics, and what follows an open transaction, are copied each time.
 //   - Records come back at the offsets that they had, so consumer groups go on where they were.
 //   - What is read back is checked: by the chunk's checksum, and by that of each batch.
 //
 // What it does not hold: records that a transaction has not committed, which node had which
-// replica, passwords, and the positions of share groups. Transactions that commit while a backup begins may
-// be in it in some partitions only.
+// replica, passwords, and the settings of groups.
 //
 // Files:
 //
@@ -26,10 +28,12 @@
 //	chunk.go      the names of chunks, and which of them join up
 //	batch.go      record batches: their headers, and what of them is kept
 //	create.go     Create: what to copy, and the manifest
+//	moment.go     the point in time that a backup shows
+//	groups.go     the positions of consumer groups and share groups
 //	copy.go       reading one partition
 //	refusals.go   errors with a code and what to do
 //	keep.go       List, Verify, Prune
-//	restore.go    Restore: topics, offsets of groups
+//	restore.go    Restore: which topics, and in which steps
 //	access.go     users, rules and quotas
 //	write.go      writing one partition
 package backup

@@ -2,7 +2,10 @@ package backup
 
 import (
 	"slices"
+	"strconv"
 	"testing"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 // A schedule goes on after the worst day, and finds an empty cluster at the old address.
@@ -22,5 +25,24 @@ func TestBackupsOfANewClusterDoNotPushOutThoseOfTheLostOne(t *testing.T) {
 	}
 	if gone, err := Prune(t.Context(), store, 1); err != nil || !slices.Equal(gone.Backups, []string{"0", "1", "3"}) {
 		t.Errorf("removed %v: %v", gone.Backups, err)
+	}
+}
+
+func TestLatestIsNeverTakenFromTheClusterThatReplacesALostOne(t *testing.T) {
+	store := directory{t.TempDir()}
+	for i, step := range []struct {
+		cluster string
+		end     int64
+		want    string
+	}{{"lost", 0, "0"}, {"lost", 5, "1"}, {"lost", 9, "2"}, {"new", 0, "2"}, {"new", 1, ReasonAmbiguous}} {
+		m := &Manifest{Format: formatName, Version: formatVersion, ID: strconv.Itoa(i), Cluster: step.cluster}
+		m.Topics = []Topic{{Partitions: []Partition{{End: step.end}}}}
+		if err := m.save(t.Context(), store); err != nil {
+			t.Fatal(err)
+		}
+		got, err := LoadToRestore(t.Context(), store, "latest")
+		if !client.IsReason(err, step.want) && (err != nil || got.ID != step.want) {
+			t.Errorf("after backup %d: got %v, %v, expected %s", i, got, err, step.want)
+		}
 	}
 }

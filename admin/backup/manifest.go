@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 const (
@@ -29,6 +31,9 @@ type Manifest struct {
 	Cluster string    `json:"cluster"`
 	Began   time.Time `json:"began"`
 	Ended   time.Time `json:"ended"`
+	// Consistent reports that each transaction is in the backup as a whole or not at all. It is false when the maker
+	// of the backup was not allowed to hold commits.
+	Consistent bool `json:"consistent"`
 
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
@@ -45,6 +50,26 @@ type Topic struct {
 	ReplicationFactor int32             `json:"replication_factor"`
 	Config            map[string]string `json:"config,omitempty"`
 	Partitions        []Partition       `json:"partitions"` // in order
+
+	kafkaID [16]byte // is ID as fetches need it; it is known only while the backup is made
+}
+
+func (t Topic) isCompacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
+
+// offsets is how many offsets the logs of the topic span.
+func (t Topic) offsets() (n int64) {
+	for _, p := range t.Partitions {
+		n += p.End - p.Start
+	}
+	return n
+}
+
+// Offsets is how many offsets the logs of the backup span. It has at most so many records.
+func (m *Manifest) Offsets() (n int64) {
+	for _, t := range m.Topics {
+		n += t.offsets()
+	}
+	return n
 }
 
 // Partition is one log: the offsets from Start to before End, in chunks that follow each other.
@@ -52,15 +77,19 @@ type Partition struct {
 	Start  int64    `json:"start"`
 	End    int64    `json:"end"`
 	Chunks []string `json:"chunks,omitempty"`
+
+	// stable is where the first open transaction begins, or about End. It is known only while the backup is made.
+	stable int64
 }
 
-// Group is a consumer group and where it was.
+// Group is a consumer group or a share group, and where it was.
 type Group struct {
 	Name    string     `json:"name"`
+	Share   bool       `json:"share,omitempty"`
 	Offsets []Position `json:"offsets"`
 }
 
-// Position is what a group committed in one partition.
+// Position is what a group committed in one partition. For a share group it is the first record that is not done.
 type Position struct {
 	Topic     string `json:"topic"` // the name that Kafka clients use
 	Partition int32  `json:"partition"`
@@ -100,6 +129,46 @@ func Load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	case !slices.Contains(ids, id):
 		return nil, notFound(fmt.Sprintf("there is no backup %q at this place", id), "give latest, or one of "+strings.Join(ids, ", "))
 	}
+	return load(ctx, store, id)
+}
+
+// LoadToRestore is Load, but careful with "latest". A schedule that outlives its cluster goes on with backups of the
+// new one, which are not what a restore wants. So clusters whose newest backup has no records are passed over, and if
+// several clusters are left, it refuses with BACKUP_AMBIGUOUS.
+func LoadToRestore(ctx context.Context, store Store, id string) (*Manifest, error) {
+	named, err := Load(ctx, store, id)
+	if err != nil || id != "latest" {
+		return named, err
+	}
+	ids, err := IDs(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	var candidates []*Manifest
+	seen := map[string]bool{}
+	for _, id := range slices.Backward(ids) {
+		m, err := load(ctx, store, id)
+		if len(candidates) > 0 && client.IsReason(err, ReasonDamaged) {
+			continue // Old damage must not stand in the way of a newer backup.
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !seen[m.Cluster] && m.Offsets() > 0 {
+			candidates = append(candidates, m)
+		}
+		seen[m.Cluster] = true
+	}
+	switch len(candidates) {
+	case 0:
+		return named, nil
+	case 1:
+		return candidates[0], nil
+	}
+	return nil, ambiguous(candidates)
+}
+
+func load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	whole, err := store.Get(ctx, manifests+id+suffix)
 	if err != nil {
 		return nil, err

@@ -2,21 +2,26 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 )
 
-// settingRestoring keeps other producers out until a topic is whole.
-const settingRestoring = "restore.in.progress"
+const (
+	// settingRestoring keeps other producers out until a topic is whole.
+	settingRestoring = "restore.in.progress"
+	// settingBackup has the origin of a topic's records until it is whole.
+	settingBackup = "restore.backup"
+	// chunksHeldMax is how many chunks a restore has in memory, and so how many partitions it writes at the same time.
+	chunksHeldMax = 8
+)
+
+// origin names a topic in a backup.
+func (m *Manifest) origin(t Topic) string { return m.ID + " of topic " + t.ID }
 
 // What says which topics come back.
 type What struct {
@@ -31,6 +36,7 @@ type What struct {
 
 // Restored is what a restore did, or would do.
 type Restored struct {
+	Backup string          `json:"backup"`
 	Topics []RestoredTopic `json:"topics"`
 	Groups int             `json:"groups"`
 	// Busy groups have members, which know better where they are. Their offsets were left alone.
@@ -49,27 +55,24 @@ type RestoredTopic struct {
 }
 
 // Restore brings topics of a backup back, and then where the groups were. A topic that exists is
-// refused, unless an earlier restore of it was interrupted: then it goes on.
+// refused, unless an earlier restore of it from the same backup was interrupted: then it goes on.
 func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, error) {
 	topics, err := m.choose(what)
 	if err != nil {
 		return Restored{}, err
 	}
-	out := Restored{DryRun: what.DryRun}
+	out := Restored{Backup: m.ID, DryRun: what.DryRun}
 	targets := make([]Topic, len(topics))
 	for i, t := range topics {
 		if what.As != "" {
 			t.Name = what.As
 		}
 		targets[i] = t
-		continued, err := o.look(ctx, t.Name)
+		continued, err := o.look(ctx, t.Name, m.origin(t))
 		if err != nil {
 			return Restored{}, err
 		}
-		one := RestoredTopic{Name: t.Name, Partitions: len(t.Partitions), Continued: continued}
-		for _, p := range t.Partitions {
-			one.Offsets += p.End - p.Start
-		}
+		one := RestoredTopic{Name: t.Name, Partitions: len(t.Partitions), Offsets: t.offsets(), Continued: continued}
 		out.Topics = append(out.Topics, one)
 	}
 	c := o.cluster()
@@ -81,9 +84,14 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 			return Restored{}, err
 		}
 	}
+	var groups []Group
+	if what.As == "" {
+		groups = within(m.Groups, topics)
+	}
 	if what.DryRun {
-		out.Groups = len(m.Groups)
-		return out, nil
+		out.Busy, err = c.busy(ctx, groups)
+		out.Groups = len(groups) - len(out.Busy)
+		return out, err
 	}
 	if what.Access {
 		if err := c.setQuotas(ctx, m.Access.Quotas); err != nil {
@@ -91,21 +99,23 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 		}
 	}
 	for i := range targets {
-		if err := o.make(ctx, &targets[i], out.Topics[i].Continued); err != nil {
+		if err := o.make(ctx, &targets[i], m.origin(topics[i]), out.Topics[i].Continued); err != nil {
 			return Restored{}, err
 		}
 	}
 	if err := o.writeAll(ctx, c, targets); err != nil {
 		return Restored{}, err
 	}
-	// The groups come first: once its topics are open, a restore cannot be repeated.
-	if what.As == "" {
-		if out.Groups, out.Busy, err = c.commit(ctx, m.Groups, targets); err != nil {
-			return Restored{}, err
-		}
+	if err := c.setStarts(ctx, targets); err != nil {
+		return Restored{}, err
 	}
+	// The groups come first: once its topics are open, a restore cannot be repeated.
+	if out.Busy, err = c.commit(ctx, groups, topics); err != nil {
+		return Restored{}, err
+	}
+	out.Groups = len(groups) - len(out.Busy)
 	for _, t := range targets {
-		request := &adminv1.AlterTopicRequest{Name: t.Name, DeleteConfig: []string{settingRestoring}}
+		request := &adminv1.AlterTopicRequest{Name: t.Name, DeleteConfig: []string{settingRestoring, settingBackup}}
 		if _, err := o.Admin.Topics.AlterTopic(ctx, request); err != nil {
 			return Restored{}, fmt.Errorf("open topic %s for producers: %w", t.Name, err)
 		}
@@ -132,8 +142,8 @@ func (m *Manifest) choose(what What) ([]Topic, error) {
 	return out, nil
 }
 
-// look refuses a topic that is in the way. It reports one whose restore was interrupted.
-func (o Options) look(ctx context.Context, name string) (isRestoring bool, err error) {
+// look refuses a topic that is in the way. It reports one whose restore from the same origin was interrupted.
+func (o Options) look(ctx context.Context, name, origin string) (isRestoring bool, err error) {
 	found, err := o.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: name})
 	switch {
 	case client.IsReason(err, "TOPIC_NOT_FOUND") || client.IsReason(err, "NAMESPACE_NOT_FOUND"):
@@ -141,6 +151,9 @@ func (o Options) look(ctx context.Context, name string) (isRestoring bool, err e
 	case err != nil:
 		return false, err
 	case found.GetTopic().GetConfig()[settingRestoring] == "true":
+		if began := found.GetTopic().GetConfig()[settingBackup]; began != origin {
+			return false, differs(name, origin, began)
+		}
 		return true, nil
 	}
 	return false, &client.Refusal{
@@ -151,7 +164,7 @@ func (o Options) look(ctx context.Context, name string) (isRestoring bool, err e
 
 // make creates the topic, closed for other producers. Where it has more replicas than there are
 // brokers, it gets them when the cluster grows.
-func (o Options) make(ctx context.Context, t *Topic, exists bool) error {
+func (o Options) make(ctx context.Context, t *Topic, origin string, exists bool) error {
 	if !exists {
 		namespace, _, _ := strings.Cut(strings.TrimPrefix(t.Name, "/"), "/")
 		_, err := o.Admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: namespace})
@@ -162,7 +175,7 @@ func (o Options) make(ctx context.Context, t *Topic, exists bool) error {
 		if config == nil {
 			config = map[string]string{}
 		}
-		config[settingRestoring] = "true"
+		config[settingRestoring], config[settingBackup] = "true", origin
 		request := &adminv1.CreateTopicRequest{
 			Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor, Dispatch: adminv1.Dispatch_NON_RELIABLE, Config: config,
 		}
@@ -191,19 +204,15 @@ func (o Options) make(ctx context.Context, t *Topic, exists bool) error {
 
 // writeAll brings back every partition, some at a time.
 func (o Options) writeAll(ctx context.Context, c *cluster, topics []Topic) error {
-	ids, err := c.topicIDs(ctx)
-	if err != nil {
-		return err
-	}
 	t := newTally(o.Progress)
 	var todo []func(context.Context) error
 	for _, topic := range topics {
 		for i, part := range topic.Partitions {
-			w := &writing{
-				cluster: c, store: o.Store, place: place(topic.ID, int32(i)),
-				of: partitionOf{topic.KafkaName, ids[topic.KafkaName], int32(i)}, part: part, written: t.add,
-			}
 			todo = append(todo, func(ctx context.Context) error {
+				w := &writing{
+					cluster: c, store: o.Store, place: place(topic.ID, int32(i)), part: part, written: t.add,
+					of: partitionOf{topic: topic.KafkaName, index: int32(i)}, readsAhead: 2*len(todo) <= chunksHeldMax,
+				}
 				err := w.run(ctx)
 				if err == nil {
 					t.done(func() {})
@@ -213,39 +222,5 @@ func (o Options) writeAll(ctx context.Context, c *cluster, topics []Topic) error
 		}
 	}
 	t.now.Partitions = len(todo)
-	return together(ctx, atOnce, todo)
-}
-
-// commit puts the groups where they were in the topics that came back.
-func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (done int, busy []string, err error) {
-	back := map[string][]Partition{}
-	for _, t := range topics {
-		back[t.KafkaName] = t.Partitions
-	}
-	for _, g := range groups {
-		var offsets kadm.Offsets
-		for _, p := range g.Offsets {
-			if parts := back[p.Topic]; int(p.Partition) < len(parts) {
-				// A backup ends before an open transaction. A group that was further would skip new records.
-				p.Offset = min(p.Offset, parts[p.Partition].End)
-				offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.Offset, LeaderEpoch: -1, Metadata: p.Note})
-			}
-		}
-		if len(offsets) == 0 {
-			continue
-		}
-		answers, err := c.admin.CommitOffsets(ctx, g.Name, offsets)
-		if err := errors.Join(err, answers.Error()); err != nil {
-			if ctx.Err() != nil {
-				return done, busy, context.Cause(ctx)
-			}
-			if !errors.Is(err, kerr.UnknownMemberID) {
-				return done, busy, fmt.Errorf("restore the offsets of group %s: %w", g.Name, err)
-			}
-			busy = append(busy, g.Name)
-			continue
-		}
-		done++
-	}
-	return done, busy, nil
+	return together(ctx, chunksHeldMax, todo)
 }

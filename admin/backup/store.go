@@ -9,7 +9,7 @@ import (
 )
 
 // Store keeps objects by name. Names are relative paths with slashes. An object appears whole or
-// not at all, and is never changed. All methods may be called from many goroutines.
+// not at all, and Put replaces one of the same name. All methods may be called from many goroutines.
 type Store interface {
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns an error that wraps ErrNotFound where there is no such object.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,8 +12,9 @@ import (
 )
 
 const (
-	// requestBytes is how much a request brings back at most, unless one batch is larger.
-	requestBytes = 8 << 20
+	// requestBytes is how much a request brings back at most, unless one batch is larger. With its header it fits the
+	// largest buffer that brokers use again.
+	requestBytes = 8<<20 - 4<<10
 	produceWait  = 30_000 // milliseconds
 )
 
@@ -25,6 +27,8 @@ type writing struct {
 	of      partitionOf
 	part    Partition
 	written func(bytes int)
+	// readsAhead has the next chunk read and checked while one is sent. With many partitions, others fill that time.
+	readsAhead bool
 
 	at      int64 // the offset after what the cluster has, and what is pending
 	first   int64 // the offset at which pending begins
@@ -42,33 +46,55 @@ func (w *writing) run(ctx context.Context) error {
 			"go on with the backup that the restore began with, or delete the topic", w.of, end, w.part.End)
 	}
 	w.at, w.first = end, end
+	var missing []chunk
 	for _, name := range w.part.Chunks {
 		one, ok := parseChunk(name, 0)
 		if !ok {
 			return fmt.Errorf("restore %s: the manifest names a chunk %q, which is no name of one", w.of, name)
 		}
-		if one.next <= w.at {
-			continue
+		if one.next > w.at {
+			missing = append(missing, one)
 		}
-		data, err := getChunk(ctx, w.store, w.place, one)
-		if err != nil {
-			return fmt.Errorf("restore %s: %w", w.of, err)
-		}
-		if err := w.chunk(ctx, data); err != nil {
-			return err
-		}
+	}
+	if err := w.chunks(ctx, missing); err != nil {
+		return err
 	}
 	if err := w.skipTo(ctx, w.part.End); err != nil {
 		return err
 	}
-	if err := w.flush(ctx); err != nil {
-		return err
+	return w.flush(ctx)
+}
+
+// chunks reads chunks from the store and writes them, in order.
+func (w *writing) chunks(ctx context.Context, all []chunk) error {
+	stepsAtOnce := 1
+	if w.readsAhead {
+		stepsAtOnce = 2
 	}
-	return w.deleteBefore(ctx, w.part.Start)
+	var ready []byte
+	for _, one := range all {
+		sending := ready
+		ready = nil
+		write := func(ctx context.Context) error {
+			defer func() { sending = nil }() // Its memory is free before the next chunk is read.
+			return w.chunk(ctx, sending)
+		}
+		read := func(ctx context.Context) (err error) {
+			if ready, err = getChunk(ctx, w.store, w.place, one); err != nil {
+				return fmt.Errorf("restore %s: %w", w.of, err)
+			}
+			return nil
+		}
+		if err := together(ctx, stepsAtOnce, []func(context.Context) error{write, read}); err != nil {
+			return err
+		}
+	}
+	return w.chunk(ctx, ready)
 }
 
 // chunk writes the batches that the log lacks.
 func (w *writing) chunk(ctx context.Context, data []byte) error {
+	w.pending = slices.Grow(w.pending, max(0, min(len(data), requestBytes-len(w.pending))))
 	for rest := data; ; {
 		b, after, err := split(rest)
 		if err != nil {
@@ -138,6 +164,7 @@ func (w *writing) flush(ctx context.Context) error {
 		if isFinal(last) && !errors.Is(last, kerr.OffsetOutOfRange) {
 			break
 		}
+		ctx = uncached(ctx) // The leader may have changed.
 		end, err := w.logEnd(ctx)
 		if err != nil {
 			return err
@@ -151,7 +178,7 @@ func (w *writing) flush(ctx context.Context) error {
 		default:
 			return fmt.Errorf("restore %s: the log ends at offset %d, expected %d: somebody else wrote to the topic; delete it and restore it again", w.of, end, w.first)
 		}
-		if !pause(ctx) {
+		if !pause(ctx, retryPauseMax) {
 			return context.Cause(ctx)
 		}
 	}
@@ -159,14 +186,14 @@ func (w *writing) flush(ctx context.Context) error {
 }
 
 func (w *writing) send(ctx context.Context) error {
-	leader, err := w.leader(ctx, w.of)
+	leader, id, err := w.leader(ctx, w.of)
 	if err != nil {
 		return err
 	}
 	one := kmsg.NewProduceRequestTopicPartition()
 	one.Partition, one.Records = w.of.index, w.pending
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.TopicID, topic.Partitions = w.of.topic, w.of.id, []kmsg.ProduceRequestTopicPartition{one}
+	topic.Topic, topic.TopicID, topic.Partitions = w.of.topic, id, []kmsg.ProduceRequestTopicPartition{one}
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks, request.TimeoutMillis, request.Topics = -1, produceWait, []kmsg.ProduceRequestTopic{topic}
 	answer, err := leader.Request(ctx, request)
@@ -186,33 +213,48 @@ func (w *writing) send(ctx context.Context) error {
 }
 
 // logEnd is the offset after the last committed record.
-func (w *writing) logEnd(ctx context.Context) (int64, error) {
-	var last error
-	for range retriesMax {
-		ends, err := w.admin.ListEndOffsets(ctx, w.of.topic)
-		if last = err; err == nil {
-			end, _ := ends.Lookup(w.of.topic, w.of.index)
-			if last = end.Err; last == nil {
-				return end.Offset, nil
-			}
-		}
-		if !pause(ctx) {
-			return 0, context.Cause(ctx)
-		}
+func (w *writing) logEnd(ctx context.Context) (end int64, err error) {
+	one := kmsg.NewListOffsetsRequestTopicPartition()
+	one.Partition, one.Timestamp = w.of.index, -1 // the latest
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: w.of.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{one}},
 	}
-	return 0, fmt.Errorf("look up the end of %s: %w", w.of, last)
+	err = retry(ctx, func(ctx context.Context) error {
+		leader, _, err := w.leader(ctx, w.of)
+		if err != nil {
+			return err
+		}
+		r, err := request.RequestWith(ctx, leader)
+		if err != nil {
+			return err
+		}
+		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+			return errors.New("the answer about one partition has another number of them")
+		}
+		end = r.Topics[0].Partitions[0].Offset
+		return kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
+	})
+	if err != nil {
+		return 0, fmt.Errorf("look up the end of %s: %w", w.of, err)
+	}
+	return end, nil
 }
 
-// deleteBefore moves the log start to where it was.
-func (w *writing) deleteBefore(ctx context.Context, start int64) error {
-	if start == 0 {
-		return nil
+// setStarts moves the starts of the logs to where they were. One request does it for all, because its answer waits for
+// the followers.
+func (c *cluster) setStarts(ctx context.Context, topics []Topic) error {
+	var starts kadm.Offsets
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if p.Start > 0 {
+				starts.AddOffset(t.KafkaName, int32(i), p.Start, -1)
+			}
+		}
 	}
-	var offsets kadm.Offsets
-	offsets.AddOffset(w.of.topic, w.of.index, start, -1)
-	answers, err := w.admin.DeleteRecords(ctx, offsets)
+	answers, err := c.admin.DeleteRecords(ctx, starts)
 	if err := errors.Join(err, answers.Error()); err != nil {
-		return fmt.Errorf("restore the start of %s: %w", w.of, err)
+		return fmt.Errorf("restore the starts of the logs: %w", err)
 	}
 	return nil
 }

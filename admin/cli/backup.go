@@ -22,8 +22,9 @@ const (
 
 // backupOptions are the flags that the commands which copy records share.
 type backupOptions struct {
-	topics []string
-	rate   string
+	topics     []string
+	rate       string
+	trustStore bool
 }
 
 func (a *app) backupCommand() *cobra.Command {
@@ -35,8 +36,9 @@ PLACE is a directory, or s3://BUCKET/PREFIX with the usual AWS variables for cre
 Other S3-compatible services are named by ?endpoint=HOST:PORT, and &plain=true for one
 without TLS.
 
-A backup has every record that was acknowledged before it began. The next one copies only
-what is new since. Records come back at the offsets that they had.`,
+A backup has every record that was acknowledged before it began, and each transaction as a
+whole or not at all. The next one copies only what is new since, and compacted topics.
+Records come back at the offsets that they had.`,
 		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupRestoreCommand(), a.backupScheduleCommand())
 }
 
@@ -45,6 +47,12 @@ const placeExample = "/mnt/backups/ister"
 func (o *backupOptions) flags(c *cobra.Command) {
 	c.Flags().StringSliceVar(&o.topics, "topic", nil, "only this topic; can be repeated (default: all)")
 	c.Flags().StringVar(&o.rate, "rate", "", "most bytes to copy in a second, such as 50MB (default: a backup leaves the brokers to their clients for most of the time, a restore has no bound)")
+}
+
+func (o *backupOptions) createFlags(c *cobra.Command) {
+	o.flags(c)
+	c.Flags().BoolVar(&o.trustStore, "trust-store", false,
+		"build on what earlier backups have copied without reading it; damage in it is passed on")
 }
 
 // store opens the place that the command names.
@@ -78,14 +86,18 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 	bar := newProgress(c)
 	defer bar.end()
 	var shown time.Time
-	return do(backup.Options{Admin: c.Client, Kafka: kafka, Store: store, BytesPerSecond: int64(rate), Progress: func(p backup.Progress) {
+	show := func(p backup.Progress) {
 		if time.Since(shown) < time.Second {
 			return
 		}
 		shown = time.Now()
 		line := fmt.Sprintf("%d of %s, %s", p.PartitionsDone, plural(p.Partitions, "partition", "partitions"), size(p.Bytes))
 		bar.line(line, line+", "+round(time.Since(c.started)).String())
-	}})
+	}
+	return do(backup.Options{
+		Admin: c.Client, Kafka: kafka, Store: store,
+		BytesPerSecond: int64(rate), TrustStore: o.trustStore, Progress: show,
+	})
 }
 
 // created is the result as JSON.
@@ -95,7 +107,8 @@ type created struct {
 	Groups      int      `json:"groups"`
 	BytesCopied int64    `json:"bytes_copied"`
 	BytesReused int64    `json:"bytes_reused"`
-	Open        []string `json:"open_transactions,omitempty"`
+	Damaged     []string `json:"damaged_chunks,omitempty"`
+	Consistent  bool     `json:"consistent"`
 	Access      bool     `json:"access"` // users, rules and quotas are in it
 }
 
@@ -105,15 +118,23 @@ func (c *call) createBackup(o backupOptions) error {
 		if err != nil {
 			return err
 		}
-		r := created{made.Manifest.ID, len(made.Manifest.Topics), len(made.Manifest.Groups), made.BytesCopied, made.BytesReused, made.Open, made.Manifest.Access != nil}
+		m := made.Manifest
+		r := created{
+			Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
+			Consistent: m.Consistent, Access: m.Access != nil,
+			BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged,
+		}
 		return c.printPlain(r, func(w io.Writer) {
 			fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup, plural(r.Topics, "topic", "topics"),
 				plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
 			if !r.Access && len(o.topics) == 0 {
 				fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
 			}
-			for _, partition := range r.Open {
-				fmt.Fprintf(w, "A transaction did not end in %s. What follows its beginning is not in the backup.\n", partition)
+			if !r.Consistent {
+				fmt.Fprintln(w, "Transactions may be in it in part: you may not hold commits. The role operator may.")
+			}
+			for _, chunk := range r.Damaged {
+				fmt.Fprintf(w, "%s was damaged, and its records were copied again. Verify older backups.\n", chunk)
 			}
 		})
 	})
@@ -132,7 +153,7 @@ goes on where it stopped: run the command again.`,
 		Args: oneArgument("PLACE", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error { return c.createBackup(o) }),
 	}
-	o.flags(c)
+	o.createFlags(c)
 	return c
 }
 
@@ -168,7 +189,7 @@ time. Only one may run for each PLACE.`,
 			}
 		}),
 	}
-	o.flags(c)
+	o.createFlags(c)
 	c.Flags().DurationVar(&every, "every", every, "time between two backups")
 	c.Flags().IntVar(&keep, "keep", keep, "how many backups stay")
 	return c
@@ -219,17 +240,14 @@ func (a *app) backupListCommand() *cobra.Command {
 					return err
 				}
 				one := listed{Backup: id, Cluster: m.Cluster, Began: m.Began, Topics: len(m.Topics), Groups: len(m.Groups)}
-				for _, t := range m.Topics {
-					for _, p := range t.Partitions {
-						one.Records += p.End - p.Start
-					}
-				}
+				one.Records = m.Offsets()
 				out = append(out, one)
 			}
 			return c.printPlain(out, func(w io.Writer) {
-				t := newTable("BACKUP", "BEGAN", "TOPICS", "GROUPS", "OFFSETS")
+				t := newTable("BACKUP", "CLUSTER", "BEGAN", "TOPICS", "GROUPS", "OFFSETS")
 				for _, b := range out {
-					t.row(b.Backup, b.Began.Format(time.RFC3339), fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records))
+					t.row(b.Backup, b.Cluster, b.Began.Format(time.RFC3339),
+						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records))
 				}
 				t.print(w)
 			})
@@ -288,7 +306,8 @@ consumer groups.
 
 A topic that exists is not touched: the command refuses, before it changes anything. Until
 a topic is whole it takes no other records. A restore that was interrupted goes on when the
-command is run again.
+command is run again with the same backup. Where PLACE has records of several clusters,
+--backup has to name one.
 
 With --access the users come back with their roles, and rules and quotas. A backup has no
 passwords: give each user a new one with 'ister admin users alter NAME --new-password'.
@@ -302,7 +321,7 @@ Users that the cluster has are left alone, and authorization stays on or off.`,
 				what.As = fullName(what.As)
 			}
 			return c.backup(o, func(with backup.Options) error {
-				m, err := backup.Load(c.context, with.Store, id)
+				m, err := backup.LoadToRestore(c.context, with.Store, id)
 				if err != nil {
 					return err
 				}
@@ -323,6 +342,7 @@ Users that the cluster has are left alone, and authorization stays on or off.`,
 }
 
 func printRestored(w io.Writer, r backup.Restored) {
+	fmt.Fprintf(w, "Backup %s:\n", r.Backup)
 	t := newTable("TOPIC", "PARTITIONS", "OFFSETS", "")
 	for _, one := range r.Topics {
 		note := ""
@@ -339,12 +359,15 @@ func printRestored(w io.Writer, r backup.Restored) {
 			fmt.Fprintf(w, "These users are there already and stay as they are: %s.\n", strings.Join(a.Kept, ", "))
 		}
 	}
+	put := "Put"
 	if r.DryRun {
-		fmt.Fprintln(w, "Dry run: nothing was changed.")
-		return
+		put = "Would put"
 	}
-	fmt.Fprintf(w, "Put %s where they were.\n", plural(r.Groups, "consumer group", "consumer groups"))
+	fmt.Fprintf(w, "%s %s where they were.\n", put, plural(r.Groups, "consumer group", "consumer groups"))
 	for _, group := range r.Busy {
 		fmt.Fprintf(w, "Group %s has members: it stays where it is. To set it back, stop them and see `ister admin groups reset-offsets`.\n", group)
+	}
+	if r.DryRun {
+		fmt.Fprintln(w, "Dry run: nothing was changed.")
 	}
 }

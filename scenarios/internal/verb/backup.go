@@ -25,15 +25,15 @@ type wipeOutputs struct {
 }
 
 type backupOutputs struct {
-	Backup     string   `json:"backup" doc:"its id"`
-	Topics     int64    `json:"topics" doc:"topics in it"`
-	Groups     int64    `json:"groups" doc:"consumer groups in it"`
-	Copied     int64    `json:"bytes_copied" doc:"bytes that were copied"`
-	Reused     int64    `json:"bytes_reused" doc:"bytes that an earlier backup had copied"`
-	Unfinished []string `json:"open_transactions" doc:"partitions in which a transaction did not end"`
-	Faults     int64    `json:"faults" doc:"partitions that are not whole when it is read back"`
-	Fault      string   `json:"fault" doc:"what is wrong with the first of them"`
-	TookMS     float64  `json:"took_ms" doc:"until it was there, without reading it back"`
+	Backup     string  `json:"backup" doc:"its id"`
+	Topics     int64   `json:"topics" doc:"topics in it"`
+	Groups     int64   `json:"groups" doc:"consumer groups in it"`
+	Copied     int64   `json:"bytes_copied" doc:"bytes that were copied"`
+	Reused     int64   `json:"bytes_reused" doc:"bytes that an earlier backup had copied"`
+	Consistent bool    `json:"consistent" doc:"each transaction is in it as a whole or not at all"`
+	Faults     int64   `json:"faults" doc:"partitions that are not whole when it is read back"`
+	Fault      string  `json:"fault" doc:"what is wrong with the first of them"`
+	TookMS     float64 `json:"took_ms" doc:"until it was there, without reading it back"`
 }
 
 type restoreOutputs struct {
@@ -123,7 +123,7 @@ func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err
 		m := made.Manifest
 		out = backupOutputs{
 			Backup: m.ID, Topics: int64(len(m.Topics)), Groups: int64(len(m.Groups)),
-			Copied: made.BytesCopied, Reused: made.BytesReused, Unfinished: made.Open, TookMS: since(start),
+			Copied: made.BytesCopied, Reused: made.BytesReused, Consistent: m.Consistent, TookMS: since(start),
 		}
 		checked, err := backup.Verify(ctx, with, m)
 		if out.Faults = int64(len(checked.Faults)); out.Faults > 0 {
@@ -137,7 +137,7 @@ func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err
 func restoreBackup(ctx context.Context, env *Env, _ none) (out restoreOutputs, err error) {
 	err = env.backups(func(with backup.Options) error {
 		start := time.Now()
-		m, err := backup.Load(ctx, with.Store, "latest")
+		m, err := backup.LoadToRestore(ctx, with.Store, "latest")
 		if err != nil {
 			return err
 		}

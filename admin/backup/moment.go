@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+const (
+	// momentAttempts bounds how often a backup holds commits. Producers are left alone for momentPause in between.
+	momentAttempts = 8
+	momentPause    = 2 * time.Second
+	// releaseWait bounds the release of a hold, which is sent also when the backup is cancelled.
+	releaseWait = 5 * time.Second
+)
+
+// errHoldBroken says that what was looked up under a hold may have parts of a transaction.
+var errHoldBroken = errors.New("commits went on before the ends of the logs were known")
+
+// moment fills in the topics, the groups and the ends of the logs, as they are at a time when every transaction has its
+// commit marker in all of its partitions or in none.
+func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []string) error {
+	// The first look is without a hold. It opens the connections, which keeps the hold short, and a backup that cannot
+	// be made at all delays no producer.
+	if err := o.lookUp(ctx, c, m, topics); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		hold, err := o.Admin.Transactions.HoldCommits(ctx, &adminv1.HoldCommitsRequest{})
+		if client.IsReason(err, "NOT_AUTHORIZED") {
+			return nil
+		}
+		if err == nil {
+			err = o.lookUp(ctx, c, m, topics)
+			err = errors.Join(err, o.release(ctx, hold.GetHoldId()))
+		}
+		switch {
+		case err == nil:
+			m.Consistent = true
+			return nil
+		case attempt == momentAttempts:
+			return noMoment(err)
+		case !pause(ctx, momentPause):
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (o Options) release(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWait)
+	defer cancel()
+	released, err := o.Admin.Transactions.ReleaseCommits(ctx, &adminv1.ReleaseCommitsRequest{HoldId: id})
+	if err == nil && !released.GetUnbroken() {
+		return errHoldBroken
+	}
+	return err
+}
+
+// lookUp replaces the topics and groups of a manifest with the present ones.
+func (o Options) lookUp(ctx context.Context, c *cluster, m *Manifest, topics []string) (err error) {
+	ctx = uncached(ctx)
+	if m.Topics, err = o.describe(ctx, c, topics); err != nil {
+		return err
+	}
+	// Groups first: what they have committed lies before the log ends that are looked up next.
+	if m.Groups, err = c.groups(ctx, m.Topics); err != nil {
+		return err
+	}
+	return c.bounds(ctx, m.Topics)
+}
+
+// bounds looks up where each log begins and ends, and where its first open transaction begins.
+func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.KafkaName
+	}
+	// The ends come last, so that they lie behind the markers of all records before the stable offsets.
+	starts, err1 := c.admin.ListStartOffsets(ctx, names...)
+	stables, err2 := c.admin.ListCommittedOffsets(ctx, names...)
+	ends, err3 := c.admin.ListEndOffsets(ctx, names...)
+	if err := errors.Join(err1, err2, err3, starts.Error(), stables.Error(), ends.Error()); err != nil {
+		return fmt.Errorf("look up where the logs begin and end: %w", err)
+	}
+	for _, t := range topics {
+		for i := range t.Partitions {
+			start, ok1 := starts.Lookup(t.KafkaName, int32(i))
+			stable, ok2 := stables.Lookup(t.KafkaName, int32(i))
+			end, ok3 := ends.Lookup(t.KafkaName, int32(i))
+			if !ok1 || !ok2 || !ok3 {
+				return fmt.Errorf("%s, partition %d did not say where its log begins and ends", t.KafkaName, i)
+			}
+			t.Partitions[i] = Partition{Start: start.Offset, End: end.Offset, stable: max(start.Offset, stable.Offset)}
+		}
+	}
+	return nil
+}
+
+// uncached makes kadm ask a broker for metadata. Its cache is some seconds old, and this option is the way around it.
+func uncached(ctx context.Context) context.Context { return kadm.WithAuthorizedOps(ctx) }

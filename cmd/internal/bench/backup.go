@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/backup"
@@ -19,6 +21,11 @@ import (
 const (
 	backupRecords = 150_000
 	backupBytes   = 1024
+
+	// A producer writes to besideTopic in bursts of burstRecords, during backups and for aloneTime between them.
+	besideTopic  = "bench-beside-backup"
+	burstRecords = 100_000
+	aloneTime    = 5 * time.Second
 )
 
 // backupFigures says how much a backup slows producers that send all they can, how fast it comes back compared with what the disk
@@ -53,62 +60,120 @@ func backupFigures(ctx context.Context, c *cluster) error {
 		return err
 	}
 
-	var alone, beside []float64
-	for round := range rounds {
-		took, err := produce(ctx, producer, backupRecords, backupBytes)
-		if err != nil {
-			return err
-		}
-		alone = append(alone, backupRecords/took.Seconds())
-		busy, stop := context.WithCancel(ctx)
-		ended := make(chan error, 1)
-		go func() { // until the producer is done; each begins in an empty place, so that it has all to copy
-			for n := 0; ; n++ {
-				store, err := backup.Open(filepath.Join(c.dir, fmt.Sprintf("backup-%d-%d", round, n)))
-				if err == nil {
-					_, err = backup.Create(busy, backup.Options{Admin: admin, Kafka: copier, Store: store}, []string{topic})
-				}
-				if err != nil {
-					ended <- err
-					return
-				}
-			}
-		}()
-		took, err = produce(ctx, producer, backupRecords, backupBytes)
-		stop()
-		if stopped := <-ended; !errors.Is(stopped, context.Canceled) {
-			err = errors.Join(err, stopped)
-		}
-		if err != nil {
-			return err
-		}
-		beside = append(beside, backupRecords/took.Seconds())
+	options := backup.Options{Admin: admin, Kafka: copier}
+	if options.Store, err = backup.Open(c.backupDir()); err != nil {
+		return err
 	}
-	c.row("produce 1 KiB while a backup is made", fmt.Sprintf("%.0f/s", median(beside)), fmt.Sprintf("%.0f/s without: %+.0f %%", median(alone), 100*(median(beside)/median(alone)-1)))
-	return c.restoreFigure(ctx, admin, copier, topic)
+	made, err := c.slowdownFigure(ctx, options, topic)
+	if err != nil {
+		return err
+	}
+	return c.restoreFigure(ctx, options, made)
 }
 
-// restoreFigure compares what all brokers write for a restore with what their disk takes from one writer.
-func (c *cluster) restoreFigure(ctx context.Context, admin *client.Client, copier *kgo.Client, topic string) error {
-	store, err := backup.Open(filepath.Join(c.dir, "backup"))
+func (c *cluster) backupDir() string { return filepath.Join(c.dir, "backup") }
+
+// slowdownFigure compares a producer's rate during whole backups, from their first request to their manifest, with its
+// rate before and after each. A backup works and rests in turns, so a part of one would say little. The producer has a
+// topic of its own, so that every round copies the same. It returns the last backup.
+func (c *cluster) slowdownFigure(ctx context.Context, o backup.Options, topic string) (made backup.Created, err error) {
+	config := map[string]*string{"segment.bytes": kadm.StringPtr("33554432")}
+	if _, err := kadm.NewClient(o.Kafka).CreateTopic(ctx, partitions, -1, config, besideTopic); err != nil {
+		return made, err
+	}
+	producer, err := c.producer(besideTopic)
+	if err != nil {
+		return made, err
+	}
+	defer producer.Close()
+	if _, err := produce(ctx, producer, backupRecords, backupBytes); err != nil { // to warm up
+		return made, err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	trimmed := make(chan error, 1)
+	go func() { trimmed <- c.trim(ctx) }()
+	defer func() { stop(); err = errors.Join(err, <-trimmed) }()
+	var rates, changes, speeds []float64
+	alone := func() error { time.Sleep(aloneTime); return nil }
+	backUp := func() (err error) { made, err = backup.Create(ctx, o, []string{topic}); return err }
+	before, err := rateDuring(ctx, producer, alone)
+	if err != nil {
+		return made, err
+	}
+	for range rounds {
+		if err := os.RemoveAll(c.backupDir()); err != nil {
+			return made, err
+		}
+		beside, err1 := rateDuring(ctx, producer, backUp)
+		after, err2 := rateDuring(ctx, producer, alone)
+		if err := errors.Join(err1, err2); err != nil {
+			return made, err
+		}
+		rates, changes = append(rates, beside), append(changes, 100*(2*beside/(before+after)-1))
+		speeds = append(speeds, float64(made.BytesCopied)/made.Manifest.Ended.Sub(made.Manifest.Began).Seconds())
+		before = after
+	}
+	c.row("produce 1 KiB while a backup is made", fmt.Sprintf("%.0f/s", median(rates)),
+		fmt.Sprintf("%+.0f %% (%+.0f to %+.0f); the backup copies %.0f MB/s",
+			median(changes), slices.Min(changes), slices.Max(changes), median(speeds)/1e6))
+	return made, nil
+}
+
+// trim deletes the records of besideTopic each second until ctx ends, so that the disk does not fill. It has a client
+// of its own, so that neither the producer nor the backup waits behind its requests.
+func (c *cluster) trim(ctx context.Context) error {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
 	if err != nil {
 		return err
 	}
-	options := backup.Options{Admin: admin, Kafka: copier, Store: store}
-	made, err := backup.Create(ctx, options, []string{topic})
-	if err != nil {
-		return err
+	defer admin.Close()
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		ends, err1 := admin.ListEndOffsets(ctx, besideTopic)
+		deleted, err2 := admin.DeleteRecords(ctx, ends.Offsets())
+		if err := errors.Join(err1, err2, deleted.Error()); err != nil && ctx.Err() == nil {
+			return err
+		}
 	}
-	disk, err := diskSpeed(filepath.Join(c.dir, "disk"), made.BytesCopied)
-	if err != nil {
-		return err
+	return nil
+}
+
+// rateDuring produces all it can until work returns, and gives the records per second that were acknowledged by then.
+func rateDuring(ctx context.Context, producer *kgo.Client, work func() error) (float64, error) {
+	began, ended := time.Now(), make(chan error, 1)
+	go func() { ended <- work() }()
+	for records, rate := burstRecords, 0.0; ; records += burstRecords {
+		if _, err := produce(ctx, producer, burstRecords, backupBytes); err != nil {
+			return 0, errors.Join(err, <-ended)
+		}
+		if len(ended) > 0 && rate > 0 {
+			return rate, <-ended // The last burst does not count: a part of it had the brokers to itself.
+		}
+		rate = float64(records) / time.Since(began).Seconds()
 	}
-	began := time.Now()
-	if _, err := backup.Restore(ctx, options, made.Manifest, backup.What{Topics: []string{topic}, As: "bench-restored"}); err != nil {
-		return err
+}
+
+// restoreFigure compares what all brokers write and sync for a restore with how fast their one disk takes as many bytes
+// from one writer. The backup is in the page cache, so it costs that disk nothing, as if it came from elsewhere.
+func (c *cluster) restoreFigure(ctx context.Context, o backup.Options, made backup.Created) error {
+	topic := made.Manifest.Topics[0]
+	bytes := made.BytesCopied * int64(topic.ReplicationFactor)
+	var speeds, disks []float64
+	for round := range rounds {
+		disk, err := diskSpeed(filepath.Join(c.dir, "disk"), bytes)
+		if err != nil {
+			return err
+		}
+		what := backup.What{Topics: []string{topic.Name}, As: fmt.Sprint("/default/bench-restored-", round)}
+		began := time.Now()
+		if _, err := backup.Restore(ctx, o, made.Manifest, what); err != nil {
+			return err
+		}
+		speeds, disks = append(speeds, float64(bytes)/time.Since(began).Seconds()/1e6), append(disks, disk/1e6)
 	}
-	written := float64(made.BytesCopied) * float64(len(c.nodes)) / time.Since(began).Seconds()
-	c.row("restore, 3 copies on one disk", fmt.Sprintf("%.0f MB/s", written/1e6), fmt.Sprintf("the disk takes %.0f MB/s: %.0f %%", disk/1e6, 100*written/disk))
+	speed, disk := median(speeds), median(disks)
+	c.row(fmt.Sprintf("restore, %d copies on one disk", topic.ReplicationFactor), fmt.Sprintf("%.0f MB/s", speed),
+		fmt.Sprintf("%.0f MB/s of records; the disk takes %.0f MB/s: %.0f %%",
+			speed/float64(topic.ReplicationFactor), disk, 100*speed/disk))
 	return nil
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -88,4 +89,45 @@ func TestStandbyHasTheSameRecordsAtTheSameOffsets(t *testing.T) {
 			t.Errorf("the standby has:\n%v\nits source:\n%v", got, want)
 		}
 	}
+}
+
+// The source is made anew with as many records as before, which are others. The filter has the standby end in a gap.
+func TestStandbyStopsAtOtherRecordsWithTheSameOffsets(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	topic := c.topics(1)[0]
+	write := func(keys ...string) {
+		t.Helper()
+		producer := c.client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for _, key := range keys {
+			if err := producer.ProduceSync(c.context(), kgo.KeyStringRecord(key, key)).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	restart := func() { // so that the standby compares
+		c.nodes[0].kill()
+		c.nodes[0].start(t)
+		c.nodes[0].ready(t)
+	}
+	write("eu-1", "us-1")
+	request := &adminv1.FollowTopicRequest{Name: "/default/copy", Source: &adminv1.Source{Topic: topic, Keys: "^eu-"}}
+	if _, err := c.admin.Topics.FollowTopic(c.context(), request); err != nil {
+		t.Fatal(err)
+	}
+	c.arrived("copy", 2)
+	restart()
+	write("us-2")
+	c.arrived("copy", 3)
+
+	if _, err := kadm.NewClient(c.client()).DeleteTopic(c.context(), topic); err != nil {
+		t.Fatal(err)
+	}
+	c.topics(1)
+	write("eu-7", "eu-8", "eu-9")
+	restart()
+	eventually(t, "the standby stops", func() bool {
+		r, err := c.admin.Topics.GetStandby(c.context(), &adminv1.GetStandbyRequest{Name: "copy"})
+		return err == nil && strings.Contains(r.GetStandby().GetPartitions()[0].GetProblem(), "other records")
+	})
 }

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -117,18 +116,4 @@ func (t *transactions) drops(h record.Header, batch []byte) bool {
 		return true
 	}
 	return h.IsTransactional() && t.open[h.ProducerID]
-}
-
-// differ reports that the last batch of the standby is another one at the source: the source has lost records, and has given their offsets
-// to others. Batches that compaction or a filter has changed cannot be compared.
-func differ(own, theirs []byte, last model.Offset) bool {
-	a, _, ha, err1 := record.Next(own)
-	b, _, hb, err2 := record.Next(theirs)
-	if err1 != nil || err2 != nil || len(a) == 0 || len(b) == 0 || hb.IsControl() {
-		return false
-	}
-	if ha.LastOffset() != last || hb.LastOffset() != last || ha.BaseOffset != hb.BaseOffset || ha.Records != hb.Records || ha.Codec() != hb.Codec() {
-		return false
-	}
-	return !bytes.Equal(a[record.HeaderSize:], b[record.HeaderSize:])
 }

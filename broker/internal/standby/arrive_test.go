@@ -107,24 +107,6 @@ func TestOnlyCommittedRecordsArriveAtTheirOffsets(t *testing.T) {
 	}
 }
 
-func TestOtherRecordsAtTheSameOffsetsAreSeen(t *testing.T) {
-	for _, c := range []struct {
-		name        string
-		own, theirs []byte
-		want        bool
-	}{
-		{"the same", at(3, "ab", 0), at(3, "ab", 0), false},
-		{"the same of a producer", at(3, "ab", 0), at(3, "ab", 7), false},
-		{"others", at(3, "ab", 0), at(3, "ax", 0), true},
-		{"a gap here", nil, at(3, "ab", 0), false},
-		{"compacted there", at(3, "ab", 0), at(4, "b", 0), false},
-	} {
-		if got := differ(c.own, c.theirs, 4); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
-		}
-	}
-}
-
 // TestDelayedRecordsWithTimesInTheFutureArrive: a producer's clock may be wrong by years.
 func TestDelayedRecordsWithTimesInTheFutureArrive(t *testing.T) {
 	p, now := &part{}, time.Unix(1e9, 0)

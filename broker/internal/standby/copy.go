@@ -33,6 +33,8 @@ type part struct {
 	isHeld bool
 	isDone bool // it follows no further: the source has other records
 	marks  []mark
+	// isCompared reports that the source does not contradict the end of the log here. Nothing is appended before.
+	isCompared bool
 }
 
 // mark is how far the source was at a moment.
@@ -53,15 +55,19 @@ type copying struct {
 }
 
 func (c *copying) run(ctx context.Context) error {
-	if err := c.compare(ctx); err != nil {
-		return err
-	}
 	for first := 0; ; first++ {
 		now := time.Now()
 		var asked []*part
 		for i := range c.parts {
 			// Another one comes first each time, since an answer may be full before the last.
-			if p := c.parts[(first+i)%len(c.parts)]; !p.isDone && !now.Before(p.pause) {
+			p := c.parts[(first+i)%len(c.parts)]
+			if p.isDone || now.Before(p.pause) {
+				continue
+			}
+			if err := c.compare(ctx, p); err != nil {
+				return err
+			}
+			if p.isCompared {
 				asked = append(asked, p)
 			}
 		}
@@ -150,8 +156,7 @@ func (c *copying) take(p *part, got fetched, isAll bool, now time.Time) (arrival
 	came := arrival{next: p.end}
 	if got.isOutside {
 		if got.start <= p.end {
-			p.isDone = true
-			c.lost(p, fmt.Sprintf("the source ends at offset %d, before the standby, which has records that were lost there", got.stable))
+			c.lost(p, endsEarly(got))
 			return came, nil
 		}
 		if p.isNew = p.end == 0; !p.isNew {
@@ -220,59 +225,15 @@ func (p *part) old(now time.Time, delay time.Duration, stable model.Offset) mode
 	return old
 }
 
+func endsEarly(got fetched) string {
+	return fmt.Sprintf("the source ends at offset %d, before the standby, which has records that were lost there",
+		got.stable)
+}
+
+// lost stops a partition that has records which its source has lost.
 func (c *copying) lost(p *part, why string) {
+	p.isDone = true
 	why += "; promote the standby to keep them, or delete it and follow anew"
 	c.states.note(p.id, func(one *state) { one.Problem = why })
 	c.cfg.Logger.Error("standby stopped", "topic", c.topic.Name.String(), "partition", p.id.Index, "reason", why)
-}
-
-// compare looks whether the source still has the last batch of each partition. When it has lost records and given their offsets to others,
-// nothing may be appended behind them.
-func (c *copying) compare(ctx context.Context) error {
-	var asked []*part
-	var wanted []want
-	for _, p := range c.parts {
-		if p.end > 0 {
-			asked, wanted = append(asked, p), append(wanted, want{p.id.Index, p.end - 1, 1})
-		}
-	}
-	for len(asked) > 0 {
-		answers, err := c.from.fetch(ctx, c.leader, wanted)
-		if err != nil {
-			return err
-		}
-		// An answer has room for one batch of this size, so the partitions come one after the other.
-		var left []*part
-		for i, p := range asked {
-			got := answers[i]
-			_, _, _, cut := record.Next(got.records)
-			switch {
-			case got.err != nil:
-				return got.err
-			case len(got.records) > 0 && cut == nil:
-				if differ(c.last(ctx, p), got.records, p.end-1) {
-					p.isDone = true
-					c.lost(p, fmt.Sprintf("the source has another record at offset %d than the standby", p.end-1))
-				}
-			case !got.isOutside && got.stable >= p.end && i > 0:
-				left = append(left, p)
-			}
-		}
-		asked, wanted = left, wanted[:0]
-		for _, p := range left {
-			wanted = append(wanted, want{p.id.Index, p.end - 1, 1})
-		}
-	}
-	return nil
-}
-
-// last reads the last batch of the log here.
-func (c *copying) last(ctx context.Context, p *part) []byte {
-	got := c.cfg.Log.Fetch(ctx, &kafka.FetchRequest{MaxBytes: 1, Partitions: []kafka.FetchPartition{
-		{ID: p.id, Offset: p.end - 1, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1},
-	}})
-	if got.Release != nil {
-		defer got.Release()
-	}
-	return append([]byte{}, got.Partitions[0].Records...)
 }

@@ -15,6 +15,7 @@
 //	standby.go  Config, Standbys: the standby topics with a partition led here
 //	follow.go   one topic: who leads what, and when to look again
 //	copy.go     the partitions whose source has one leader: fetch, append, repeat
+//	compare.go  whether the source still has the last records of the standby
 //	arrive.go   what of an answer is appended
 //	source.go   source, and the one in this cluster
 //	remote.go   the source in another cluster

@@ -122,6 +122,11 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	if got.Release != nil {
 		defer got.Release()
 	}
+	// A fetch that is cancelled answers without records and without an error. A standby on this node would take that
+	// for an idle source, and ask again for ever.
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	out := make([]readAnswer, len(got.Partitions))
 	for i, p := range got.Partitions {
 		out[i] = readAnswer{Records: append([]byte{}, p.Records...), Aborted: p.Aborted, Start: p.LogStart, Stable: p.LastStable}

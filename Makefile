@@ -132,8 +132,12 @@ fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose na
 	./cmd/internal/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 .PHONY: bench
-bench: ## figures: throughput, idle cost, gaps, a broker more and one less (prints; asserts nothing); AGAINST=binary measures that build in turns
+bench: ## figures: throughput, idle cost, gaps, a broker more and one less (prints; asserts no speed); AGAINST=binary measures that build in turns
 	go run ./cmd/internal/bench $(if $(AGAINST),-against $(AGAINST))
+
+.PHONY: capacity
+capacity: build ## plan a load, run it for 75 s, and fail unless disk and network are within 20 % of the plan (needs ss)
+	go run ./cmd/internal/bench -only capacity -ister-bin bin/ister
 
 .PHONY: proto
 proto: ## regenerate admin/adminv1 (needs protoc, libprotobuf-dev, protoc-gen-go, protoc-gen-connect-go)

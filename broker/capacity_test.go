@@ -34,6 +34,10 @@ func TestCapacityIsMeasuredOnTheLargestTopic(t *testing.T) {
 	if err != nil || plain.Topic != topics[0] || plain.Bytes != 1000 || math.Abs(plain.StoredPerByte-1.01) > 0.01 {
 		t.Errorf("%+v %v", plain, err)
 	}
+	// Some ten bytes of framing weigh more in a small record.
+	if small := plain.StoredPerByteOf(20); small < 1.4 || small > 2 || plain.SegmentBytes != 256<<20 {
+		t.Errorf("a byte of a small record takes %.2f bytes, by %+v", small, plain)
+	}
 	packed, err := capacity.Measure(c.context(), connect, topics[1])
 	if err != nil || packed.StoredPerByte > 0.05 {
 		t.Errorf("compressed: %+v %v", packed, err)

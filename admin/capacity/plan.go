@@ -10,6 +10,7 @@ import (
 // Load is what applications will write and read.
 type Load struct {
 	BytesPerSecond float64 // of records, as applications see them
+	RecordBytes    float64 // of one record; 0: as in the topic that was measured
 	Readers        float64 // how often each record is read
 	Retention      time.Duration
 	Replicas       int
@@ -38,6 +39,12 @@ const (
 	partitionBytesPerSecond = 10 << 20
 	// brokerPartitions is how many replicas one broker is planned to hold.
 	brokerPartitions = 10_000
+
+	// brokerOwnBytes is what a broker holds beside its logs: 64 MiB for the metadata, and a journal that grows with
+	// small writes from nothing to 128 MiB, of which half is counted.
+	brokerOwnBytes = 128 << 20
+	// retentionRound is the time between two looks of a broker for segments to delete.
+	retentionRound = 30 * time.Second
 
 	// horizon is how far growth is followed.
 	horizon = 120 // months
@@ -119,10 +126,11 @@ func (l Load) partitions() int {
 	return max(1, int(math.Ceil(l.BytesPerSecond/partitionBytesPerSecond)))
 }
 
-// disk is what all brokers hold at most: what retention keeps, and one segment more for each partition.
+// disk is what all logs hold at most: what retention keeps, what arrives until its next round, and one segment more
+// for each partition.
 func (l Load) disk(storedPerByte float64) float64 {
 	stored := l.BytesPerSecond * storedPerByte
-	kept := stored * l.Retention.Seconds()
+	kept := stored * (l.Retention + retentionRound).Seconds()
 	segment := min(float64(l.SegmentBytes)*float64(l.partitions()), stored*l.SegmentTime.Seconds())
 	return (kept + segment) * float64(l.Replicas)
 }
@@ -137,6 +145,7 @@ func (l Load) need(m Machine, storedPerByte float64) Need {
 			n.Brokers = max(n.Brokers, int(math.Ceil(used)))
 		}
 	}
+	n.DiskBytes += int64(n.Brokers) * brokerOwnBytes
 	return n
 }
 
@@ -145,7 +154,7 @@ func (l Load) used(what string, m Machine, storedPerByte float64, brokers int) f
 	n := float64(brokers)
 	switch what {
 	case "disk":
-		return l.disk(storedPerByte) / (float64(m.DiskBytes) * diskShare * n)
+		return l.disk(storedPerByte) / (max(1, float64(m.DiskBytes)*diskShare-brokerOwnBytes) * n)
 	case "network":
 		if m.NetworkBytesPerSecond == 0 {
 			return math.NaN()

@@ -26,13 +26,13 @@ func TestPlans(t *testing.T) {
 		want    string
 	}{
 		{"a day of 20 MiB a second, three times", base, Machine{DiskBytes: 2 * tb}, 4,
-			"5185536 MiB on 4 brokers, 2 partitions; disk never, replicas never, partitions never"},
+			"5187848 MiB on 4 brokers, 2 partitions; disk never, replicas never, partitions never"},
 		{"too few brokers for the copies", base, Machine{DiskBytes: 100 * tb}, 2,
-			"5185536 MiB on 3 brokers, 2 partitions; replicas 0, disk never, partitions never"},
+			"5187720 MiB on 3 brokers, 2 partitions; replicas 0, disk never, partitions never"},
 		{"growth fills the disks, and then the network", with(func(l *Load) { l.GrowthPerMonth = 0.1 }), Machine{DiskBytes: 4 * tb, NetworkBytesPerSecond: 120 * mb}, 3,
-			"5185536 MiB on 3 brokers, 2 partitions; disk 7, network 9, partitions 90, replicas never"},
+			"5187720 MiB on 3 brokers, 2 partitions; disk 7, network 9, partitions 90, replicas never"},
 		{"a slow topic keeps segments for their time", with(func(l *Load) { l.BytesPerSecond, l.Partitions = 1024, 1 }), Machine{DiskBytes: tb}, 3,
-			"1021 MiB on 3 brokers, 1 partitions; replicas never, disk never, partitions never"},
+			"1405 MiB on 3 brokers, 1 partitions; replicas never, disk never, partitions never"},
 	} {
 		a := Plan(c.load, c.machine, 1, c.brokers)
 		var limits []string

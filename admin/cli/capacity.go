@@ -29,7 +29,7 @@ type planned struct {
 }
 
 func (a *app) capacityCommand() *cobra.Command {
-	o := capacityOptions{retention: 7 * 24 * time.Hour, replicas: 3, readers: 1, recordSize: "1KB"}
+	o := capacityOptions{retention: 7 * 24 * time.Hour, replicas: 3, readers: 1}
 	c := &cobra.Command{
 		Use: "plan", Short: "How many brokers, disks and partitions a load needs, and what runs out first",
 		Long: `How many brokers, disks and partitions a load needs, and what runs out first.
@@ -47,7 +47,7 @@ Disks are planned to be full to 80 %, networks to half: the rest is for copies t
 	f := c.Flags()
 	f.StringVar(&o.rate, "rate", "", "bytes of records written in a second, such as 20MB")
 	f.Float64Var(&o.records, "records", 0, "records written in a second, instead of --rate")
-	f.StringVar(&o.recordSize, "record-size", o.recordSize, "bytes of one record, with --records")
+	f.StringVar(&o.recordSize, "record-size", "", "bytes of one record (default: as measured; 1KB with --records)")
 	f.DurationVar(&o.retention, "retention", o.retention, "how long records are kept")
 	f.IntVar(&o.replicas, "replicas", o.replicas, "copies of each record")
 	f.Float64Var(&o.readers, "readers", o.readers, "how often each record is read")
@@ -86,7 +86,9 @@ func (c *call) planCapacity(o capacityOptions) error {
 		return c.wrong("--disk", "nothing, and the brokers do not say how large their disks are", "a size such as 2TB")
 	}
 	brokers := cmp.Or(o.brokers, measured.Brokers)
-	answer := planned{capacity.Plan(load, machine, measured.StoredPerByte, brokers), brokers, measured}
+	load.SegmentBytes = measured.SegmentBytes
+	load.SegmentTime = time.Duration(min(measured.SegmentMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	answer := planned{capacity.Plan(load, machine, measured.StoredPerByteOf(load.RecordBytes), brokers), brokers, measured}
 	return c.printPlain(answer, func(w io.Writer) { printCapacity(w, answer, load) })
 }
 
@@ -102,10 +104,11 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 	}
 	load := capacity.Load{
 		BytesPerSecond: float64(bytes["--rate"]), Readers: o.readers, Retention: o.retention, Replicas: o.replicas,
-		Partitions: o.partitions, GrowthPerMonth: o.growth / 100, SegmentBytes: 256 << 20, SegmentTime: 7 * 24 * time.Hour,
+		Partitions: o.partitions, GrowthPerMonth: o.growth / 100, RecordBytes: float64(bytes["--record-size"]),
 	}
 	if o.rate == "" {
-		load.BytesPerSecond = o.records * float64(bytes["--record-size"])
+		load.RecordBytes = cmp.Or(load.RecordBytes, humanize.KByte)
+		load.BytesPerSecond = o.records * load.RecordBytes
 	}
 	machine := capacity.Machine{DiskBytes: int64(bytes["--disk"]), NetworkBytesPerSecond: float64(bytes["--network"])}
 	switch {
@@ -121,7 +124,8 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 
 func printCapacity(w io.Writer, a planned, load capacity.Load) {
 	if a.Measured.Records > 0 {
-		fmt.Fprintf(w, "A byte of a record takes %.2f bytes on disk, as in %s.\n\n", a.Measured.StoredPerByte, a.Measured.Topic)
+		fmt.Fprintf(w, "A byte of a record takes %.2f bytes on disk, as in %s.\n\n",
+			a.Measured.StoredPerByteOf(load.RecordBytes), a.Measured.Topic)
 	} else {
 		fmt.Fprintf(w, "No records were found to measure: a byte of a record is taken to need %.2f bytes on disk.\n\n", a.Measured.StoredPerByte)
 	}

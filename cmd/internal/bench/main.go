@@ -1,6 +1,6 @@
 // Bench prints Ister's figures on this machine: it builds the broker, starts
 // three as processes on free loopback ports, loads them with a real Kafka client
-// in this process, and stops them. It asserts nothing. Client and brokers share
+// in this process, and stops them. It asserts no speed. Client and brokers share
 // the cores, so the figures are of the whole machine; compare only within a run.
 package main
 
@@ -43,10 +43,12 @@ var measures = []measure{
 	{"groups", each(groupFigures)},
 	{"scaling", each(scalingFigures)},
 	{"backup", each(backupFigures)},
+	{"capacity", each(capacityFigures)},
 }
 
 func main() {
-	only := flag.String("only", "", "comma-separated measurements: produce, consume, single, gap, tls, idle, groups, scaling, backup (default all)")
+	only := flag.String("only", "", "comma-separated measurements: "+
+		"produce, consume, single, gap, tls, idle, groups, scaling, backup, capacity (default all)")
 	binary := flag.String("ister-bin", "", "broker binary (default: build ./cmd/ister)")
 	against := flag.String("against", "", "another broker binary, measured in turns with the first")
 	flag.IntVar(&rounds, "rounds", rounds, "how often produce and consume are measured")

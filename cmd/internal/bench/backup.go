@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,12 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/backup"
-	"github.com/ister-mq/ister/admin/capacity"
 	"github.com/ister-mq/ister/admin/client"
 )
 
 const (
-	backupRecords = 150_000
+	backupRecords = 300_000
 	backupBytes   = 1024
 
 	// A producer writes to besideTopic in bursts of burstRecords, during backups and for aloneTime between them.
@@ -28,8 +26,8 @@ const (
 	aloneTime    = 5 * time.Second
 )
 
-// backupFigures says how much a backup slows producers that send all they can, how fast it comes back compared with what the disk
-// takes, and how well the capacity plan foresees the disk that a load needs.
+// backupFigures says how much a backup slows producers that send all they can, and how fast it comes back compared
+// with what the disk takes.
 func backupFigures(ctx context.Context, c *cluster) error {
 	const topic = "bench-backup"
 	if err := c.createTopic(ctx, topic, partitions); err != nil {
@@ -45,18 +43,12 @@ func backupFigures(ctx context.Context, c *cluster) error {
 		return err
 	}
 	defer admin.Close()
-	connect := func(more ...kgo.Opt) (*kgo.Client, error) {
-		return kgo.NewClient(append(more, kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))...)
-	}
-	copier, err := connect()
+	copier, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
 	if err != nil {
 		return err
 	}
 	defer copier.Close()
 	if _, err := produce(ctx, producer, backupRecords, backupBytes); err != nil {
-		return err
-	}
-	if err := c.planFigure(ctx, producer, connect, topic); err != nil {
 		return err
 	}
 
@@ -197,45 +189,4 @@ func diskSpeed(name string, size int64) (float64, error) {
 	}
 	err = f.Sync()
 	return float64(size) / time.Since(began).Seconds(), err
-}
-
-// planFigure asks the plan for the disk that a load takes, and then has the brokers take it.
-func (c *cluster) planFigure(ctx context.Context, producer *kgo.Client, connect func(...kgo.Opt) (*kgo.Client, error), topic string) error {
-	measured, err := capacity.Measure(ctx, connect, topic)
-	if err != nil {
-		return err
-	}
-	before, err := c.stored()
-	if err != nil {
-		return err
-	}
-	took, err := produce(ctx, producer, backupRecords, backupBytes)
-	if err != nil {
-		return err
-	}
-	after, err := c.stored()
-	if err != nil {
-		return err
-	}
-	load := capacity.Load{BytesPerSecond: backupRecords * backupBytes / took.Seconds(), Retention: took, Replicas: len(c.nodes), Partitions: partitions}
-	planned := capacity.Plan(load, capacity.Machine{DiskBytes: measured.Disk}, measured.StoredPerByte, len(c.nodes)).Now.DiskBytes
-	c.row("disk that a load takes", fmt.Sprintf("%.0f MB", float64(after-before)/1e6), fmt.Sprintf("planned %.0f MB, %+.1f %%", float64(planned)/1e6, 100*(float64(planned)/float64(after-before)-1)))
-	return nil
-}
-
-// stored is what the logs of all brokers take on the disk.
-func (c *cluster) stored() (total int64, err error) {
-	for i := range c.nodes {
-		err = errors.Join(err, filepath.WalkDir(filepath.Join(c.dir, fmt.Sprintf("b%d", i+1), "logs"), func(_ string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			info, err := d.Info()
-			if err == nil {
-				total += info.Size()
-			}
-			return err
-		}))
-	}
-	return total, err
 }

@@ -189,7 +189,8 @@ func (c *copying) partition(ctx context.Context, p Partition, isCompacted bool, 
 // The same records get the same name, which also mends the earlier backups.
 func (c *copying) reuse(ctx context.Context, one chunk, from int64) error {
 	if !c.trustsStore {
-		_, err := getChunk(ctx, c.store, c.place, one)
+		data, err := getChunk(ctx, c.store, c.place, one, c.data) // No chunk is being filled now.
+		c.data = data[:0]
 		if client.IsReason(err, ReasonDamaged) || errors.Is(err, ErrNotFound) {
 			c.damaged = append(c.damaged, c.place+one.name())
 			return c.run(ctx, from, one.next, readCommitted)

@@ -60,15 +60,23 @@ func (d directory) syncUp(from string) error {
 	}
 }
 
-func (d directory) Get(_ context.Context, name string) ([]byte, error) {
-	b, err := os.ReadFile(d.path(name))
+func (d directory) Get(_ context.Context, name string, buf []byte) ([]byte, error) {
+	f, err := os.Open(d.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read backup: %s: %w", d.path(name), ErrNotFound)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read backup: %w", err)
 	}
-	return b, nil
+	defer f.Close()
+	info, err := f.Stat()
+	if err == nil {
+		buf, err = readInto(buf, f, info.Size())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read backup: %w", err)
+	}
+	return buf, nil
 }
 
 func (d directory) List(_ context.Context, prefix string) ([]Object, error) {

@@ -10,8 +10,8 @@ import (
 )
 
 // getChunk reads a chunk and compares it with its name.
-func getChunk(ctx context.Context, store Store, place string, c chunk) ([]byte, error) {
-	data, err := store.Get(ctx, place+c.name())
+func getChunk(ctx context.Context, store Store, place string, c chunk, buf []byte) ([]byte, error) {
+	data, err := store.Get(ctx, place+c.name(), buf)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +59,7 @@ func Verify(ctx context.Context, o Options, m *Manifest) (Checked, error) {
 
 func verifyPartition(ctx context.Context, store Store, place string, part Partition, read func(int)) error {
 	at := part.Start
+	var buf []byte
 	for i, name := range part.Chunks {
 		one, ok := parseChunk(name, 0)
 		switch {
@@ -67,7 +68,7 @@ func verifyPartition(ctx context.Context, store Store, place string, part Partit
 		case one.first > at || i > 0 && one.first != at:
 			return fmt.Errorf("the offsets from %d to %d are in no chunk", at, one.first)
 		}
-		data, err := getChunk(ctx, store, place, one)
+		data, err := getChunk(ctx, store, place, one, buf)
 		if err != nil {
 			return err
 		}
@@ -75,7 +76,7 @@ func verifyPartition(ctx context.Context, store Store, place string, part Partit
 			return err
 		}
 		read(len(data))
-		at = one.next
+		at, buf = one.next, data
 	}
 	if at < part.End {
 		return fmt.Errorf("the offsets from %d to %d are in no chunk", at, part.End)

@@ -169,7 +169,7 @@ func LoadToRestore(ctx context.Context, store Store, id string) (*Manifest, erro
 }
 
 func load(ctx context.Context, store Store, id string) (*Manifest, error) {
-	whole, err := store.Get(ctx, manifests+id+suffix)
+	whole, err := store.Get(ctx, manifests+id+suffix, nil)
 	if err != nil {
 		return nil, err
 	}

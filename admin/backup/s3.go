@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"strings"
 
@@ -63,13 +62,16 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	return nil
 }
 
-func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
+func (b *bucket) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
 	object, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("read backup from bucket %s: %w", b.name, err)
 	}
 	defer object.Close()
-	data, err := io.ReadAll(object)
+	info, err := object.Stat()
+	if err == nil {
+		buf, err = readInto(buf, object, info.Size)
+	}
 	var answer minio.ErrorResponse
 	if errors.As(err, &answer) && answer.Code == minio.NoSuchKey {
 		return nil, fmt.Errorf("read backup from bucket %s: %s: %w", b.name, b.prefix+name, ErrNotFound)
@@ -77,7 +79,7 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read backup from bucket %s: %w", b.name, err)
 	}
-	return data, nil
+	return buf, nil
 }
 
 func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"strings"
 )
@@ -12,8 +13,9 @@ import (
 // not at all, and Put replaces one of the same name. All methods may be called from many goroutines.
 type Store interface {
 	Put(ctx context.Context, name string, data []byte) error
-	// Get returns an error that wraps ErrNotFound where there is no such object.
-	Get(ctx context.Context, name string) ([]byte, error)
+	// Get returns an error that wraps ErrNotFound where there is no such object. It reads into the memory of buf,
+	// which may be nil, if the object fits.
+	Get(ctx context.Context, name string, buf []byte) ([]byte, error)
 	// List gives the objects whose names begin with prefix, in the order of their names.
 	List(ctx context.Context, prefix string) ([]Object, error)
 	// Delete of an object that is not there is no error.
@@ -47,4 +49,17 @@ func Open(place string) (Store, error) {
 		return openBucket(u)
 	}
 	return nil, fmt.Errorf("place of the backups: got %q, expected a directory or s3://BUCKET/PREFIX", place)
+}
+
+// readInto reads an object of a known size. New memory costs more than the copy into it, so buf is used if the object
+// fits, and a new buffer has room for a next chunk that is a little longer.
+func readInto(buf []byte, object io.Reader, size int64) ([]byte, error) {
+	if size < 0 || size > 2*chunkBytes {
+		return io.ReadAll(object) // A size that a store merely claims gets no memory.
+	}
+	if int64(cap(buf)) < size {
+		buf = make([]byte, size+size/16)
+	}
+	n, err := io.ReadFull(object, buf[:size])
+	return buf[:n], err
 }

@@ -45,7 +45,7 @@ func TestStoresKeepObjects(t *testing.T) {
 			if found, err := s.List(ctx, "a/"); err != nil || len(found) > 0 {
 				t.Error("an empty store has", found, err)
 			}
-			if _, err := s.Get(ctx, "a/1"); !errors.Is(err, ErrNotFound) {
+			if _, err := s.Get(ctx, "a/1", nil); !errors.Is(err, ErrNotFound) {
 				t.Error("an object that is not there:", err)
 			}
 			for _, object := range []string{"a/2", "a/1", "ab/1"} {
@@ -56,7 +56,7 @@ func TestStoresKeepObjects(t *testing.T) {
 			if found, err := s.List(ctx, "a/"); err != nil || fmt.Sprint(found) != "[{a/1 11} {a/2 11}]" {
 				t.Error(found, err)
 			}
-			if b, err := s.Get(ctx, "ab/1"); err != nil || string(b) != "data of ab/1" {
+			if b, err := s.Get(ctx, "ab/1", make([]byte, 100)); err != nil || string(b) != "data of ab/1" {
 				t.Errorf("%q %v", b, err)
 			}
 			for range 2 { // the second time it is gone already

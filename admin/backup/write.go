@@ -14,7 +14,7 @@ import (
 const (
 	// requestBytes is how much a request brings back at most, unless one batch is larger. With its header it fits the
 	// largest buffer that brokers use again.
-	requestBytes = 8<<20 - 4<<10
+	requestBytes = 2<<20 - 4<<10
 	produceWait  = 30_000 // milliseconds
 )
 
@@ -71,16 +71,15 @@ func (w *writing) chunks(ctx context.Context, all []chunk) error {
 	if w.readsAhead {
 		stepsAtOnce = 2
 	}
-	var ready []byte
+	var ready, sending []byte
 	for _, one := range all {
-		sending := ready
-		ready = nil
-		write := func(ctx context.Context) error {
-			defer func() { sending = nil }() // Its memory is free before the next chunk is read.
-			return w.chunk(ctx, sending)
+		free := sending
+		if sending = ready; !w.readsAhead {
+			free = sending // It is written before the next chunk is read.
 		}
+		write := func(ctx context.Context) error { return w.chunk(ctx, sending) }
 		read := func(ctx context.Context) (err error) {
-			if ready, err = getChunk(ctx, w.store, w.place, one); err != nil {
+			if ready, err = getChunk(ctx, w.store, w.place, one, free); err != nil {
 				return fmt.Errorf("restore %s: %w", w.of, err)
 			}
 			return nil

@@ -30,6 +30,8 @@ import (
 type testNode struct {
 	config Config
 	broker *Broker
+
+	compactionInterval time.Duration // 0 is the default.
 }
 
 type testCluster struct {
@@ -134,7 +136,7 @@ func (n *testNode) start(t *testing.T) {
 	}
 	logger := slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelDebug})).With("on", n.config.RaftAddr)
 	eventually(t, "node starts", func() bool {
-		options := Options{Version: "test", Logger: logger}
+		options := Options{Version: "test", Logger: logger, CompactionInterval: n.compactionInterval}
 		options.Timing.Patience = 3 // A disk that other tests keep busy must not cause elections.
 		b, err := New(n.config, options)
 		if ExitStatus(err) == ExitAddressInUse {

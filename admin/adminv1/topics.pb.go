@@ -2729,6 +2729,184 @@ func (x *DeleteNamespaceResponse) GetDryRun() bool {
 	return false
 }
 
+// HoldCompactionRequest has either the topics of a new hold, or the hold to renew.
+type HoldCompactionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicIds      []string               `protobuf:"bytes,1,rep,name=topic_ids,json=topicIds,proto3" json:"topic_ids,omitempty"`
+	HoldId        string                 `protobuf:"bytes,2,opt,name=hold_id,json=holdId,proto3" json:"hold_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldCompactionRequest) Reset() {
+	*x = HoldCompactionRequest{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldCompactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldCompactionRequest) ProtoMessage() {}
+
+func (x *HoldCompactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldCompactionRequest.ProtoReflect.Descriptor instead.
+func (*HoldCompactionRequest) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *HoldCompactionRequest) GetTopicIds() []string {
+	if x != nil {
+		return x.TopicIds
+	}
+	return nil
+}
+
+func (x *HoldCompactionRequest) GetHoldId() string {
+	if x != nil {
+		return x.HoldId
+	}
+	return ""
+}
+
+type HoldCompactionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// hold_id is empty if the hold to renew has ended. Otherwise the hold has lasted without a break.
+	HoldId        string `protobuf:"bytes,1,opt,name=hold_id,json=holdId,proto3" json:"hold_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldCompactionResponse) Reset() {
+	*x = HoldCompactionResponse{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldCompactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldCompactionResponse) ProtoMessage() {}
+
+func (x *HoldCompactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldCompactionResponse.ProtoReflect.Descriptor instead.
+func (*HoldCompactionResponse) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *HoldCompactionResponse) GetHoldId() string {
+	if x != nil {
+		return x.HoldId
+	}
+	return ""
+}
+
+type ReleaseCompactionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HoldId        string                 `protobuf:"bytes,1,opt,name=hold_id,json=holdId,proto3" json:"hold_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseCompactionRequest) Reset() {
+	*x = ReleaseCompactionRequest{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseCompactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseCompactionRequest) ProtoMessage() {}
+
+func (x *ReleaseCompactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseCompactionRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseCompactionRequest) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ReleaseCompactionRequest) GetHoldId() string {
+	if x != nil {
+		return x.HoldId
+	}
+	return ""
+}
+
+type ReleaseCompactionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseCompactionResponse) Reset() {
+	*x = ReleaseCompactionResponse{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseCompactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseCompactionResponse) ProtoMessage() {}
+
+func (x *ReleaseCompactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseCompactionResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseCompactionResponse) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{43}
+}
+
 var File_admin_adminv1_topics_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_topics_proto_rawDesc = "" +
@@ -2951,11 +3129,20 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x12placement_revision\x18\x03 \x01(\x04R\x11placementRevision\"F\n" +
 	"\x17DeleteNamespaceResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun*D\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"M\n" +
+	"\x15HoldCompactionRequest\x12\x1b\n" +
+	"\ttopic_ids\x18\x01 \x03(\tR\btopicIds\x12\x17\n" +
+	"\ahold_id\x18\x02 \x01(\tR\x06holdId\"1\n" +
+	"\x16HoldCompactionResponse\x12\x17\n" +
+	"\ahold_id\x18\x01 \x01(\tR\x06holdId\"3\n" +
+	"\x18ReleaseCompactionRequest\x12\x17\n" +
+	"\ahold_id\x18\x01 \x01(\tR\x06holdId\"\x1b\n" +
+	"\x19ReleaseCompactionResponse*D\n" +
 	"\bDispatch\x12\x18\n" +
 	"\x14DISPATCH_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bRELIABLE\x10\x01\x12\x10\n" +
-	"\fNON_RELIABLE\x10\x022\xa8\t\n" +
+	"\fNON_RELIABLE\x10\x022\xf3\n" +
+	"\n" +
 	"\rTopicsService\x12V\n" +
 	"\vCreateTopic\x12\".ister.admin.v1.CreateTopicRequest\x1a#.ister.admin.v1.CreateTopicResponse\x12X\n" +
 	"\n" +
@@ -2972,7 +3159,9 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\vFollowTopic\x12\".ister.admin.v1.FollowTopicRequest\x1a#.ister.admin.v1.FollowTopicResponse\x12X\n" +
 	"\n" +
 	"GetStandby\x12!.ister.admin.v1.GetStandbyRequest\x1a\".ister.admin.v1.GetStandbyResponse\"\x03\x90\x02\x01\x12Y\n" +
-	"\fPromoteTopic\x12#.ister.admin.v1.PromoteTopicRequest\x1a$.ister.admin.v1.PromoteTopicResponse2\xc1\x02\n" +
+	"\fPromoteTopic\x12#.ister.admin.v1.PromoteTopicRequest\x1a$.ister.admin.v1.PromoteTopicResponse\x12_\n" +
+	"\x0eHoldCompaction\x12%.ister.admin.v1.HoldCompactionRequest\x1a&.ister.admin.v1.HoldCompactionResponse\x12h\n" +
+	"\x11ReleaseCompaction\x12(.ister.admin.v1.ReleaseCompactionRequest\x1a).ister.admin.v1.ReleaseCompactionResponse2\xc1\x02\n" +
 	"\x11NamespacesService\x12b\n" +
 	"\x0fCreateNamespace\x12&.ister.admin.v1.CreateNamespaceRequest\x1a'.ister.admin.v1.CreateNamespaceResponse\x12d\n" +
 	"\x0eListNamespaces\x12%.ister.admin.v1.ListNamespacesRequest\x1a&.ister.admin.v1.ListNamespacesResponse\"\x03\x90\x02\x01\x12b\n" +
@@ -2991,99 +3180,103 @@ func file_admin_adminv1_topics_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_topics_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_admin_adminv1_topics_proto_goTypes = []any{
-	(Dispatch)(0),                   // 0: ister.admin.v1.Dispatch
-	(*Topic)(nil),                   // 1: ister.admin.v1.Topic
-	(*Source)(nil),                  // 2: ister.admin.v1.Source
-	(*FollowTopicRequest)(nil),      // 3: ister.admin.v1.FollowTopicRequest
-	(*FollowTopicResponse)(nil),     // 4: ister.admin.v1.FollowTopicResponse
-	(*GetStandbyRequest)(nil),       // 5: ister.admin.v1.GetStandbyRequest
-	(*GetStandbyResponse)(nil),      // 6: ister.admin.v1.GetStandbyResponse
-	(*Standby)(nil),                 // 7: ister.admin.v1.Standby
-	(*StandbyPartition)(nil),        // 8: ister.admin.v1.StandbyPartition
-	(*PromoteTopicRequest)(nil),     // 9: ister.admin.v1.PromoteTopicRequest
-	(*PromoteTopicResponse)(nil),    // 10: ister.admin.v1.PromoteTopicResponse
-	(*Partition)(nil),               // 11: ister.admin.v1.Partition
-	(*CreateTopicRequest)(nil),      // 12: ister.admin.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),     // 13: ister.admin.v1.CreateTopicResponse
-	(*ListTopicsRequest)(nil),       // 14: ister.admin.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),      // 15: ister.admin.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),    // 16: ister.admin.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),   // 17: ister.admin.v1.DescribeTopicResponse
-	(*DeleteTopicRequest)(nil),      // 18: ister.admin.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),     // 19: ister.admin.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),       // 20: ister.admin.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),      // 21: ister.admin.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),    // 22: ister.admin.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),   // 23: ister.admin.v1.AddPartitionsResponse
-	(*MoveTopicRequest)(nil),        // 24: ister.admin.v1.MoveTopicRequest
-	(*MoveTopicResponse)(nil),       // 25: ister.admin.v1.MoveTopicResponse
-	(*SetReplicationRequest)(nil),   // 26: ister.admin.v1.SetReplicationRequest
-	(*SetReplicationResponse)(nil),  // 27: ister.admin.v1.SetReplicationResponse
-	(*DeleteRecordsRequest)(nil),    // 28: ister.admin.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),   // 29: ister.admin.v1.DeleteRecordsResponse
-	(*DeletedRecords)(nil),          // 30: ister.admin.v1.DeletedRecords
-	(*RecoverTopicRequest)(nil),     // 31: ister.admin.v1.RecoverTopicRequest
-	(*RecoverTopicResponse)(nil),    // 32: ister.admin.v1.RecoverTopicResponse
-	(*RecoveredPartition)(nil),      // 33: ister.admin.v1.RecoveredPartition
-	(*Namespace)(nil),               // 34: ister.admin.v1.Namespace
-	(*CreateNamespaceRequest)(nil),  // 35: ister.admin.v1.CreateNamespaceRequest
-	(*CreateNamespaceResponse)(nil), // 36: ister.admin.v1.CreateNamespaceResponse
-	(*ListNamespacesRequest)(nil),   // 37: ister.admin.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),  // 38: ister.admin.v1.ListNamespacesResponse
-	(*DeleteNamespaceRequest)(nil),  // 39: ister.admin.v1.DeleteNamespaceRequest
-	(*DeleteNamespaceResponse)(nil), // 40: ister.admin.v1.DeleteNamespaceResponse
-	nil,                             // 41: ister.admin.v1.Topic.ConfigEntry
-	nil,                             // 42: ister.admin.v1.FollowTopicRequest.ConfigEntry
-	nil,                             // 43: ister.admin.v1.CreateTopicRequest.ConfigEntry
-	nil,                             // 44: ister.admin.v1.AlterTopicRequest.ConfigEntry
-	(*timestamppb.Timestamp)(nil),   // 45: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 46: google.protobuf.Duration
-	(*wrapperspb.Int64Value)(nil),   // 47: google.protobuf.Int64Value
-	(*Plan)(nil),                    // 48: ister.admin.v1.Plan
-	(*Operation)(nil),               // 49: ister.admin.v1.Operation
+	(Dispatch)(0),                     // 0: ister.admin.v1.Dispatch
+	(*Topic)(nil),                     // 1: ister.admin.v1.Topic
+	(*Source)(nil),                    // 2: ister.admin.v1.Source
+	(*FollowTopicRequest)(nil),        // 3: ister.admin.v1.FollowTopicRequest
+	(*FollowTopicResponse)(nil),       // 4: ister.admin.v1.FollowTopicResponse
+	(*GetStandbyRequest)(nil),         // 5: ister.admin.v1.GetStandbyRequest
+	(*GetStandbyResponse)(nil),        // 6: ister.admin.v1.GetStandbyResponse
+	(*Standby)(nil),                   // 7: ister.admin.v1.Standby
+	(*StandbyPartition)(nil),          // 8: ister.admin.v1.StandbyPartition
+	(*PromoteTopicRequest)(nil),       // 9: ister.admin.v1.PromoteTopicRequest
+	(*PromoteTopicResponse)(nil),      // 10: ister.admin.v1.PromoteTopicResponse
+	(*Partition)(nil),                 // 11: ister.admin.v1.Partition
+	(*CreateTopicRequest)(nil),        // 12: ister.admin.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),       // 13: ister.admin.v1.CreateTopicResponse
+	(*ListTopicsRequest)(nil),         // 14: ister.admin.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),        // 15: ister.admin.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),      // 16: ister.admin.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),     // 17: ister.admin.v1.DescribeTopicResponse
+	(*DeleteTopicRequest)(nil),        // 18: ister.admin.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),       // 19: ister.admin.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),         // 20: ister.admin.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),        // 21: ister.admin.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),      // 22: ister.admin.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),     // 23: ister.admin.v1.AddPartitionsResponse
+	(*MoveTopicRequest)(nil),          // 24: ister.admin.v1.MoveTopicRequest
+	(*MoveTopicResponse)(nil),         // 25: ister.admin.v1.MoveTopicResponse
+	(*SetReplicationRequest)(nil),     // 26: ister.admin.v1.SetReplicationRequest
+	(*SetReplicationResponse)(nil),    // 27: ister.admin.v1.SetReplicationResponse
+	(*DeleteRecordsRequest)(nil),      // 28: ister.admin.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),     // 29: ister.admin.v1.DeleteRecordsResponse
+	(*DeletedRecords)(nil),            // 30: ister.admin.v1.DeletedRecords
+	(*RecoverTopicRequest)(nil),       // 31: ister.admin.v1.RecoverTopicRequest
+	(*RecoverTopicResponse)(nil),      // 32: ister.admin.v1.RecoverTopicResponse
+	(*RecoveredPartition)(nil),        // 33: ister.admin.v1.RecoveredPartition
+	(*Namespace)(nil),                 // 34: ister.admin.v1.Namespace
+	(*CreateNamespaceRequest)(nil),    // 35: ister.admin.v1.CreateNamespaceRequest
+	(*CreateNamespaceResponse)(nil),   // 36: ister.admin.v1.CreateNamespaceResponse
+	(*ListNamespacesRequest)(nil),     // 37: ister.admin.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),    // 38: ister.admin.v1.ListNamespacesResponse
+	(*DeleteNamespaceRequest)(nil),    // 39: ister.admin.v1.DeleteNamespaceRequest
+	(*DeleteNamespaceResponse)(nil),   // 40: ister.admin.v1.DeleteNamespaceResponse
+	(*HoldCompactionRequest)(nil),     // 41: ister.admin.v1.HoldCompactionRequest
+	(*HoldCompactionResponse)(nil),    // 42: ister.admin.v1.HoldCompactionResponse
+	(*ReleaseCompactionRequest)(nil),  // 43: ister.admin.v1.ReleaseCompactionRequest
+	(*ReleaseCompactionResponse)(nil), // 44: ister.admin.v1.ReleaseCompactionResponse
+	nil,                               // 45: ister.admin.v1.Topic.ConfigEntry
+	nil,                               // 46: ister.admin.v1.FollowTopicRequest.ConfigEntry
+	nil,                               // 47: ister.admin.v1.CreateTopicRequest.ConfigEntry
+	nil,                               // 48: ister.admin.v1.AlterTopicRequest.ConfigEntry
+	(*timestamppb.Timestamp)(nil),     // 49: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 50: google.protobuf.Duration
+	(*wrapperspb.Int64Value)(nil),     // 51: google.protobuf.Int64Value
+	(*Plan)(nil),                      // 52: ister.admin.v1.Plan
+	(*Operation)(nil),                 // 53: ister.admin.v1.Operation
 }
 var file_admin_adminv1_topics_proto_depIdxs = []int32{
 	0,  // 0: ister.admin.v1.Topic.dispatch:type_name -> ister.admin.v1.Dispatch
-	41, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
-	45, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
+	45, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
+	49, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
 	11, // 3: ister.admin.v1.Topic.partitions:type_name -> ister.admin.v1.Partition
 	2,  // 4: ister.admin.v1.Topic.follows:type_name -> ister.admin.v1.Source
-	46, // 5: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
+	50, // 5: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
 	2,  // 6: ister.admin.v1.FollowTopicRequest.source:type_name -> ister.admin.v1.Source
-	42, // 7: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
+	46, // 7: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
 	1,  // 8: ister.admin.v1.FollowTopicResponse.topic:type_name -> ister.admin.v1.Topic
 	7,  // 9: ister.admin.v1.GetStandbyResponse.standby:type_name -> ister.admin.v1.Standby
 	2,  // 10: ister.admin.v1.Standby.source:type_name -> ister.admin.v1.Source
 	8,  // 11: ister.admin.v1.Standby.partitions:type_name -> ister.admin.v1.StandbyPartition
-	47, // 12: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
-	47, // 13: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
-	45, // 14: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
-	46, // 15: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
+	51, // 12: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
+	51, // 13: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
+	49, // 14: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
+	50, // 15: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
 	7,  // 16: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
-	47, // 17: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
-	47, // 18: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
+	51, // 17: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 18: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
 	0,  // 19: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
-	43, // 20: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
+	47, // 20: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
 	1,  // 21: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
 	1,  // 22: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
 	1,  // 23: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	44, // 24: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
+	48, // 24: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
 	1,  // 25: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
 	1,  // 26: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
-	48, // 27: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
-	49, // 28: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
-	48, // 29: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
-	49, // 30: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
-	45, // 31: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
+	52, // 27: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
+	53, // 28: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
+	52, // 29: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
+	53, // 30: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
+	49, // 31: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
 	30, // 32: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
-	47, // 33: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
-	47, // 34: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
+	51, // 33: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
+	51, // 34: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
 	33, // 35: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
-	47, // 36: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
-	47, // 37: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
-	45, // 38: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
+	51, // 36: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 37: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
+	49, // 38: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
 	34, // 39: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
 	12, // 40: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
 	14, // 41: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
@@ -3098,27 +3291,31 @@ var file_admin_adminv1_topics_proto_depIdxs = []int32{
 	3,  // 50: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
 	5,  // 51: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
 	9,  // 52: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
-	35, // 53: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
-	37, // 54: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
-	39, // 55: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
-	13, // 56: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
-	15, // 57: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
-	17, // 58: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
-	19, // 59: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
-	21, // 60: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
-	23, // 61: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
-	25, // 62: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
-	27, // 63: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
-	29, // 64: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
-	32, // 65: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
-	4,  // 66: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
-	6,  // 67: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
-	10, // 68: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
-	36, // 69: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
-	38, // 70: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
-	40, // 71: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
-	56, // [56:72] is the sub-list for method output_type
-	40, // [40:56] is the sub-list for method input_type
+	41, // 53: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
+	43, // 54: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
+	35, // 55: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
+	37, // 56: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
+	39, // 57: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
+	13, // 58: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
+	15, // 59: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
+	17, // 60: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
+	19, // 61: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
+	21, // 62: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
+	23, // 63: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
+	25, // 64: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
+	27, // 65: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
+	29, // 66: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
+	32, // 67: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
+	4,  // 68: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
+	6,  // 69: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
+	10, // 70: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
+	42, // 71: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
+	44, // 72: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
+	36, // 73: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
+	38, // 74: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
+	40, // 75: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
+	58, // [58:76] is the sub-list for method output_type
+	40, // [40:58] is the sub-list for method input_type
 	40, // [40:40] is the sub-list for extension type_name
 	40, // [40:40] is the sub-list for extension extendee
 	0,  // [0:40] is the sub-list for field type_name
@@ -3141,7 +3338,7 @@ func file_admin_adminv1_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_topics_proto_rawDesc), len(file_admin_adminv1_topics_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -53,6 +53,8 @@ type Created struct {
 	Manifest    *Manifest
 	BytesCopied int64
 	BytesReused int64
+	// Moment is when the ends of the logs were asked for. Every record that was acknowledged before is in the backup.
+	Moment time.Time
 	// Damaged are the chunks of earlier backups that were found damaged. Their records were copied again.
 	Damaged []string
 }
@@ -76,11 +78,24 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 			return Created{}, err
 		}
 	}
+	described, err := o.describe(uncached(ctx), c, topics)
+	if err != nil {
+		return Created{}, err
+	}
+	hold, err := holdCompaction(ctx, o.Admin, described)
+	if err != nil {
+		return Created{}, err
+	}
+	defer hold.release()
 	if err := o.moment(ctx, c, m, topics); err != nil {
 		return Created{}, err
 	}
-	out := Created{Manifest: m}
-	if err := o.copyAll(ctx, c, have, &out); err != nil {
+	m.Consistent = m.Consistent && !hold.isDenied
+	out := Created{Manifest: m, Moment: m.moment}
+	if err := o.copyAll(ctx, c, have, hold, &out); err != nil {
+		return out, err
+	}
+	if err := hold.checkCovers(ctx, m.Topics); err != nil {
 		return out, err
 	}
 	m.Ended = time.Now().UTC()
@@ -121,8 +136,9 @@ func (o Options) describe(ctx context.Context, c *cluster, wanted []string) ([]T
 }
 
 // copyAll copies every partition, some at a time. It fills in the chunks.
-func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chunk, out *Created) error {
-	// Compacted topics come first, before records that were written after the moment replace those of the backup.
+func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chunk, hold *compactionHold,
+	out *Created) error {
+	// Compacted topics come first, so that their compaction is held for a short time only.
 	var compacted, others []func(context.Context) error
 	t := newTally(o.Progress)
 	for _, topic := range out.Manifest.Topics {
@@ -148,7 +164,13 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 		}
 	}
 	t.now.Partitions = len(compacted) + len(others)
-	err := together(ctx, atOnce, append(compacted, others...))
+	err := together(ctx, atOnce, compacted)
+	if err == nil {
+		err = hold.renew(ctx)
+	}
+	if hold.release(); err == nil {
+		err = together(ctx, atOnce, others)
+	}
 	out.BytesCopied = t.now.Bytes
 	slices.Sort(out.Damaged)
 	return err

@@ -5,8 +5,8 @@
 // that the brokers run on, and a backup goes into a cluster of any size.
 //
 // What holds:
-//   - Every record that was acknowledged before a backup began is in it, unless retention or
-//     compaction removed it meanwhile.
+//   - Every record that was acknowledged before a backup began is in it, unless retention removed it
+//     meanwhile, or compaction did for a later record of its key that is in the backup too.
 //   - A transaction is in it with all of its records and group offsets, or with none. Commits are
 //     held while the ends of the logs are looked up, and only markers before those ends count.
 //   - A backup is there as a whole or not at all: its manifest is written last.
@@ -29,6 +29,7 @@
 //	batch.go      record batches: their headers, and what of them is kept
 //	create.go     Create: what to copy, and the manifest
 //	moment.go     the point in time that a backup shows
+//	compaction.go keeping compaction away while topics are copied
 //	groups.go     the positions of consumer groups and share groups
 //	copy.go       reading one partition
 //	refusals.go   errors with a code and what to do

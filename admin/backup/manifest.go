@@ -31,14 +31,16 @@ type Manifest struct {
 	Cluster string    `json:"cluster"`
 	Began   time.Time `json:"began"`
 	Ended   time.Time `json:"ended"`
-	// Consistent reports that each transaction is in the backup as a whole or not at all. It is false when the maker
-	// of the backup was not allowed to hold commits.
+	// Consistent reports that each transaction is in the backup as a whole or not at all, and that compacted topics
+	// lack no key. It is false when the maker of the backup was not allowed to hold commits and compaction.
 	Consistent bool `json:"consistent"`
 
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
 	Access *Access `json:"access,omitempty"`
+
+	moment time.Time // becomes Created.Moment; it is known only while the backup is made
 }
 
 // Topic is one topic with its settings.

@@ -72,6 +72,7 @@ func (o Options) lookUp(ctx context.Context, c *cluster, m *Manifest, topics []s
 	if m.Groups, err = c.groups(ctx, m.Topics); err != nil {
 		return err
 	}
+	m.moment = time.Now()
 	return c.bounds(ctx, m.Topics)
 }
 

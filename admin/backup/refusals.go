@@ -15,6 +15,7 @@ const (
 	ReasonAmbiguous = "BACKUP_AMBIGUOUS"
 	ReasonDiffers   = "BACKUP_DIFFERS"
 	ReasonNoMoment  = "BACKUP_NO_MOMENT"
+	ReasonCompacted = "BACKUP_COMPACTED"
 )
 
 func invalid(what, got, expected string) error {
@@ -60,6 +61,14 @@ func noMoment(last error) error {
 		Kind: adminv1.Refusal_UNAVAILABLE, Reason: ReasonNoMoment,
 		Message: fmt.Sprintf("found no moment between commits in %d attempts: %v", momentAttempts, last),
 		Advice:  "see `ister admin cluster health`, and try again when every partition has a leader",
+	}
+}
+
+func compactedMeanwhile(cause string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_UNAVAILABLE, Reason: ReasonCompacted,
+		Message: "no backup was made, since it might lack keys: " + cause,
+		Advice:  "run the command again",
 	}
 }
 

@@ -73,6 +73,12 @@ const (
 	// TopicsServicePromoteTopicProcedure is the fully-qualified name of the TopicsService's
 	// PromoteTopic RPC.
 	TopicsServicePromoteTopicProcedure = "/ister.admin.v1.TopicsService/PromoteTopic"
+	// TopicsServiceHoldCompactionProcedure is the fully-qualified name of the TopicsService's
+	// HoldCompaction RPC.
+	TopicsServiceHoldCompactionProcedure = "/ister.admin.v1.TopicsService/HoldCompaction"
+	// TopicsServiceReleaseCompactionProcedure is the fully-qualified name of the TopicsService's
+	// ReleaseCompaction RPC.
+	TopicsServiceReleaseCompactionProcedure = "/ister.admin.v1.TopicsService/ReleaseCompaction"
 	// NamespacesServiceCreateNamespaceProcedure is the fully-qualified name of the NamespacesService's
 	// CreateNamespace RPC.
 	NamespacesServiceCreateNamespaceProcedure = "/ister.admin.v1.NamespacesService/CreateNamespace"
@@ -114,6 +120,11 @@ type TopicsServiceClient interface {
 	// PromoteTopic has a standby follow its source no longer, and take records of
 	// clients. It is refused while the source answers.
 	PromoteTopic(context.Context, *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error)
+	// HoldCompaction begins or renews a hold for five minutes. While it lasts, no record that was written after its
+	// beginning causes an older one to be compacted away. A backup copies compacted topics under a hold.
+	HoldCompaction(context.Context, *adminv1.HoldCompactionRequest) (*adminv1.HoldCompactionResponse, error)
+	// ReleaseCompaction ends a hold, if it is still there.
+	ReleaseCompaction(context.Context, *adminv1.ReleaseCompactionRequest) (*adminv1.ReleaseCompactionResponse, error)
 }
 
 // NewTopicsServiceClient constructs a client for the ister.admin.v1.TopicsService service. By
@@ -208,24 +219,38 @@ func NewTopicsServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(topicsServiceMethods.ByName("PromoteTopic")),
 			connect.WithClientOptions(opts...),
 		),
+		holdCompaction: connect.NewClient[adminv1.HoldCompactionRequest, adminv1.HoldCompactionResponse](
+			httpClient,
+			baseURL+TopicsServiceHoldCompactionProcedure,
+			connect.WithSchema(topicsServiceMethods.ByName("HoldCompaction")),
+			connect.WithClientOptions(opts...),
+		),
+		releaseCompaction: connect.NewClient[adminv1.ReleaseCompactionRequest, adminv1.ReleaseCompactionResponse](
+			httpClient,
+			baseURL+TopicsServiceReleaseCompactionProcedure,
+			connect.WithSchema(topicsServiceMethods.ByName("ReleaseCompaction")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // topicsServiceClient implements TopicsServiceClient.
 type topicsServiceClient struct {
-	createTopic    *connect.Client[adminv1.CreateTopicRequest, adminv1.CreateTopicResponse]
-	listTopics     *connect.Client[adminv1.ListTopicsRequest, adminv1.ListTopicsResponse]
-	describeTopic  *connect.Client[adminv1.DescribeTopicRequest, adminv1.DescribeTopicResponse]
-	deleteTopic    *connect.Client[adminv1.DeleteTopicRequest, adminv1.DeleteTopicResponse]
-	alterTopic     *connect.Client[adminv1.AlterTopicRequest, adminv1.AlterTopicResponse]
-	addPartitions  *connect.Client[adminv1.AddPartitionsRequest, adminv1.AddPartitionsResponse]
-	moveTopic      *connect.Client[adminv1.MoveTopicRequest, adminv1.MoveTopicResponse]
-	setReplication *connect.Client[adminv1.SetReplicationRequest, adminv1.SetReplicationResponse]
-	deleteRecords  *connect.Client[adminv1.DeleteRecordsRequest, adminv1.DeleteRecordsResponse]
-	recoverTopic   *connect.Client[adminv1.RecoverTopicRequest, adminv1.RecoverTopicResponse]
-	followTopic    *connect.Client[adminv1.FollowTopicRequest, adminv1.FollowTopicResponse]
-	getStandby     *connect.Client[adminv1.GetStandbyRequest, adminv1.GetStandbyResponse]
-	promoteTopic   *connect.Client[adminv1.PromoteTopicRequest, adminv1.PromoteTopicResponse]
+	createTopic       *connect.Client[adminv1.CreateTopicRequest, adminv1.CreateTopicResponse]
+	listTopics        *connect.Client[adminv1.ListTopicsRequest, adminv1.ListTopicsResponse]
+	describeTopic     *connect.Client[adminv1.DescribeTopicRequest, adminv1.DescribeTopicResponse]
+	deleteTopic       *connect.Client[adminv1.DeleteTopicRequest, adminv1.DeleteTopicResponse]
+	alterTopic        *connect.Client[adminv1.AlterTopicRequest, adminv1.AlterTopicResponse]
+	addPartitions     *connect.Client[adminv1.AddPartitionsRequest, adminv1.AddPartitionsResponse]
+	moveTopic         *connect.Client[adminv1.MoveTopicRequest, adminv1.MoveTopicResponse]
+	setReplication    *connect.Client[adminv1.SetReplicationRequest, adminv1.SetReplicationResponse]
+	deleteRecords     *connect.Client[adminv1.DeleteRecordsRequest, adminv1.DeleteRecordsResponse]
+	recoverTopic      *connect.Client[adminv1.RecoverTopicRequest, adminv1.RecoverTopicResponse]
+	followTopic       *connect.Client[adminv1.FollowTopicRequest, adminv1.FollowTopicResponse]
+	getStandby        *connect.Client[adminv1.GetStandbyRequest, adminv1.GetStandbyResponse]
+	promoteTopic      *connect.Client[adminv1.PromoteTopicRequest, adminv1.PromoteTopicResponse]
+	holdCompaction    *connect.Client[adminv1.HoldCompactionRequest, adminv1.HoldCompactionResponse]
+	releaseCompaction *connect.Client[adminv1.ReleaseCompactionRequest, adminv1.ReleaseCompactionResponse]
 }
 
 // CreateTopic calls ister.admin.v1.TopicsService.CreateTopic.
@@ -345,6 +370,24 @@ func (c *topicsServiceClient) PromoteTopic(ctx context.Context, req *adminv1.Pro
 	return nil, err
 }
 
+// HoldCompaction calls ister.admin.v1.TopicsService.HoldCompaction.
+func (c *topicsServiceClient) HoldCompaction(ctx context.Context, req *adminv1.HoldCompactionRequest) (*adminv1.HoldCompactionResponse, error) {
+	response, err := c.holdCompaction.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ReleaseCompaction calls ister.admin.v1.TopicsService.ReleaseCompaction.
+func (c *topicsServiceClient) ReleaseCompaction(ctx context.Context, req *adminv1.ReleaseCompactionRequest) (*adminv1.ReleaseCompactionResponse, error) {
+	response, err := c.releaseCompaction.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // TopicsServiceHandler is an implementation of the ister.admin.v1.TopicsService service.
 type TopicsServiceHandler interface {
 	CreateTopic(context.Context, *adminv1.CreateTopicRequest) (*adminv1.CreateTopicResponse, error)
@@ -375,6 +418,11 @@ type TopicsServiceHandler interface {
 	// PromoteTopic has a standby follow its source no longer, and take records of
 	// clients. It is refused while the source answers.
 	PromoteTopic(context.Context, *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error)
+	// HoldCompaction begins or renews a hold for five minutes. While it lasts, no record that was written after its
+	// beginning causes an older one to be compacted away. A backup copies compacted topics under a hold.
+	HoldCompaction(context.Context, *adminv1.HoldCompactionRequest) (*adminv1.HoldCompactionResponse, error)
+	// ReleaseCompaction ends a hold, if it is still there.
+	ReleaseCompaction(context.Context, *adminv1.ReleaseCompactionRequest) (*adminv1.ReleaseCompactionResponse, error)
 }
 
 // NewTopicsServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -465,6 +513,18 @@ func NewTopicsServiceHandler(svc TopicsServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(topicsServiceMethods.ByName("PromoteTopic")),
 		connect.WithHandlerOptions(opts...),
 	)
+	topicsServiceHoldCompactionHandler := connect.NewUnaryHandlerSimple(
+		TopicsServiceHoldCompactionProcedure,
+		svc.HoldCompaction,
+		connect.WithSchema(topicsServiceMethods.ByName("HoldCompaction")),
+		connect.WithHandlerOptions(opts...),
+	)
+	topicsServiceReleaseCompactionHandler := connect.NewUnaryHandlerSimple(
+		TopicsServiceReleaseCompactionProcedure,
+		svc.ReleaseCompaction,
+		connect.WithSchema(topicsServiceMethods.ByName("ReleaseCompaction")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/ister.admin.v1.TopicsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case TopicsServiceCreateTopicProcedure:
@@ -493,6 +553,10 @@ func NewTopicsServiceHandler(svc TopicsServiceHandler, opts ...connect.HandlerOp
 			topicsServiceGetStandbyHandler.ServeHTTP(w, r)
 		case TopicsServicePromoteTopicProcedure:
 			topicsServicePromoteTopicHandler.ServeHTTP(w, r)
+		case TopicsServiceHoldCompactionProcedure:
+			topicsServiceHoldCompactionHandler.ServeHTTP(w, r)
+		case TopicsServiceReleaseCompactionProcedure:
+			topicsServiceReleaseCompactionHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -552,6 +616,14 @@ func (UnimplementedTopicsServiceHandler) GetStandby(context.Context, *adminv1.Ge
 
 func (UnimplementedTopicsServiceHandler) PromoteTopic(context.Context, *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TopicsService.PromoteTopic is not implemented"))
+}
+
+func (UnimplementedTopicsServiceHandler) HoldCompaction(context.Context, *adminv1.HoldCompactionRequest) (*adminv1.HoldCompactionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TopicsService.HoldCompaction is not implemented"))
+}
+
+func (UnimplementedTopicsServiceHandler) ReleaseCompaction(context.Context, *adminv1.ReleaseCompactionRequest) (*adminv1.ReleaseCompactionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("ister.admin.v1.TopicsService.ReleaseCompaction is not implemented"))
 }
 
 // NamespacesServiceClient is a client for the ister.admin.v1.NamespacesService service.

@@ -46,6 +46,7 @@
 //	topics.go         TopicsService and NamespacesService
 //	recover.go        RecoverCluster
 //	strangers.go      callers on other machines, while authorization is off
+//	compaction.go     HoldCompaction, ReleaseCompaction
 //	standby.go        FollowTopic, GetStandby, PromoteTopic
 //	topics_change.go  SetReplication, DeleteRecords, RecoverTopic
 //	groups.go         GroupsService, which needs no controller

@@ -153,6 +153,9 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceSetReplicationProcedure: on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceRecoverTopicProcedure:   on(access.Alter, access.PlacementPart),
 
+	adminv1connect.TopicsServiceHoldCompactionProcedure:    on(access.Alter, access.PlacementPart),
+	adminv1connect.TopicsServiceReleaseCompactionProcedure: on(access.Alter, access.PlacementPart),
+
 	adminv1connect.NamespacesServiceListNamespacesProcedure:  on(access.Describe, access.PlacementPart),
 	adminv1connect.NamespacesServiceCreateNamespaceProcedure: on(access.Create, access.ClusterResource),
 	adminv1connect.NamespacesServiceDeleteNamespaceProcedure: on(access.Create, access.ClusterResource),

@@ -359,6 +359,7 @@ func repeatable(cmd metadata.Command) bool {
 	switch cmd.(type) {
 	case *metadata.AddNode, *metadata.RegisterNode, *metadata.ReportLevels, *metadata.RaiseLevel, *metadata.SetSecurity, *metadata.ReportKey,
 		*metadata.SetVoters, *metadata.ThrottleMoves, *metadata.SetBalancing,
+		*metadata.HoldCompaction, *metadata.ReleaseCompaction, *metadata.BeginCompaction, // A spare hold expires.
 		*metadata.Decommission, *metadata.Serve, *metadata.PursueGoal, *metadata.FenceNode, *metadata.UnfenceNode, *metadata.SetNodeState,
 		*metadata.RemoveNode, *metadata.ElectLeaders, *metadata.AllocateProducers, *metadata.StartOperation,
 		*metadata.AlterTopic, *metadata.CancelOperation, *metadata.ReplicaRetired, *metadata.ReportCopies, *metadata.FinishOperation, *metadata.Propagate:

@@ -110,6 +110,8 @@ func (d *draft) apply(r Record) {
 		im.MoveThrottle = r.Throttle
 	case *BalancingChanged:
 		im.Balancing = r.Balancing
+	case *CompactionHeld:
+		im.CompactionHolds = r.Holds
 	case *JoinTokenChanged:
 		own(&d.tokens, &im.JoinTokens)[r.Token.ID] = r.Token
 	case *JoinTokenRemoved:

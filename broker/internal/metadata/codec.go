@@ -109,6 +109,7 @@ var records = newRegistry("record", map[string]any{
 	"access_switched": &AccessSwitched{}, "rules_changed": &RulesChanged{}, "user_changed": &UserChanged{}, "user_removed": &UserRemoved{},
 	"token_changed": &TokenChanged{}, "token_removed": &TokenRemoved{}, "quota_changed": &QuotaChanged{},
 	"move_changed": &MoveChanged{}, "moves_planned": &MovesPlanned{}, "operation_forgotten": &OperationForgotten{},
+	"compaction_held": &CompactionHeld{},
 })
 
 var commands = newRegistry("command", map[string]any{
@@ -126,12 +127,14 @@ var commands = newRegistry("command", map[string]any{
 	"report_copies": &ReportCopies{},
 	"switch_access": &SwitchAccess{}, "change_rules": &ChangeRules{}, "change_user": &ChangeUser{}, "remove_user": &RemoveUser{},
 	"create_token": &CreateToken{}, "revoke_token": &RevokeToken{}, "change_quotas": &ChangeQuotas{},
+	"hold_compaction": &HoldCompaction{}, "release_compaction": &ReleaseCompaction{},
+	"begin_compaction": &BeginCompaction{},
 })
 
 var results = newRegistry("result", map[string]any{
 	"node": &NodeResult{}, "level": &LevelResult{}, "remove": &RemoveResult{}, "topic": &TopicResult{}, "group": &GroupResult{}, "operation": &OperationResult{},
 	"alter_isr": &AlterISRResult{}, "elect": &ElectResult{}, "producers": &ProducersResult{},
-	"report": &ReportResult{}, "reassign": &ReassignResult{},
+	"report": &ReportResult{}, "reassign": &ReassignResult{}, "hold": &HoldResult{},
 })
 
 // EncodeCommand gives the command's bytes for another node.

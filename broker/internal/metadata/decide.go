@@ -94,6 +94,12 @@ func decide(im *Image, cmd Command, env Env) (Decision, error) {
 		return decidePromote(im, c)
 	case *AlterTopic:
 		return decideAlterTopic(im, c)
+	case *HoldCompaction:
+		return decideHoldCompaction(im, c, env)
+	case *ReleaseCompaction:
+		return decideReleaseCompaction(im, c)
+	case *BeginCompaction:
+		return decideBeginCompaction(im, c, env)
 	case *ConfigureGroup:
 		return decideConfigureGroup(im, c)
 	case *AddPartitions:

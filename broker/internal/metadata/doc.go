@@ -18,6 +18,6 @@
 // columns.go (bytes), level.go (what the members of a cluster may write for each other),
 // propagate.go (changes that concern very many partitions), throttle.go (how fast moves may copy), balancing.go (when nodes are evened out), security.go (how members and clients connect), standby.go (topics that follow others),
 // propagate.go (changes that concern very many partitions), recover.go (a cluster
-// that lost its quorum for ever),
+// that lost its quorum for ever), compaction.go (backups keep compaction away),
 // plant_*.go (planted bugs for testing the simulator).
 package metadata

@@ -46,6 +46,8 @@ type Image struct {
 	MoveThrottle MoveThrottle `json:"move_throttle,omitzero"`
 	// Balancing is when the controller evens out the nodes by itself.
 	Balancing Balancing `json:"balancing,omitzero"`
+	// CompactionHolds are those of backups that run, or that died a short time ago.
+	CompactionHolds []CompactionHold `json:"compaction_holds,omitempty"`
 	// JoinTokens are good until they expire or are used up; expired ones are dropped when the
 	// next is made.
 	JoinTokens map[string]*JoinToken `json:"join_tokens,omitempty"`

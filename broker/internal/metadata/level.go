@@ -33,6 +33,7 @@ var recordLevels = map[string]Level{
 	"group_configured": Level2,
 	"topic_resized":    Level2,
 	"topic_promoted":   Level2,
+	"compaction_held":  Level2,
 
 	"join_token_changed": Level2,
 	"join_token_removed": Level2,

@@ -43,6 +43,9 @@ func (im *Image) Recover(r Recovery) (*Image, error) {
 	if im.Voters == 0 {
 		apply(&VotersWanted{Count: VotersKept(1)}) // nobody has to promote the other survivors by hand
 	}
+	if len(im.CompactionHolds) > 0 {
+		apply(&CompactionHeld{}) // The record that ended a hold may be among the lost ones.
+	}
 	for _, id := range r.Lost {
 		n := im.Nodes[id]
 		if n == nil {

@@ -27,6 +27,9 @@ type Compaction struct {
 	// Spend is told of bytes that are about to be read or written, and waits until there is room for them.
 	// Its error ends the compaction.
 	Spend func(bytes int) error
+	// Permit, if set, is called once it is fixed which records and tombstones the compaction goes by, and before any
+	// is removed. Its error ends the compaction.
+	Permit func() error
 	// Own runs a change as the log's owner.
 	Own func(change func() error) error
 }
@@ -156,6 +159,11 @@ func (l *Log) Compact(opts Compaction) (Compacted, error) {
 	if len(c.segments) == 0 || c.segments[len(c.segments)-1].next <= c.clean.To {
 		c.report.To = c.clean.To
 		return c.report, nil
+	}
+	if opts.Permit != nil {
+		if err := opts.Permit(); err != nil {
+			return c.report, err
+		}
 	}
 	if err := c.learnAborted(); err != nil {
 		return c.report, c.explain(err)

@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// renewPause is the time between two renewals of a hold, and bounds each. A hold lasts for five minutes.
+const renewPause = 30 * time.Second
+
+// compactionHold keeps compaction away from topics, so that a record which is written after the backup's moment does
+// not remove the value that its key had then. It has to begin before the moment.
+type compactionHold struct {
+	admin    *client.Client
+	topics   []string // are the ids of the compacted topics.
+	id       string   // is empty if nothing is held.
+	isDenied bool     // reports that the caller may not hold compaction.
+	release  func()   // ends the hold. It may be called again.
+}
+
+// holdCompaction holds the compacted ones of the topics, and renews the hold until it is released.
+func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic) (*compactionHold, error) {
+	h := &compactionHold{admin: admin, release: func() {}}
+	for _, t := range topics {
+		if t.isCompacted() {
+			h.topics = append(h.topics, t.ID)
+		}
+	}
+	if len(h.topics) == 0 {
+		return h, nil
+	}
+	held, err := admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
+	if h.isDenied = client.IsReason(err, "NOT_AUTHORIZED"); h.isDenied {
+		return h, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("hold compaction: %w", err)
+	}
+	h.id = held.GetHoldId()
+	ctx, stop := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for pause(ctx, renewPause) {
+			_ = h.renew(ctx) // The renewal after the copy finds out whether a failure here did harm.
+		}
+	})
+	h.release = sync.OnceFunc(func() {
+		stop()
+		renewing.Wait()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWait)
+		defer cancel()
+		// If this fails, the hold expires.
+		_, _ = admin.Topics.ReleaseCompaction(ctx, &adminv1.ReleaseCompactionRequest{HoldId: h.id})
+	})
+	return h, nil
+}
+
+// renew succeeds only if the hold has lasted without a break.
+func (h *compactionHold) renew(ctx context.Context) error {
+	if h.id == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, renewPause)
+	defer cancel()
+	var held *adminv1.HoldCompactionResponse
+	err := retry(ctx, func(ctx context.Context) (err error) {
+		held, err = h.admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{HoldId: h.id})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("renew the hold on compaction: %w", err)
+	}
+	if held.GetHoldId() == "" {
+		return compactedMeanwhile("the hold on compaction expired, because it was not renewed for five minutes")
+	}
+	return nil
+}
+
+// checkCovers refuses a backup with records of a topic that became a compacted one after the hold began.
+func (h *compactionHold) checkCovers(ctx context.Context, copied []Topic) error {
+	listed, err := h.admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	if err != nil {
+		return err
+	}
+	isCompactedNow := map[string]bool{}
+	for _, t := range listed.GetTopics() {
+		isCompactedNow[t.GetTopicId()] = Topic{Config: t.GetConfig()}.isCompacted()
+	}
+	for _, t := range copied {
+		isHeld := t.isCompacted() && slices.Contains(h.topics, t.ID)
+		if (t.isCompacted() || isCompactedNow[t.ID]) && !isHeld && t.offsets() > 0 {
+			return compactedMeanwhile(fmt.Sprintf("%s became a compacted topic after the backup began", t.Name))
+		}
+	}
+	return nil
+}

@@ -100,6 +100,15 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 	})
 }
 
+// warnIfNotConsistent writes to the standard error, so that people see it also where a program reads the result.
+func (c *call) warnIfNotConsistent(m *backup.Manifest) {
+	if !m.Consistent {
+		fmt.Fprintf(c.stderr, "Warning: Backup %s may have parts of transactions and lack keys of compacted topics. "+
+			"Its maker was not allowed to hold commits and compaction: give that user the role operator. "+
+			"[BACKUP_NOT_CONSISTENT]\n", m.ID)
+	}
+}
+
 // created is the result as JSON.
 type created struct {
 	Backup      string   `json:"backup"`
@@ -113,30 +122,31 @@ type created struct {
 }
 
 func (c *call) createBackup(o backupOptions) error {
-	return c.backup(o, func(with backup.Options) error {
-		made, err := backup.Create(c.context, with, o.topics)
-		if err != nil {
-			return err
+	var made backup.Created
+	err := c.backup(o, func(with backup.Options) (err error) {
+		made, err = backup.Create(c.context, with, o.topics)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m := made.Manifest
+	c.warnIfNotConsistent(m)
+	r := created{
+		Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
+		Consistent: m.Consistent, Access: m.Access != nil,
+		BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged,
+	}
+	return c.printPlain(r, func(w io.Writer) {
+		fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup,
+			plural(r.Topics, "topic", "topics"),
+			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
+		if !r.Access && len(o.topics) == 0 {
+			fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
 		}
-		m := made.Manifest
-		r := created{
-			Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
-			Consistent: m.Consistent, Access: m.Access != nil,
-			BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged,
+		for _, chunk := range r.Damaged {
+			fmt.Fprintf(w, "%s was damaged, and its records were copied again. Verify older backups.\n", chunk)
 		}
-		return c.printPlain(r, func(w io.Writer) {
-			fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup, plural(r.Topics, "topic", "topics"),
-				plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
-			if !r.Access && len(o.topics) == 0 {
-				fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
-			}
-			if !r.Consistent {
-				fmt.Fprintln(w, "Transactions may be in it in part: you may not hold commits. The role operator may.")
-			}
-			for _, chunk := range r.Damaged {
-				fmt.Fprintf(w, "%s was damaged, and its records were copied again. Verify older backups.\n", chunk)
-			}
-		})
 	})
 }
 
@@ -212,12 +222,13 @@ func (c *call) createAndPrune(o backupOptions, keep int) error {
 
 // listed is one backup as JSON.
 type listed struct {
-	Backup  string    `json:"backup"`
-	Cluster string    `json:"cluster"`
-	Began   time.Time `json:"began"`
-	Topics  int       `json:"topics"`
-	Groups  int       `json:"groups"`
-	Records int64     `json:"offsets"`
+	Backup     string    `json:"backup"`
+	Cluster    string    `json:"cluster"`
+	Began      time.Time `json:"began"`
+	Topics     int       `json:"topics"`
+	Groups     int       `json:"groups"`
+	Records    int64     `json:"offsets"`
+	Consistent bool      `json:"consistent"`
 }
 
 func (a *app) backupListCommand() *cobra.Command {
@@ -240,14 +251,14 @@ func (a *app) backupListCommand() *cobra.Command {
 					return err
 				}
 				one := listed{Backup: id, Cluster: m.Cluster, Began: m.Began, Topics: len(m.Topics), Groups: len(m.Groups)}
-				one.Records = m.Offsets()
+				one.Records, one.Consistent = m.Offsets(), m.Consistent
 				out = append(out, one)
 			}
 			return c.printPlain(out, func(w io.Writer) {
-				t := newTable("BACKUP", "CLUSTER", "BEGAN", "TOPICS", "GROUPS", "OFFSETS")
+				t := newTable("BACKUP", "CLUSTER", "BEGAN", "TOPICS", "GROUPS", "OFFSETS", "CONSISTENT")
 				for _, b := range out {
 					t.row(b.Backup, b.Cluster, b.Began.Format(time.RFC3339),
-						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records))
+						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records), yesNo(b.Consistent))
 				}
 				t.print(w)
 			})
@@ -274,6 +285,7 @@ Exit status 4: something is damaged or missing, and it says what.`,
 				if err != nil {
 					return err
 				}
+				c.warnIfNotConsistent(m)
 				r, err := backup.Verify(c.context, with, m)
 				if err != nil {
 					return err
@@ -325,6 +337,7 @@ Users that the cluster has are left alone, and authorization stays on or off.`,
 				if err != nil {
 					return err
 				}
+				c.warnIfNotConsistent(m)
 				r, err := backup.Restore(c.context, with, m, what)
 				if err != nil {
 					return err

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ister-mq/ister/admin/cli"
+)
+
+func TestBackupWithoutTheOperatorRoleWarnsWhereverItIsUsed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("ISTER_CONTEXT_FILE", filepath.Join(t.TempDir(), "contexts.yaml"))
+	c := newCrew(t, 1)
+	run := func(line string) (stdout, stderr string) {
+		t.Helper()
+		var out, errOut bytes.Buffer
+		if status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), &out, &errOut); status != 0 {
+			t.Fatalf("%s: status %d: %s", line, status, &errOut)
+		}
+		return out.String(), errOut.String()
+	}
+	run("admin topics create orders")
+	run("admin topics create table --config cleanup.policy=compact")
+	run("admin context add lab --admin-addr " + c.brokers[0].admin)
+	t.Setenv("ISTER_ADMIN_ENDPOINT", "")
+	login := func(user string) { run("admin login " + user + " --password-file " + user) }
+	for _, who := range []string{"anna --role admin", "rita --role reader", "otto --role reader --role operator"} {
+		password, _ := run("admin users create " + who)
+		if err := os.WriteFile(strings.Fields(who)[0], []byte(password), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		login("anna")
+	}
+	run("admin access enable")
+	for _, step := range []struct {
+		user, command, want string
+		warns               bool
+	}{
+		{"rita", "create place --topic orders", "1 topic", true},
+		{"rita", "create place -o json", `"consistent": false`, true},
+		{"rita", "list place -o json", `"consistent": false`, false},
+		{"rita", "verify place", "2 partitions", true},
+		{"anna", "restore place --topic orders --as old --dry-run", "Dry run", true},
+		{"otto", "create place -o json", `"consistent": true`, false},
+		{"otto", "verify place", "2 partitions", false},
+	} {
+		login(step.user)
+		stdout, stderr := run("admin backup " + step.command)
+		if !strings.Contains(stdout, step.want) || strings.Contains(stderr, "[BACKUP_NOT_CONSISTENT]") != step.warns {
+			t.Errorf("%+v: got %s%s", step, stdout, stderr)
+		}
+	}
+}

@@ -4,9 +4,9 @@ apiVersion: scenario/v1
 id: backup-restore
 title: Lose the whole cluster, and bring everything back
 description: >-
-  Three brokers with reliable topics under steady load. A backup is made while records flow, and another one that copies only
-  what is new. Then every broker dies and every disk is lost. Four new brokers get the topics back: each acknowledged record at
-  the offset that it had, and the consumer group where it was.
+  Three brokers with reliable topics under steady load. Two backups are made while records flow; the second copies only
+  what is new. Then every broker dies and every disk is lost. Four new brokers get the topics back: each record that was
+  acknowledged before the second backup's moment at the offset that it had, and the consumer group where it was.
 risk: destructive
 setups: [process]
 deadline: 4m
@@ -27,7 +27,7 @@ setup:
   - id: load
     title: Start the load on all topics
     use: load.start
-    with: {id: steady, topics: "${topics.kafka_names}", rate: "${params.rate}"}
+    with: {id: steady, topics: "${topics.kafka_names}", rate: "${params.rate}", consume: false}
   - {id: warm, title: Write records, use: load.wait, with: {load: "${load.id}", acked: "${params.topics * params.rate * 2}"}}
 
 aspects:
@@ -37,9 +37,15 @@ aspects:
       - {id: first, title: Make the first backup, use: backup.create, otherwise: "`ister admin backup verify` names what is damaged"}
       - {id: during, title: Look at the load meanwhile, use: load.during, with: {load: "${load.id}", step: first}}
       - {id: more, title: Write more records, use: load.wait, with: {load: "${load.id}", more: "${params.topics * params.rate}"}}
-      - {id: stopped, title: Stop the load, use: load.stop, with: {load: "${load.id}"}}
       - {id: before, title: Put a consumer group in the middle of each partition, use: groups.position, with: {group: readers, topics: "${topics.kafka_names}", commit: true}}
       - {id: second, title: Make the second backup, use: backup.create}
+      - id: later
+        title: Write records that no backup has
+        use: load.wait
+        with: {load: "${load.id}", more: "${params.topics * params.rate}"}
+      - {id: stopped, title: Stop the load, use: load.stop, with: {load: "${load.id}"}}
+    guards:
+      - {id: loaded, title: records were acknowledged during the second backup, metric: second.acked, op: ">", value: 0}
     criteria:
       - {id: whole, title: faults of the backups when they are read back, metric: first.faults + second.faults, op: "==", value: 0, detail: "${first.fault}${second.fault}"}
       - {id: topics, title: topics in the backup, metric: second.topics, op: "==", value: "${params.topics}"}
@@ -56,12 +62,16 @@ aspects:
       - {id: restored, title: Bring the backup back, use: backup.restore, otherwise: "run `ister admin backup restore` again: it goes on where it stopped"}
       - {id: status, title: Wait for full replication, use: cluster.status, until: {path: under_replicated, op: "==", value: 0, within: 30s}}
       - {id: after, title: Look where the consumer group is, use: groups.position, with: {group: readers, topics: "${topics.kafka_names}"}}
-      - {id: verify, title: Read everything and judge the history, use: load.verify, with: {load: "${load.id}"}, otherwise: "keep the run's directory: a loss is a fault of the backup"}
+      - id: verify
+        title: Read everything and judge the history
+        use: load.verify
+        with: {load: "${load.id}", restored_to_ns: "${second.moment_ns}"}
+        otherwise: "keep the run's directory: a loss is a fault of the backup"
     guards:
-      - {id: records, title: records were acknowledged before the loss, metric: verify.acked, op: ">=", value: "${params.topics * params.rate * 3}"}
+      - {id: records, title: records were acknowledged before the backup, metric: verify.acked, op: ">=", value: "${params.topics * params.rate * 3}"}
     criteria:
       - {id: brokers, title: brokers of the new cluster, metric: status.active_count, op: "==", value: 4}
-      - {id: lost, title: acknowledged records lost, metric: verify.acked_missing, op: "==", value: 0, detail: "${verify.acked} acknowledged, ${verify.offsets}; restored in ${restored.took_ms} ms"}
+      - {id: lost, title: records from before the backup's moment lost, metric: verify.acked_missing, op: "==", value: 0, detail: "${verify.acked} acknowledged, ${verify.offsets}; restored in ${restored.took_ms} ms"}
       - {id: all, title: violations of any kind, metric: verify.violations, op: "==", value: 0, detail: "${verify.first_violation}"}
       - {id: groups, title: consumer groups that came back, metric: restored.groups, op: "==", value: 1}
       - {id: position, title: how far the group moved, metric: after.sum - before.sum, op: "==", value: 0, detail: "${after.partitions} partitions"}

@@ -122,6 +122,9 @@ type Read struct {
 	// Committed: aborted records and the markers of transactions were left out, so that
 	// offsets have gaps.
 	Committed bool `json:"committed,omitempty"`
+	// RestoredTo is the moment of the backup that the topics came back from, or 0. What was acknowledged or seen after
+	// it may be missing, but only at the end of a log.
+	RestoredTo int64 `json:"restored_to,omitempty"`
 }
 
 // Mark is the extent of a read on one partition: [From, HighWatermark).

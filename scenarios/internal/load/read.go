@@ -132,8 +132,14 @@ func (f *follower) close() {
 // following reader must then have been given everything, for which it is waited
 // until ctx ends. The id of the read is returned.
 func (l *Load) Read(ctx context.Context, bootstrap Bootstrap) (string, error) {
+	return l.ReadRestored(ctx, bootstrap, 0)
+}
+
+// ReadRestored is Read for topics that came back from a backup with that moment; see history.Read.RestoredTo.
+func (l *Load) ReadRestored(ctx context.Context, bootstrap Bootstrap, moment int64) (string, error) {
 	l.reads++
 	read := history.Read{ID: fmt.Sprintf("%s-read-%d", l.config.ID, l.reads), Load: l.config.ID, Begin: l.recorder.Now()}
+	read.RestoredTo = moment
 	client, err := kgo.NewClient(clientOptions(bootstrap)...)
 	if err != nil {
 		return "", fmt.Errorf("make a reader: %w", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -31,6 +32,8 @@ type backupOutputs struct {
 	Copied     int64   `json:"bytes_copied" doc:"bytes that were copied"`
 	Reused     int64   `json:"bytes_reused" doc:"bytes that an earlier backup had copied"`
 	Consistent bool    `json:"consistent" doc:"each transaction is in it as a whole or not at all"`
+	MomentNS   int64   `json:"moment_ns" doc:"time of the history before which every acknowledged record is in it"`
+	Acked      int64   `json:"acked" doc:"records of all loads that were acknowledged while it was made"`
 	Faults     int64   `json:"faults" doc:"partitions that are not whole when it is read back"`
 	Fault      string  `json:"fault" doc:"what is wrong with the first of them"`
 	TookMS     float64 `json:"took_ms" doc:"until it was there, without reading it back"`
@@ -115,15 +118,21 @@ func (e *Env) backups(do func(backup.Options) error) error {
 
 func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err error) {
 	err = env.backups(func(with backup.Options) error {
-		start := time.Now()
+		began, start := env.Recorder.Now(), time.Now()
 		made, err := backup.Create(ctx, with, nil)
 		if err != nil {
 			return err
 		}
-		m := made.Manifest
+		m, ended := made.Manifest, env.Recorder.Now()
 		out = backupOutputs{
 			Backup: m.ID, Topics: int64(len(m.Topics)), Groups: int64(len(m.Groups)),
 			Copied: made.BytesCopied, Reused: made.BytesReused, Consistent: m.Consistent, TookMS: since(start),
+			MomentNS: began + int64(made.Moment.Sub(start)),
+		}
+		for _, s := range env.Recorder.Snapshot().Sends {
+			if s.Outcome == history.OK && began <= s.Return && s.Return <= ended {
+				out.Acked++
+			}
 		}
 		checked, err := backup.Verify(ctx, with, m)
 		if out.Faults = int64(len(checked.Faults)); out.Faults > 0 {

@@ -51,6 +51,12 @@ type loadCounts struct {
 	TookMS float64 `json:"took_ms" doc:"time waited"`
 }
 
+type loadVerifyInputs struct {
+	Load string `json:"load" required:"true" doc:"name of the load"`
+
+	Moment int64 `json:"restored_to_ns" min:"0" doc:"moment_ns of a restored backup: logs may end anywhere after it"`
+}
+
 type verifyOutputs struct {
 	Sent            int64   `json:"sent" doc:"records sent"`
 	Acked           int64   `json:"acked" doc:"acknowledged"`
@@ -193,12 +199,12 @@ func loadStop(ctx context.Context, env *Env, in loadInputs) (loadCounts, error) 
 	return loadCounts{Sent: l.Sent(), Acked: l.Acked(), TookMS: since(start)}, err
 }
 
-func loadVerify(ctx context.Context, env *Env, in loadInputs) (verifyOutputs, error) {
+func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
 		return verifyOutputs{}, err
 	}
-	read, err := l.Read(ctx, env.bootstrap())
+	read, err := l.ReadRestored(ctx, env.bootstrap(), in.Moment)
 	if err != nil {
 		return verifyOutputs{}, err
 	}

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 	"strings"
@@ -170,15 +171,18 @@ type place struct {
 	offset int64
 }
 
-// later reports that a record was acknowledged after the read began and lies
+// moment is the time up to which the read has to show everything: its beginning, or the moment of a restored backup.
+func (j *judge) moment() int64 { return cmp.Or(j.read.RestoredTo, j.read.Begin) }
+
+// later reports that a record was acknowledged after the read's moment and lies
 // beyond what it set out to read: the read says nothing of it.
 func (j *judge) later(s *history.Send) bool {
 	mark, read := j.marks[s.Slot]
-	return s.Return > j.read.Begin && !(read && s.Offset < mark.HighWatermark)
+	return s.Return > j.moment() && !(read && s.Offset < mark.HighWatermark)
 }
 
 // acknowledged checks that each acknowledged send is where the ack said. A send
-// acknowledged before the read began must be there; one acknowledged later only
+// acknowledged before the read's moment must be there; one acknowledged later only
 // when its offset is below the end of the read.
 func (j *judge) acknowledged(copies map[string][]*history.Receive) {
 	owner := map[place]string{}
@@ -349,7 +353,7 @@ func (j *judge) observers() {
 		switch {
 		case present && uid != r.UID:
 			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, the read saw %s", r.Consumer, r.UID, r.Offset, slotName(r.Slot), uid)
-		case !present && r.At <= j.read.Begin && !j.superseded(r.Slot, r.Offset, r.Key):
+		case !present && r.At <= j.moment() && !j.superseded(r.Slot, r.Offset, r.Key):
 			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, and the read did not", r.Consumer, r.UID, r.Offset, slotName(r.Slot))
 		}
 	}
@@ -359,8 +363,9 @@ func (j *judge) observers() {
 func (j *judge) earlierReads() {
 	for i := range j.earlier {
 		before := &j.earlier[i]
+		isUndone := j.read.RestoredTo != before.RestoredTo && j.read.RestoredTo > 0 && before.End > j.read.RestoredTo
 		for _, m := range before.Marks {
-			if now, ok := j.marks[m.Slot]; ok && now.HighWatermark < m.HighWatermark {
+			if now, ok := j.marks[m.Slot]; ok && !isUndone && now.HighWatermark < m.HighWatermark {
 				j.found(HighWatermarkBack, m.Slot, now.HighWatermark, "%s ended at %d in read %s and at %d in read %s", slotName(m.Slot),
 					m.HighWatermark, before.ID, now.HighWatermark, j.read.ID)
 			}

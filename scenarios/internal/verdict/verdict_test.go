@@ -77,6 +77,32 @@ func TestCompactedTopicsNeedTheLastRecordOfEachKey(t *testing.T) {
 	}
 }
 
+// Record i of the specimen is acknowledged at 10i+5 ms. A read at 44 ms has seen four records.
+func TestRestoredLogMayLackOnlyAnEndFromAfterTheBackup(t *testing.T) {
+	for _, c := range []struct {
+		momentMS int64
+		kept     []int
+		lost     int
+	}{
+		{27, []int{0, 1, 2}, 0},
+		{27, []int{0, 1, 2, 3, 4}, 0},
+		{27, []int{0, 1}, 1},
+		{27, []int{0, 1, 2, 4}, 1},
+		{0, []int{0, 1, 2}, 9},
+	} {
+		s := newSpecimen()
+		var left []history.Receive
+		for _, i := range c.kept {
+			left, s.final().Marks[0].HighWatermark = append(left, *s.record(i)), int64(i+1)
+		}
+		s.final().Records, s.final().RestoredTo = left, c.momentMS*millisecond
+		v, err := Judge(s.h, legalLoad, legalRead)
+		if err != nil || v.Counts[AckedLost] != c.lost || c.lost == 0 && v.Violations() != 0 {
+			t.Errorf("%+v: %v, findings %v", c, err, v.Findings)
+		}
+	}
+}
+
 // Judging the file gives what judging the memory gave.
 func TestVerdictOfASavedHistoryIsTheSame(t *testing.T) {
 	for seed := range uint64(20) {

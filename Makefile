@@ -112,6 +112,10 @@ mcp-e2e: ## an MCP client drives a scenario on real brokers, step by step
 containers: ## conformance of every setup, with Docker and root
 	CGO_ENABLED=0 go test -tags containers -count=1 -timeout 40m ./setups/setuptest ./setups/netns
 
+.PHONY: setup-kubernetes
+setup-kubernetes: ## conformance of the setup kubernetes, on the cluster of your kubeconfig, with IMAGE=REGISTRY/ister:TAG
+	go test -tags kubernetes -count=1 -timeout 20m -run TestKubernetes ./setups/setuptest
+
 .PHONY: chaos
 chaos: ## kill -9 and restart random brokers under load, ROUNDS=20 times
 	go run ./cmd/scenario run kill-and-recover --param rounds=$(ROUNDS)

@@ -83,8 +83,8 @@ func (s *Server) commandsRefused(message, got string) *failure {
 // a cluster that others use, and one that a person gave a command.
 func (s *Server) contained(ctx context.Context, r *runRecord) error {
 	byPerson := "a person goes on with it: scenario step " + r.ID
-	if r.Setup == attached {
-		return &failure{Code: codeRunNotContained, Message: "this run works on a cluster that others use", Got: r.ID + " on the setup " + attached, Expected: "a run with brokers of its own", Advice: byPerson}
+	if shared(r.Setup) {
+		return &failure{Code: codeRunNotContained, Message: "this run works on a cluster that others use", Got: r.ID + " on the setup " + r.Setup, Expected: "a run with brokers of its own", Advice: byPerson}
 	}
 	if s.config.Filter.commands() || s.stepTable[r.Scenario] == nil { // what does not ship was started by a person
 		return nil

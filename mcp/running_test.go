@@ -101,7 +101,7 @@ func TestRunOutlivesClientAndServer(t *testing.T) {
 // TestStartedRunsAreContained: a tool starts no run on somebody's cluster, and
 // gives no secret to what it starts.
 func TestStartedRunsAreContained(t *testing.T) {
-	if got := ownClusters([]string{"process", attached, "container"}); strings.Join(got, " ") != "process container" {
+	if got := ownClusters([]string{"process", attached, "kubernetes", "container"}); strings.Join(got, " ") != "process container" {
 		t.Errorf("setups %v", got)
 	}
 	t.Setenv(TokenVariable, testToken)

@@ -219,8 +219,11 @@ func (s *Server) roomForARun(ctx context.Context) error {
 // attached is the setup that runs on a cluster which is there already.
 const attached = "attach"
 
-// ownClusters leaves out that setup: a run that a tool starts is contained, and a
+// shared reports whether a setup works on something that others use: their brokers, or their Kubernetes.
+func shared(setup string) bool { return setup == attached || setup == "kubernetes" }
+
+// ownClusters leaves out those setups: a run that a tool starts is contained, and a
 // person runs a scenario on a cluster that others use.
 func ownClusters(setups []string) []string {
-	return slices.DeleteFunc(slices.Clone(setups), func(name string) bool { return name == attached })
+	return slices.DeleteFunc(slices.Clone(setups), shared)
 }

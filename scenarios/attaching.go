@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,29 @@ import (
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/attach"
 )
+
+// setupFlags are the flags that belong to one setup each.
+type setupFlags struct {
+	attach     attachFlags
+	kubernetes kubernetesFlags
+}
+
+func (f *setupFlags) add(cmd *cobra.Command) {
+	f.attach.add(cmd)
+	f.kubernetes.add(cmd)
+}
+
+// given is the first of the flags that is set, or "".
+func (f *setupFlags) given() string { return cmp.Or(f.attach.given(), f.kubernetes.given()) }
+
+// applied is the setup with what its flags tell. Flags of another setup are refused.
+func (f *setupFlags) applied(ctx context.Context, setup setups.Setup) (setups.Setup, error) {
+	setup, err := f.kubernetes.applied(setup)
+	if err != nil {
+		return nil, err
+	}
+	return f.attach.applied(ctx, setup)
+}
 
 // attachFlags name the cluster of the setup attach.
 type attachFlags struct {
@@ -104,7 +128,7 @@ func commandPath(given string) (string, error) {
 }
 
 // configured is the setup of a scenario, with what the flags tell.
-func (c *common) configured(ctx context.Context, s *spec.Scenario, name string, f *attachFlags) (setups.Setup, error) {
+func (c *common) configured(ctx context.Context, s *spec.Scenario, name string, f *setupFlags) (setups.Setup, error) {
 	setup, err := c.setupOf(s, name)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ import (
 	"github.com/ister-mq/ister/setups/compose"
 	"github.com/ister-mq/ister/setups/container"
 	"github.com/ister-mq/ister/setups/fault"
+	"github.com/ister-mq/ister/setups/kubernetes"
 	"github.com/ister-mq/ister/setups/netns"
 	"github.com/ister-mq/ister/setups/pods"
 )
@@ -120,7 +121,9 @@ type common struct {
 }
 
 // knownSetups are those that a scenario may name.
-var knownSetups = []setups.Setup{fault.Setup{}, container.Setup{}, compose.Setup{}, netns.Setup{}, pods.Setup{}, attach.Setup{}}
+var knownSetups = []setups.Setup{
+	fault.Setup{}, container.Setup{}, compose.Setup{}, netns.Setup{}, pods.Setup{}, kubernetes.Setup{}, attach.Setup{},
+}
 
 // NewCommand makes the command tree. Its errors carry exit codes; see ExitCode.
 func NewCommand() *cobra.Command {
@@ -154,7 +157,7 @@ recorded history, and leave the evidence in runs/<id>/.
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(c.schemaCommand(), c.skillsCommand(), c.matrixCommand(), c.newScenarioCommand())
 	root.AddCommand(c.listCommand(), c.showCommand(), c.planCommand(), c.runCommand(), c.watchCommand(), c.stepCommand(), c.resumeCommand(), c.runsCommand(), c.tableCommand(), c.reportCommand(), c.verifyCommand(),
-		c.stopCommand(), c.cleanCommand(), c.lintCommand(), c.doctorCommand())
+		c.stopCommand(), c.cleanCommand(), c.lintCommand(), c.doctorCommand(), signalCommand())
 	c.complete(root)
 	flagname.AcceptOld(root)
 	return root
@@ -181,7 +184,9 @@ func subcommand(cmd *cobra.Command, args []string) error {
 	}
 	var names []string
 	for _, sub := range cmd.Commands() {
-		names = append(names, sub.Name())
+		if !sub.Hidden {
+			names = append(names, sub.Name())
+		}
 	}
 	hint := spec.Suggest(args[0], names)
 	if hint == "" {
@@ -308,6 +313,11 @@ func (c *common) setupOf(s *spec.Scenario, name string) (setups.Setup, error) {
 	}
 	for _, setup := range c.setups {
 		if setup.Name() == name && slices.Contains(s.Setups, name) {
+			if k, ok := setup.(kubernetes.Setup); ok {
+				scales := func(o run.Obstacle) bool { return o.Ability == setups.AbilityScale }
+				k.Chart = slices.ContainsFunc(run.Obstacles(s, nil, "", k), scales)
+				return k, nil
+			}
 			return setup, nil
 		}
 	}

@@ -11,6 +11,7 @@
 //	command.go          the command tree, flags, exit codes
 //	completing.go       words for a shell's completion
 //	attaching.go        the flags of a cluster that runs already
+//	kubernetes.go       the flags of the setup kubernetes, and its command for pods
 //	running.go          run
 //	prove.go            prove: delivery-check as people type it
 //	runs.go             runs

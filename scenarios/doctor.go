@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -17,11 +18,11 @@ import (
 
 func (c *common) doctorCommand() *cobra.Command {
 	var setup string
-	var attached attachFlags
+	var ofSetup setupFlags
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Say what is missing on this machine, and how to get it", Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			chosen, err := c.toCheck(cmd.Context(), setup, &attached)
+			chosen, err := c.toCheck(cmd.Context(), setup, &ofSetup)
 			if err != nil {
 				return err
 			}
@@ -55,8 +56,8 @@ func (c *common) doctorCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&setup, "setup", "", "only what this setup needs (default: every setup that starts its own brokers)")
-	attached.add(cmd)
+	cmd.Flags().StringVar(&setup, "setup", "", "only what this setup needs (default: every setup that starts brokers on this machine)")
+	ofSetup.add(cmd)
 	return cmd
 }
 
@@ -72,10 +73,13 @@ func showFinding(out io.Writer, f setups.Finding) {
 }
 
 // toCheck are the setups that doctor looks at. Without a name that is all but
-// attach, which is about a cluster and not about this machine.
-func (c *common) toCheck(ctx context.Context, name string, f *attachFlags) ([]setups.Setup, error) {
-	if name == "" && f.given() != "" {
+// attach and kubernetes, which are about a cluster and not about this machine.
+func (c *common) toCheck(ctx context.Context, name string, f *setupFlags) ([]setups.Setup, error) {
+	if name == "" && f.attach.given() != "" {
 		name = attach.Setup{}.Name()
+	}
+	if name == "" && f.kubernetes.given() != "" {
+		name = f.kubernetes.Name()
 	}
 	var chosen []setups.Setup
 	var known []string
@@ -85,7 +89,7 @@ func (c *common) toCheck(ctx context.Context, name string, f *attachFlags) ([]se
 			applied, err := f.applied(ctx, setup)
 			return []setups.Setup{applied}, err
 		}
-		if _, foreign := setup.(attach.Setup); !foreign {
+		if !slices.Contains(setupNeeds[setup.Name()], needCluster) {
 			chosen = append(chosen, setup)
 		}
 	}

@@ -5,7 +5,7 @@
 #
 # ISTER is the ister binary (default bin/ister, built by `make build`), RUNS the directory of the evidence, SETUPS the
 # setups (default: all that can run here). For attach a cluster of three brokers is started and ended again. Exit code 1:
-# a run did not pass, or two disagree.
+# a run did not pass, or two disagree. The setup kubernetes runs only when SETUPS names it, with the image IMAGE.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -19,7 +19,9 @@ run() { "$ister" scenario --runs-dir "$runs" "$@"; }
 if [ -z "$setups" ]; then
   offered=$("$ister" scenario show "$scenario" -o json | sed -n '/"setups"/,/\]/p' | grep -o '"[a-z]*"' | tr -d '"' | grep -v '^setups$')
   for setup in $offered; do
-    if [ "$setup" = attach ] || "$ister" scenario doctor --setup "$setup" >/dev/null 2>&1; then
+    if [ "$setup" = kubernetes ]; then
+      echo "left out: kubernetes, which is not on this machine (ask for it: SETUPS=kubernetes IMAGE=REGISTRY/ister:TAG)"
+    elif [ "$setup" = attach ] || "$ister" scenario doctor --setup "$setup" >/dev/null 2>&1; then
       setups="$setups $setup"
     else
       echo "left out: $setup, which this machine does not have (see: $ister scenario doctor --setup $setup)"
@@ -48,16 +50,18 @@ attached() {
 status=0
 ids=()
 for setup in $setups; do
-  flags=()
-  if [ "$setup" = attach ]; then
+  flags=(--ister-bin "$ister")
+  if [ "$setup" = kubernetes ]; then
+    flags=(--image "${IMAGE:-}")
+  elif [ "$setup" = attach ]; then
     attached
-    flags=(--admin-addr "$admin" --broker-command setups/attach/example-brokers.sh)
+    flags+=(--admin-addr "$admin" --broker-command setups/attach/example-brokers.sh)
   fi
   printf '\n== %s on %s\n' "$scenario" "$setup"
   # An inconclusive run (3) says nothing about the brokers, so it is run once more.
   for id in "$scenario-$setup" "$scenario-$setup-again"; do
     judged=0
-    run run "$scenario" --run-id "$id" --setup "$setup" --ister-bin "$ister" --quiet ${flags[@]+"${flags[@]}"} "$@" || judged=$?
+    run run "$scenario" --run-id "$id" --setup "$setup" --quiet "${flags[@]}" "$@" || judged=$?
     [ "$judged" -eq 3 ] || break
   done
   [ "$judged" -eq 0 ] || status=1

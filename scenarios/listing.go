@@ -176,7 +176,7 @@ func showChecks(out io.Writer, heading, aspect string, checks []shownCheck) {
 func (c *common) planCommand() *cobra.Command {
 	var aspects []string
 	var setup string
-	var attached attachFlags
+	var ofSetup setupFlags
 	cmd := &cobra.Command{
 		Use: "plan SCENARIO", Short: "Show the steps of a run, with the commands a person would type", Args: exactly("SCENARIO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -190,7 +190,7 @@ func (c *common) planCommand() *cobra.Command {
 				}
 			}
 			plan := planOf(s, aspects)
-			unable, err := c.planFor(cmd.Context(), s, aspects, setup, &attached, plan)
+			unable, err := c.planFor(cmd.Context(), s, aspects, setup, &ofSetup, plan)
 			if err != nil {
 				return err
 			}
@@ -224,14 +224,14 @@ func (c *common) planCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&setup, "setup", "", "say which steps this setup cannot do")
-	attached.add(cmd)
+	ofSetup.add(cmd)
 	cmd.Flags().StringArrayVar(&aspects, "aspect", nil, "only this aspect, with what it needs; may be repeated")
 	return cmd
 }
 
 // planFor notes at each step of a plan what a setup lacks for it. unable is the
 // refusal that a run would meet; no name of a setup asks for nothing.
-func (c *common) planFor(ctx context.Context, s *spec.Scenario, aspects []string, name string, f *attachFlags, plan []plannedStep) (unable, err error) {
+func (c *common) planFor(ctx context.Context, s *spec.Scenario, aspects []string, name string, f *setupFlags, plan []plannedStep) (unable, err error) {
 	if name == "" && f.given() == "" {
 		return nil, nil
 	}

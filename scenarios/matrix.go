@@ -14,10 +14,11 @@ import (
 // setupNeeds are what a machine must have for a setup, beside this binary. A
 // setup that is not listed needs nothing.
 var setupNeeds = map[string][]string{
-	"container": {"docker"},
-	"compose":   {"docker", "docker-compose"},
-	"netns":     {needRoot},
-	"attach":    {needCluster},
+	"container":  {"docker"},
+	"compose":    {"docker", "docker-compose"},
+	"netns":      {needRoot},
+	"kubernetes": {needCluster, "image"},
+	"attach":     {needCluster},
 }
 
 // What a machine may lack: a cluster that is there already, which a CI's jobs do

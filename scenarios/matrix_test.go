@@ -55,11 +55,11 @@ func TestMatrixForCILeavesOutWhatNeedsACluster(t *testing.T) {
 		cells = append(cells, matrixCell{Setup: setup, Needs: setupNeeds[setup]})
 	}
 	kept := forCI(cells)
-	if len(kept) != len(spec.Setups)-1 || len(cells) != len(spec.Setups) {
+	if len(kept) != len(spec.Setups)-2 || len(cells) != len(spec.Setups) {
 		t.Errorf("%+v", kept)
 	}
 	for _, cell := range kept {
-		if cell.Setup == "attach" {
+		if cell.Setup == "attach" || cell.Setup == "kubernetes" {
 			t.Errorf("%+v", cell)
 		}
 	}

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ type runFlags struct {
 	repeat      int
 	tries       int
 	reports     []string
-	attach      attachFlags
+	setupFlags
 }
 
 // The words of flags.
@@ -85,9 +86,9 @@ The evidence is in runs/<id>/; "scenario report last" shows the result again.
 	cmd.Flags().StringArrayVar(&f.aspects, "aspect", nil, "only this aspect, with what it needs; may be repeated")
 	cmd.Flags().StringArrayVarP(&f.params, "param", "p", nil, "name=value; may be repeated")
 	cmd.Flags().Int64Var(&f.seed, "seed", 0, "seed of random choices; 0 picks one")
-	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose or attach (default: the scenario's first)")
+	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose, pods, kubernetes or attach (default: the scenario's first)")
 	cmd.Flags().StringVar(&f.runID, "run-id", "", "name of the run, which must be free (default: one of the time and the scenario)")
-	f.attach.add(cmd)
+	f.setupFlags.add(cmd)
 	cmd.Flags().StringVar(&f.binary, "ister-bin", "", "ister binary to run (default: this one, or built from the source tree)")
 	cmd.Flags().BoolVar(&f.secure, "secure", false, "brokers and clients speak TLS on every port")
 	cmd.Flags().StringVar(&f.upgrade, "upgrade-bin", "", "ister binary of another version to upgrade to (default: the source tree, built with another version)")
@@ -113,9 +114,9 @@ func (c *common) run(cmd *cobra.Command, name string, f *runFlags) error {
 	if err != nil {
 		return err
 	}
-	setup, err := c.configured(cmd.Context(), s, f.setup, &f.attach)
+	setup, err := c.configured(cmd.Context(), s, f.setup, &f.setupFlags)
 	if err == nil {
-		err = addressed(setup)
+		err = cmp.Or(addressed(setup), checkImage(setup, f.binary))
 	}
 	if err != nil {
 		return err

@@ -53,6 +53,28 @@ func (p *Ports) Take(n int) ([]int, error) {
 	return nil, fmt.Errorf("found only %d of %d free ports in %d..%d", len(ports), n, PortLow, high)
 }
 
+// TakeRange is Take for n ports that follow each other, and returns the first.
+func (p *Ports) TakeRange(n int) (int, error) {
+	high := portsEnd()
+	for range 200 {
+		first := PortLow + rand.IntN(high-PortLow-n)
+		var row Ports
+		for port := first; port < first+n; port++ {
+			if lock, err := hold(port); err == nil {
+				row.held = append(row.held, lock)
+			}
+		}
+		if len(row.held) == n {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.held = append(p.held, row.held...)
+			return first, nil
+		}
+		row.Close()
+	}
+	return 0, fmt.Errorf("found no %d free ports in a row in %d..%d", n, PortLow, high)
+}
+
 // TakeAddresses is Take, as addresses to listen on.
 func (p *Ports) TakeAddresses(n int) ([]string, error) {
 	ports, err := p.Take(n)

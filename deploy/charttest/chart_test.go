@@ -29,7 +29,7 @@ var (
 )
 
 // played is what the scenario kubernetes-scale starts its pods from.
-const played = "../../setups/pods/chart.yaml"
+const played = "../../setups/internal/chart/chart.yaml"
 
 // sets are values as people give them.
 var sets = map[string]string{

@@ -9,7 +9,7 @@ description: >-
   and given their share by the controller. Then they are decommissioned in one request: drained, taken out of the quorum,
   retired. Every acknowledged record is read back.
 risk: destructive
-setups: [process, container, compose]
+setups: [process, container, compose, kubernetes]
 deadline: 4m
 cluster: {brokers: 3}
 

@@ -9,7 +9,7 @@ description: >-
   removed again, once as an ordinary broker and once while it is the controller; then a topic changes its owner, and its
   data, while it is written and read.
 risk: destructive
-setups: [process, container, compose, netns, attach]
+setups: [process, container, compose, netns, kubernetes, attach]
 deadline: 4m
 cluster: {brokers: 3}
 

@@ -9,7 +9,7 @@ description: >-
   versions, metrics, every read of the admin API on every broker. A small topic of its own is written, read and deleted.
   Where brokers may be stopped, one is, and the cluster's health must name it, say what to do, and recover.
 risk: destructive
-setups: [process, container, compose, attach]
+setups: [process, container, compose, kubernetes, attach]
 deadline: 3m
 cluster: {brokers: 3}
 

@@ -10,7 +10,7 @@ description: >-
   not when their coordinator leaves; a kill pauses them for a moment. Nothing is lost, and nothing is read again once its commit
   was acknowledged.
 risk: destructive
-setups: [process, container, netns]
+setups: [process, container, netns, kubernetes]
 deadline: 6m
 cluster: {brokers: 3}
 

@@ -9,7 +9,7 @@ description: >-
   do not lead; offsets are contiguous and found by time and epoch; a repeat of a numbered batch is no second record; what
   is too large is refused whole; a topic that is created again holds nothing of the old one.
 risk: additive
-setups: [process, container, compose, attach]
+setups: [process, container, compose, kubernetes, attach]
 deadline: 4m
 cluster: {brokers: 3}
 

@@ -10,7 +10,7 @@ description: >-
   transactions that also hold its offsets; one transaction in ten is aborted. Whatever becomes of the brokers, each transfer is
   made once, and a reader of committed records never sees another sum.
 risk: destructive
-setups: [process, container, netns]
+setups: [process, container, netns, kubernetes]
 deadline: 6m
 cluster: {brokers: 3}
 

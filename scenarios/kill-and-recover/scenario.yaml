@@ -9,7 +9,7 @@ description: >-
   leader, the controller, or another one, as the seed picks) is killed with SIGKILL and started again on its data; the
   round ends when everything is in sync.
 risk: destructive
-setups: [process, container, netns]
+setups: [process, container, netns, kubernetes]
 deadline: 30m
 cluster: {brokers: 3}
 

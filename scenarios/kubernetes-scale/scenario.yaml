@@ -8,7 +8,7 @@ description: >-
   The Helm chart runs three brokers with reliable topics under steady load. Its StatefulSet is scaled to five and back to three, every pod
   restarts one after the other, a machine is lost, and a pod comes back with an empty volume. Every acknowledged record is read back.
 risk: destructive
-setups: [pods]
+setups: [pods, kubernetes]
 deadline: 8m
 cluster: {brokers: 3}
 

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/setups/internal/chart"
 )
 
 // controlEvery is the pace of the controllers.
 const controlEvery = 100 * time.Millisecond
-
-const revisionLabel = "controller-revision-hash"
 
 // control does what the controllers of Kubernetes do, until ctx ends.
 func (c *cluster) control(ctx context.Context) {
@@ -58,20 +58,20 @@ func (c *cluster) keepSet(o object) {
 	}
 	calm := true
 	for ordinal := range wanted {
-		name := podName(ordinal)
+		name := chart.PodName(ordinal)
 		if there[name] == nil {
 			c.keepPod(o, name, revision, spec["volumeClaimTemplates"].([]any))
 		}
 		calm = calm && there[name] != nil && !ending(there[name]) && isReady(there[name])
 	}
 	for name, p := range there {
-		if ordinal, ours := ordinalOf(name); ours && ordinal >= wanted && !ending(p) {
+		if ordinal, ours := chart.Ordinal(name); ours && ordinal >= wanted && !ending(p) {
 			c.store.delete(key{"pods", name}, "")
 		}
 	}
 	for ordinal := wanted - 1; calm && ordinal >= 0; ordinal-- {
-		if p := there[podName(ordinal)]; text(p, "metadata", "labels", revisionLabel) != revision {
-			c.store.delete(key{"pods", podName(ordinal)}, "")
+		if p := there[chart.PodName(ordinal)]; text(p, "metadata", "labels", chart.RevisionLabel) != revision {
+			c.store.delete(key{"pods", chart.PodName(ordinal)}, "")
 			return
 		}
 	}
@@ -85,11 +85,6 @@ func revisionOf(set object) string {
 	}
 	sum := sha256.Sum256(template)
 	return hex.EncodeToString(sum[:5])
-}
-
-func ordinalOf(pod string) (ordinal int, ours bool) {
-	_, err := fmt.Sscanf(strings.TrimPrefix(pod, set+"-"), "%d", &ordinal)
-	return ordinal, err == nil && podName(ordinal) == pod
 }
 
 func isReady(p object) bool {
@@ -110,7 +105,7 @@ func (c *cluster) keepPod(owner object, name, revision string, claims []any) {
 	template["apiVersion"], template["kind"] = "v1", "Pod"
 	meta(template)["name"] = name
 	if labels, ok := meta(template)["labels"].(object); ok {
-		labels["statefulset.kubernetes.io/pod-name"], labels[revisionLabel] = name, revision
+		labels["statefulset.kubernetes.io/pod-name"], labels[chart.RevisionLabel] = name, revision
 	}
 	spec := template["spec"].(object)
 	volumes, _ := spec["volumes"].([]any)
@@ -130,7 +125,7 @@ func (c *cluster) keepPod(owner object, name, revision string, claims []any) {
 		volumes = append(volumes, object{"name": volume, "persistentVolumeClaim": object{"claimName": volume + "-" + name}})
 	}
 	spec["volumes"] = volumes
-	ordinal, _ := ordinalOf(name)
+	ordinal, _ := chart.Ordinal(name)
 	spec["nodeName"] = machineName(ordinal)
 	template["status"] = object{"phase": "Pending"}
 	c.store.create("pods", template) // an error is that somebody was faster

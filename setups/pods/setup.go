@@ -2,7 +2,6 @@ package pods
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -16,24 +15,10 @@ import (
 	"syscall"
 	"time"
 
-	"gopkg.in/yaml.v3"
-
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/internal/build"
+	"github.com/ister-mq/ister/setups/internal/chart"
 	"github.com/ister-mq/ister/setups/process"
-)
-
-// chart is the Helm chart, rendered with its defaults and without TLS.
-//
-//go:embed chart.yaml
-var chart string
-
-// What the chart was rendered for.
-const (
-	set       = "ister"
-	namespace = "apps"
-	// brokersMax bounds the brokers of one cluster.
-	brokersMax = 20
 )
 
 // Setup implements setups.Setup.
@@ -160,45 +145,35 @@ func (c *cluster) takeNetwork() error {
 
 // install gives the chart's objects to the API, and the machines of the cluster, in three zones.
 func (c *cluster) install() error {
-	for ordinal := range brokersMax {
+	for ordinal := range chart.BrokersMax {
 		labels := object{"topology.kubernetes.io/zone": fmt.Sprintf("zone-%c", 'a'+ordinal%3)}
 		c.store.create("nodes", object{"apiVersion": "v1", "kind": "Node", "metadata": object{"name": machineName(ordinal), "labels": labels}})
 	}
-	documents := yaml.NewDecoder(strings.NewReader(chart))
-	for {
-		var o object
-		err := documents.Decode(&o)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("read the chart: %w", err)
-		}
-		if o == nil {
-			continue
-		}
+	objects, err := chart.Objects(chart.Namespace)
+	for _, o := range objects {
 		resource := strings.ToLower(text(o, "kind")) + "s"
 		if _, bad := c.store.create(resource, o); bad != nil {
 			return fmt.Errorf("install the chart: %w", bad)
 		}
 	}
+	return err
 }
 
 // Scale implements setups.Orchestrated, as `kubectl scale` does it.
 func (c *cluster) Scale(_ context.Context, n int) error {
-	if n > brokersMax {
-		return fmt.Errorf("%d brokers are wanted, and there are machines for %d", n, brokersMax)
+	if n > chart.BrokersMax {
+		return fmt.Errorf("%d brokers are wanted, and there are machines for %d", n, chart.BrokersMax)
 	}
 	c.mu.Lock()
 	c.seen = max(c.seen, n)
 	c.mu.Unlock()
-	c.store.change(key{"statefulsets", set}, func(o object) { o["spec"].(object)["replicas"] = float64(n) })
+	c.store.change(key{"statefulsets", chart.Set}, func(o object) { o["spec"].(object)["replicas"] = float64(n) })
 	return nil
 }
 
 // Restart implements setups.Orchestrated, as `kubectl rollout restart` does it.
 func (c *cluster) Restart(context.Context) error {
-	c.store.change(key{"statefulsets", set}, func(o object) {
+	c.store.change(key{"statefulsets", chart.Set}, func(o object) {
 		template := meta(o["spec"].(object)["template"].(object))
 		template["annotations"] = object{"kubectl.kubernetes.io/restartedAt": time.Now().Format(time.RFC3339Nano)}
 	})
@@ -222,38 +197,21 @@ func (c *cluster) Lose(_ context.Context, name string, disk bool) error {
 
 // Settled implements setups.Orchestrated.
 func (c *cluster) Settled(context.Context) (string, error) {
-	o, bad := c.store.get(key{"statefulsets", set})
+	o, bad := c.store.get(key{"statefulsets", chart.Set})
 	if bad != nil {
 		return "", bad
 	}
-	wanted, revision, ready := number(o, "spec", "replicas"), revisionOf(o), 0
+	state := chart.State{Replicas: number(o, "spec", "replicas"), Revision: revisionOf(o)}
 	for _, p := range c.store.list("pods") {
-		name := text(p, "metadata", "name")
-		ordinal, ours := ordinalOf(name)
-		switch {
-		case !ours:
-		case ending(p):
-			return name + " ends", nil
-		case ordinal >= wanted:
-			return name + " is one too many", nil
-		case text(p, "metadata", "labels", revisionLabel) != revision:
-			return name + " has not restarted", nil
-		case !isReady(p):
-			return name + " is not ready", nil
-		default:
-			ready++
-		}
-	}
-	if ready < wanted {
-		return fmt.Sprintf("%d of %d pods are there", ready, wanted), nil
+		state.Pods = append(state.Pods, chart.Pod{
+			Name: text(p, "metadata", "name"), Revision: text(p, "metadata", "labels", chart.RevisionLabel),
+			Ready: isReady(p), Ending: ending(p),
+		})
 	}
 	for _, claim := range c.store.list("persistentvolumeclaims") {
-		name := text(claim, "metadata", "name")
-		if ordinal, ours := ordinalOf(strings.TrimPrefix(name, "data-")); ours && (ordinal >= wanted || ending(claim)) {
-			return "volume " + name + " is still there", nil
-		}
+		state.Claims = append(state.Claims, chart.Claim{Name: text(claim, "metadata", "name"), Ending: ending(claim)})
 	}
-	return "", nil
+	return state.Unsettled(), nil
 }
 
 // running finds the process of a broker, and its pod.
@@ -261,7 +219,7 @@ func (c *cluster) running(name string) (*process.Launched, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for pod, r := range c.runners {
-		if ordinal, ours := ordinalOf(pod); ours && brokerName(ordinal) == name && r.main != nil {
+		if ordinal, ours := chart.Ordinal(pod); ours && chart.BrokerName(ordinal) == name && r.main != nil {
 			select {
 			case <-r.main.Done():
 			default:
@@ -272,12 +230,10 @@ func (c *cluster) running(name string) (*process.Launched, string) {
 	return nil, ""
 }
 
-func brokerName(ordinal int) string { return fmt.Sprintf("b%d", ordinal+1) }
-
 // logDir is where a pod's logs are, in the run's directory.
 func (c *cluster) logDir(pod string) string {
-	if ordinal, ours := ordinalOf(pod); ours {
-		return filepath.Join("brokers", brokerName(ordinal))
+	if ordinal, ours := chart.Ordinal(pod); ours {
+		return filepath.Join("brokers", chart.BrokerName(ordinal))
 	}
 	return pod
 }
@@ -293,10 +249,10 @@ func (c *cluster) Brokers() []setups.Broker {
 	c.mu.Unlock()
 	var out []setups.Broker
 	for ordinal := range seen {
-		at := c.address(podName(ordinal))
+		at := c.address(chart.PodName(ordinal))
 		b := setups.Broker{
-			Name: brokerName(ordinal), Kafka: at + ":6650", Admin: at + ":50051", Raft: at + ":7650", Metrics: at + ":9040",
-			LogFile: filepath.Join("brokers", brokerName(ordinal), "log"),
+			Name: chart.BrokerName(ordinal), Kafka: at + ":6650", Admin: at + ":50051", Raft: at + ":7650", Metrics: at + ":9040",
+			LogFile: filepath.Join("brokers", chart.BrokerName(ordinal), "log"),
 		}
 		if r, _ := c.running(b.Name); r != nil {
 			b.Running, b.PID = true, r.PID()

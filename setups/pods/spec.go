@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/setups/internal/chart"
 )
 
 // pod is what is read of a pod.
@@ -74,7 +76,7 @@ type home struct {
 func (h home) here(c container, args []string) command {
 	var out command
 	fields := map[string]string{
-		"metadata.name": h.name, "metadata.namespace": namespace, "spec.nodeName": h.machine,
+		"metadata.name": h.name, "metadata.namespace": chart.Namespace, "spec.nodeName": h.machine,
 		"status.hostIP": h.cluster.address(h.name), "status.podIP": h.cluster.address(h.name),
 	}
 	var variables []string
@@ -105,7 +107,7 @@ func (h home) here(c container, args []string) command {
 }
 
 // dns are names of pods and services, with the port where there is one.
-var dns = regexp.MustCompile(`(?:([a-z0-9-]+)\.)?([a-z0-9-]+)\.` + namespace + `\.svc\.cluster\.local(:[0-9]+)?`)
+var dns = regexp.MustCompile(`(?:([a-z0-9-]+)\.)?([a-z0-9-]+)\.` + chart.Namespace + `\.svc\.cluster\.local(:[0-9]+)?`)
 
 // resolve does what the DNS of a Kubernetes cluster and its network do: names lead to addresses, and every pod has
 // all ports for itself.
@@ -117,10 +119,10 @@ func (c *cluster) resolve(arg, self string) string {
 		switch {
 		case pod != "":
 			return c.address(pod) + port
-		case service == set+"-peers" && port != "": // a headless service: every pod
+		case service == chart.Set+"-peers" && port != "": // a headless service: every pod
 			var all []string
-			for ordinal := range brokersMax {
-				all = append(all, c.address(podName(ordinal))+port)
+			for ordinal := range chart.BrokersMax {
+				all = append(all, c.address(chart.PodName(ordinal))+port)
 			}
 			return strings.Join(all, ",")
 		case port != "":
@@ -133,10 +135,8 @@ func (c *cluster) resolve(arg, self string) string {
 // address is a pod's address, on the loopback network of this machine. It keeps it, as it keeps its name elsewhere.
 func (c *cluster) address(pod string) string {
 	ordinal := 200 // the operator
-	if _, err := fmt.Sscanf(strings.TrimPrefix(pod, set+"-"), "%d", &ordinal); err == nil {
+	if _, err := fmt.Sscanf(strings.TrimPrefix(pod, chart.Set+"-"), "%d", &ordinal); err == nil {
 		ordinal += 10
 	}
 	return net.IPv4(127, c.network[0], c.network[1], byte(ordinal)).String()
 }
-
-func podName(ordinal int) string { return fmt.Sprintf("%s-%d", set, ordinal) }

@@ -47,8 +47,8 @@ var layers = [][]string{
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build"},
-	{"setups/process"},
-	{"setups/internal/docker"},
+	{"setups/process", "setups/internal/chart"},
+	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
 	{"admin/cli", "admin/console", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health

@@ -219,7 +219,16 @@ func addNode(ctx context.Context, env *Env, in addNodeInputs) (addNodeOutputs, e
 			address = setups.AdminForBrokers(env.Cluster, b)
 		}
 	}
-	answer, err := admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
+	// The runner may reach a new broker before the controller does, as while Kubernetes routes its Service.
+	var answer *adminv1.AddNodeResponse
+	waits := patience{env: env}
+	err = poll(ctx, lookEvery, func() (done bool, why string, err error) {
+		answer, err = admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
+		if address != in.Address && client.IsReason(err, "NODE_UNREACHABLE") && waits.gated(ctx, err) {
+			return false, err.Error(), nil
+		}
+		return err == nil, "", err
+	})
 	if err != nil {
 		return addNodeOutputs{}, fmt.Errorf("add the node at %s: %w", address, err)
 	}

@@ -145,6 +145,13 @@ type Orchestrated interface {
 	Settled(ctx context.Context) (string, error)
 }
 
+// Scheduled is a Cluster whose brokers wait for a machine and a volume before each start. That time says nothing about
+// a broker.
+type Scheduled interface {
+	// Schedule begins to start a stopped broker, and returns when its process has begun. Start then does the rest.
+	Schedule(ctx context.Context, name string) error
+}
+
 // Wiper is a Cluster that can lose a disk.
 type Wiper interface {
 	// Wipe deletes the data of a broker that does not run. Start then starts it as on

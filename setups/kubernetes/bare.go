@@ -29,6 +29,8 @@ const (
 type bare struct {
 	*cluster
 	seeds string
+	// scheduled is the broker that is between Schedule and Start, or nil.
+	scheduled *broker
 }
 
 // barePod runs the binary once. Volumes are by name, and each is mounted at /NAME.
@@ -236,15 +238,32 @@ func exitOf(ended container) setups.Exit {
 	return setups.Exit{Code: code}
 }
 
+// Schedule implements setups.Scheduled.
+func (c *bare) Schedule(ctx context.Context, name string) error {
+	b, err := c.find(name, false)
+	if err != nil {
+		return err
+	}
+	if err := c.launch(ctx, b); err != nil {
+		return err
+	}
+	begun := func(s container) bool { return s.State.Running != nil || s.State.Terminated != nil }
+	if _, err := c.awaitPod(ctx, b.pod, "has not started", begun); err != nil {
+		return err
+	}
+	c.scheduled = b
+	return nil
+}
+
 // Start implements setups.Cluster.
 func (c *bare) Start(ctx context.Context, name string) (*setups.Exit, error) {
-	b, err := c.find(name, false)
-	if err == nil {
-		err = c.launch(ctx, b)
+	if c.scheduled == nil || c.scheduled.Name != name {
+		if err := c.Schedule(ctx, name); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
+	b := c.scheduled
+	c.scheduled = nil
 	return c.awaitAnswer(ctx, b, "/healthz")
 }
 

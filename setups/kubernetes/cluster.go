@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -38,6 +39,8 @@ const (
 const (
 	// pollEvery is how often pods are listed.
 	pollEvery = 250 * time.Millisecond
+	// slowAnswer is a time for a listing that would be a large part of the gaps which scenarios allow.
+	slowAnswer = time.Second
 	// tellEvery is how often a long wait says what it waits for.
 	tellEvery = 20 * time.Second
 	// pullMax bounds the first start of the image.
@@ -66,6 +69,7 @@ type cluster struct {
 	mu      sync.Mutex
 	brokers []*broker
 	warned  map[string]bool
+	slowest time.Duration // The longest listing since the first broker ran.
 }
 
 // broker is one broker. Running, container, pod and killed are guarded by cluster.mu. Only the caller of the
@@ -261,7 +265,10 @@ func (c *cluster) poll(ctx context.Context) {
 		default:
 		}
 		var l listing
-		if l.pods, l.err = list[pod](ctx, c.api, c.path("v1", "pods")); l.err == nil {
+		asked := time.Now()
+		l.pods, l.err = list[pod](ctx, c.api, c.path("v1", "pods"))
+		c.noteAnswer(time.Since(asked))
+		if l.err == nil {
 			c.follow(ctx, l)
 		}
 		if answer != nil {
@@ -269,6 +276,25 @@ func (c *cluster) poll(ctx context.Context) {
 		}
 	}
 	c.follow(ctx, listing{})
+}
+
+// noteAnswer records how long a listing took. That counts only while a broker runs, and so may have clients.
+func (c *cluster) noteAnswer(took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.ContainsFunc(c.brokers, func(b *broker) bool { return b.Running }) {
+		c.slowest = max(c.slowest, took)
+	}
+}
+
+// Strain implements setups.Strained.
+func (c *cluster) Strain() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.slowest <= slowAnswer {
+		return ""
+	}
+	return fmt.Sprintf("the API server, which all records pass, took %.1f s for an answer", c.slowest.Seconds())
 }
 
 // follow opens the ports of the brokers that run, closes the others, and copies the logs of all pods.
@@ -328,10 +354,8 @@ func (c *cluster) await(ctx context.Context, missing func(listing) (string, erro
 		}
 		l := c.look(ctx)
 		switch {
-		case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		case ctx.Err() != nil: // The deadline of a run cancels, too.
 			return fmt.Errorf("%s: %w", c.explain(ctx, what), ctx.Err())
-		case ctx.Err() != nil:
-			return ctx.Err()
 		case errors.Is(l.err, errClosed), apierrors.IsForbidden(l.err):
 			return l.err
 		case l.err != nil:

@@ -25,6 +25,7 @@ const (
 	codePull       = "IMAGE_PULL"
 	codeImage      = "IMAGE_UNUSABLE"
 	codeSchedule   = "POD_UNSCHEDULED"
+	codeUnready    = "POD_NOT_READY"
 	codePod        = "POD_FAILED"
 )
 
@@ -39,6 +40,7 @@ var remedies = map[string]string{
 		"a private registry needs --image-pull-secret NAMESPACE/NAME",
 	codeImage:    "give an --image that `make dist` has made of this version, for the architecture of the cluster",
 	codeSchedule: "make room in the cluster: each broker asks for " + cpuRequest + " CPU and " + memoryRequest,
+	codeUnready:  "if that lasts, see the logs and " + eventsFile + " in the run's directory",
 	codePod:      "see the logs and " + eventsFile + " in the run's directory",
 }
 
@@ -121,7 +123,7 @@ func obstacle(pods []pod, claims []claim, events []event) error {
 	}
 	for _, p := range pods {
 		if e := last["Pod/"+p.Metadata.Name]; !p.ready() && p.broker().State.Terminated == nil && e.Type == "Warning" {
-			return &problem{codePod, fmt.Errorf("pod %s: %s: %s", p.Metadata.Name, e.Reason, e.Message)}
+			return &problem{codeUnready, fmt.Errorf("pod %s: %s: %s", p.Metadata.Name, e.Reason, e.Message)}
 		}
 	}
 	for _, e := range slices.Backward(events) {

@@ -130,6 +130,9 @@ func TestChartIsFittedToTheRun(t *testing.T) {
 	if found := regexp.MustCompile(`.{30}(\bapps\b|"image").{30}`).FindAllString(rest, -1); found != nil {
 		t.Errorf("not fitted: %q", found)
 	}
+	if strings.LastIndex(rest, `"rules"`) > strings.Index(rest, `"roleRef"`) {
+		t.Error("a binding is made before a role")
+	}
 	for _, want := range []string{`"replicas":4`, `"storageClassName":"fast"`, "=127.0.0.1:20000", podVariable} {
 		if !strings.Contains(rest, want) {
 			t.Errorf("the objects lack %s", want)
@@ -223,5 +226,17 @@ func TestOnlyTheBrokerOfThePodGetsSignals(t *testing.T) {
 	}
 	if pid, found := brokerProcess(proc, ""); found {
 		t.Errorf("outside a pod it found process %d", pid)
+	}
+}
+
+func TestSlowAPIServerIsAStrainOnlyWhileBrokersRun(t *testing.T) {
+	c := &cluster{}
+	c.noteAnswer(time.Minute)
+	c.brokers = []*broker{{Broker: setups.Broker{Running: true}}}
+	if c.noteAnswer(slowAnswer); c.Strain() != "" {
+		t.Errorf("got %q, want no strain", c.Strain())
+	}
+	if c.noteAnswer(3 * time.Second); !strings.Contains(c.Strain(), "3.0 s") {
+		t.Errorf("got %q, want the slow answer", c.Strain())
 	}
 }

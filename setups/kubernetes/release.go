@@ -3,9 +3,9 @@ package kubernetes
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/setups"
@@ -21,16 +21,16 @@ type release struct {
 	missing string
 }
 
-// chartObjects are the chart's objects, fitted to a run. Workloads come last, since their pods need the others.
+// chartObjects are the chart's objects, fitted to a run. They are in the order of their making: only an administrator
+// may bind a role that does not exist yet, and pods need all the others.
 func (s Setup) chartObjects(namespace string, replicas, firstPort int) ([]object, error) {
 	all, err := chart.Objects(namespace)
-	var others, workloads []object
+	rank := map[any]int{"RoleBinding": 1, "ClusterRoleBinding": 1, "StatefulSet": 2, "Deployment": 2}
+	slices.SortStableFunc(all, func(a, b object) int { return rank[a["kind"]] - rank[b["kind"]] })
 	for _, o := range all {
 		if o["kind"] != "StatefulSet" && o["kind"] != "Deployment" {
-			others = append(others, o)
 			continue
 		}
-		workloads = append(workloads, o)
 		spec := at(o, "spec", "template", "spec")
 		s.fit(spec)
 		if o["kind"] == "StatefulSet" {
@@ -42,7 +42,7 @@ func (s Setup) chartObjects(namespace string, replicas, firstPort int) ([]object
 				"--external-address="+address("127.0.0.1", firstPort), "--external-port-by-ordinal")
 		}
 	}
-	return append(others, workloads...), err
+	return all, err
 }
 
 // Form installs the chart with n replicas.
@@ -113,10 +113,10 @@ func (c *release) Lose(ctx context.Context, name string, disk bool) error {
 	return c.delete(ctx, c.path("v1", "pods", b.pod), object{"gracePeriodSeconds": 0})
 }
 
-// Settled implements setups.Orchestrated. At the deadline of ctx it adds why Kubernetes is not done.
+// Settled implements setups.Orchestrated. At the end of ctx it adds why Kubernetes is not done.
 func (c *release) Settled(ctx context.Context) (string, error) {
 	what, err := c.unsettled(ctx, c.look(ctx))
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if ctx.Err() != nil {
 		return c.explain(ctx, cmp.Or(c.missing, what)), nil
 	}
 	c.missing = what

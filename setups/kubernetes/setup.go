@@ -32,6 +32,8 @@ var (
 	_ setups.Limited      = Setup{}
 	_ setups.Inner        = (*bare)(nil)
 	_ setups.Joiner       = (*bare)(nil)
+	_ setups.Scheduled    = (*bare)(nil)
+	_ setups.Strained     = (*cluster)(nil)
 	_ setups.Orchestrated = (*release)(nil)
 )
 

@@ -182,6 +182,12 @@ func brokerKill(ctx context.Context, env *Env, in brokerInputs) (stopOutputs, er
 }
 
 func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutputs, error) {
+	// A broker that never began must not count as one that refuses to serve.
+	if scheduled, ok := setups.As[setups.Scheduled](env.Cluster); ok {
+		if err := scheduled.Schedule(ctx, in.Broker); err != nil {
+			return restartOutputs{}, &EnvironmentError{fmt.Errorf("start %s: %w", in.Broker, err)}
+		}
+	}
 	start := time.Now()
 	wait, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()

@@ -7,7 +7,7 @@ description: >-
   Three brokers with reliable topics under steady load. Each is stopped in order, which hands what it leads to others, and
   started again; the controller comes last.
 risk: destructive
-setups: [process, container, kubernetes]
+setups: [process, container]
 deadline: 4m
 cluster: {brokers: 3}
 

@@ -68,6 +68,34 @@ func TestSecureClusterScales(t *testing.T) {
 	load.finish(c)
 }
 
+// Clients begin at a name that leads to any broker, such as that of a Kubernetes Service.
+func TestCertificatesHaveTheAllowedHosts(t *testing.T) {
+	t.Parallel()
+	c, _ := secureCluster(t, 3)
+	token, err := c.admin.Cluster.CreateJoinToken(c.context(), &adminv1.CreateJoinTokenRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const name = "ister.apps.svc"
+	signedByController := c.joinWith(token.Token, map[string]string{"secure": "true", "allowed-hosts": name})
+	signedByController.ready(t)
+	signsItself := c.nodes[0]
+	signsItself.kill()
+	signsItself.config.AllowedHosts = []string{name}
+	signsItself.start(t)
+	signsItself.ready(t)
+
+	dialer := tls.Dialer{Config: c.tls.Clone()}
+	dialer.Config.ServerName = name
+	for _, node := range []*testNode{signedByController, signsItself} {
+		connection, err := dialer.DialContext(c.context(), "tcp", node.config.BrokerAddr)
+		if err != nil {
+			t.Fatalf("node %d: %v", node.id(), err)
+		}
+		connection.Close()
+	}
+}
+
 func TestStrangersAreNotServedWithoutTLS(t *testing.T) {
 	t.Parallel()
 	c, _ := secureCluster(t, 1)

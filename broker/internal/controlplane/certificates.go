@@ -35,12 +35,16 @@ func (p *Plane) certify(id identity) {
 	if p.cfg.Keyring == nil {
 		return
 	}
-	e := p.cfg.Endpoints
 	err := p.cfg.Keyring.Identify(certs.Identity{Cluster: string(id.Cluster), Node: int32(id.Node), Incarnation: string(id.Incarnation)},
-		keyring.HostsOf(e.All()...))
+		certifiedHosts(p.cfg.Endpoints))
 	if err != nil {
 		p.log.Error("the node's certificate could not be made", "node", id.Node, "reason", err)
 	}
+}
+
+// certifiedHosts are the hosts that the certificate of a node with these endpoints must name.
+func certifiedHosts(e metadata.Endpoints) []string {
+	return append(keyring.HostsOf(e.All()...), e.Aliases...)
 }
 
 // key is the node's public key; nil without TLS.
@@ -150,10 +154,9 @@ func (p *Plane) sign(n *metadata.Node) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the key of node %v: %w", n.ID, err)
 	}
-	e := n.Endpoints
 	c, err := signer.Issue(certs.Request{
 		Identity: certs.Identity{Cluster: string(p.Image().Cluster), Role: certs.RoleNode, Node: int32(n.ID), Incarnation: string(n.Incarnation)},
-		Key:      key, Hosts: keyring.Hosts(keyring.HostsOf(e.All()...)), Valid: certs.NodeValid,
+		Key:      key, Hosts: keyring.Hosts(certifiedHosts(n.Endpoints)), Valid: certs.NodeValid,
 	}, time.Now())
 	if err != nil {
 		return nil, err

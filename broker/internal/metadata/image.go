@@ -119,6 +119,9 @@ type Endpoints struct {
 	// Listeners are further addresses for Kafka clients by the names of their listeners. A client is given those of
 	// the listener that it came by.
 	Listeners map[string]string `json:"listeners,omitempty"`
+	// Aliases are further host names that clients call the node by, such as that of a load balancer. They are in its
+	// certificate, and several nodes may have the same.
+	Aliases []string `json:"aliases,omitempty"`
 }
 
 // All lists the addresses, "" for those that the node does not have.

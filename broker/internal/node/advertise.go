@@ -113,6 +113,8 @@ func advertise(c Config, p ports) (endpoints metadata.Endpoints, hint bool) {
 		Kafka: derive(c.AdvertisedBroker, p.broker),
 		Admin: derive(c.AdvertisedAdmin, p.admin),
 		Raft:  derive(c.AdvertisedRaft, p.raft),
+
+		Aliases: c.AllowedHosts,
 	}
 	if p.metrics != nil {
 		endpoints.Metrics = derive("", p.metrics)

@@ -29,6 +29,7 @@ type Config struct {
 
 	// AllowedHosts are names that HTTP requests may call this node by, besides its
 	// advertised names, loopback names and IP addresses.
+	// They are in its certificate, too.
 	AllowedHosts []string
 
 	// Secure forms a cluster that speaks TLS on every port, or joins one. Insecure lets other
@@ -148,7 +149,8 @@ var Settings = []Setting{
 	{"advertised-raft-addr", TypeAddress, "", "node-to-node address that others are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedRaft })},
 	{"listeners", TypeList, "", "further ports for Kafka clients, each NAME://HOST:PORT[?tls=off|optional|required&advertised=HOST:PORT&certificate=FILE]", kafkaListeners},
 	{"login-lifetime", TypeDuration, "0s", "after how long Kafka clients with a password have to log in again; 0s: never", duration(func(c *Config) *time.Duration { return &c.LoginLifetime })},
-	{"allowed-hosts", TypeList, "", "further host names that HTTP requests may call this node by, such as that of a proxy", hostNames},
+	{"allowed-hosts", TypeList, "",
+		"further host names of this node, such as that of a proxy: for HTTP requests and its certificate", hostNames},
 	{"secure", TypeBool, "false", "form or join a cluster that speaks TLS on every port, with certificates that it makes by itself", boolean(func(c *Config) *bool { return &c.Secure })},
 	{"insecure", TypeBool, "false",
 		"serve other machines also while TLS or authorization is off, where the network keeps strangers out",
@@ -312,8 +314,8 @@ func hostNames(c *Config, v string) error {
 	c.AllowedHosts = nil
 	for _, name := range strings.Split(v, ",") {
 		name = strings.TrimSpace(name)
-		if strings.ContainsAny(name, "/*: ") {
-			return fmt.Errorf("%q: expected a host name without scheme, port or wildcard", name)
+		if strings.ContainsAny(name, "/*: ") || strings.ContainsFunc(name, func(r rune) bool { return r > '~' }) {
+			return fmt.Errorf("%q: expected a host name in ASCII, without scheme, port or wildcard", name)
 		}
 		if name != "" {
 			c.AllowedHosts = append(c.AllowedHosts, name)

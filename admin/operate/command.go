@@ -65,7 +65,7 @@ func require(c *cobra.Command, names ...string) {
 
 // serve runs the operator until ctx ends.
 func serve(ctx context.Context, s settings, kube *kubernetes, log *slog.Logger) error {
-	o := &operator{settings: s, kube: kube, log: log, answers: newAnswers(), told: map[string]string{}}
+	o := &operator{settings: s, kube: kube, log: log, answers: newAnswers()}
 	o.access = access{port: adminPort, tokenFile: s.tokenFile}
 	listener, err := net.Listen("tcp", s.listen)
 	if err != nil {

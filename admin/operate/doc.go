@@ -20,6 +20,7 @@
 //	kube.go         the Kubernetes API
 //	cluster.go      the cluster's admin API
 //	operator.go     the loop: look, decide, carry out
+//	news.go         which events are written, and which are repetitions
 //	answers.go      what pods that are told to end are answered
 //	secrets.go      the join token and the CA
 //	logins.go       the login of the operator, and the first users

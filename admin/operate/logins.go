@@ -89,7 +89,7 @@ func (o *operator) keepClosed(ctx context.Context, now look) error {
 		return fmt.Errorf("switch authorization on as %s, with the password in Secret %s: %w",
 			adminUser, o.adminSecret, err)
 	}
-	o.tell(ctx, now.set, "logins", "Normal", "Login",
+	o.tell(ctx, now.set, "Normal", "Login",
 		fmt.Sprintf("authorization is on; the password of the user %s is in Secret %s", adminUser, o.adminSecret))
 	return nil
 }

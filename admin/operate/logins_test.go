@@ -53,7 +53,7 @@ func TestOperatorClosesTheClusterAndStaysIn(t *testing.T) {
 	ctx := t.Context()
 	o := &operator{
 		settings: settings{adminSecret: "ister-admin"}, kube: newKubernetes(t), access: secureBroker(t),
-		log: slog.New(slog.DiscardHandler), told: map[string]string{},
+		log: slog.New(slog.DiscardHandler),
 	}
 	now := look{addresses: []string{"127.0.0.1"}}
 	now.client = must(o.access.client(now.addresses...))

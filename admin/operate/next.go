@@ -182,11 +182,11 @@ func (n *next) away(except int) string {
 		p := n.pod(ordinal)
 		switch {
 		case p == nil:
-			return fmt.Sprintf("broker %d is not back yet", ordinal)
+			return fmt.Sprintf("pod %d is not back yet", ordinal)
 		case p.LetGo || p.Ending && !p.Asks:
-			return fmt.Sprintf("broker %d restarts", ordinal)
+			return fmt.Sprintf("pod %d restarts", ordinal)
 		case p.Serves != Yes:
-			return fmt.Sprintf("broker %d does not serve yet", ordinal)
+			return fmt.Sprintf("pod %d does not serve yet", ordinal)
 		}
 	}
 	return ""
@@ -194,7 +194,7 @@ func (n *next) away(except int) string {
 
 // leave has the brokers taken out that are too many, the highest first, one after the other.
 func (n *next) leave() {
-	busy := false
+	busy, asked := false, -1
 	for _, b := range n.Brokers {
 		busy = busy || b.Leaving
 	}
@@ -207,7 +207,7 @@ func (n *next) leave() {
 	for _, c := range n.Claims {
 		if b := n.broker(c.Node); c.Ordinal >= n.Wanted && b != nil && !b.Leaving && !busy {
 			n.do(Decommission, c.Ordinal, c.Node, "%d brokers are wanted", n.Wanted)
-			busy = true
+			busy, asked = true, c.Ordinal
 		}
 	}
 	for _, p := range n.Pods {
@@ -226,6 +226,8 @@ func (n *next) leave() {
 			n.plan.Waits[p.Ordinal] = "it is not known which broker it is"
 		case b.Leaving:
 			n.plan.Waits[p.Ordinal] = "its data moves to other brokers"
+		case p.Ordinal == asked:
+			n.plan.Waits[p.Ordinal] = "the cluster has not agreed to take its broker out yet"
 		default:
 			n.plan.Waits[p.Ordinal] = "other brokers leave first"
 		}

@@ -92,9 +92,11 @@ func TestNext(t *testing.T) {
 		{"all is well", cluster(3, 3), ""},
 		{"more are wanted: they join by themselves", cluster(3, 5), ""},
 
-		{"from five to three: the highest first", cluster(5, 3, told(3, 4)), "decommission node 5; 3 waits: other brokers leave first; 4 waits: other brokers leave first"},
+		{"from five to three: the highest first", cluster(5, 3, told(3, 4)), "decommission node 5; " +
+			"3 waits: other brokers leave first; 4 waits: the cluster has not agreed to take its broker out yet"},
 		{"one at a time", cluster(5, 3, told(3, 4), leaving(4)), "3 waits: other brokers leave first; 4 waits: its data moves to other brokers"},
-		{"then the next", cluster(5, 3, told(3, 4), removed(4)), "decommission node 4; let go 4; 3 waits: other brokers leave first"},
+		{"then the next", cluster(5, 3, told(3, 4), removed(4)),
+			"decommission node 4; let go 4; 3 waits: the cluster has not agreed to take its broker out yet"},
 		{"the volume goes after the pod", cluster(5, 3, told(3), removed(4), gone(4), leaving(3)), "delete volume 4; 3 waits: its data moves to other brokers"},
 		{"unless it is to be kept", cluster(4, 3, removed(3), gone(3), keepVolumes), ""},
 		{"or may hold the last copy", cluster(4, 3, givenUp(3), gone(3)), "volume 3 is kept"},
@@ -110,10 +112,10 @@ func TestNext(t *testing.T) {
 		{"somebody else takes a broker out: that is not undone", cluster(5, 5, func(v *View) { v.Brokers[1].Leaving = true }), ""},
 
 		{"a restart with all in sync", cluster(3, 3, told(2)), "let go 2"},
-		{"two at once: one after the other", cluster(3, 3, told(0, 2)), "let go 2; 0 waits: broker 2 restarts"},
-		{"the one before is not back", cluster(3, 3, told(1), gone(2)), "1 waits: broker 2 is not back yet"},
-		{"the one before starts", cluster(3, 3, told(1), func(v *View) { v.Pods[2].Serves = No }), "1 waits: broker 2 does not serve yet"},
-		{"the one before ends, and a new operator has not seen it ask", cluster(3, 3, told(1), func(v *View) { v.Pods[2].Ending = true }), "1 waits: broker 2 restarts"},
+		{"two at once: one after the other", cluster(3, 3, told(0, 2)), "let go 2; 0 waits: pod 2 restarts"},
+		{"the one before is not back", cluster(3, 3, told(1), gone(2)), "1 waits: pod 2 is not back yet"},
+		{"the one before starts", cluster(3, 3, told(1), func(v *View) { v.Pods[2].Serves = No }), "1 waits: pod 2 does not serve yet"},
+		{"the one before ends, and a new operator has not seen it ask", cluster(3, 3, told(1), func(v *View) { v.Pods[2].Ending = true }), "1 waits: pod 2 restarts"},
 		{"copies are behind", cluster(3, 3, told(1), behind), "1 waits: 4 partitions have copies that are behind"},
 		{"a restart while nobody knows the cluster", cluster(3, 3, told(1), silent), "1 waits: the cluster does not answer"},
 		{"a broker that serves nobody may always restart", cluster(3, 3, told(1), silent, func(v *View) { v.Pods[1].Serves = No }), "let go 1"},

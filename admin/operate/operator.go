@@ -49,8 +49,7 @@ type operator struct {
 	answers *answers
 	access  access
 	tokenAt time.Time // when the join token was last looked at
-	// told are the words last said about an object, so that the same is not said every second.
-	told map[string]string
+	news    news
 }
 
 // look is one View, and the objects behind it.
@@ -68,9 +67,10 @@ type look struct {
 func (o *operator) run(ctx context.Context) {
 	for {
 		rest := restEvery
+		o.news.nextPass()
 		busy, err := o.pass(ctx)
 		if err != nil && ctx.Err() == nil {
-			o.tell(ctx, nil, "operator", "Warning", "Waiting", err.Error())
+			o.tell(ctx, nil, "Warning", "Waiting", err.Error())
 		}
 		if busy || err != nil {
 			rest = lookEvery
@@ -109,10 +109,10 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 	}
 	o.answers.update(now, plan)
 	for ordinal, why := range plan.Waits {
-		o.tell(ctx, now.set, fmt.Sprint("waits", ordinal), "Normal", "Waiting", fmt.Sprintf("%s-%d serves on: %s", o.set, ordinal, why))
+		o.tell(ctx, now.set, "Normal", "Waiting", fmt.Sprintf("%s-%d serves on: %s", o.set, ordinal, why))
 	}
 	for _, c := range plan.Kept {
-		o.tell(ctx, now.set, fmt.Sprint("kept", c.Ordinal), "Warning", "VolumeKept", fmt.Sprintf(
+		o.tell(ctx, now.set, "Warning", "VolumeKept", fmt.Sprintf(
 			"volume claim %s stays: broker %d was removed before it gave up its replicas, so it may hold records "+
 				"that no other has. Delete the claim and its pod when nothing is missing; no broker can start on it",
 			now.claims[c.Ordinal].GetName(), c.Node))
@@ -226,7 +226,7 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 	}
 	c, err := o.access.client(all...)
 	if err != nil {
-		o.tell(ctx, now.set, "cluster", "Warning", "Login", err.Error())
+		o.tell(ctx, now.set, "Warning", "Login", err.Error())
 		return
 	}
 	now.client, now.addresses = c, all
@@ -236,7 +236,7 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 	}
 	found, err := askCluster(ctx, c, nodes)
 	if isLockedOut(err) {
-		o.tell(ctx, now.set, "cluster", "Warning", "Login", "the cluster does not let the operator in: "+err.Error())
+		o.tell(ctx, now.set, "Warning", "Login", "the cluster does not let the operator in: "+err.Error())
 	}
 	if err != nil {
 		o.log.Debug("the cluster did not answer", "reason", err)
@@ -262,7 +262,7 @@ func (o *operator) take(ctx context.Context, now look, a Action) error {
 			}
 		}
 		if _, err := now.client.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Reason: "kubernetes: " + a.Why}); err != nil {
-			o.tell(ctx, now.set, fmt.Sprint("node", a.Node), "Warning", "CannotLeave", fmt.Sprintf("broker %d cannot leave: %v", a.Node, err))
+			o.tell(ctx, now.set, "Warning", "CannotLeave", fmt.Sprintf("broker %d cannot leave: %v", a.Node, err))
 			return nil // said, and asked again
 		}
 	case TakeBack:
@@ -285,7 +285,7 @@ func (o *operator) take(ctx context.Context, now look, a Action) error {
 			}
 		}
 	}
-	o.tell(ctx, now.set, fmt.Sprint(a.Do, a.Ordinal, a.Node), "Normal", "Scaling", a.String())
+	o.tell(ctx, now.set, "Normal", "Scaling", a.String())
 	return nil
 }
 
@@ -302,12 +302,11 @@ func (o *operator) remove(ctx context.Context, object *unstructured.Unstructured
 	return nil
 }
 
-// tell logs what happens, and makes an event of it that `kubectl describe` shows, unless that was said last.
-func (o *operator) tell(ctx context.Context, about *unstructured.Unstructured, subject, kind, reason, words string) {
-	if o.told[subject] == words {
+// tell logs what happens, and makes an event of it that `kubectl describe` shows, unless it is no news.
+func (o *operator) tell(ctx context.Context, about *unstructured.Unstructured, kind, reason, words string) {
+	if !o.news.isDue(words, time.Now()) {
 		return
 	}
-	o.told[subject] = words
 	o.log.Info("operator event", "reason", reason, "detail", words)
 	if about == nil {
 		return

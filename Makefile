@@ -96,6 +96,12 @@ byhand: build ## do what the README, the docs and the skills tell a person to ty
 chart: build ## render the Helm chart for many values and check each object; REWRITE=1 renews what the setup pods plays
 	cd deploy/charttest && go test -count=1 . $(if $(REWRITE),-rewrite)
 
+.PHONY: kubernetes
+kubernetes: build ## run kubernetes-scale on a real Kubernetes, built from source (root; see deploy/kubetest/README.md)
+	go run ./cmd/internal/dist -packages= -version 0.0.0-test -dir bin/kubernetes
+	deploy/kubetest/cluster.sh with bin/kubernetes/ister_0.0.0-test_*.oci.tar \
+	  bin/scenario run kubernetes-scale --setup kubernetes --image localhost/ister:0.0.0-test
+
 .PHONY: browser
 browser: build ## the console and report.html in headless Chromium (needs chromium)
 	go test -tags browser -count=1 -timeout 8m ./scenarios/internal/report ./admin/console

@@ -23,6 +23,7 @@ func main() {
 	flag.StringVar(&r.dir, "dir", "dist", "where the packages go")
 	flag.StringVar(&r.version, "version", "", "version, such as 1.2.0 (default: that of git)")
 	flag.StringVar(&r.arch, "arch", runtime.GOARCH, "amd64 or arm64")
+	flag.StringVar(&r.packages, "packages", "deb rpm", "kinds of packages to make beside the image; may be empty")
 	flag.Parse()
 	if err := r.make(); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
@@ -32,6 +33,7 @@ func main() {
 
 type release struct {
 	dir, version, arch string
+	packages           string    // kinds, with spaces between them
 	at                 time.Time // of the commit: the time of every file
 }
 
@@ -58,7 +60,7 @@ func (r *release) make() error {
 	if err := writeImage(made[1], binary, r.arch, r.version, r.at); err != nil {
 		return err
 	}
-	for _, kind := range []string{"deb", "rpm"} {
+	for _, kind := range strings.Fields(r.packages) {
 		target := name("." + kind)
 		if err := r.run("make the "+kind, []string{"DIST_ARCH=" + r.arch, "DIST_VERSION=" + r.version, "DIST_DIR=" + r.dir, "SOURCE_DATE_EPOCH=" + strconv.FormatInt(r.at.Unix(), 10)},
 			"go", "run", nfpm, "package", "--config", "packaging/nfpm.yaml", "--packager", kind, "--target", target); err != nil {

@@ -101,6 +101,7 @@ up() {
 		exec setsid unshare --net --mount --pid --uts --ipc --cgroup --kill-child --mount-proc "$here/node.sh"
 	) </dev/null >"$state/logs/node.log" 2>&1 &
 	local first=$!
+	disown
 	await "the node's namespaces" test -e "$state/isolated"
 	ip link add ister-kubetest type veth peer name eth0 netns $first
 	ip address add "$outside/30" dev ister-kubetest

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -169,12 +170,36 @@ func later[Req kmsg.Request, Resp kmsg.Response](begin func(ctx context.Context,
 		if req == nil {
 			return err
 		}
+		if c.direct.possible() && c.queue.idle() {
+			return c.beginFirst(ctx, k, func(answered func()) { begin(ctx, k, req.(Req), k.response.(Resp), answered) })
+		}
 		if err := c.push(ctx, k); err != nil {
 			return err
 		}
 		begin(ctx, k, req.(Req), k.response.(Resp), func() { c.queue.complete(k) })
 		return nil
 	}
+}
+
+// beginFirst begins a call before it is queued, so that an answer which is there at once needs no writer. Most
+// heartbeats are like that. The queue must be idle: then it has room, and the push cannot fail.
+func (c *connection) beginFirst(ctx context.Context, k *call, begin func(answered func())) error {
+	c.meterRequest(k)
+	// The call is complete when it is both answered and queued. Whichever comes second says so.
+	var isHalfDone atomic.Bool
+	step := func() {
+		if isHalfDone.Swap(true) {
+			c.queue.complete(k)
+		}
+	}
+	if begin(step); isHalfDone.Load() {
+		return c.pushAnswered(ctx, k)
+	}
+	if err := c.push(ctx, k); err != nil {
+		return err
+	}
+	step()
+	return nil
 }
 
 // decode reads a request and gives the call an empty response of its version. The

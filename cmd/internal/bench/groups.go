@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -21,13 +22,46 @@ const (
 	idleGroups     = 1000
 	idleMembers    = 10 // of each group
 	heartbeatEvery = 3 * time.Second
+	consumerEvery  = 5 * time.Second
+	groupsTopic    = "bench-groups"
 	// groupsFor is a whole number of heartbeats: members that joined together send them together.
 	groupsFor = 10 * heartbeatEvery
 )
 
 // groupFigures measures what the brokers use while the members of 1,000 consumer groups do
 // nothing but send heartbeats, each on a connection of its own.
-func groupFigures(ctx context.Context, c *cluster) error {
+func groupFigures(ctx context.Context, like *cluster) error {
+	for _, p := range []protocol{
+		{"classic", heartbeatEvery, (*member).join, (*member).stay},
+		{"KIP-848", consumerEvery, (*member).subscribe, (*member).staySubscribed},
+	} {
+		// Members of one run would time out during the next, so each has brokers of its own.
+		c, err := start(ctx, like.nodes[0].args[0], like.keep, false)
+		if err != nil {
+			return err
+		}
+		err = p.figures(ctx, c, like)
+		c.stop()
+		if err != nil {
+			return fmt.Errorf("%s groups: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+// protocol is a way to be a member of a group.
+type protocol struct {
+	name  string
+	every time.Duration // between two heartbeats, by default
+	join  func(*member) error
+	stay  func(*member, context.Context) error
+}
+
+// figures measures c, and prints the row under the name of like.
+func (p protocol) figures(ctx context.Context, c, like *cluster) error {
+	if err := c.createTopic(ctx, groupsTopic, idleMembers); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
@@ -35,7 +69,7 @@ func groupFigures(ctx context.Context, c *cluster) error {
 		return err
 	}
 	defer cl.Close()
-	idle, err := c.load(ctx, 5*time.Second)
+	idle, err := c.load(ctx, idleFor)
 	if err != nil {
 		return err
 	}
@@ -55,11 +89,11 @@ func groupFigures(ctx context.Context, c *cluster) error {
 		for range idleMembers {
 			joined.Add(1)
 			members.Go(func() {
-				m, err := newMember(address, at.Name)
+				m, err := p.newMember(address, at.Name)
 				joined.Done()
 				if err == nil {
 					defer m.Close()
-					err = m.stay(ctx)
+					err = p.stay(m, ctx)
 				}
 				if err != nil && ctx.Err() == nil {
 					failed <- err
@@ -71,7 +105,7 @@ func groupFigures(ctx context.Context, c *cluster) error {
 	select { // those that came late make their groups begin again
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(5 * heartbeatEvery):
+	case <-time.After(5 * p.every):
 	}
 	used, err := c.load(ctx, groupsFor)
 	if err != nil {
@@ -86,10 +120,10 @@ func groupFigures(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return fmt.Errorf("measure a bare exchange: %w", err)
 	}
-	const perSecond = float64(idleGroups*idleMembers) / float64(heartbeatEvery/time.Second)
+	perSecond := idleGroups * idleMembers / p.every.Seconds()
 	percent := func(share float64) string { return fmt.Sprintf("%.1f %%", share*100) }
-	c.row(fmt.Sprintf("CPU of all brokers for %d groups of %d idle members", idleGroups, idleMembers), percent(used-idle), "of one core;",
-		percent(idle), "more without them;",
+	like.row(fmt.Sprintf("CPU of all brokers, %d idle %s groups of %d", idleGroups, p.name, idleMembers),
+		percent(used-idle), "of one core;", percent(idle), "more without them;",
 		percent(bare.Seconds()*perSecond), "is what the kernel needs to read and answer as many requests")
 	return nil
 }
@@ -174,15 +208,18 @@ type member struct {
 	net.Conn
 	group, id  string
 	generation int32
+	// Of KIP-848:
+	interval time.Duration                             // until the next heartbeat, as the broker wants it
+	assigned []kmsg.ConsumerGroupHeartbeatRequestTopic // to confirm with the next heartbeat; nil: no change
 }
 
-func newMember(address, group string) (*member, error) {
+func (p protocol) newMember(address, group string) (*member, error) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	m := &member{Conn: conn, group: group}
-	return m, m.join()
+	return m, p.join(m)
 }
 
 // join enters the group's next generation.
@@ -239,6 +276,56 @@ func (m *member) stay(ctx context.Context) error {
 	}
 }
 
+// subscribe enters a group whose partitions the broker assigns.
+func (m *member) subscribe() error {
+	m.id, m.assigned = rand.Text(), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		if err := m.beat(); !kerr.IsRetriable(err) || time.Since(began) > startBound { // the coordinator loads at first
+			return err
+		}
+	}
+}
+
+// staySubscribed sends heartbeats until ctx ends.
+func (m *member) staySubscribed(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(m.interval):
+		}
+		if err := m.beat(); err != nil {
+			return err
+		}
+	}
+}
+
+// beat sends one heartbeat of KIP-848.
+func (m *member) beat() error {
+	beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	beat.Group, beat.MemberID, beat.MemberEpoch, beat.Topics = m.group, m.id, m.generation, m.assigned
+	if m.generation == 0 {
+		beat.RebalanceTimeoutMillis, beat.SubscribedTopicNames = 60_000, []string{groupsTopic}
+	}
+	resp, err := m.request(beat, 1)
+	if err != nil {
+		return err
+	}
+	got := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
+		return fmt.Errorf("heartbeat in %s: %w", m.group, err)
+	}
+	m.generation, m.assigned = got.MemberEpoch, nil
+	m.interval = time.Duration(got.HeartbeatIntervalMillis) * time.Millisecond
+	if got.Assignment != nil {
+		m.assigned = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		for _, t := range got.Assignment.Topics {
+			m.assigned = append(m.assigned, kmsg.ConsumerGroupHeartbeatRequestTopic(t))
+		}
+	}
+	return nil
+}
+
 // request sends one request and reads its answer.
 func (m *member) request(req kmsg.Request, version int16) (kmsg.Response, error) {
 	req.SetVersion(version)
@@ -254,5 +341,9 @@ func (m *member) request(req kmsg.Request, version int16) (kmsg.Response, error)
 		return nil, err
 	}
 	resp := req.ResponseKind()
-	return resp, resp.ReadFrom(body[4:]) // after the correlation id
+	body = body[4:] // after the correlation id
+	if resp.IsFlexible() {
+		body = body[1:] // and after the header's empty tags
+	}
+	return resp, resp.ReadFrom(body)
 }

@@ -4,8 +4,8 @@ apiVersion: scenario/v1
 id: backup-restore
 title: Lose the whole cluster, and bring everything back
 description: >-
-  Three brokers with reliable topics under steady load. Two backups are made while records flow; the second copies only
-  what is new. Then every broker dies and every disk is lost. Four new brokers get the topics back: each record that was
+  Three brokers with reliable topics under steady load. Two backups are made while records flow.
+  Then every broker dies and every disk is lost. Four new brokers get the topics back: each record that was
   acknowledged before the second backup's moment at the offset that it had, and the consumer group where it was.
 risk: destructive
 setups: [process]

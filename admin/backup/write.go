@@ -13,7 +13,7 @@ import (
 
 const (
 	// requestBytes is how much a request brings back at most, unless one batch is larger. With its header it fits the
-	// largest buffer that brokers use again.
+	// buffer that a broker takes before a body arrives, so the broker need not copy it into a larger one.
 	requestBytes = 2<<20 - 4<<10
 	produceWait  = 30_000 // milliseconds
 )

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,8 +97,8 @@ func Measure(ctx context.Context, connect func(...kgo.Opt) (*kgo.Client, error),
 // readSegments reads at which size and age the topic closes its segments.
 func (m *Measured) readSegments(ctx context.Context, admin *kadm.Client) error {
 	all, err := admin.DescribeTopicConfigs(ctx, m.Topic)
-	found, _ := all.On(m.Topic, nil)
-	if err := errors.Join(err, found.Err); err != nil {
+	found, missing := all.On(m.Topic, nil)
+	if err := cmp.Or(err, missing, found.Err); err != nil {
 		return fmt.Errorf("read the settings of topic %s: %w", m.Topic, err)
 	}
 	wanted := map[string]*int64{"segment.bytes": &m.SegmentBytes, "segment.ms": &m.SegmentMs}

@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
@@ -423,4 +424,49 @@ func TestDamageInTheOnlyCopyCostsOneRecord(t *testing.T) {
 		t.Errorf("%d records behind the damaged one can be read, want 11", got)
 	}
 	c.send(id, "after")
+}
+
+// firstBatch is the error of a fetch of the first batch of a partition.
+func (m *testNode) firstBatch(id model.Partition) error {
+	part := kafka.FetchPartition{ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1}
+	request := &kafka.FetchRequest{MaxBytes: 1, Partitions: []kafka.FetchPartition{part}}
+	return m.plane.Fetch(context.Background(), request).Partitions[0].Err
+}
+
+// Whichever field of a header is damaged, the only copy tells the reader so and keeps leading.
+func TestDamagedHeaderInTheOnlyCopyCausesNoElection(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id, m := c.topic("orders", nil, 1), c.nodes[0]
+	c.send(id, "first")
+	c.send(id, "second")
+	for at := range record.HeaderSize {
+		flip := func(b []byte) []byte {
+			b[bytes.Index(b, []byte("first"))-6-record.HeaderSize+at] ^= 0x40 // 6 bytes stand before the value
+			return b
+		}
+		newestFile(t, m.memory, id, flip)
+		wantRefusal(t, m.firstBatch(id), refusal.CorruptBatch)
+		newestFile(t, m.memory, id, flip)
+	}
+	if epoch := c.image().Partition(id).LeaderEpoch; epoch != 0 {
+		t.Errorf("the leader epoch is %d, want 0", epoch)
+	}
+}
+
+// The leader is alone in the ISR, and a record that only it holds is damaged. The other replica cannot copy that
+// record, but it holds everything committed.
+func TestEligibleCopyTakesOverFromADamagedLeader(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	id := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2)
+	first, second := c.nodes[0], c.nodes[1]
+	c.send(id, "committed")
+	c.stop(second)
+	first.produceLater(id, kafka.AcksAll, time.Second, batch("pending"))
+	eventually(t, "the leader has appended the record", func() bool { return first.logEnd(id) == 2 })
+	c.must(&metadata.FenceNode{ID: second.id, Epoch: second.epoch, Reason: "the node stops"})
+	flipBit(t, first.memory, id, "pending")
+	c.start(second, true)
+	c.isr(id, 1, 2)
+	c.send(id, "after")
+	c.holds(t, id, 2)
 }

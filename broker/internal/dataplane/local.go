@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -57,7 +58,8 @@ type local struct {
 
 	refused bool // records of its leader, since the disk is full
 
-	held model.Offset // of a log that was closed to be opened again: its durable end; only reconcile's
+	held       model.Offset // of a log that was closed to be opened again: its durable end; only reconcile's
+	reopenedAt time.Time    // when that was last done; only reconcile's
 
 	commits   waitQueue // acks=all: until the high watermark passes
 	durables  waitQueue // acks=1: until the own log is synced
@@ -345,22 +347,32 @@ func (l *local) mayRecover() bool {
 func isDamage(err error) bool { return errors.As(err, new(*segment.CorruptError)) }
 
 // readError sorts the outcome of a read: refusals pass, and anything else takes the replica
-// offline. So does damage, which another member of the ISR does not have. In the only
+// offline. So does damage, which another copy does not have. In the only
 // copy it costs no more than the records that it hit.
 func (l *local) readError(err error) error {
-	if refusal.As(err) != nil && !(isDamage(err) && l.hasTwin()) {
+	var damage *segment.CorruptError
+	switch {
+	case errors.As(err, &damage) && !l.hasTwin():
+		return refusal.New(refusal.CorruptBatch, l.id.String(),
+			fmt.Sprintf("the log is damaged at offset %d (%s, byte %d), and no other whole copy is available",
+				damage.Offset, damage.Segment, damage.Position),
+			"start the brokers that hold the other replicas; without any, read on from a later offset")
+	case damage == nil && refusal.As(err) != nil:
 		return err
 	}
 	l.fault("read", err)
 	return errNotLeading(l.id)
 }
 
-// hasTwin reports whether another member of the ISR has a whole copy.
+// hasTwin reports whether another node has a whole copy and could lead with it. That includes an eligible replica
+// outside the ISR: the damage may be what keeps it from catching up.
 func (l *local) hasTwin() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	p := l.assigned
-	return p != nil && slices.ContainsFunc(p.ISR, func(id model.NodeID) bool { return id != p.Leader && p.Impairment(id) == nil })
+	self, _ := l.plane.control.Self()
+	im := l.plane.control.Image()
+	p := im.Partition(l.id)
+	return p != nil && slices.ContainsFunc(p.Replicas, func(id model.NodeID) bool {
+		return id != self && p.Member(id) && p.Impairment(id) == nil && im.Unfenced(id)
+	})
 }
 
 // appendError sorts the outcome of an append: refusals pass, a full disk becomes
@@ -368,7 +380,7 @@ func (l *local) hasTwin() bool {
 // pieces: it has to be opened again.
 func (l *local) appendError(err error) error {
 	switch {
-	case err == nil || refusal.As(err) != nil:
+	case err == nil || refusal.As(err) != nil && !isDamage(err):
 		return err
 	case vfs.IsNoSpace(err) && l.failed() == nil:
 		l.plane.disk.noteFull()

@@ -90,7 +90,7 @@ func (p *Plane) fetch(ctx context.Context, request *kafka.FetchRequest, out *fet
 	for {
 		// Collected again after joining, so that no move in between is missed.
 		started := time.Now()
-		if p.collect(request, out) {
+		if p.collect(request, out) || out.short > 0 { // no wake-up would say that there is memory again
 			return
 		}
 		// Any record wakes a poll over all partitions. It then rests for longer than a
@@ -359,11 +359,7 @@ func (p *Plane) listOffset(ctx context.Context, q kafka.OffsetQuery) kafka.Offse
 	}
 	offset, at, found, ok, err := log.OffsetForTime(wanted)
 	if err != nil {
-		if refusal.As(err) == nil {
-			l.fault("read", err)
-			err = errNotLeading(q.ID)
-		}
-		none.Err = err
+		none.Err = l.readError(err)
 		return none
 	}
 	if !ok || offset >= latest {

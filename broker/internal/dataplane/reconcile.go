@@ -45,6 +45,10 @@ func (p *Plane) reconcileLoop() {
 	}
 }
 
+// reopenPause is the least time between two openings of a log. A fault that outlasts the opening would otherwise cause
+// elections as fast as the controller can make them. Housekeeping asks again every second.
+const reopenPause = 500 * time.Millisecond
+
 // assignAgain looks again at replicas whose own state changed.
 func (p *Plane) assignAgain(im *metadata.Image) {
 	items := p.again.take()
@@ -58,7 +62,7 @@ func (p *Plane) assignAgain(im *metadata.Image) {
 		if state == nil || !model.HasNode(state.Replicas, self) || p.local(l.id) != l {
 			continue
 		}
-		if l.mayRecover() {
+		if l.mayRecover() && time.Since(l.reopenedAt) >= reopenPause {
 			p.reopen(l, self, state)
 		}
 		p.assign(im, state, epochs)
@@ -228,7 +232,7 @@ func (p *Plane) reopen(l *local, self model.NodeID, state *metadata.Partition) {
 	if l.replica != nil {
 		p.marks[l.id] = l.replica.HighWatermark()
 	}
-	l.log = nil
+	l.log, l.reopenedAt = nil, time.Now()
 	l.mu.Unlock()
 	if old != nil {
 		l.held = old.Durable()

@@ -294,16 +294,9 @@ func (c *compaction) eachBatch(s source, do func(h record.Header, batch []byte) 
 	defer c.log.release(h)
 	next := s.base
 	for sc := newScanner(h.file, segmentHeader, s.size); ; {
-		at := sc.at
-		header, batch, err := sc.next(true)
+		header, batch, err := sc.expect(s.base, next, true)
 		if err == errScanEnd {
 			return nil
-		}
-		if err == nil && header.BaseOffset != next {
-			err = &badBatch{fmt.Errorf("a batch of offset %d stands where offset %d is next", header.BaseOffset, next)}
-		}
-		if bad := new(badBatch); errors.As(err, &bad) {
-			return &CorruptError{segmentName(s.base), at, next, bad.err}
 		}
 		if err != nil {
 			return fmt.Errorf("compact %s: %w", segmentName(s.base), err)

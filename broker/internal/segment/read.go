@@ -111,7 +111,7 @@ type place struct {
 // check compares the fields of a header that its checksum does not cover with what the log knows from elsewhere.
 func (p *place) check(h *record.Header, next model.Offset) error {
 	if h.BaseOffset != next {
-		return fmt.Errorf("a batch of offset %d stands where offset %d is next", h.BaseOffset, next)
+		return errMisplaced(h.BaseOffset, next)
 	}
 	// No epoch is known below the log start.
 	if want := p.epochs.at(h.LastOffset()); want != model.NoEpoch && h.LeaderEpoch != want {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"path"
+	"reflect"
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -52,5 +53,43 @@ func TestNoFlippedBitOfAHeaderIsServed(t *testing.T) {
 		}
 		write(batch)
 		at += int64(len(batch))
+	}
+}
+
+// A truncation walks over batches to find its place, and again to learn what the producers wrote. Every bit of every
+// header is flipped in turn: the result is that of a sound log, or the log says that it is damaged.
+func TestNoFlippedBitOfAHeaderMisleadsATruncation(t *testing.T) {
+	const batches, records, to = 4, 3, 9
+	size := len(produced(7, 0, 0, records))
+	truncated := func(at int, mask byte) (model.Offset, []ProducerInfo, error) {
+		cfg := testConfig(newMemory(t))
+		cfg.IndexIntervalBytes = batches * size
+		l := mustOpen(t, cfg)
+		defer l.Close(false)
+		for i := range int32(batches) {
+			mustAppend(t, l, produced(7, 0, i*records, records), 1)
+		}
+		file, b := l.active().handle.file, []byte{0}
+		if _, err := file.ReadAt(b, int64(segmentHeader+at)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := file.WriteAt([]byte{b[0] ^ mask}, int64(segmentHeader+at)); err != nil {
+			t.Fatal(err)
+		}
+		err := l.TruncateTo(to)
+		return l.LogEnd(), l.Producers(), err
+	}
+	_, want, _ := truncated(0, 0)
+	for i := range batches {
+		for bit := range 8 * record.HeaderSize {
+			end, got, err := truncated(i*size+bit/8, 1<<(bit%8))
+			if isKept := i*records < to; isKept && errors.As(err, new(*CorruptError)) {
+				continue
+			}
+			if err != nil || end != to || !reflect.DeepEqual(got, want) {
+				t.Fatalf("batch %d, byte %d: the log ends at %d with producers %+v and error %v; want %d and %+v",
+					i, bit/8, end, got, err, to, want)
+			}
+		}
 	}
 }

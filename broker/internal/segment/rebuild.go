@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
 	"sort"
 
@@ -61,7 +60,7 @@ func (l *Log) newestSnapshot(ascending []model.Offset, end model.Offset) (model.
 	return l.start, newProducers(), nil
 }
 
-// replayProducers repeats the batches from an offset on, reading headers only.
+// replayProducers repeats the batches from an offset on.
 func (l *Log) replayProducers(from model.Offset) error {
 	now := l.now()
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > from })
@@ -71,16 +70,8 @@ func (l *Log) replayProducers(from model.Offset) error {
 		if err != nil {
 			return err
 		}
-		next, at := from, int64(0)
-		begin, _ := floor(s.entries, s.base, from)
-		at, err = replaySegment(h.file, begin, s.size, from, func(p logged) {
-			l.producers.repeat(p, now)
-			next = p.NextOffset()
-		})
+		err = replaySegment(s, h.file, from, func(p logged) { l.producers.repeat(p, now) })
 		l.release(h)
-		if bad := new(badBatch); errors.As(err, &bad) {
-			err = &CorruptError{segmentName(s.base), at, next, bad}
-		}
 		if err != nil {
 			return fmt.Errorf("rebuild producer state from %s: %w", segmentName(s.base), err)
 		}
@@ -88,17 +79,19 @@ func (l *Log) replayProducers(from model.Offset) error {
 	return nil
 }
 
-// replaySegment gives the batches to each, and says where it stopped.
-func replaySegment(f vfs.File, at, limit int64, from model.Offset, each func(logged)) (int64, error) {
-	for sc := newScanner(f, at, limit); ; {
-		h, batch, err := sc.next(false)
+// replaySegment gives each the batches of a segment from an offset on. They are verified, because a damaged producer
+// id or sequence would let a duplicate in.
+func replaySegment(s *segment, f vfs.File, from model.Offset, each func(logged)) error {
+	at, next := floor(s.entries, s.base, from)
+	for sc := newScanner(f, at, s.size); ; {
+		h, batch, err := sc.expect(s.base, next, next >= from)
 		if err == errScanEnd {
-			return sc.at, nil
+			return nil
 		}
 		if err != nil {
-			return sc.at, err
+			return err
 		}
-		if h.BaseOffset >= from {
+		if next = h.NextOffset(); h.BaseOffset >= from {
 			each(logged{h, markerOf(h, batch)})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -64,8 +65,8 @@ func (b *badBatch) Error() string {
 func (b *badBatch) Unwrap() error { return b.err }
 
 // next returns the next batch, its checksum verified when check is set, and moves
-// on. Without it the records may be cut short, but not those of a control batch. The batch is valid until the following call. Errors: errScanEnd, *badBatch,
-// or a fault of the disk.
+// on. Without it the records may be cut short; a control batch is always whole and verified.
+// The batch is valid until the following call. Errors: errScanEnd, *badBatch, or a fault of the disk.
 func (s *scanner) next(check bool) (record.Header, []byte, error) {
 	if s.at >= s.limit {
 		return record.Header{}, nil, errScanEnd
@@ -87,7 +88,7 @@ func (s *scanner) next(check bool) (record.Header, []byte, error) {
 			return h, b, nil
 		}
 	}
-	if err == nil && check {
+	if err == nil && (check || h.IsControl()) {
 		_, err = record.Check(b)
 	}
 	if err != nil {
@@ -95,4 +96,22 @@ func (s *scanner) next(check bool) (record.Header, []byte, error) {
 	}
 	s.at += int64(size)
 	return h, b[:size:size], nil
+}
+
+// expect is next for a segment that was found sound before, where the batch must begin at offset: no checksum covers
+// that field. The segment begins at base. Errors: errScanEnd, *CorruptError, or a fault of the disk.
+func (s *scanner) expect(base, offset model.Offset, check bool) (record.Header, []byte, error) {
+	at := s.at
+	h, batch, err := s.next(check)
+	if err == nil && h.BaseOffset != offset {
+		err = &badBatch{errMisplaced(h.BaseOffset, offset)}
+	}
+	if bad, isBad := err.(*badBatch); isBad {
+		err = &CorruptError{segmentName(base), at, offset, bad}
+	}
+	return h, batch, err
+}
+
+func errMisplaced(got, want model.Offset) error {
+	return fmt.Errorf("a batch of offset %d stands where offset %d is next", got, want)
 }

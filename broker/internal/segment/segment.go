@@ -116,13 +116,13 @@ func (l *Log) loadEntries(base model.Offset, f vfs.File, limit int64) ([]indexEn
 	}
 	rebuilt := &segment{base: base, next: base, size: segmentHeader, maxTimestamp: noTimestamp, abortedFrom: noAborted}
 	for sc := newScanner(f, segmentHeader, limit); ; {
-		at := sc.at
-		h, batch, err := sc.next(false)
+		// Without checksums, so that a damaged record does not make the whole segment unreadable.
+		h, batch, err := sc.expect(base, rebuilt.next, false)
 		if err == errScanEnd {
 			return rebuilt.entries, rebuilt.aborted, nil
 		}
 		if err != nil {
-			return nil, nil, &CorruptError{segmentName(base), at, rebuilt.next, err}
+			return nil, nil, err
 		}
 		rebuilt.add(h, l.cfg.IndexIntervalBytes)
 		rebuilt.end(markerOf(h, batch))

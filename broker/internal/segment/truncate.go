@@ -247,16 +247,18 @@ func (l *Log) cutPoint(s *segment, f vfs.File, off model.Offset) (segment, error
 		kept.entries = append([]indexEntry{}, s.entries[:n-1]...)
 		kept.size, kept.next, kept.maxTimestamp = int64(e.Position), s.base+model.Offset(e.Relative), e.MaxBefore
 	}
-	for sc := newScanner(f, kept.size, s.size); ; {
-		h, _, err := sc.next(false)
+	// Each batch is verified: a damaged offset or count would move the cut, and committed records would go.
+	for sc := newScanner(f, kept.size, s.size); kept.next < off; {
+		h, _, err := sc.expect(s.base, kept.next, true)
 		if err == errScanEnd || err == nil && h.LastOffset() >= off {
 			return kept, nil
 		}
 		if err != nil {
-			return kept, &CorruptError{segmentName(s.base), kept.size, kept.next, err}
+			return kept, err
 		}
 		kept.add(h, l.cfg.IndexIntervalBytes)
 	}
+	return kept, nil
 }
 
 // publishCut makes the shortened segment the active one.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
@@ -225,7 +226,7 @@ func failDisk(c *cluster, f fault) func() {
 // flipByte kills a node and damages one byte of one of its partitions' segments.
 func flipByte(c *cluster, f fault) func() {
 	m := c.machine(f.target)
-	m.off(false)
+	m.off(f.seed%2 == 0) // after an orderly stop no recovery reads the log, so the damage is met later
 	m.mu.Lock()
 	disk := m.disk
 	m.mu.Unlock()
@@ -260,18 +261,30 @@ func flip(disk vfs.FS, random *rand.Rand) string {
 		return ""
 	}
 	defer f.Close()
-	size, _ := f.Size()
-	var b [1]byte
-	at := random.Int64N(size)
-	if _, err := f.ReadAt(b[:], at); err != nil {
+	content, err := vfs.ReadFile(disk, name, diskBytes)
+	if err != nil {
 		return ""
 	}
-	b[0] ^= 1 << random.IntN(8)
-	if _, err := f.WriteAt(b[:], at); err != nil {
+	at := aim(content, random)
+	if _, err := f.WriteAt([]byte{content[at] ^ 1<<random.IntN(8)}, int64(at)); err != nil {
 		return ""
 	}
 	_ = f.Sync()
-	return name
+	return fmt.Sprintf("%s at byte %d", name, at)
+}
+
+// aim draws the byte of a segment to damage. Every second one is in the header of a batch: headers are a small part of
+// the file, but they are what a broker acts on.
+func aim(content []byte, random *rand.Rand) int {
+	at := random.IntN(len(content))
+	if random.IntN(2) == 0 {
+		for begin := at; begin >= 0; begin-- {
+			if _, err := record.Check(content[begin:]); err == nil {
+				return begin + random.IntN(record.HeaderSize)
+			}
+		}
+	}
+	return at
 }
 
 func kindNamed(name string) *kind {

@@ -50,7 +50,9 @@ func (p *Plane) deleteRecords(d *kafka.Deletion) (model.LeaderEpoch, error) {
 	if l == nil {
 		return 0, errNotLeading(d.ID)
 	}
-	l.own()
+	if err := l.ownForClient(); err != nil {
+		return 0, err
+	}
 	err := l.serving(model.NoEpoch)
 	if err == nil && !p.control.LeaseValid() && !l.followed(time.Now()) {
 		err = errOutOfDate(d.ID)

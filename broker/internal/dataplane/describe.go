@@ -38,7 +38,9 @@ func (p *Plane) Producers(id model.Partition) ([]kafka.Producer, error) {
 	if l == nil {
 		return nil, errNotLeading(id)
 	}
-	l.own() // the log changes them
+	if err := l.ownForClient(); err != nil { // the log changes them
+		return nil, err
+	}
 	defer l.mu.Unlock()
 	if err := l.serving(model.NoEpoch); err != nil {
 		return nil, err

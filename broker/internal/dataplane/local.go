@@ -86,6 +86,27 @@ func (l *local) own() {
 	}
 }
 
+// ownForClient is own for the request of a client, whose whole connection waits with it. A change never ends while the
+// disk hangs, so the wait ends with a refusal, and without the lock, once another node may lead.
+func (l *local) ownForClient() error {
+	l.mu.Lock()
+	for l.changing != nil {
+		ended := l.changing
+		l.mu.Unlock()
+		select {
+		case <-ended:
+		case <-time.After(tickInterval):
+			// The replica itself hears of a new leader only after the change.
+			self, _ := l.plane.control.Self()
+			if p := l.plane.control.Image().Partition(l.id); p == nil || p.Leader != self || !l.plane.mayAct(l) {
+				return errNotLeading(l.id)
+			}
+		}
+		l.mu.Lock()
+	}
+	return nil
+}
+
 // change runs what waits for the disk without the lock, but as the only one that may
 // change the log. The caller holds the lock by own, and holds it again afterwards.
 func (l *local) change(change func() error) error {

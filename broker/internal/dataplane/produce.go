@@ -130,7 +130,10 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 	var buffer [16]waiter
 	finished := buffer[:0]
 
-	l.own()
+	if err := l.ownForClient(); err != nil {
+		result.Err = err
+		return true
+	}
 	err := l.serving(fence)
 	if err == nil && p.ctx.Err() != nil {
 		err = errNotLeading(part.ID) // under the lock: FailWaiters takes it after the context has ended

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
@@ -84,10 +85,15 @@ func TestLeaderWhoseDiskHangsHandsOver(t *testing.T) {
 					return l.changing != nil
 				})
 			}
-			go c.nodes[0].produce(id, kafka.AcksAll, batch("second"))
+			answered := make(chan error, 1)
+			go func() { answered <- c.nodes[0].produce(id, kafka.AcksAll, batch("second")).Err }()
 			eventually(t, "another node leads", func() bool { return c.image().Partition(id).Leader > 1 })
 			c.isr(id, 2, 3)
 			c.send(id, "third")
+			if is.changes {
+				eventually(t, "the producer is sent to the new leader", func() bool { return len(answered) > 0 })
+				wantRefusal(t, <-answered, refusal.NotLeader)
+			}
 			release()
 			c.isr(id, 1, 2, 3)
 			eventually(t, "its copy is whole again", func() bool { return len(c.image().Partition(id).Impaired) == 0 })

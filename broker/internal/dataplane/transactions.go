@@ -12,10 +12,9 @@ import (
 // IsInTransaction implements kafka.Backend.
 func (p *Plane) IsInTransaction(id model.Partition, producer model.ProducerID, epoch model.ProducerEpoch) bool {
 	l := p.local(id)
-	if l == nil || !l.leads.Load() {
+	if l == nil || !l.leads.Load() || l.ownForClient() != nil {
 		return false
 	}
-	l.own()
 	defer l.mu.Unlock()
 	if l.serving(model.NoEpoch) != nil {
 		return false

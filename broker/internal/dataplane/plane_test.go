@@ -150,6 +150,20 @@ func TestLeaderWhoseLeaseIsOutSaysNothingOfNewerRecords(t *testing.T) {
 	wantRefusal(t, epochs[0].Err, refusal.UnknownLeaderEpoch)
 }
 
+// A leader that is alone in the ISR can have a successor: the replica that left below min ISR. Clients do not look for
+// it after NOT_ENOUGH_REPLICAS, and they jump to another offset after OFFSET_OUT_OF_RANGE.
+func TestLastInSyncLeaderWithoutALeaseSendsItsClientsOn(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	id, old := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2), c.nodes[0]
+	c.send(id, "first")
+	c.crash(c.nodes[1], 1)
+	eventually(t, "the leader knows that it is alone", func() bool { return old.plane.image.Load().Partition(id).InSync() == 1 })
+	old.lease.Store(false)
+	eventually(t, "it stops acting as the leader", func() bool { return !old.plane.Leads(id) })
+	wantRefusal(t, old.produce(id, kafka.AcksAll, batch("second")).Err, refusal.LeaseExpired)
+	wantRefusal(t, old.fetchFrom(t, id, "", 5, 0, model.NoEpoch).Err, refusal.LeaseExpired)
+}
+
 func TestLeaderMovesAndNothingIsLost(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	id := c.topic("orders", nil, 1, 2, 3)

@@ -8,9 +8,9 @@ import (
 
 // A leader acts on one of two words. The controller's lease says that no other node leads. Without
 // it, because the controller is gone or because this node is cut off from it, the followers tell: each
-// member of the ISR that still asks this leader, in its present epoch, has not heard of another one.
-// Only a member of the ISR can be elected, so a leader whose whole ISR follows it goes on, and one that
-// is alone in the ISR has nobody who could take its place. See docs/decisions/0008.
+// replica that still asks this leader, in its present epoch, has not heard of another one. Only a member
+// of the ISR or an eligible replica can be elected, so a leader goes on while all of these follow it.
+// See docs/decisions/0008.
 //
 // What is acknowledged does not rest on either word. A record is committed when the whole ISR has it;
 // a node that was elected meanwhile has stopped asking, so its predecessor commits nothing more. The
@@ -21,15 +21,15 @@ import (
 // news for Config.FetchWait, so a live follower asks at least that often.
 func (c Config) followedFor() time.Duration { return c.FetchWait + time.Second }
 
-// followed reports whether every other member of the ISR has lately asked this leader in its present
+// followed reports whether every replica that could be elected has lately asked this leader in its present
 // epoch. Under mu.
 func (l *local) followed(now time.Time) bool {
 	p := l.assigned
 	if p == nil || l.dropped || l.offline != nil {
 		return false
 	}
-	for _, id := range p.ISR {
-		if id != p.Leader && !l.followedBy(id, now) {
+	for _, id := range p.Replicas {
+		if id != p.Leader && p.Member(id) && !l.followedBy(id, now) {
 			return false
 		}
 	}

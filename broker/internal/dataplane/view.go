@@ -22,7 +22,10 @@ func (p *Plane) View() kafka.View {
 	self, _ := p.control.Self()
 	controller, _ := p.control.Controller()
 	im := p.control.Image()
-	return kafka.View{Image: im, Self: self, Controller: controller, Replaying: !p.ready.Load() && !p.current(im)}
+	return kafka.View{
+		Image: im, Self: self, Controller: controller,
+		Replaying: !p.ready.Load() && !p.current(im), Stale: !p.control.LeaseValid(),
+	}
 }
 
 // Propose implements kafka.Backend.

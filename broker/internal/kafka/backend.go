@@ -93,6 +93,8 @@ type View struct {
 	// yet. What is missing in the image may exist, and no client must be told that it
 	// does not.
 	Replaying bool
+	// Stale reports that the node has no lease from the controller, so the image may be out of date.
+	Stale bool
 }
 
 // Acks is how many confirmations a producer waits for.

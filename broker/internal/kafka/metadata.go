@@ -62,6 +62,7 @@ type wholeMetadata struct {
 	kmsg.MetadataResponse // its version
 	image                 *metadata.Image
 	controller            int32
+	stale                 bool
 	body                  []byte
 }
 
@@ -71,7 +72,7 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 	v := c.backend.View()
 	place := &c.listener.whole[version]
 	fresh := func() *wholeMetadata {
-		if a := place.Load(); a != nil && a.image == v.Image && a.controller == controllerID(v) {
+		if a := place.Load(); a != nil && a.image == v.Image && a.controller == controllerID(v) && a.stale == v.Stale {
 			return a
 		}
 		return nil
@@ -86,7 +87,7 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 		}
 		req := kmsg.NewPtrMetadataRequest()
 		req.SetVersion(version)
-		answer = &wholeMetadata{image: v.Image, controller: controllerID(v)}
+		answer = &wholeMetadata{image: v.Image, controller: controllerID(v), stale: v.Stale}
 		answer.SetVersion(version)
 		describeMetadata(ctx, c.listener, req, &answer.MetadataResponse)
 		answer.body = answer.MetadataResponse.AppendTo(nil)
@@ -266,11 +267,12 @@ func (v View) isListed(n *metadata.Node) bool {
 	return ok
 }
 
-// liveNodes lists the nodes that clients are told of, by id.
+// liveNodes lists the nodes that clients are told of, by id. A stale view also lists the others that it knows as
+// fenced. They may be the cluster by now, and most clients ask only the brokers of their latest answer.
 func (v View) liveNodes() []*metadata.Node {
 	var out []*metadata.Node
 	for _, n := range v.Image.SortedNodes() {
-		if v.isListed(n) {
+		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self) {
 			out = append(out, n)
 		}
 	}

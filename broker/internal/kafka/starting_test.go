@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 // startingNode does not know the present metadata until known is set.
@@ -85,5 +88,20 @@ func TestNodeThatIsLongWithoutMetadataKeepsNobodyWaiting(t *testing.T) {
 	dial(t, addr).closed()
 	if looks := n.asked.Load() - before; looks != 1 {
 		t.Errorf("the next connection was closed after %d looks for the metadata, want 1", looks)
+	}
+}
+
+// A node that is cut off must leave its clients a way to the nodes that were down when it last heard of them.
+func TestStaleViewListsFencedNodes(t *testing.T) {
+	im := metadata.Empty()
+	for id := model.NodeID(1); id <= 3; id++ {
+		n := &metadata.Node{ID: id, Fenced: id > 1}
+		n.Endpoints.Kafka = "127.0.0.1:6650"
+		im.Nodes[id] = n
+	}
+	for stale, want := range map[bool]int{false: 1, true: 3} {
+		if got := len(View{Image: im, Self: 1, Stale: stale}.liveNodes()); got != want {
+			t.Errorf("stale is %v: %d nodes are listed, want %d", stale, got, want)
+		}
 	}
 }

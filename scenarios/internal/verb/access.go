@@ -245,7 +245,7 @@ var attempts = []attempt{
 		return c.ProduceSync(ctx, &kgo.Record{Topic: who.topic, Value: []byte("tried")}).FirstErr()
 	}},
 	{"read records", []string{"admin", "reader"}, func(ctx context.Context, who *person) error {
-		c, err := who.connect(kgo.ConsumeTopics(who.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		c, err := who.connect(kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		if err != nil {
 			return err
 		}
@@ -253,6 +253,8 @@ var attempts = []attempt{
 		if err := c.Ping(ctx); err != nil {
 			return err
 		}
+		// Not before the ping: a request for the topic's metadata could be the one that sees the connection closed.
+		c.AddConsumeTopics(who.topic)
 		for {
 			fetches := c.PollFetches(ctx)
 			err := fetches.Err()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,6 +56,8 @@ const (
 	// part of what the invariant "available" measures.
 	requestTimeout = 2 * time.Second
 	connectTimeout = 200 * time.Millisecond
+	// unreachableFor is how long a client does not try an address again after a connection to it timed out.
+	unreachableFor = time.Second
 	// metadataAge is after how long a client asks for metadata without a reason. It does so at once when a request fails.
 	metadataAge = 10 * time.Second
 
@@ -153,16 +156,8 @@ func (l *load) client(options ...kgo.Opt) *kgo.Client {
 	if l.cluster.setup.Trace != nil {
 		options = append(options, kgo.WithLogger(clientLog{l.cluster}))
 	}
-	machine := l.cluster.net.PowerOn(clientHost)
-	// This client tries each of its requests in flight on the dead machine, twice, before
-	// it goes elsewhere.
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-		defer cancel()
-		return machine.Dial(ctx, network, address)
-	}
 	client, err := kgo.NewClient(append(options,
-		kgo.SeedBrokers(l.cluster.brokerAddrs()...), kgo.Dialer(dial), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(metadataAge),
+		kgo.SeedBrokers(l.cluster.brokerAddrs()...), kgo.Dialer(l.dialer()), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(metadataAge),
 		kgo.RetryBackoffFn(retryPause), kgo.RequestTimeoutOverhead(requestTimeout),
 	)...)
 	if err != nil {
@@ -172,6 +167,27 @@ func (l *load) client(options ...kgo.Opt) *kgo.Client {
 	defer l.mu.Unlock()
 	l.clients = append(l.clients, client)
 	return client
+}
+
+// dialer connects one client, and remembers addresses that did not answer. The client tries each of its requests in
+// flight twice on a dead machine, and its request for metadata queues behind them. If each try took the whole timeout,
+// the client could spend the bound of "available" without asking any node that runs.
+func (l *load) dialer() func(ctx context.Context, network, address string) (net.Conn, error) {
+	machine := l.cluster.net.PowerOn(clientHost)
+	var timedOut sync.Map // address to time
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if at, known := timedOut.Load(address); known && time.Since(at.(time.Time)) < unreachableFor {
+			sleep(ctx, connectTimeout/10) // virtual time has to pass while the client tries again and again
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EHOSTUNREACH}
+		}
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		conn, err := machine.Dial(ctx, network, address)
+		if errors.Is(err, context.DeadlineExceeded) {
+			timedOut.Store(address, time.Now())
+		}
+		return conn, err
+	}
 }
 
 // tell gives all clients the addresses of every broker there is, as a name that they look up

@@ -447,7 +447,8 @@ func TestAWrongNonceIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := strings.Index(final, "r=") + 2
-	if got := a.say(final[:at] + "x" + final[at+1:]); got.ErrorCode != kerr.SaslAuthenticationFailed.Code {
+	// The nonce is random Base64, which never has an exclamation mark.
+	if got := a.say(final[:at] + "!" + final[at+1:]); got.ErrorCode != kerr.SaslAuthenticationFailed.Code {
 		t.Errorf("got %+v", got)
 	}
 	a.closed()

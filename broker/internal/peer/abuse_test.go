@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -64,6 +65,12 @@ func TestFollowerHasFewSessions(t *testing.T) {
 	b.HandleFetch(noNews{})
 	b.Start()
 	first := half(t, b, streamFetch, nil, 1)
+	// A session is counted after its welcome was sent, so the next one could overtake it.
+	for isCounted := false; !isCounted; runtime.Gosched() {
+		b.mu.Lock()
+		isCounted = len(b.sessions) > 0
+		b.mu.Unlock()
+	}
 	for range sessionsPerNode {
 		half(t, b, streamFetch, nil, 1)
 	}

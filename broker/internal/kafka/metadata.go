@@ -163,7 +163,7 @@ func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataReques
 		resp.ClusterID = &cluster
 	}
 	resp.ControllerID = controllerID(v)
-	for _, n := range v.liveNodes() {
+	for _, n := range v.advertisedNodes() {
 		host, port, _ := v.hostPort(n)
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = int32(n.ID), host, port, rackOf(n)
@@ -257,7 +257,7 @@ func nodeIDs(ids []model.NodeID) []int32 {
 	return out
 }
 
-// isListed reports whether clients are told of a node: registered, alive, and
+// isListed reports whether clients may be sent to a node: registered, alive, and
 // with an address.
 func (v View) isListed(n *metadata.Node) bool {
 	if n == nil || n.Fenced {
@@ -267,9 +267,9 @@ func (v View) isListed(n *metadata.Node) bool {
 	return ok
 }
 
-// liveNodes lists the nodes that clients are told of, by id. A stale view also lists the others that it knows as
+// advertisedNodes are those that clients are told of, by id. A stale view also lists the others that it knows as
 // fenced. They may be the cluster by now, and most clients ask only the brokers of their latest answer.
-func (v View) liveNodes() []*metadata.Node {
+func (v View) advertisedNodes() []*metadata.Node {
 	var out []*metadata.Node
 	for _, n := range v.Image.SortedNodes() {
 		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self) {

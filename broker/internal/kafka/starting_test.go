@@ -100,7 +100,7 @@ func TestStaleViewListsFencedNodes(t *testing.T) {
 		im.Nodes[id] = n
 	}
 	for stale, want := range map[bool]int{false: 1, true: 3} {
-		if got := len(View{Image: im, Self: 1, Stale: stale}.liveNodes()); got != want {
+		if got := len(View{Image: im, Self: 1, Stale: stale}.advertisedNodes()); got != want {
 			t.Errorf("stale is %v: %d nodes are listed, want %d", stale, got, want)
 		}
 	}

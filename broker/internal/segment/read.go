@@ -311,12 +311,9 @@ func eachIn(f io.ReaderAt, p place, from, to model.Offset, do func(record.Header
 	next := p.first
 	for sc := newScanner(f, p.at, p.limit); ; {
 		at := sc.at
-		h, batch, err := sc.next(true)
+		h, batch, err := sc.expect(p.segment.base, next, true)
 		if err == errScanEnd {
 			return true, nil
-		}
-		if bad := new(badBatch); errors.As(err, &bad) {
-			return false, &CorruptError{segmentName(p.segment.base), at, from, bad.err}
 		}
 		if err != nil {
 			return false, fmt.Errorf("read %s: %w", segmentName(p.segment.base), err)

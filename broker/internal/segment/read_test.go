@@ -79,7 +79,10 @@ func TestNoFlippedBitOfAHeaderMisleadsATruncation(t *testing.T) {
 		err := l.TruncateTo(to)
 		return l.LogEnd(), l.Producers(), err
 	}
-	_, want, _ := truncated(0, 0)
+	_, want, err := truncated(0, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for i := range batches {
 		for bit := range 8 * record.HeaderSize {
 			end, got, err := truncated(i*size+bit/8, 1<<(bit%8))

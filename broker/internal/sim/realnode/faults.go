@@ -223,7 +223,7 @@ func failDisk(c *cluster, f fault) func() {
 	}
 }
 
-// flipByte kills a node and damages one byte of one of its partitions' segments.
+// flipByte kills or stops a node and damages one byte of one of its partitions' segments.
 func flipByte(c *cluster, f fault) func() {
 	m := c.machine(f.target)
 	m.off(f.seed%2 == 0) // after an orderly stop no recovery reads the log, so the damage is met later

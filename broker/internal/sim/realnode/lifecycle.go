@@ -136,7 +136,7 @@ func (o *operator) restore(m *machine, id model.NodeID, mayLeave bool) {
 	o.do(name, func(ctx context.Context, url string) error {
 		// A command whose outcome is unknown may still be committed by the next controller. The metadata tells only
 		// after a controller has answered this call.
-		kept := keep.call(o, ctx, url, int32(id))
+		cancelErr := keep.call(o, ctx, url, int32(id))
 		n := o.cluster.image().Nodes[id]
 		switch {
 		case n == nil && o.cluster.image().Tombstones[id] != nil:
@@ -144,8 +144,8 @@ func (o *operator) restore(m *machine, id model.NodeID, mayLeave bool) {
 			return nil
 		case n == nil:
 			return fmt.Errorf("no node that runs knows node %v", id)
-		case kept != nil:
-			return fmt.Errorf("cancel its decommission: %w", kept)
+		case cancelErr != nil:
+			return fmt.Errorf("cancel its decommission: %w", cancelErr)
 		case n.State != metadata.NodeActive:
 			if err := activate.call(o, ctx, url, int32(id)); err != nil {
 				return fmt.Errorf("activate it: %w", err)

@@ -157,8 +157,13 @@ func (l *load) client(options ...kgo.Opt) *kgo.Client {
 		options = append(options, kgo.WithLogger(clientLog{l.cluster}))
 	}
 	client, err := kgo.NewClient(append(options,
-		kgo.SeedBrokers(l.cluster.brokerAddrs()...), kgo.Dialer(l.dialer()), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(metadataAge),
-		kgo.RetryBackoffFn(retryPause), kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.SeedBrokers(l.cluster.brokerAddrs()...),
+		kgo.Dialer(l.dialer()),
+		kgo.AlwaysRetryEOF(),
+		kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.MetadataMaxAge(metadataAge),
+		kgo.RetryBackoffFn(retryPause),
+		kgo.RequestTimeoutOverhead(requestTimeout),
 	)...)
 	if err != nil {
 		panic(err) // the options are constants

@@ -89,6 +89,8 @@ type Load struct {
 	sending chan struct{} // closed when the last record was given to the client
 	release chan struct{} // one token for each Release
 	resumed chan struct{} // one token for each hold that was passed, once the next record is under way
+	// early asks the sender for its next record ahead of time. The sender closes the channel that it gets as its answer.
+	early chan chan struct{}
 
 	released atomic.Int64 // how often Release was called; at most once for each hold
 	pending  atomic.Int64
@@ -100,8 +102,14 @@ type Load struct {
 // Start begins a load. ctx bounds only the start.
 func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Load, error) {
 	l := &Load{
-		config: config, recorder: recorder, turns: newTurns(config.Shapes), acker: &acker{brokers: map[history.Slot]int32{}}, sending: make(chan struct{}),
-		release: make(chan struct{}, len(config.Holds)), resumed: make(chan struct{}, len(config.Holds)),
+		config:   config,
+		recorder: recorder,
+		turns:    newTurns(config.Shapes),
+		acker:    &acker{brokers: map[history.Slot]int32{}},
+		sending:  make(chan struct{}),
+		release:  make(chan struct{}, len(config.Holds)),
+		resumed:  make(chan struct{}, len(config.Holds)),
+		early:    make(chan chan struct{}),
 	}
 	bootstrap := config.Bootstrap
 	if config.Only != "" {
@@ -158,6 +166,21 @@ func (l *Load) Release(ctx context.Context) error {
 	}
 }
 
+// SendNow has the producer send its next record ahead of time, and returns when that is under way. The record after
+// it keeps its own time, so the rate stays the same. A load that has ended or stands at a hold sends nothing.
+func (l *Load) SendNow(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case l.early <- done:
+		<-done // The sender answers without waiting for anything.
+		return nil
+	case <-l.sending:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("load %s did not send its next record: %w", l.ID(), context.Cause(ctx))
+	}
+}
+
 // send gives records to the client at the rate, topic by topic in turn, so that
 // a topic's records are evenly spaced. Sends that fell behind, because the
 // machine was busy, are made up for at once.
@@ -171,6 +194,12 @@ func (l *Load) send(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case done := <-l.early:
+			if l.pending.Load() < pendingMax && (len(holds) == 0 || n < holds[0]) {
+				l.sendOne()
+				n++
+			}
+			close(done)
 		case <-ticker.C:
 		}
 		due := int64((time.Since(start) - held) / interval)
@@ -182,11 +211,7 @@ func (l *Load) send(ctx context.Context) {
 			if holding {
 				holds = holds[1:]
 				at := time.Now()
-				select {
-				case <-ctx.Done():
-					return
-				case <-l.release:
-				}
+				l.awaitRelease(ctx)
 				held += time.Since(at)
 				due = int64((time.Since(start) - held) / interval)
 			}
@@ -197,6 +222,20 @@ func (l *Load) send(ctx context.Context) {
 			if holding {
 				l.resumed <- struct{}{}
 			}
+		}
+	}
+}
+
+// awaitRelease waits at a hold until Release is called or ctx ends.
+func (l *Load) awaitRelease(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.release:
+			return
+		case done := <-l.early:
+			close(done)
 		}
 	}
 }

@@ -20,3 +20,21 @@ func TestReleaseReturnsWhenTheLoadIsSending(t *testing.T) {
 		t.Error("a release without a hold was accepted")
 	}
 }
+
+func TestSendNowSendsAheadOfTimeButPassesNoHoldAndNoEnd(t *testing.T) {
+	for name, config := range map[string]Config{"hold": {Holds: []int64{20}}, "end": {Messages: 20}} {
+		_, recorder, bootstrap := streamOn(t, "a")
+		config.ID, config.Bootstrap, config.Topics, config.Keys = "l", bootstrap, []string{"a"}, 1
+		config.Shapes = []Shape{{Rate: 1, Sizes: []int{100}}}
+		l, err := Start(t.Context(), config, recorder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		for calls := int64(1); calls <= 25; calls++ {
+			if err := l.SendNow(t.Context()); err != nil || l.Sent() < min(calls, 20) || l.Sent() > 20 {
+				t.Fatalf("%s at 20 records: %d are sent after %d calls: %v", name, l.Sent(), calls, err)
+			}
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -57,17 +58,20 @@ type Env struct {
 // BeginStep tells which step the next calls belong to.
 func (e *Env) BeginStep(id string) { e.step = id }
 
-// BeginDisturbance records that the step disturbs the cluster from now on, and
-// lets the loads go on that wait for that. It returns when they are sending, so that
-// even a change of a few milliseconds meets them. The handle is the recorder's.
+// BeginDisturbance records that the step disturbs the cluster from now on, and lets the loads go on that wait for
+// that. It returns when every running load has a record under way. A kill may take less time than lies between two
+// records, and would otherwise meet a send only by chance. The handle is the recorder's.
 func (e *Env) BeginDisturbance(ctx context.Context, use, detail string) (handle int, err error) {
 	handle = e.Recorder.BeginDisturbance(e.step, use, detail)
 	e.mu.Lock()
-	armed := e.armed
+	armed, loads := e.armed, slices.Clone(e.loads)
 	e.armed = nil
 	e.mu.Unlock()
 	for _, l := range armed {
 		err = errors.Join(err, l.Release(ctx))
+	}
+	for _, l := range loads {
+		err = errors.Join(err, l.SendNow(ctx))
 	}
 	return handle, err
 }

@@ -355,13 +355,13 @@ func (f *fetcher) apply() error {
 			}
 			f.retryLater(m)
 		case moved:
-			m.backoff = 0
 			again = append(again, m)
 		}
 	}
 	syncing.Wait()
 	f.mu.Lock()
 	for _, m := range again {
+		m.backoff = 0
 		if f.members[m.local] == m {
 			f.queue(m)
 		}
@@ -422,6 +422,8 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 // retryLater asks for a partition again after a growing wait: its leader may not
 // have the newest image yet, or the disk has to get room.
 func (f *fetcher) retryLater(m *member) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	m.backoff = min(max(2*m.backoff, fetchRetryMin), fetchRetryMax)
 	time.AfterFunc(m.backoff, func() {
 		f.mu.Lock()

@@ -38,6 +38,7 @@ func TestSendsOfAPipelineWaitForEachOther(t *testing.T) {
 		<-done
 		notices.committed(7)
 		time.Sleep(1500 * time.Millisecond)
+		synctest.Wait()
 		if took := time.Since(started); took != 3500*time.Millisecond || slow.sent != 3 {
 			t.Fatalf("%d sends in %v, expected two sends and a commit notice, one after the other", slow.sent, took)
 		}

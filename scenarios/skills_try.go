@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"github.com/ister-mq/ister"
 	"github.com/ister-mq/ister/scenarios/internal/byhand"
 	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/setups"
 )
 
 // jobsMax bounds how many skills are tried at once, each with brokers of its own.
@@ -212,17 +214,9 @@ func sourceTree(root string) string {
 
 // binaries puts ister and scenario into a directory.
 func binaries(ctx context.Context, dir, source, explicit string, out io.Writer) error {
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("find this executable: %w", err)
-	}
-	ister, beside := explicit, filepath.Join(filepath.Dir(self), "ister")
-	switch info, statErr := os.Stat(beside); {
-	case explicit != "":
-	case filepath.Base(self) == "ister":
-		ister = self
-	case statErr == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0:
-		ister = beside
+	ister := cmp.Or(explicit, setups.InstalledIster())
+	switch {
+	case ister != "":
 	case source == "":
 		return errors.New("there is no ister binary: give it with --ister-bin, or the source tree with --root")
 	default:
@@ -234,7 +228,8 @@ func binaries(ctx context.Context, dir, source, explicit string, out io.Writer) 
 		}
 	}
 	if ister != "" {
-		if ister, err = filepath.Abs(ister); err != nil {
+		ister, err := filepath.Abs(ister)
+		if err != nil {
 			return fmt.Errorf("find the ister binary: %w", err)
 		}
 		if info, err := os.Stat(ister); err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {

@@ -79,20 +79,8 @@ func (t Target) Find(ctx context.Context, explicit string) (path, digest string,
 
 // self is this very executable when it is ister, or the ister beside it, and why it cannot be used there.
 func (t Target) self() (path string, unusable error) {
-	path, err := os.Executable()
-	if err != nil {
+	if path = setups.InstalledIster(); path == "" {
 		return "", nil
-	}
-	return t.beside(path)
-}
-
-// beside is the executable itself, or the ister in the directory of the smaller binary.
-func (t Target) beside(path string) (string, error) {
-	if filepath.Base(path) != "ister" {
-		path = filepath.Join(filepath.Dir(path), "ister")
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-			return "", nil
-		}
 	}
 	return path, t.Usable(path)
 }

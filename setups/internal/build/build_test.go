@@ -75,15 +75,3 @@ func TestWhatCannotRunIsNoBuild(t *testing.T) {
 		}
 	}
 }
-
-// The smaller binary runs scenarios with the ister that was installed with it.
-func TestTheIsterBesideIsFound(t *testing.T) {
-	ister := script(t, "v1.0.0")
-	runner := filepath.Join(filepath.Dir(ister), "scenario")
-	if path, err := target(t).beside(runner); path != ister || err != nil {
-		t.Errorf("found %q, %v", path, err)
-	}
-	if path, err := target(t).beside(filepath.Join(t.TempDir(), "scenario")); path != "" || err != nil {
-		t.Errorf("found %q, %v where there is none", path, err)
-	}
-}

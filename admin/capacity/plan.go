@@ -14,7 +14,7 @@ type Load struct {
 	Readers        float64 // how often each record is read
 	Retention      time.Duration
 	Replicas       int
-	Partitions     int // 0: as many as the rate asks for
+	Partitions     int // 0: as many as the rate asks for, rounded up to a multiple of the brokers
 	// GrowthPerMonth is 0.05 for five percent more each month.
 	GrowthPerMonth float64
 	// A segment is deleted as a whole once its last record is too old, so what is on disk goes up and
@@ -46,6 +46,9 @@ const (
 	// retentionRound is the time between two looks of a broker for segments to delete.
 	retentionRound = 30 * time.Second
 
+	// BrokersMax is the largest cluster that a plan considers.
+	BrokersMax = 10_000
+
 	// horizon is how far growth is followed.
 	horizon = 120 // months
 )
@@ -53,7 +56,7 @@ const (
 // resources are what brokers can run out of.
 var resources = []string{"disk", "network", "partitions", "replicas"}
 
-// Need is what a load takes at one time.
+// Need is what a load takes at one time. It is the zero value when no cluster of up to BrokersMax machines is enough.
 type Need struct {
 	Partitions int `json:"partitions"`
 	// DiskBytes is of all brokers together, at its highest: just before segments are deleted.
@@ -119,49 +122,61 @@ func (l Load) after(months int) Load {
 	return l
 }
 
-func (l Load) partitions() int {
+// partitions is how many the load has on some brokers. Where the plan may choose, every broker gets the same number:
+// a broker without a replica would help nobody.
+func (l Load) partitions(brokers int) float64 {
 	if l.Partitions > 0 {
-		return l.Partitions
+		return float64(l.Partitions)
 	}
-	return max(1, int(math.Ceil(l.BytesPerSecond/partitionBytesPerSecond)))
+	n := float64(brokers)
+	return n * max(1, math.Ceil(l.BytesPerSecond/partitionBytesPerSecond/n))
 }
 
 // disk is what all logs hold at most: what retention keeps, what arrives until its next round, and one segment more
 // for each partition.
-func (l Load) disk(storedPerByte float64) float64 {
+func (l Load) disk(storedPerByte float64, brokers int) float64 {
 	stored := l.BytesPerSecond * storedPerByte
-	kept := stored * (l.Retention + retentionRound).Seconds()
-	segment := min(float64(l.SegmentBytes)*float64(l.partitions()), stored*l.SegmentTime.Seconds())
+	kept := stored * (l.Retention.Seconds() + retentionRound.Seconds())
+	segment := min(float64(l.SegmentBytes)*l.partitions(brokers), stored*l.SegmentTime.Seconds())
 	return (kept + segment) * float64(l.Replicas)
 }
 
 func (l Load) in() float64  { return l.BytesPerSecond * float64(l.Replicas) }
 func (l Load) out() float64 { return l.BytesPerSecond * (l.Readers + float64(l.Replicas) - 1) }
 
+// need finds the smallest cluster in which no broker runs out of anything.
 func (l Load) need(m Machine, storedPerByte float64) Need {
-	n := Need{Partitions: l.partitions(), DiskBytes: int64(l.disk(storedPerByte)), In: l.in() * storedPerByte, Out: l.out() * storedPerByte, Brokers: 1}
-	for _, what := range resources {
-		if used := l.used(what, m, storedPerByte, 1); !math.IsNaN(used) {
-			n.Brokers = max(n.Brokers, int(math.Ceil(used)))
+	for brokers := 1; brokers <= BrokersMax; brokers++ {
+		if slices.ContainsFunc(resources, func(what string) bool { return l.used(what, m, storedPerByte, brokers) > 1 }) {
+			continue
+		}
+		return Need{
+			Brokers:    brokers,
+			Partitions: int(l.partitions(brokers)),
+			DiskBytes:  int64(l.disk(storedPerByte, brokers)) + int64(brokers)*brokerOwnBytes,
+			In:         l.in() * storedPerByte,
+			Out:        l.out() * storedPerByte,
 		}
 	}
-	n.DiskBytes += int64(n.Brokers) * brokerOwnBytes
-	return n
+	return Need{}
 }
 
-// used is the share of one thing that brokers have; not a number where it is not known.
+// used is the share of one thing that the fullest broker uses; not a number where it is not known. A replica cannot be
+// divided, so with few partitions the fullest broker has more than the mean.
 func (l Load) used(what string, m Machine, storedPerByte float64, brokers int) float64 {
-	n := float64(brokers)
+	replicas := l.partitions(brokers) * float64(l.Replicas)
+	held := math.Ceil(replicas / float64(brokers))
+	share := held / replicas
 	switch what {
 	case "disk":
-		return l.disk(storedPerByte) / (max(1, float64(m.DiskBytes)*diskShare-brokerOwnBytes) * n)
+		return share * l.disk(storedPerByte, brokers) / max(1, float64(m.DiskBytes)*diskShare-brokerOwnBytes)
 	case "network":
 		if m.NetworkBytesPerSecond == 0 {
 			return math.NaN()
 		}
-		return max(l.in(), l.out()) * storedPerByte / (m.NetworkBytesPerSecond * networkShare * n)
+		return share * max(l.in(), l.out()) * storedPerByte / (m.NetworkBytesPerSecond * networkShare)
 	case "partitions":
-		return float64(l.partitions()*l.Replicas) / (brokerPartitions * n)
+		return held / brokerPartitions
 	}
-	return float64(l.Replicas) / n
+	return float64(l.Replicas) / float64(brokers)
 }

@@ -26,13 +26,19 @@ func TestPlans(t *testing.T) {
 		want    string
 	}{
 		{"a day of 20 MiB a second, three times", base, Machine{DiskBytes: 2 * tb}, 4,
-			"5187848 MiB on 4 brokers, 2 partitions; disk never, replicas never, partitions never"},
+			"5189384 MiB on 4 brokers, 4 partitions; disk never, replicas never, partitions never"},
 		{"too few brokers for the copies", base, Machine{DiskBytes: 100 * tb}, 2,
-			"5187720 MiB on 3 brokers, 2 partitions; replicas 0, disk never, partitions never"},
+			"5188488 MiB on 3 brokers, 3 partitions; replicas 0, disk never, partitions never"},
 		{"growth fills the disks, and then the network", with(func(l *Load) { l.GrowthPerMonth = 0.1 }), Machine{DiskBytes: 4 * tb, NetworkBytesPerSecond: 120 * mb}, 3,
-			"5187720 MiB on 3 brokers, 2 partitions; disk 7, network 9, partitions 90, replicas never"},
+			"5188488 MiB on 3 brokers, 3 partitions; disk 7, network 9, partitions 90, replicas never"},
 		{"a slow topic keeps segments for their time", with(func(l *Load) { l.BytesPerSecond, l.Partitions = 1024, 1 }), Machine{DiskBytes: tb}, 3,
 			"1405 MiB on 3 brokers, 1 partitions; replicas never, disk never, partitions never"},
+		{"every broker of a large plan has replicas", base, Machine{DiskBytes: tb / 10}, 3,
+			"5242248 MiB on 63 brokers, 63 partitions; disk 0, replicas never, partitions never"},
+		{"six replicas do not divide among four or five disks", with(func(l *Load) { l.Partitions = 2 }), Machine{DiskBytes: 2 * tb}, 4,
+			"5188104 MiB on 6 brokers, 2 partitions; disk 0, replicas never, partitions never"},
+		{"one partition is larger than a disk", with(func(l *Load) { l.Partitions = 1 }), Machine{DiskBytes: tb}, 100,
+			"0 MiB on 0 brokers, 0 partitions; disk 0, replicas never, partitions never"},
 	} {
 		a := Plan(c.load, c.machine, 1, c.brokers)
 		var limits []string

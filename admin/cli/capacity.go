@@ -21,6 +21,13 @@ type capacityOptions struct {
 	replicas, partitions, brokers         int
 }
 
+// Bounds of the flags, far beyond any real load. Within them no figure of a plan overflows.
+const (
+	plannedBytesMax  = humanize.PByte
+	plannedCountMax  = 1_000_000
+	growthPercentMax = 1000
+)
+
 // planned is the result as JSON.
 type planned struct {
 	capacity.Answer
@@ -52,7 +59,7 @@ Disks are planned to be full to 80 %, networks to half: the rest is for copies t
 	f.IntVar(&o.replicas, "replicas", o.replicas, "copies of each record")
 	f.Float64Var(&o.readers, "readers", o.readers, "how often each record is read")
 	f.Float64Var(&o.growth, "growth", 0, "percent by which the load grows each month")
-	f.IntVar(&o.partitions, "partitions", 0, "partitions (default: one for each 10 MiB a second)")
+	f.IntVar(&o.partitions, "partitions", 0, "partitions (default: one for each 10 MiB a second, as many on each broker)")
 	f.IntVar(&o.brokers, "brokers", 0, "how many brokers (default: those of this cluster)")
 	f.StringVar(&o.disk, "disk", "", "disk of a broker, such as 2TB (default: the smallest of this cluster)")
 	f.StringVar(&o.network, "network", "", "bytes that a broker's network carries in a second, such as 1.2GB (default: no bound)")
@@ -97,8 +104,8 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 	bytes := map[string]uint64{}
 	for flag, text := range map[string]string{"--rate": o.rate, "--record-size": o.recordSize, "--disk": o.disk, "--network": o.network} {
 		n, err := humanize.ParseBytes(cmp.Or(text, "0"))
-		if err != nil || n > math.MaxInt64 {
-			return capacity.Load{}, capacity.Machine{}, c.wrong(flag, strconv.Quote(text), "a size such as 20MB")
+		if err != nil || n > plannedBytesMax {
+			return capacity.Load{}, capacity.Machine{}, c.wrong(flag, strconv.Quote(text), "a size such as 20MB, at most 1PB")
 		}
 		bytes[flag] = n
 	}
@@ -116,8 +123,21 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 		return load, machine, c.wrong("--rate", "no load", "--rate 20MB, or --records 50000 --record-size 400B")
 	case o.retention <= 0:
 		return load, machine, c.wrong("--retention", o.retention.String(), "a time such as 72h")
-	case o.replicas < 1 || o.brokers < 0 || o.partitions < 0 || o.readers < 0 || o.growth <= -100:
-		return load, machine, c.wrong("--replicas, --brokers, --partitions, --readers, --growth", "a number that is too small", "0 or more, and at least one replica")
+	}
+	for _, n := range []struct {
+		flag             string
+		got, least, most float64
+	}{
+		{"--records", o.records, 0, plannedBytesMax},
+		{"--replicas", float64(o.replicas), 1, capacity.BrokersMax},
+		{"--brokers", float64(o.brokers), 0, capacity.BrokersMax},
+		{"--partitions", float64(o.partitions), 0, plannedCountMax},
+		{"--readers", o.readers, 0, plannedCountMax},
+		{"--growth", o.growth, -99, growthPercentMax},
+	} {
+		if math.IsNaN(n.got) || n.got < n.least || n.got > n.most {
+			return load, machine, c.wrong(n.flag, fmt.Sprint(n.got), fmt.Sprintf("a number from %.0f to %.0f", n.least, n.most))
+		}
 	}
 	return load, machine, nil
 }
@@ -137,10 +157,20 @@ func printCapacity(w io.Writer, a planned, load capacity.Load) {
 	if load.GrowthPerMonth == 0 {
 		needs = needs[:1]
 	}
+	allFit := true
 	for _, n := range needs {
+		if n.Need.Brokers == 0 {
+			allFit = false
+			t.row(n.when, "none", "-", "-", "-", "-")
+			continue
+		}
 		t.row(n.when, strconv.Itoa(n.Need.Brokers), strconv.Itoa(n.Partitions), size(n.DiskBytes), size(int64(n.In))+"/s", size(int64(n.Out))+"/s")
 	}
 	t.print(w)
+	if !allFit {
+		fmt.Fprintf(w, "\nNone: no cluster of up to %d such brokers is enough. Each partition has to fit on one broker.\n"+
+			"Plan with more --partitions, a larger --disk or --network, or a shorter --retention.\n", capacity.BrokersMax)
+	}
 	fmt.Fprintf(w, "\nWith %s, this runs out first:\n", plural(a.Brokers, "broker", "brokers"))
 	limits := newTable("WHAT", "USED", "ENOUGH FOR")
 	for _, l := range a.Limits {

@@ -251,6 +251,25 @@ func TestTopicsThatAreRestoredTakeNoOtherRecords(t *testing.T) {
 	}
 }
 
+// A schedule may go on while its cluster is being restored.
+func TestBackupDoesNotPassAPartlyRestoredTopicOffAsWhole(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	config := map[string]string{"restore.in.progress": "true", "restore.backup": "1 of topic x"}
+	request := &adminv1.CreateTopicRequest{Name: "/default/back", Config: config}
+	if _, err := c.admin.Topics.CreateTopic(c.context(), request); err != nil {
+		t.Fatal(err)
+	}
+	store, _ := newStore(t)
+	if made := c.backUp(store); len(made.Manifest.Topics) > 0 || fmt.Sprint(made.Restoring) != "[/default/back]" {
+		t.Errorf("the backup has %+v, and left out %v", made.Manifest.Topics, made.Restoring)
+	}
+	_, err := backup.Create(c.context(), c.backupOptions(store), []string{"back"})
+	if !client.IsReason(err, backup.ReasonRestoring) {
+		t.Error("a backup of that topic alone:", err)
+	}
+}
+
 // withoutRecords is a backup of one partition that ends at an offset, and of a group that is at a position in it.
 func withoutRecords(end int64, position backup.Position) *backup.Manifest {
 	position.Topic = "back"

@@ -57,6 +57,8 @@ type Created struct {
 	Moment time.Time
 	// Damaged are the chunks of earlier backups that were found damaged. Their records were copied again.
 	Damaged []string
+	// Restoring are the topics that were left out because their restore has not ended.
+	Restoring []string
 }
 
 // Create makes a backup of the topics named, or of all.
@@ -78,7 +80,7 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 			return Created{}, err
 		}
 	}
-	described, err := o.describe(uncached(ctx), c, topics)
+	described, _, err := o.describe(uncached(ctx), c, topics)
 	if err != nil {
 		return Created{}, err
 	}
@@ -91,7 +93,7 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 		return Created{}, err
 	}
 	m.Consistent = m.Consistent && !hold.isDenied
-	out := Created{Manifest: m, Moment: m.moment}
+	out := Created{Manifest: m, Moment: m.moment, Restoring: m.restoring}
 	if err := o.copyAll(ctx, c, have, hold, &out); err != nil {
 		return out, err
 	}
@@ -102,21 +104,28 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 	return out, m.save(ctx, o.Store)
 }
 
-// describe lists the topics with their settings, except those that the cluster keeps for itself.
-func (o Options) describe(ctx context.Context, c *cluster, wanted []string) ([]Topic, error) {
+// describe lists the topics with their settings, except those that the cluster keeps for itself. Topics that are
+// being restored are only named: they lack records, and would come back from this backup as if they were whole.
+func (o Options) describe(ctx context.Context, c *cluster, wanted []string) (out []Topic, restoring []string, _ error) {
 	listed, err := o.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ids, err := c.topicIDs(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var out []Topic
 	missing := slices.Clone(wanted)
 	for _, t := range listed.GetTopics() {
 		isWanted := slices.Contains(wanted, t.GetName()) || slices.Contains(wanted, t.GetKafkaName())
 		if _, isKnown := ids[t.GetKafkaName()]; !isKnown || len(wanted) > 0 && !isWanted {
+			continue
+		}
+		if t.GetConfig()[settingRestoring] == "true" {
+			if isWanted {
+				return nil, nil, partlyRestored(t.GetName())
+			}
+			restoring = append(restoring, t.GetName())
 			continue
 		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return name == t.GetName() || name == t.GetKafkaName() })
@@ -127,12 +136,12 @@ func (o Options) describe(ctx context.Context, c *cluster, wanted []string) ([]T
 		})
 	}
 	if len(missing) > 0 {
-		return nil, &client.Refusal{
+		return nil, nil, &client.Refusal{
 			Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: missing[0],
 			Message: fmt.Sprintf("there is no topic %s", missing[0]), Advice: "see `ister admin topics list`",
 		}
 	}
-	return out, nil
+	return out, restoring, nil
 }
 
 // copyAll copies every partition, some at a time. It fills in the chunks.

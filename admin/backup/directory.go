@@ -22,6 +22,7 @@ func (d directory) path(name string) string { return filepath.Join(d.root, filep
 // Put writes and syncs a file beside the place, and renames it then.
 func (d directory) Put(_ context.Context, name string, data []byte) error {
 	to := d.path(name)
+	existing := nearestExisting(d.root)
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
@@ -40,12 +41,20 @@ func (d directory) Put(_ context.Context, name string, data []byte) error {
 	if err := os.Rename(f.Name(), to); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
-	return d.syncUp(filepath.Dir(to))
+	return syncUp(filepath.Dir(to), existing)
 }
 
-// syncUp makes the name durable, and those of directories that may be new.
-func (d directory) syncUp(from string) error {
-	root := filepath.Clean(d.root)
+// nearestExisting is dir if it exists, and otherwise the nearest directory above it that does.
+func nearestExisting(dir string) string {
+	for dir = filepath.Clean(dir); ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return dir
+		}
+	}
+}
+
+// syncUp syncs a directory and those above it up to top, so that a power cut takes no name that may be new.
+func syncUp(from, top string) error {
 	for dir := from; ; dir = filepath.Dir(dir) {
 		f, err := os.Open(dir)
 		if err != nil {
@@ -54,7 +63,7 @@ func (d directory) syncUp(from string) error {
 		if err := errors.Join(f.Sync(), f.Close()); err != nil {
 			return fmt.Errorf("write backup: sync %s: %w", dir, err)
 		}
-		if dir == root || dir == filepath.Dir(dir) {
+		if dir == top || dir == filepath.Dir(dir) {
 			return nil
 		}
 	}

@@ -40,7 +40,9 @@ type Manifest struct {
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
 	Access *Access `json:"access,omitempty"`
 
-	moment time.Time // becomes Created.Moment; it is known only while the backup is made
+	// These are known only while the backup is made. They become Created.Moment and Created.Restoring.
+	moment    time.Time
+	restoring []string
 }
 
 // Topic is one topic with its settings.

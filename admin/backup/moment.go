@@ -65,7 +65,7 @@ func (o Options) release(ctx context.Context, id string) error {
 // lookUp replaces the topics and groups of a manifest with the present ones.
 func (o Options) lookUp(ctx context.Context, c *cluster, m *Manifest, topics []string) (err error) {
 	ctx = uncached(ctx)
-	if m.Topics, err = o.describe(ctx, c, topics); err != nil {
+	if m.Topics, m.restoring, err = o.describe(ctx, c, topics); err != nil {
 		return err
 	}
 	// Groups first: what they have committed lies before the log ends that are looked up next.

@@ -16,6 +16,7 @@ const (
 	ReasonDiffers   = "BACKUP_DIFFERS"
 	ReasonNoMoment  = "BACKUP_NO_MOMENT"
 	ReasonCompacted = "BACKUP_COMPACTED"
+	ReasonRestoring = "BACKUP_RESTORING"
 )
 
 func invalid(what, got, expected string) error {
@@ -53,6 +54,14 @@ func differs(topic, got, expected string) error {
 		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonDiffers, Subject: topic,
 		Message: fmt.Sprintf("topic %s is partly restored: got backup %q, expected %q", topic, got, expected),
 		Advice:  "go on with the --backup and --topic that the restore began with, or delete the topic",
+	}
+}
+
+func partlyRestored(topic string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonRestoring, Subject: topic,
+		Message: fmt.Sprintf("topic %s is partly restored, so a backup of it would lack records", topic),
+		Advice:  "wait for its restore, or run that again if it was interrupted",
 	}
 }
 

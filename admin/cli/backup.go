@@ -66,23 +66,30 @@ func (c *call) store() (backup.Store, error) {
 
 // backup connects to the store and the cluster, and does something with them.
 func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
-	store, err := c.store()
-	if err != nil {
-		return err
-	}
 	rate, err := humanize.ParseBytes(cmp.Or(o.rate, "0"))
 	if err != nil {
 		return c.wrong("--rate", strconv.Quote(o.rate), "bytes in a second such as 50MB")
 	}
-	brokers, err := c.kafka()
+	return c.withStore(func(with backup.Options) error {
+		brokers, err := c.kafka()
+		if err != nil {
+			return err
+		}
+		if with.Kafka, err = brokers.connect(); err != nil {
+			return err
+		}
+		defer with.Kafka.Close()
+		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, int64(rate), o.trustStore
+		return do(with)
+	})
+}
+
+// withStore does something with the store alone, and shows its progress. It needs no cluster.
+func (c *call) withStore(do func(backup.Options) error) error {
+	store, err := c.store()
 	if err != nil {
 		return err
 	}
-	kafka, err := brokers.connect()
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
 	bar := newProgress(c)
 	defer bar.end()
 	var shown time.Time
@@ -94,10 +101,7 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 		line := fmt.Sprintf("%d of %s, %s", p.PartitionsDone, plural(p.Partitions, "partition", "partitions"), size(p.Bytes))
 		bar.line(line, line+", "+round(time.Since(c.started)).String())
 	}
-	return do(backup.Options{
-		Admin: c.Client, Kafka: kafka, Store: store,
-		BytesPerSecond: int64(rate), TrustStore: o.trustStore, Progress: show,
-	})
+	return do(backup.Options{Store: store, Progress: show})
 }
 
 // warnIfNotConsistent writes to the standard error, so that people see it also where a program reads the result.
@@ -117,6 +121,7 @@ type created struct {
 	BytesCopied int64    `json:"bytes_copied"`
 	BytesReused int64    `json:"bytes_reused"`
 	Damaged     []string `json:"damaged_chunks,omitempty"`
+	Restoring   []string `json:"left_out_restoring,omitempty"`
 	Consistent  bool     `json:"consistent"`
 	Access      bool     `json:"access"` // users, rules and quotas are in it
 }
@@ -135,7 +140,7 @@ func (c *call) createBackup(o backupOptions) error {
 	r := created{
 		Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
 		Consistent: m.Consistent, Access: m.Access != nil,
-		BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged,
+		BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged, Restoring: made.Restoring,
 	}
 	return c.printPlain(r, func(w io.Writer) {
 		fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup,
@@ -143,6 +148,9 @@ func (c *call) createBackup(o backupOptions) error {
 			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
 		if !r.Access && len(o.topics) == 0 {
 			fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
+		}
+		for _, topic := range r.Restoring {
+			fmt.Fprintf(w, "Topic %s is not in it: its restore has not ended.\n", topic)
 		}
 		for _, chunk := range r.Damaged {
 			fmt.Fprintf(w, "%s was damaged, and its records were copied again. Verify older backups.\n", chunk)
@@ -255,9 +263,13 @@ func (a *app) backupListCommand() *cobra.Command {
 				out = append(out, one)
 			}
 			return c.printPlain(out, func(w io.Writer) {
-				t := newTable("BACKUP", "CLUSTER", "BEGAN", "TOPICS", "GROUPS", "OFFSETS", "CONSISTENT")
+				if len(out) == 0 {
+					fmt.Fprintf(w, "There is no backup at %s.\n", c.args[0])
+					return
+				}
+				t := newTable("BACKUP", "CLUSTER", "TOPICS", "GROUPS", "OFFSETS", "CONSISTENT")
 				for _, b := range out {
-					t.row(b.Backup, b.Cluster, b.Began.Format(time.RFC3339),
+					t.row(b.Backup, b.Cluster,
 						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records), yesNo(b.Consistent))
 				}
 				t.print(w)
@@ -275,12 +287,13 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify PLACE", Short: "Read a backup and check that it is whole",
 		Long: `Read a whole backup and check that every offset is there and every batch intact.
+It needs no cluster.
 
 Exit status 4: something is damaged or missing, and it says what.`,
 		Example: "  ister admin backup verify " + placeExample,
 		Args:    oneArgument("PLACE", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error {
-			return c.backup(backupOptions{}, func(with backup.Options) error {
+			return c.withStore(func(with backup.Options) error {
 				m, err := backup.Load(c.context, with.Store, id)
 				if err != nil {
 					return err

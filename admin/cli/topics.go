@@ -81,6 +81,9 @@ same offsets, and clients only read it, until "topics promote".`,
 				if have := replicasOf(t); have < int(t.GetReplicationFactor()) {
 					fmt.Fprintf(w, "It has %s for now; more are added when the cluster grows.\n", plural(have, "replica", "replicas"))
 				}
+				if follow.source.Cluster != "" && !r.GetDryRun() {
+					fmt.Fprintf(w, "The source was not asked yet. To see whether it answers: ister admin topics standby %s\n", t.GetName())
+				}
 			})
 		}),
 	}

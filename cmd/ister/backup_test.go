@@ -14,27 +14,19 @@ func TestBackupWithoutTheOperatorRoleWarnsWhereverItIsUsed(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("ISTER_CONTEXT_FILE", filepath.Join(t.TempDir(), "contexts.yaml"))
 	c := newCrew(t, 1)
-	run := func(line string) (stdout, stderr string) {
-		t.Helper()
-		var out, errOut bytes.Buffer
-		if status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), &out, &errOut); status != 0 {
-			t.Fatalf("%s: status %d: %s", line, status, &errOut)
-		}
-		return out.String(), errOut.String()
-	}
-	run("admin topics create orders")
-	run("admin topics create table --config cleanup.policy=compact")
-	run("admin context add lab --admin-addr " + c.brokers[0].admin)
+	mustRun(t, "admin topics create orders")
+	mustRun(t, "admin topics create table --config cleanup.policy=compact")
+	mustRun(t, "admin context add lab --admin-addr "+c.brokers[0].admin)
 	t.Setenv("ISTER_ADMIN_ENDPOINT", "")
-	login := func(user string) { run("admin login " + user + " --password-file " + user) }
+	login := func(user string) { mustRun(t, "admin login "+user+" --password-file "+user) }
 	for _, who := range []string{"anna --role admin", "rita --role reader", "otto --role reader --role operator"} {
-		password, _ := run("admin users create " + who)
+		password, _ := mustRun(t, "admin users create "+who)
 		if err := os.WriteFile(strings.Fields(who)[0], []byte(password), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		login("anna")
 	}
-	run("admin access enable")
+	mustRun(t, "admin access enable")
 	for _, step := range []struct {
 		user, command, want string
 		warns               bool
@@ -48,9 +40,37 @@ func TestBackupWithoutTheOperatorRoleWarnsWhereverItIsUsed(t *testing.T) {
 		{"otto", "verify place", "2 partitions", false},
 	} {
 		login(step.user)
-		stdout, stderr := run("admin backup " + step.command)
+		stdout, stderr := mustRun(t, "admin backup "+step.command)
 		if !strings.Contains(stdout, step.want) || strings.Contains(stderr, "[BACKUP_NOT_CONSISTENT]") != step.warns {
 			t.Errorf("%+v: got %s%s", step, stdout, stderr)
 		}
 	}
+}
+
+// On the day when backups are needed, there may be no cluster to ask.
+func TestBackupsAreListedAndVerifiedWithoutACluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	newCrew(t, 1)
+	mustRun(t, "admin topics create orders")
+	if got, _ := mustRun(t, "admin backup list new/place"); got != "There is no backup at new/place.\n" {
+		t.Errorf("a place without backups: %q", got)
+	}
+	made, _ := mustRun(t, "admin backup create new/place")
+	id := strings.TrimSuffix(strings.Fields(made)[1], ":")
+	t.Setenv("ISTER_ADMIN_ENDPOINT", "127.0.0.1:1")
+	for _, command := range []string{"list", "verify"} {
+		if got, _ := mustRun(t, "admin backup "+command+" new/place"); !strings.Contains(got, id) {
+			t.Errorf("%s does not name backup %s: %s", command, id, got)
+		}
+	}
+}
+
+// mustRun runs a command line that has to succeed.
+func mustRun(t *testing.T, line string) (stdout, stderr string) {
+	t.Helper()
+	var out, errOut bytes.Buffer
+	if status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), &out, &errOut); status != 0 {
+		t.Fatalf("%s: status %d: %s", line, status, &errOut)
+	}
+	return out.String(), errOut.String()
 }

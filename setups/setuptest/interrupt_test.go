@@ -266,30 +266,27 @@ func TestASignalWhileTheClusterForms(t *testing.T) {
 	s.leftNothing()
 }
 
-// compiling begins a run that has to build the broker: the command is not called
-// ister, and is not given one.
-func compiling(t *testing.T) *subject {
+// compiling begins a run that has to build the broker: the runner is the smaller binary, and is not given an ister.
+func compiling(t *testing.T, runner string) *subject {
 	t.Helper()
-	data, err := os.ReadFile(binary)
-	if err != nil {
-		t.Fatal(err)
-	}
-	runner := filepath.Join(t.TempDir(), "scenario")
-	if err := os.WriteFile(runner, data, 0o755); err != nil {
-		t.Fatal(err)
-	}
 	s := begin(t, "process", func(cmd *exec.Cmd) {
-		cmd.Path, cmd.Args[0] = runner, runner
-		cmd.Args = slices.DeleteFunc(cmd.Args, func(word string) bool { return word == "--ister-bin" || word == binary })
+		words := slices.DeleteFunc(cmd.Args[2:], func(word string) bool { return word == "--ister-bin" || word == binary })
+		cmd.Path, cmd.Args = runner, append([]string{runner}, words...)
 	})
 	s.at(building)
 	return s
 }
 
 func TestABuildThatIsInterrupted(t *testing.T) {
+	runner := filepath.Join(t.TempDir(), "scenario")
+	build := exec.Command("go", "build", "-o", runner, "github.com/ister-mq/ister/cmd/scenario")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the runner: %v\n%s", err, out)
+	}
 	t.Run("SIGINT", func(t *testing.T) {
 		t.Parallel()
-		s := compiling(t)
+		s := compiling(t, runner)
 		s.signal(syscall.SIGINT)
 		s.exits(130)
 		s.leftEvidence("interrupted", "interrupted by SIGINT")
@@ -297,7 +294,7 @@ func TestABuildThatIsInterrupted(t *testing.T) {
 	})
 	t.Run("SIGKILL", func(t *testing.T) {
 		t.Parallel()
-		s := compiling(t)
+		s := compiling(t, runner)
 		s.signal(syscall.SIGKILL)
 		s.exits(-1)
 		s.does(4, "the runner is gone", "watch", "last")

@@ -195,10 +195,10 @@ const RunFile = "run.json"
 
 // Save writes the record in one step.
 func (r *Run) Save(dir string) error {
-	data, err := json.MarshalIndent(r, "", "  ")
+	data, err := r.JSON()
 	path := filepath.Join(dir, RunFile)
 	if err == nil {
-		err = os.WriteFile(path+".new", append(data, '\n'), 0o600)
+		err = os.WriteFile(path+".new", data, 0o600)
 	}
 	if err == nil {
 		err = os.Rename(path+".new", path)
@@ -208,6 +208,12 @@ func (r *Run) Save(dir string) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
+}
+
+// JSON is the record as Save writes it.
+func (r *Run) JSON() ([]byte, error) {
+	data, err := json.MarshalIndent(r, "", "  ")
+	return append(data, '\n'), err
 }
 
 // LoadRun reads the record in a run's directory.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -102,10 +103,27 @@ func newDir(runsDir, wanted, scenario string, now time.Time) (id, dir string, er
 // sumsName is the list of checksums of a run's evidence.
 const sumsName = "SHA256SUMS"
 
-// writeSums lists the SHA-256 of every file of the evidence. Brokers' data is no
-// evidence: it goes with the cluster.
-func writeSums(dir string) error {
-	var lines []string
+// conclude writes the checksums and then the record with its verdict. The record comes last, so whoever reads a
+// verdict may copy, check or remove the directory at once.
+func conclude(dir string, r *report.Run) error {
+	record, err := r.JSON()
+	if err != nil {
+		return err
+	}
+	if err := writeSums(dir, record); err != nil {
+		return err
+	}
+	if err := r.Save(dir); err != nil {
+		_ = os.Remove(filepath.Join(dir, sumsName)) // They are of a record that is not there.
+		return err
+	}
+	return nil
+}
+
+// writeSums lists the SHA-256 of every file of the evidence. record is the content of run.json, which need not be
+// written yet. Brokers' data is no evidence: it goes with the cluster.
+func writeSums(dir string, record []byte) error {
+	lines := []string{fmt.Sprintf("%x  %s\n", sha256.Sum256(record), report.RunFile)}
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -120,7 +138,7 @@ func writeSums(dir string) error {
 			}
 			return nil
 		}
-		if !entry.Type().IsRegular() || relative == sumsName {
+		if !entry.Type().IsRegular() || relative == sumsName || strings.HasPrefix(relative, report.RunFile) {
 			return nil
 		}
 		sum, err := sumOf(path)

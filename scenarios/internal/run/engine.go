@@ -597,11 +597,7 @@ func (e *engine) finish(ctx context.Context, judged report.Verdict) {
 		e.evidenceLost(err)
 		_ = writeReports(e.dir, r, seen, e.options.Reports) // those that can be written say so
 	}
-	if err := r.Save(e.dir); err != nil {
-		e.evidenceLost(err)
-		return // without checksums, by which a run counts as ended
-	}
-	if err := writeSums(e.dir); err != nil {
+	if err := conclude(e.dir, r); err != nil {
 		e.evidenceLost(err)
 		_ = r.Save(e.dir) // what there is says so
 	}

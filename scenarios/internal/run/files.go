@@ -48,8 +48,7 @@ func writeReports(dir string, r *report.Run, h *history.History, formats []strin
 func render(format string, r *report.Run, dir string, h *history.History) ([]byte, error) {
 	switch format {
 	case "json":
-		data, err := json.MarshalIndent(r, "", "  ")
-		return append(data, '\n'), err
+		return r.JSON()
 	case "junit":
 		return report.JUnit(r)
 	case "md":
@@ -99,7 +98,11 @@ func Rewrite(formats []string, dir string) ([]string, error) {
 		}
 		files = append(files, path)
 	}
-	return files, writeSums(dir)
+	record, err := os.ReadFile(filepath.Join(dir, report.RunFile))
+	if err != nil {
+		return files, fmt.Errorf("checksum the record: %w", err)
+	}
+	return files, writeSums(dir, record)
 }
 
 // samplesOf reads the samples among a run's events. A line that is cut off, as

@@ -85,10 +85,10 @@ func Follow(ctx context.Context, dir string, show report.Sink, enough func(repor
 				return r, nil
 			}
 		}
-		switch _, sumsErr := os.Stat(filepath.Join(dir, sumsName)); {
-		case r.Verdict != report.Running && (sumsErr == nil || !alive): // the checksums come last
+		switch {
+		case r.Verdict != report.Running:
 			return r, nil
-		case !alive && r.Verdict == report.Running:
+		case !alive:
 			return r, ErrAbandoned
 		}
 		select {

@@ -258,10 +258,7 @@ func settle(dir string) error {
 			return err
 		}
 	}
-	if err := r.Save(dir); err != nil {
-		return err
-	}
-	return writeSums(dir)
+	return conclude(dir, r)
 }
 
 // quietAfter is how long a run of another machine must have written nothing to

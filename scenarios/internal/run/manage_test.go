@@ -246,6 +246,28 @@ func TestARecordIsReadAgainWhenItsRunnerIsGone(t *testing.T) {
 	}
 }
 
+// Method: the checksums cannot be written at first, which shows what a reader sees before they are.
+func TestAVerdictIsSeenOnlyAfterTheChecksums(t *testing.T) {
+	dir := t.TempDir()
+	r := &report.Run{SchemaVersion: report.SchemaVersion, ID: "x", Verdict: report.Running}
+	if err := errors.Join(r.Save(dir), os.MkdirAll(filepath.Join(dir, sumsName, "in the way"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	r.Verdict = report.Pass
+	if conclude(dir, r) == nil {
+		t.Fatal("checksums were written over a directory")
+	}
+	if seen, err := report.LoadRun(dir); err != nil || seen.Verdict != report.Running {
+		t.Errorf("before the checksums a reader sees %+v, %v", seen, err)
+	}
+	if err := errors.Join(os.RemoveAll(filepath.Join(dir, sumsName)), conclude(dir, r)); err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckSum(dir, report.RunFile); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestCleanRemovesOnlyWhatARunMade: everything that a link in a run's directory leads to
 // stays, and so does a directory that only looks like a run's.
 func TestCleanRemovesOnlyWhatARunMade(t *testing.T) {

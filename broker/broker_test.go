@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 func TestClusterOfOneSurvivesStopAndKill(t *testing.T) {
@@ -132,7 +133,7 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	topics := c.topics(8)
 	l := c.startLoad(topics)
 
-	joiner := &testNode{config: testConfig(t, filepath.Dir(c.nodes[0].config.DataDir), 4, freePorts(t, 3), map[string]string{"join": "true"})}
+	joiner := &testNode{config: testConfig(t, filepath.Dir(c.nodes[0].config.DataDir), 4, porttest.Addresses(t, 3), map[string]string{"join": "true"})}
 	joiner.start(t)
 	defer joiner.kill()
 	added, err := c.admin.Cluster.AddNode(c.context(), &adminv1.AddNodeRequest{NodeAddr: joiner.config.AdminAddr})
@@ -217,7 +218,7 @@ func TestStartRefusals(t *testing.T) {
 	c := newTestCluster(t, 1)
 	node := c.nodes[0]
 	again := node.config
-	ports := freePorts(t, 3)
+	ports := porttest.Addresses(t, 3)
 	again.BrokerAddr, again.AdminAddr, again.RaftAddr = ports[0], ports[1], ports[2]
 	if _, err := New(again, Options{}); ExitStatus(err) != ExitDataDirInUse || !strings.Contains(err.Error(), "--data-dir") {
 		t.Errorf("a second node on the data directory: %v", err)
@@ -256,7 +257,7 @@ func TestDirectoryOfSomebodyElseIsLeftAlone(t *testing.T) {
 				}
 			}
 			before := tree(t, dir)
-			b, err := New(testConfig(t, parent, 0, freePorts(t, 3), nil), Options{})
+			b, err := New(testConfig(t, parent, 0, porttest.Addresses(t, 3), nil), Options{})
 			if err == nil {
 				b.node.Kill()
 			}

@@ -20,7 +20,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
-	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // These tests run whole clusters in this process: real ports on 127.0.0.1, real
@@ -53,7 +53,7 @@ func (c *testCluster) form(n int, settings map[string]string) *testCluster {
 	t := c.t
 	t.Helper()
 	dir := t.TempDir()
-	ports := freePorts(t, 3*n)
+	ports := porttest.Addresses(t, 3*n)
 	var seeds []string
 	for i := range n {
 		seeds = append(seeds, ports[3*i+2])
@@ -111,19 +111,6 @@ func testConfig(t *testing.T, dir string, id int, ports []string, extra map[stri
 		t.Fatal(err)
 	}
 	return config
-}
-
-// freePorts returns addresses that nobody else can take before the test has ended, also
-// while the node that listens on them restarts.
-func freePorts(t *testing.T, n int) []string {
-	t.Helper()
-	var ports setups.Ports
-	t.Cleanup(ports.Close)
-	addresses, err := ports.TakeAddresses(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addresses
 }
 
 // start starts the node. A port that another process took for a moment is tried

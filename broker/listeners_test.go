@@ -14,13 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // Clients are given the addresses of the listener that they came by, each of which speaks TLS or not by itself. A certificate
 // that somebody else renews is used without a restart, and a broken one is not.
 func TestListenersOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	ports := freePorts(t, 2)
+	ports := porttest.Addresses(t, 2)
 	file := filepath.Join(t.TempDir(), "public.pem")
 	first := publicCertificate(t, file)
 	c := (&testCluster{t: t}).form(1, map[string]string{

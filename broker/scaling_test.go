@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // join starts a broker that asks to be let in by itself.
@@ -34,7 +35,7 @@ func (c *testCluster) joinWith(token string, settings map[string]string) *testNo
 		"seed-nodes": strings.Join(seeds, ","), "auto-join": "true", "join-token-file": file, "rack": fmt.Sprint("rack-", len(c.nodes)+1), // replicas never get fewer racks
 	}
 	maps.Copy(own, settings)
-	n := &testNode{config: testConfig(c.t, dir, len(c.nodes)+1, freePorts(c.t, 3), own)}
+	n := &testNode{config: testConfig(c.t, dir, len(c.nodes)+1, porttest.Addresses(c.t, 3), own)}
 	c.nodes = append(c.nodes, n)
 	n.start(c.t)
 	return n

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // secureCluster forms a cluster whose nodes share a CA, and gives that CA's file.
@@ -123,7 +124,7 @@ func TestStrangersAreNotServedWithoutTLS(t *testing.T) {
 
 func TestOtherMachinesNeedTLSOrASayingSo(t *testing.T) {
 	t.Parallel()
-	ports := freePorts(t, 3)
+	ports := porttest.Addresses(t, 3)
 	for name, c := range map[string]struct {
 		settings map[string]string
 		want     string

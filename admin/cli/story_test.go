@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"gopkg.in/yaml.v3"
 
-	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // elapsed are the parts of progress lines that differ from run to run.
@@ -144,13 +144,7 @@ func normal(v any) string {
 }
 
 func TestNobodyListens(t *testing.T) {
-	var ports setups.Ports
-	defer ports.Close() // until then nobody else takes it
-	addresses, err := ports.TakeAddresses(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := addresses[0]
+	address := porttest.Address(t)
 	_, stderr, exit := execute("--admin-addr", address, "topics", "list")
 	for _, word := range []string{"connect " + address + ": connection refused", "UNREACHABLE", "--admin-addr", "--admin-addr", "ISTER_ADMIN_ENDPOINT"} {
 		if exit != 6 || !strings.Contains(stderr, word) {

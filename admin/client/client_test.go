@@ -15,7 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
-	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // node answers calls by number: answers[0] first, the last one from then on.
@@ -93,18 +93,6 @@ func newClient(t *testing.T, o Options) *Client {
 	return c
 }
 
-// closedPort is an address where nobody listens, and nobody will during the test.
-func closedPort(t *testing.T) string {
-	t.Helper()
-	var ports setups.Ports
-	t.Cleanup(ports.Close)
-	addresses, err := ports.TakeAddresses(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addresses[0]
-}
-
 type outcomes struct {
 	name   string
 	call   func(*Client) error
@@ -168,7 +156,7 @@ func TestRefusalKeepsItsWords(t *testing.T) {
 
 func TestWorkingEndpointIsKept(t *testing.T) {
 	n := newNode(t, done)
-	c := newClient(t, Options{Endpoints: []string{closedPort(t), n.url}})
+	c := newClient(t, Options{Endpoints: []string{porttest.Address(t), n.url}})
 	for range 3 {
 		if _, err := c.Topics.ListTopics(context.Background(), &adminv1.ListTopicsRequest{}); err != nil {
 			t.Fatal(err)
@@ -180,7 +168,7 @@ func TestWorkingEndpointIsKept(t *testing.T) {
 }
 
 func TestUnreachableNamesAllEndpoints(t *testing.T) {
-	a, b := closedPort(t), closedPort(t)
+	a, b := porttest.Address(t), porttest.Address(t)
 	_, err := newClient(t, Options{Endpoints: []string{a, b}}).Topics.ListTopics(context.Background(), &adminv1.ListTopicsRequest{})
 	var down *Unreachable
 	if !errors.As(err, &down) || !strings.Contains(err.Error(), a) || !strings.Contains(err.Error(), b) || !strings.Contains(err.Error(), "connection refused") || down.Advice() == "" {
@@ -326,7 +314,7 @@ func TestPlainCalls(t *testing.T) {
 		t.Errorf("something else: %v", err)
 	}
 	var down *Unreachable
-	if _, err := newClient(t, Options{Endpoints: []string{closedPort(t)}}).NodeInfo(context.Background()); !errors.As(err, &down) {
+	if _, err := newClient(t, Options{Endpoints: []string{porttest.Address(t)}}).NodeInfo(context.Background()); !errors.As(err, &down) {
 		t.Errorf("nobody: %v", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/broker"
-	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // crew is a cluster of real brokers in this process, and somebody who types what is printed.
@@ -70,12 +70,7 @@ func (c *crew) endpoints() []string {
 // member prepares one more broker, which does not run yet.
 func (c *crew) member() *member {
 	c.t.Helper()
-	ports := &setups.Ports{}
-	c.t.Cleanup(ports.Close)
-	addresses, err := ports.TakeAddresses(3)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	addresses := porttest.Addresses(c.t, 3)
 	m := &member{admin: addresses[1], dir: filepath.Join(c.t.TempDir(), "data")}
 	m.flags = map[string]string{
 		"data-dir": m.dir, "broker-addr": addresses[0], "admin-addr": addresses[1], "raft-addr": addresses[2],

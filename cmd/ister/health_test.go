@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // node answers as a broker's admin port does; ready after so many looks.
@@ -42,20 +42,8 @@ func healthOf(args ...string) (status int, out, errOut string) {
 	return status, stdout.String(), stderr.String()
 }
 
-// nobody is an address that nothing listens on, and nothing will during the test.
-func nobody(t *testing.T) string {
-	t.Helper()
-	var ports setups.Ports
-	t.Cleanup(ports.Close)
-	addresses, err := ports.TakeAddresses(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addresses[0]
-}
-
 func TestHealthTellsAliveFromReady(t *testing.T) {
-	never, ready, down := node(t, 1<<30), node(t, 0), nobody(t)
+	never, ready, down := node(t, 1<<30), node(t, 0), porttest.Address(t)
 	other := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(other.Close)
 	for _, c := range []struct {
@@ -82,7 +70,7 @@ func TestHealthWaitsUntilItIsSo(t *testing.T) {
 		t.Errorf("status %d, printed %q", status, out)
 	}
 	start := time.Now()
-	if status, _, _ := healthOf("--wait", "200ms", "--admin-addr", nobody(t)); status != 1 || time.Since(start) < 200*time.Millisecond {
+	if status, _, _ := healthOf("--wait", "200ms", "--admin-addr", porttest.Address(t)); status != 1 || time.Since(start) < 200*time.Millisecond {
 		t.Errorf("status %d after %s, want 1 after the wait", status, time.Since(start))
 	}
 }

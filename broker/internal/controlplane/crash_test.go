@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // Each test here leaves a change of membership between two of its steps, as a
@@ -21,7 +22,7 @@ import (
 func TestAdmissionIsFinishedAfterACrash(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 3)
-	n, err := start(t, reserve(t, 1)[0], joining)
+	n, err := start(t, porttest.Addresses(t, 1)[0], joining)
 	must(t, n, err)
 	i := n.Info()
 	added := metadata.NewNode{Levels: metadata.Supported, Incarnation: i.Incarnation, Endpoints: i.Endpoints}
@@ -80,7 +81,7 @@ func TestTombstonedMemberLeavesTheQuorum(t *testing.T) {
 // nobody.
 func TestFormingIsFinishedAfterACrash(t *testing.T) {
 	t.Parallel()
-	addresses := reserve(t, 2)
+	addresses := porttest.Addresses(t, 2)
 	slices.Sort(addresses)
 	var idle []*node
 	for _, a := range addresses {
@@ -118,7 +119,7 @@ func TestNodeKeepsItsIDOnAnotherAddress(t *testing.T) {
 	nodes := cluster(t, 3)
 	for _, n := range nodes {
 		n.stopNode()
-		n.raft = reserve(t, 1)[0]
+		n.raft = porttest.Addresses(t, 1)[0]
 		n.cfg.Endpoints.Raft = n.raft
 		n.cfg.SeedNodes = nil
 		if err := n.run(); err != nil {
@@ -214,12 +215,12 @@ func TestControllerOfTwoIsRemovedAndSaysSo(t *testing.T) {
 func TestDuplicateEndpointIsRefused(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 1)
-	n, err := start(t, reserve(t, 1)[0], joining, func(c *Config) { c.Endpoints.Kafka = nodes[0].cfg.Endpoints.Kafka })
+	n, err := start(t, porttest.Addresses(t, 1)[0], joining, func(c *Config) { c.Endpoints.Kafka = nodes[0].cfg.Endpoints.Kafka })
 	must(t, n, err)
 	if _, err := nodes[0].AddNode(t.Context(), n.admin.URL, false); !refusal.Is(err, refusal.EndpointInUse) {
 		t.Errorf("same kafka address: %v", err)
 	}
-	wrong, err := start(t, reserve(t, 1)[0], joining, func(c *Config) { c.Endpoints.Raft = nodes[0].raft })
+	wrong, err := start(t, porttest.Addresses(t, 1)[0], joining, func(c *Config) { c.Endpoints.Raft = nodes[0].raft })
 	must(t, wrong, err)
 	if _, err := nodes[0].AddNode(t.Context(), wrong.admin.URL, false); !refusal.Is(err, refusal.EndpointInUse) {
 		t.Errorf("raft address of another node: %v", err)
@@ -234,7 +235,7 @@ func TestClusterGrowsAndShrinksAnyway(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 1)
 	for range 2 {
-		n, err := start(t, reserve(t, 1)[0], joining)
+		n, err := start(t, porttest.Addresses(t, 1)[0], joining)
 		must(t, n, err)
 		info, err := nodes[0].AddNode(t.Context(), n.admin.URL, false)
 		if err != nil {

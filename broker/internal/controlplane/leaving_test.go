@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // A node changes its mind for the operator: it was let in and has not served yet. It leaves at once, and is in
@@ -22,7 +23,7 @@ func TestBrokerLeavesWhileItIsBeingAdded(t *testing.T) {
 	if e := <-n.removed; e.ExitStatus != ExitRemoved {
 		t.Errorf("it ends with %v", e)
 	}
-	next, err := start(t, reserve(t, 1)[0], joining)
+	next, err := start(t, porttest.Addresses(t, 1)[0], joining)
 	must(t, next, err)
 	if info, err := nodes[0].AddNode(t.Context(), next.admin.URL, false); err != nil || info.Node != 5 {
 		t.Fatalf("the next node is %v: %v", info.Node, err)

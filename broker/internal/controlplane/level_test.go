@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // older is a build that reads the first format level only.
@@ -56,7 +57,7 @@ func TestClusterStartsAtTheLevelThatAllSeedsRead(t *testing.T) {
 
 func TestOlderBuildIsNotAdmitted(t *testing.T) {
 	first := cluster(t, 1)[0]
-	raft := reserve(t, 1)[0]
+	raft := porttest.Addresses(t, 1)[0]
 	n, err := start(t, raft, joining, func(c *Config) { c.Levels = older })
 	must(t, n, err)
 	if _, err := first.AddNode(t.Context(), n.cfg.Endpoints.Admin, false); !refusal.Is(err, refusal.LevelUnreadable) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +20,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // node is one plane with its endpoint and its admin endpoint, in this process.
@@ -43,33 +43,6 @@ func testLog(name string) *slog.Logger {
 		return slog.New(slog.NewTextHandler(io.Discard, nil))
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", name)
-}
-
-// reserved counts the ports looked at, from anywhere.
-var reserved = func() *atomic.Int64 {
-	var n atomic.Int64
-	n.Store(rand.Int64N(20_000))
-	return &n
-}()
-
-// reserve finds free addresses. They lie below the ports that the system gives to
-// outgoing connections, which could otherwise take one before its node listens, and
-// no two calls look at the same ones.
-func reserve(t testing.TB, n int) []string {
-	t.Helper()
-	var out []string
-	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+reserved.Add(1)%20_000))
-		if err != nil {
-			continue
-		}
-		defer func() { _ = l.Close() }()
-		if out = append(out, l.Addr().String()); len(out) == n {
-			return out
-		}
-	}
-	t.Fatalf("found %d of %d free ports", len(out), n)
-	return nil
 }
 
 type option func(*Config)
@@ -187,7 +160,7 @@ func (n *node) ready() bool { ok, _ := n.Ready(); return ok }
 // cluster starts nodes that form one and waits until all are ready.
 func cluster(t testing.TB, size int, opts ...option) []*node {
 	t.Helper()
-	addresses := reserve(t, size)
+	addresses := porttest.Addresses(t, size)
 	slices.Sort(addresses)
 	var nodes []*node
 	for _, a := range addresses {
@@ -250,7 +223,7 @@ func topic(t testing.TB, n *node, name string) {
 
 func TestSingleNodeIsAClusterOfOne(t *testing.T) {
 	t.Parallel()
-	n, err := start(t, reserve(t, 1)[0])
+	n, err := start(t, porttest.Addresses(t, 1)[0])
 	must(t, n, err)
 	allReady(t, n)
 	topic(t, n, "a")
@@ -310,7 +283,7 @@ func TestSeedsFormOneClusterAndRestart(t *testing.T) {
 
 func TestFormingWaitsForEverySeed(t *testing.T) {
 	t.Parallel()
-	addresses := reserve(t, 3)
+	addresses := porttest.Addresses(t, 3)
 	a, err := start(t, addresses[0], seeds(addresses...))
 	must(t, a, err)
 	b, err := start(t, addresses[1], seeds(addresses...), wants(7))
@@ -336,7 +309,7 @@ func TestFormingWaitsForEverySeed(t *testing.T) {
 
 func TestSeedStartedWithJoinIsMissing(t *testing.T) {
 	t.Parallel()
-	addresses := reserve(t, 2)
+	addresses := porttest.Addresses(t, 2)
 	a, err := start(t, addresses[0], seeds(addresses...))
 	must(t, a, err)
 	b, err := start(t, addresses[1], joining)
@@ -352,7 +325,7 @@ func TestSeedStartedWithJoinIsMissing(t *testing.T) {
 
 func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	t.Parallel()
-	addresses := reserve(t, 2)
+	addresses := porttest.Addresses(t, 2)
 	check := func(what, code string, exit int, opts ...option) {
 		t.Helper()
 		_, err := start(t, addresses[0], opts...)
@@ -417,7 +390,7 @@ func TestWipedSeedIsRefused(t *testing.T) {
 func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 3)
-	alone, err := start(t, reserve(t, 1)[0])
+	alone, err := start(t, porttest.Addresses(t, 1)[0])
 	must(t, alone, err)
 	allReady(t, alone)
 	alone.stopNode()
@@ -439,7 +412,7 @@ func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 // joined adds a fourth node, as operators do.
 func joined(t *testing.T, nodes []*node) *node {
 	t.Helper()
-	n, err := start(t, reserve(t, 1)[0], joining)
+	n, err := start(t, porttest.Addresses(t, 1)[0], joining)
 	must(t, n, err)
 	if ok, waits := n.Ready(); ok || len(waits) != 1 {
 		t.Errorf("waiting node: ready %v, %v", ok, waits)
@@ -567,7 +540,7 @@ func TestUnsafeMembershipChangesAreRefused(t *testing.T) {
 		t.Errorf("promotion of nobody: %v", err)
 	}
 	// B1: a node whose raft address cannot be reached never becomes a member.
-	bad, err := start(t, reserve(t, 1)[0], joining)
+	bad, err := start(t, porttest.Addresses(t, 1)[0], joining)
 	must(t, bad, err)
 	_ = bad.cfg.Peer.Close()
 	if _, err := c.AddNode(t.Context(), bad.admin.URL, false); !refusal.Is(err, refusal.NodeUnreachable) {

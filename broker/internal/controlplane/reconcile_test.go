@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // TestGrownClusterHealsItself: a topic made on one node wants three replicas;
@@ -18,7 +19,7 @@ func TestGrownClusterHealsItself(t *testing.T) {
 	nodes := cluster(t, 1)
 	topic(t, nodes[0], "small")
 	for i := range 2 {
-		n, err := start(t, reserve(t, 1)[0], joining)
+		n, err := start(t, porttest.Addresses(t, 1)[0], joining)
 		must(t, n, err)
 		info, err := nodes[0].AddNode(t.Context(), n.admin.URL, false)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // TestScaleInGoesOnAfterAControllerChange: the stage of a node is in the metadata. A silent node is named
@@ -61,7 +62,7 @@ func TestNodePassesItsGatesBeforeItVotes(t *testing.T) {
 			return Report{Known: true, Disk: Disk{TotalBytes: 100, FreeBytes: 1, Known: true, Full: true}}
 		}
 	}
-	n, err := start(t, reserve(t, 1)[0], joining, full)
+	n, err := start(t, porttest.Addresses(t, 1)[0], joining, full)
 	newcomer := must(t, n, err)
 	info, err := nodes[0].AddNode(t.Context(), newcomer.cfg.Endpoints.Admin, false)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // The majority of five voters is gone. The two that are left were restarted, as people do, and so have
@@ -42,7 +43,7 @@ func TestRestartedSurvivorsAreRecovered(t *testing.T) {
 			}
 		}
 	}
-	n, err := start(t, reserve(t, 1)[0], joining)
+	n, err := start(t, porttest.Addresses(t, 1)[0], joining)
 	must(t, n, err)
 	if _, err := left[0].AddNode(t.Context(), n.cfg.Endpoints.Admin, false); err != nil {
 		t.Fatal(err)

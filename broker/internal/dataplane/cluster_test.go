@@ -20,6 +20,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // quorum stands in for raft: one image, one writer, every node sees each change
@@ -128,7 +129,7 @@ func newCluster(t testing.TB, n int, change func(*Config)) *cluster {
 }
 
 func (c *cluster) newMember(id int, change func(*Config)) *testNode {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", porttest.Address(c.t))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -159,7 +160,7 @@ func (m *testNode) asNewOn(address string) metadata.NewNode {
 func (c *cluster) start(m *testNode, clean bool) {
 	c.t.Helper()
 	if m.listener == nil {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", porttest.Address(c.t))
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // counter is a machine that remembers what it applied and when.
@@ -99,8 +100,8 @@ type testNode struct {
 
 // A heartbeat is handled on its connection's goroutine, and may write a new term.
 func TestStoreStaysOpenForTheHeartbeatUnderWay(t *testing.T) {
-	n := startNode(t, 1, t.TempDir(), "127.0.0.1:0")
-	leader := startNode(t, 2, t.TempDir(), "127.0.0.1:0")
+	n := startNode(t, 1, t.TempDir(), porttest.Address(t))
+	leader := startNode(t, 2, t.TempDir(), porttest.Address(t))
 	handling, handled := make(chan struct{}), make(chan struct{})
 	n.transport.SetHeartbeatHandler(func(raft.RPC) {
 		defer close(handled)
@@ -152,7 +153,7 @@ func startCluster(t testing.TB, size int) *testCluster {
 	c := &testCluster{t: t}
 	var members []Member
 	for i := range size {
-		n := startNode(t, model.NodeID(i+1), t.TempDir(), "127.0.0.1:0")
+		n := startNode(t, model.NodeID(i+1), t.TempDir(), porttest.Address(t))
 		c.nodes = append(c.nodes, n)
 		members = append(members, n.member)
 	}
@@ -291,7 +292,7 @@ func TestEveryProposalEndsWithTheQuorum(t *testing.T) {
 func TestLearnerBecomesVoterAndLeaves(t *testing.T) {
 	c := startCluster(t, 1)
 	leader := c.leader()
-	joiner := startNode(t, 2, t.TempDir(), "127.0.0.1:0")
+	joiner := startNode(t, 2, t.TempDir(), porttest.Address(t))
 	for i := range 10 {
 		if _, _, err := leader.Propose(t.Context(), []byte(fmt.Sprint(i))); err != nil {
 			t.Fatal(err)
@@ -350,7 +351,7 @@ func must[T any](v T, err error) func(testing.TB) T {
 
 func TestRestartKeepsTheLogAndTheSnapshot(t *testing.T) {
 	dir := t.TempDir()
-	n := startNode(t, 1, dir, "127.0.0.1:0")
+	n := startNode(t, 1, dir, porttest.Address(t))
 	if err := n.Bootstrap([]Member{n.member}); err != nil {
 		t.Fatal(err)
 	}

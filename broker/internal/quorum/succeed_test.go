@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // Two of three members are gone. The third goes on alone with everything that it held, in a place of its
@@ -36,7 +38,7 @@ func TestOneMemberSucceedsTheQuorum(t *testing.T) {
 	if err := Succeed(s); err != nil {
 		t.Fatal(err)
 	}
-	alone := startNode(t, leader.member.Node, next, "127.0.0.1:0")
+	alone := startNode(t, leader.member.Node, next, porttest.Address(t))
 	eventually(t, "it leads alone", alone.Leading)
 	if _, _, err := alone.Propose(t.Context(), []byte("after")); err != nil {
 		t.Fatal(err)

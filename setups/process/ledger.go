@@ -76,8 +76,16 @@ func (l *Ledger) End(pid int) error {
 	return l.save()
 }
 
-// save writes the list in one step; l.mu is held.
+// save writes the list in one step; l.mu is held. A run has a second ledger while `scenario stop` or `scenario clean`
+// works on it. Both write by way of the same file, so they take turns by a lock on the directory.
 func (l *Ledger) save() error {
+	dir, err := os.Open(filepath.Dir(l.path))
+	if err != nil {
+		return fmt.Errorf("write process list: %w", err)
+	}
+	defer dir.Close() // That ends the lock.
+	// A file system without locks still gets its list.
+	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
 	data, err := json.MarshalIndent(l.entries, "", "  ")
 	if err == nil {
 		err = os.WriteFile(l.path+".new", append(data, '\n'), 0o600)

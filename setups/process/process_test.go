@@ -244,6 +244,25 @@ func TestLedgerEndsOnlyWhatItRecorded(t *testing.T) {
 	}
 }
 
+func TestTwoLedgersOfOneRunWriteAtTheSameTime(t *testing.T) {
+	dir := t.TempDir()
+	failed := make(chan error)
+	for range 2 {
+		go func() {
+			var err error
+			for ledger, n := NewLedger(dir), 0; n < 200 && err == nil; n++ {
+				err = ledger.End(n)
+			}
+			failed <- err
+		}()
+	}
+	for range 2 {
+		if err := <-failed; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestBinaryThatIsNoneIsRefused(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		if _, err := (Setup{}).New(t.Context(), setups.Options{Dir: t.TempDir(), Binary: path}); err == nil || !strings.Contains(err.Error(), "--ister-bin") {

@@ -21,8 +21,10 @@ const (
 	Level1 Level = 1
 	// Level2 adds what the tables below list, and whatever asks Image.Needs for it.
 	Level2 Level = 2
+	// Level3 adds what the tables below list for it, and whatever asks Image.Needs for it.
+	Level3 Level = 3
 
-	LevelNewest = Level2
+	LevelNewest = Level3
 )
 
 // recordLevels lists the metadata records that need a later level than Level1, by the name that

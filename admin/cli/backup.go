@@ -32,17 +32,13 @@ func (a *app) backupCommand() *cobra.Command {
 		`Keep topics, their settings and the positions of consumer groups in another place, and
 bring them back: into an empty cluster of any size, or one topic beside the live one.
 
-PLACE is a directory, or s3://BUCKET/PREFIX with the usual AWS variables for credentials.
-Other S3-compatible services are named by ?endpoint=HOST:PORT, and &plain=true for one
-without TLS.
+`+placeHelp+`
 
 A backup has every record that was acknowledged before it began, and each transaction as a
 whole or not at all. The next one copies only what is new since, and compacted topics.
 Records come back at the offsets that they had.`,
 		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupRestoreCommand(), a.backupScheduleCommand())
 }
-
-const placeExample = "/mnt/backups/ister"
 
 func (o *backupOptions) flags(c *cobra.Command) {
 	c.Flags().StringSliceVar(&o.topics, "topic", nil, "only this topic; can be repeated (default: all)")
@@ -53,15 +49,6 @@ func (o *backupOptions) createFlags(c *cobra.Command) {
 	o.flags(c)
 	c.Flags().BoolVar(&o.trustStore, "trust-store", false,
 		"build on what earlier backups have copied without reading it; damage in it is passed on")
-}
-
-// store opens the place that the command names.
-func (c *call) store() (backup.Store, error) {
-	store, err := backup.Open(c.args[0])
-	if err != nil {
-		return nil, &usageError{message: err.Error(), advice: "for example " + placeExample, command: c.command.CommandPath()}
-	}
-	return store, nil
 }
 
 // backup connects to the store and the cluster, and does something with them.
@@ -173,59 +160,6 @@ goes on where it stopped: run the command again.`,
 	}
 	o.createFlags(c)
 	return c
-}
-
-func (a *app) backupScheduleCommand() *cobra.Command {
-	var o backupOptions
-	every, keep := 24*time.Hour, 7
-	c := &cobra.Command{
-		Use: "schedule PLACE", Short: "Make a backup again and again, and remove old ones",
-		Long: `Make a backup now and then again and again, and remove old ones, until it is stopped.
-
-Run it as a service. A backup that fails is reported, and the next one is made in its
-time. Only one may run for each PLACE.`,
-		Example: `  ister admin backup schedule ` + placeExample + ` --every 6h --keep 28`,
-		Args:    oneArgument("PLACE", placeExample),
-		RunE: a.runFor(forever, func(c *call) error {
-			if every < time.Minute || keep < 1 {
-				return &usageError{message: fmt.Sprintf("got --every %s --keep %d, expected at least 1m and 1", every, keep), advice: "correct the flags", command: c.command.CommandPath()}
-			}
-			tick := time.NewTicker(every)
-			defer tick.Stop()
-			for {
-				if err := c.createAndPrune(o, keep); err != nil {
-					if c.context.Err() != nil {
-						return nil
-					}
-					printError(c.stderr, err, c.output)
-				}
-				select {
-				case <-tick.C:
-				case <-c.context.Done():
-					return nil
-				}
-			}
-		}),
-	}
-	o.createFlags(c)
-	c.Flags().DurationVar(&every, "every", every, "time between two backups")
-	c.Flags().IntVar(&keep, "keep", keep, "how many backups stay")
-	return c
-}
-
-func (c *call) createAndPrune(o backupOptions, keep int) error {
-	if err := c.createBackup(o); err != nil {
-		return err
-	}
-	store, err := c.store()
-	if err != nil {
-		return err
-	}
-	gone, err := backup.Prune(c.context, store, keep)
-	if err == nil && len(gone.Backups) > 0 {
-		fmt.Fprintf(c.stderr, "Removed %s, %s.\n", plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))
-	}
-	return err
 }
 
 // listed is one backup as JSON.

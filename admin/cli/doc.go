@@ -47,7 +47,9 @@
 //	operations.go     cluster operations ...
 //	moves.go          cluster moves, cluster moves throttle, and why moves are planned
 //	verify.go         verify
-//	backup.go         backup: create, list, verify, restore, schedule
+//	backup.go         backup: create, list, verify, restore
+//	backup_schedule.go  backup schedule
+//	backup_store.go   the backup location that a command names
 //	brokers.go        brokers ...
 //	capacity.go       capacity plan
 //	topics.go         topics ..., namespaces ...

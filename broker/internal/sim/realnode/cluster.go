@@ -1,9 +1,12 @@
 package realnode
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -39,7 +42,8 @@ type Setup struct {
 	Kinds []string
 	// Keep names the faults to keep, by number; nil: all.
 	Keep []int
-	// Parts are what the clients do beside writing to one topic, see plan.go; nil: some, drawn.
+	// Parts are what the clients do beside writing to one topic, see plan.go; nil: some, drawn. If it has only
+	// namedParts, these run beside the drawn ones.
 	Parts []string
 	// WritesWithin is the bound of the invariant "available"; 0: availableBound.
 	WritesWithin time.Duration
@@ -80,6 +84,8 @@ type Counts struct {
 	// Transactions that ended in any way.
 	Transactions int `json:"transactions"`
 	Shared       int `json:"shared"` // records that were accepted in a share group
+	// Named are the counts of the parts that run only when they are named, by what they count.
+	Named map[string]int `json:"named,omitempty"`
 }
 
 // Add sums counts.
@@ -94,13 +100,35 @@ func (c *Counts) Add(d Counts) {
 	c.Pause = max(c.Pause, d.Pause)
 	c.Transactions += d.Transactions
 	c.Shared += d.Shared
+	for what, n := range d.Named {
+		c.addNamed(what, n)
+	}
+}
+
+func (c *Counts) addNamed(what string, n int) {
+	if c.Named == nil {
+		c.Named = map[string]int{}
+	}
+	c.Named[what] += n
+}
+
+// count adds to a count of the run. what is a plural noun.
+func (c *cluster) count(what string, n int) {
+	c = cmp.Or(c.first, c)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts.addNamed(what, n)
 }
 
 // String is one line.
 func (c Counts) String() string {
+	named := ""
+	for _, what := range slices.Sorted(maps.Keys(c.Named)) {
+		named += fmt.Sprintf(", %d %s", c.Named[what], what)
+	}
 	return fmt.Sprintf("%v virtual, %d faults, %d leader epochs, %d records acknowledged, %d of unknown outcome, "+
 		"%d consumed, %d commits of groups, %d transactions, %d shared, at most %v without writes", c.Virtual.Round(time.Second), c.Faults, c.Epochs, c.Acked, c.Unknown,
-		c.Consumed, c.Commits, c.Transactions, c.Shared, c.Pause.Round(10*time.Millisecond))
+		c.Consumed, c.Commits, c.Transactions, c.Shared, c.Pause.Round(10*time.Millisecond)) + named
 }
 
 // cluster is one simulated cluster with its clients and its operator.
@@ -110,6 +138,11 @@ type cluster struct {
 	net    *simnet.Network
 	trace  *trace
 	random *rand.Rand // of the plan only
+
+	// These are zero in the first cluster of a run, and set in its neighbours.
+	first  *cluster
+	name   string
+	subnet int
 
 	// ctx ends at the first violation and at the end of the run.
 	ctx    context.Context
@@ -123,6 +156,8 @@ type cluster struct {
 	violation *Violation
 	counts    Counts
 	last      []func() // called when the run is over
+	// neighbours are the other clusters of the run.
+	neighbours []*cluster
 
 	operator *operator
 	load     *load
@@ -184,14 +219,20 @@ func (c *cluster) live() {
 // end takes everything down, so that nothing is left in the bubble.
 func (c *cluster) end() {
 	c.work.Wait()
-	for _, m := range c.all() {
-		m.harm(func(t *trouble) { *t = trouble{} })
-		m.powerOff(1)
+	clusters := append([]*cluster{c}, c.neighbours...)
+	for _, one := range clusters {
+		one.work.Wait()
+		for _, m := range one.all() {
+			m.harm(func(t *trouble) { *t = trouble{} })
+			m.powerOff(1)
+		}
+		one.processes.Wait()
 	}
-	c.processes.Wait()
 	time.Sleep(graveTime)
-	for _, f := range c.last {
-		f()
+	for _, one := range clusters {
+		for _, f := range one.last {
+			f()
+		}
 	}
 }
 
@@ -218,14 +259,14 @@ func (c *cluster) newMachine(number int) *machine {
 	if number == 0 {
 		number = len(c.machines) + 1
 	}
-	host := hostOf(number)
+	host := c.hostOf(number)
 	m := &machine{cluster: c, number: number, host: host, disk: vfs.NewMemory(), config: node.Config{
 		Insecure: true, DataDir: dataDir, BrokerAddr: host + ":6650", AdminAddr: host + ":50051", RaftAddr: host + ":7650", RetiredGrace: retiredGrace,
 	}}
 	if number <= c.plan.nodes {
 		if c.plan.nodes > 1 {
 			for i := range c.plan.nodes {
-				m.config.SeedNodes = append(m.config.SeedNodes, hostOf(i+1)+":7650")
+				m.config.SeedNodes = append(m.config.SeedNodes, c.hostOf(i+1)+":7650")
 			}
 		}
 	} else {
@@ -234,8 +275,6 @@ func (c *cluster) newMachine(number int) *machine {
 	c.machines = append(c.machines, m)
 	return m
 }
-
-func hostOf(number int) string { return fmt.Sprintf("10.0.0.%d", number) }
 
 // clientHost is the machine of all clients and of the operator.
 const clientHost = "10.0.1.1"
@@ -264,6 +303,13 @@ func (c *cluster) machine(number int) *machine {
 
 // fail notes the first violation and ends the run.
 func (c *cluster) fail(invariant, format string, args ...any) {
+	if c.first != nil {
+		if c.ctx.Err() == nil {
+			c.sayState()
+		}
+		c.first.fail(invariant, format, args...)
+		return
+	}
 	c.mu.Lock()
 	isFirst := c.violation == nil
 	if isFirst {

@@ -59,6 +59,7 @@
 //
 //	doc.go            this page
 //	cluster.go        Run: the life of a cluster, Setup, Result
+//	neighbour.go      another cluster on the same network
 //	plan.go           what a seed draws
 //	faults.go         the kinds of faults
 //	machine.go        one machine: its disk, its power, the process that it keeps running

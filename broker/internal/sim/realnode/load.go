@@ -149,6 +149,11 @@ func newLoad(c *cluster) *load {
 	if c.plan.has(transfersPart) {
 		l.parts = append(l.parts, newTransfers(l))
 	}
+	for _, part := range c.plan.parts {
+		if build := namedParts[part]; build != nil {
+			l.parts = append(l.parts, build(l))
+		}
+	}
 	return l
 }
 

@@ -316,7 +316,12 @@ func (m *machine) sound() bool {
 }
 
 // String names the machine in traces.
-func (m *machine) String() string { return fmt.Sprintf("machine %d", m.number) }
+func (m *machine) String() string {
+	if m.cluster.name != "" {
+		return fmt.Sprintf("%s machine %d", m.cluster.name, m.number)
+	}
+	return fmt.Sprintf("machine %d", m.number)
+}
 
 // sleep waits for d or the end of ctx.
 func sleep(ctx context.Context, d time.Duration) {

@@ -61,6 +61,10 @@ var (
 	allParts = slices.Concat(dataParts, coordinatedParts)
 )
 
+// namedParts run only where Setup.Parts names them, because each needs a second cluster. The file of a part adds it
+// here.
+var namedParts = map[string]func(*load) activity{}
+
 func (p plan) has(part string) bool { return slices.Contains(p.parts, part) }
 
 // losesMachine reports that a node is lost for ever in this run.
@@ -113,7 +117,9 @@ func draw(s Setup) plan {
 
 // KnownParts reports whether there is a part of each name.
 func KnownParts(names []string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(allParts, name) })
+	return !slices.ContainsFunc(names, func(name string) bool {
+		return !slices.Contains(allParts, name) && namedParts[name] == nil
+	})
 }
 
 // drawClients draws what is no fault, by itself, so that the faults of a seed stay what they are when this changes.
@@ -134,9 +140,10 @@ func (p *plan) drawClients(s Setup) {
 	if second := random.IntN(2 * len(coordinatedParts)); second < len(coordinatedParts) && second != first {
 		p.parts = append(p.parts, coordinatedParts[second])
 	}
-	if s.Parts != nil {
-		p.parts = s.Parts
+	if slices.ContainsFunc(s.Parts, func(part string) bool { return namedParts[part] == nil }) {
+		p.parts = nil
 	}
+	p.parts = append(p.parts, s.Parts...)
 }
 
 // drawKind draws by weight among the kinds that fit. Only one fault of a run may take

@@ -15,8 +15,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // The part of run.json and events.ndjson that is read here. Both are published
@@ -281,7 +282,7 @@ func (s *Server) startRun(ctx context.Context, id string, args []string) error {
 	var said bytes.Buffer
 	starter.Stderr = &said
 	starter.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, TokenVariable+"=") })
-	starter.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	platform.NewSession(starter)
 	if err := starter.Start(); err != nil {
 		return fmt.Errorf("start the runner: %w", err)
 	}

@@ -9,12 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 )
@@ -29,6 +30,9 @@ var notForSupervisor = map[string]bool{"detach": true, "progress": true, "output
 // that the run and its brokers outlive the shell. It returns once the run has a
 // directory, with the directory and the supervisor's process id.
 func (c *common) supervise(cmd *cobra.Command, args []string) (dir string, pid int, err error) {
+	if runtime.GOOS == "windows" {
+		return "", 0, errors.New("a run cannot be detached on Windows: run it in the foreground, or in WSL")
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return "", 0, fmt.Errorf("find this executable: %w", err)
@@ -51,7 +55,7 @@ func (c *common) supervise(cmd *cobra.Command, args []string) (dir string, pid i
 	words = append(words, "--supervisor", "--progress", "plain", "--no-color", "--")
 	supervisor := exec.Command(self, append(words, args...)...)
 	supervisor.Stdout, supervisor.Stderr, supervisor.ExtraFiles = log, log, []*os.File{tell}
-	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	platform.NewSession(supervisor)
 	err = supervisor.Start()
 	tell.Close()
 	if err != nil {

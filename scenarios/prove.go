@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 )
@@ -90,9 +92,13 @@ The command has to wait for its change (--wait): the traffic ends a few seconds 
 func (p *proof) params(command []string) []string {
 	text := command[0]
 	if len(command) > 1 { // one word is a line for the shell
+		quote := run.ShellWord
+		if runtime.GOOS == "windows" {
+			quote = platform.CmdWord
+		}
 		words := make([]string, len(command))
 		for i, word := range command {
-			words[i] = run.ShellWord(word)
+			words[i] = quote(word)
 		}
 		text = strings.Join(words, " ")
 	}

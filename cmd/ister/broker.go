@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -69,6 +70,9 @@ not read.`,
 }
 
 func runBroker(c *cobra.Command, file string) error {
+	if runtime.GOOS == "windows" {
+		return &broker.UsageError{Text: "a broker runs on Linux and macOS, not on Windows: start it in WSL or in a container"}
+	}
 	config, err := broker.Load(broker.Sources{
 		File: file,
 		Env:  os.LookupEnv,

@@ -12,8 +12,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // The executable of Setup.Command is called as
@@ -79,8 +80,7 @@ func (c *cluster) call(ctx context.Context, verb, name string, more ...string) (
 	// Files, not pipes: a broker that the command leaves running may keep them.
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.options.Dir, stdout, stderr
 	cmd.Env = append(os.Environ(), append(c.variables(name), more...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	platform.KillGroupOnCancel(cmd)
 	began := time.Now()
 	err = cmd.Run()
 	failed := func(observed string) error {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // SignalCommand is the command below `ister scenario` that calls Signal. Kubernetes cannot crash or freeze a process:
@@ -32,8 +34,8 @@ const (
 
 // signals are what Signal sends. A frozen broker has to be thawed to see SIGTERM.
 var signals = map[string][]syscall.Signal{
-	"KILL": {syscall.SIGKILL}, "TERM": {syscall.SIGCONT, syscall.SIGTERM},
-	"STOP": {syscall.SIGSTOP}, "CONT": {syscall.SIGCONT},
+	"KILL": {syscall.SIGKILL}, "TERM": {platform.SIGCONT, syscall.SIGTERM},
+	"STOP": {platform.SIGSTOP}, "CONT": {platform.SIGCONT},
 }
 
 // Signal sends KILL, TERM, STOP or CONT to the broker of the pod in which it is called, and never to another process.
@@ -50,7 +52,7 @@ func Signal(name string, out io.Writer) error {
 		return fmt.Errorf("found no broker with this %s; the command is for pods of the setup kubernetes", podVariable)
 	}
 	for _, signal := range signals[name] {
-		if err := syscall.Kill(pid, signal); err != nil {
+		if err := platform.Signal(pid, signal); err != nil {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}
 	}

@@ -14,5 +14,5 @@
 //	ledger.go   what was started, also for a later `clean`
 //	held.go     starting what the ledger knows from the first moment
 //	launch.go   processes of other kinds, in the same list
-//	wait_linux.go, wait_other.go  an end without reaping, a stop of every thread
+//	wait_linux.go, wait_other.go  an end without reaping
 package process

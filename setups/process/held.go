@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"syscall"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // held is what a shell does before it becomes the process that is to be started:
@@ -31,7 +32,7 @@ func (l *Ledger) Start(name string, cmd *exec.Cmd) error {
 	args := append([]string{cmd.Path}, cmd.Args[1:]...)
 	cmd.Path, cmd.Args = "/bin/sh", append([]string{"/bin/sh", "-c", held}, args...)
 	cmd.ExtraFiles = []*os.File{heard}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	platform.NewGroup(cmd)
 	err = cmd.Start()
 	heard.Close()
 	if err != nil {

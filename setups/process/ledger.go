@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // LedgerFile is the file in a run's directory that lists every process that the
@@ -85,7 +86,7 @@ func (l *Ledger) save() error {
 	}
 	defer dir.Close() // That ends the lock.
 	// A file system without locks still gets its list.
-	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
+	_ = platform.Lock(dir)
 	data, err := json.MarshalIndent(l.entries, "", "  ")
 	if err == nil {
 		err = os.WriteFile(l.path+".new", append(data, '\n'), 0o600)
@@ -128,7 +129,7 @@ func (l *Ledger) Strangers() []string {
 		case e.Ended || e.alive():
 		case Elsewhere(e.Started):
 			said = append(said, fmt.Sprintf("left alone: %s was started on another machine, or before this one's last start", e.Name))
-		case e.PID > 0 && startTime(e.PID) != "":
+		case e.PID > 0 && platform.StartTime(e.PID) != "":
 			said = append(said, fmt.Sprintf("left alone: process %d is not the one that was started as %s", e.PID, e.Name))
 		}
 	}
@@ -145,7 +146,7 @@ func Same(pid int, started string) bool {
 // unique: the machine's own start, and the space of its process ids where there
 // is more than one. "" when there is no such process.
 func StartTime(pid int) string {
-	started := startTime(pid)
+	started := platform.StartTime(pid)
 	if started == "" || machine() == "" {
 		return started
 	}
@@ -201,7 +202,7 @@ func runs(pid int, args []string) bool {
 func (l *Ledger) EndAll(grace time.Duration) []string {
 	alive := l.Alive()
 	for _, e := range alive {
-		signalGroup(e.PID, syscall.SIGCONT)
+		signalGroup(e.PID, platform.SIGCONT)
 		signalGroup(e.PID, syscall.SIGTERM)
 	}
 	waitGone(alive, grace)
@@ -240,27 +241,5 @@ func waitGone(entries []Entry, limit time.Duration) {
 
 func signalGroup(pid int, s syscall.Signal) {
 	// An error means that the group is gone, which the caller looks at itself.
-	_ = syscall.Kill(-pid, s)
-}
-
-// startTime reads field 22 of /proc/PID/stat where there is a /proc, and asks ps
-// elsewhere. A zombie counts as gone.
-func startTime(pid int) string {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err == nil {
-		_, after, _ := strings.Cut(string(data), ") ") // the name may hold spaces
-		fields := strings.Fields(after)
-		if len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
-			return ""
-		}
-		return fields[19]
-	}
-	if _, err := os.Stat("/proc/self/stat"); err == nil {
-		return ""
-	}
-	out, err := exec.Command("ps", "-o", "lstart=", "-p", fmt.Sprint(pid)).Output()
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(out))
+	_ = platform.SignalGroup(pid, s)
 }

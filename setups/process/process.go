@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/internal/build"
 )
@@ -528,17 +529,28 @@ func (c *cluster) Pause(name string) error {
 	if err != nil {
 		return err
 	}
-	b.run.signal(syscall.SIGSTOP)
+	b.run.signal(platform.SIGSTOP)
 	if !awaitStop(b.run.pid, stopWait) {
 		return fmt.Errorf("%s did not freeze within %s of SIGSTOP", name, stopWait)
 	}
 	return nil
 }
 
+// awaitStop waits until every thread of a process is stopped, or the process has
+// ended. False: the time was up first.
+func awaitStop(pid int, limit time.Duration) bool {
+	for deadline := time.Now().Add(limit); !platform.Stopped(pid); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
 func (c *cluster) Resume(name string) error {
 	b, err := c.alive(name)
 	if err == nil {
-		b.run.signal(syscall.SIGCONT)
+		b.run.signal(platform.SIGCONT)
 	}
 	return err
 }
@@ -555,7 +567,7 @@ func (c *cluster) Close(ctx context.Context) []string {
 	}
 	c.mu.Unlock()
 	for _, b := range live {
-		b.run.signal(syscall.SIGCONT) // a paused one cannot end
+		b.run.signal(platform.SIGCONT) // a paused one cannot end
 		b.run.signal(syscall.SIGTERM)
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeGrace)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // A port in mode Optional looks at the first byte of a connection, which TLS and the protocols
@@ -174,7 +176,7 @@ func speaksTLS(c net.Conn) (bool, error) {
 	var failed error
 	err = raw.Read(func(fd uintptr) bool {
 		for {
-			n, _, failed = syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
+			n, failed = platform.Peek(fd, first[:])
 			if failed != syscall.EINTR {
 				return failed != syscall.EAGAIN
 			}

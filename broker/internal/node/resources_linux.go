@@ -57,13 +57,3 @@ func groupFiles(self, root string) []string {
 	}
 	return files
 }
-
-// descriptorsMax is how many files and connections the process may have open; 0:
-// unknown.
-func descriptorsMax() int {
-	var limit syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
-		return 0
-	}
-	return int(min(limit.Cur, math.MaxInt32))
-}

@@ -2,6 +2,13 @@
 
 package node
 
-func machineMemory() int64 { return 0 }
+import "github.com/shirou/gopsutil/v4/mem"
 
-func descriptorsMax() int { return 0 }
+// machineMemory is the machine's memory; 0: unknown.
+func machineMemory() int64 {
+	memory, err := mem.VirtualMemory()
+	if err != nil {
+		return 0
+	}
+	return int64(memory.Total)
+}

@@ -17,8 +17,7 @@
 //
 //	vfs.go       FS, File, WriteFile, ReadFile, errors
 //	os.go        OS: the real file system
-//	os_linux.go  fdatasync, statfs, flock
-//	os_other.go  the same for platforms without them
+//	os_*.go      its calls that differ between systems: fdatasync, statfs, flock
 //	memory.go    Memory: files in memory
 //	crash.go     CrashClone: what a power failure leaves
 //	faulty.go    Faulty: errors on demand

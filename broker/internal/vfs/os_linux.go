@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"io"
 	"os"
 	"runtime"
 
@@ -39,27 +38,4 @@ func dropCacheOS(f *os.File, from int64) error {
 		return &os.PathError{Op: "fadvise", Path: f.Name(), Err: err}
 	}
 	return nil
-}
-
-func spaceOS(dir string) (Space, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return Space{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	return Space{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}, nil
-}
-
-func lockOS(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, filePermission)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, ErrLocked
-		}
-		return nil, &os.PathError{Op: "flock", Path: name, Err: err}
-	}
-	return f, nil
 }

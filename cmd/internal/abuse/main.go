@@ -1,3 +1,5 @@
+//go:build linux
+
 // Abuse attacks brokers as a stranger with ordinary sockets could, and checks that this
 // is nobody else's trouble. Each attack has a broker process of its own on free
 // loopback ports. While it goes on, an honest client is served (99 of 100 requests

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Bench prints Ister's figures on this machine: it builds the broker, starts
 // three as processes on free loopback ports, loads them with a real Kafka client
 // in this process, and stops them. It asserts no speed. Client and brokers share

@@ -4,6 +4,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // separation says what a shell has for itself.
@@ -47,7 +49,7 @@ func killAll(shell *os.Process, apart bool, gone <-chan struct{}) {
 	}
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	for syscall.Kill(-shell.Pid, syscall.SIGKILL) == nil && groupRuns(shell.Pid) { // an error: there is no such group any more
+	for platform.SignalGroup(shell.Pid, syscall.SIGKILL) == nil && groupRuns(shell.Pid) { // an error: there is no such group any more
 		select {
 		case <-tick.C:
 		case <-limit.C:

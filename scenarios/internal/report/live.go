@@ -7,10 +7,11 @@ import (
 	"os/signal"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // The pace of drawing.
@@ -115,7 +116,7 @@ func (l *Live) Close() {
 func (l *Live) paint(p *painter) {
 	defer close(p.done)
 	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, syscall.SIGWINCH, syscall.SIGTSTP, syscall.SIGCONT)
+	signal.Notify(signals, platform.SIGWINCH, platform.SIGTSTP, platform.SIGCONT)
 	defer signal.Stop(signals)
 	ticker := time.NewTicker(drawEvery)
 	defer ticker.Stop()
@@ -150,11 +151,11 @@ func (l *Live) paint(p *painter) {
 			draw()
 		case s := <-signals:
 			switch {
-			case s == syscall.SIGTSTP:
+			case s == platform.SIGTSTP:
 				suspended = true
 				l.write(leaveScreen)
 				suspend()
-			case s == syscall.SIGCONT && suspended:
+			case s == platform.SIGCONT && suspended:
 				suspended = false
 				l.write(enterScreen)
 			case !suspended:
@@ -166,7 +167,7 @@ func (l *Live) paint(p *painter) {
 }
 
 // suspend stops this process, as the terminal asked. It goes on with SIGCONT.
-func suspend() { _ = syscall.Kill(os.Getpid(), syscall.SIGSTOP) }
+func suspend() { _ = platform.Signal(os.Getpid(), platform.SIGSTOP) }
 
 // draw writes one frame at once. Every line is cleared to its end: what was typed
 // meanwhile goes away.

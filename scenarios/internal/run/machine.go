@@ -6,9 +6,9 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -151,14 +151,8 @@ func cpuTimeOf(brokers []setups.Broker) cpuTime {
 	}
 	now.idle = (idle + waiting) / ticksPerSecond
 	now.total = (user + nice + system + interrupts + softly + stolen + idle + waiting) / ticksPerSecond
-	now.oursAreKnown = true
-	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
-		var used syscall.Rusage
-		if err := syscall.Getrusage(who, &used); err != nil {
-			now.oursAreKnown = false
-		}
-		now.ours += seconds(used.Utime) + seconds(used.Stime)
-	}
+	runner, err := platform.CPUTime()
+	now.ours, now.oursAreKnown = runner.Seconds(), err == nil
 	for _, b := range brokers {
 		if !b.Running {
 			continue
@@ -172,8 +166,6 @@ func cpuTimeOf(brokers []setups.Broker) cpuTime {
 
 // ticksPerSecond is the unit of /proc on every Linux that Go runs on.
 const ticksPerSecond = 100
-
-func seconds(t syscall.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }
 
 // cpuSecondsOf is what a process has used, with its children that have ended.
 func cpuSecondsOf(pid int) (float64, bool) {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups"
@@ -166,7 +167,7 @@ func Stop(ctx context.Context, dir string, cleaner setups.Cleaner, say func(stri
 	}
 	if info.Live {
 		say(fmt.Sprintf("asking the runner (process %d) to stop", info.Run.Runner.PID))
-		if err := syscall.Kill(info.Run.Runner.PID, syscall.SIGTERM); err != nil {
+		if err := platform.Signal(info.Run.Runner.PID, syscall.SIGTERM); err != nil {
 			return nil, fmt.Errorf("signal the runner: %w", err)
 		}
 		if err := awaitRunner(ctx, info.Run.Runner); err != nil {

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"sort"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -86,11 +86,10 @@ func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) e
 	defer log.Close()
 	bounded, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
-	cmd := exec.CommandContext(bounded, "sh", "-c", in.Command)
+	cmd := platform.Shell(bounded, in.Command)
 	cmd.Stdout, cmd.Stderr = log, log // a file: what it leaves running may keep it
 	cmd.Env = append(os.Environ(), env.variables(in.Topics)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	platform.KillGroupOnCancel(cmd)
 	env.Say("running: " + in.Command)
 	err = cmd.Run()
 	out.Said = tailOf(path)

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -245,7 +246,7 @@ func (t Target) compile(ctx context.Context, version string) (string, error) {
 func Run(ledger Ledger, name string, cmd *exec.Cmd) ([]byte, error) {
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	cmd.Cancel = func() error { return platform.SignalGroup(cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = cancelGrace
 	if err := ledger.Start(name, cmd); err != nil {
 		return nil, err

@@ -1,0 +1,17 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"os"
+)
+
+// No broker runs on Windows. Without the lock of its data directory, none can start.
+
+func spaceOS(dir string) (Space, error) {
+	return Space{}, &os.PathError{Op: "statfs", Path: dir, Err: errors.ErrUnsupported}
+}
+
+func lockOS(name string) (io.Closer, error) {
+	return nil, &os.PathError{Op: "flock", Path: name, Err: errors.ErrUnsupported}
+}

@@ -1,0 +1,12 @@
+// Package platform holds the system calls that differ between Linux, macOS and Windows, so that the rest of the
+// repository compiles for all three. A call that a system lacks returns errors.ErrUnsupported.
+//
+// What macOS uses is plain Unix. It also builds on Linux, where `make portable` runs it.
+//
+// File map:
+//
+//	doc.go          this page
+//	process*.go     process groups, sessions, signals and the shell
+//	inspect*.go     when a process started, and whether it is stopped
+//	descriptor*.go  locks, durable directories, and a look into a socket
+package platform

@@ -1,0 +1,18 @@
+// Package userinput reads what people type and save: sizes, rates, durations, times, booleans, numbers, text files
+// and YAML. Every flag, environment variable, setting and tool argument goes through it, so a value means the same
+// everywhere.
+//
+// A value is read as it was meant or refused with the cause. Where two readings are plausible, as in 1,5GB or
+// 01/02/2026, nothing is guessed. The error of a value says what was expected and leaves it to the caller to say
+// what was got and where. Files that Ister writes for itself do not belong here: they are read exactly.
+//
+// Files:
+//
+//	number.go    whole and decimal numbers, booleans
+//	size.go      sizes and rates in bytes
+//	duration.go  durations
+//	time.go      dates and times
+//	text.go      text files and streams: encodings, line ends, limits
+//	yaml.go      YAML documents, with aliases and merge keys expanded
+//	flags.go     makes the typed flags of a command tree use these parsers
+package userinput

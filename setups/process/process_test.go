@@ -231,7 +231,7 @@ func TestLedgerEndsOnlyWhatItRecorded(t *testing.T) {
 	}
 	// The same process under another start time is another process.
 	stranger := NewLedger(t.TempDir())
-	stranger.entries = []Entry{{Name: "stranger", PID: alive[0].PID, Started: "1"}, {Name: "init", PID: 1, Started: startTime(1)}}
+	stranger.entries = []Entry{{Name: "stranger", PID: alive[0].PID, Started: "1"}, {Name: "init", PID: 1, Started: StartTime(1)}}
 	if left := stranger.EndAll(time.Second); len(left) > 0 || len(ledger.Alive()) != 1 {
 		t.Fatalf("a stranger was touched: left %v, alive %v", left, ledger.Alive())
 	}

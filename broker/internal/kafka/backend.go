@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/internal/recordage"
 )
 
 // Backend is what the listener serves. All methods are safe for concurrent use. An
@@ -283,6 +284,8 @@ type OffsetQuery struct {
 	LeaderEpoch model.LeaderEpoch // as in FetchPartition
 	// Committed: nothing from the first open transaction on is there (read_committed).
 	Committed bool
+	// Ages asks for OffsetAnswer.Ages.
+	Ages bool
 }
 
 // OffsetAnswer answers an OffsetQuery. No such record: Offset -1, Timestamp -1.
@@ -293,6 +296,7 @@ type OffsetAnswer struct {
 	Offset      model.Offset
 	Timestamp   int64
 	LeaderEpoch model.LeaderEpoch // epoch of the record; model.NoEpoch: none
+	Ages        recordage.Ages    // of the whole log, if the query asked for them
 	Err         error
 }
 

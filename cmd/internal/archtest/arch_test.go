@@ -25,7 +25,7 @@ const module = "github.com/ister-mq/ister/"
 var layers = [][]string{
 	// words
 	{"internal/userinput", "internal/userinput/saved"},
-	{"github.com/ister-mq/ister", "internal/certs", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
+	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record"},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -26,6 +27,9 @@ const (
 	// controller tries again after askPause; without a controller their questions would
 	// keep all nodes busy.
 	inquirePause = 100 * time.Millisecond
+	// replacedGrace is how long a controller may still take to answer once its successor is known. One that has
+	// handed over in order answers well within it.
+	replacedGrace = 200 * time.Millisecond
 
 	methodController = "controller"
 )
@@ -143,8 +147,34 @@ func askOnce[Req, Resp any](p *Plane, ctx context.Context, v verb[Req, Resp], re
 			return resp, errNoController
 		}
 	}
+	// A controller that is cut off says nothing, so the call would last until its deadline. A request that must not be
+	// sent twice waits all the same: only this answer can tell its outcome.
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		if p.waitReplaced(ctx, to.Node) && v.repeatable(&req) && pause(ctx, replacedGrace) {
+			cancel()
+		}
+	})
 	err := p.peer.Call(ctx, to, v.name, req, &resp)
+	cancel()
+	watcher.Wait()
 	return resp, err
+}
+
+// waitReplaced waits until raft names another controller than this node. It is false when ctx ends first.
+func (p *Plane) waitReplaced(ctx context.Context, controller model.NodeID) bool {
+	for {
+		changed := p.controllers.C()
+		if now, known := p.Controller(); known && now != controller {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // inquire asks the other nodes for the controller. Raft tells a member who leads as

@@ -3,7 +3,9 @@ package controlplane
 import (
 	"errors"
 	"testing"
+	"time"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -51,4 +53,33 @@ func TestAttemptsEnd(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", c.name, got, c.want)
 		}
 	}
+}
+
+// The controller is cut off while a node asks it. A node that waited for that answer would register seconds late
+// after a restart, and lead its partitions on paper meanwhile, while their followers drop out of the ISR.
+func TestRequestTurnsToTheNextControllerAtOnce(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+		old := controllerOf(t, nodes...)
+		rest := others(nodes, old)
+		answered := make(chan error, len(rest))
+		for _, n := range rest {
+			w.set(w.lost, old, n, true)
+			w.set(w.lost, n, old, true)
+			go func() {
+				_, err := n.Propose(t.Context(), &metadata.AllocateProducers{Node: id(n), Count: 1})
+				answered <- err
+			}()
+		}
+		controllerOf(t, rest...)
+		elected := time.Now()
+		for range rest {
+			if err := <-answered; err != nil {
+				t.Errorf("the request failed: %v", err)
+			}
+		}
+		if took := time.Since(elected); took > 2*replacedGrace {
+			t.Errorf("answered %v after the election, want at most %v", took, 2*replacedGrace)
+		}
+		w.heal()
+	})
 }

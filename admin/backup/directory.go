@@ -7,8 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
+	"syscall"
+	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // unfinished begins the name of a file that is being written.
@@ -24,11 +28,11 @@ func (d directory) Put(_ context.Context, name string, data []byte) error {
 	to := d.path(name)
 	existing := nearestExisting(d.root)
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return fmt.Errorf("write backup: %w", err)
+		return d.failed("write backup", err)
 	}
 	f, err := os.CreateTemp(filepath.Dir(to), unfinished)
 	if err != nil {
-		return fmt.Errorf("write backup: %w", err)
+		return d.failed("write backup", err)
 	}
 	defer os.Remove(f.Name()) // fails once it is renamed
 	_, err = f.Write(data)
@@ -36,12 +40,32 @@ func (d directory) Put(_ context.Context, name string, data []byte) error {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("write backup: %w", err)
+		return d.failed("write backup", err)
 	}
 	if err := os.Rename(f.Name(), to); err != nil {
-		return fmt.Errorf("write backup: %w", err)
+		return d.failed("write backup", err)
 	}
-	return syncUp(filepath.Dir(to), existing)
+	if err := syncUp(filepath.Dir(to), existing); err != nil {
+		return d.failed("write backup", err)
+	}
+	return nil
+}
+
+// failed says what to do about an error of the file system.
+func (d directory) failed(verb string, err error) error {
+	reason, advice := ReasonStoreUnavailable, "check the disk or the mount of "+d.root+", and try again"
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		reason, advice = ReasonStoreDenied, "let this user read and write "+d.root+", or name another location"
+	case errors.Is(err, syscall.EROFS):
+		reason, advice = ReasonStoreUnusable, "mount "+d.root+" for writing, or name another location"
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		advice = "make room at " + d.root + ", and try again: what was copied so far is used"
+	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, syscall.ELOOP),
+		errors.Is(err, fs.ErrExist), errors.Is(err, fs.ErrNotExist):
+		reason, advice = ReasonStoreUnusable, "name a directory, or a path at which one can be made"
+	}
+	return storeFailed(reason, advice, fmt.Errorf("%s: %w", verb, err))
 }
 
 // nearestExisting is dir if it exists, and otherwise the nearest directory above it that does.
@@ -56,12 +80,8 @@ func nearestExisting(dir string) string {
 // syncUp syncs a directory and those above it up to top, so that a power cut takes no name that may be new.
 func syncUp(from, top string) error {
 	for dir := from; ; dir = filepath.Dir(dir) {
-		f, err := os.Open(dir)
-		if err != nil {
-			return fmt.Errorf("write backup: %w", err)
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			return fmt.Errorf("write backup: sync %s: %w", dir, err)
+		if err := platform.SyncDir(dir); err != nil {
+			return fmt.Errorf("sync %s: %w", dir, err)
 		}
 		if dir == top || dir == filepath.Dir(dir) {
 			return nil
@@ -75,7 +95,7 @@ func (d directory) Get(_ context.Context, name string, buf []byte) ([]byte, erro
 		return nil, fmt.Errorf("read backup: %s: %w", d.path(name), ErrNotFound)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read backup: %w", err)
+		return nil, d.failed("read backup", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
@@ -83,17 +103,21 @@ func (d directory) Get(_ context.Context, name string, buf []byte) ([]byte, erro
 		buf, err = readInto(buf, f, info.Size())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read backup: %w", err)
+		return nil, d.failed("read backup", err)
 	}
 	return buf, nil
 }
 
 func (d directory) List(_ context.Context, prefix string) ([]Object, error) {
 	var out []Object
-	from := d.path(prefix[:strings.LastIndex(prefix, "/")+1])
+	// The separator at the end has the walk follow a folder that is a symbolic link.
+	from := d.path(prefix[:strings.LastIndex(prefix, "/")+1]) + string(filepath.Separator)
 	err := filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // nothing was written yet, or it was just removed
+		}
+		if errors.Is(err, fs.ErrPermission) && path != from {
+			return nil // a folder of somebody else
 		}
 		if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), unfinished) {
 			return err
@@ -117,15 +141,32 @@ func (d directory) List(_ context.Context, prefix string) ([]Object, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list backups: %w", err)
+		return nil, d.failed("list backups", err)
 	}
-	slices.SortFunc(out, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
-	return out, nil
+	return sortedByName(out), nil
 }
 
 func (d directory) Delete(_ context.Context, name string) error {
 	if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("delete backup: %w", err)
+		return d.failed("delete backup", err)
 	}
 	return nil
+}
+
+// abandonedAfter is the age at which a file that is being written is taken for that of a process that died.
+const abandonedAfter = 24 * time.Hour
+
+var unfinishedChunk = regexp.MustCompile(`^` + chunks + `[0-9a-f]{32}/\d+/` + regexp.QuoteMeta(unfinished) + `\d+$`)
+
+// tidy removes the halves of chunks that killed backups left.
+func (d directory) tidy(ctx context.Context) error {
+	root := os.DirFS(d.root)
+	names, err := fs.Glob(root, chunks+"*/*/"+unfinished+"*")
+	for _, name := range names {
+		info, statErr := fs.Stat(root, name)
+		if statErr == nil && unfinishedChunk.MatchString(name) && time.Since(info.ModTime()) > abandonedAfter {
+			err = errors.Join(err, d.Delete(ctx, name))
+		}
+	}
+	return err
 }

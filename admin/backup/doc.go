@@ -24,6 +24,7 @@
 //	store.go      Store, and how one is named
 //	directory.go  a store in a directory
 //	s3.go         a store in a bucket
+//	store_error.go  why a store failed, and what to do
 //	manifest.go   what a backup consists of
 //	chunk.go      the names of chunks, and which of them join up
 //	batch.go      record batches: their headers, and what of them is kept
@@ -33,7 +34,10 @@
 //	groups.go     the positions of consumer groups and share groups
 //	copy.go       reading one partition
 //	refusals.go   errors with a code and what to do
-//	keep.go       List, Verify, Prune
+//	keep.go       Verify
+//	catalog.go    IDs: which files beside the manifests are backups
+//	prune.go      Prune: which backups go, and then which chunks
+//	lease.go      leases, which keep pruning away from running backups and restores
 //	restore.go    Restore: which topics, and in which steps
 //	access.go     users, rules and quotas
 //	write.go      writing one partition

@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-
-	"github.com/ister-mq/ister/admin/client"
 )
 
 // getChunk reads a chunk and compares it with its name.
@@ -32,6 +29,11 @@ type Checked struct {
 // Verify reads a whole backup and checks that every offset is covered and every batch intact.
 func Verify(ctx context.Context, o Options, m *Manifest) (Checked, error) {
 	out := Checked{Backup: m.ID}
+	lease, err := beginReading(ctx, o.Store, m.ID)
+	if err != nil {
+		return out, err
+	}
+	defer lease.release(ctx)
 	t := newTally(o.Progress)
 	var todo []func(context.Context) error
 	for _, topic := range m.Topics {
@@ -51,7 +53,7 @@ func Verify(ctx context.Context, o Options, m *Manifest) (Checked, error) {
 		}
 	}
 	t.now.Partitions = len(todo)
-	err := together(ctx, atOnce, todo)
+	err = together(ctx, atOnce, todo)
 	out.Partitions, out.Bytes = t.now.PartitionsDone, t.now.Bytes
 	slices.Sort(out.Faults)
 	return out, err
@@ -100,64 +102,4 @@ func verifyChunk(data []byte, c chunk) error {
 		at, rest = b.next(), after
 	}
 	return nil
-}
-
-// Pruned is what Prune removed.
-type Pruned struct {
-	Backups []string `json:"backups"`
-	Chunks  int      `json:"chunks"`
-	Bytes   int64    `json:"bytes"`
-}
-
-// Prune removes all but the newest backups of each cluster, and the chunks that no other needs. Clusters count apart,
-// so that the backups of an empty cluster never push out those of the lost one which it replaces. No backup may be
-// made at the same place meanwhile.
-func Prune(ctx context.Context, store Store, keep int) (Pruned, error) {
-	if keep < 1 {
-		return Pruned{}, invalid("backups to keep", strconv.Itoa(keep), "1 or more")
-	}
-	ids, err := IDs(ctx, store)
-	if err != nil {
-		return Pruned{}, err
-	}
-	out := Pruned{Backups: []string{}}
-	needed, kept := map[string]bool{}, map[string]int{}
-	for i, id := range slices.Backward(ids) {
-		m, err := Load(ctx, store, id)
-		isUseless := i < len(ids)-keep && client.IsReason(err, ReasonDamaged)
-		if err != nil && !isUseless {
-			return Pruned{}, err // what it needs is not known: nothing may go
-		}
-		if isUseless || kept[m.Cluster] == keep {
-			out.Backups = slices.Insert(out.Backups, 0, id)
-			continue
-		}
-		kept[m.Cluster]++
-		for _, t := range m.Topics {
-			for i, p := range t.Partitions {
-				for _, name := range p.Chunks {
-					needed[place(t.ID, int32(i))+name] = true
-				}
-			}
-		}
-	}
-	for _, id := range out.Backups {
-		if err := store.Delete(ctx, manifests+id+suffix); err != nil {
-			return out, err
-		}
-	}
-	objects, err := store.List(ctx, chunks)
-	if err != nil {
-		return out, err
-	}
-	for _, o := range objects {
-		if needed[o.Name] {
-			continue
-		}
-		if err := store.Delete(ctx, o.Name); err != nil {
-			return out, err
-		}
-		out.Chunks, out.Bytes = out.Chunks+1, out.Bytes+o.Bytes
-	}
-	return out, nil
 }

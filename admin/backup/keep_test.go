@@ -14,16 +14,16 @@ func TestBackupsOfANewClusterDoNotPushOutThoseOfTheLostOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Put(t.Context(), manifests+"0"+suffix, []byte("damaged")); err != nil {
+	if err := store.Put(t.Context(), manifests+idAt(0)+suffix, []byte(`{"manifest":{"format":"ister-backup",`)); err != nil {
 		t.Fatal(err)
 	}
-	for id, cluster := range map[string]string{"1": "lost", "2": "lost", "3": "new", "4": "new"} {
-		m := &Manifest{Format: formatName, Version: formatVersion, ID: id, Cluster: cluster}
+	for id, cluster := range map[int]string{1: "lost", 2: "lost", 3: "new", 4: "new"} {
+		m := &Manifest{Format: formatName, Version: formatVersion, ID: idAt(id), Cluster: cluster}
 		if err := m.save(t.Context(), store); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if gone, err := Prune(t.Context(), store, 1); err != nil || !slices.Equal(gone.Backups, []string{"0", "1", "3"}) {
+	if gone, err := Prune(t.Context(), store, 1); err != nil || !slices.Equal(gone.Backups, []string{idAt(0), idAt(1), idAt(3)}) {
 		t.Errorf("removed %v: %v", gone.Backups, err)
 	}
 }

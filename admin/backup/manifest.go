@@ -35,6 +35,9 @@ type Manifest struct {
 	// lack no key. It is false when the maker of the backup was not allowed to hold commits and compaction.
 	Consistent bool `json:"consistent"`
 
+	// Only has the full names of the topics that were asked for, sorted. It is empty in a backup of a whole cluster.
+	Only []string `json:"only,omitempty"`
+
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
@@ -193,19 +196,4 @@ func load(ctx context.Context, store Store, id string) (*Manifest, error) {
 			id, m.Format, m.Version, formatName, formatVersion)
 	}
 	return &m, nil
-}
-
-// IDs lists the backups at a place, the oldest first.
-func IDs(ctx context.Context, store Store) ([]string, error) {
-	objects, err := store.List(ctx, manifests)
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	for _, o := range objects {
-		if id, ok := strings.CutSuffix(strings.TrimPrefix(o.Name, manifests), suffix); ok {
-			out = append(out, id)
-		}
-	}
-	return out, nil
 }

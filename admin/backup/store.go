@@ -16,10 +16,16 @@ type Store interface {
 	// Get returns an error that wraps ErrNotFound where there is no such object. It reads into the memory of buf,
 	// which may be nil, if the object fits.
 	Get(ctx context.Context, name string, buf []byte) ([]byte, error)
-	// List gives the objects whose names begin with prefix, in the order of their names.
+	// List gives the objects whose names begin with prefix. The stores of Open sort them by name, but this package
+	// relies on no order. A listing has every object that was there from its beginning to its end.
 	List(ctx context.Context, prefix string) ([]Object, error)
 	// Delete of an object that is not there is no error.
 	Delete(ctx context.Context, name string) error
+}
+
+// tidier is a store in which a process that dies can leave something that List does not show.
+type tidier interface {
+	tidy(ctx context.Context) error
 }
 
 // Object is one entry of a list.

@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// idLayout is the form of a backup's id.
+	idLayout = "20060102T150405.000Z"
+	// renamedBytesMax bounds what is read of a file with a foreign name to see whether it is a manifest.
+	renamedBytesMax = 2 * chunkBytes
+)
+
+// catalog is one listing of the folder of the manifests. The folder may be shared with other programs.
+type catalog struct {
+	ids    []string // of manifests that are named as Create names them, the oldest first
+	others []string // of other JSON files: foreign ones, or manifests that somebody renamed
+	leases []leaseEntry
+}
+
+func listCatalog(ctx context.Context, store Store) (catalog, error) {
+	objects, err := store.List(ctx, manifests)
+	if err != nil {
+		return catalog{}, err
+	}
+	var out catalog
+	for _, o := range sortedByName(objects) {
+		id, isJSON := strings.CutSuffix(strings.TrimPrefix(o.Name, manifests), suffix)
+		if e, ok := parseLease(o.Name); ok {
+			out.leases = append(out.leases, e)
+		} else if _, ok := parseID(id); ok && isJSON {
+			out.ids = append(out.ids, id)
+		} else if isJSON && !strings.Contains(id, "/") && o.Bytes <= renamedBytesMax {
+			out.others = append(out.others, id)
+		}
+	}
+	return out, nil
+}
+
+func sortedByName(objects []Object) []Object {
+	return slices.SortedFunc(slices.Values(objects), func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+}
+
+func parseID(id string) (time.Time, bool) {
+	t, err := time.Parse(idLayout, id)
+	return t, err == nil && t.Format(idLayout) == id
+}
+
+// nextID is the id of a backup that begins now. It sorts after all others even if this machine's clock is behind:
+// otherwise the newest backup would be the first to be pruned.
+func (c catalog) nextID(now time.Time) string {
+	taken := slices.Clone(c.ids)
+	for _, e := range c.live(leaseBackup) {
+		taken = append(taken, e.backup)
+	}
+	now = now.UTC().Truncate(time.Millisecond)
+	for _, id := range taken {
+		if t, ok := parseID(id); ok && !t.Before(now) {
+			now = t.Add(time.Millisecond)
+		}
+	}
+	return now.Format(idLayout)
+}
+
+// live gives the leases of a kind that have not expired.
+func (c catalog) live(kind leaseKind) []leaseEntry {
+	return slices.DeleteFunc(slices.Clone(c.leases), func(e leaseEntry) bool {
+		return e.kind != kind || time.Now().After(e.expires)
+	})
+}
+
+// renamed gives those of the other files that are manifests.
+func (c catalog) renamed(ctx context.Context, store Store) ([]string, error) {
+	var out []string
+	for _, id := range c.others {
+		whole, err := store.Get(ctx, manifests+id+suffix, nil)
+		if errors.Is(err, ErrNotFound) || errors.Is(err, fs.ErrPermission) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		var head struct{ Manifest struct{ Format string } }
+		if json.Unmarshal(whole, &head) == nil && head.Manifest.Format == formatName {
+			out = append(out, id)
+		}
+	}
+	return out, nil
+}
+
+// IDs lists the backups at a place, the oldest first. Files of other programs are passed over.
+func IDs(ctx context.Context, store Store) ([]string, error) {
+	found, err := listCatalog(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	renamed, err := found.renamed(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	// A name that somebody chose says nothing about age, so such a backup is never taken for the newest.
+	return append(renamed, found.ids...), nil
+}
+
+// checkExists refuses a backup whose manifest is gone.
+func checkExists(ctx context.Context, store Store, id string) error {
+	found, err := listCatalog(ctx, store)
+	if err != nil || slices.Contains(found.ids, id) {
+		return err
+	}
+	renamed, err := found.renamed(ctx, store)
+	if err != nil {
+		return err
+	}
+	for _, name := range renamed {
+		if m, err := load(ctx, store, name); err == nil && m.ID == id {
+			return nil
+		}
+	}
+	return notFound(fmt.Sprintf("backup %s has just been removed", id), "use one that `ister admin backup list` shows")
+}

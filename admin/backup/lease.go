@@ -1,0 +1,216 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Leases keep pruning away from what other processes use. A store has no locks, so both sides first write a lease and
+// then list those of the others: of two that overlap, at least one sees the other. Pruning is the side that gives way.
+//
+// A lease is an empty object whose name says everything, and it lies beside the manifests. So a restore that runs as
+// root leaves no directory or file that the user of a schedule would have to open.
+const (
+	leases = manifests + ".lease-"
+
+	// leaseFor is how long the lease of a process that died counts. It is far longer than clocks differ in practice.
+	// Where they differ by more, or a process stalls for that long, commit finds the chunks that were taken.
+	leaseFor   = 30 * time.Minute
+	renewEvery = 2 * time.Minute
+	// releaseFor bounds the removal of a lease, which also has to happen after Ctrl-C.
+	releaseFor = 5 * time.Second
+
+	// A round of a sweep begins deletions for sweepFor and abandons them after sweepLimit. A backup waits sweepWait for
+	// it at most. Each side measures on its own monotonic clock, so wall clocks play no part here.
+	sweepFor   = 15 * time.Second
+	sweepLimit = 45 * time.Second
+	sweepWait  = time.Minute
+	sweepPoll  = 250 * time.Millisecond
+)
+
+// leaseKind says what the holder of a lease does.
+type leaseKind string
+
+const (
+	leaseBackup leaseKind = "backup" // makes a backup, which may come to name any chunk
+	leaseRead   leaseKind = "read"   // restores or verifies one backup
+	leaseSweep  leaseKind = "sweep"  // deletes the chunks that no manifest names
+)
+
+var leaseName = regexp.MustCompile(`^` + regexp.QuoteMeta(leases) + `(backup|read|sweep)-([A-Z2-7]+)-(\d+)-([^/]*)$`)
+
+// leaseEntry is a lease as a listing shows it.
+type leaseEntry struct {
+	kind    leaseKind
+	holder  string // random, and the same in each renewal
+	expires time.Time
+	backup  string // the id of the backup that is made or read
+}
+
+func (e leaseEntry) name() string {
+	return fmt.Sprintf("%s%s-%s-%d-%s", leases, e.kind, e.holder, e.expires.Unix(), e.backup)
+}
+
+func parseLease(name string) (leaseEntry, bool) {
+	fields := leaseName.FindStringSubmatch(name)
+	if fields == nil {
+		return leaseEntry{}, false
+	}
+	seconds, err := strconv.ParseInt(fields[3], 10, 64)
+	e := leaseEntry{kind: leaseKind(fields[1]), holder: fields[2], expires: time.Unix(seconds, 0), backup: fields[4]}
+	return e, err == nil && e.name() == name
+}
+
+// lease is a lease that this process holds. Its methods are for one goroutine.
+type lease struct {
+	store  Store
+	kind   leaseKind
+	holder string
+	backup string
+
+	// written are the objects of the lease, the oldest first. While the renewing goroutine runs, it owns them.
+	written      []string
+	stopRenewing func()
+}
+
+func newLease(store Store, kind leaseKind, backup string) *lease {
+	return &lease{store: store, kind: kind, holder: rand.Text(), backup: backup, stopRenewing: func() {}}
+}
+
+// renew writes the lease with a new expiry. The object before it stays, since a listing is no snapshot: one that runs
+// just now could miss both the new object and a deleted one.
+func (l *lease) renew(ctx context.Context) error {
+	name := leaseEntry{l.kind, l.holder, time.Now().Add(leaseFor), l.backup}.name()
+	if !slices.Contains(l.written, name) {
+		l.written = append(l.written, name) // A Put that fails may have written the object all the same.
+	}
+	if err := l.store.Put(ctx, name, nil); err != nil {
+		return err
+	}
+	for len(l.written) > 2 && l.store.Delete(ctx, l.written[0]) == nil {
+		l.written = l.written[1:]
+	}
+	return nil
+}
+
+// keepRenewing renews the lease in the background until stopRenewing is called.
+func (l *lease) keepRenewing(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	l.stopRenewing = func() { cancel(); <-done }
+	go func() {
+		defer close(done)
+		for pause(ctx, renewEvery) {
+			_ = l.renew(ctx) // The lease outlasts many attempts that fail.
+		}
+	}()
+}
+
+// release ends the lease, also when ctx has ended. What cannot be deleted expires.
+func (l *lease) release(ctx context.Context) {
+	l.stopRenewing()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseFor)
+	defer cancel()
+	l.written = slices.DeleteFunc(l.written, func(name string) bool { return l.store.Delete(ctx, name) == nil })
+}
+
+// beginBackup takes the lease of a new backup, and chooses its id, which is lease.backup. When it returns, no chunk
+// is deleted until the lease is released.
+func beginBackup(ctx context.Context, store Store) (*lease, error) {
+	found, err := listCatalog(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	for id := found.nextID(time.Now()); ; id = found.nextID(time.Now()) {
+		l := newLease(store, leaseBackup, id)
+		if found, err = l.excludeSweeps(ctx); err != nil {
+			l.release(ctx)
+			return nil, err
+		}
+		rival := func(e leaseEntry) bool { return e.backup == id && e.holder != l.holder }
+		if !slices.ContainsFunc(found.leases, rival) && !slices.Contains(found.ids, id) {
+			l.keepRenewing(ctx)
+			return l, nil
+		}
+		// Two schedules that start together chose one id, and one manifest would replace the other. Both may have seen
+		// that, so each waits for a random time.
+		l.release(ctx)
+		if !pause(ctx, time.Duration(l.holder[0])*time.Millisecond) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// excludeSweeps writes the lease, and waits for the rounds of sweeps that began without seeing it. It returns the
+// last listing.
+func (l *lease) excludeSweeps(ctx context.Context) (catalog, error) {
+	if err := l.renew(ctx); err != nil {
+		return catalog{}, err
+	}
+	found, err := listCatalog(ctx, l.store)
+	awaited := found.live(leaseSweep)
+	for began := time.Now(); err == nil && len(awaited) > 0; {
+		if time.Since(began) >= sweepWait {
+			for _, e := range awaited {
+				_ = l.store.Delete(ctx, e.name()) // Its holder died. If the lease stays, the next backup waits as well.
+			}
+			break
+		}
+		if !pause(ctx, sweepPoll) {
+			return catalog{}, context.Cause(ctx)
+		}
+		found, err = listCatalog(ctx, l.store)
+		awaited = slices.DeleteFunc(awaited, func(e leaseEntry) bool { return !slices.Contains(found.leases, e) })
+	}
+	return found, err
+}
+
+// commit saves the manifest, if every chunk that it names is there. The lease may have expired meanwhile, and an
+// older release prunes without looking at leases.
+func (l *lease) commit(ctx context.Context, m *Manifest) error {
+	l.stopRenewing()
+	if _, err := l.excludeSweeps(ctx); err != nil {
+		return err
+	}
+	l.keepRenewing(ctx)
+	objects, err := l.store.List(ctx, chunks)
+	if err != nil {
+		return err
+	}
+	unlisted := map[string]bool{}
+	m.addChunks(unlisted)
+	for _, o := range objects {
+		delete(unlisted, o.Name)
+	}
+	var buf []byte
+	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
+		// A listing may lag behind, or not follow a symbolic link.
+		if buf, err = l.store.Get(ctx, name, buf); errors.Is(err, ErrNotFound) {
+			return chunkTaken(name)
+		} else if err != nil {
+			return err
+		}
+	}
+	return m.save(ctx, l.store)
+}
+
+// beginReading keeps a backup from being pruned until the lease is released. Where the store may only be read, it
+// goes on without a lease: a restore must not need more.
+func beginReading(ctx context.Context, store Store, id string) (*lease, error) {
+	l := newLease(store, leaseRead, id)
+	_ = l.renew(ctx)
+	// Pruning deletes a manifest before it looks at leases for the last time. If this one is still there, its chunks stay.
+	if err := checkExists(ctx, store, id); err != nil {
+		l.release(ctx)
+		return nil, err
+	}
+	l.keepRenewing(ctx)
+	return l, nil
+}

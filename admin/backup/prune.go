@@ -1,0 +1,252 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// Pruned is what Prune removed.
+type Pruned struct {
+	Backups []string `json:"backups"`
+	Chunks  int      `json:"chunks"`
+	Bytes   int64    `json:"bytes"`
+	// Postponed reports that unused chunks were left for the next time, since a backup was being made or read.
+	Postponed bool `json:"postponed,omitempty"`
+}
+
+// Prune removes all but the newest backups of each series, and the chunks that no other needs. A series is the backups
+// of one cluster with one choice of topics. So those of an empty cluster never push out those of the lost one which it
+// replaces, and those of one topic never push out those of all.
+//
+// It may run beside Create, Restore, Verify and itself, in any process. A backup that is being read stays, and so does
+// every object that this package did not write.
+func Prune(ctx context.Context, store Store, keep int) (Pruned, error) {
+	return prune(ctx, store, keep, func(*Manifest) bool { return false })
+}
+
+// PruneSeries is Prune for the backups that Create makes with the same arguments, so that schedules which share a store
+// leave each other's backups alone. A backup also stays while a restore from it into this cluster is unfinished.
+func PruneSeries(ctx context.Context, o Options, topics []string, keep int) (Pruned, error) {
+	status, err := o.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+	if err != nil {
+		return Pruned{}, err
+	}
+	listed, err := o.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	if err != nil {
+		return Pruned{}, err
+	}
+	own := &Manifest{Cluster: status.GetClusterId(), Only: slices.Clone(topics)}
+	restoring := map[string]bool{}
+	for _, t := range listed.GetTopics() {
+		for i, name := range topics {
+			if name == t.GetKafkaName() {
+				own.Only[i] = t.GetName()
+			}
+		}
+		id, _, _ := strings.Cut(t.GetConfig()[settingBackup], " ")
+		restoring[id] = true
+	}
+	slices.Sort(own.Only)
+	own.Only = slices.Compact(own.Only)
+	return prune(ctx, o.Store, keep, func(m *Manifest) bool { return m.series() != own.series() || restoring[m.ID] })
+}
+
+// series is the same for backups that replace each other.
+func (m *Manifest) series() string { return m.Cluster + " " + strings.Join(m.Only, " ") }
+
+// addChunks adds the names of the objects that hold the backup's records.
+func (m *Manifest) addChunks(to map[string]bool) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			for _, name := range p.Chunks {
+				to[place(t.ID, int32(i))+name] = true
+			}
+		}
+	}
+}
+
+// pruning is one run of Prune.
+type pruning struct {
+	store Store
+	// seen are the manifests that were read, by the name of their file, and needed has the chunks of those that stay.
+	seen   map[string]bool
+	needed map[string]bool
+	// staying has the ids of the backups whose chunks are in needed.
+	staying map[string]bool
+	out     Pruned
+}
+
+func prune(ctx context.Context, store Store, keep int, isSpared func(*Manifest) bool) (Pruned, error) {
+	if keep < 1 {
+		return Pruned{}, invalid("backups to keep", strconv.Itoa(keep), "1 or more")
+	}
+	p := &pruning{store: store, seen: map[string]bool{}, needed: map[string]bool{}, staying: map[string]bool{}}
+	p.out.Backups = []string{}
+	found, err := listCatalog(ctx, store)
+	if err != nil {
+		return p.out, err
+	}
+	old, err := p.choose(ctx, found, keep, isSpared)
+	if err != nil {
+		return p.out, err
+	}
+	for _, id := range old {
+		if err := store.Delete(ctx, manifests+id+suffix); err != nil {
+			return p.out, err
+		}
+		p.out.Backups = append(p.out.Backups, id)
+	}
+	for _, e := range found.leases {
+		if time.Now().After(e.expires) {
+			if err := store.Delete(ctx, e.name()); err != nil {
+				return p.out, err
+			}
+		}
+	}
+	if len(p.staying) == 0 {
+		return p.out, nil // The chunks are those of a first backup that was interrupted, or the manifests are out of sight.
+	}
+	err = p.sweep(ctx)
+	return p.out, err
+}
+
+// choose gives the backups that go, the oldest first, and notes what the others need.
+func (p *pruning) choose(ctx context.Context, found catalog, keep int, isSpared func(*Manifest) bool) ([]string, error) {
+	isRead := map[string]bool{}
+	for _, e := range found.live(leaseRead) {
+		isRead[e.backup] = true
+	}
+	var old []string
+	newer := map[string]int{}
+	for i, id := range slices.Backward(found.ids) {
+		p.seen[id] = true
+		m, err := load(ctx, p.store, id)
+		switch {
+		case errors.Is(err, ErrNotFound): // Another schedule was faster.
+		case client.IsReason(err, ReasonDamaged) && i < len(found.ids)-keep:
+			// Nothing can be restored from it. It goes if it still shows who wrote it.
+			whole, err := p.store.Get(ctx, manifests+id+suffix, nil)
+			if err == nil && bytes.Contains(whole, []byte(strconv.Quote(formatName))) {
+				old = append(old, id)
+			}
+		case err != nil:
+			return nil, err // What it needs is not known, so nothing may go.
+		case m.ID != id: // Somebody copied it, in order to keep it.
+			p.stays(m)
+		case newer[m.series()] < keep || isRead[id] || isSpared(m):
+			newer[m.series()]++
+			p.stays(m)
+		default:
+			old = append(old, id)
+		}
+	}
+	slices.Reverse(old)
+	return old, p.readNew(ctx, found)
+}
+
+func (p *pruning) stays(m *Manifest) {
+	p.staying[m.ID] = true
+	m.addChunks(p.needed)
+}
+
+// readNew notes what the manifests need that were not read yet. They all stay.
+func (p *pruning) readNew(ctx context.Context, found catalog) error {
+	isSeen := func(id string) bool { return p.seen[id] }
+	found.others = slices.DeleteFunc(slices.Clone(found.others), isSeen)
+	renamed, err := found.renamed(ctx, p.store)
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.DeleteFunc(slices.Concat(found.ids, renamed), isSeen) {
+		m, err := load(ctx, p.store, id)
+		if err == nil {
+			p.stays(m)
+		} else if !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	for _, id := range slices.Concat(found.ids, found.others) {
+		p.seen[id] = true
+	}
+	return nil
+}
+
+// chunkObject matches the name of a chunk in the folder of a partition, and no folder of another depth or form.
+var chunkObject = regexp.MustCompile(`^` + chunks + `[0-9a-f]{32}/\d+/\d{20}-\d{20}--?\d+-[0-9a-f]{32}(\.momentary)?$`)
+
+// sweep deletes the chunks that no manifest names.
+func (p *pruning) sweep(ctx context.Context) error {
+	objects, err := p.store.List(ctx, chunks)
+	if err != nil {
+		return err
+	}
+	unused := map[string]int64{}
+	for _, o := range objects {
+		if chunkObject.MatchString(o.Name) && !p.needed[o.Name] {
+			unused[o.Name] = o.Bytes
+		}
+	}
+	for len(unused) > 0 && !p.out.Postponed {
+		if err := p.sweepRound(ctx, unused); err != nil {
+			return err
+		}
+	}
+	if s, ok := p.store.(tidier); ok {
+		return s.tidy(ctx)
+	}
+	return nil
+}
+
+// sweepRound deletes some of the chunks under one lease, and takes them out of unused.
+func (p *pruning) sweepRound(ctx context.Context, unused map[string]int64) error {
+	names := slices.Sorted(maps.Keys(unused))
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
+	defer cancel()
+	l := newLease(p.store, leaseSweep, "")
+	defer l.release(ctx)
+	if err := l.renew(ctx); err != nil {
+		return err
+	}
+	// A listing is no snapshot, so it takes two. A backup saves its manifest before it releases its lease: the second
+	// listing has the manifest of every backup whose lease the first one lacks.
+	for range 2 {
+		found, err := listCatalog(ctx, p.store)
+		if err == nil {
+			err = p.readNew(ctx, found)
+		}
+		if err != nil {
+			return err
+		}
+		isUnknown := func(e leaseEntry) bool { return !p.staying[e.backup] }
+		if len(found.live(leaseBackup)) > 0 || slices.ContainsFunc(found.live(leaseRead), isUnknown) {
+			p.out.Postponed = true
+			return nil
+		}
+	}
+	for _, name := range names {
+		if !p.needed[name] {
+			if err := context.Cause(ctx); err != nil {
+				return err // This process stalled, and a backup may have stopped waiting for it.
+			}
+			if err := p.store.Delete(ctx, name); err != nil {
+				return err
+			}
+			p.out.Chunks, p.out.Bytes = p.out.Chunks+1, p.out.Bytes+unused[name]
+		}
+		if delete(unused, name); time.Since(began) >= sweepFor {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// The reasons for which a store fails.
+const (
+	// ReasonStoreDenied means that a permission or credentials are missing. Trying again does not help.
+	ReasonStoreDenied = "BACKUP_STORE_DENIED"
+	// ReasonStoreUnusable means that the location is named or set up wrongly. Trying again does not help.
+	ReasonStoreUnusable = "BACKUP_STORE_UNUSABLE"
+	// ReasonStoreUnavailable means that the store is away, full or failing.
+	ReasonStoreUnavailable = "BACKUP_STORE_UNAVAILABLE"
+)
+
+var storeKinds = map[string]adminv1.Refusal_Kind{
+	ReasonStoreDenied:      adminv1.Refusal_DENIED,
+	ReasonStoreUnusable:    adminv1.Refusal_PRECONDITION,
+	ReasonStoreUnavailable: adminv1.Refusal_UNAVAILABLE,
+}
+
+// storeError is a refusal that still has its cause, for errors.Is and errors.As.
+type storeError struct {
+	refusal *client.Refusal
+	cause   error
+}
+
+func (e *storeError) Error() string   { return e.refusal.Message }
+func (e *storeError) Unwrap() []error { return []error{e.refusal, e.cause} }
+
+// storeFailed gives the error of a store a reason and advice. An interruption is not the store's fault and gets none.
+func storeFailed(reason, advice string, cause error) error {
+	if errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	refusal := &client.Refusal{Kind: storeKinds[reason], Reason: reason, Message: cause.Error(), Advice: advice}
+	return &storeError{refusal: refusal, cause: cause}
+}
+
+func chunkTaken(name string) error {
+	return storeFailed(ReasonStoreUnavailable,
+		"run the command again; if a schedule of an older release prunes at this location, upgrade it",
+		fmt.Errorf("no backup was made, since the chunk %s was deleted meanwhile", name))
+}

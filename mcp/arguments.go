@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/spelling"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 type kind string
@@ -273,6 +274,12 @@ func (a argument) parse(raw json.RawMessage) (value any, problem string) {
 		}
 		if len(pairs) > listMax {
 			return nil, fmt.Sprintf("has more than %d entries", listMax)
+		}
+		if a.name == "config" {
+			var err error
+			if pairs, err = userinput.KafkaSettings(pairs); err != nil {
+				return nil, abridgeTo(err.Error(), 300)
+			}
 		}
 		return pairs, ""
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // anonymous is the principal of a caller who has not logged in.
@@ -21,7 +22,7 @@ type principalKey struct{}
 // false, it has answered the request.
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOptions) (context.Context, bool) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	token = strings.TrimSpace(token)
+	token = userinput.Token(token) // A client may have copied it from a file with a byte order mark.
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		refuseToken(w, "expected the header Authorization: Bearer TOKEN")
 		return nil, false

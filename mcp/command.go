@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // TokenVariable is the environment variable with the bearer token.
@@ -75,6 +76,7 @@ With --cluster-tokens each caller shows a token of the cluster instead, and may 
 	c.Flags().BoolVar(&f.listTools, "list-tools", false, "print the tools with their schemas, and end")
 	c.Flags().StringVar(&f.format, "format", "json", "of --list-tools: json, or markdown for a page to read")
 	flagname.AcceptOld(c)
+	userinput.AdoptFlags(c)
 	return c
 }
 
@@ -109,13 +111,13 @@ func (f *flags) run(c *cobra.Command) error {
 	case f.http == "":
 		return s.ServeStdio(c.Context(), c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())
 	}
-	options := HTTPOptions{Token: os.Getenv(TokenVariable), Origins: f.origins, Hosts: f.hosts}
+	options := HTTPOptions{Token: userinput.Token(os.Getenv(TokenVariable)), Origins: f.origins, Hosts: f.hosts}
 	if f.tokenFile != "" {
-		raw, err := readBounded(f.tokenFile, 4<<10)
+		token, err := userinput.ReadToken(f.tokenFile)
 		if err != nil {
 			return fmt.Errorf("read the token: %w", err)
 		}
-		options.Token = strings.TrimSpace(string(raw))
+		options.Token = token
 	}
 	if err := options.check(config); err != nil {
 		return err

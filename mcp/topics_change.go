@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // topicChangeTools change topics that are used.
@@ -162,9 +163,12 @@ func deletionRequest(in input, dryRun bool) (*adminv1.DeleteRecordsRequest, erro
 		r.Before, given = &adminv1.DeleteRecordsRequest_Everything{Everything: true}, given+1
 	}
 	if text := in.text("before_time"); text != "" {
-		at, err := time.Parse(time.RFC3339, text)
+		at, err := userinput.CertainTime(text, time.Local)
 		if err != nil {
-			return nil, &failure{Code: codeInvalidArgument, Message: "before_time is no time", Got: abridge(text), Expected: "such as 2026-07-01T12:00:00Z"}
+			return nil, &failure{
+				Code: codeInvalidArgument, Message: "before_time is no time: " + err.Error(),
+				Got: abridge(text), Expected: "such as 2026-07-01T12:00:00Z",
+			}
 		}
 		r.Before, given = &adminv1.DeleteRecordsRequest_Time{Time: timestamppb.New(at)}, given+1
 	}

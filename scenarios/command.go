@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -160,6 +161,7 @@ recorded history, and leave the evidence in runs/<id>/.
 		c.stopCommand(), c.cleanCommand(), c.lintCommand(), c.doctorCommand(), signalCommand())
 	c.complete(root)
 	flagname.AcceptOld(root)
+	userinput.AdoptFlags(root)
 	return root
 }
 
@@ -198,7 +200,7 @@ func subcommand(cmd *cobra.Command, args []string) error {
 func helpOf(cmd *cobra.Command) string { return "see: " + cmd.CommandPath() + " --help" }
 
 // flagKinds are the types of flags in words.
-var flagKinds = map[string]string{"int": "a whole number", "int64": "a whole number of 64 bits", "duration": "a time such as 90s or 5m", "bool": "true or false"}
+var flagKinds = map[string]string{"int": "a whole number", "int64": "a whole number of 64 bits", "bool": "true or false"}
 
 // flagError tells a mistake in a flag, and what would be none.
 func flagError(cmd *cobra.Command, err error) error {
@@ -213,7 +215,9 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	var invalid *pflag.InvalidValueError
 	if errors.As(err, &invalid) {
-		if kind := flagKinds[invalid.GetFlag().Value.Type()]; kind != "" {
+		if invalid.GetFlag().Value.Type() == "duration" {
+			err = fmt.Errorf("--%s %q is not a time: %w", invalid.GetFlag().Name, invalid.GetValue(), invalid.Unwrap())
+		} else if kind := flagKinds[invalid.GetFlag().Value.Type()]; kind != "" {
 			err = fmt.Errorf("--%s %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), kind)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -200,6 +201,9 @@ func makeTargets(makefile []byte) map[string]bool {
 
 func readSkill(files fs.FS, name string) (skill, spec.Problems, error) {
 	text, err := fs.ReadFile(files, name)
+	if err == nil {
+		text, err = userinput.Text(text)
+	}
 	if err != nil {
 		return skill{}, nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -32,16 +33,16 @@ func checkFrontMatter(s skill) spec.Problems {
 	if !opened || !closed {
 		return spec.Problems{s.problem(1, ruleSkill, "there is no front matter between --- lines", "it needs name and description")}
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal([]byte(front), &doc); err != nil {
+	root, err := userinput.YAML([]byte(front))
+	if err != nil {
 		return spec.Problems{s.problem(1, ruleSkill, "front matter: "+err.Error(), "")}
 	}
-	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
+	if root == nil || root.Kind != yaml.MappingNode {
 		return spec.Problems{s.problem(1, ruleSkill, "front matter: want a mapping", "")}
 	}
 	var problems spec.Problems
 	values := map[string]*yaml.Node{}
-	members := doc.Content[0].Content
+	members := root.Content
 	for i := 0; i+1 < len(members); i += 2 {
 		key := members[i].Value
 		if !slices.Contains(frontKeys, key) {
@@ -82,7 +83,7 @@ func frontValue(s skill, key string) string {
 	rest, _ := strings.CutPrefix(s.text, "---\n")
 	front, _, _ := strings.Cut(rest, "\n---\n")
 	var values map[string]any
-	if yaml.Unmarshal([]byte(front), &values) != nil {
+	if userinput.DecodeYAML([]byte(front), &values) != nil {
 		return ""
 	}
 	text, _ := values[key].(string)

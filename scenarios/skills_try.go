@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/byhand"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups"
@@ -162,7 +163,7 @@ func skillsToTry(root string, args []string) ([]skill, error) {
 		if info, err := os.Stat(file); err == nil && info.IsDir() {
 			file = filepath.Join(file, skillFile)
 		}
-		text, err := os.ReadFile(file)
+		text, err := userinput.ReadFile(file, userinput.FileBytesMax)
 		if err != nil {
 			return nil, &usageError{fmt.Errorf("read skill: %w", err), "give a " + skillFile + " or a directory with one"}
 		}

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // How long a backup, a restore and a schedule may take where --timeout does not say.
@@ -53,9 +52,9 @@ func (o *backupOptions) createFlags(c *cobra.Command) {
 
 // backup connects to the store and the cluster, and does something with them.
 func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
-	rate, err := humanize.ParseBytes(cmp.Or(o.rate, "0"))
+	rate, err := userinput.Rate(cmp.Or(o.rate, "0"))
 	if err != nil {
-		return c.wrong("--rate", strconv.Quote(o.rate), "bytes in a second such as 50MB")
+		return c.unreadable("--rate", o.rate, err)
 	}
 	return c.withStore(func(with backup.Options) error {
 		brokers, err := c.kafka()
@@ -66,7 +65,7 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 			return err
 		}
 		defer with.Kafka.Close()
-		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, int64(rate), o.trustStore
+		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, rate, o.trustStore
 		return do(with)
 	})
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/capacity"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 type capacityOptions struct {
@@ -46,7 +48,7 @@ that is most like the new load (--like), or of the largest one. Disks are as lar
 smallest of this cluster unless --disk says otherwise. Nothing is changed.
 
 Disks are planned to be full to 80 %, networks to half: the rest is for copies that move.`,
-		Example: `  ister admin capacity plan --rate 20MB --retention 72h
+		Example: `  ister admin capacity plan --rate 20MB --retention 3d
   ister admin capacity plan --records 50000 --record-size 400B --growth 5 --like orders`,
 		Args: cobra.NoArgs,
 		RunE: a.run(func(c *call) error { return c.planCapacity(o) }),
@@ -101,13 +103,22 @@ func (c *call) planCapacity(o capacityOptions) error {
 
 // loadOf reads the flags.
 func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error) {
-	bytes := map[string]uint64{}
-	for flag, text := range map[string]string{"--rate": o.rate, "--record-size": o.recordSize, "--disk": o.disk, "--network": o.network} {
-		n, err := humanize.ParseBytes(cmp.Or(text, "0"))
-		if err != nil || n > plannedBytesMax {
-			return capacity.Load{}, capacity.Machine{}, c.wrong(flag, strconv.Quote(text), "a size such as 20MB, at most 1PB")
+	bytes := map[string]int64{}
+	for _, f := range []struct {
+		flag, text string
+		parse      func(string) (int64, error)
+	}{
+		{"--rate", o.rate, userinput.Rate}, {"--record-size", o.recordSize, userinput.Size},
+		{"--disk", o.disk, userinput.Size}, {"--network", o.network, userinput.Rate},
+	} {
+		n, err := f.parse(cmp.Or(f.text, "0"))
+		if err == nil && n > plannedBytesMax {
+			err = errors.New("expected at most 1PB")
 		}
-		bytes[flag] = n
+		if err != nil {
+			return capacity.Load{}, capacity.Machine{}, c.unreadable(f.flag, f.text, err)
+		}
+		bytes[f.flag] = n
 	}
 	load := capacity.Load{
 		BytesPerSecond: float64(bytes["--rate"]), Readers: o.readers, Retention: o.retention, Replicas: o.replicas,
@@ -117,7 +128,7 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 		load.RecordBytes = cmp.Or(load.RecordBytes, humanize.KByte)
 		load.BytesPerSecond = o.records * load.RecordBytes
 	}
-	machine := capacity.Machine{DiskBytes: int64(bytes["--disk"]), NetworkBytesPerSecond: float64(bytes["--network"])}
+	machine := capacity.Machine{DiskBytes: bytes["--disk"], NetworkBytesPerSecond: float64(bytes["--network"])}
 	switch {
 	case load.BytesPerSecond <= 0:
 		return load, machine, c.wrong("--rate", "no load", "--rate 20MB, or --records 50000 --record-size 400B")

@@ -11,7 +11,7 @@ func TestCapacityPlanNamesTheNumberThatIsOutOfBounds(t *testing.T) {
 		"--replicas=0", "--brokers=-1", "--partitions=2000000", "--disk=9EB",
 	} {
 		_, stderr, exit := execute("capacity", "plan", "--rate=1MB", wrong)
-		if flag, _, _ := strings.Cut(wrong, "="); exit != 2 || !strings.Contains(stderr, flag+": got") {
+		if flag, _, _ := strings.Cut(wrong, "="); exit != 2 || !strings.Contains(stderr, flag+": got") && !strings.Contains(stderr, flag+`" flag`) {
 			t.Errorf("%s: exit status %d: %s", wrong, exit, stderr)
 		}
 	}

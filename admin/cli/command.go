@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // The default of --timeout, without and with --wait.
@@ -74,6 +75,7 @@ a cluster and a login with context add and login needs no flag.
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())
 	addWatch(root)
 	flagname.AcceptOld(root)
+	userinput.AdoptFlags(root)
 	return root
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // partitionsEvery is how often a consumer looks for partitions that were added. Somebody waits for their records.
@@ -80,8 +82,7 @@ func (c *call) consume(o consumeOptions) error {
 	}
 	start, err := parseStart(o.from, c.started)
 	if err != nil {
-		return c.wrong("--from", fmt.Sprintf("%q", o.from),
-			"earliest, latest, an offset, -N, an age such as 15m, or a time such as 2026-01-31T12:00:00Z")
+		return c.unreadable("--from", o.from, orTime("earliest, latest, an offset, -N, an age such as 15m or 7d", err))
 	}
 	formatter, err := kgo.NewRecordFormatter(o.format)
 	if err != nil {
@@ -154,11 +155,12 @@ func parseStart(text string, now time.Time) (kgo.Offset, error) {
 		}
 		return offset.At(n), nil
 	}
-	if age, err := time.ParseDuration(text); err == nil {
-		return offset.AfterMilli(now.Add(-age.Abs()).UnixMilli()), nil
+	if age, err := userinput.Duration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {
+		return offset.AfterMilli(max(now.Add(-age).UnixMilli(), 0)), nil
 	}
-	at, err := time.Parse(time.RFC3339, text)
-	return offset.AfterMilli(at.UnixMilli()), err
+	at, err := userinput.Time(text, time.UTC)
+	// In Kafka's protocol a negative time stands for the start or the end of a partition.
+	return offset.AfterMilli(max(at.UnixMilli(), 0)), err
 }
 
 // endsOf are the offsets at which there is nothing to print for now, by partition. Empty partitions are

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/internal/spelling"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Execute runs root, which is NewCommand's or a tree that holds it, with args,
@@ -96,10 +96,6 @@ func plainFlagError(message string) string {
 		return what + " flag: expected a whole number up to 2147483647"
 	case strings.HasPrefix(cause, "strconv.ParseUint:"):
 		return what + " flag: expected a whole number of 0 or more"
-	case strings.HasPrefix(cause, "strconv.ParseBool:"):
-		return what + " flag: expected true or false"
-	case strings.HasPrefix(cause, "time:"):
-		return what + " flag: expected a time such as 30s, 5m or 1h"
 	}
 	return message
 }
@@ -136,7 +132,7 @@ func noArguments(command *cobra.Command, args []string) error {
 			out.advice = fmt.Sprintf("did you mean --%s %s?", name, args[0])
 		}
 	}
-	if _, err := time.ParseDuration(args[0]); err == nil && command.Flags().Changed("watch") {
+	if _, err := userinput.Duration(args[0]); err == nil && command.Flags().Changed("watch") {
 		out.advice = fmt.Sprintf("did you mean --watch=%s?", args[0])
 	}
 	return out

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // idValue is the id of a node, from 1 up.
@@ -76,6 +78,7 @@ func settings(command *cobra.Command, pairs []string) (map[string]string, error)
 	out := make(map[string]string, len(pairs))
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
+		key = strings.TrimSpace(key)
 		if !ok || key == "" {
 			return nil, &usageError{message: fmt.Sprintf("--config: got %q, expected key=value", pair), advice: "for example --config retention.ms=86400000", command: command.CommandPath()}
 		}
@@ -84,7 +87,29 @@ func settings(command *cobra.Command, pairs []string) (map[string]string, error)
 		}
 		out[key] = value
 	}
+	out, err := userinput.KafkaSettings(out)
+	if err != nil {
+		return nil, &usageError{
+			message: "--config: " + err.Error(), advice: "correct the value", command: command.CommandPath(),
+		}
+	}
 	return out, nil
+}
+
+// unreadable is the error for a value that one of userinput's parsers refused.
+func (c *call) unreadable(what, text string, cause error) error {
+	return &usageError{
+		message: fmt.Sprintf("%s: got %q: %v", what, text, cause), advice: "correct " + what,
+		command: c.command.CommandPath(),
+	}
+}
+
+// orTime is the cause for a value that may be one of some forms or a time, and that userinput refused as a time.
+func orTime(forms string, cause error) error {
+	if errors.Is(cause, userinput.ErrNoTime) {
+		return fmt.Errorf("expected %s, or a time such as 2026-07-01T12:00:00Z", forms)
+	}
+	return cause
 }
 
 // operationID reads op-17 or 17.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const groupExample = "billing"
@@ -179,15 +180,8 @@ A position stays within what its partition holds.`,
 			if err := requireFlag(c.command, "to", "earliest"); err != nil {
 				return err
 			}
-			if !aim(&request, to) {
-				return &usageError{
-					message: fmt.Sprintf(
-						"--to: got %q, expected earliest, latest, an offset, a time such as 2026-07-01T12:00:00Z, or +N or -N",
-						to,
-					),
-					advice:  "correct --to",
-					command: c.command.CommandPath(),
-				}
+			if err := aim(&request, to); err != nil {
+				return c.unreadable("--to", to, err)
 			}
 			request.GroupId = c.args[0]
 			r, err := c.Groups.ResetOffsets(c.context, &request)
@@ -207,9 +201,9 @@ A position stays within what its partition holds.`,
 }
 
 // aim reads --to.
-func aim(request *adminv1.ResetOffsetsRequest, to string) bool {
+func aim(request *adminv1.ResetOffsetsRequest, to string) error {
 	n, notNumber := strconv.ParseInt(to, 10, 64)
-	at, notTime := time.Parse(time.RFC3339, to)
+	at, notTime := userinput.CertainTime(to, time.Local)
 	switch {
 	case to == "earliest":
 		request.Target = &adminv1.ResetOffsetsRequest_ToEarliest{ToEarliest: true}
@@ -222,9 +216,9 @@ func aim(request *adminv1.ResetOffsetsRequest, to string) bool {
 	case notTime == nil:
 		request.Target = &adminv1.ResetOffsetsRequest_ToTime{ToTime: timestamppb.New(at)}
 	default:
-		return false
+		return orTime("earliest, latest, an offset, +N or -N", notTime)
 	}
-	return true
+	return nil
 }
 
 func printReset(w io.Writer, id string, r *adminv1.ResetOffsetsResponse) {

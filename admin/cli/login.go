@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 func (a *app) loginCommand() *cobra.Command {
@@ -35,19 +35,18 @@ use it too.`,
 	c.Flags().DurationVar(&valid, "valid", valid, "how long the login is good")
 	c.RunE = a.run(func(c *call) error {
 		c.warnOfPlainText()
-		password, err := c.password(passwordFile)
+		password, asSaved, err := c.readPassword(passwordFile)
 		if err != nil {
 			return err
 		}
-		options := c.options
-		options.User, options.Password, options.Token = c.args[0], password, ""
-		as, err := client.New(options)
-		if err != nil {
-			return err
+		r, err := c.createLoginToken(password, valid)
+		if asSaved != password && client.IsReason(err, "LOGIN_FAILED") {
+			// Earlier releases took the bytes of the file for the password, with its byte order mark.
+			if again, againErr := c.createLoginToken(asSaved, valid); againErr == nil {
+				r, err = again, nil
+				_, _ = fmt.Fprintf(c.stderr, passwordHasMark, c.args[0])
+			}
 		}
-		defer as.Close()
-		host, _ := os.Hostname()
-		r, err := as.Access.CreateToken(c.context, &adminv1.CreateTokenRequest{ValidSeconds: int64(valid / time.Second), Note: "login on " + host})
 		if err != nil {
 			return err
 		}
@@ -59,6 +58,23 @@ use it too.`,
 		return nil
 	})
 	return c
+}
+
+const passwordHasMark = "Warning: the stored password includes the byte order mark of its file, so it cannot be typed. " +
+	"To store it without: ister admin users alter %s --password-file FILE\n"
+
+// createLoginToken logs in with a password as the user that the command names.
+func (c *call) createLoginToken(password string, valid time.Duration) (*adminv1.CreateTokenResponse, error) {
+	options := c.options
+	options.User, options.Password, options.Token = c.args[0], password, ""
+	as, err := client.New(options)
+	if err != nil {
+		return nil, err
+	}
+	defer as.Close()
+	host, _ := os.Hostname()
+	request := &adminv1.CreateTokenRequest{ValidSeconds: int64(valid / time.Second), Note: "login on " + host}
+	return as.Access.CreateToken(c.context, request)
 }
 
 func (a *app) logoutCommand() *cobra.Command {
@@ -108,29 +124,43 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 
 // password reads a password from a file, the terminal or the standard input.
 func (c *call) password(file string) (string, error) {
+	password, _, err := c.readPassword(file)
+	return password, err
+}
+
+// readPassword returns the first line of the input as text, and its bytes as they were saved. Spaces count.
+func (c *call) readPassword(file string) (password, asSaved string, err error) {
 	input := c.command.InOrStdin()
 	if file != "" {
 		f, err := os.Open(file)
 		if err != nil {
-			return "", c.wrong("--password-file", err.Error(), "a file with the password")
+			return "", "", c.wrong("--password-file", err.Error(), "a file with the password")
 		}
-		defer f.Close()
+		defer func() { _ = f.Close() }()
 		input = f
 	}
 	if f, ok := input.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprint(c.stderr, "Password: ")
 		typed, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(c.stderr)
-		return string(typed), err
+		return string(typed), string(typed), err
 	}
-	line, err := bufio.NewReader(io.LimitReader(input, 4<<10)).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("read the password: %w", err)
+	var raw strings.Builder
+	password, err = userinput.FirstLine(io.TeeReader(input, &raw))
+	if errors.Is(err, userinput.ErrContent) {
+		return "", "", &usageError{
+			message: "read the password: " + err.Error(), advice: "give a text file whose first line is the password",
+			command: c.command.CommandPath(),
+		}
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", c.wrong("password", "none", "one on the standard input, or in --password-file")
+	if err != nil {
+		return "", "", fmt.Errorf("read the password: %w", err)
 	}
-	return line, nil
+	if password == "" {
+		return "", "", c.wrong("password", "none", "one on the standard input, or in --password-file")
+	}
+	asSaved, _, _ = strings.Cut(raw.String(), "\n")
+	return password, strings.TrimRight(asSaved, "\r"), nil
 }
 
 // warnOfPlainText says when a secret goes to another machine without encryption.

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 func (a *app) movesCommand() *cobra.Command {
@@ -49,11 +50,14 @@ meanwhile is not counted, so that a copy always catches up.`,
 			case "off":
 				request.Mode = adminv1.MoveThrottle_OFF
 			default:
-				n, err := humanize.ParseBytes(text)
-				if err != nil || n == 0 || n > 1<<50 {
+				n, err := userinput.Rate(text)
+				if err != nil && strings.ContainsAny(text, "0123456789") {
+					return c.unreadable("RATE", text, err)
+				}
+				if n == 0 || n > 1<<50 {
 					return &usageError{message: fmt.Sprintf("RATE: got %q, expected auto, off or bytes per second", text), advice: "give a rate such as 20MiB", command: c.command.CommandPath()}
 				}
-				request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, int64(n)
+				request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, n
 			}
 			r, err := c.Operations.ThrottleMoves(c.context, request)
 			if err != nil {

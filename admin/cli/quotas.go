@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // everyOther is how a command line names those that have no quota of their own.
@@ -177,8 +178,11 @@ func (a *app) quotasSetCommand() *cobra.Command {
 				if l.text == "" {
 					continue
 				}
-				bytes, err := humanize.ParseBytes(l.text)
-				if err != nil || bytes == 0 {
+				bytes, err := userinput.Rate(l.text)
+				if err != nil {
+					return c.unreadable(l.flag, l.text, err)
+				}
+				if bytes == 0 {
 					return c.wrong(l.flag, strconv.Quote(l.text), "bytes in a second such as 10MB")
 				}
 				value := float64(bytes)

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // NewRecordCommands are the commands `produce` and `consume`. They take the same flags for the
@@ -23,6 +24,7 @@ func NewRecordCommands() []*cobra.Command {
 		command.SetFlagErrorFunc(flagError)
 		a.addFlags(command.Flags())
 		flagname.AcceptOld(command)
+		userinput.AdoptFlags(command)
 		command.Flags().Lookup("timeout").Usage = "how long to wait for the cluster, such as 90s (default 30s)"
 		if command.Name() != "top" {
 			command.ValidArgsFunction = a.complete(topicNames)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 func (a *app) topicsSetReplicationCommand() *cobra.Command {
@@ -80,12 +81,8 @@ Records that were written as one batch go together, once all of them may go.`,
 			if err := requireFlag(c.command, "before", "latest"); err != nil {
 				return err
 			}
-			if !limitDeletion(&request, before) {
-				return &usageError{
-					message: fmt.Sprintf("--before: got %q, expected latest, an offset, or a time such as 2026-07-01T12:00:00Z", before),
-					advice:  "correct --before",
-					command: c.command.CommandPath(),
-				}
+			if err := limitDeletion(&request, before); err != nil {
+				return c.unreadable("--before", before, err)
 			}
 			request.Name = c.args[0]
 			r, err := c.Topics.DeleteRecords(c.context, &request)
@@ -106,9 +103,9 @@ Records that were written as one batch go together, once all of them may go.`,
 }
 
 // limitDeletion reads --before.
-func limitDeletion(request *adminv1.DeleteRecordsRequest, before string) bool {
+func limitDeletion(request *adminv1.DeleteRecordsRequest, before string) error {
 	n, notNumber := strconv.ParseInt(before, 10, 64)
-	at, notTime := time.Parse(time.RFC3339, before)
+	at, notTime := userinput.CertainTime(before, time.Local)
 	switch {
 	case before == "latest":
 		request.Before = &adminv1.DeleteRecordsRequest_Everything{Everything: true}
@@ -117,9 +114,9 @@ func limitDeletion(request *adminv1.DeleteRecordsRequest, before string) bool {
 	case notTime == nil:
 		request.Before = &adminv1.DeleteRecordsRequest_Time{Time: timestamppb.New(at)}
 	default:
-		return false
+		return orTime("latest, an offset", notTime)
 	}
-	return true
+	return nil
 }
 
 func printDeletedRecords(w io.Writer, r *adminv1.DeleteRecordsResponse) {

@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // The environment variables that name a context, the file that has them, and a login.
@@ -55,9 +56,6 @@ func ContextsFile() (string, error) {
 	return filepath.Join(dir, "ister", "contexts.yaml"), nil
 }
 
-// contextsMax bounds the file, in bytes.
-const contextsMax = 1 << 20
-
 // ReadContexts reads a file of contexts. One that does not exist has none. One that others may read or write
 // is refused, since it has tokens.
 func ReadContexts(name string) (Contexts, error) {
@@ -70,14 +68,16 @@ func ReadContexts(name string) (Contexts, error) {
 		return out, fmt.Errorf("read the contexts: %w", err)
 	case !isPrivate(info):
 		return out, fmt.Errorf("%s has tokens, and others may read or write it (%v); correct that with: chmod 600 %s", name, info.Mode().Perm(), name)
-	case info.Size() > contextsMax:
-		return out, fmt.Errorf("%s has %d bytes, which is too much for contexts", name, info.Size())
 	}
-	raw, err := os.ReadFile(name)
+	raw, err := userinput.ReadFile(name, userinput.FileBytesMax)
 	if err != nil {
 		return out, fmt.Errorf("read the contexts: %w", err)
 	}
-	if err := yaml.Unmarshal(raw, &out); err != nil {
+	root, err := userinput.YAML(raw)
+	if root != nil {
+		err = root.Decode(&out) // Unknown keys are let pass: a newer release may have written them.
+	}
+	if err != nil {
 		return out, fmt.Errorf("read the contexts in %s: %w; correct the file, or remove it", name, err)
 	}
 	return out, nil
@@ -173,13 +173,14 @@ func Resolve(given Given) (Context, error) {
 	}
 	out.CAFile = first(given.CAFile, os.Getenv(CAVariable), out.CAFile)
 	out.CertificateFile = first(given.CertificateFile, os.Getenv(CertificateVariable), out.CertificateFile)
-	out.Token = first(os.Getenv(TokenVariable), out.Token)
+	out.Token = first(userinput.Token(os.Getenv(TokenVariable)), out.Token)
 	if given.TokenFile != "" {
-		raw, err := os.ReadFile(given.TokenFile)
-		if err != nil {
+		if out.Token, err = userinput.ReadToken(given.TokenFile); err != nil {
 			return out, fmt.Errorf("read the token: %w", err)
 		}
-		out.Token = strings.TrimSpace(string(raw))
+		if out.Token == "" {
+			return out, fmt.Errorf("read the token: %s is empty", given.TokenFile)
+		}
 	}
 	return out, nil
 }

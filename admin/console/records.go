@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const (
@@ -177,7 +179,7 @@ func span(ctx context.Context, admin *kadm.Client, q query) (page, int64, error)
 		return found, 0, err
 	}
 	from := found.End - q.limit
-	if at, parseErr := time.Parse(time.RFC3339, q.from); parseErr == nil {
+	if at, parseErr := userinput.Time(q.from, time.UTC); parseErr == nil {
 		from, err = listed(admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), q.topic))
 	} else if offset, parseErr := strconv.ParseInt(q.from, 10, 64); parseErr == nil {
 		from = offset

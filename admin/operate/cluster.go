@@ -6,14 +6,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const (
@@ -49,11 +48,11 @@ func (a access) options(addresses []string) client.Options {
 func (a access) client(addresses ...string) (*client.Client, error) {
 	options := a.options(addresses)
 	if a.tokenFile != "" {
-		token, err := os.ReadFile(a.tokenFile)
+		token, err := userinput.ReadToken(a.tokenFile)
 		if err != nil {
 			return nil, err
 		}
-		options.Token = strings.TrimSpace(string(token))
+		options.Token = token
 	}
 	return client.New(options)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/operate"
 	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/mcp"
 	"github.com/ister-mq/ister/scenarios"
 )
@@ -82,5 +83,6 @@ status", and see it scale under load with "ister scenario run broker-scaling".`,
 	root.SetVersionTemplate(versionLine())
 	root.AddCommand(newBrokerCommand(), newHealthCommand(), newCertsCommand(), cli.NewCommand(), scenarios.NewCommand(), scenarios.NewProveCommand(), mcp.NewCommand(), operate.NewCommand(), newVersionCommand())
 	root.AddCommand(cli.NewRecordCommands()...)
+	userinput.AdoptFlags(root)
 	return root
 }

@@ -1,20 +1,21 @@
 package certs
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // A PEM file has certificates, a private key, or both, in any order.
 const (
 	blockCertificate = "CERTIFICATE"
 	blockKey         = "PRIVATE KEY"
-	fileSizeMax      = 1 << 20
 )
 
 // Encode gives the PEM text of a key, which may be nil, and certificates.
@@ -48,6 +49,10 @@ func Decode(text []byte) (key crypto.Signer, certificates []*x509.Certificate, e
 }
 
 func decode(text []byte) (keys []crypto.Signer, certificates []*x509.Certificate, err error) {
+	// PEM skips a block whose first line does not begin with the dashes. Files that were joined by cat have a byte order
+	// mark before each part, or no line end after it.
+	text = bytes.ReplaceAll(text, []byte("\uFEFF"), nil)
+	text = bytes.ReplaceAll(text, []byte("----------BEGIN"), []byte("-----\n-----BEGIN"))
 	for {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
@@ -155,14 +160,11 @@ func ReadFile(name string) (crypto.Signer, []*x509.Certificate, error) {
 }
 
 func readAll(name string) ([]byte, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
+	text, err := userinput.ReadFile(name, userinput.FileBytesMax)
+	if errors.Is(err, userinput.ErrContent) {
+		err = fmt.Errorf("expected a PEM file: %w", err)
 	}
-	if info.Size() > fileSizeMax {
-		return nil, fmt.Errorf("%s has %d bytes, expected a PEM file", name, info.Size())
-	}
-	return os.ReadFile(name)
+	return text, err
 }
 
 // ReadAuthority reads the first CA of a file, and its key where the file has it.

@@ -12,6 +12,7 @@
 //	size.go      sizes and rates in bytes
 //	duration.go  durations
 //	time.go      dates and times
+//	kafka.go     values of topic and group settings
 //	text.go      text files and streams: encodings, line ends, limits
 //	yaml.go      YAML documents, with aliases and merge keys expanded
 //	flags.go     makes the typed flags of a command tree use these parsers

@@ -53,7 +53,7 @@ func Duration(text string) (time.Duration, error) {
 	nanoseconds, fits := floor(total)
 	switch {
 	case isNegative && total.Sign() > 0:
-		return 0, errNegative
+		return 0, errors.New("it is negative, expected a duration of 0 or more")
 	case !fits:
 		return 0, errors.New("it is too long, expected at most 106751d (292 years)")
 	}

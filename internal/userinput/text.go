@@ -26,6 +26,8 @@ const byteOrderMark = "\uFEFF"
 // ErrContent is matched by the errors for a file that could be read, but is too large or is not text.
 var ErrContent = errors.New("the content is not usable")
 
+const errNUL = contentError("it has NUL bytes, expected text in UTF-8, or in UTF-16 with a byte order mark")
+
 type contentError string
 
 func (e contentError) Error() string        { return string(e) }
@@ -69,6 +71,22 @@ func ReadToken(name string) (string, error) {
 	return Token(string(text)), err
 }
 
+// FirstLine reads a secret of at most SecretBytesMax bytes from a stream, as NewReader does, and returns it without its
+// line end. It does not wait for the stream to end.
+func FirstLine(in io.Reader) (string, error) {
+	bounded := &io.LimitedReader{R: in, N: SecretBytesMax + 1}
+	line, err := bufio.NewReader(NewReader(bounded)).ReadString('\n')
+	switch {
+	case err != nil && bounded.N == 0:
+		return "", contentError(fmt.Sprintf("its first line is longer than the limit of %d bytes", SecretBytesMax))
+	case err != nil && err != io.EOF:
+		return "", err
+	case strings.Contains(line, "\x00"):
+		return "", errNUL
+	}
+	return strings.TrimRight(line, "\r\n"), nil
+}
+
 // Token removes what surrounds a token that was pasted, or put into a variable by $(cat file).
 func Token(text string) string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), byteOrderMark))
@@ -88,7 +106,7 @@ func Text(raw []byte) ([]byte, error) {
 		return nil, err
 	}
 	if bytes.IndexByte(text, 0) >= 0 {
-		return nil, contentError("it has NUL bytes, expected a text file in UTF-8 or UTF-16")
+		return nil, errNUL
 	}
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
 }

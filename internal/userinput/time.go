@@ -2,13 +2,15 @@ package userinput
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"time"
 )
 
 var (
-	errNoTime = errors.New("expected a date such as 2026-01-31, or a time such as 2026-01-31T12:00:00Z")
+	// ErrNoTime is the error for text that does not look like a date at all.
+	ErrNoTime = errors.New("expected a date such as 2026-01-31, or a time such as 2026-01-31T12:00:00Z")
 
 	dateAndTime = regexp.MustCompile(`^([0-9]{4})[-/]([0-9]{1,2})[-/]([0-9]{1,2})` +
 		`(?:[T ] *([0-9]{1,2}:[0-9]{2})(:[0-9]{2}(?:[.,][0-9]+)?)?)?` +
@@ -28,11 +30,11 @@ func Time(text string, zone *time.Location) (time.Time, error) {
 	case parts == nil && yearLast.MatchString(text):
 		return time.Time{}, errors.New("the order of day and month is ambiguous: write the year first, as in 2026-01-31")
 	case parts == nil:
-		return time.Time{}, errNoTime
+		return time.Time{}, ErrNoTime
 	}
 	clock, seconds, offset := parts[4], parts[5], strings.ReplaceAll(parts[6], ":", "")
 	if clock == "" && strings.HasPrefix(offset, "-") { // 2026-01-31-12 is more likely an hour than a zone.
-		return time.Time{}, errNoTime
+		return time.Time{}, ErrNoTime
 	}
 	if clock == "" {
 		clock = "00:00"
@@ -50,7 +52,21 @@ func Time(text string, zone *time.Location) (time.Time, error) {
 	}
 	at, err := time.ParseInLocation(layout, value, zone)
 	if err != nil {
-		return time.Time{}, errors.New("there is no such day or time, " + errNoTime.Error())
+		return time.Time{}, errors.New("there is no such day or time, " + ErrNoTime.Error())
+	}
+	return at, nil
+}
+
+// CertainTime reads a time that decides what is deleted or skipped. As elsewhere, a time without a zone is in UTC,
+// but it is refused where the local zone would make it another moment.
+func CertainTime(text string, local *time.Location) (time.Time, error) {
+	at, err := Time(text, time.UTC)
+	if err != nil {
+		return at, err
+	}
+	if here, _ := Time(text, local); !here.Equal(at) {
+		return time.Time{}, fmt.Errorf("it names no time zone: write %s for UTC, or %s for local time",
+			at.Format(time.RFC3339), here.Format(time.RFC3339))
 	}
 	return at, nil
 }

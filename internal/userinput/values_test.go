@@ -96,6 +96,35 @@ func TestTime(t *testing.T) {
 	})
 }
 
+func TestATimeThatDeletesNeedsAZoneOutsideUTC(t *testing.T) {
+	tokyo := time.FixedZone("", 9*3600)
+	if _, err := CertainTime("2026-01-31", tokyo); err == nil || !strings.Contains(err.Error(), "T00:00:00+09:00") {
+		t.Errorf("without a zone: %v", err)
+	}
+	for text, local := range map[string]*time.Location{"2026-01-31": time.UTC, "2026-01-31 09:00+09:00": tokyo} {
+		if at, err := CertainTime(text, local); err != nil || !at.Equal(time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)) {
+			t.Errorf("%s: got %v, %v", text, at, err)
+		}
+	}
+}
+
+func TestKafkaSettings(t *testing.T) {
+	for pair, want := range map[string]string{
+		"retention.ms=7d": "604800000", "retention.ms=-1": "-1", "retention.ms=86,400,000": "86400000",
+		"retention.ms=PT1S": "1000", "flush.ms=9223372036854775807": "9223372036854775807", "retention.ms=soon": "soon",
+		"segment.bytes=1GiB": "1073741824", "retention.bytes=-1": "-1", "remote.storage.enable=False": "false",
+		"cleanup.policy=compact,delete": "compact,delete", "errors.deadletterqueue.topic.name=7d": "7d",
+		"retention.ms=1us": "whole milliseconds", "retention.ms=1.5": "whole number", "retention.ms=1y": "vary",
+		"retention.bytes=1,5GB": "comma", "min.cleanable.dirty.ratio=0,5": "comma",
+	} {
+		key, value, _ := strings.Cut(pair, "=")
+		got, err := KafkaSettings(map[string]string{key: value})
+		if err == nil && got[key] != want || err != nil && (want == value || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got %v, %v; want %s", pair, got, err, want)
+		}
+	}
+}
+
 func TestNumbersAndBooleans(t *testing.T) {
 	check(t, Int, map[string]int64{"0": 0, "00": 0, "010": 10, "-08": -8, "0x10": 16, "1,000": 1000, "1_000": 1000},
 		map[string]string{"1.5": "whole", "1,5": "whole", "1.000": "whole", "9223372036854775808": "out of range"})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // The executable of Setup.Command is called as
@@ -180,17 +181,9 @@ func graceVariable(grace time.Duration) string {
 
 // readAnswer reads one JSON object, and refuses anything else.
 func readAnswer(path string) (answer, error) {
-	file, err := os.Open(path)
+	data, err := userinput.ReadFile(path, answerMax)
 	if err != nil {
 		return answer{}, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, answerMax+1))
-	if err != nil {
-		return answer{}, err
-	}
-	if len(data) > answerMax {
-		return answer{}, fmt.Errorf("more than %d bytes", answerMax)
 	}
 	var out answer
 	if len(bytes.TrimSpace(data)) == 0 {

@@ -76,7 +76,7 @@ func TestCommandsThatDoWrong(t *testing.T) {
 		{"is another thing", "echo '[1]'", "which is no such answer"},
 		{"is misspelt", `echo '{"admim": "127.0.0.1:1"}'`, `unknown field "admim"`},
 		{"says it twice", `echo '{"admin": "127.0.0.1:1"} {}'`, "which is more than one answer"},
-		{"says too much", "head -c 100000 /dev/zero", "more than 65536 bytes"},
+		{"says too much", "head -c 100000 /dev/zero", "larger than the limit of 64 KiB"},
 		{"gives no address", `echo '{"admin": "localhost"}'`, "the host or the port is missing"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

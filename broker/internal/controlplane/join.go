@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // How a node joins by itself. It asks the seed nodes in turn to be let in, and shows a join token. Any
@@ -27,7 +27,6 @@ const (
 	joinPause   = 200 * time.Millisecond
 	joinTimeout = 5 * time.Second
 	joinWords   = 5 * time.Second // between log lines about why it is not in yet
-	tokenMax    = 1 << 10         // bytes of the file with the token
 )
 
 // joinRequest asks to be let in. Token is that of the file; its secret stays on the way to the first
@@ -97,14 +96,11 @@ func (p *Plane) askToJoin(ctx context.Context) error {
 }
 
 func readToken(name string) (string, error) {
-	b, err := os.ReadFile(name)
+	token, err := userinput.ReadToken(name)
 	if err != nil {
 		return "", fmt.Errorf("read the join token: %w", err)
 	}
-	if len(b) > tokenMax {
-		return "", fmt.Errorf("read the join token: %s has %d bytes, expected one line", name, len(b))
-	}
-	return string(b), nil
+	return token, nil
 }
 
 // seedAddresses are those of the seed nodes. A name may stand for many nodes, as that of a headless service.

@@ -1,8 +1,8 @@
 package node
 
 import (
+	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/internal/spelling"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Sources are where settings come from, strongest first: a flag that was given,
@@ -36,7 +37,10 @@ func Load(src Sources) (Config, error) {
 	var c Config
 	file := map[string]fileValue{}
 	if src.File != "" {
-		data, err := os.ReadFile(src.File)
+		data, err := userinput.ReadFile(src.File, userinput.FileBytesMax)
+		if errors.Is(err, userinput.ErrContent) {
+			return c, usage("config file: %v", err)
+		}
 		if err != nil {
 			return c, fmt.Errorf("read config file: %w", err)
 		}
@@ -122,15 +126,14 @@ type fileValue struct {
 // parseFile reads a flat YAML mapping strictly: an unknown or repeated key and
 // a value of the wrong type are errors with file and line.
 func parseFile(path string, data []byte) (map[string]fileValue, error) {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(data, &doc); err != nil {
-		return nil, usage("%s: %s", path, strings.TrimPrefix(err.Error(), "yaml: "))
+	root, err := userinput.YAML(data)
+	if mistake, ok := errors.AsType[*userinput.YAMLError](err); ok {
+		return nil, usage("%s: %v", path, mistake)
 	}
 	out := map[string]fileValue{}
-	if len(doc.Content) == 0 {
+	if root == nil {
 		return out, nil
 	}
-	root := doc.Content[0]
 	if root.Kind != yaml.MappingNode {
 		return nil, usage("%s:%d: expected a mapping of settings such as `broker_addr: 127.0.0.1:6650`", path, root.Line)
 	}
@@ -161,7 +164,8 @@ func lookupKey(key string) (Setting, bool) {
 	return Setting{}, false
 }
 
-// scalar checks the YAML type of a value and returns its text.
+// scalar returns a value as it was typed. YAML's own guess of its type is ignored, so that `rack: 1` and `rack: 01`
+// are names, and each value is judged by the same parser as the flag.
 func scalar(s Setting, v *yaml.Node) (string, error) {
 	if s.Type == TypeList && v.Kind == yaml.SequenceNode {
 		var parts []string
@@ -173,19 +177,10 @@ func scalar(s Setting, v *yaml.Node) (string, error) {
 		}
 		return strings.Join(parts, ","), nil
 	}
-	if v.Kind != yaml.ScalarNode {
+	if v.Kind != yaml.ScalarNode || v.Tag == "!!null" {
 		return "", fmt.Errorf("expected %s, got %s", s.Type, describe(v))
 	}
-	allowed := map[SettingType][]string{
-		TypeString: {"!!str"}, TypeAddress: {"!!str", "!!int"}, TypeList: {"!!str"}, TypeBool: {"!!bool"},
-		TypeInteger: {"!!int"}, TypeBytes: {"!!int", "!!str"}, TypeDuration: {"!!str"},
-	}[s.Type]
-	for _, tag := range allowed {
-		if v.Tag == tag {
-			return v.Value, nil
-		}
-	}
-	return "", fmt.Errorf("expected %s, got %s", s.Type, describe(v))
+	return v.Value, nil
 }
 
 func describe(v *yaml.Node) string {
@@ -194,8 +189,6 @@ func describe(v *yaml.Node) string {
 		return "a mapping"
 	case yaml.SequenceNode:
 		return "a list"
-	case yaml.AliasNode:
-		return "an alias"
 	}
 	if v.Tag == "!!null" {
 		return "nothing"

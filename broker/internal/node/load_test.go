@@ -2,12 +2,15 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ister-mq/ister/internal/userinput/saved"
 )
 
 // writeConfig puts a config file in a fresh directory and returns its path.
@@ -57,14 +60,36 @@ func TestLoadAcceptsSeedsAsListOrText(t *testing.T) {
 	}
 }
 
+func TestLoadReadsAFileAsPeopleSaveAndTypeIt(t *testing.T) {
+	const text = `---
+rack: &name 01
+allowed_hosts: *name
+<<: {auto_create_topics: False, log_level: WARN}
+offsets_retention: 7d
+group_initial_delay: 0
+disk_reserve_bytes: 1GB
+move_bytes_per_second: 10MB/s
+connections_max: "500"
+---
+`
+	saved.EachFile(t, text, func(t *testing.T, name string) {
+		c, err := Load(Sources{File: name, Env: from(map[string]string{"ISTER_INSECURE": "Yes\r"})})
+		got := fmt.Sprintf("%s %v %v %s %v %v %d %d %d %v", c.Rack, c.AllowedHosts, c.AutoCreateTopics, c.LogLevel,
+			c.OffsetsRetention, c.GroupInitialDelay, c.DiskReserveBytes, c.MoveBytesPerSecond, c.ConnectionsMax, c.Insecure)
+		if want := "01 [01] false warn 168h0m0s 0s 1000000000 10000000 500 true"; err != nil || got != want {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+	})
+}
+
 func TestLoadRefusesBadFilesWithLineKeyAndExpectation(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"rack: a\nadmin_adress: 1\n", `:2: key "admin_adress": unknown key; did you mean "admin_addr"?`},
 		{"zzz: 1\n", `:1: key "zzz": unknown key; expected one of data_dir, broker_addr,`},
 		{"rack: a\nrack: b\n", `:2: key "rack": given twice`},
-		{"node_id: one\n", `:1: key "node_id": expected integer, got str "one"`},
+		{"node_id: one\n", `:1: key "node_id": value "one": expected an integer`},
 		{"node_id: -1\n", `:1: key "node_id": value "-1": expected an integer of 1 or more`},
-		{"join: yes please\n", `:1: key "join": expected true or false, got str "yes please"`},
+		{"join: yes please\n", `:1: key "join": value "yes please": expected true or false`},
 		{"\n\nbroker_addr: [1, 2]\n", `:3: key "broker_addr": expected address (host:port, :port for every interface, or port for loopback), got a list`},
 		{"broker_addr: localhost\n", `:1: key "broker_addr": value "localhost": expected host:port`},
 		{"broker_addr: h:99999\n", `port "99999": expected a number from 0 to 65535`},
@@ -73,8 +98,12 @@ func TestLoadRefusesBadFilesWithLineKeyAndExpectation(t *testing.T) {
 		{"log_level: loud\n", `expected one of debug, info, warn, error`},
 		{"seed_nodes: [a:1, [b]]\n", `:1: key "seed_nodes": line 1: expected an address, got a list`},
 		{"seed_nodes: a:1,a:1\n", "a:1 is listed twice"},
-		{"disk_reserve_bytes: 5 apples\n", "expected a number of bytes"},
+		{"disk_reserve_bytes: 5 apples\n", "expected a size"},
 		{"retired_grace: soon\n", "expected a duration"},
+		{"disk_reserve_bytes: 1,5GB\n", "the comma is ambiguous"},
+		{"rack:\n", "expected string, got nothing"},
+		{"rack: a\n---\nlog_level: warn\n", "line 2: a second YAML document follows"},
+		{strings.Repeat("rack: a\n", 200_000), "larger than the limit of 1.0 MiB"},
 		{"- 1\n", ":1: expected a mapping of settings"},
 		{"rack: [\n", "did not find expected"},
 		{"broker_addr: 7000\nadmin_addr: 7000\n", "--broker-addr and --admin-addr are both 127.0.0.1:7000"},
@@ -82,7 +111,7 @@ func TestLoadRefusesBadFilesWithLineKeyAndExpectation(t *testing.T) {
 		_, err := Load(Sources{File: writeConfig(t, c.text)})
 		var wrong *UsageError
 		if !errors.As(err, &wrong) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%q:\n got %v\nwant %s", c.text, err, c.want)
+			t.Errorf("%.80q:\n got %v\nwant %s", c.text, err, c.want)
 		}
 	}
 }

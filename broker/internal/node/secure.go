@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // openKeyring reads the node's certificates, or begins with them, and refuses to let strangers in
@@ -31,8 +31,8 @@ func openKeyring(fsys vfs.FS, c Config, self string) (*keyring.Keyring, error) {
 	}
 	if c.JoinTokenFile != "" {
 		config.Pin = func() string {
-			text, _ := os.ReadFile(c.JoinTokenFile) // the plane that asks to join says what is wrong with it
-			return metadata.AuthorityOf(string(text))
+			text, _ := userinput.ReadToken(c.JoinTokenFile) // the plane that asks to join says what is wrong with it
+			return metadata.AuthorityOf(text)
 		}
 	}
 	k, err := keyring.Open(config)

@@ -1,14 +1,17 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Config is everything a node is told from outside. The zero value is not
@@ -127,8 +130,8 @@ const (
 	TypeList     SettingType = "list of addresses or names"
 	TypeBool     SettingType = "true or false"
 	TypeInteger  SettingType = "integer"
-	TypeBytes    SettingType = "bytes (an integer, or with KiB, MiB, GiB)"
-	TypeDuration SettingType = "duration (such as 30s or 5m)"
+	TypeBytes    SettingType = "bytes (such as 1048576, 500MB or 64MiB)"
+	TypeDuration SettingType = "duration (such as 30s, 5m or 7d)"
 )
 
 // Settings is the table, in the order that help prints it.
@@ -168,16 +171,16 @@ var Settings = []Setting{
 	{"clusters-file", TypeString, "", "file with the addresses and logins of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
 	{"log-level", TypeString, "info", "debug, info, warn or error", oneOf(func(c *Config) *string { return &c.LogLevel }, "debug", "info", "warn", "error")},
 	{"log-format", TypeString, "text", "text or json", oneOf(func(c *Config) *string { return &c.LogFormat }, "text", "json")},
-	{"client-memory-bytes", TypeBytes, "0", "memory for requests and answers of all clients; 0: a quarter of the machine's or container's, at most 512MiB", bytesOf(func(c *Config) *int64 { return &c.ClientMemoryBytes })},
+	{"client-memory-bytes", TypeBytes, "0", "memory for requests and answers of all clients; 0: a quarter of the machine's or container's, at most 512MiB", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.ClientMemoryBytes })},
 	{"connections-max", TypeInteger, "10000", "connections of Kafka clients; fewer where the process may open few files", count(1, func(c *Config) *int { return &c.ConnectionsMax })},
 	{"connections-per-address-max", TypeInteger, "0", "connections of Kafka clients from one address; 0: four fifths of --connections-max", count(0, func(c *Config) *int { return &c.ConnectionsPerAddress })},
 	{"auto-create-topics", TypeBool, "true", "create topics when Kafka clients ask for them and allow it", boolean(func(c *Config) *bool { return &c.AutoCreateTopics })},
 	{"default-partitions", TypeInteger, "1", "partitions of topics for which a Kafka client gives no number", between(1, metadata.TopicPartitionsMax, func(c *Config) *int { return &c.DefaultPartitions })},
 	{"default-replication-factor", TypeInteger, "3", "replicas of topics for which a Kafka client gives no number; fewer while there are fewer brokers", between(1, metadata.ReplicasMax, func(c *Config) *int { return &c.DefaultReplicas })},
-	{"move-bytes-per-second", TypeBytes, "64MiB", "bound on what this node sends to replicas being moved; 0: none", bytesOf(func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
-	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
-	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none", bytesOf(func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
-	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(func(c *Config) *int64 { return &c.DiskReserveBytes })},
+	{"move-bytes-per-second", TypeBytes, "64MiB", "bound on what this node sends to replicas being moved; 0: none", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
+	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
+	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
+	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.DiskReserveBytes })},
 	{"retired-grace", TypeDuration, "1m", "how long the data of a given-up replica stays on disk", duration(func(c *Config) *time.Duration { return &c.RetiredGrace })},
 	{"group-initial-delay", TypeDuration, "3s", "how long an empty consumer group waits for more members after the first", duration(func(c *Config) *time.Duration { return &c.GroupInitialDelay })},
 	{"group-members-max", TypeInteger, "10000", "members that a group may have", count(1, func(c *Config) *int { return &c.GroupMembersMax })},
@@ -226,20 +229,17 @@ func text(field func(*Config) *string) func(*Config, string) error {
 
 func boolean(field func(*Config) *bool) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		switch v {
-		case "true", "false":
-			*field(c) = v == "true"
-			return nil
-		}
-		return fmt.Errorf("expected true or false")
+		var err error
+		*field(c), err = userinput.Bool(v)
+		return err
 	}
 }
 
 func oneOf(field func(*Config) *string, allowed ...string) func(*Config, string) error {
 	return func(c *Config, v string) error {
 		for _, a := range allowed {
-			if v == a {
-				*field(c) = v
+			if strings.EqualFold(strings.TrimSpace(v), a) {
+				*field(c) = a
 				return nil
 			}
 		}
@@ -249,8 +249,8 @@ func oneOf(field func(*Config) *string, allowed ...string) func(*Config, string)
 
 func nodeID(field func(*Config) *model.NodeID) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		n, err := strconv.ParseInt(v, 10, 32)
-		if err != nil || n < 0 {
+		n, err := userinput.Int(v)
+		if err != nil || n < 0 || n > math.MaxInt32 {
 			return fmt.Errorf("expected an integer of 1 or more, or 0 for none")
 		}
 		*field(c) = model.NodeID(n)
@@ -259,9 +259,8 @@ func nodeID(field func(*Config) *model.NodeID) func(*Config, string) error {
 }
 
 func voters(c *Config, v string) error {
-	switch v {
-	case "0", "1", "3", "5", "7":
-		c.Voters = int(v[0] - '0')
+	if n, err := userinput.Int(v); err == nil && slices.Contains([]int64{0, 1, 3, 5, 7}, n) {
+		c.Voters = int(n)
 		return nil
 	}
 	return fmt.Errorf("expected 1, 3, 5 or 7, or 0 for none")
@@ -290,8 +289,8 @@ func seeds(c *Config, v string) error {
 
 func count(least int, field func(*Config) *int) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		n, err := strconv.ParseInt(v, 10, 32)
-		if err != nil || int(n) < least {
+		n, err := userinput.Int(v)
+		if err != nil || n < int64(least) || n > math.MaxInt32 {
 			return fmt.Errorf("expected an integer of %d or more", least)
 		}
 		*field(c) = int(n)
@@ -301,8 +300,8 @@ func count(least int, field func(*Config) *int) func(*Config, string) error {
 
 func between(least, most int, field func(*Config) *int) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		n, err := strconv.ParseInt(v, 10, 32)
-		if err != nil || int(n) < least || int(n) > most {
+		n, err := userinput.Int(v)
+		if err != nil || n < int64(least) || n > int64(most) {
 			return fmt.Errorf("expected an integer from %d to %d", least, most)
 		}
 		*field(c) = int(n)
@@ -324,34 +323,25 @@ func hostNames(c *Config, v string) error {
 	return nil
 }
 
-func bytesOf(field func(*Config) *int64) func(*Config, string) error {
-	units := []struct {
-		suffix string
-		factor int64
-	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
+// settingBytesMax leaves room to add a setting to another number of bytes.
+const settingBytesMax = 1 << 62
+
+// bytesOf sets a size or a rate, as parse reads it.
+func bytesOf(parse func(string) (int64, error), field func(*Config) *int64) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		number, factor := v, int64(1)
-		for _, u := range units {
-			if rest, ok := strings.CutSuffix(v, u.suffix); ok {
-				number, factor = strings.TrimSpace(rest), u.factor
-			}
+		n, err := parse(v)
+		if err == nil && n > settingBytesMax {
+			return errors.New("it is too large, expected at most 4EiB")
 		}
-		n, err := strconv.ParseInt(number, 10, 64)
-		if err != nil || n < 0 || n > (1<<62)/factor {
-			return fmt.Errorf("expected a number of bytes such as 1048576 or 64MiB")
-		}
-		*field(c) = n * factor
-		return nil
+		*field(c) = n
+		return err
 	}
 }
 
 func duration(field func(*Config) *time.Duration) func(*Config, string) error {
 	return func(c *Config, v string) error {
-		d, err := time.ParseDuration(v)
-		if err != nil || d < 0 {
-			return fmt.Errorf("expected a duration such as 30s or 5m")
-		}
-		*field(c) = d
-		return nil
+		var err error
+		*field(c), err = userinput.Duration(v)
+		return err
 	}
 }

@@ -1,10 +1,7 @@
 package standby
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -12,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Cluster is how to reach another cluster.
@@ -44,14 +41,12 @@ func findCluster(file, name string) (Cluster, error) {
 	if info.Mode().Perm()&0o077 != 0 {
 		return Cluster{}, fmt.Errorf("%s has passwords, and others may read it (%v); correct that with: chmod 600 %s", file, info.Mode().Perm(), file)
 	}
-	raw, err := os.ReadFile(file)
+	raw, err := userinput.ReadFile(file, userinput.FileBytesMax)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("read the file of clusters: %w", err)
 	}
 	all := map[string]Cluster{}
-	decoder := yaml.NewDecoder(bytes.NewReader(raw))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&all); err != nil && !errors.Is(err, io.EOF) {
+	if err := userinput.DecodeYAML(raw, &all); err != nil {
 		return Cluster{}, fmt.Errorf("read %s: %w", file, err)
 	}
 	c, isKnown := all[name]

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const (
@@ -188,7 +190,7 @@ func parseExpectation(stated string) (e Expectation, problem string) {
 			continue
 		}
 		if rest, within, ok := cutWithin(part); ok {
-			limit, err := time.ParseDuration(within)
+			limit, err := userinput.Duration(within)
 			if err != nil || limit <= 0 || limit > withinMax {
 				return e, fmt.Sprintf("within %s is not a duration up to %s", within, withinMax)
 			}

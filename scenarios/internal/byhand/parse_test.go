@@ -43,7 +43,7 @@ func TestParseFindsMistakes(t *testing.T) {
 		"x # expect: exit many":      "not a status",
 		"x # expect: exit 256":       "not a status",
 		"x # expect: a within 10h":   "not a duration up to 5m0s",
-		"x # expect: a within 3 s":   "not a duration",
+		"x # expect: a within 3 x":   "not a duration",
 		"# expect: a":                "no command above it",
 		"```\n```bash need=docker":   `word "need=docker" is not known`,
 		"```\n```bash needs=a,,b":    `"" is no need`,

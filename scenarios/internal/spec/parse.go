@@ -1,10 +1,8 @@
 package spec
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -16,16 +14,16 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/setups"
 )
 
 // SourceBytesMax bounds a scenario file: a larger one is not parsed.
-const SourceBytesMax = 1 << 20
+const SourceBytesMax = userinput.FileBytesMax
 
 var (
 	scenarioID = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
 	stepID     = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
-	yamlLine   = regexp.MustCompile(`line (\d+)`)
 )
 
 // Parse reads one scenario file. The error is Problems: every mistake with its
@@ -67,55 +65,20 @@ func (r *reader) problem(node *yaml.Node, rule Rule, message, hint string) {
 }
 
 func (r *reader) document(source []byte) *yaml.Node {
-	if len(source) > SourceBytesMax {
-		r.problem(nil, RuleYAML, fmt.Sprintf("file is larger than %d bytes", SourceBytesMax), "")
+	root, err := userinput.YAML(source)
+	if mistake, ok := errors.AsType[*userinput.YAMLError](err); ok {
+		r.problem(&yaml.Node{Line: max(mistake.Line, 1), Column: 1}, RuleYAML, mistake.Message, mistake.Hint)
 		return nil
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(source))
-	var doc, second yaml.Node
-	if err := decoder.Decode(&doc); err != nil {
-		message := strings.TrimPrefix(err.Error(), "yaml: ")
-		if errors.Is(err, io.EOF) {
-			message = "file is empty"
-		}
-		line := 1
-		if m := yamlLine.FindStringSubmatch(message); m != nil {
-			line, _ = strconv.Atoi(m[1])
-			message = strings.TrimPrefix(message, m[0]+": ")
-		}
-		hint := ""
-		if lines := strings.Split(string(source), "\n"); line <= len(lines) && strings.HasPrefix(strings.TrimLeft(lines[line-1], " "), "\t") {
-			hint = "the line begins with a tab: indent with spaces"
-		}
-		r.problems = append(r.problems, Problem{File: r.file, Line: line, Column: 1, Rule: RuleYAML, Message: message, Hint: hint})
+	if root == nil {
+		r.problem(nil, RuleYAML, "file is empty", "")
 		return nil
 	}
-	if err := decoder.Decode(&second); !errors.Is(err, io.EOF) {
-		r.problem(&second, RuleYAML, "one scenario a file: a second YAML document follows", "")
-		return nil
-	}
-	if alias := findAlias(&doc); alias != nil {
-		r.problem(alias, RuleYAML, "YAML aliases are not supported", "write the value out")
-		return nil
-	}
-	root := doc.Content[0]
 	if root.Kind != yaml.MappingNode {
 		r.problem(root, RuleType, "want a mapping, got "+nodeKind(root), "")
 		return nil
 	}
 	return root
-}
-
-func findAlias(node *yaml.Node) *yaml.Node {
-	if node.Kind == yaml.AliasNode {
-		return node
-	}
-	for _, child := range node.Content {
-		if found := findAlias(child); found != nil {
-			return found
-		}
-	}
-	return nil
 }
 
 func nodeKind(node *yaml.Node) string {
@@ -215,12 +178,12 @@ func (r *reader) count(node *yaml.Node, fallback int) int {
 	if node == nil {
 		return fallback
 	}
-	n, err := strconv.Atoi(node.Value)
+	n, err := userinput.Int(node.Value)
 	if err != nil || n < 1 {
 		r.problem(node, RuleValue, fmt.Sprintf("%q is not a whole number above zero", node.Value), "")
 		return fallback
 	}
-	return n
+	return int(n)
 }
 
 func (r *reader) words(node *yaml.Node) []*yaml.Node {

@@ -19,7 +19,7 @@ type object map[string]any
 // The patterns of scalars. A value that is an expression stands for any type.
 const (
 	expressionPattern = `\$\{.+\}`
-	durationPattern   = `^[0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h)([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*$`
+	durationPattern   = `^(([0-9]+(\.[0-9]+)? ?(ns|us|µs|ms|s|m|h|d|w|(sec|second|min|minute|hour|day|week)s?) ?)+|P[0-9.WDTHMS]+)$`
 	intPattern        = `^-?[0-9]+$`
 	floatPattern      = `^-?[0-9]+(\.[0-9]+)?$`
 )

@@ -2,11 +2,12 @@ package spec
 
 import (
 	"fmt"
-	"math"
 	"reflect"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Kind is the sort of a value.
@@ -170,29 +171,27 @@ func bound(text string) *int64 {
 func ParseScalar(t Type, text string) (any, error) {
 	switch t.Kind {
 	case KindInt:
-		n, err := strconv.ParseInt(text, 10, 64)
+		n, err := userinput.Int(text)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not an int", text)
 		}
 		return n, nil
 	case KindFloat:
-		f, err := strconv.ParseFloat(text, 64)
-		if err != nil || math.IsNaN(f) || math.IsInf(f, 0) { // no bound could be told from those
-			return nil, fmt.Errorf("%q is not a number", text)
+		f, err := userinput.Float(text)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a number: %w", text, err)
 		}
 		return f, nil
 	case KindBool:
-		switch text {
-		case "true":
-			return true, nil
-		case "false":
-			return false, nil
+		b, err := userinput.Bool(text)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not true or false", text)
 		}
-		return nil, fmt.Errorf("%q is not true or false", text)
+		return b, nil
 	case KindDuration:
-		d, err := time.ParseDuration(text)
-		if err != nil || d < 0 {
-			return nil, fmt.Errorf("%q is not a duration such as 200ms or 5s", text)
+		d, err := userinput.Duration(text)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a duration: %w", text, err)
 		}
 		return d, nil
 	case KindString, KindStep:

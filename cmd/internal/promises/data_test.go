@@ -1,0 +1,97 @@
+//go:build promises
+
+package promises
+
+import (
+	"context"
+	"strings"
+	"testing"
+)
+
+var everyBroker = []string{"b1", "b2", "b3"}
+
+// populated forms a cluster of a release and returns what it holds.
+func populated(t *testing.T, r *release) (*cluster, view) {
+	t.Helper()
+	c := form(t, r.binary)
+	c.create(r.level)
+	c.write(r.level, 0)
+	v := c.view(r.level)
+	kinds := []string{"shop.orders/2 offset 149", "stamped/0 offset 9", "shop.orders retention.ms", "empty/1"}
+	if r.level >= 2 {
+		kinds = append(kinds, "table/0 key", "ledger/1 offset", "group billing-0", "ACL ", "user ben", "quota ")
+	}
+	for _, kind := range kinds {
+		found := false
+		for name := range v {
+			found = found || strings.HasPrefix(name, kind)
+		}
+		if !found {
+			t.Fatalf("the view has no %q, so comparing it would show too little", kind)
+		}
+	}
+	return c, v
+}
+
+// The data goes from the release to this source and back, after orderly stops and after crashes, with writes in
+// between. In the end the format level is raised.
+func TestDataDirectoriesOpenWhole(t *testing.T) {
+	eachRelease(t, func(t *testing.T, r *release) {
+		c, want := populated(t, r)
+		round := 0
+		compareAndWrite := func(when string) {
+			t.Helper()
+			c.expect(r.level, want, when)
+			round++
+			c.write(r.level, round)
+			want = c.view(r.level)
+		}
+		c.exchange(current, true, everyBroker...)
+		compareAndWrite("after a crash of the release")
+		c.exchange(r.binary, true, everyBroker...)
+		compareAndWrite("back with the release after a crash")
+		for _, name := range everyBroker {
+			c.exchange(current, false, name)
+			compareAndWrite("after the upgrade of " + name)
+		}
+		c.exchange(r.binary, false, everyBroker...)
+		compareAndWrite("back with the release after an orderly stop")
+		c.exchange(current, false, everyBroker...)
+		c.eventually("the format level is raised", func(context.Context) error {
+			_, err := c.try("cluster", "upgrade", "finalize", "--yes")
+			return err
+		})
+		compareAndWrite("at the newest format level")
+		c.exchange(current, true, everyBroker...)
+		c.expect(r.level, want, "after a crash at the newest format level")
+	})
+}
+
+// The release makes two backups, of which the second builds on the first. This source restores them, and adds a third.
+func TestBackupsRestoreWhole(t *testing.T) {
+	for _, r := range releases {
+		if r.level < 2 {
+			continue // It made no backups.
+		}
+		t.Run(r.commit, func(t *testing.T) {
+			location := t.TempDir()
+			source, _ := populated(t, r)
+			source.admin("backup create --rate 100MB " + location)
+			source.write(r.level, 1)
+			source.admin("backup create --rate 100MB " + location)
+			restored := func(when string) {
+				t.Helper()
+				target := form(t, current)
+				target.admin("backup verify " + location)
+				target.admin("backup restore --access " + location)
+				target.expect(r.level, source.view(r.level), when)
+				target.Close(t.Context())
+			}
+			restored("restored from the release's backup")
+			source.write(r.level, 2)
+			source.binary = current
+			source.admin("backup create --rate 100MB " + location)
+			restored("restored from a backup of the release's brokers that builds on the release's backups")
+		})
+	}
+}

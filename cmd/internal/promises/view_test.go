@@ -1,0 +1,186 @@
+//go:build promises
+
+package promises
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// view is what clients can read of a cluster: each fact by its name.
+type view map[string]string
+
+// view reads what a format level can store.
+func (c *cluster) view(level int) view {
+	c.t.Helper()
+	var v view
+	c.eventually("the cluster can be read", func(ctx context.Context) error {
+		client := c.client()
+		defer client.Close()
+		admin := kadm.NewClient(client)
+		v = view{}
+		err := c.readTopics(ctx, admin, v)
+		if level >= 2 {
+			err = errors.Join(err, readGroups(ctx, admin, v), readAccess(ctx, admin, v))
+		}
+		return err
+	})
+	return v
+}
+
+// expect fails unless the cluster holds exactly what it held when want was read.
+func (c *cluster) expect(level int, want view, when string) {
+	c.t.Helper()
+	got := c.view(level)
+	all := maps.Clone(want)
+	maps.Copy(all, got)
+	var wrong []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if got[name] != want[name] {
+			wrong = append(wrong, fmt.Sprintf("%s: was %q, is %q", name, want[name], got[name]))
+		}
+	}
+	if len(wrong) > 0 {
+		c.t.Fatalf("%s, %d of %d facts differ:\n%s", when, len(wrong), len(all), strings.Join(wrong[:min(len(wrong), 10)], "\n"))
+	}
+}
+
+func (c *cluster) inSync(ctx context.Context) error {
+	client := c.client()
+	defer client.Close()
+	metadata, err := kadm.NewClient(client).Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	if len(metadata.Brokers) != len(c.Brokers()) {
+		return fmt.Errorf("%d brokers serve", len(metadata.Brokers))
+	}
+	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+			err = fmt.Errorf("%s/%d has the leader %d and the ISR %v", p.Topic, p.Partition, p.Leader, p.ISR)
+		}
+	})
+	return err
+}
+
+func (c *cluster) readTopics(ctx context.Context, admin *kadm.Client, v view) error {
+	topics, err := admin.ListTopics(ctx)
+	if err != nil {
+		return err
+	}
+	names := topics.Names()
+	configs, err1 := admin.DescribeTopicConfigs(ctx, names...)
+	starts, err2 := admin.ListStartOffsets(ctx, names...)
+	ends, err3 := admin.ListEndOffsets(ctx, names...)
+	if err := errors.Join(topics.Error(), err1, err2, err3, starts.Error(), ends.Error()); err != nil {
+		return err
+	}
+	for _, topic := range configs {
+		if topic.Err != nil {
+			return topic.Err
+		}
+		for _, config := range topic.Configs {
+			if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				v[topic.Name+" "+config.Key] = config.MaybeValue()
+			}
+		}
+	}
+	from := map[string]map[int32]kgo.Offset{}
+	unread := map[string]int64{} // the end of each partition that is not read up to it
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		name := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
+		start, end := starts[p.Topic][p.Partition].Offset, ends[p.Topic][p.Partition].Offset
+		v[name] = fmt.Sprintf("offsets %d to %d, %d replicas", start, end, len(p.Replicas))
+		if from[p.Topic] == nil {
+			from[p.Topic] = map[int32]kgo.Offset{}
+		}
+		if from[p.Topic][p.Partition] = kgo.NewOffset().At(start); start < end {
+			unread[name] = end
+		}
+	})
+	// Markers are kept, since one may be the last offset of a partition.
+	reader := c.client(kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer reader.Close()
+	for len(unread) > 0 {
+		fetches := reader.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return fmt.Errorf("read %v: %w", unread, err)
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			name := fmt.Sprintf("%s/%d", r.Topic, r.Partition)
+			if r.Offset+1 >= unread[name] {
+				delete(unread, name)
+			}
+			v.addRecord(name, r)
+		})
+	}
+	return nil
+}
+
+// addRecord notes a record. Of a compacted topic only the last value of each key is a fact.
+func (v view) addRecord(partition string, r *kgo.Record) {
+	name := fmt.Sprintf("%s offset %d", partition, r.Offset)
+	compacted := v[r.Topic+" cleanup.policy"] == "compact"
+	if compacted {
+		name = fmt.Sprintf("%s key %s", partition, r.Key)
+	}
+	switch {
+	case r.Attrs.IsControl():
+	case compacted && r.Value == nil:
+		delete(v, name)
+	default:
+		content := fmt.Appendf(nil, "%#v %#v %#v", r.Key, r.Value, r.Headers)
+		v[name] = fmt.Sprintf("offset %d, time %d, content %.8x", r.Offset, r.Timestamp.UnixMilli(), sha256.Sum256(content))
+	}
+}
+
+func readGroups(ctx context.Context, admin *kadm.Client, v view) error {
+	groups, err := admin.ListGroups(ctx)
+	if err != nil {
+		return err
+	}
+	for _, group := range groups.Groups() {
+		offsets, err := admin.FetchOffsets(ctx, group)
+		if err := errors.Join(err, offsets.Error()); err != nil {
+			return err
+		}
+		offsets.Each(func(o kadm.OffsetResponse) {
+			v[fmt.Sprintf("group %s %s/%d", group, o.Topic, o.Partition)] = fmt.Sprintf("%d %s", o.At, o.Metadata)
+		})
+	}
+	return nil
+}
+
+func readAccess(ctx context.Context, admin *kadm.Client, v view) error {
+	everything := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny)
+	acls, err1 := admin.DescribeACLs(ctx, everything.Allow().AllowHosts().Deny().DenyHosts())
+	users, err2 := admin.DescribeUserSCRAMs(ctx)
+	quotas, err3 := admin.DescribeClientQuotas(ctx, false, nil)
+	if err := errors.Join(err1, err2, err3, users.Error()); err != nil {
+		return err
+	}
+	for _, result := range acls {
+		if result.Err != nil {
+			return result.Err
+		}
+		for _, acl := range result.Described {
+			v[fmt.Sprintf("ACL %+v", acl)] = "exists"
+		}
+	}
+	for name, user := range users {
+		v["user "+name] = fmt.Sprint(user.CredInfos)
+	}
+	for _, quota := range quotas {
+		v["quota "+quota.Entity.String()] = fmt.Sprint(quota.Values)
+	}
+	return nil
+}

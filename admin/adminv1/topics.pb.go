@@ -535,10 +535,13 @@ func (x *GetStandbyResponse) GetStandby() *Standby {
 
 // Standby is how far a topic is that follows another one.
 type Standby struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Source        *Source                `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	Partitions    []*StandbyPartition    `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Source *Source                `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// partitions has those of the source, also when the standby lacks some yet.
+	Partitions []*StandbyPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// groups_problem says why positions of groups do not arrive; empty: they do.
+	GroupsProblem string `protobuf:"bytes,4,opt,name=groups_problem,json=groupsProblem,proto3" json:"groups_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,11 +597,18 @@ func (x *Standby) GetPartitions() []*StandbyPartition {
 	return nil
 }
 
+func (x *Standby) GetGroupsProblem() string {
+	if x != nil {
+		return x.GroupsProblem
+	}
+	return ""
+}
+
 type StandbyPartition struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Partition int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// end_offset follows the last record that has arrived, source_end_offset the last
-	// that the source was seen to have. Null is unknown.
+	// end_offset follows the last record that has arrived. source_end_offset is the
+	// high watermark that the source told during this call. Null is unknown.
 	EndOffset       *wrapperspb.Int64Value `protobuf:"bytes,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	SourceEndOffset *wrapperspb.Int64Value `protobuf:"bytes,3,opt,name=source_end_offset,json=sourceEndOffset,proto3" json:"source_end_offset,omitempty"`
 	// source_seen_at is when the source last answered; null: not since this leader
@@ -609,7 +619,20 @@ type StandbyPartition struct {
 	// missed is how many offsets the source deleted before their records arrived.
 	Missed int64 `protobuf:"varint,6,opt,name=missed,proto3" json:"missed,omitempty"`
 	// problem says why the partition does not get on; empty: it does.
-	Problem       string `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
+	// lacks is how many offsets of the source have not arrived. Null is unknown.
+	Lacks *wrapperspb.Int64Value `protobuf:"bytes,8,opt,name=lacks,proto3" json:"lacks,omitempty"`
+	// last_source_end_offset is the high watermark at source_seen_at. The source may
+	// have taken more records since.
+	LastSourceEndOffset *wrapperspb.Int64Value `protobuf:"bytes,9,opt,name=last_source_end_offset,json=lastSourceEndOffset,proto3" json:"last_source_end_offset,omitempty"`
+	// open_transaction_offset is where the oldest open transaction of the source
+	// begins. Nothing behind it arrives before it ends. Null: none is known.
+	OpenTransactionOffset *wrapperspb.Int64Value `protobuf:"bytes,10,opt,name=open_transaction_offset,json=openTransactionOffset,proto3" json:"open_transaction_offset,omitempty"`
+	// start_offset is where the log of the standby begins. Null is unknown.
+	StartOffset *wrapperspb.Int64Value `protobuf:"bytes,11,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
+	// expired is how many offsets before start_offset the source still has, because
+	// its settings keep records for longer than those of the standby.
+	Expired       int64 `protobuf:"varint,12,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -693,14 +716,53 @@ func (x *StandbyPartition) GetProblem() string {
 	return ""
 }
 
+func (x *StandbyPartition) GetLacks() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.Lacks
+	}
+	return nil
+}
+
+func (x *StandbyPartition) GetLastSourceEndOffset() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.LastSourceEndOffset
+	}
+	return nil
+}
+
+func (x *StandbyPartition) GetOpenTransactionOffset() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.OpenTransactionOffset
+	}
+	return nil
+}
+
+func (x *StandbyPartition) GetStartOffset() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.StartOffset
+	}
+	return nil
+}
+
+func (x *StandbyPartition) GetExpired() int64 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
 type PromoteTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// force promotes also while the source answers, or when not everything is known.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
-	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// force promotes also while the source answers, provided that it takes no more
+	// records and the standby has all of them; and when the source is lost and not
+	// everything is known of the standby.
+	Force  bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// accept_data_loss promotes whatever the standby lacks. It implies force.
+	AcceptDataLoss bool `protobuf:"varint,4,opt,name=accept_data_loss,json=acceptDataLoss,proto3" json:"accept_data_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PromoteTopicRequest) Reset() {
@@ -750,6 +812,13 @@ func (x *PromoteTopicRequest) GetForce() bool {
 func (x *PromoteTopicRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *PromoteTopicRequest) GetAcceptDataLoss() bool {
+	if x != nil {
+		return x.AcceptDataLoss
 	}
 	return false
 }
@@ -2956,13 +3025,14 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x11GetStandbyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"G\n" +
 	"\x12GetStandbyResponse\x121\n" +
-	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\"\x8f\x01\n" +
+	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\"\xb6\x01\n" +
 	"\aStandby\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06source\x18\x02 \x01(\v2\x16.ister.admin.v1.SourceR\x06source\x12@\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2 .ister.admin.v1.StandbyPartitionR\n" +
-	"partitions\"\xdc\x02\n" +
+	"partitions\x12%\n" +
+	"\x0egroups_problem\x18\x04 \x01(\tR\rgroupsProblem\"\x90\x05\n" +
 	"\x10StandbyPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12:\n" +
 	"\n" +
@@ -2971,11 +3041,18 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x0esource_seen_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\fsourceSeenAt\x121\n" +
 	"\x06behind\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06behind\x12\x16\n" +
 	"\x06missed\x18\x06 \x01(\x03R\x06missed\x12\x18\n" +
-	"\aproblem\x18\a \x01(\tR\aproblem\"X\n" +
+	"\aproblem\x18\a \x01(\tR\aproblem\x121\n" +
+	"\x05lacks\x18\b \x01(\v2\x1b.google.protobuf.Int64ValueR\x05lacks\x12P\n" +
+	"\x16last_source_end_offset\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x13lastSourceEndOffset\x12S\n" +
+	"\x17open_transaction_offset\x18\n" +
+	" \x01(\v2\x1b.google.protobuf.Int64ValueR\x15openTransactionOffset\x12>\n" +
+	"\fstart_offset\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\vstartOffset\x12\x18\n" +
+	"\aexpired\x18\f \x01(\x03R\aexpired\"\x82\x01\n" +
 	"\x13PromoteTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"b\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12(\n" +
+	"\x10accept_data_loss\x18\x04 \x01(\bR\x0eacceptDataLoss\"b\n" +
 	"\x14PromoteTopicResponse\x121\n" +
 	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x9a\x03\n" +
@@ -3254,71 +3331,75 @@ var file_admin_adminv1_topics_proto_depIdxs = []int32{
 	51, // 13: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
 	49, // 14: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
 	50, // 15: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
-	7,  // 16: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
-	51, // 17: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 18: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
-	0,  // 19: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
-	47, // 20: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
-	1,  // 21: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 22: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
-	1,  // 23: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	48, // 24: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
-	1,  // 25: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 26: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
-	52, // 27: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
-	53, // 28: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
-	52, // 29: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
-	53, // 30: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
-	49, // 31: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
-	30, // 32: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
-	51, // 33: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
-	51, // 34: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
-	33, // 35: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
-	51, // 36: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 37: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
-	49, // 38: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
-	34, // 39: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
-	12, // 40: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
-	14, // 41: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
-	16, // 42: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
-	18, // 43: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
-	20, // 44: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
-	22, // 45: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
-	24, // 46: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
-	26, // 47: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
-	28, // 48: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
-	31, // 49: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
-	3,  // 50: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
-	5,  // 51: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
-	9,  // 52: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
-	41, // 53: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
-	43, // 54: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
-	35, // 55: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
-	37, // 56: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
-	39, // 57: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
-	13, // 58: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
-	15, // 59: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
-	17, // 60: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
-	19, // 61: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
-	21, // 62: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
-	23, // 63: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
-	25, // 64: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
-	27, // 65: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
-	29, // 66: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
-	32, // 67: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
-	4,  // 68: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
-	6,  // 69: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
-	10, // 70: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
-	42, // 71: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
-	44, // 72: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
-	36, // 73: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
-	38, // 74: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
-	40, // 75: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
-	58, // [58:76] is the sub-list for method output_type
-	40, // [40:58] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	51, // 16: ister.admin.v1.StandbyPartition.lacks:type_name -> google.protobuf.Int64Value
+	51, // 17: ister.admin.v1.StandbyPartition.last_source_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 18: ister.admin.v1.StandbyPartition.open_transaction_offset:type_name -> google.protobuf.Int64Value
+	51, // 19: ister.admin.v1.StandbyPartition.start_offset:type_name -> google.protobuf.Int64Value
+	7,  // 20: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
+	51, // 21: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 22: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
+	0,  // 23: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
+	47, // 24: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
+	1,  // 25: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 26: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
+	1,  // 27: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	48, // 28: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
+	1,  // 29: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 30: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
+	52, // 31: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
+	53, // 32: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
+	52, // 33: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
+	53, // 34: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
+	49, // 35: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
+	30, // 36: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
+	51, // 37: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
+	51, // 38: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
+	33, // 39: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
+	51, // 40: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 41: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
+	49, // 42: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
+	34, // 43: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
+	12, // 44: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
+	14, // 45: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
+	16, // 46: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
+	18, // 47: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
+	20, // 48: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
+	22, // 49: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
+	24, // 50: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
+	26, // 51: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
+	28, // 52: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
+	31, // 53: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
+	3,  // 54: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
+	5,  // 55: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
+	9,  // 56: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
+	41, // 57: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
+	43, // 58: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
+	35, // 59: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
+	37, // 60: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
+	39, // 61: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
+	13, // 62: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
+	15, // 63: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
+	17, // 64: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
+	19, // 65: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
+	21, // 66: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
+	23, // 67: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
+	25, // 68: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
+	27, // 69: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
+	29, // 70: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
+	32, // 71: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
+	4,  // 72: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
+	6,  // 73: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
+	10, // 74: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
+	42, // 75: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
+	44, // 76: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
+	36, // 77: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
+	38, // 78: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
+	40, // 79: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
+	62, // [62:80] is the sub-list for method output_type
+	44, // [44:62] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_topics_proto_init() }

@@ -118,7 +118,8 @@ type TopicsServiceClient interface {
 	// GetStandby tells how far a standby is.
 	GetStandby(context.Context, *adminv1.GetStandbyRequest) (*adminv1.GetStandbyResponse, error)
 	// PromoteTopic has a standby follow its source no longer, and take records of
-	// clients. It is refused while the source answers.
+	// clients. It is refused while the source answers (SOURCE_ALIVE), and with force
+	// while the standby lacks something of a source that answers (NOT_IN_SYNC).
 	PromoteTopic(context.Context, *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error)
 	// HoldCompaction begins or renews a hold for five minutes. While it lasts, no record that was written after its
 	// beginning causes an older one to be compacted away. A backup copies compacted topics under a hold.
@@ -416,7 +417,8 @@ type TopicsServiceHandler interface {
 	// GetStandby tells how far a standby is.
 	GetStandby(context.Context, *adminv1.GetStandbyRequest) (*adminv1.GetStandbyResponse, error)
 	// PromoteTopic has a standby follow its source no longer, and take records of
-	// clients. It is refused while the source answers.
+	// clients. It is refused while the source answers (SOURCE_ALIVE), and with force
+	// while the standby lacks something of a source that answers (NOT_IN_SYNC).
 	PromoteTopic(context.Context, *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error)
 	// HoldCompaction begins or renews a hold for five minutes. While it lasts, no record that was written after its
 	// beginning causes an older one to be compacted away. A backup copies compacted topics under a hold.

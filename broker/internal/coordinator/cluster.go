@@ -38,6 +38,8 @@ func (c *Coordinator) handle(peers Peers) {
 	on(c, peers, commitFor)
 	on(c, peers, deleteGroup)
 	on(c, peers, findOffsets)
+	on(c, peers, listPositions)
+	on(c, peers, carryPositions)
 	on(c, peers, readShared)
 	on(c, peers, keepShared)
 	on(c, peers, startShared)

@@ -21,5 +21,6 @@
 //	shares.go        what share groups know, for the leaders of partitions
 //	transactions.go  offsets committed in transactions
 //	cluster.go       groups of other nodes, for people: lists, lag, resets
+//	standby.go       the positions of all groups in one topic, read and written for standby topics
 //	lag.go           the lag of the groups coordinated here, as metrics
 package coordinator

@@ -161,6 +161,10 @@ func (d *draft) apply(r Record) {
 		if t := d.ownTopic(r.ID); t != nil {
 			t.Follows = nil
 		}
+	case *SourceIdentified:
+		if t := d.ownTopic(r.ID); t != nil && t.Follows != nil {
+			t.Follows = t.Follows.withID(r.SourceID)
+		}
 	case *TopicResized:
 		if t := d.ownTopic(r.ID); t != nil {
 			t.DesiredReplicas = r.DesiredReplicas

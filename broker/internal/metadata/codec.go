@@ -109,7 +109,8 @@ var records = newRegistry("record", map[string]any{
 	"access_switched": &AccessSwitched{}, "rules_changed": &RulesChanged{}, "user_changed": &UserChanged{}, "user_removed": &UserRemoved{},
 	"token_changed": &TokenChanged{}, "token_removed": &TokenRemoved{}, "quota_changed": &QuotaChanged{},
 	"move_changed": &MoveChanged{}, "moves_planned": &MovesPlanned{}, "operation_forgotten": &OperationForgotten{},
-	"compaction_held": &CompactionHeld{},
+	"source_identified": &SourceIdentified{},
+	"compaction_held":   &CompactionHeld{},
 })
 
 var commands = newRegistry("command", map[string]any{
@@ -128,6 +129,7 @@ var commands = newRegistry("command", map[string]any{
 	"switch_access": &SwitchAccess{}, "change_rules": &ChangeRules{}, "change_user": &ChangeUser{}, "remove_user": &RemoveUser{},
 	"create_token": &CreateToken{}, "revoke_token": &RevokeToken{}, "change_quotas": &ChangeQuotas{},
 	"hold_compaction": &HoldCompaction{}, "release_compaction": &ReleaseCompaction{},
+	"identify_source":  &IdentifySource{},
 	"begin_compaction": &BeginCompaction{},
 })
 

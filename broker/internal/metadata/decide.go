@@ -92,6 +92,8 @@ func decide(im *Image, cmd Command, env Env) (Decision, error) {
 		return decideDeleteTopic(im, c, env)
 	case *PromoteTopic:
 		return decidePromote(im, c)
+	case *IdentifySource:
+		return decideIdentifySource(im, c)
 	case *AlterTopic:
 		return decideAlterTopic(im, c)
 	case *HoldCompaction:

@@ -46,6 +46,8 @@ var recordLevels = map[string]Level{
 
 	"access_switched": Level2, "rules_changed": Level2, "user_changed": Level2, "user_removed": Level2,
 	"token_changed": Level2, "token_removed": Level2, "quota_changed": Level2,
+
+	"source_identified": Level3,
 }
 
 // fieldLevels lists values in older records that a build without the level would ignore or

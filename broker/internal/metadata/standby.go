@@ -23,6 +23,14 @@ type Source struct {
 	DelayMs int64 `json:"delay_ms,omitempty"`
 	// Keys, when not empty, is a regular expression: other records do not arrive.
 	Keys string `json:"keys,omitempty"`
+	// ID tells the source from a later topic of the same name. It is zero below Level3, until a source in another
+	// cluster has first answered, and when that cluster has no topic ids.
+	ID model.TopicID `json:"id,omitzero"`
+}
+
+func (s Source) withID(id model.TopicID) *Source {
+	s.ID = id
+	return &s
 }
 
 // String names the source for people.
@@ -43,8 +51,22 @@ type TopicPromoted struct {
 	ID model.TopicID `json:"id"`
 }
 
-func (*PromoteTopic) command() {}
-func (*TopicPromoted) record() {}
+// IdentifySource notes the topic id of a standby's source. The first one stays.
+type IdentifySource struct {
+	ID       model.TopicID `json:"id"`
+	SourceID model.TopicID `json:"source_id"`
+}
+
+// SourceIdentified sets Source.ID of a standby.
+type SourceIdentified struct {
+	ID       model.TopicID `json:"id"`
+	SourceID model.TopicID `json:"source_id"`
+}
+
+func (*IdentifySource) command()  {}
+func (*SourceIdentified) record() {}
+func (*PromoteTopic) command()    {}
+func (*TopicPromoted) record()    {}
 
 // delayMax keeps a delay within what a topic can be expected to retain, in milliseconds.
 const delayMax = 366 * 24 * 3600 * 1000
@@ -76,6 +98,9 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 	}
 	taken := *c
 	taken.Partitions = len(source.Partitions)
+	if im.Level >= Level3 {
+		taken.Follows = s.withID(source.ID)
+	}
 	if taken.Dispatch == "" {
 		taken.Dispatch = source.Dispatch
 	}
@@ -129,6 +154,20 @@ func decidePromote(im *Image, c *PromoteTopic) (Decision, error) {
 	changed := *t
 	changed.Follows = nil
 	return Decision{Records: []Record{&TopicPromoted{ID: t.ID}}, Result: &TopicResult{Topic: &changed}}, nil
+}
+
+func decideIdentifySource(im *Image, c *IdentifySource) (Decision, error) {
+	t, err := im.named(c.ID, model.TopicName{})
+	if err != nil {
+		return Decision{}, err
+	}
+	if t.Follows == nil || !t.Follows.ID.IsZero() {
+		return Decision{Result: &TopicResult{Topic: t}}, nil
+	}
+	changed := *t
+	changed.Follows = t.Follows.withID(c.SourceID)
+	identified := &SourceIdentified{ID: t.ID, SourceID: c.SourceID}
+	return Decision{Records: []Record{identified}, Result: &TopicResult{Topic: &changed}}, nil
 }
 
 // errFollows refuses what would make a standby differ from its source.

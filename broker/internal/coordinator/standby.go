@@ -1,0 +1,163 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+var (
+	listPositions = question[string, positionsHere]{Name: "groups.positions", Answer: (*Coordinator).positions}
+
+	carryPositions = question[*group.CarryRequest, struct{}]{Name: "groups.carry", Answer: (*Coordinator).carry}
+)
+
+// positionsHere is what the groups of one node have committed in a topic.
+type positionsHere struct {
+	Groups []group.TopicOffsets
+	// Partitions is how many partitions of the internal topic were looked at. Right after an election a node may not
+	// know all that it leads.
+	Partitions int
+}
+
+func (c *Coordinator) positions(_ context.Context, topic string) (positionsHere, error) {
+	var out positionsHere
+	for _, m := range c.host.Partitions() {
+		err := read(m, func(s *group.State) error {
+			out.Groups = append(out.Groups, s.OffsetsIn(topic)...)
+			return nil
+		})
+		if err == nil {
+			out.Partitions++
+		}
+	}
+	return out, nil
+}
+
+// OffsetsIn lists what all groups of the cluster have committed in a topic. With an error the list lacks the groups of
+// coordinators that did not answer.
+func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.TopicOffsets, error) {
+	internal := c.cfg.Control.Image().Topic(model.OffsetsTopic)
+	if internal == nil {
+		return nil, nil
+	}
+	leads := map[model.NodeID]int{}
+	for _, p := range internal.Partitions {
+		leads[p.Leader]++
+	}
+	var all []group.TopicOffsets
+	var failed error
+	var mu sync.Mutex // guards both
+	var asked sync.WaitGroup
+	for node, partitions := range leads {
+		asked.Go(func() {
+			var found positionsHere
+			var err error
+			if c.isOlderBuild(node) {
+				found.Groups, err = c.offsetsOneByOne(ctx, node, topic)
+			} else {
+				found, err = ask(ctx, c, node, listPositions, topic)
+				if err == nil && found.Partitions != partitions {
+					err = errUnavailable
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all, failed = append(all, found.Groups...), cmp.Or(failed, err)
+		})
+	}
+	asked.Wait()
+	return all, failed
+}
+
+// isOlderBuild reports that a node does not know the calls of this file, which came with Level3.
+func (c *Coordinator) isOlderBuild(node model.NodeID) bool {
+	n := c.cfg.Control.Image().Nodes[node]
+	return n != nil && !n.Levels.Read(metadata.Level3)
+}
+
+// offsetsOneByOne asks a node with the calls that every build answers.
+func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, topic string) (
+	[]group.TopicOffsets, error,
+) {
+	listed, err := ask(ctx, c, node, listGroups, struct{}{})
+	if err != nil {
+		return nil, err
+	}
+	var out []group.TopicOffsets
+	for _, g := range listed {
+		o, err := ask(ctx, c, node, showGroup, g.ID)
+		if refusal.Is(err, refusal.GroupNotFound) || g.Kind == group.Share {
+			continue
+		}
+		if err != nil {
+			return out, err
+		}
+		one := group.TopicOffsets{Group: g.ID}
+		for _, p := range o.Positions {
+			if p.Topic == topic && p.Committed != nil {
+				one.Offsets = append(one.Offsets, group.Commit{TopicPartition: p.TopicPartition, Offset: *p.Committed})
+			}
+		}
+		if len(one.Offsets) > 0 {
+			out = append(out, one)
+		}
+	}
+	return out, nil
+}
+
+// Carry gives a group positions in a standby topic, wherever it is coordinated. See group.State.Carry.
+func (c *Coordinator) Carry(ctx context.Context, r *group.CarryRequest) error {
+	node, err := c.GroupCoordinator(ctx, r.Group)
+	if err != nil {
+		return err
+	}
+	if !c.isOlderBuild(node) {
+		_, err = ask(ctx, c, node, carryPositions, r)
+		return err
+	}
+	// An older build takes positions only for a group without members.
+	commit := group.CommitRequest{Caller: group.Caller{Group: r.Group, Generation: group.NoGeneration}}
+	for _, one := range r.Offsets {
+		commit.Offsets = append(commit.Offsets, one.Commit)
+	}
+	_, err = ask(ctx, c, node, commitFor, &commit)
+	return err
+}
+
+func (c *Coordinator) carry(ctx context.Context, r *group.CarryRequest) (struct{}, error) {
+	return struct{}{}, wait(ctx, func(done func(error)) {
+		answer := func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) }
+		c.each(r.Group, answer, func(s *group.State, now time.Time) ([]error, group.Output, error) {
+			// A request may arrive after the promotion, when the consumers of the topic know better.
+			im := c.cfg.Control.Image()
+			if slices.ContainsFunc(r.Offsets, func(one group.Carried) bool {
+				t := im.Topics[one.TopicID]
+				return t == nil || t.Follows == nil
+			}) {
+				return nil, group.Output{}, errUnavailable
+			}
+			return s.Carry(now, r)
+		})
+	})
+}
+
+// ListOffsetsAt asks a node for offsets of partitions that it leads; -1 is unknown.
+func (c *Coordinator) ListOffsetsAt(ctx context.Context, node model.NodeID, queries []kafka.OffsetQuery) (
+	[]model.Offset, error,
+) {
+	answers, err := ask(ctx, c, node, findOffsets, queries)
+	if err == nil && len(answers) != len(queries) {
+		return nil, errors.New("the node did not answer for every partition")
+	}
+	return answers, err
+}

@@ -1,0 +1,95 @@
+package group
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+// CarryRequest gives a group the positions in a standby topic that it has in that topic's source.
+type CarryRequest struct {
+	Group   ID
+	Offsets []Carried
+}
+
+// Carried is one position of a CarryRequest.
+type Carried struct {
+	Commit
+	// MayRewind says that the position may have been reset at the source. Without it an offset never goes back, so
+	// that a request that was delayed cannot undo a later one.
+	MayRewind bool
+}
+
+// Carry commits positions on behalf of a standby topic. Unlike Commit it is allowed while the group has members, since
+// these may read the source or other topics. A group that reads the standby itself keeps its own positions, and so
+// does one that is no consumer group here.
+func (s *State) Carry(now time.Time, r *CarryRequest) ([]error, Output, error) {
+	g := s.groups[r.Group]
+	var subscribed map[string]bool
+	if g != nil {
+		if g.kind() == Share || g.phase() != Empty && g.modern == nil && g.protocolType != consumerProtocol {
+			return nil, Output{}, nil
+		}
+		subscribed = g.subscribed()
+	}
+	var commits []Commit
+	for _, c := range r.Offsets {
+		if !subscribed[c.Topic] && s.takesOver(now, r.Group, c) {
+			c.LeaderEpoch = model.NoEpoch // The epochs of the source mean nothing here.
+			if len(c.Metadata) > s.limits.CommitTextMax {
+				c.Metadata = "" // The source allows more. The offset matters most.
+			}
+			commits = append(commits, c.Commit)
+		}
+	}
+	if len(commits) == 0 {
+		return nil, Output{}, nil
+	}
+	if g == nil || g.phase() == Empty {
+		return s.Commit(now, &CommitRequest{Caller: Caller{Group: r.Group, Generation: NoGeneration}, Offsets: commits})
+	}
+	if s.bytes > s.limits.StateBytesMax {
+		return nil, Output{}, errStateFull
+	}
+	for _, c := range commits {
+		c.CommittedAt = s.commitTime(now, g.id, c.TopicPartition)
+		s.setOffset(g, c.TopicPartition, c.Offset)
+		s.write(offsetRecord(g.id, c.TopicPartition, c.Offset))
+	}
+	return nil, s.take(), nil
+}
+
+// takesOver reports whether a carried position replaces what the group has here.
+func (s *State) takesOver(now time.Time, id ID, c Carried) bool {
+	own, has := s.Offset(id, c.TopicPartition)
+	switch {
+	case !has || own.Offset < c.Offset.Offset:
+		return true
+	case own.LeaderEpoch != model.NoEpoch:
+		return false // Only a consumer of the standby commits an epoch, and it has read further.
+	case own.Offset > c.Offset.Offset:
+		return c.MayRewind
+	}
+	// An offset that stands still at the source is written again before it expires here.
+	return own.Metadata != c.Metadata && len(c.Metadata) <= s.limits.CommitTextMax ||
+		now.Sub(time.UnixMilli(own.CommittedAt)) >= s.limits.OffsetsRetention/2
+}
+
+// TopicOffsets are what one group has committed in one topic.
+type TopicOffsets struct {
+	Group   ID
+	Offsets []Commit
+}
+
+// OffsetsIn lists the groups that have committed offsets in a topic, by id.
+func (s *State) OffsetsIn(topic string) []TopicOffsets {
+	var out []TopicOffsets
+	for _, id := range s.IDs() {
+		offsets := slices.DeleteFunc(s.Offsets(id), func(c Commit) bool { return c.Topic != topic })
+		if len(offsets) > 0 {
+			out = append(out, TopicOffsets{id, offsets})
+		}
+	}
+	return out
+}

@@ -1,0 +1,74 @@
+package group
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
+	now, at := time.Unix(1e9, 0), TopicPartition{Topic: "copy"}
+	carry := func(s *State, now time.Time, offset model.Offset, mayRewind bool) Output {
+		t.Helper()
+		c := Commit{at, Offset{Offset: offset, LeaderEpoch: 7, Metadata: "\xff"}}
+		errs, out, err := s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{{c, mayRewind}}})
+		if err != nil || len(errs) > 0 && errs[0] != nil {
+			t.Fatal(errs, err)
+		}
+		return out
+	}
+	reads := func(topic string) func(*State) {
+		return func(s *State) {
+			s.Join(now, 1, &JoinRequest{
+				Group: "g", NewMember: "m", SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
+				ProtocolType: consumerProtocol,
+				Protocols:    []Protocol{{Name: "range", Metadata: writeSubscription([]string{topic})}},
+			})
+		}
+	}
+	hasReadHere := func(s *State) {
+		own := []Commit{{at, Offset{Offset: 60, LeaderEpoch: 1}}}
+		r := &CommitRequest{Caller: Caller{Group: "g", Generation: NoGeneration}, Offsets: own}
+		if _, _, err := s.Commit(now, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		name      string
+		prepare   func(*State)
+		offset    model.Offset
+		mayRewind bool
+		want      model.Offset
+	}{
+		{"forward", func(*State) {}, 70, false, 70},
+		{"a delayed request", func(*State) {}, 30, false, 50},
+		{"a reset at the source", func(*State) {}, 30, true, 30},
+		{"members read the source", reads("orders"), 70, false, 70},
+		{"members read the standby", reads("copy"), 70, true, 50},
+		{"consumers have read further here", hasReadHere, 50, true, 60},
+		{"consumers have read further there", hasReadHere, 70, false, 70},
+	} {
+		s := New(DefaultLimits())
+		carry(s, now, 50, true)
+		c.prepare(s)
+		carry(s, now, c.offset, c.mayRewind)
+		if got, _ := s.Offset("g", at); got.Offset != c.want || got.LeaderEpoch == 7 {
+			t.Errorf("%s: the group has %+v, want offset %d and no epoch of the source", c.name, got, c.want)
+		}
+	}
+
+	s := New(DefaultLimits())
+	carry(s, now, 50, true)
+	if out := carry(s, now.Add(time.Minute), 50, true); len(out.Records) > 0 {
+		t.Error("a position that has not changed was written again")
+	}
+	for day := range 30 {
+		later := now.Add(time.Duration(day) * 24 * time.Hour)
+		s.Expire(later)
+		if got, _ := s.Offset("g", at); got.Offset != 50 || got.Metadata != "\xff" {
+			t.Fatalf("on day %d the group has %+v", day, got)
+		}
+		carry(s, later, 50, false)
+	}
+}

@@ -24,6 +24,12 @@ type Cluster interface {
 	Settings(id ID, kind Kind) Settings
 }
 
+// Restores is implemented by a Cluster in which topics may come back from a backup.
+type Restores interface {
+	// IsBeingRestored reports that no member can read the topic yet.
+	IsBeingRestored(id model.TopicID) bool
+}
+
 // Settings are what an operator can set for one group. They concern groups whose partitions
 // the coordinator assigns; members of the classic protocol bring their own.
 type Settings struct {

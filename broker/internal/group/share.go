@@ -161,6 +161,17 @@ func (s *State) ShareStarts(id ID) ([]ShareStart, error) {
 	return out, nil
 }
 
+// areClosed reports that there are starts, and all of them in topics under restore, of which no member holds a record.
+func (s *State) areClosed(starts map[model.Partition]model.Offset) bool {
+	restores, ok := s.cluster.(Restores)
+	for at := range starts {
+		if !ok || !restores.IsBeingRestored(at.Topic) {
+			return false
+		}
+	}
+	return len(starts) > 0
+}
+
 // SetShareStarts has a share group without members go on elsewhere; share.NoStart forgets where it
 // was. Leaders notice by the version. A group that does not exist is made, so that one can say where it
 // begins.
@@ -178,7 +189,7 @@ func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]
 	if err != nil {
 		return Output{}, err
 	}
-	if len(g.modern.members) > 0 {
+	if len(g.modern.members) > 0 && !s.areClosed(starts) {
 		return Output{}, errNotEmpty
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {

@@ -147,6 +147,9 @@ type Commit struct {
 type CommitRequest struct {
 	Caller
 	Offsets []Commit
+	// Restores says that the offsets come from a backup, for topics that no member can read yet. They are taken also
+	// while the group has members.
+	Restores bool
 }
 
 // Output is what a step asks of its caller.

@@ -33,8 +33,8 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 		resp.Topics[i] = kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic, Partitions: parts}
 		for j, index := range t.Partitions {
 			parts[j] = kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: index, ErrorCode: kerr.OperationNotAttempted.Code}
-			if topic == nil || index < 0 || int(index) >= len(topic.Partitions) {
-				parts[j].ErrorCode, mayAdd = kerr.UnknownTopicOrPartition.Code, false
+			if topic == nil || topic.IsClosed() || index < 0 || int(index) >= len(topic.Partitions) {
+				parts[j].ErrorCode, mayAdd = kerr.UnknownTopicOrPartition.Code, false // Producers try again.
 				continue
 			}
 			if topic.Name.IsInternal() { // AddOffsetsToTxn is for those of groups

@@ -30,7 +30,7 @@ func alterShareGroupOffsets(_ context.Context, k *call, req *kmsg.AlterShareGrou
 		for _, p := range t.Partitions {
 			one := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition}
 			switch {
-			case topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
+			case topic == nil || !k.mayCommitFor(topic) || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
 				one.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case p.StartOffset < 0:
 				one.ErrorCode = kerr.InvalidRequest.Code
@@ -41,6 +41,10 @@ func alterShareGroupOffsets(_ context.Context, k *call, req *kmsg.AlterShareGrou
 			out.Partitions = append(out.Partitions, one)
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if len(starts) == 0 && k.isRestore() { // This node does not know the topics yet, and the restore asks again.
+		answered()
+		return
 	}
 	k.connection.backend.SetShareStarts(group.ID(req.GroupID), starts, func(err error) {
 		if resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err); err != nil {

@@ -161,8 +161,9 @@ func topicConfig(im *metadata.Image, name string) ([]configEntry, *kerr.Error) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	var out []configEntry
+	listed := metadata.Topic{Dispatch: t.Dispatch, Config: t.ListedConfig()}
 	for _, key := range metadata.ConfigKeys {
-		value, explicit := t.Setting(key.Name)
+		value, explicit := listed.Setting(key.Name)
 		out = append(out, configEntry{name: key.Name, value: value, explicit: explicit, key: key, inherited: key.DefaultFor(t.Dispatch)})
 	}
 	return out, nil

@@ -59,6 +59,7 @@
 //	create_acls.go                      CreateACLs
 //	create_partitions.go                CreatePartitions
 //	create_topics.go                    CreateTopics
+//	restore.go                          topics that are closed while they are restored
 //	produce_restored.go                 Produce: records of a backup, at the offsets that they had
 //	delete_acls.go                      DeleteACLs
 //	delete_groups.go                    DeleteGroups

@@ -118,7 +118,7 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 			return err
 		}
 	}
-	f.resolve(c.cfg, c.guard)
+	f.resolve(c.cfg, c.guard, k.isRestore())
 	if len(f.req.Partitions) == 0 {
 		return c.pushAnswered(ctx, k)
 	}
@@ -142,7 +142,7 @@ func (f *fetchCall) count() int {
 }
 
 // resolve judges the request and each partition, and fills the backend's request.
-func (f *fetchCall) resolve(cfg Config, g *guard) {
+func (f *fetchCall) resolve(cfg Config, g *guard, isRestore bool) {
 	w := &f.wire
 	f.req.MaxWait = min(time.Duration(max(0, w.MaxWaitMillis))*time.Millisecond, cfg.WaitMax)
 	f.req.MinBytes = min(max(0, int(w.MinBytes)), fetchMinBytesMax)
@@ -154,6 +154,9 @@ func (f *fetchCall) resolve(cfg Config, g *guard) {
 		topic, code := f.topic(t)
 		if topic != nil && !g.mayUse(access.Read, topic.ID, topic.Name.Kafka()) {
 			topic, code = nil, kerr.TopicAuthorizationFailed.Code
+		}
+		if topic != nil && topic.IsClosed() && !isRestore {
+			topic, code = nil, kerr.NotLeaderForPartition.Code
 		}
 		for j := range t.Partitions {
 			f.addPartition(topic, code, &t.Partitions[j])

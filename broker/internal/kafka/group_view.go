@@ -35,6 +35,16 @@ func (v GroupView) WithID(id model.TopicID) (group.Topic, bool) {
 	return groupTopic(v.Image.Topics[id])
 }
 
+// IsBeingRestored implements group.Restores.
+func (v GroupView) IsBeingRestored(id model.TopicID) bool {
+	im := v.Image
+	if v.Newest != nil {
+		im = v.Newest() // A topic is opened without a change of the other topics.
+	}
+	t := im.Topics[id]
+	return t != nil && t.IsBeingFilled()
+}
+
 // Topics implements group.Cluster.
 func (v GroupView) Topics() iter.Seq[group.Topic] {
 	return func(yield func(group.Topic) bool) {

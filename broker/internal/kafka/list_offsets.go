@@ -15,7 +15,12 @@ func init() {
 	register(api{
 		key: kmsg.ListOffsets, name: "ListOffsets", min: 1, max: 10, flexible: 6, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Describe, access.Topic))},
-		start:  small(listOffsets),
+		start: byClient(func(isRestore bool) starter {
+			return small(func(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
+				resp *kmsg.ListOffsetsResponse) {
+				listOffsets(ctx, l, req, resp, isRestore)
+			})
+		}),
 	})
 }
 
@@ -26,7 +31,8 @@ const (
 )
 
 // listOffsets answers ListOffsets.
-func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
+	isRestore bool) {
 	im := l.backend.View().Image
 	twice := repeated(im, req.Topics)
 	var queries []OffsetQuery
@@ -52,6 +58,8 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case twice[model.Partition{Topic: topic.ID, Index: p.Partition}]:
 				out.ErrorCode = kerr.InvalidRequest.Code
+			case topic.IsClosed() && !isRestore:
+				out.ErrorCode = kerr.NotLeaderForPartition.Code
 			case q.Timestamp == timestampLatestTiered:
 			case q.Timestamp < TimestampMax:
 				out.ErrorCode = kerr.UnsupportedVersion.Code

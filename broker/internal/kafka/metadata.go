@@ -26,7 +26,7 @@ func init() {
 // minutes, from one encoded answer for each image and version. The answer may take
 // megabytes: made for each request, it would be the cheapest way to keep a node busy.
 func startMetadata(c *connection, ctx context.Context, k *call, body []byte) error {
-	if asksForAll(k.header.version, body) && c.guard.seesAll(k.view.Image) {
+	if asksForAll(k.header.version, body) && c.guard.seesAll(k.view.Image) && !k.isRestore() {
 		answer, err := c.wholeAnswer(ctx, k.header.version)
 		if err != nil {
 			c.finish(k)
@@ -38,7 +38,12 @@ func startMetadata(c *connection, ctx context.Context, k *call, body []byte) err
 	return describeNamed(c, ctx, k, body)
 }
 
-var describeNamed = sized(metadataBytes, describeMetadata)
+var describeNamed = byClient(func(isRestore bool) starter {
+	return sized(metadataBytes, func(ctx context.Context, l *listener, req *kmsg.MetadataRequest,
+		resp *kmsg.MetadataResponse) {
+		describeMetadata(ctx, l, req, resp, isRestore)
+	})
+})
 
 // asksForAll looks at the list of topics, which comes first in every version: null asks
 // for all, in version 0 an empty one does.
@@ -89,7 +94,7 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 		req.SetVersion(version)
 		answer = &wholeMetadata{image: v.Image, controller: controllerID(v), stale: v.Stale}
 		answer.SetVersion(version)
-		describeMetadata(ctx, c.listener, req, &answer.MetadataResponse)
+		describeMetadata(ctx, c.listener, req, &answer.MetadataResponse, false)
 		answer.body = answer.MetadataResponse.AppendTo(nil)
 		answer.MetadataResponse = kmsg.MetadataResponse{Version: version}
 		place.Store(answer)
@@ -152,11 +157,15 @@ func (l *listener) measure(im *metadata.Image) *imageBytes {
 func (l *listener) partitions(im *metadata.Image) int { return l.measure(im).partitions }
 
 // describeMetadata answers Metadata. It may create the topics that are asked for.
-func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse,
+	isRestore bool) {
 	v := l.backend.View()
 	missing := l.createAsked(ctx, v, req)
 	if missing != nil {
 		v = l.backend.View()
+	}
+	if !isRestore {
+		defer func() { hideLeaders(v.Image, resp.Topics) }()
 	}
 	if v.Image.Cluster != "" {
 		cluster := string(v.Image.Cluster)

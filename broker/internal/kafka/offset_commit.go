@@ -29,6 +29,7 @@ func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, res
 	answered func()) {
 	im := k.connection.backend.View().Image
 	r := &group.CommitRequest{Caller: callerOf(req.Group, req.Generation, req.MemberID, req.InstanceID)}
+	r.Restores = k.isRestore()
 	var targets []*kmsg.OffsetCommitResponseTopicPartition
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -37,7 +38,7 @@ func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, res
 		resp.Topics[i] = kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: parts}
 		for j, p := range t.Partitions {
 			parts[j].Partition = p.Partition
-			if topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+			if topic == nil || !k.mayCommitFor(topic) || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
 				parts[j].ErrorCode = missing.Code
 				continue
 			}

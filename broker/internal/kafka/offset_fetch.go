@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,6 +69,13 @@ func offsetFetch(_ context.Context, k *call, req *kmsg.OffsetFetchRequest, resp 
 			positions,
 			func(found []group.Commit, err error) {
 				results[i] = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: codeOf(err)}
+				if awaited := awaitedFromRestore(im, positions, found); err == nil && len(awaited) > 0 {
+					if !req.RequireStable { // Such a client does not know UNSTABLE_OFFSET_COMMIT.
+						results[i].ErrorCode = kerr.CoordinatorLoadInProgress.Code
+					}
+					maps.Copy(awaited, unstable.some)
+					unstable.some = awaited
+				}
 				if err == nil || req.Version < offsetFetchError {
 					results[i].Topics = offsetTopics(im, req.Version, g.Topics, found, unstable)
 				}
@@ -76,6 +84,30 @@ func offsetFetch(_ context.Context, k *call, req *kmsg.OffsetFetchRequest, resp 
 		)
 	}
 	all.answered()
+}
+
+// awaitedFromRestore finds the positions in closed topics that the restore has not set, and may still set. A consumer
+// that was told that there is none would start where its auto.offset.reset says.
+func awaitedFromRestore(im *metadata.Image, asked []group.TopicPartition,
+	found []group.Commit) map[group.TopicPartition]bool {
+	var awaited map[group.TopicPartition]bool
+	for _, at := range asked {
+		if t := im.TopicByKafkaName(at.Topic); t != nil && t.IsClosed() {
+			if awaited == nil {
+				awaited = map[group.TopicPartition]bool{}
+			}
+			awaited[at] = true
+		}
+	}
+	if awaited == nil {
+		return nil
+	}
+	for _, c := range found {
+		if t := im.TopicByKafkaName(c.Topic); t != nil && t.IsBeingFilled() && c.TopicID == t.ID {
+			delete(awaited, c.TopicPartition)
+		}
+	}
+	return awaited
 }
 
 // positionsOf lists the partitions asked for; nil asks for all.

@@ -46,7 +46,8 @@ type produceCall struct {
 	done            func()
 	call            *call
 
-	view View // at its arrival
+	view      View // at its arrival
+	isRestore bool
 }
 
 // produceTopic is one topic of the request; its parts follow those of the topic
@@ -94,7 +95,7 @@ func (c *connection) startProduce(ctx context.Context, k *call, body []byte) err
 		defer c.finish(k)
 		return c.refuse(k.header, "body is malformed")
 	}
-	p.view = k.view
+	p.view, p.isRestore = k.view, k.isRestore()
 	p.req.Timeout = min(p.req.Timeout, c.cfg.WaitMax)
 	if err := p.resolve(ctx, k.header.version); err != nil {
 		c.finish(k)
@@ -207,6 +208,9 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 		return nil
 	}
 	switch {
+	case p.isRestore: // Its batches would get other offsets than they name.
+		part.refuse(kerr.NotLeaderForPartition, "the topic is not being restored, as far as this broker knows")
+		return nil
 	case len(b) == 0:
 		part.refuse(kerr.InvalidRecord, "a produce needs exactly one record batch for each partition")
 		return nil

@@ -12,6 +12,9 @@ import (
 // may bring many batches of one partition then, as they were stored.
 func (p *produceCall) admitRestored(part *producePart, topic *metadata.Topic) {
 	switch {
+	case p.call.isShutOut(topic):
+		part.refuse(kerr.NotLeaderForPartition, "the topic is being restored from a backup, and opens when it is whole")
+		return
 	case len(part.records) == 0:
 		part.refuse(kerr.InvalidRecord, "there are no records to restore")
 		return

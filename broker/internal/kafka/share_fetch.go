@@ -74,6 +74,7 @@ type shareFetchCall struct {
 	said    []ShareAcknowledgement
 	fetch   ShareFetch
 	denied  []model.Partition // of the session, which the client may not read any more
+	closed  []model.Partition // of the session, which are being restored
 	free    func()
 }
 
@@ -152,6 +153,13 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 		f.denied = append(f.denied, id)
 		return true
 	})
+	f.fetch.Partitions = slices.DeleteFunc(f.fetch.Partitions, func(id model.Partition) bool {
+		if t := im.Topics[id.Topic]; t == nil || !t.IsClosed() {
+			return false
+		}
+		f.closed = append(f.closed, id)
+		return true
+	})
 	if f.fetch.RecordsMax <= 0 {
 		f.fetch.RecordsMax = shareRecordsMax
 	}
@@ -180,6 +188,9 @@ func (f *shareFetchCall) run(ctx context.Context) {
 	}
 	for _, id := range f.denied {
 		at(id).ErrorCode = kerr.TopicAuthorizationFailed.Code
+	}
+	for _, id := range f.closed {
+		at(id).ErrorCode = kerr.NotLeaderForPartition.Code
 	}
 	leaders := hints{backend: backend}
 	if f.req.ShareSessionEpoch == shareSessionLast {

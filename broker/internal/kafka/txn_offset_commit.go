@@ -44,7 +44,7 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 		resp.Topics[i] = kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: parts}
 		for j, p := range t.Partitions {
 			parts[j].Partition = p.Partition
-			if topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+			if topic == nil || topic.IsClosed() || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
 				parts[j].ErrorCode = kerr.UnknownTopicOrPartition.Code
 				continue
 			}

@@ -108,7 +108,8 @@ var ConfigKeys = []ConfigKey{
 		Doc: "Set by `ister admin backup restore` until the topic is whole: the backup and the topic in it that the " +
 			"records come from. A restore that was interrupted goes on only with the same."},
 	{Name: KeyRestoring, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
-		Doc: "While true, the topic takes only batches that name their own offsets, as `ister admin backup restore` sends them, and refuses all other producers."},
+		Doc: "While true, only `ister admin backup restore` writes and reads the topic. To other clients its partitions " +
+			"have no leader, so they wait."},
 	{Name: KeyRetentionBytes, Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64,
 		Doc: "Bytes kept for each partition where cleanup.policy has delete; -1 for no bound."},
 	{Name: KeyRetentionMs, Type: ConfigLong, Default: "604800000", Min: -1, Max: math.MaxInt64,

@@ -54,10 +54,17 @@ func judgeNodes(im *Image, name model.TopicName, more map[model.NodeID]int) erro
 }
 
 func decideCreateTopic(im *Image, c *CreateTopic, env Env) (Decision, error) {
-	if err := judgeTopicName(im, c.Name); err != nil {
+	var deleted Decision
+	var err error
+	if old := im.replacedBy(c); old != nil {
+		deleted, err = decideDeleteTopic(im, &DeleteTopic{ID: old.ID}, env)
+	} else {
+		err = judgeTopicName(im, c.Name)
+	}
+	if err != nil {
 		return Decision{}, err
 	}
-	c, err := im.follow(c)
+	c, err = im.follow(fitRestored(c))
 	if err != nil {
 		return Decision{}, err
 	}
@@ -88,7 +95,7 @@ func decideCreateTopic(im *Image, c *CreateTopic, env Env) (Decision, error) {
 	t.Partitions = im.newPartitions(t, assignment)
 	d := Decision{Result: &TopicResult{Topic: t}}
 	if !c.ValidateOnly {
-		d.Records = []Record{&TopicCreated{Topic: t}}
+		d.Records = append(deleted.Records, &TopicCreated{Topic: t})
 	}
 	return d, nil
 }

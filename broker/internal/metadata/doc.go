@@ -17,6 +17,7 @@
 // (replay), lookup.go (reading), group_config.go (settings of groups), access.go (users, rules, tokens and quotas), config.go and config_keys.go (topic settings), codec.go and
 // columns.go (bytes), level.go (what the members of a cluster may write for each other),
 // propagate.go (changes that concern very many partitions), throttle.go (how fast moves may copy), balancing.go (when nodes are evened out), security.go (how members and clients connect), standby.go (topics that follow others),
+// restore.go (topics that come back from a backup),
 // propagate.go (changes that concern very many partitions), recover.go (a cluster
 // that lost its quorum for ever), compaction.go (backups keep compaction away),
 // plant_*.go (planted bugs for testing the simulator).

@@ -1,0 +1,70 @@
+package metadata
+
+import (
+	"maps"
+	"strings"
+)
+
+// A restore keeps its state in two settings of each topic, which every build of Level2 stores. KeyRestoring is true
+// until the topic is whole. KeyRestoreBackup begins with the id of the backup, and goes on in one of three ways:
+//
+//	ID from topic X         The records come from topic X of that backup. This stays when the topic is whole.
+//	ID replaces this topic  The topic was in the way. The restore creates another one in its place.
+//	ID of topic X           As the first, from a program whose requests cannot be told from those of applications.
+const (
+	replacedSuffix    = " replaces this topic"
+	anonymousRestorer = " of topic "
+)
+
+// IsClosed reports that only a restore may read and write the topic, and commit offsets for it.
+func (t *Topic) IsClosed() bool {
+	return t.Rules().Restoring && !strings.Contains(t.Config[KeyRestoreBackup], anonymousRestorer)
+}
+
+// IsBeingFilled reports a closed topic that gets the records of a backup, as opposed to one that is in their way.
+func (t *Topic) IsBeingFilled() bool {
+	return t.IsClosed() && !strings.HasSuffix(t.Config[KeyRestoreBackup], replacedSuffix)
+}
+
+// RestoredFrom names the origin of a topic whose restore has ended. It is empty for every other topic.
+func (t *Topic) RestoredFrom() string {
+	if t.Restoring() {
+		return ""
+	}
+	return t.Config[KeyRestoreBackup]
+}
+
+// ListedConfig returns a copy of the explicit settings without the origin of a restored topic. Nobody has set that,
+// and tools that compare or copy settings must find those of the source.
+func (t *Topic) ListedConfig() map[string]string {
+	config := maps.Clone(t.Config)
+	if !t.Restoring() {
+		delete(config, KeyRestoreBackup)
+	}
+	return config
+}
+
+// replacedBy returns the topic that a restore has closed in order to create this one in its place, or nil. Both steps
+// are one decision, because a running producer would create the topic again between them.
+func (im *Image) replacedBy(c *CreateTopic) *Topic {
+	old, wanted := im.Topic(c.Name), &Topic{Config: c.Config}
+	if old == nil || !old.Restoring() || !wanted.IsBeingFilled() {
+		return nil
+	}
+	backup, _, _ := strings.Cut(c.Config[KeyRestoreBackup], " ")
+	if old.Config[KeyRestoreBackup] != backup+replacedSuffix {
+		return nil
+	}
+	return old
+}
+
+// fitRestored lets a restored topic keep a replication factor for which the cluster is still too small. The topic
+// gets the missing replicas when brokers join.
+func fitRestored(c *CreateTopic) *CreateTopic {
+	if c.Replicas <= 0 || !(&Topic{Config: c.Config}).Restoring() {
+		return c
+	}
+	fitted := *c
+	fitted.Replicas, fitted.DesiredReplicas = 0, c.Replicas
+	return &fitted
+}

@@ -122,6 +122,20 @@ containers: ## conformance of every setup, with Docker and root
 setup-kubernetes: ## conformance of the setup kubernetes, on the cluster of your kubeconfig, with IMAGE=REGISTRY/ister:TAG
 	go test -tags kubernetes -count=1 -timeout 20m -run TestKubernetes ./setups/setuptest
 
+.PHONY: promises
+promises: ## against the releases, built from git: the Go API, flags, tools, and their data directories, backups and runs
+	./cmd/internal/compat/api.sh
+	go test -tags promises -count=1 ./cmd/internal/promises
+
+.PHONY: portable
+portable: ## type-check for macOS and Windows, then run SCENARIO=broker-scaling here with the files that macOS uses
+	go -C cmd/internal/compat run . $(CURDIR) darwin/arm64 windows/amd64
+	./.ci/portable $(SCENARIO)
+
+.PHONY: lint
+lint: ## golangci-lint, and the linters of other languages, on the files that the last release did not have
+	./.ci/lint
+
 .PHONY: chaos
 chaos: ## kill -9 and restart random brokers under load, ROUNDS=20 times
 	go run ./cmd/scenario run kill-and-recover --param rounds=$(ROUNDS)

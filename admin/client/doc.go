@@ -16,6 +16,7 @@
 //
 //	client.go  Options, Client, New, plain HTTP calls
 //	contexts.go, private_unix.go, private_other.go  clusters and logins that a person has stored
+//	environment.go  the endpoints that the environment names
 //	errors.go  Refusal, Unreachable, NotAdmin and how answers become them
 //	retry.go   endpoints and what is tried again
 //	verify.go  comparing replicas, part by part

@@ -17,13 +17,14 @@ func (c *cluster) create(level int) {
 	c.t.Helper()
 	c.admin("namespaces create shop")
 	c.admin("topics create /shop/orders --partitions 3 --config segment.bytes=65536 --config retention.ms=864000000")
-	c.admin("topics create /default/stamped --config message.timestamp.type=LogAppendTime")
+	c.admin("topics create /default/stamped")
 	c.admin("topics create /default/empty --partitions 2")
 	c.admin("topics create /default/gone")
-	c.admin("topics delete /default/gone --yes")
+	c.admin("topics delete /default/gone")
 	if level < 2 {
 		return
 	}
+	c.admin("topics alter stamped --config message.timestamp.type=LogAppendTime")
 	c.admin("topics create table --config cleanup.policy=compact --config segment.bytes=16384")
 	c.admin("topics create ledger --partitions 2")
 	c.admin("topics add-partitions empty --partitions 4")
@@ -80,7 +81,7 @@ func (c *cluster) write(level, round int) {
 		})
 	}
 	check(t, kadm.NewClient(c.client()).CommitAllOffsets(t.Context(), fmt.Sprint("billing-", round), offsets))
-	c.admin(fmt.Sprintf("topics delete-records shop.orders --partition 0 --before %d --yes", 10+round))
+	c.admin(fmt.Sprintf("topics delete-records /shop/orders --partition 0 --before %d", 10+round))
 }
 
 func produce(t *testing.T, client *kgo.Client, records ...*kgo.Record) {

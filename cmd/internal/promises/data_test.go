@@ -58,7 +58,7 @@ func TestDataDirectoriesOpenWhole(t *testing.T) {
 		compareAndWrite("back with the release after an orderly stop")
 		c.exchange(current, false, everyBroker...)
 		c.eventually("the format level is raised", func(context.Context) error {
-			_, err := c.try("cluster", "upgrade", "finalize", "--yes")
+			_, err := c.try("cluster", "upgrade", "finalize")
 			return err
 		})
 		compareAndWrite("at the newest format level")

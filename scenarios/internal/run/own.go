@@ -1,11 +1,17 @@
 package run
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/scenarios/internal/report"
 )
 
 // markName is the file by which a directory that a run made is told from every other one.
@@ -32,9 +38,42 @@ func isOwn(dir string) error {
 		return fmt.Errorf("%s is a link or a file: nothing is removed through it; name the directory itself", dir)
 	}
 	if mark, err := os.Lstat(filepath.Join(dir, markName)); err != nil || !mark.Mode().IsRegular() {
+		if isUnmarkedRun(dir) || isUnmarkedCache(dir) {
+			return nil
+		}
 		return fmt.Errorf("%s has no file %s, which each run makes in its directory: nothing in it is removed; if it is a run's, remove it by hand", dir, markName)
 	}
 	return nil
+}
+
+// isUnmarkedRun recognises a run of a release that wrote no mark. Its directory has the name of the run, and both its
+// record and the first line of its events give that name. A record among a person's own files has not all of this.
+func isUnmarkedRun(dir string) bool {
+	record, err := report.LoadRun(dir)
+	if err != nil {
+		return false
+	}
+	if abs, err := filepath.Abs(dir); err != nil || filepath.Base(abs) != record.ID {
+		return false
+	}
+	events, err := os.Open(filepath.Join(dir, EventsFile))
+	if err != nil {
+		return false
+	}
+	defer events.Close()
+	var first report.Event
+	return json.NewDecoder(events).Decode(&first) == nil && first.Kind == report.RunStarted &&
+		strings.Contains(first.Text, ": run "+record.ID+", ")
+}
+
+// cachedBinary is the name of a build in the cache.
+var cachedBinary = regexp.MustCompile(`^ister-[0-9a-f]{12}$`)
+
+// isUnmarkedCache recognises the cache of such a release: it holds builds, and nothing else.
+func isUnmarkedCache(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	foreign := func(e fs.DirEntry) bool { return !e.Type().IsRegular() || !cachedBinary.MatchString(e.Name()) }
+	return err == nil && filepath.Base(dir) == cacheName && len(entries) > 0 && !slices.ContainsFunc(entries, foreign)
 }
 
 // removeData deletes the brokers' data directories of a run, and what a build left half

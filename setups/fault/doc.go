@@ -16,8 +16,7 @@
 //	proxy.go        the proxy: links between named ends
 //	pump.go         one direction of one connection
 //	process.go      the process setup with faults
-//	owner_linux.go  which process a local connection comes from
-//	owner_other.go  there is no telling elsewhere
+//	owner*.go       which process a local connection comes from: by /proc, elsewhere by lsof
 //	disk_linux.go   file systems of a given size
 //	disk_other.go   none elsewhere
 package fault

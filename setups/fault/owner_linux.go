@@ -3,63 +3,16 @@ package fault
 import (
 	"encoding/binary"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 )
 
 const canTellOwners = true
 
-// owners tells which process dialled a connection between two addresses of this
-// machine. One look at the machine's connections costs as much as there are, thousands on
-// a busy one, so that there is one look at a time, and all who ask while it goes on share
-// the next.
-type owners struct {
-	// processes lists who may have dialled, by process id.
-	processes func() map[int]string
-
-	mu   sync.Mutex
-	next *look // guarded by mu: has not begun; nil: none is asked for
-
-	looking sync.Mutex // held during a look
-}
-
-// look is what one look found.
-type look struct {
-	once    sync.Once
-	sockets map[string]string // the socket of a connection, by its two ends
-	names   map[string]string // who has a socket
-}
-
-// of names the process that dialled a connection. False: none of them has its far end,
-// any more.
-func (o *owners) of(conn net.Conn) (string, bool) {
-	near, err1 := netip.ParseAddrPort(conn.LocalAddr().String())
-	far, err2 := netip.ParseAddrPort(conn.RemoteAddr().String())
-	if err1 != nil || err2 != nil {
-		return "", false
-	}
-	o.mu.Lock()
-	if o.next == nil {
-		o.next = new(look)
-	}
-	l := o.next
-	o.mu.Unlock()
-	l.once.Do(func() {
-		o.looking.Lock()
-		defer o.looking.Unlock()
-		o.mu.Lock()
-		o.next = nil // who asks from now on may have dialled too late for this look
-		o.mu.Unlock()
-		l.take(o.processes())
-	})
-	// The far end's own line has its local address first.
-	name, there := l.names[l.sockets[hexAddress(far)+" "+hexAddress(near)]]
-	return name, there
-}
+// connectionKey names a connection by the address of its dialling end, which its line in /proc/net/tcp has first.
+func connectionKey(far, near netip.AddrPort) string { return hexAddress(far) + " " + hexAddress(near) }
 
 func (l *look) take(processes map[int]string) {
 	l.sockets, l.names = make(map[string]string), make(map[string]string)

@@ -231,7 +231,7 @@ func (c *cluster) Cut(_ context.Context, cut setups.Cut) error {
 			return fmt.Errorf("cut %s off from itself: name another broker", cut.Peer)
 		}
 		if !canTellOwners {
-			return &setups.Refused{Setup: "process", What: "cut " + cut.Broker + " off from " + cut.Peer + " alone", Why: "it cannot tell here which process a connection comes from", Remedy: "run on Linux, or cut it off from every broker"}
+			return &setups.Refused{Setup: "process", What: "cut " + cut.Broker + " off from " + cut.Peer + " alone", Why: "it cannot tell here which process a connection comes from", Remedy: "install lsof, or cut it off from every broker"}
 		}
 		err = c.known(cut.Peer, "cut off", setups.FaultCutOff, needLinks)
 	}

@@ -19,6 +19,17 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make check
+  promises:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the releases are built from git
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make lint promises portable
   race:
     runs-on: ubuntu-latest
     timeout-minutes: 45

@@ -56,7 +56,9 @@ func (a *app) topicsStandbyCommand() *cobra.Command {
 		Use: "standby NAME", Short: "Show how far a topic is that follows another one",
 		Long: `Show how far a topic is that follows another one (topics create --follow).
 
-BEHIND is for how long not everything has been there that was due.`,
+LACKS is how many offsets of the source have not arrived. The source is asked for its end
+during the command; when it does not answer, LACKS is unknown. BEHIND is for how long not
+everything has been there that was due.`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			r, err := c.Topics.GetStandby(c.context, &adminv1.GetStandbyRequest{Name: c.args[0]})
@@ -75,11 +77,13 @@ func (a *app) topicsPromoteCommand() *cobra.Command {
 		Long: `Let clients write to a standby topic when its source is lost.
 
 It follows the source no longer, and cannot do so again. Records have the offsets that
-they had, and consumer groups without members here go on where they were. While the
-source answers this is refused: its producers would write to two topics. For a planned
-change stop them, wait until "topics standby" shows no lag, and give --force.`,
+they had, and consumer groups go on where they were. While the source answers this is
+refused: its producers would write to two topics. For a planned change stop them and give
+--force: it waits some seconds for the last records and positions, and refuses, naming the
+offsets, when any are missing. --accept-data-loss promotes without them.`,
 		Example: `  ister admin topics promote orders --dry-run
-  ister admin topics promote orders`,
+  ister admin topics promote orders
+  ister admin topics promote orders --force`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
@@ -97,7 +101,8 @@ change stop them, wait until "topics standby" shows no lag, and give --force.`,
 			})
 		}),
 	}
-	c.Flags().BoolVar(&request.Force, "force", false, "also while the source answers, or when not everything is known")
+	c.Flags().BoolVar(&request.Force, "force", false, "also while the source answers, once the standby has all of it")
+	c.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "also when records of the source are missing")
 	dryRunFlag(c, &request.DryRun)
 	return c
 }
@@ -107,7 +112,7 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 	t := newTable("PARTITION", "ARRIVED UP TO", "SOURCE ENDS", "LACKS", "BEHIND", "SOURCE SEEN")
 	for _, p := range s.GetPartitions() {
 		lacks := "unknown"
-		if p.GetEndOffset() != nil && p.GetSourceEndOffset() != nil {
+		if p.GetEndOffset() != nil && p.GetSourceEndOffset() != nil { // Older brokers do not tell lacks.
 			lacks = fmt.Sprint(max(0, p.GetSourceEndOffset().GetValue()-p.GetEndOffset().GetValue()))
 		}
 		behind := "unknown"
@@ -117,14 +122,42 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 		t.row(number(p.GetPartition()), knownNumber(p.GetEndOffset()), knownNumber(p.GetSourceEndOffset()), lacks, behind, moment(p.GetSourceSeenAt()))
 	}
 	t.print(w)
+	var notes []string
 	for _, p := range s.GetPartitions() {
-		if p.GetProblem() != "" {
-			fmt.Fprintf(w, "\nPartition %d: %s.\n", p.GetPartition(), strings.TrimSuffix(p.GetProblem(), "."))
-		}
-		if p.GetMissed() > 0 {
-			fmt.Fprintf(w, "\nPartition %d: the source deleted %d offsets before their records arrived.\n", p.GetPartition(), p.GetMissed())
+		for _, note := range standbyNotes(p) {
+			notes = append(notes, fmt.Sprintf("Partition %d: %s.", p.GetPartition(), note))
 		}
 	}
+	if problem := s.GetGroupsProblem(); problem != "" {
+		notes = append(notes, "Positions of groups do not arrive: "+strings.TrimSuffix(problem, ".")+".")
+	}
+	if len(notes) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+	}
+}
+
+// standbyNotes says what the table cannot.
+func standbyNotes(p *adminv1.StandbyPartition) (notes []string) {
+	if p.GetProblem() != "" {
+		notes = append(notes, strings.TrimSuffix(p.GetProblem(), "."))
+	}
+	end, last := p.GetEndOffset(), p.GetLastSourceEndOffset()
+	if p.GetSourceEndOffset() == nil && end != nil && last.GetValue() > end.GetValue() {
+		notes = append(notes, fmt.Sprintf("at least the offsets %d to %d of the source have not arrived",
+			end.GetValue(), last.GetValue()-1))
+	}
+	if open := p.GetOpenTransactionOffset(); open != nil {
+		notes = append(notes, fmt.Sprintf("a transaction is open at the source from offset %d; "+
+			"the records behind it arrive when it is committed or aborted", open.GetValue()))
+	}
+	if start := p.GetStartOffset().GetValue(); p.GetExpired() > 0 {
+		notes = append(notes, fmt.Sprintf("the offsets %d to %d are deleted here, and the source keeps them",
+			start-p.GetExpired(), start-1))
+	}
+	if p.GetMissed() > 0 {
+		notes = append(notes, fmt.Sprintf("the source deleted %d offsets before their records arrived", p.GetMissed()))
+	}
+	return notes
 }
 
 // sourceWords names what a topic follows.

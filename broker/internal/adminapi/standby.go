@@ -3,6 +3,8 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -16,29 +18,52 @@ import (
 
 // Standbys tells how far the topics are that follow others.
 type Standbys interface {
-	// StandbyPartitions has every partition of a standby topic, by index.
-	StandbyPartitions(ctx context.Context, t *metadata.Topic) []StandbyPartition
+	// StandbyStatus asks the leaders of a standby topic and its source. It takes some seconds at most.
+	StandbyStatus(ctx context.Context, t *metadata.Topic) StandbyStatus
+	// CarryGroups gives every group the position in the standby that it has at the source now.
+	CarryGroups(ctx context.Context, t *metadata.Topic) error
 }
 
-// StandbyPartition is how far one partition is.
+// StandbyStatus is how far a standby is.
+type StandbyStatus struct {
+	// Partitions has those of the standby and of its source, by index.
+	Partitions []StandbyPartition
+	// IsSourceLost: the source is deleted, or nobody answers for any of its partitions. One that refuses is not lost.
+	IsSourceLost  bool
+	GroupsProblem string
+}
+
+// StandbyPartition is how far one partition is. An offset that is nil is unknown.
 type StandbyPartition struct {
-	Partition int32 `json:"partition"`
-	// End is the offset after the last record that has arrived, Known the one after the last that the source is known to have had. Nil is
-	// unknown.
-	End   *model.Offset `json:"end,omitempty"`
-	Known *model.Offset `json:"known,omitempty"`
-	// Seen is when the source last answered; zero: not since this leader began.
-	Seen time.Time `json:"seen,omitzero"`
+	Partition int32
+	// Start is the log start offset of the standby, and End the offset after the last record that has arrived.
+	Start, End *model.Offset
+	// SourceEnd is the high watermark that the source told after End was read. It is never below End.
+	SourceEnd *model.Offset
+	// OpenTransaction is the first offset of the oldest transaction that is open at the source.
+	OpenTransaction *model.Offset
+	// Seen is when the source last answered a fetch; zero: not since this leader began.
+	Seen          time.Time
+	LastSourceEnd *model.Offset
 	// Behind is for how long not everything has been there that was due.
-	Behind time.Duration `json:"behind"`
+	Behind time.Duration
 	// Missed is how many offsets the source deleted before their records arrived.
-	Missed int64 `json:"missed,omitempty"`
+	Missed int64
+	// Expired is how many offsets before Start the source keeps.
+	Expired int64
 	// Problem says why it does not get on; "": it does.
-	Problem string `json:"problem,omitempty"`
+	Problem string
+	// IsStopped: the source has other records at the offsets of the standby, which follows no further.
+	IsStopped bool
 }
 
-// sourceAliveFor is how long after its last answer a source counts as alive.
-const sourceAliveFor = 5 * time.Second
+// lacks is how many offsets have not arrived.
+func (p StandbyPartition) lacks() (offsets int64, isKnown bool) {
+	if p.End == nil || p.SourceEnd == nil {
+		return 0, false
+	}
+	return int64(*p.SourceEnd - *p.End), true
+}
 
 // FollowTopic creates a topic that follows another one.
 func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowTopicRequest) (*adminv1.FollowTopicResponse, error) {
@@ -79,7 +104,7 @@ func (s topicsService) GetStandby(ctx context.Context, request *adminv1.GetStand
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.GetStandbyResponse{Standby: standby(t, s.backend.StandbyPartitions(ctx, t))}, nil
+	return &adminv1.GetStandbyResponse{Standby: standby(t, s.backend.StandbyStatus(ctx, t))}, nil
 }
 
 func (s *service) standby(name string) (*metadata.Topic, error) {
@@ -90,56 +115,23 @@ func (s *service) standby(name string) (*metadata.Topic, error) {
 	return t, err
 }
 
-// PromoteTopic lets clients write to a standby topic, which follows its source no longer.
-func (s topicsService) PromoteTopic(ctx context.Context, request *adminv1.PromoteTopicRequest) (*adminv1.PromoteTopicResponse, error) {
-	t, err := s.standby(request.GetName())
-	if err != nil {
-		return nil, err
-	}
-	partitions := s.backend.StandbyPartitions(ctx, t)
-	if !request.GetForce() {
-		if err := judgePromotion(t, partitions, time.Now()); err != nil {
-			return nil, err
+func standby(t *metadata.Topic, status StandbyStatus) *adminv1.Standby {
+	offset := func(o *model.Offset) *wrapperspb.Int64Value {
+		if o == nil {
+			return nil
 		}
+		return wrapperspb.Int64(int64(*o))
 	}
-	out := &adminv1.PromoteTopicResponse{Standby: standby(t, partitions), DryRun: request.GetDryRun()}
-	if !request.GetDryRun() {
-		_, err = s.backend.Propose(ctx, &metadata.PromoteTopic{ID: t.ID})
-	}
-	return out, err
-}
-
-// judgePromotion refuses to promote a standby whose source may still be written to, and one of which not everything is known.
-func judgePromotion(t *metadata.Topic, partitions []StandbyPartition, now time.Time) error {
-	for _, p := range partitions {
-		subject := fmt.Sprintf("%s/%d", t.Name, p.Partition)
-		if p.End == nil {
-			return refusal.New(refusal.UnknownHealth, subject, fmt.Sprintf("partition %d: %s", p.Partition, p.Problem),
-				"wait until it has a leader that answers, or repeat with --force")
-		}
-		if p.Seen.IsZero() && p.Behind < sourceAliveFor {
-			return refusal.New(refusal.UnknownHealth, subject, fmt.Sprintf("partition %d has a new leader, which does not know yet whether the source answers", p.Partition),
-				"repeat in some seconds")
-		}
-		if !p.Seen.IsZero() && now.Sub(p.Seen) < sourceAliveFor {
-			return refusal.New(refusal.SourceAlive, subject, fmt.Sprintf("%s answers, and its producers would write to two topics", t.Follows),
-				"stop its producers, wait until the standby has everything, and repeat with --force")
-		}
-	}
-	return nil
-}
-
-func standby(t *metadata.Topic, partitions []StandbyPartition) *adminv1.Standby {
-	out := &adminv1.Standby{Name: t.Name.String(), Source: source(t.Follows)}
-	for _, p := range partitions {
+	out := &adminv1.Standby{Name: t.Name.String(), Source: source(t.Follows), GroupsProblem: status.GroupsProblem}
+	for _, p := range status.Partitions {
 		one := &adminv1.StandbyPartition{
-			Partition: p.Partition, SourceSeenAt: timestamp(p.Seen), Behind: durationpb.New(p.Behind), Missed: p.Missed, Problem: p.Problem,
+			Partition: p.Partition, StartOffset: offset(p.Start), EndOffset: offset(p.End),
+			SourceEndOffset: offset(p.SourceEnd), OpenTransactionOffset: offset(p.OpenTransaction),
+			SourceSeenAt: timestamp(p.Seen), LastSourceEndOffset: offset(p.LastSourceEnd),
+			Behind: durationpb.New(p.Behind), Missed: p.Missed, Expired: p.Expired, Problem: p.Problem,
 		}
-		if p.End != nil {
-			one.EndOffset = wrapperspb.Int64(int64(*p.End))
-		}
-		if p.Known != nil {
-			one.SourceEndOffset = wrapperspb.Int64(int64(*p.Known))
+		if lacks, isKnown := p.lacks(); isKnown {
+			one.Lacks = wrapperspb.Int64(lacks)
 		}
 		out.Partitions = append(out.Partitions, one)
 	}
@@ -155,4 +147,250 @@ func source(s *metadata.Source) *adminv1.Source {
 		out.Delay = durationpb.New(time.Duration(s.DelayMs) * time.Millisecond)
 	}
 	return out
+}
+
+const (
+	// sourceAliveFor is how long after its last answer a source counts as alive.
+	sourceAliveFor = 5 * time.Second
+	// catchUpWait is how long a forced promotion waits for the standby to have everything, and quietFor how long the
+	// source must take no record.
+	catchUpWait = 8 * time.Second
+	quietFor    = time.Second
+	// carryTimeout bounds the last copy of the positions of groups.
+	carryTimeout = 8 * time.Second
+	// shortfallsMax bounds the partitions that one refusal names.
+	shortfallsMax = 20
+)
+
+// PromoteTopic lets clients write to a standby topic, which follows its source no longer.
+func (s topicsService) PromoteTopic(ctx context.Context, request *adminv1.PromoteTopicRequest) (
+	*adminv1.PromoteTopicResponse, error,
+) {
+	t, err := s.standby(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	p := promotion{backend: s.backend, topic: t, isDryRun: request.GetDryRun()}
+	p.reload = func() (*metadata.Topic, error) { return s.standby(request.GetName()) }
+	status, err := p.run(ctx, request.GetForce(), request.GetAcceptDataLoss())
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.PromoteTopicResponse{Standby: standby(t, status), DryRun: request.GetDryRun()}, nil
+}
+
+// promotion is one attempt to promote a standby.
+type promotion struct {
+	backend interface {
+		Standbys
+		Propose(ctx context.Context, command metadata.Command) (any, error)
+	}
+	// topic is the standby as reload gave it last. It gets partitions while it catches up.
+	topic    *metadata.Topic
+	reload   func() (*metadata.Topic, error)
+	isDryRun bool
+}
+
+// run returns how far the standby was when it was promoted.
+func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbyStatus, error) {
+	status := p.backend.StandbyStatus(ctx, p.topic)
+	var err error
+	switch {
+	case acceptsLoss:
+		if !status.IsSourceLost {
+			failed := p.carryGroups(ctx)
+			if status = p.backend.StandbyStatus(ctx, p.topic); failed != nil {
+				status.GroupsProblem = failed.Error()
+			}
+		}
+	case force:
+		status, err = p.catchUp(ctx, status)
+	default:
+		err = judgeLoss(p.topic, status)
+	}
+	if err != nil || p.isDryRun {
+		return status, err
+	}
+	if _, err := p.backend.Propose(ctx, &metadata.PromoteTopic{ID: p.topic.ID}); err != nil {
+		return status, err
+	}
+	if status.IsSourceLost {
+		return status, nil
+	}
+	// Nothing fences the producers of the source, so only a look afterwards shows what was left behind.
+	late := overtaken(&status, p.backend.StandbyStatus(ctx, p.topic))
+	if len(late) == 0 || acceptsLoss {
+		return status, nil
+	}
+	return status, refusal.New(refusal.SourceAlive, p.topic.Name.String(),
+		fmt.Sprintf("%s is promoted, but %s took records meanwhile, which may be missing here: %s",
+			p.topic.Name, p.topic.Follows, someOf(late)),
+		"stop the producers of the source and copy these records, or delete the topic and follow anew")
+}
+
+func (p *promotion) carryGroups(ctx context.Context) error {
+	if p.isDryRun {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, carryTimeout)
+	defer cancel()
+	return p.backend.CarryGroups(ctx, p.topic)
+}
+
+// catchUp waits until the source is lost, or takes no records while the standby has all of its records and positions.
+func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
+	for deadline := time.Now().Add(catchUpWait); isAlive(status); {
+		before := status
+		select {
+		case <-time.After(quietFor):
+		case <-ctx.Done():
+			return status, ctx.Err()
+		}
+		t, err := p.reload()
+		if err != nil {
+			return status, err
+		}
+		if t.ID != p.topic.ID {
+			return status, refusal.New(refusal.TopicNotFound, t.Name.String(), "the standby was deleted meanwhile",
+				"see `topics list`")
+		}
+		p.topic = t
+		if status = p.backend.StandbyStatus(ctx, t); !isAlive(status) {
+			break
+		}
+		if err = judgeWhole(t, before, status); err == nil {
+			if err = p.carryGroups(ctx); err == nil {
+				status.GroupsProblem = ""
+				break
+			}
+			err = refusal.New(refusal.NotInSync, t.Name.String(),
+				fmt.Sprintf("the positions of groups have not all arrived: %v", err),
+				"repeat, or give --accept-data-loss to go on with the positions that are here")
+		}
+		if time.Now().After(deadline) {
+			return status, err
+		}
+	}
+	return status, nil
+}
+
+// isAlive reports that the source is not known to be lost. The leaders may reach it while this node does not.
+func isAlive(status StandbyStatus) bool {
+	return !status.IsSourceLost || slices.ContainsFunc(status.Partitions, func(p StandbyPartition) bool {
+		return !p.Seen.IsZero() && time.Since(p.Seen) < sourceAliveFor
+	})
+}
+
+// judgeLoss refuses to promote a standby whose source may still be written to, and one of which not everything is known.
+func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
+	if isAlive(status) {
+		message := fmt.Sprintf("%s answers, and its producers would write to two topics", t.Follows)
+		if first := status.Partitions[0]; first.SourceEnd == nil && first.Problem != "" {
+			message = fmt.Sprintf("%s is not known to be lost, and its producers would write to two topics (%s)",
+				t.Follows, first.Problem)
+		}
+		return refusal.New(refusal.SourceAlive, t.Name.String(), message,
+			"if it is lost, repeat in some seconds; otherwise stop its producers and repeat with --force")
+	}
+	for _, p := range status.Partitions {
+		subject := fmt.Sprintf("%s/%d", t.Name, p.Partition)
+		if p.End == nil {
+			return refusal.New(refusal.UnknownHealth, subject, fmt.Sprintf("partition %d: %s", p.Partition, p.Problem),
+				"wait until it has a leader that answers, or repeat with --force")
+		}
+		if p.Seen.IsZero() && p.Behind < sourceAliveFor {
+			return refusal.New(refusal.UnknownHealth, subject,
+				fmt.Sprintf("partition %d has a new leader, which does not know yet whether the source answers", p.Partition),
+				"repeat in some seconds")
+		}
+	}
+	return nil
+}
+
+// judgeWhole refuses unless the standby has all that the source has, and the source has taken nothing since before.
+func judgeWhole(t *metadata.Topic, before, now StandbyStatus) error {
+	var missing []string
+	isWritten, isQuiet := false, len(before.Partitions) == len(now.Partitions)
+	for i, p := range now.Partitions {
+		if words := shortfall(p); words != "" {
+			missing = append(missing, words)
+		}
+		if i >= len(before.Partitions) || before.Partitions[i].SourceEnd == nil || p.SourceEnd == nil {
+			isQuiet = false
+		} else if *before.Partitions[i].SourceEnd != *p.SourceEnd {
+			isWritten = true
+		}
+	}
+	const accept = "to promote it all the same, give --accept-data-loss"
+	switch {
+	case isWritten:
+		message := fmt.Sprintf("%s still takes records, which would not arrive", t.Follows)
+		if len(missing) > 0 {
+			message += ": " + someOf(missing)
+		}
+		return refusal.New(refusal.SourceAlive, t.Name.String(), message, "stop its producers and repeat; "+accept)
+	case len(missing) > 0:
+		return refusal.New(refusal.NotInSync, t.Name.String(),
+			fmt.Sprintf("the standby does not have all of %s: %s", t.Follows, someOf(missing)),
+			"repeat when `topics standby` shows that nothing is lacking; "+accept)
+	case !isQuiet:
+		return refusal.New(refusal.NotInSync, t.Name.String(),
+			fmt.Sprintf("it is not known yet whether %s still takes records", t.Follows), "repeat in some seconds")
+	}
+	return nil
+}
+
+// shortfall says what a partition lacks; "": nothing.
+func shortfall(p StandbyPartition) string {
+	var words []string
+	lacks, isKnown := p.lacks()
+	if !isKnown {
+		return fmt.Sprintf("what partition %d lacks is unknown (%s)", p.Partition, p.Problem)
+	}
+	if p.Expired > 0 {
+		words = append(words, fmt.Sprintf("has deleted the offsets %d to %d, which the source keeps",
+			int64(*p.Start)-p.Expired, *p.Start-1))
+	}
+	if lacks > 0 {
+		lacking := fmt.Sprintf("lacks the offsets %d to %d", *p.End, *p.SourceEnd-1)
+		if p.OpenTransaction != nil {
+			lacking += fmt.Sprintf(" (a transaction is open at the source from offset %d)", *p.OpenTransaction)
+		} else if p.Problem != "" {
+			lacking += " (" + p.Problem + ")"
+		}
+		words = append(words, lacking)
+	} else if p.Start == nil && p.Problem != "" { // The source has a partition more, which is empty.
+		words = append(words, "is not there yet")
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("partition %d %s", p.Partition, strings.Join(words, " and "))
+}
+
+// overtaken raises the source's ends in status to those of a later look, and names the partitions that then lack
+// records. The ends of the standby stay, since clients may have written to it.
+func overtaken(status *StandbyStatus, later StandbyStatus) (late []string) {
+	for i, p := range later.Partitions {
+		if p.SourceEnd == nil {
+			p.SourceEnd = p.LastSourceEnd
+		}
+		if i >= len(status.Partitions) {
+			status.Partitions = append(status.Partitions, p)
+		}
+		one := &status.Partitions[i]
+		if p.SourceEnd == nil || one.End == nil || one.SourceEnd == nil || *p.SourceEnd <= *one.End {
+			continue
+		}
+		one.SourceEnd = new(max(*one.SourceEnd, *p.SourceEnd))
+		late = append(late, fmt.Sprintf("partition %d, offsets %d to %d", one.Partition, *one.End, *one.SourceEnd-1))
+	}
+	return late
+}
+
+func someOf(shortfalls []string) string {
+	if more := len(shortfalls) - shortfallsMax; more > 0 {
+		shortfalls = append(shortfalls[:shortfallsMax:shortfallsMax], fmt.Sprintf("and %d partitions more", more))
+	}
+	return strings.Join(shortfalls, "; ")
 }

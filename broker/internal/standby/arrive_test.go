@@ -139,7 +139,7 @@ func TestClustersAreFoundByAddressOrName(t *testing.T) {
 	if err != nil || c.User != "me" {
 		t.Error(c, err)
 	}
-	if _, err := c.options(); err != nil {
+	if _, err := c.options(nil); err != nil {
 		t.Error(err)
 	}
 	for _, name := range []string{"", file} {

@@ -1,7 +1,9 @@
 package standby
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/internal/userinput"
 )
@@ -56,15 +59,21 @@ func findCluster(file, name string) (Cluster, error) {
 	return c, nil
 }
 
-// options connect a client.
-func (c Cluster) options() ([]kgo.Opt, error) {
-	out := []kgo.Opt{kgo.SeedBrokers(slices.Clone(c.Brokers)...)}
+// options connect a client, through dial if that is not nil.
+func (c Cluster) options(dial peer.Dial) ([]kgo.Opt, error) {
+	out := []kgo.Opt{kgo.SeedBrokers(slices.Clone(c.Brokers)...), kgo.DialTimeout(dialTimeout)}
 	if c.TLS || c.CAFile != "" || c.CertificateFile != "" {
 		config, err := certs.ClientConfig(c.CAFile, c.CertificateFile)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, kgo.DialTLSConfig(config))
+	} else if dial != nil {
+		out = append(out, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			return dial(ctx, network, address)
+		}))
 	}
 	if c.User == "" {
 		return out, nil

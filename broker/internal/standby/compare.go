@@ -14,12 +14,9 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// compare looks, once in a session, whether the source still has the last records of a partition. When it has lost
+// compare looks, after each failure, whether the source still has the last records of a partition. When it has lost
 // them and given their offsets to others, nothing may be appended behind them.
 func (c *copying) compare(ctx context.Context, p *part) error {
-	if p.isCompared {
-		return nil
-	}
 	own, err := c.lastRecords(ctx, p)
 	if err != nil {
 		return fmt.Errorf("read the last records of the standby: %w", err)
@@ -30,21 +27,23 @@ func (c *copying) compare(ctx context.Context, p *part) error {
 	}
 	last := own[len(own)-1].Offset
 	// Each partition is asked for alone: only the first of an answer is sure to get a whole batch.
-	answers, err := c.from.fetch(ctx, c.leader, []want{{p.id.Index, last, 1}})
+	answers, err := c.from.fetch(ctx, c.sourceID, c.leader, []want{{p.id.Index, last, 1}})
 	if err != nil {
 		return err
 	}
 	switch got := answers[0]; {
 	case got.err != nil:
 		return got.err
-	case got.isOutside && got.start <= last:
+	case got.isOutside && got.end <= last:
 		c.lost(p, endsEarly(got))
+	case got.isOutside && got.start <= last:
+		return fmt.Errorf("the source has the offsets %d to %d, and refused a fetch at %d", got.start, got.end, last)
 	case !got.isOutside && got.stable <= last:
 		// A new leader may not know yet what is committed. Or the record is lost, and another will get its offset.
 		now := time.Now()
 		p.pause = now.Add(heldPause)
 		c.states.note(p.id, func(one *state) {
-			one.Seen, one.Known = now, &got.stable
+			one.Seen, one.Known = now, &got.end
 			one.Problem = fmt.Sprintf("the standby has a record at offset %d and waits for the source to show it; "+
 				"if it was lost there, promote the standby to keep it, or delete it and follow anew", last)
 		})
@@ -64,7 +63,7 @@ func (c *copying) compare(ctx context.Context, p *part) error {
 // that only one side has proves nothing, since retention, compaction and filters remove records.
 func differ(own []record.Rec, theirs []byte) (bool, error) {
 	batch, _, h, err := record.Next(theirs)
-	if err != nil || len(batch) == 0 || h.Empty() {
+	if err != nil || len(batch) == 0 || standsForGap(h) {
 		return false, err
 	}
 	others, err := record.Decode(batch, unpackedMax)
@@ -77,6 +76,10 @@ func differ(own []record.Rec, theirs []byte) (bool, error) {
 		return isShared && (h.IsControl() || !sameRecord(own[i], other))
 	}), nil
 }
+
+// standsForGap reports that a batch only covers offsets without records. A read that finds nothing else gives a marker
+// of no producer.
+func standsForGap(h record.Header) bool { return h.Empty() || h.IsControl() && h.ProducerID < 0 }
 
 func sameRecord(a, b record.Rec) bool {
 	sameHeader := func(a, b record.KV) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
@@ -97,7 +100,7 @@ func (c *copying) lastRecords(ctx context.Context, p *part) ([]record.Rec, error
 			low = got.LogStart
 		case got.Err != nil || err != nil:
 			return nil, cmp.Or(got.Err, err)
-		case len(batch) == 0 || h.Empty():
+		case len(batch) == 0 || standsForGap(h):
 			high = from
 		default:
 			last, low = batch, h.NextOffset()

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/kafka"
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -35,7 +34,7 @@ type fixedSource struct {
 	answer fetched
 }
 
-func (s fixedSource) fetch(context.Context, model.NodeID, []want) ([]fetched, error) {
+func (s fixedSource) fetch(context.Context, model.TopicID, model.NodeID, []want) ([]fetched, error) {
 	return []fetched{s.answer}, nil
 }
 
@@ -54,20 +53,21 @@ func TestOtherRecordsAtTheSameOffsetsAreSeen(t *testing.T) {
 		{"the same of a producer", has(at(3, "ab", 7)), true, false},
 		{"compacted and packed there", last("b", 3, record.Gzip), true, false},
 		{"compacted away", has(at(9, "z", 0)), true, false},
-		{"deleted by retention", fetched{isOutside: true, start: 5, stable: 2000}, true, false},
+		{"deleted by retention", fetched{isOutside: true, start: 5, stable: 2000, end: 2000}, true, false},
+		{"compacted away at the end", has(marker(4, -1, true)), true, false},
 		{"others", has(at(3, "ax", 0)), false, true},
 		{"others in a longer batch", has(at(1, "wxyz", 0)), false, true},
 		{"another in a shorter batch", last("x", 3, record.None), false, true},
 		{"another, packed", last("x", 3, record.Gzip), false, true},
 		{"the same value of another time", last("b", 9, record.None), false, true},
 		{"a marker", has(marker(4, 7, true)), false, true},
-		{"the source is shorter", fetched{isOutside: true, stable: 2}, false, true},
+		{"the source is shorter", fetched{isOutside: true, stable: 2, end: 2}, false, true},
 		{"not committed there", fetched{stable: 4}, false, false},
 	} {
 		for _, end := range []model.Offset{5, 6, 1000} {
 			s := &Standbys{cfg: Config{Log: ownLog{}, Logger: slog.New(slog.DiscardHandler)}}
 			s.states.all = map[model.Partition]*state{}
-			c, p := &copying{Standbys: s, topic: &metadata.Topic{}, from: fixedSource{answer: one.answer}}, &part{end: end}
+			c, p := &copying{follower: &follower{Standbys: s}, from: fixedSource{answer: one.answer}}, &part{end: end}
 			if err := c.compare(t.Context(), p); err != nil || p.isCompared != one.goesOn || p.isDone != one.stops {
 				t.Errorf("%s, log end %d: goes on %v, stops %v, error %v", one.name, end, p.isCompared, p.isDone, err)
 			}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/kafka"
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/internal/recordage"
 )
 
 const (
@@ -26,13 +24,20 @@ const (
 // part is a partition on its way.
 type part struct {
 	led
-	end    model.Offset // of the log here
-	start  model.Offset // of the source's log, once it has said that end lies before it
-	isNew  bool         // nothing had arrived before
-	pause  time.Time    // it rests until then
-	isHeld bool
-	isDone bool // it follows no further: the source has other records
-	marks  []mark
+	end      model.Offset // of the log here, while isCompared
+	start    model.Offset // of the source's log, once it has said that end lies before it
+	isNew    bool         // nothing had arrived before
+	pause    time.Time    // it rests until then
+	failures int          // in a row
+	isHeld   bool
+	isDone   bool // it follows no further: the source has other records
+	marks    []mark
+	lags     bool // the source had more than the last answer brought
+	ages     recordage.Ages
+	agesAt   time.Time // when they were told; zero: not since the last failure
+	// goal is a high watermark of the source that the standby has not reached, and when it was seen. A busy source is
+	// always some records ahead, so the standby is behind by the age of the last goal that it has reached.
+	goal mark
 	// isCompared reports that the source does not contradict the end of the log here. Nothing is appended before.
 	isCompared bool
 }
@@ -40,53 +45,79 @@ type part struct {
 // mark is how far the source was at a moment.
 type mark struct {
 	at     time.Time
-	stable model.Offset
+	offset model.Offset
 }
 
-// copying is the partitions whose source has the same leader.
+// errThrottled says that a fetch is to be repeated. The client waits for as long as the source has asked it to.
+var errThrottled = errors.New("the source throttles this client")
+
+// copying is the partitions whose source has the same leader. One that fails rests, and the others go on.
 type copying struct {
-	*Standbys
-	topic  *metadata.Topic
-	from   source
-	leader model.NodeID
-	parts  []*part
-	keys   *regexp.Regexp
-	delay  time.Duration
+	*follower
+	from     source
+	sourceID model.TopicID // as the source has it, so zero where it has none
+	leader   model.NodeID
+	parts    []*part
 }
 
-func (c *copying) run(ctx context.Context) error {
-	for first := 0; ; first++ {
-		now := time.Now()
+func (c *copying) run(ctx context.Context) {
+	for first := 0; ctx.Err() == nil; first++ {
 		var asked []*part
 		for i := range c.parts {
 			// Another one comes first each time, since an answer may be full before the last.
 			p := c.parts[(first+i)%len(c.parts)]
-			if p.isDone || now.Before(p.pause) {
+			if p.isDone || time.Now().Before(p.pause) {
 				continue
 			}
-			if err := c.compare(ctx, p); err != nil {
-				return err
+			if err := c.prepare(ctx, p); err != nil {
+				c.fail(ctx, err, p)
 			}
 			if p.isCompared {
 				asked = append(asked, p)
 			}
 		}
 		if len(asked) == 0 {
-			select {
-			case <-time.After(heldPause / 5):
-				continue
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		if err := c.round(ctx, asked); err != nil {
-			return err
+			sleep(ctx, heldPause/5)
+		} else {
+			c.learnAges(ctx, asked)
+			c.round(ctx, asked)
 		}
 	}
 }
 
+// prepare finds out where a partition goes on. Records behind the high watermark are not counted; an append fails until
+// they are committed.
+func (c *copying) prepare(ctx context.Context, p *part) error {
+	if p.isCompared {
+		return nil
+	}
+	own := c.ownOffsets(ctx, p.id)
+	if own.err != nil {
+		return own.err
+	}
+	p.end = own.end
+	err := c.compare(ctx, p)
+	c.states.note(p.id, func(one *state) { one.End, one.IsUnchecked = &own.end, !p.isCompared })
+	if errors.Is(err, errThrottled) {
+		return nil
+	}
+	return err
+}
+
+// fail has partitions rest. Most failures come from a change of leader at the source.
+func (c *copying) fail(ctx context.Context, err error, parts ...*part) {
+	if ctx.Err() != nil {
+		return
+	}
+	for _, p := range parts {
+		c.report(p, err)
+		p.pause = time.Now().Add(min(retryPause<<min(p.failures-1, 10), retryPauseMax))
+	}
+	c.askForLook()
+}
+
 // round asks the source once, and appends what comes.
-func (c *copying) round(ctx context.Context, asked []*part) error {
+func (c *copying) round(ctx context.Context, asked []*part) {
 	wanted := make([]want, len(asked))
 	for i, p := range asked {
 		wanted[i] = want{p.id.Index, max(p.end, p.start), partBytes}
@@ -94,55 +125,54 @@ func (c *copying) round(ctx context.Context, asked []*part) error {
 			wanted[i].MaxBytes = heldBytes
 		}
 	}
-	answers, err := c.from.fetch(ctx, c.leader, wanted)
+	answers, err := c.from.fetch(ctx, c.sourceID, c.leader, wanted)
 	if err != nil {
-		return err
+		c.fail(ctx, err, asked...)
+		return
 	}
 	// Once it is promoted, records of the source are none of the topic's.
-	if t := c.cfg.Control.Image().Topics[c.topic.ID]; t == nil || t.Follows == nil {
-		return errMoved
+	if _, err := c.topic(); err != nil {
+		sleep(ctx, retryPauseMax)
+		return
 	}
 	now := time.Now()
-	isAll := !slices.ContainsFunc(answers, func(got fetched) bool { return len(got.records) > 0 })
-	var failed error
 	appended := make([]*kafka.ProduceRequest, len(asked))
 	ends := make([]model.Offset, len(asked))
 	done := make(chan struct{}, len(asked))
 	waiting := 0
 	for i, p := range asked {
-		got := answers[i]
-		if got.err != nil {
-			failed = got.err
-			continue
+		came, err := c.take(p, answers[i], now)
+		if err != nil && !errors.Is(err, errThrottled) {
+			c.fail(ctx, err, p)
 		}
-		came, err := c.take(p, got, isAll, now)
-		if err != nil {
-			c.states.note(p.id, func(one *state) { one.Problem = err.Error() })
-			failed = err
-			continue
-		}
-		ends[i] = came.next
-		if len(came.batches) > 0 {
+		if ends[i] = came.next; err == nil && len(came.batches) > 0 {
 			appended[i] = c.append(p, came.batches, done)
 			waiting++
+		} else if err == nil && !answers[i].isOutside {
+			c.reached(p, answers[i], now)
 		}
 	}
 	for range waiting {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		}
 	}
 	for i, request := range appended {
-		if request != nil {
-			c.took(ctx, asked[i], ends[i], request.Results[0].Err)
+		switch {
+		case request == nil:
+		case request.Results[0].Err != nil:
+			c.fail(ctx, fmt.Errorf("append here: %w", request.Results[0].Err), asked[i])
+		default:
+			c.took(asked[i], ends[i])
+			c.reached(asked[i], answers[i], now)
 		}
 	}
-	return failed
 }
 
 func (c *copying) append(p *part, batches []byte, done chan<- struct{}) *kafka.ProduceRequest {
+	p.ages.Stamp(batches, time.Since(p.agesAt))
 	request := &kafka.ProduceRequest{
 		Acks: kafka.AcksAll, Timeout: appendTimeout, Fence: &p.epoch,
 		Partitions: []kafka.ProducePartition{{ID: p.id, Restored: batches}}, Results: make([]kafka.ProduceResult, 1),
@@ -151,60 +181,74 @@ func (c *copying) append(p *part, batches []byte, done chan<- struct{}) *kafka.P
 	return request
 }
 
-// take decides what of an answer is appended, and notes how far the source is. With isAll it had no records for any partition.
-func (c *copying) take(p *part, got fetched, isAll bool, now time.Time) (arrival, error) {
-	came := arrival{next: p.end}
+// take decides what of an answer is appended, and notes how far the source is.
+func (c *copying) take(p *part, got fetched, now time.Time) (arrival, error) {
+	if got.err != nil {
+		return arrival{}, got.err
+	}
+	c.states.note(p.id, func(one *state) { one.Seen, one.Known = now, &got.end })
 	if got.isOutside {
-		if got.start <= p.end {
-			c.lost(p, endsEarly(got))
-			return came, nil
-		}
-		if p.isNew = p.end == 0; !p.isNew {
-			c.cfg.Logger.Warn("source deleted records before they arrived", "topic", c.topic.Name.String(), "partition", p.id.Index, "offset", int64(p.end), "start", int64(got.start))
-			c.states.note(p.id, func(one *state) { one.Missed += int64(got.start - max(p.end, p.start)) })
-		}
-		p.start = got.start
-		return came, nil
+		return arrival{}, c.skip(p, got)
 	}
-	old := p.old(now, c.delay, got.stable)
-	due := now.Add(-c.delay).UnixMilli()
+	delay := time.Duration(c.follows.DelayMs) * time.Millisecond
+	old := p.old(now, delay, got.stable)
+	due := now.Add(-delay).UnixMilli()
 	came, err := arrive(p.end, got, rules{keys: c.keys, isDue: func(h record.Header) bool {
-		return c.delay == 0 || h.MaxTimestamp <= due || h.LastOffset() < old
+		return delay == 0 || h.MaxTimestamp <= due || h.LastOffset() < old
 	}})
-	if err != nil {
-		return came, err
-	}
 	if p.isHeld = came.isHeld; p.isHeld && len(came.batches) == 0 {
 		p.pause = now.Add(heldPause)
 	}
-	c.states.note(p.id, func(one *state) {
-		one.Problem, one.Seen, one.Known = "", now, &got.stable
-		if came.isHeld || came.next >= got.stable || isAll {
-			one.complete = now
-		}
-	})
-	return came, nil
+	return came, err
 }
 
-// took ends an append. After one that failed the log says what it has.
-func (c *copying) took(ctx context.Context, p *part, end model.Offset, err error) {
-	if err != nil {
-		c.states.note(p.id, func(one *state) { one.Problem = "append here: " + err.Error() })
-		if errors.Is(c.findEnd(ctx, p), nil) {
-			p.pause = time.Now().Add(retryPause)
-		} else {
-			p.pause = time.Now().Add(retryPauseMax)
+// skip handles a source that does not have the offset that was asked for.
+func (c *copying) skip(p *part, got fetched) error {
+	from := max(p.end, p.start)
+	switch {
+	case got.end < p.end:
+		c.lost(p, endsEarly(got))
+	case got.start <= from:
+		p.start = 0
+		return fmt.Errorf("the source has the offsets %d to %d, and refused a fetch at %d", got.start, got.end, from)
+	default:
+		if p.isNew = p.end == 0; !p.isNew {
+			c.cfg.Logger.Warn("source deleted records before they arrived",
+				"topic", c.name, "partition", p.id.Index, "offset", int64(from), "start", int64(got.start))
+			c.states.note(p.id, func(one *state) { one.Missed += int64(got.start - from) })
 		}
-		return
+		p.start = got.start
 	}
+	return nil
+}
+
+// took ends an append that is committed.
+func (c *copying) took(p *part, end model.Offset) {
 	if p.isNew && end >= p.start { // the log begins where that of the source does
 		p.isNew = false
 		if err := c.cfg.Log.DeleteBefore(p.id, p.epoch, p.start); err != nil {
-			c.cfg.Logger.Debug("log start of the source not taken over", "topic", c.topic.Name.String(), "partition", p.id.Index, "reason", err)
+			c.cfg.Logger.Debug("log start of the source not taken over", "topic", c.name, "partition", p.id.Index, "reason", err)
 		}
 	}
 	p.end = end
-	c.states.note(p.id, func(one *state) { one.End = &end })
+}
+
+// reached notes that everything is here which could be taken from an answer.
+func (c *copying) reached(p *part, got fetched, answered time.Time) {
+	var complete time.Time
+	if p.isHeld || p.end >= got.end {
+		complete, p.goal = answered, mark{}
+	} else if p.end >= p.goal.offset {
+		complete, p.goal = p.goal.at, mark{answered, got.end}
+	}
+	end := p.end
+	p.failures, p.lags = 0, p.end < got.stable
+	c.states.note(p.id, func(one *state) {
+		one.Problem, one.End = "", &end
+		if !complete.IsZero() && one.growth == nil {
+			one.complete = complete
+		}
+	})
 }
 
 // old is how far the source was before the delay. It lets records pass whose time lies in the future.
@@ -220,20 +264,21 @@ func (p *part) old(now time.Time, delay time.Duration, stable model.Offset) mode
 		p.marks = p.marks[1:]
 	}
 	if now.Sub(p.marks[0].at) >= delay {
-		old = p.marks[0].stable
+		old = p.marks[0].offset
 	}
 	return old
 }
 
 func endsEarly(got fetched) string {
 	return fmt.Sprintf("the source ends at offset %d, before the standby, which has records that were lost there",
-		got.stable)
+		got.end)
 }
 
 // lost stops a partition that has records which its source has lost.
 func (c *copying) lost(p *part, why string) {
 	p.isDone = true
+	c.distrust(p)
 	why += "; promote the standby to keep them, or delete it and follow anew"
-	c.states.note(p.id, func(one *state) { one.Problem = why })
-	c.cfg.Logger.Error("standby stopped", "topic", c.topic.Name.String(), "partition", p.id.Index, "reason", why)
+	c.states.note(p.id, func(one *state) { one.Problem, one.IsStopped = why, true })
+	c.cfg.Logger.Error("standby stopped", "topic", c.name, "partition", p.id.Index, "reason", why)
 }

@@ -9,17 +9,23 @@
 //   - A record has the same offset in both topics, and those that did not arrive leave a gap.
 //   - Only records that are committed arrive, so a transaction that is open or aborted never shows.
 //   - A standby that has what its source lacks stops: nothing of it is given up, and nothing appended behind it.
+//   - A later topic with the name of the source is another topic: neither its records nor its positions arrive.
+//   - What a standby lacks is told only from a high watermark that the source gave during the same call.
 //
 // Files:
 //
 //	standby.go  Config, Standbys: the standby topics with a partition led here
-//	follow.go   one topic: who leads what, and when to look again
+//	follow.go   follower: one topic, the identity and the layout of its source
 //	copy.go     the partitions whose source has one leader: fetch, append, repeat
 //	compare.go  whether the source still has the last records of the standby
 //	arrive.go   what of an answer is appended
+//	ages.go     how old the records of the source are, for retention
 //	source.go   source, and the one in this cluster
 //	remote.go   the source in another cluster
 //	clusters.go the file of other clusters
+//	settings.go the settings that decide which records both topics keep
 //	groups.go   how far consumer groups have read the source
-//	state.go    how far each partition is
+//	state.go    what the leader of a partition knows and tells
+//	status.go   what a standby lacks, by asking its leaders and its source
+//	plant_*.go  bugs for the simulator to catch, each behind its build tag
 package standby

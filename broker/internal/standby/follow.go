@@ -1,16 +1,14 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -21,147 +19,268 @@ const (
 	retryPauseMax = 2 * time.Second
 	// lookInterval is how often the source's partitions and the positions of its groups are looked up.
 	lookInterval = 5 * time.Second
+	// proposeTimeout bounds the wait for the controller.
+	proposeTimeout = 5 * time.Second
 )
 
-// errMoved says that the partitions of the source have other leaders or are more, or that the topic follows it no longer.
-var errMoved = errors.New("the partitions of the source have moved")
+// follower copies the partitions of one standby topic that this node leads. It lives until their leaders or the
+// topic's source change in the metadata. Everything else about the topic is read from the newest image.
+type follower struct {
+	*Standbys
+	id      model.TopicID
+	name    string
+	follows metadata.Source
+	parts   []*part
+	keys    *regexp.Regexp // nil: all records
+	// sourceID is that of Source.ID, or else the first that this node has seen.
+	sourceID model.TopicID
+	// doubt asks for a look at the source's layout before the next one is due.
+	doubt chan struct{}
 
-// follow copies until ctx ends, whatever happens to the source.
-func (s *Standbys) follow(ctx context.Context, t *metadata.Topic, mine []led) {
-	last, isSaid := "", false
-	for pause := retryPause; ctx.Err() == nil; pause = min(2*pause, retryPauseMax) {
-		began := time.Now()
-		err := s.session(ctx, t, mine)
+	from    source // nil: not connected
+	layout  layout // that the workers go by
+	workers *workers
+}
+
+// workers are the goroutines of a follower for one layout. While they run, each part belongs to one of them.
+type workers struct {
+	cancel context.CancelFunc
+	ended  sync.WaitGroup
+}
+
+func (s *Standbys) newFollower(t *metadata.Topic, mine []led) *follower {
+	f := &follower{
+		Standbys: s, id: t.ID, name: t.Name.String(), follows: *t.Follows, doubt: make(chan struct{}, 1),
+		sourceID: t.Follows.ID,
+	}
+	for _, l := range mine {
+		f.parts = append(f.parts, &part{led: l})
+		s.states.note(l.id, func(one *state) {
+			one.IsUnchecked, one.IsStopped = true, false
+			f.sourceID = cmp.Or(f.sourceID, one.SourceID)
+		})
+	}
+	return f
+}
+
+// run copies until ctx ends, whatever happens to the source.
+func (f *follower) run(ctx context.Context) {
+	defer f.disconnect()
+	for pause := retryPause; ; {
+		err := f.look(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if !errors.Is(err, errMoved) {
-			for _, l := range mine {
-				s.states.note(l.id, func(one *state) { one.Problem = err.Error() })
-			}
-			// What is over with the next attempt is no news.
-			if isAgain := err.Error() == last; !isAgain {
-				last, isSaid = err.Error(), false
-			} else if !isSaid {
-				isSaid = true
-				s.cfg.Logger.Warn("standby does not get on", "topic", t.Name.String(), "source", t.Follows.String(), "reason", last)
-			}
-		}
-		if time.Since(began) > retryPauseMax {
+		if err == nil {
 			pause = retryPause
+			select {
+			case <-time.After(lookInterval):
+			case <-f.doubt:
+			case <-ctx.Done():
+			}
+		} else {
+			pause = min(2*pause, retryPauseMax)
+			f.stopWorkers()
+			// A client that stays knows the other brokers when those that it was given are down.
+			if !isLost(err) || !f.from.isCurrent() {
+				f.disconnect()
+			}
+			for _, p := range f.parts {
+				f.report(p, err)
+			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		sleep(ctx, pause)
 	}
 }
 
-// open connects to the source of a topic.
-func (s *Standbys) open(from *metadata.Source) (source, error) {
-	if from.Cluster == "" {
-		return near{s, from.Topic}, nil
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
-	return s.connect(from)
 }
 
-// session copies until something fails, or the source's partitions move.
-func (s *Standbys) session(ctx context.Context, t *metadata.Topic, mine []led) error {
-	from, err := s.open(t.Follows)
+// look finds out who leads the source's partitions, and has the workers go by that.
+func (f *follower) look(ctx context.Context) (err error) {
+	if f.follows.Keys != "" && f.keys == nil {
+		if f.keys, err = regexp.Compile(f.follows.Keys); err != nil {
+			return err
+		}
+	}
+	if f.from == nil {
+		if f.from, err = f.open(&f.follows); err != nil {
+			return err
+		}
+	}
+	found, err := lookUp(ctx, f.from, f.sourceID)
 	if err != nil {
 		return err
 	}
-	defer from.close()
-	leaders, err := from.leaders(ctx)
-	if err != nil {
+	if err := f.identify(ctx, found.id); err != nil {
 		return err
 	}
-	keys, err := filterOf(t.Follows)
-	if err != nil {
-		return err
+	if f.workers == nil || !found.equal(f.layout) {
+		f.stopWorkers()
+		f.startWorkers(ctx, found)
 	}
-	parts, err := s.parts(ctx, mine)
-	if err != nil {
-		return err
+	growth := f.grow(ctx, len(found.leaders))
+	for _, p := range f.parts {
+		f.states.note(p.id, func(one *state) { one.growth = growth })
 	}
-	work, ctx := errgroup.WithContext(ctx)
-	byLeader := map[model.NodeID][]*part{}
-	for _, p := range parts {
-		leader := model.NoNode
-		if int(p.id.Index) < len(leaders) {
-			leader = leaders[p.id.Index]
-		}
-		if leader == model.NoNode {
-			s.states.note(p.id, func(one *state) { one.Problem = "the partition has no leader at the source" })
-			continue
-		}
-		byLeader[leader] = append(byLeader[leader], p)
+	if growth != nil || f.hasOrphans() {
+		f.askForLook()
 	}
-	for leader, theirs := range byLeader {
-		c := &copying{Standbys: s, topic: t, from: from, leader: leader, parts: theirs, keys: keys, delay: time.Duration(t.Follows.DelayMs) * time.Millisecond}
-		work.Go(func() error { return c.run(ctx) })
-	}
-	work.Go(func() error { return s.watch(ctx, from, t, mine[0].id.Index == 0, leaders) })
-	return work.Wait()
-}
-
-func filterOf(from *metadata.Source) (*regexp.Regexp, error) {
-	if from.Keys == "" {
-		return nil, nil
-	}
-	return regexp.Compile(from.Keys)
-}
-
-// parts begins with each partition at the end of its log.
-func (s *Standbys) parts(ctx context.Context, mine []led) ([]*part, error) {
-	out := make([]*part, len(mine))
-	for i, l := range mine {
-		out[i] = &part{led: l}
-		if err := s.findEnd(ctx, out[i]); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
-// findEnd looks up where the log ends. Records behind the high watermark are not counted; an append fails until they are committed.
-func (s *Standbys) findEnd(ctx context.Context, p *part) error {
-	answer := s.cfg.Log.ListOffsets(ctx, []kafka.OffsetQuery{{ID: p.id, Timestamp: kafka.TimestampLatest, LeaderEpoch: model.NoEpoch}})[0]
-	if answer.Err != nil {
-		return answer.Err
-	}
-	p.end = answer.Offset
-	s.states.note(p.id, func(one *state) { one.End = &answer.Offset })
 	return nil
 }
 
-// watch ends when the source's partitions have moved. The leader of the first partition acts for the whole topic: it gives it as many
-// partitions as the source has, and takes over how far groups have read.
-func (s *Standbys) watch(ctx context.Context, from source, t *metadata.Topic, isFirst bool, leaders []model.NodeID) error {
-	if isFirst && len(leaders) > len(t.Partitions) {
-		if _, err := s.cfg.Control.Propose(ctx, &metadata.AddPartitions{ID: t.ID, Partitions: len(leaders), AsSource: true}); err != nil {
-			return fmt.Errorf("add the partitions that the source has: %w", err)
+// hasOrphans reports that a partition waits for an election at the source.
+func (f *follower) hasOrphans() bool {
+	for _, p := range f.parts {
+		if f.layout.leaderOf(p.id.Index) == model.NoNode {
+			return true
 		}
-		s.cfg.Logger.Info("standby has as many partitions as its source", "topic", t.Name.String(), "partitions", len(leaders))
 	}
-	tick := time.NewTicker(lookInterval)
-	defer tick.Stop()
-	carried := carried{}
-	for {
-		if isFirst {
-			s.carryGroups(ctx, from, t, carried)
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		now, err := from.leaders(ctx)
-		if err != nil {
-			return err
-		}
-		if !slices.Equal(now, leaders) {
-			return errMoved
-		}
+	return false
+}
+
+func (f *follower) askForLook() {
+	select {
+	case f.doubt <- struct{}{}:
+	default:
 	}
 }
+
+var errNoStandby = errors.New("the topic follows no other one any more")
+
+// topic is the standby in the newest image.
+func (f *follower) topic() (*metadata.Topic, error) {
+	t := f.cfg.Control.Image().Topics[f.id]
+	if t == nil || t.Follows == nil {
+		return nil, errNoStandby
+	}
+	return t, nil
+}
+
+func (f *follower) propose(ctx context.Context, c metadata.Command) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	return f.cfg.Control.Propose(ctx, c)
+}
+
+// identify does what is due at the first contact with the source, before a record arrives. The id is written last, so
+// that the next leader does it all again after a crash in between.
+func (f *follower) identify(ctx context.Context, id model.TopicID) error {
+	t, err := f.topic()
+	if err != nil {
+		return err
+	}
+	if t.Follows.ID.IsZero() && f.follows.Cluster != "" && len(t.Partitions) == 1 && f.workers == nil {
+		own := f.ownOffsets(ctx, t.Partitions[0].ID)
+		if own.err != nil {
+			return own.err
+		}
+		if own.end == 0 {
+			if err := f.takeSettings(ctx, f.from, t); err != nil {
+				return err
+			}
+		}
+	}
+	if t.Follows.ID.IsZero() && !id.IsZero() && f.cfg.Control.Image().Level >= metadata.Level3 {
+		result, err := f.propose(ctx, &metadata.IdentifySource{ID: f.id, SourceID: id})
+		if err != nil {
+			return fmt.Errorf("note the id of the source: %w", err)
+		}
+		if decided, ok := result.(*metadata.TopicResult); ok && decided.Topic.Follows != nil {
+			t = decided.Topic
+		}
+	}
+	if f.sourceID = cmp.Or(t.Follows.ID, f.sourceID, id); areOthers(f.sourceID, id) {
+		return errReplaced
+	}
+	for _, p := range f.parts {
+		f.states.note(p.id, func(one *state) { one.SourceID = f.sourceID })
+	}
+	return nil
+}
+
+// grow gives the standby as many partitions as its source has. Every leader tries, since any may be down.
+func (f *follower) grow(ctx context.Context, partitions int) error {
+	isShort := func() bool {
+		t, err := f.topic()
+		return err == nil && len(t.Partitions) < partitions
+	}
+	if !isShort() {
+		return nil
+	}
+	_, err := f.propose(ctx, &metadata.AddPartitions{ID: f.id, Partitions: partitions, AsSource: true})
+	if err == nil {
+		f.cfg.Logger.Info("standby has as many partitions as its source", "topic", f.name, "partitions", partitions)
+	} else if isShort() {
+		return fmt.Errorf("the source has %d partitions, and the standby cannot get them: %w", partitions, err)
+	}
+	return nil
+}
+
+// startWorkers starts one copier for each leader at the source. The leader of the first partition also takes over how
+// far groups have read.
+func (f *follower) startWorkers(ctx context.Context, found layout) {
+	f.layout, f.workers = found, &workers{}
+	ctx, f.workers.cancel = context.WithCancel(ctx)
+	byLeader := map[model.NodeID]*copying{}
+	for _, p := range f.parts {
+		f.distrust(p)
+		leader := found.leaderOf(p.id.Index)
+		if leader == model.NoNode {
+			f.report(p, errNoLeader)
+			continue
+		}
+		if byLeader[leader] == nil {
+			byLeader[leader] = &copying{follower: f, from: f.from, sourceID: found.id, leader: leader}
+		}
+		byLeader[leader].parts, p.pause = append(byLeader[leader].parts, p), time.Time{}
+	}
+	for _, c := range byLeader {
+		f.workers.ended.Go(func() { c.run(ctx) })
+	}
+	if first, from := f.parts[0].id, f.from; first.Index == 0 {
+		f.workers.ended.Go(func() { f.followGroups(ctx, from, first) })
+	}
+}
+
+func (f *follower) stopWorkers() {
+	if f.workers != nil {
+		f.workers.cancel()
+		f.workers.ended.Wait()
+		f.workers = nil
+	}
+}
+
+func (f *follower) disconnect() {
+	f.stopWorkers()
+	if f.from != nil {
+		f.from.close()
+		f.from = nil
+	}
+}
+
+// distrust has a partition compared with the source again before anything is appended.
+func (f *follower) distrust(p *part) {
+	p.isCompared, p.agesAt = false, time.Time{}
+	f.states.note(p.id, func(one *state) { one.IsUnchecked = true })
+}
+
+// report notes why a partition does not get on. What is over with the next attempt is not logged.
+func (f *follower) report(p *part, err error) {
+	if p.isDone && !errors.Is(err, errReplaced) || errors.Is(err, errNoStandby) {
+		return
+	}
+	f.distrust(p)
+	f.states.note(p.id, func(one *state) { one.Problem = err.Error() })
+	if p.failures++; p.failures == failuresLogged {
+		f.cfg.Logger.Warn("standby does not get on",
+			"topic", f.name, "partition", p.id.Index, "source", f.follows.String(), "reason", err)
+	}
+}
+
+// failuresLogged is the number of failures in a row at which a partition's problem is logged.
+const failuresLogged = 3

@@ -2,11 +2,14 @@ package standby
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
@@ -21,14 +24,74 @@ const (
 
 // source is the topic that a standby follows.
 type source interface {
-	// leaders gives the node that leads each partition, by index; NoNode: nobody.
-	leaders(ctx context.Context) ([]model.NodeID, error)
+	// describe looks the topic up by its name. Where brokers disagree it believes those that know it by this id.
+	describe(ctx context.Context, id model.TopicID) (layout, error)
 	// fetch reads committed records from partitions that one node leads. It waits a moment when there are none.
-	fetch(ctx context.Context, leader model.NodeID, wanted []want) ([]fetched, error)
-	// groups tells how far consumer groups have read the topic, by partition.
-	groups(ctx context.Context) (map[group.ID]map[int32]model.Offset, error)
+	fetch(ctx context.Context, id model.TopicID, leader model.NodeID, wanted []want) ([]fetched, error)
+	// listOffsets is Kafka's ListOffsets for partitions that one node leads.
+	listOffsets(ctx context.Context, id model.TopicID, leader model.NodeID, q query) []listed
+	// ages tells how old the records are of partitions that one node leads, as far as it knows.
+	ages(ctx context.Context, id model.TopicID, leader model.NodeID, partitions []int32) partitionAges
+	// settings gives the values that are in force for carriedSettings.
+	settings(ctx context.Context) (map[string]string, error)
+	// groups tells how far consumer groups have read the topic. With an error it lacks some.
+	groups(ctx context.Context) ([]group.TopicOffsets, error)
+	// isCurrent reports that connecting anew would change nothing.
+	isCurrent() bool
 	close()
 }
+
+// open connects to the source of a topic.
+func (s *Standbys) open(from *metadata.Source) (source, error) {
+	if from.Cluster == "" {
+		return near{s, from.Topic}, nil
+	}
+	return s.connect(from)
+}
+
+// layout is the source as the metadata of its cluster has it.
+type layout struct {
+	id      model.TopicID  // zero: the cluster has no topic ids
+	leaders []model.NodeID // by partition; NoNode: nobody leads it
+}
+
+func (l layout) equal(other layout) bool {
+	return l.id == other.id && slices.Equal(l.leaders, other.leaders)
+}
+
+// leaderOf is NoNode also for a partition that the source does not have.
+func (l layout) leaderOf(partition int32) model.NodeID {
+	if int(partition) >= len(l.leaders) {
+		return model.NoNode
+	}
+	return l.leaders[partition]
+}
+
+// lostError marks what a lost source looks like: nothing answers, or the topic or its leader is not there. Any other
+// error, such as a refused login, may come from a source that lives and has records.
+type lostError struct{ error }
+
+func (e lostError) Unwrap() error { return e.error }
+
+func isLost(err error) bool { return errors.As(err, new(lostError)) }
+
+var (
+	errNoLeader = lostError{errors.New("the partition has no leader at the source")}
+	errReplaced = lostError{errors.New("the source was deleted, and its name belongs to a topic with other records; " +
+		"promote the standby to keep the old topic, or delete it and follow anew")}
+)
+
+// lookUp describes the source, provided that it is still the topic with this id. A zero id fits any.
+func lookUp(ctx context.Context, from source, id model.TopicID) (layout, error) {
+	found, err := from.describe(ctx, id)
+	if err == nil && areOthers(id, found.id) {
+		return layout{}, errReplaced
+	}
+	return found, err
+}
+
+// areOthers reports that two ids are known and differ.
+func areOthers(a, b model.TopicID) bool { return !a.IsZero() && !b.IsZero() && a != b }
 
 // want is where to read a partition.
 type want struct {
@@ -44,9 +107,29 @@ type fetched struct {
 	start   model.Offset // of the log
 	// stable is the offset before which every transaction has ended: records are read up to there.
 	stable model.Offset
+	// end is the high watermark. Acknowledged records may lie between stable and end.
+	end model.Offset
 	// isOutside: the source has no such offset. The other fields but the records are set.
 	isOutside bool
 	err       error
+}
+
+// query asks for the same of several partitions.
+type query struct {
+	partitions []int32
+	timestamp  int64 // in milliseconds, kafka.TimestampEarliest or kafka.TimestampLatest
+	committed  bool
+}
+
+// listed is the answer for one partition. The offset is -1 when no record is as young as the timestamp.
+type listed struct {
+	offset model.Offset
+	err    error
+}
+
+// unlisted answers a query that failed as a whole.
+func unlisted(q query, err error) []listed {
+	return slices.Repeat([]listed{{err: err}}, len(q.partitions))
 }
 
 // near is a source in this cluster. Nodes ask each other, so that it needs no login.
@@ -57,23 +140,67 @@ type near struct {
 
 func (n near) close() {}
 
-func (n near) leaders(context.Context) ([]model.NodeID, error) {
-	im := n.cfg.Control.Image()
-	t := im.TopicByKafkaName(n.topic)
+func (n near) isCurrent() bool { return true }
+
+func (n near) find() (*metadata.Topic, error) {
+	t := n.cfg.Control.Image().TopicByKafkaName(n.topic)
 	if t == nil {
-		return nil, fmt.Errorf("there is no topic %s", n.topic)
+		return nil, lostError{fmt.Errorf("there is no topic %s", n.topic)}
 	}
-	out := make([]model.NodeID, len(t.Partitions))
+	return t, nil
+}
+
+func (n near) describe(context.Context, model.TopicID) (layout, error) {
+	t, err := n.find()
+	if err != nil {
+		return layout{}, err
+	}
+	out := layout{id: t.ID, leaders: make([]model.NodeID, len(t.Partitions))}
 	for i, p := range t.Partitions {
-		out[i] = p.Leader
+		out.leaders[i] = p.Leader
 	}
 	return out, nil
 }
 
+func (n near) settings(context.Context) (map[string]string, error) {
+	t, err := n.find()
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]string{}
+	for _, name := range carriedSettings {
+		out[name], _ = t.Setting(name)
+	}
+	return out, nil
+}
+
+// listOffsets never says that the source is lost. That is for the controller to decide, which then takes the leader.
+func (n near) listOffsets(ctx context.Context, id model.TopicID, leader model.NodeID, q query) []listed {
+	queries := make([]kafka.OffsetQuery, len(q.partitions))
+	for i, index := range q.partitions {
+		queries[i] = kafka.OffsetQuery{
+			ID:        model.Partition{Topic: id, Index: index},
+			Timestamp: q.timestamp, Committed: q.committed, LeaderEpoch: model.NoEpoch,
+		}
+	}
+	out := unlisted(q, fmt.Errorf("node %d, which leads the source, does not tell its offsets", leader))
+	offsets, err := n.cfg.Groups.ListOffsetsAt(ctx, leader, queries)
+	if err != nil {
+		return out
+	}
+	for i, offset := range offsets {
+		if offset >= 0 || q.timestamp >= 0 {
+			out[i] = listed{offset: offset}
+		}
+	}
+	return out
+}
+
 // readRequest asks a node for records of partitions that it leads.
 type readRequest struct {
-	Topic  string `json:"topic"`
-	Wanted []want `json:"wanted"`
+	Topic  string        `json:"topic"`
+	ID     model.TopicID `json:"id,omitzero"`
+	Wanted []want        `json:"wanted"`
 }
 
 // readAnswer is a fetched on its way.
@@ -82,14 +209,19 @@ type readAnswer struct {
 	Aborted   []kafka.Aborted `json:"aborted,omitempty"`
 	Start     model.Offset    `json:"start"`
 	Stable    model.Offset    `json:"stable"`
+	End       model.Offset    `json:"end"` // 0 from builds that read Level2 at most
 	IsOutside bool            `json:"is_outside,omitempty"`
 	Error     string          `json:"error,omitempty"`
 }
 
 var readHere = statemachine.Question[*Standbys, readRequest, []readAnswer]{Name: "standby.read", Answer: (*Standbys).read}
 
-func (n near) fetch(ctx context.Context, leader model.NodeID, wanted []want) ([]fetched, error) {
-	answers, err := statemachine.Ask(ctx, n.cfg.Control, n.cfg.Peers, n.Standbys, leader, readHere, readRequest{n.topic, wanted})
+func (n near) fetch(ctx context.Context, id model.TopicID, leader model.NodeID, wanted []want) ([]fetched, error) {
+	request := readRequest{n.topic, id, wanted}
+	answers, err := statemachine.Ask(ctx, n.cfg.Control, n.cfg.Peers, n.Standbys, leader, readHere, request)
+	if errors.Is(err, statemachine.ErrUnavailable) {
+		return nil, fmt.Errorf("node %d, which leads the source, does not answer", leader)
+	}
 	if err == nil && len(answers) != len(wanted) {
 		err = fmt.Errorf("node %d answered for %d partitions, asked for %d", leader, len(answers), len(wanted))
 	}
@@ -98,7 +230,10 @@ func (n near) fetch(ctx context.Context, leader model.NodeID, wanted []want) ([]
 	}
 	out := make([]fetched, len(answers))
 	for i, a := range answers {
-		out[i] = fetched{records: a.Records, aborted: a.Aborted, start: a.Start, stable: a.Stable, isOutside: a.IsOutside}
+		out[i] = fetched{
+			records: a.Records, aborted: a.Aborted, isOutside: a.IsOutside,
+			start: a.Start, stable: a.Stable, end: max(a.End, a.Stable),
+		}
 		if a.Error != "" {
 			out[i].err = fmt.Errorf("node %d: %s", leader, a.Error)
 		}
@@ -109,7 +244,7 @@ func (n near) fetch(ctx context.Context, leader model.NodeID, wanted []want) ([]
 // read answers other nodes.
 func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error) {
 	t := s.cfg.Control.Image().TopicByKafkaName(r.Topic)
-	if t == nil {
+	if t == nil || areOthers(t.ID, r.ID) {
 		return nil, refusal.New(refusal.TopicNotFound, r.Topic, "the topic does not exist", "see `topics list`")
 	}
 	request := &kafka.FetchRequest{MaxWait: fetchWait, MinBytes: 1, MaxBytes: answerBytes, Committed: true}
@@ -129,7 +264,10 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	}
 	out := make([]readAnswer, len(got.Partitions))
 	for i, p := range got.Partitions {
-		out[i] = readAnswer{Records: append([]byte{}, p.Records...), Aborted: p.Aborted, Start: p.LogStart, Stable: p.LastStable}
+		out[i] = readAnswer{
+			Records: append([]byte{}, p.Records...), Aborted: p.Aborted,
+			Start: p.LogStart, Stable: p.LastStable, End: p.HighWatermark,
+		}
 		if out[i].IsOutside = refusal.Is(p.Err, refusal.OffsetOutOfRange); p.Err != nil && !out[i].IsOutside {
 			out[i].Error = p.Err.Error()
 		}
@@ -137,31 +275,6 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	return out, nil
 }
 
-func (n near) groups(ctx context.Context) (map[group.ID]map[int32]model.Offset, error) {
-	listed, err := n.cfg.Groups.AllGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out := map[group.ID]map[int32]model.Offset{}
-	for _, g := range listed {
-		if g.Kind == group.Share {
-			continue
-		}
-		o, err := n.cfg.Groups.Overview(ctx, g.ID)
-		if refusal.Is(err, refusal.GroupNotFound) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range o.Positions {
-			if p.Topic == n.topic && p.Committed != nil {
-				if out[g.ID] == nil {
-					out[g.ID] = map[int32]model.Offset{}
-				}
-				out[g.ID][p.Partition] = p.Committed.Offset
-			}
-		}
-	}
-	return out, nil
+func (n near) groups(ctx context.Context) ([]group.TopicOffsets, error) {
+	return n.cfg.Groups.OffsetsIn(ctx, n.topic)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -17,10 +18,9 @@ import (
 
 // Groups are the consumer groups of this cluster.
 type Groups interface {
-	AllGroups(ctx context.Context) ([]group.Listed, error)
-	Overview(ctx context.Context, id group.ID) (group.Overview, error)
-	// Commit commits for a group without members, wherever it is coordinated.
-	Commit(ctx context.Context, r *group.CommitRequest) error
+	OffsetsIn(ctx context.Context, topic string) ([]group.TopicOffsets, error)
+	Carry(ctx context.Context, r *group.CarryRequest) error
+	ListOffsetsAt(ctx context.Context, node model.NodeID, queries []kafka.OffsetQuery) ([]model.Offset, error)
 }
 
 // Config of Standbys.
@@ -58,6 +58,7 @@ func Start(cfg Config) *Standbys {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	statemachine.On(cfg.Peers, s, readHere)
 	statemachine.On(cfg.Peers, s, stateHere)
+	statemachine.On(cfg.Peers, s, agesHere)
 	s.work.Go(s.run)
 	cfg.Control.OnImage(func(old, new *metadata.Image) {
 		if old == nil || old.Revision != new.Revision {
@@ -131,10 +132,7 @@ func (s *Standbys) run() {
 		if tick = nil; len(working) > 0 {
 			tick = time.After(measureInterval)
 		}
-		select {
-		case <-time.After(lookPause):
-		case <-s.ctx.Done():
-		}
+		sleep(s.ctx, lookPause)
 	}
 }
 
@@ -158,9 +156,10 @@ func (s *Standbys) wanted(im *metadata.Image) map[model.TopicID][]led {
 func (s *Standbys) start(t *metadata.Topic, mine []led) *following {
 	ctx, cancel := context.WithCancel(s.ctx)
 	f := &following{source: *t.Follows, led: mine, cancel: cancel, ended: make(chan struct{})}
+	follower := s.newFollower(t, mine)
 	go func() {
 		defer close(f.ended)
-		s.follow(ctx, t, mine)
+		follower.run(ctx)
 	}()
 	return f
 }

@@ -1,16 +1,41 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 )
+
+// report is what the leader of a partition tells other nodes. Builds that read Level2 at most know the fields up to
+// Problem, so the zero value of each later one means that all is well.
+type report struct {
+	Partition int32 `json:"partition"`
+	// End is the high watermark here, and Known that of the source at Seen. Nil is unknown.
+	End     *model.Offset `json:"end,omitempty"`
+	Known   *model.Offset `json:"known,omitempty"`
+	Seen    time.Time     `json:"seen,omitzero"`
+	Behind  time.Duration `json:"behind"`
+	Missed  int64         `json:"missed,omitempty"`
+	Problem string        `json:"problem,omitempty"`
+
+	Start *model.Offset `json:"start,omitempty"`
+	// Now is the leader's clock, by which Seen is to be read.
+	Now      time.Time     `json:"now,omitzero"`
+	SourceID model.TopicID `json:"source_id,omitzero"`
+	// IsUnchecked: the last records here have not been compared with the source since the last failure. IsStopped: they
+	// have, and differ.
+	IsUnchecked bool `json:"is_unchecked,omitempty"`
+	IsStopped   bool `json:"is_stopped,omitempty"`
+	// GroupsProblem is set at the first partition only.
+	GroupsProblem string `json:"groups_problem,omitempty"`
+}
 
 // states has how far the partitions led here are.
 type states struct {
@@ -20,10 +45,12 @@ type states struct {
 
 // state is one of them, since this node leads it.
 type state struct {
-	adminapi.StandbyPartition
+	report
 	since time.Time // when this node began to follow
-	// complete is when the standby last had everything that was due.
+	// complete is the last moment of which the standby has everything that was due.
 	complete time.Time
+	// growth is why the topic lacks partitions of its source; nil: it has all.
+	growth error
 }
 
 // note changes the state of a partition.
@@ -32,7 +59,7 @@ func (s *states) note(id model.Partition, change func(*state)) {
 	defer s.mu.Unlock()
 	one := s.all[id]
 	if one == nil {
-		one = &state{since: time.Now(), StandbyPartition: adminapi.StandbyPartition{Partition: id.Index}}
+		one = &state{since: time.Now(), report: report{Partition: id.Index}}
 		s.all[id] = one
 	}
 	change(one)
@@ -49,7 +76,7 @@ func (s *states) keep(isLed func(model.Partition) bool) {
 	}
 }
 
-func (s *states) of(topic model.TopicID, now time.Time) (out []adminapi.StandbyPartition) {
+func (s *states) of(topic model.TopicID, now time.Time) (out []report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, one := range s.all {
@@ -61,17 +88,19 @@ func (s *states) of(topic model.TopicID, now time.Time) (out []adminapi.StandbyP
 }
 
 // at is the state as it is told.
-func (s *state) at(now time.Time) adminapi.StandbyPartition {
-	out := s.StandbyPartition
-	from := s.complete
-	if from.IsZero() {
-		from = s.since
+func (s *state) at(now time.Time) report {
+	out := s.report
+	out.Now, out.Behind = now, now.Sub(cmp.Or(s.complete, s.since))
+	if s.growth != nil {
+		out.Problem = cmp.Or(out.Problem, s.growth.Error())
 	}
-	out.Behind = now.Sub(from)
 	return out
 }
 
-// measure gives the largest lags of each topic to the metrics.
+// freshFor is how long the high watermark of the last fetch stands for that of the source in the metrics.
+const freshFor = 5 * time.Second
+
+// measure gives the lags of each topic to the metrics.
 func (s *states) measure(im *metadata.Image, m *telemetry.Metrics, now time.Time) {
 	lags := map[string]telemetry.StandbyLag{}
 	s.mu.Lock()
@@ -91,25 +120,52 @@ func (s *states) measure(im *metadata.Image, m *telemetry.Metrics, now time.Time
 	m.SetStandbyLag(lags)
 }
 
-var stateHere = statemachine.Question[*Standbys, model.TopicID, []adminapi.StandbyPartition]{Name: "standby.state", Answer: (*Standbys).tell}
+var stateHere = statemachine.Question[*Standbys, model.TopicID, []report]{Name: "standby.state", Answer: (*Standbys).tell}
 
-func (s *Standbys) tell(_ context.Context, id model.TopicID) ([]adminapi.StandbyPartition, error) {
-	return s.states.of(id, time.Now()), nil
+// tell takes the offsets from the logs, which refuse when this node may not lead any more.
+func (s *Standbys) tell(ctx context.Context, id model.TopicID) ([]report, error) {
+	out := s.states.of(id, time.Now())
+	for i := range out {
+		r := &out[i]
+		own := s.ownOffsets(ctx, model.Partition{Topic: id, Index: r.Partition})
+		if r.Start, r.End = &own.start, &own.end; own.err != nil {
+			r.Start, r.End, r.Problem = nil, nil, own.err.Error()
+		}
+	}
+	return out, nil
 }
 
-// StandbyPartitions implements adminapi.Standbys. It asks the leader of each partition; what one does not tell stays unknown.
-func (s *Standbys) StandbyPartitions(ctx context.Context, t *metadata.Topic) []adminapi.StandbyPartition {
-	out := make([]adminapi.StandbyPartition, len(t.Partitions))
+// offsets are the log start and the high watermark of a partition.
+type offsets struct {
+	start, end model.Offset
+	err        error
+}
+
+func (s *Standbys) ownOffsets(ctx context.Context, id model.Partition) offsets {
+	answers := s.cfg.Log.ListOffsets(ctx, []kafka.OffsetQuery{
+		{ID: id, Timestamp: kafka.TimestampEarliest, LeaderEpoch: model.NoEpoch},
+		{ID: id, Timestamp: kafka.TimestampLatest, LeaderEpoch: model.NoEpoch},
+	})
+	return offsets{answers[0].Offset, answers[1].Offset, cmp.Or(answers[0].Err, answers[1].Err)}
+}
+
+// gatherTimeout bounds the wait for the leaders of a standby.
+const gatherTimeout = 2 * time.Second
+
+// gather asks the leader of each partition; what one does not tell stays unknown.
+func (s *Standbys) gather(ctx context.Context, t *metadata.Topic) []report {
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	out := make([]report, len(t.Partitions))
 	var leaders []model.NodeID
 	for i, p := range t.Partitions {
-		out[i] = adminapi.StandbyPartition{Partition: int32(i), Problem: "the partition's leader has not told how far it is"}
+		out[i] = report{Partition: int32(i), Problem: "the partition's leader has not told how far it is"}
 		if p.Leader == model.NoNode {
 			out[i].Problem = "the partition has no leader"
 		} else if !model.HasNode(leaders, p.Leader) {
 			leaders = append(leaders, p.Leader)
 		}
 	}
-	var mu sync.Mutex // guards out
 	var asked sync.WaitGroup
 	for _, leader := range leaders {
 		asked.Go(func() {
@@ -117,9 +173,10 @@ func (s *Standbys) StandbyPartitions(ctx context.Context, t *metadata.Topic) []a
 			if err != nil {
 				return
 			}
-			mu.Lock()
-			defer mu.Unlock()
 			for _, one := range told {
+				if !one.Seen.IsZero() && !one.Now.IsZero() {
+					one.Seen = time.Now().Add(one.Seen.Sub(one.Now))
+				}
 				if i := one.Partition; i >= 0 && int(i) < len(out) && t.Partitions[i].Leader == leader {
 					out[i] = one
 				}
@@ -128,4 +185,13 @@ func (s *Standbys) StandbyPartitions(ctx context.Context, t *metadata.Topic) []a
 	}
 	asked.Wait()
 	return out
+}
+
+// knownID is the id of the source: from the metadata, or else as a leader has seen it. Zero is unknown.
+func knownID(t *metadata.Topic, reports []report) model.TopicID {
+	id := t.Follows.ID
+	for _, r := range reports {
+		id = cmp.Or(id, r.SourceID)
+	}
+	return id
 }

@@ -1,0 +1,84 @@
+package standby
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+)
+
+// carriedSettings decide which records a topic keeps and takes. But for the first, a greater number keeps more.
+var carriedSettings = []string{
+	metadata.KeyCleanup, metadata.KeyRetentionMs, metadata.KeyRetentionBytes, metadata.KeyDeleteRetention,
+	metadata.KeyMinCompactionLag, metadata.KeyMaxMessage,
+}
+
+// bound reads a setting in which -1 means no limit. False: it is no number.
+func bound(value string) (int64, bool) {
+	n, err := strconv.ParseInt(value, 10, 64)
+	if n < 0 {
+		n = math.MaxInt64
+	}
+	return n, err == nil
+}
+
+// settingsToTake are those of the source without which the standby would delete what the source keeps. What was given
+// for the standby stays.
+func settingsToTake(t *metadata.Topic, theirs map[string]string) map[string]string {
+	out := map[string]string{}
+	for _, name := range carriedSettings {
+		own, isGiven := t.Setting(name)
+		value, isKnown := theirs[name]
+		a, _ := bound(own)
+		b, isNumber := bound(value)
+		isMore := isNumber && b > a || name == metadata.KeyCleanup && strings.Contains(value, metadata.CleanupCompact)
+		if isKnown && !isGiven && isMore && metadata.CheckConfig(map[string]string{name: value}) == nil {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// takeSettings gives a new standby the settings of a source in another cluster. With the defaults it would delete the
+// records of a compacted or long-lived topic after a week.
+func (f *follower) takeSettings(ctx context.Context, from source, t *metadata.Topic) error {
+	theirs, err := from.settings(ctx)
+	if isDenied(err) {
+		f.cfg.Logger.Warn("settings of the source not taken over", "topic", t.Name.String(), "reason", err)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the settings of the source: %w", err)
+	}
+	taken := settingsToTake(t, theirs)
+	if len(taken) == 0 {
+		return nil
+	}
+	if _, err := f.propose(ctx, &metadata.AlterTopic{ID: t.ID, Set: taken}); err != nil {
+		return fmt.Errorf("take over the settings of the source: %w", err)
+	}
+	f.cfg.Logger.Info("standby took over settings of its source", "topic", t.Name.String(), "settings", fmt.Sprint(taken))
+	return nil
+}
+
+// keptSince is the timestamp, for ListOffsets, of the oldest record that the source's settings keep. Older ones only
+// wait for their segment to go. False: both topics are cut to a size, the standby to no smaller one.
+func keptSince(t *metadata.Topic, theirs map[string]string, now time.Time) (int64, bool) {
+	if !strings.Contains(theirs[metadata.KeyCleanup], metadata.CleanupDelete) {
+		return kafka.TimestampEarliest, true
+	}
+	own, _ := t.Setting(metadata.KeyRetentionBytes)
+	ownBytes, _ := bound(own)
+	if bytes, isKnown := bound(theirs[metadata.KeyRetentionBytes]); isKnown && bytes <= ownBytes && ownBytes < math.MaxInt64 {
+		return 0, false
+	}
+	if ms, isKnown := bound(theirs[metadata.KeyRetentionMs]); isKnown && ms < now.UnixMilli() {
+		return now.UnixMilli() - ms, true
+	}
+	return kafka.TimestampEarliest, true
+}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -19,10 +18,7 @@ import (
 // methodClean is the peer call for it.
 const methodClean = "data.clean"
 
-const (
-	cleanCallMax     = 1000 // partitions in one call
-	cleanCallTimeout = 5 * time.Second
-)
+const cleanCallMax = 1000 // partitions in one call
 
 // cleanQuestion is about one partition that the asking node leads.
 type cleanQuestion struct {
@@ -31,6 +27,8 @@ type cleanQuestion struct {
 	PartitionEpoch model.PartitionEpoch `json:"partition_epoch"`
 	// Everywhere is up to where the logs of all replicas are clean, as far as the leader knows.
 	Everywhere model.Offset `json:"everywhere"`
+	// Furthest is up to where the log of some replica is clean.
+	Furthest model.Offset `json:"furthest,omitempty"`
 }
 
 // cleanAnswer has for each question how far the log is clean; -1 when that is not known.
@@ -58,6 +56,7 @@ func (p *Plane) answerClean(_ context.Context, from peer.Identity, request json.
 			l.assigned.Leader == from.Node && l.assigned.PartitionEpoch == q.PartitionEpoch
 		if known {
 			l.log.NoteCleanEverywhere(q.Everywhere)
+			l.cleanFurthest.Store(int64(q.Furthest))
 			answer.Clean[i] = l.log.CleanTo()
 		}
 		l.mu.Unlock()
@@ -71,6 +70,7 @@ type comparison struct {
 	cleanQuestion
 	replicas []model.NodeID
 	clean    model.Offset // the least so far; notClean when a replica did not tell
+	furthest model.Offset // the greatest so far
 }
 
 // compareClean asks the followers of the compacted partitions that are led here.
@@ -86,6 +86,7 @@ func (p *Plane) compareClean() {
 		if !l.dropped && l.offline == nil && l.assigned != nil && l.replica.Role() == replica.RoleLeader {
 			c := &comparison{local: l, replicas: l.assigned.Replicas, clean: l.log.CleanTo()}
 			c.Partition, c.PartitionEpoch, c.Everywhere = l.id, l.assigned.PartitionEpoch, l.log.CleanEverywhere()
+			c.furthest, c.Furthest = c.clean, max(c.clean, model.Offset(l.cleanFurthest.Load()))
 			all = append(all, c)
 			for _, id := range c.replicas {
 				if id != self {
@@ -110,6 +111,7 @@ func (p *Plane) compareClean() {
 		// With another partition epoch there may be replicas that were not asked.
 		if !l.dropped && l.offline == nil && l.assigned != nil && l.assigned.PartitionEpoch == c.PartitionEpoch {
 			l.log.NoteCleanEverywhere(c.clean)
+			l.cleanFurthest.Store(int64(c.furthest))
 		}
 		l.mu.Unlock()
 	}
@@ -123,16 +125,13 @@ func (p *Plane) askClean(id model.NodeID, list []*comparison) {
 		for i, c := range list {
 			questions[i] = c.cleanQuestion
 		}
-		ctx, cancel := context.WithTimeout(p.ctx, cleanCallTimeout)
-		defer cancel()
-		to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
-		_ = p.peers.Call(ctx, to, methodClean, questions, &answer) // without an answer tombstones stay a while longer
+		_ = p.call(p.ctx, id, methodClean, questions, &answer) // without an answer tombstones stay a while longer
 	}
 	for i, c := range list {
 		told := notClean
 		if len(answer.Clean) == len(list) {
 			told = answer.Clean[i]
 		}
-		c.clean = min(c.clean, told)
+		c.clean, c.furthest = min(c.clean, told), max(c.furthest, told)
 	}
 }

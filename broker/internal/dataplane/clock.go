@@ -7,31 +7,26 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/recordage"
 )
 
 // clock is the node's own time, by which records age and producers are forgotten. The wall
 // clock may be set anew while the node runs or is down, and retention must not delete what
 // was written an hour ago because somebody mistook the year. So this time goes on by the
-// monotonic clock, and by at most downtimeMax over a stop. It may differ from the wall
+// monotonic clock, and by at most recordage.DowntimeMax over a stop. It may differ from the wall
 // clock for ever: only differences count.
 type clock struct {
 	began time.Time // by the wall clock, with its monotonic reading
 	node  time.Time // what the node's time was then
 }
 
-const (
-	// downtimeMax is how much of the time that a node was down ages its records. A longer
-	// stop and a clock that jumped look alike, and to keep records for too long is the
-	// smaller harm.
-	downtimeMax = time.Hour
-	// clockInterval is the time between two notes of the node's time on the disk.
-	clockInterval = time.Minute
-)
+// clockInterval is the time between two notes of the node's time on the disk.
+const clockInterval = time.Minute
 
 // resume continues the node's time after a stop: it was node when the wall clock showed
 // wall, and now the wall clock shows now.
 func resume(node, wall, now time.Time) clock {
-	down := min(max(now.Sub(wall), 0), downtimeMax)
+	down := recordage.Downtime(wall, now)
 	return clock{began: now, node: now.Add(node.Add(down).Sub(now))}
 }
 

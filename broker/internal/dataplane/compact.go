@@ -46,19 +46,21 @@ func (p *Plane) dirty() []*local {
 	now := p.clock.now()
 	for _, l := range p.snapshot() {
 		s := l.settings.Load()
-		if s.compaction == nil {
+		if s.compaction == nil || s.isRestoring {
 			continue
 		}
 		log, upTo := l.committed()
 		if log == nil {
 			continue
 		}
-		dirt := log.Dirt(upTo, milliseconds(s.compaction.LagMin))
+		dirt := log.Dirt(upTo, milliseconds(s.compaction.LagMin), milliseconds(s.compaction.DeleteRetention))
 		if dirt.Unsynced {
 			_ = log.Sync() // they count at the next round; a failed sync is noticed with the other faults
 		}
 		late := dirt.Dirty > 0 && now.Sub(dirt.Since) >= milliseconds(s.compaction.LagMax)
-		if ratio := dirt.Ratio(); late || dirt.Dirty > 0 && ratio >= s.compaction.DirtyRatio {
+		// Tombstones wait for every replica. In an idle topic, one that is behind the others never reaches the ratio.
+		behind := now.Sub(dirt.Appended) >= p.cfg.CompactionInterval && log.CleanTo() < model.Offset(l.cleanFurthest.Load())
+		if ratio := dirt.Ratio(); late || dirt.Expired || dirt.Dirty > 0 && (behind || ratio >= s.compaction.DirtyRatio) {
 			found = append(found, due{l, ratio})
 		}
 	}

@@ -5,7 +5,8 @@
 // Decisions are in replica and replication; this package carries them out, in
 // few goroutines: one that carries images out, one fetcher per leader node, one
 // session per follower node (the peer endpoint's), one that proposes ISR changes,
-// one for the clock, one for what can wait for the disk, and one that compacts. A produce runs on its
+// one for the clock, one for what can wait for the disk, one for retention, one that asks leaders for the ages of
+// records, and one that compacts. A produce runs on its
 // connection's goroutine up to the append, and is answered from whichever goroutine
 // moved the high watermark.
 //
@@ -49,7 +50,9 @@
 //	copies.go         copies that cannot lead: what the controller is told of them
 //	delete.go         DeleteRecords
 //	growth.go         how fast the disk fills
-//	housekeeping.go   what time brings: timeouts, syncs that are due, disk space, retention
+//	housekeeping.go   what time brings: timeouts, syncs that are due, disk space
+//	retention.go      what the age of records brings: closing segments, deleting them
+//	ages.go           followers learn how old the records are that they have
 //	compact.go        compaction of this node's copies, each log by itself
 //	clean.go          how leaders learn that tombstones may go
 //	see_off.go        clients of what was handed over are told where to go

@@ -275,7 +275,7 @@ func (f *fetcher) fetch(client *peer.FetchClient) error {
 			f.wire.Changed = append(f.wire.Changed, position)
 		}
 	}
-	f.wire.MaxBytes, f.wire.MaxWait = fetchBytesMax, f.plane.cfg.FetchWait
+	f.wire.MaxBytes, f.wire.MaxWait, f.wire.Origins = fetchBytesMax, f.plane.cfg.FetchWait, true
 	f.news.Partitions = f.news.Partitions[:0]
 	err := client.Fetch(f.ctx, &f.wire, &f.news)
 
@@ -391,7 +391,7 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 		LeaderEpoch: news.LeaderEpoch, From: m.asked.Offset, FromEpoch: m.asked.LastFetchedEpoch,
 		HighWatermark: news.HighWatermark, LogStart: news.LogStart,
 		Diverging: news.Diverging, DivergingEpoch: news.DivergingEpoch, DivergingEnd: news.DivergingEnd,
-		Batches: batches, Producers: producers,
+		Batches: batches, Producers: producers, Origin: news.Origin,
 	}, time.Now())
 	end, log := l.replica.LogEnd(), l.log
 	l.dirty = l.dirty || len(batches) > 0

@@ -32,12 +32,12 @@ func (p *Plane) clockLoop() {
 	}
 }
 
-// housekeepingLoop does what can wait for the disk: free space, checkpoints, retention,
+// housekeepingLoop does what can wait for the disk: free space, checkpoints,
 // marks, and the end of grace periods.
 func (p *Plane) housekeepingLoop() {
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
-	var gauges, retention, noted time.Time
+	var gauges, noted time.Time
 	marks := time.Now() // what was read at the start still holds
 	for {
 		var now time.Time
@@ -64,11 +64,6 @@ func (p *Plane) housekeepingLoop() {
 		if now.Sub(noted) >= clockInterval {
 			noted = now
 			_ = p.writeClock() // the next one will do
-		}
-		if now.Sub(retention) >= p.cfg.RetentionInterval {
-			retention = now
-			p.retain(p.clock.now())
-			p.expireProducers()
 		}
 	}
 }
@@ -193,75 +188,6 @@ func (p *Plane) noticeFaults() {
 	}
 }
 
-// expireProducers forgets idle producers of logs that nothing is appended to.
-func (p *Plane) expireProducers() {
-	for _, l := range p.snapshot() {
-		l.mu.Lock()
-		if !l.dropped && l.log != nil && l.changing == nil {
-			l.log.ExpireProducers()
-		}
-		l.mu.Unlock()
-	}
-}
-
-// segmentsPerRound bounds the files that closeSegments begins at a time. Many topics that were
-// created together are due together.
-const segmentsPerRound = 100
-
-// closeSegments begins a new segment where the active one is old enough, also in logs that nobody
-// writes to: retention and compaction only look at closed ones.
-func (p *Plane) closeSegments() {
-	begun := 0
-	for _, l := range p.snapshot() {
-		if begun == segmentsPerRound {
-			return
-		}
-		l.mu.Lock()
-		var err error
-		if !l.dropped && l.offline == nil && l.log != nil && l.changing == nil {
-			var rolled bool
-			rolled, err = l.log.Roll(l.settings.Load().segmentAge)
-			if rolled {
-				begun++
-			}
-		}
-		l.mu.Unlock()
-		_ = l.appendError(err)
-	}
-}
-
-// retain deletes whole segments that are too old or too many, on partitions led
-// here; followers take the log start over. The last segment always stays. Now is the
-// node's time.
-func (p *Plane) retain(now time.Time) {
-	for _, l := range p.snapshot() {
-		if s := l.settings.Load(); !l.leads.Load() || s.retention < 0 && s.retentionBytes < 0 {
-			continue
-		}
-		l.own()
-		if l.dropped || l.offline != nil || l.replica.Role() != replica.RoleLeader {
-			l.mu.Unlock()
-			continue
-		}
-		before := l.log.Bytes()
-		err := error(nil)
-		if to := l.retainTo(now); to > l.log.LogStart() {
-			err = l.replica.DeleteTo(to)
-		}
-		deleted := before - l.log.Bytes()
-		if deleted > 0 {
-			for _, f := range l.follows {
-				f.session.mark(f, false)
-			}
-		}
-		l.mu.Unlock()
-		if err != nil {
-			_ = l.appendError(err)
-		}
-		p.metrics.RetentionBytes.Add(float64(max(deleted, 0)))
-	}
-}
-
 // DeleteBefore moves the log start of a partition that this node leads in an epoch up
 // to an offset, at most to the high watermark. Followers take it over.
 func (p *Plane) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error {
@@ -279,26 +205,4 @@ func (p *Plane) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to mod
 	}
 	l.mu.Unlock()
 	return l.appendError(err)
-}
-
-// retainTo is where the log start may go: past the segments that retention
-// drops. Under mu.
-func (l *local) retainTo(now time.Time) model.Offset {
-	segments, keep := l.log.Segments(), l.settings.Load()
-	total := int64(0)
-	for _, s := range segments {
-		total += s.Bytes
-	}
-	to := l.log.LogStart()
-	for i, s := range segments {
-		last := i == len(segments)-1
-		old := keep.retention >= 0 && now.Sub(s.Appended) > keep.retention
-		large := keep.retentionBytes >= 0 && total-s.Bytes >= keep.retentionBytes
-		if last || !old && !large {
-			break
-		}
-		to = s.Next
-		total -= s.Bytes
-	}
-	return to
 }

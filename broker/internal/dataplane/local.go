@@ -38,6 +38,9 @@ type local struct {
 	// marked: its directory says that records may be missing. To be taken back once the
 	// copy is whole.
 	marked atomic.Bool
+	// cleanFurthest is the greatest offset up to which any replica is compacted, as far as this node knows.
+	cleanFurthest atomic.Int64
+	agesAsked     agesAsked
 
 	mu       sync.Mutex    // guards everything below
 	changing chan struct{} // closed when the change of the log that is under way ends; nil: none is
@@ -132,6 +135,8 @@ type settings struct {
 	retentionBytes int64                // negative: no bound
 	maxBatchBytes  int
 	minISR         int
+	// isRestoring keeps retention and compaction away until a restore has compared the topic with its backup.
+	isRestoring bool
 }
 
 func settingsOf(t *metadata.Topic) *settings {
@@ -140,6 +145,7 @@ func settingsOf(t *metadata.Topic) *settings {
 		segmentBytes: t.SegmentBytes(), segmentAge: milliseconds(t.SegmentMs()), indexInterval: t.IndexInterval(),
 		retentionBytes: t.RetentionBytes(), retention: -1,
 		maxBatchBytes: t.MaxMessageBytes(), minISR: t.MinISR(), compaction: t.Compaction(),
+		isRestoring: t.Restoring(),
 	}
 	if ms := t.RetentionMs(); ms >= 0 {
 		s.retention = milliseconds(ms)

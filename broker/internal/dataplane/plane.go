@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path"
 	"runtime"
@@ -199,6 +200,9 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.spareLoop)
 	peers.Handle(methodClean, peer.MembersOnly, p.answerClean)
 	p.start(p.compactLoop)
+	p.start(p.retentionLoop)
+	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
+	p.start(p.agesLoop)
 	control.OnImage(func(_, _ *metadata.Image) { kick(p.imageKick) })
 }
 
@@ -209,6 +213,21 @@ func (p *Plane) start(f func()) {
 		defer p.workers.Done()
 		f()
 	}()
+}
+
+// callTimeout bounds a question to another node.
+const callTimeout = 5 * time.Second
+
+// call asks another node, at the address that the newest image has for it.
+func (p *Plane) call(ctx context.Context, id model.NodeID, method string, request, response any) error {
+	n := p.control.Image().Nodes[id]
+	if n == nil {
+		return fmt.Errorf("node %s is not in the metadata", id)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
+	return p.peers.Call(ctx, to, method, request, response)
 }
 
 // Ready reports whether the first image has been carried out: every replica of

@@ -300,6 +300,11 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []kafka.OffsetQuery) []
 			continue
 		}
 		answers[i] = p.listOffset(ctx, q)
+		if l := p.local(q.ID); q.Ages && answers[i].Err == nil && l != nil {
+			if log, _ := l.committed(); log != nil {
+				answers[i].Ages = log.Ages()
+			}
+		}
 	}
 	return answers
 }

@@ -24,6 +24,8 @@ type session struct {
 	work  []*follow                   // reused by it
 	calm  []*follow                   // news that can wait: a moved high watermark
 	lent  []buffer                    // what the batches of the present answer are in
+	// origins reports that the follower reads the ages of batches; only the session's goroutine.
+	origins bool
 
 	began time.Time
 	asked atomic.Int64 // when the latest request came, in nanoseconds since began
@@ -90,6 +92,7 @@ func (s *session) take() []*follow {
 // Fetch implements peer.FetchSession.
 func (s *session) Fetch(ctx context.Context, request *peer.FetchRequest, response *peer.FetchResponse) error {
 	s.asked.Store(int64(time.Since(s.began)))
+	s.origins = request.Origins
 	for _, id := range request.Removed {
 		s.unfollow(id)
 	}
@@ -240,6 +243,10 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		data.Batches = data.Producers
 	case want > 0 && f.position.Offset < end:
 		data.Batches, err = s.read(f, log, want, end)
+		data.Origin = log.OriginAt(f.position.Offset)
+	}
+	if !s.origins {
+		data.Origin = segment.Origin{}
 	}
 	if err != nil {
 		response.Partitions = append(response.Partitions, peer.FetchResult{Partition: l.id, Reason: reasonOf(l.readError(err))})
@@ -280,6 +287,7 @@ func (f *follow) note(data replica.FetchData, response *peer.FetchResponse) {
 		response.Partitions = append(response.Partitions, peer.FetchResult{
 			Partition: f.local.id, LeaderEpoch: data.LeaderEpoch, HighWatermark: data.HighWatermark, LogStart: data.LogStart,
 			Diverging: data.Diverging, DivergingEpoch: data.DivergingEpoch, DivergingEnd: data.DivergingEnd, Batches: data.Batches,
+			Origin: data.Origin,
 		})
 		f.sentHigh, f.sentStart, f.calm = data.HighWatermark, data.LogStart, false
 	case data.HighWatermark != f.sentHigh && f.hasReaders():

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
 // A fetch session is one connection from a follower node to a leader node. The
@@ -33,6 +34,8 @@ type FetchRequest struct {
 	MaxWait  time.Duration // how long the leader may hold the request when there is no news; whole milliseconds
 	Changed  []FetchPosition
 	Removed  []model.Partition
+	// Origins asks for FetchResult.Origin. Releases that do not know of it neither ask nor answer.
+	Origins bool
 }
 
 // FetchPosition is where a follower stands in one partition. Offset is durable
@@ -68,6 +71,8 @@ type FetchResult struct {
 	// there are none, and in their place is what the deleted ones say of idempotent producers.
 	// Releases that do not know of it send nothing there, and ignore it.
 	Batches []byte
+	// Origin is how old the batches are. It must be zero unless the request asked for it.
+	Origin segment.Origin
 }
 
 // FetchHandler is the leader's side, which the data plane implements.

@@ -217,7 +217,7 @@ func readTurns(ctx context.Context, c net.Conn, memory *budget.Account, turn *fe
 			sendEnding(c, h.sequence, err)
 			return
 		}
-		turn.sequence = h.sequence
+		turn.sequence, turn.request.Origins = h.sequence, h.status == fetchAsksOrigins
 		select {
 		case requests <- turn:
 			answered = false

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
 // The bytes of a fetch session, all big endian. Each message is
@@ -20,10 +22,13 @@ import (
 //	                          last fetched epoch u32 · offset u64 · log start u64 ·
 //	                          max bytes u32)
 //	               removed × (topic 16 · index u32)
+//	               status 2: the follower reads origins
 //	response meta: partitions u32
 //	               × (topic 16 · index u32 · leader epoch u32 · high watermark u64 ·
 //	                  log start u64 · diverging epoch u32 · diverging end u64 ·
-//	                  flags u8 · reason length u8 · batches length u32 · reason)
+//	                  flags u8 · reason length u8 · batches length u32 · reason ·
+//	                  with flag 2 an origin: age u64 · first age u64 · clean age u64, in ms)
+//	               flag 1: the logs diverge; flag 4: the batches begin a segment
 //	               status 1: the meta is a refusal in JSON, and the session ends
 //
 // The batches carry their own checksums.
@@ -35,7 +40,11 @@ const (
 	resultSize        = 20 + 4 + 8 + 8 + 4 + 8 + 1 + 1 + 4
 	fetchStatusOK     = 0
 	fetchStatusEnd    = 1
+	fetchAsksOrigins  = 2
+	originSize        = 8 + 8 + 8
 	flagDiverging     = 1
+	flagOrigin        = 2
+	flagBeginsSegment = 4
 	fetchWaitMax      = 5 * time.Minute
 	fetchReadGrace    = 10 * time.Second // on top of MaxWait, for the answer to arrive
 	fetchWriteTimeout = 30 * time.Second
@@ -81,7 +90,11 @@ func appendRequest(b []byte, sequence uint32, r *FetchRequest) ([]byte, error) {
 		return nil, fmt.Errorf("fetch with max bytes %d and max wait %v is out of bounds", r.MaxBytes, r.MaxWait)
 	}
 	meta := 16 + len(r.Changed)*positionSize + len(r.Removed)*removedSize
-	b = fetchHead{meta: uint32(meta), sequence: sequence}.append(b)
+	head := fetchHead{meta: uint32(meta), sequence: sequence}
+	if r.Origins {
+		head.status = fetchAsksOrigins
+	}
+	b = head.append(b)
 	b = binary.BigEndian.AppendUint32(b, uint32(r.MaxBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(r.MaxWait.Milliseconds()))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Changed)))
@@ -145,6 +158,9 @@ func appendResponse(b []byte, sequence uint32, r *FetchResponse) ([]byte, error)
 			return nil, fmt.Errorf("fetch response: reason of %d bytes", len(p.Reason))
 		}
 		meta += resultSize + len(p.Reason)
+		if p.Origin != (segment.Origin{}) {
+			meta += originSize
+		}
 		body += len(p.Batches)
 	}
 	if body > FetchBytesMax || meta > fetchMetaMax {
@@ -158,6 +174,12 @@ func appendResponse(b []byte, sequence uint32, r *FetchResponse) ([]byte, error)
 		if p.Diverging {
 			flags |= flagDiverging
 		}
+		if p.Origin != (segment.Origin{}) {
+			flags |= flagOrigin
+		}
+		if p.Origin.BeginsSegment {
+			flags |= flagBeginsSegment
+		}
 		b = appendPartition(b, p.Partition)
 		b = binary.BigEndian.AppendUint32(b, uint32(p.LeaderEpoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(p.HighWatermark))
@@ -167,6 +189,11 @@ func appendResponse(b []byte, sequence uint32, r *FetchResponse) ([]byte, error)
 		b = append(b, flags, byte(len(p.Reason)))
 		b = binary.BigEndian.AppendUint32(b, uint32(len(p.Batches)))
 		b = append(b, p.Reason...)
+		if flags&flagOrigin != 0 {
+			for _, age := range [...]time.Duration{p.Origin.Age, p.Origin.FirstAge, p.Origin.CleanAge} {
+				b = binary.BigEndian.AppendUint64(b, uint64(max(age, 0).Milliseconds()))
+			}
+		}
 	}
 	return b, nil
 }
@@ -187,7 +214,11 @@ func parseResponse(meta, body []byte, r *FetchResponse) error {
 			return fmt.Errorf("%w: response ends inside an entry", errFetchFrame)
 		}
 		reason, batches := int(b[53]), int(binary.BigEndian.Uint32(b[54:]))
-		if len(b) < resultSize+reason || len(body) < batches {
+		size := resultSize + reason
+		if b[52]&flagOrigin != 0 {
+			size += originSize
+		}
+		if len(b) < size || len(body) < batches {
 			return fmt.Errorf("%w: response ends inside an entry", errFetchFrame)
 		}
 		r.Partitions = append(r.Partitions, FetchResult{
@@ -200,13 +231,25 @@ func parseResponse(meta, body []byte, r *FetchResponse) error {
 			Diverging:      b[52]&flagDiverging != 0,
 			Reason:         refusal.Reason(b[resultSize : resultSize+reason]),
 			Batches:        body[:batches:batches],
+			Origin:         originAt(b[resultSize+reason:size], b[52]),
 		})
-		b, body = b[resultSize+reason:], body[batches:]
+		b, body = b[size:], body[batches:]
 	}
 	if len(b) != 0 || len(body) != 0 {
 		return fmt.Errorf("%w: %d and %d bytes left over", errFetchFrame, len(b), len(body))
 	}
 	return nil
+}
+
+// originAt reads an origin, which may be absent.
+func originAt(b []byte, flags byte) segment.Origin {
+	if len(b) == 0 {
+		return segment.Origin{}
+	}
+	age := func(at int) time.Duration {
+		return time.Duration(min(binary.BigEndian.Uint64(b[at:]), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond
+	}
+	return segment.Origin{Age: age(0), BeginsSegment: flags&flagBeginsSegment != 0, FirstAge: age(8), CleanAge: age(16)}
 }
 
 func appendPartition(b []byte, p model.Partition) []byte {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/replication"
 )
@@ -39,12 +38,12 @@ func (r *Replica) FollowerAppend(d FetchData, _ time.Time) (needSync bool, err e
 	}
 	switch {
 	case d.LogStart > d.From:
-		return false, r.restart(d.LogStart, d.Producers)
+		return false, r.restart(d)
 	case d.Diverging:
 		return r.NeedsSync(), r.truncate(d)
 	}
 	if len(d.Batches) > 0 {
-		if err := r.append(d.Batches); err != nil {
+		if err := r.append(d); err != nil {
 			return false, fmt.Errorf("append to %s at %d: %w", r.id, d.From, err)
 		}
 	}
@@ -59,8 +58,8 @@ func (r *Replica) FollowerAppend(d FetchData, _ time.Time) (needSync bool, err e
 
 // append writes to the page cache. Only an empty log may have to move its start first,
 // which waits for the disk.
-func (r *Replica) append(batches []byte) error {
-	write := func() error { _, err := r.log.AppendFollower(batches); return err }
+func (r *Replica) append(d FetchData) error {
+	write := func() error { _, err := r.log.AppendCopy(d.Batches, d.Origin); return err }
 	if r.log.LogStart() == r.log.LogEnd() {
 		return r.cfg.Change(write)
 	}
@@ -77,7 +76,7 @@ func (r *Replica) truncate(d FetchData) error {
 			"keep the data directories of all replicas and compare them with `ister admin verify`")
 	}
 	if restart {
-		return r.restart(d.LogStart, d.Producers)
+		return r.restart(d)
 	}
 	if err := r.cfg.Change(func() error { return r.log.TruncateTo(to) }); err != nil {
 		return fmt.Errorf("truncate %s to %d: %w", r.id, to, err)
@@ -89,8 +88,9 @@ func (r *Replica) truncate(d FetchData) error {
 // restart empties the log and goes on at the leader's log start: all that the log held is
 // below it or not the leader's. It never goes on below: this replica may be in the ISR, and
 // as the leader it would give committed offsets out again.
-func (r *Replica) restart(at model.Offset, producers []byte) error {
-	if err := r.cfg.Change(func() error { return r.log.ResetTo(at, producers) }); err != nil {
+func (r *Replica) restart(d FetchData) error {
+	at := d.LogStart
+	if err := r.cfg.Change(func() error { return r.log.ResetToCopy(at, d.Producers, d.Origin.Age) }); err != nil {
 		return fmt.Errorf("restart %s at %d: %w", r.id, at, err)
 	}
 	r.watermark = at

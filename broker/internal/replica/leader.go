@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/replication"
+	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
 // proposalPause is the least time between an ISR proposal that did not succeed
@@ -200,6 +201,8 @@ type FetchData struct {
 	DivergingEpoch model.LeaderEpoch
 	DivergingEnd   model.Offset
 	Batches        []byte
+	// Origin is how old the batches are. With Producers, its Age is how long those have been idle.
+	Origin segment.Origin
 	// HighWatermarkChanged: this fetch moved the leader's high watermark, so
 	// waiters and consumers may go on. Not for the wire.
 	HighWatermarkChanged bool
@@ -219,10 +222,11 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 	verdict, divergence := replication.Judge(r.log, f.Offset, f.LastFetchedEpoch)
 	switch verdict {
 	case replication.TooOld:
-		d.Producers = r.log.ProducersBefore(d.LogStart)
+		d.Producers, d.Origin.Age = r.log.ProducersBefore(d.LogStart), r.log.ProducersIdle(d.LogStart)
 	case replication.Diverges:
 		d.Diverging, d.DivergingEpoch, d.DivergingEnd = true, divergence.Epoch, divergence.End
-		d.Producers = r.log.ProducersBefore(d.LogStart) // the follower may have to start anew
+		// The follower may have to start anew.
+		d.Producers, d.Origin.Age = r.log.ProducersBefore(d.LogStart), r.log.ProducersIdle(d.LogStart)
 	case replication.Prefix:
 		d.HighWatermarkChanged = r.leader.Fetched(f.Node, f.NodeEpoch, f.Offset, now)
 		if f.Offset < r.log.LogEnd() && f.MaxBytes > 0 {
@@ -230,6 +234,7 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 			if d.Batches, err = r.log.Read(f.Offset, f.MaxBytes, r.log.LogEnd(), true); err != nil {
 				return d, fmt.Errorf("read %s for node %d: %w", r.id, f.Node, err)
 			}
+			d.Origin = r.log.OriginAt(f.Offset)
 		}
 	}
 	d.HighWatermark = r.leader.HighWatermark()

@@ -15,7 +15,7 @@ import (
 type cleanState struct {
 	To model.Offset
 	// Since says when the log was clean up to some offsets, ascending in both fields. Tombstones
-	// go by it.
+	// go by it. A point is dropped once no tombstone or marker waits for it.
 	Since []cleanSince
 }
 
@@ -33,10 +33,40 @@ func (c cleanState) advance(to model.Offset, now time.Time, retention time.Durat
 	for len(out.Since) > 1 && now.Sub(out.Since[1].At) >= retention {
 		out.Since = out.Since[1:] // the next one says more, and is old enough too
 	}
-	if n := len(out.Since); n == 0 || now.Sub(out.Since[n-1].At) >= retention/cleanPoints && out.Since[n-1].To < to {
+	if n := len(out.Since); n >= 2 && now.Sub(out.Since[n-2].At) < retention/cleanPoints {
+		out.Since = out.Since[:n-1] // Its tombstones wait a little longer, and the list stays short.
+	}
+	if n := len(out.Since); n == 0 || out.Since[n-1].To < to {
 		out.Since = append(out.Since, cleanSince{to, now})
 	}
 	return out
+}
+
+// inheritedMax bounds the points that a log keeps of its source.
+const inheritedMax = 4 * cleanPoints
+
+// noteInherited adds a point of the source. One that says little more than the last replaces it.
+func noteInherited(points []cleanSince, p cleanSince) []cleanSince {
+	n := len(points)
+	if n == 0 || n < inheritedMax && p.At.Sub(points[n-1].At) >= ageStep {
+		return append(points, p)
+	}
+	if p.At.Before(points[n-1].At) {
+		p.At = points[n-1].At
+	}
+	return append(points[:n-1], p)
+}
+
+// inherit takes over the points of the source up to an offset. The caller has found that no record below it supersedes
+// another one in this log: the log has been as clean as its source, so a copy does not prolong the life of tombstones.
+func (c cleanState) inherit(points []cleanSince, upTo model.Offset) cleanState {
+	c.Since = slices.Clone(c.Since)
+	for _, p := range points {
+		if p.To = min(p.To, upTo); p.To > c.To {
+			c.To, c.Since = p.To, noteInherited(c.Since, p)
+		}
+	}
+	return c
 }
 
 // before is the offset up to which the log has been clean for that long.
@@ -110,7 +140,8 @@ func (l *Log) soil(from model.Offset) error {
 	if l.clean.To > from {
 		l.clean = cleanState{}
 	}
-	l.everywhere = min(l.everywhere, from)
+	l.everywhere, l.swept = min(l.everywhere, from), min(l.swept, from)
+	l.inherited = slices.DeleteFunc(l.inherited, func(p cleanSince) bool { return p.To > from })
 	l.mu.Unlock()
 	if !removed {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -50,6 +51,10 @@ type Dirt struct {
 	Since        time.Time // the oldest dirty record was appended about then; zero without any
 	// Unsynced: closed segments do not count yet, since their records are durable in the journal only.
 	Unsynced bool
+	// Expired reports that the time of tombstones has come. They go also if nothing is dirty.
+	Expired bool
+	// Appended is when the newest record was appended.
+	Appended time.Time
 }
 
 // Ratio is the share of what could be compacted that is new since the last time.
@@ -61,11 +66,12 @@ func (d Dirt) Ratio() float64 {
 }
 
 // Dirt tells how much there is to compact. May run at any time.
-func (l *Log) Dirt(upTo model.Offset, lagMin time.Duration) Dirt {
+func (l *Log) Dirt(upTo model.Offset, lagMin, deleteRetention time.Duration) Dirt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var d Dirt
 	found := l.compactable(upTo, lagMin)
+	d.Expired, d.Appended = l.expiredTo(found, upTo, deleteRetention) > max(l.swept, l.start), l.active().appended
 	next := l.segments[len(found)]
 	d.Unsynced = next != l.active() && next.next <= upTo && (next.synced < next.size || !next.named)
 	for _, s := range found {
@@ -79,6 +85,16 @@ func (l *Log) Dirt(upTo model.Offset, lagMin time.Duration) Dirt {
 		d.Dirty += s.size - segmentHeader
 	}
 	return d
+}
+
+// expiredTo is the offset below which a compaction of these segments may remove tombstones; l.mu is held. The last
+// record before upTo stays, see isEnd.
+func (l *Log) expiredTo(segments []*segment, upTo model.Offset, deleteRetention time.Duration) model.Offset {
+	if len(segments) == 0 {
+		return 0
+	}
+	to := min(segments[len(segments)-1].next, min(upTo, l.end)-1)
+	return min(to, l.everywhere, l.clean.before(l.now(), deleteRetention), l.clean.To)
 }
 
 // CleanTo is how far the log is compacted. May run at any time.
@@ -132,7 +148,16 @@ type compaction struct {
 	covered    model.Offset // keys knows all records from clean.To to here
 	// Tombstones below this offset may go, and markers below the other one.
 	tombstones, markers model.Offset
-	report              Compacted
+	// expired is what tombstones was at the beginning, and isSweep that it has moved since the last compaction.
+	expired model.Offset
+	isSweep bool
+	// waiting is the least offset of a tombstone or marker that was kept, and that a later compaction can remove.
+	waiting model.Offset
+	// hasEmptied reports that a batch of a transaction has lost all its records, so that its marker may be next.
+	hasEmptied bool
+	// superseder is the least offset of a record for whose sake another one was removed.
+	superseder model.Offset
+	report     Compacted
 }
 
 // source is a closed segment as the compaction found it.
@@ -152,11 +177,11 @@ var errOvertaken = errors.New("segment: the log was changed while it was compact
 // runs beside everything else, and takes the log over only to exchange files. An error leaves a sound
 // log: what was compacted by then stays so. A *CorruptError means that the replica is damaged.
 func (l *Log) Compact(opts Compaction) (Compacted, error) {
-	c := &compaction{Compaction: opts, log: l}
+	c := &compaction{Compaction: opts, log: l, waiting: math.MaxInt64, superseder: math.MaxInt64}
 	if err := opts.Own(c.begin); err != nil {
 		return c.report, err
 	}
-	if len(c.segments) == 0 || c.segments[len(c.segments)-1].next <= c.clean.To {
+	if len(c.segments) == 0 || c.segments[len(c.segments)-1].next <= c.clean.To && !c.isSweep {
 		c.report.To = c.clean.To
 		return c.report, nil
 	}
@@ -211,12 +236,14 @@ func (c *compaction) begin() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	for _, s := range l.compactable(c.UpTo, c.LagMin) {
+	found := l.compactable(c.UpTo, c.LagMin)
+	for _, s := range found {
 		c.segments = append(c.segments, source{s, s.base, s.next, s.size, s.first, s.appended})
 	}
 	c.start, c.end, c.cuts, c.generation, c.clean = l.start, l.end, l.cuts, l.generation, l.clean
 	c.clean.To = max(c.clean.To, l.start)
-	c.tombstones = min(l.everywhere, c.clean.before(l.now(), c.DeleteRetention), c.clean.To)
+	c.expired = l.expiredTo(found, c.UpTo, c.DeleteRetention)
+	c.tombstones, c.isSweep = c.expired, c.expired > max(l.swept, l.start)
 	if c.clean.To <= l.everywhere {
 		// Whatever records are gone here are gone on every replica. Else one that copies from two of them could
 		// get a transaction from the first, and not its marker from the second.
@@ -233,20 +260,30 @@ func (c *compaction) learnAborted() (err error) {
 
 // finish notes how far the log is clean, as its owner.
 func (c *compaction) finish() error {
-	c.log.mu.Lock()
-	isCut := c.log.cuts != c.cuts || c.log.closed
-	c.log.mu.Unlock()
-	if isCut {
+	l := c.log
+	l.mu.Lock()
+	if l.cuts != c.cuts || l.closed {
+		l.mu.Unlock()
 		return errOvertaken
 	}
-	c.log.saveClean(c.clean.advance(c.covered, c.log.now(), c.DeleteRetention))
+	clean := c.clean.inherit(l.inherited, min(c.covered, c.superseder))
+	l.inherited = slices.DeleteFunc(l.inherited, func(p cleanSince) bool { return p.To <= c.covered })
+	l.swept = max(l.swept, c.expired)
+	l.mu.Unlock()
+	if c.covered > clean.To {
+		clean = clean.advance(c.covered, l.now(), c.DeleteRetention)
+	}
+	// Each point causes a compaction when its time comes, so only those stay that something waits for.
+	served := max(c.expired, min(c.waiting, c.segments[len(c.segments)-1].next))
+	clean.Since = slices.DeleteFunc(clean.Since, func(p cleanSince) bool { return p.To <= served })
+	l.saveClean(clean)
 	return nil
 }
 
 // learnKeys reads the dirty part of the log.
 func (c *compaction) learnKeys() error {
 	last := c.segments[len(c.segments)-1].next
-	c.keys = newKeyMap(int(min(last-c.clean.To, math.MaxInt32)), c.MapBytes)
+	c.keys = newKeyMap(int(min(max(last-c.clean.To, 0), math.MaxInt32)), c.MapBytes)
 	c.covered = c.clean.To
 	for _, s := range c.segments {
 		if s.next <= c.clean.To {
@@ -338,6 +375,9 @@ func (c *compaction) reduce(h record.Header, batch []byte) ([]byte, error) {
 		if !isNeeded && !isLast && h.LastOffset() < c.markers && h.IsTransactional() && !c.isEnd(h.LastOffset()) {
 			return nil, nil
 		}
+		if !isLast && (!isNeeded || c.hasEmptied) {
+			c.waiting = min(c.waiting, h.LastOffset())
+		}
 		return batch, nil
 	case h.Empty():
 		if !isLast {
@@ -359,6 +399,7 @@ func (c *compaction) reduce(h record.Header, batch []byte) ([]byte, error) {
 		return nil, err
 	}
 	if left, _, err := record.Parse(out); err != nil || left.Empty() && !isLast {
+		c.hasEmptied = c.hasEmptied || h.IsTransactional()
 		return nil, err
 	}
 	return out, nil
@@ -370,11 +411,23 @@ func (c *compaction) isEnd(off model.Offset) bool { return off == c.end-1 || off
 
 // stays reports whether a record is needed.
 func (c *compaction) stays(k record.Keyed) bool {
-	switch {
-	case k.Offset >= c.covered, c.isEnd(k.Offset):
+	if k.Offset >= c.covered {
 		return true
-	case k.Offset < c.start, k.Key == nil, c.keys.superseded(k.Key, k.Offset):
-		return false
 	}
-	return !k.Tombstone || k.Offset >= c.tombstones
+	if !c.isEnd(k.Offset) {
+		if k.Offset < c.start || k.Key == nil {
+			return false
+		}
+		if newest := c.keys.newest(k.Key); newest > k.Offset {
+			c.superseder = min(c.superseder, newest)
+			return false
+		}
+		if k.Tombstone && k.Offset < c.tombstones {
+			return false
+		}
+	}
+	if k.Tombstone {
+		c.waiting = min(c.waiting, k.Offset)
+	}
+	return true
 }

@@ -31,6 +31,7 @@
 //
 //	config.go        Config, Recovery, SegmentInfo, CorruptError
 //	log.go           Log: accessors, appending, rolling, epochs, closing
+//	age.go           how old records are, here and in copies; rolling by age
 //	read.go          Read, CRC, OffsetForTime
 //	digest.go        checksums to compare replicas with
 //	sync.go          Sync, marks, index files

@@ -59,8 +59,8 @@ func (m *keyMap) put(key []byte, at model.Offset) bool {
 	return true
 }
 
-// superseded reports whether a later record of the key is known.
-func (m *keyMap) superseded(key []byte, at model.Offset) bool {
+// newest returns the offset of the newest known record of a key, or -1.
+func (m *keyMap) newest(key []byte) model.Offset {
 	s, _ := m.find(key)
-	return s.next > at+1
+	return s.next - 1
 }

@@ -443,6 +443,22 @@ func (p *producers) seenUntil(now time.Time) {
 	}
 }
 
+// backdate lets lower move the time at which each producer was seen, given the offset that it wrote last.
+func (p *producers) backdate(lower func(t *time.Time, off model.Offset) bool) {
+	isChanged := false
+	for _, one := range p.byID {
+		if n := len(one.Batches); n > 0 && !one.isOpen() {
+			if seen := time.UnixMilli(one.LastSeen); lower(&seen, max(one.Batches[n-1].LastOffset, one.Marker)) {
+				one.LastSeen, isChanged = seen.UnixMilli(), true
+			}
+		}
+	}
+	if isChanged {
+		p.active, p.expired, p.open = idleList{}, idleList{}, idleList{}
+		p.link()
+	}
+}
+
 const (
 	minProducerBytes   = 20
 	producedBatchBytes = 24
@@ -548,11 +564,31 @@ func (l *Log) ExpireProducers() { l.producers.expire(l.now(), l.cfg.ProducerExpi
 // another copy; nil when that is nothing. For the log's owner, or beside a DeleteTo.
 func (l *Log) ProducersBefore(off model.Offset) []byte {
 	for _, one := range l.producers.byID {
-		if one.Expired || len(one.before(off)) > 0 || one.isOpenBefore(off) || one.Marker != record.NoOffset && one.Marker < off {
+		if one.isKnownBefore(off) {
 			return l.producers.encode(off)
 		}
 	}
 	return nil
+}
+
+// ProducersIdle is how long ago the last of the producers in ProducersBefore(off) was seen, at least. For the log's
+// owner, or beside a DeleteTo.
+func (l *Log) ProducersIdle(off model.Offset) time.Duration {
+	latest := int64(math.MinInt64)
+	for _, one := range l.producers.byID {
+		if one.isKnownBefore(off) {
+			latest = max(latest, one.LastSeen)
+		}
+	}
+	if latest == math.MinInt64 {
+		return 0
+	}
+	return time.Duration(max(l.now().UnixMilli()-latest, 0)) * time.Millisecond
+}
+
+// isKnownBefore reports whether a snapshot at an offset has the producer.
+func (p *producer) isKnownBefore(off model.Offset) bool {
+	return p.Expired || len(p.before(off)) > 0 || p.isOpenBefore(off) || p.Marker != record.NoOffset && p.Marker < off
 }
 
 // now is the local time. A wall clock that jumps does not move it.

@@ -62,7 +62,6 @@ func (l *Log) newestSnapshot(ascending []model.Offset, end model.Offset) (model.
 
 // replayProducers repeats the batches from an offset on.
 func (l *Log) replayProducers(from model.Offset) error {
-	now := l.now()
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > from })
 	for ; i < len(l.segments); i++ {
 		s := l.segments[i]
@@ -70,7 +69,7 @@ func (l *Log) replayProducers(from model.Offset) error {
 		if err != nil {
 			return err
 		}
-		err = replaySegment(s, h.file, from, func(p logged) { l.producers.repeat(p, now) })
+		err = replaySegment(s, h.file, from, func(p logged) { l.producers.repeat(p, s.appended) })
 		l.release(h)
 		if err != nil {
 			return fmt.Errorf("rebuild producer state from %s: %w", segmentName(s.base), err)

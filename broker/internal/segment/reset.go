@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -15,7 +16,10 @@ import (
 // whose end lies below its leader's log start. The state is what ProducersBefore(off)
 // gave at the leader: the batches that it comes from are deleted there, so no copy could
 // learn it from the log. An empty one is no state.
-func (l *Log) ResetTo(off model.Offset, state []byte) error {
+func (l *Log) ResetTo(off model.Offset, state []byte) error { return l.ResetToCopy(off, state, 0) }
+
+// ResetToCopy is ResetTo for a state whose producers have been idle for a time, as ProducersIdle gave it.
+func (l *Log) ResetToCopy(off model.Offset, state []byte, idle time.Duration) error {
 	if off < 0 {
 		return fmt.Errorf("reset to offset %d: offsets begin at 0", off)
 	}
@@ -31,7 +35,7 @@ func (l *Log) ResetTo(off model.Offset, state []byte) error {
 		if err != nil {
 			return fmt.Errorf("reset to offset %d: %w", off, err)
 		}
-		known.seenUntil(l.now())
+		known.seenUntil(l.now().Add(-idle))
 		state = known.encode(off)
 	}
 	return l.change(func() error { return l.reset(off, state, known) })
@@ -83,6 +87,7 @@ func (l *Log) reset(off model.Offset, state []byte, known *producers) error {
 	}
 	l.segments = []*segment{s}
 	l.start, l.end, l.durable, l.epochs, l.clean, l.everywhere = off, off, off, nil, cleanState{}, 0
+	l.swept, l.inherited = 0, nil
 	l.cuts++
 	l.forgetPositions()
 	l.mu.Unlock()
@@ -148,5 +153,5 @@ func (l *Log) align(batches []byte) ([]byte, error) {
 	if !isEmpty {
 		return batches, nil
 	}
-	return batches, l.ResetTo(h.BaseOffset, l.ProducersBefore(h.BaseOffset))
+	return batches, l.ResetToCopy(h.BaseOffset, l.ProducersBefore(h.BaseOffset), l.ProducersIdle(h.BaseOffset))
 }

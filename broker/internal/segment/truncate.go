@@ -325,6 +325,14 @@ func (l *Log) rollBackProducers(snapshots []model.Offset) error {
 // of that one, and the error says that there is no space.
 func (l *Log) DeleteTo(off model.Offset) error {
 	l.mu.Lock()
+	isEmptied := off >= l.end && l.end > l.start && l.active().size > segmentHeader && l.usable() == nil
+	l.mu.Unlock()
+	if isEmptied { // The active segment can be unlinked only once another one follows it.
+		if err := l.roll(); err != nil && !vfs.IsNoSpace(err) && !vfs.IsTooManyFiles(err) {
+			return err
+		}
+	}
+	l.mu.Lock()
 	off = min(off, l.end)
 	unneeded, settled := off <= l.start, l.settled()
 	kept := l.segments[l.below(off)]

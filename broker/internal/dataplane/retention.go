@@ -1,0 +1,146 @@
+package dataplane
+
+import (
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/replica"
+	"github.com/ister-mq/ister/broker/internal/vfs"
+)
+
+// retentionLoop does what depends on the age of records. It has a goroutine of its own because a round takes long when
+// many partitions expire together.
+func (p *Plane) retentionLoop() {
+	tick := time.NewTicker(max(p.cfg.RetentionInterval, tickInterval))
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, l := range p.snapshot() {
+			if p.ctx.Err() != nil {
+				return
+			}
+			l.retain()
+			l.expireProducers()
+			l.saveAge()
+		}
+	}
+}
+
+// retain deletes whole segments that are too old or too many, if the partition is led here. Followers take the log
+// start over.
+func (l *local) retain() {
+	keep := l.settings.Load()
+	if !l.leads.Load() || keep.isRestoring || keep.retention < 0 && keep.retentionBytes < 0 {
+		return
+	}
+	l.own()
+	if l.dropped || l.offline != nil || l.replica.Role() != replica.RoleLeader {
+		l.mu.Unlock()
+		return
+	}
+	var rollErr, err error
+	if keep.retention >= 0 {
+		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
+		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
+		_, rollErr = l.log.Roll(keep.retention)
+	}
+	deleted := int64(0)
+	if to := l.retainTo(keep); to > l.log.LogStart() {
+		before := l.log.Bytes()
+		err = l.replica.DeleteTo(to)
+		deleted = before - l.log.Bytes()
+		for _, f := range l.follows {
+			f.session.mark(f, false)
+		}
+	}
+	l.mu.Unlock()
+	_, _ = l.appendError(rollErr), l.appendError(err)
+	l.plane.metrics.RetentionBytes.Add(float64(max(deleted, 0)))
+}
+
+// retainTo is where the log start may go: past the closed segments that retention drops. Under mu.
+func (l *local) retainTo(keep *settings) model.Offset {
+	segments, now := l.log.Segments(), l.plane.clock.now()
+	total, to := l.log.Bytes(), l.log.LogStart()
+	for _, s := range segments[:len(segments)-1] {
+		old := keep.retention >= 0 && now.Sub(s.Appended) >= keep.retention
+		large := keep.retentionBytes >= 0 && total-s.Bytes >= keep.retentionBytes
+		if !old && !large {
+			break
+		}
+		to = s.Next
+		total -= s.Bytes
+	}
+	return to
+}
+
+// expireProducers forgets idle producers of a log that nothing is appended to.
+func (l *local) expireProducers() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.dropped && l.log != nil && l.changing == nil {
+		l.log.ExpireProducers()
+	}
+}
+
+// A crash may take from the age of records a part of the shortest time that the topic counts, and at most ageLossMax.
+// A smaller loss would cost a file write for each record in topics that are seldom written to.
+const (
+	ageLossPart = 64
+	ageLossMax  = 10 * time.Minute
+)
+
+// saveAge keeps the age of the active segment over a crash.
+func (l *local) saveAge() {
+	log, _ := l.committed()
+	if log == nil {
+		return
+	}
+	s := l.settings.Load()
+	shortest := s.segmentAge
+	if s.retention >= 0 {
+		shortest = min(shortest, s.retention)
+	}
+	if s.compaction != nil && s.compaction.LagMin > 0 {
+		shortest = min(shortest, milliseconds(s.compaction.LagMin))
+	}
+	l.noteAgeError(log.SaveAge(min(max(shortest/ageLossPart, time.Second), ageLossMax)))
+}
+
+// noteAgeError takes a replica offline if its disk has failed. An age that was not saved for another reason only
+// keeps records for longer.
+func (l *local) noteAgeError(err error) {
+	if err != nil && !vfs.IsTooManyFiles(err) && l.failed() != nil {
+		l.fault("sync", err)
+	}
+}
+
+// segmentsPerRound bounds the files that closeSegments begins at a time. Many topics that were
+// created together are due together.
+const segmentsPerRound = 100
+
+// closeSegments begins a new segment where the active one is older than segment.ms, also in logs that nobody
+// writes to.
+func (p *Plane) closeSegments() {
+	begun := 0
+	for _, l := range p.snapshot() {
+		if begun == segmentsPerRound {
+			return
+		}
+		l.mu.Lock()
+		var err error
+		if !l.dropped && l.offline == nil && l.log != nil && l.changing == nil {
+			var rolled bool
+			rolled, err = l.log.Roll(l.settings.Load().segmentAge)
+			if rolled {
+				begun++
+			}
+		}
+		l.mu.Unlock()
+		_ = l.appendError(err)
+	}
+}

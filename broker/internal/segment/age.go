@@ -1,0 +1,178 @@
+package segment
+
+import (
+	"sort"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/recordage"
+)
+
+// A record's age counts from its first append, on whichever node that was. Each segment knows when its first and its
+// last batch were appended, by the clock of this node. Both times are upper bounds: where the true time is unknown a
+// later one is taken, so no record is ever old before its time. Between nodes only durations travel.
+
+// Origin says how old batches are in the log that they are copied from. They lie in one segment there. The zero value
+// is for batches that were appended just now, or whose age is unknown.
+type Origin struct {
+	// Age is how long ago all of them had been appended.
+	Age time.Duration
+	// BeginsSegment reports that the first batch begins a segment there, and FirstAge is then the age of that batch.
+	// The copy begins a segment as well, or old records would have to wait for younger ones in the same file.
+	BeginsSegment bool
+	FirstAge      time.Duration
+	// CleanAge is how long the source has been compacted beyond the batches. Tombstones go by it. It is 0 if unknown.
+	CleanAge time.Duration
+}
+
+// ageStep is the least difference in age that is worth sending or writing.
+const ageStep = time.Second
+
+// OriginAt describes the batches that a read at from has returned. It must be called after that read, so that the
+// answer covers all of them. It may run at any time.
+func (l *Log) OriginAt(from model.Offset) Origin {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > from })
+	if i == len(l.segments) || from < l.segments[i].base {
+		return Origin{}
+	}
+	s, now := l.segments[i], l.now()
+	var o Origin
+	if age := now.Sub(s.appended); age >= ageStep {
+		o.Age = age
+	}
+	if from == s.base {
+		o.BeginsSegment, o.FirstAge = true, now.Sub(s.first)
+	}
+	for _, point := range l.clean.Since {
+		if point.To >= s.next {
+			o.CleanAge = now.Sub(point.At)
+			break
+		}
+	}
+	return o
+}
+
+// spansMax bounds what Ages returns. Neighbours are joined beyond it, which makes the older one look younger.
+const spansMax = 256
+
+// Ages lists how old the records of the log are. It may run at any time.
+func (l *Log) Ages() recordage.Ages {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var ages recordage.Ages
+	now, perSpan := l.now(), (len(l.segments)+spansMax-1)/spansMax
+	for i, s := range l.segments {
+		if s.size == segmentHeader {
+			continue
+		}
+		last := now.Sub(s.appended).Milliseconds()
+		if n := len(ages); n > 0 && i%perSpan != 0 {
+			ages[n-1].Next, ages[n-1].LastMs = int64(s.next), min(ages[n-1].LastMs, last)
+			continue
+		}
+		ages = append(ages, recordage.Span{
+			Base: int64(s.base), Next: int64(s.next), FirstMs: now.Sub(s.first).Milliseconds(), LastMs: last,
+		})
+	}
+	return ages
+}
+
+// Backdate makes the records below upTo as old as another replica knows them to be, where that is older. This node's
+// clock misses most of a long stop, and a crash loses the time of the latest appends. For the log's owner only.
+func (l *Log) Backdate(ages recordage.Ages, upTo model.Offset) error {
+	now := l.now()
+	lower := func(t *time.Time, off model.Offset) bool {
+		age := ages.Of(int64(off), int64(off)).AtLeast
+		if off >= upTo || age-now.Sub(*t) < ageStep {
+			return false
+		}
+		*t = now.Add(-age)
+		return true
+	}
+	l.producers.backdate(lower)
+	var changed []*segment
+	l.mu.Lock()
+	for _, s := range l.segments {
+		if s.size == segmentHeader {
+			continue
+		}
+		if first, last := lower(&s.first, s.base), lower(&s.appended, s.next-1); first || last {
+			changed = append(changed, s)
+		}
+	}
+	l.mu.Unlock()
+	for _, s := range changed {
+		if err := l.saveAge(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SaveAge writes the times of the active segment to its index file, so that a crash does not make its records new. It
+// does so once the first record is as old as after, and again whenever the log has been idle for that long. It may run
+// at any time.
+func (l *Log) SaveAge(after time.Duration) error {
+	l.mu.Lock()
+	s, now := l.active(), l.now()
+	isUnsaved := s.size > segmentHeader && s.indexed < s.size
+	isDue := now.Sub(s.appended) >= after || s.indexed <= segmentHeader && now.Sub(s.first) >= after
+	l.mu.Unlock()
+	if !isUnsaved || !isDue {
+		return nil
+	}
+	return l.saveAge(s)
+}
+
+// saveAge writes the index file of a segment. The file vouches for the bytes that it covers, so it is summed up before
+// the sync, and no truncation may come between the two and the write.
+func (l *Log) saveAge(s *segment) error {
+	l.syncing.Lock()
+	defer l.syncing.Unlock()
+	l.mu.Lock()
+	isGone := s.gone
+	l.mu.Unlock()
+	if isGone {
+		return nil
+	}
+	h, err := l.acquire(s) // It loads the entries of the index.
+	if err != nil {
+		return err
+	}
+	defer l.release(h)
+	l.mu.Lock()
+	x := l.indexOf(s)
+	l.mu.Unlock()
+	if err := l.syncLocked(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	isOutdated := s.indexed > x.Size // The segment was sealed meanwhile, and the sync has indexed all of it.
+	l.mu.Unlock()
+	if !isOutdated {
+		l.writeIndex(x)
+	}
+	return nil
+}
+
+// copyPause is how long after its last copied batch a log still counts as being copied.
+const copyPause = 2 * time.Second
+
+// Roll closes the active segment and begins another when its first record was appended at least age ago. It reports
+// whether it did. While batches are being copied, the source says where segments begin: a copy of old records would
+// otherwise roll at every call. For the log's owner only.
+func (l *Log) Roll(age time.Duration) (bool, error) {
+	l.mu.Lock()
+	s, now, err := l.active(), l.now(), l.usable()
+	due := s.size > segmentHeader && now.Sub(s.first) >= age
+	if due && !l.copied.IsZero() && now.Sub(l.copied) < min(age, copyPause) {
+		due = s.appended.Sub(s.first)-copyPause >= age // The source has not said so in time.
+	}
+	l.mu.Unlock()
+	if err != nil || !due {
+		return false, err
+	}
+	return true, l.roll()
+}

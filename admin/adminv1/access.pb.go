@@ -67,7 +67,10 @@ type GetAccessResponse struct {
 	// admins have a password and may change the rights of others.
 	Admins []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
 	// may lists the admin methods that who asks may call, such as /ister.admin.v1.TopicsService/CreateTopic.
-	May           []string `protobuf:"bytes,5,rep,name=may,proto3" json:"may,omitempty"`
+	May []string `protobuf:"bytes,5,rep,name=may,proto3" json:"may,omitempty"`
+	// kafka_address is where a Kafka client can begin. It serves users who may write records and may not list
+	// brokers. Empty for a caller without a login while authorization is on.
+	KafkaAddress  string `protobuf:"bytes,6,opt,name=kafka_address,json=kafkaAddress,proto3" json:"kafka_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +138,13 @@ func (x *GetAccessResponse) GetMay() []string {
 		return x.May
 	}
 	return nil
+}
+
+func (x *GetAccessResponse) GetKafkaAddress() string {
+	if x != nil {
+		return x.KafkaAddress
+	}
+	return ""
 }
 
 type SwitchAccessRequest struct {
@@ -1841,13 +1851,14 @@ var File_admin_adminv1_access_proto protoreflect.FileDescriptor
 const file_admin_adminv1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x1aadmin/adminv1/access.proto\x12\x0eister.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetAccessRequest\"\x8b\x01\n" +
+	"\x10GetAccessRequest\"\xb0\x01\n" +
 	"\x11GetAccessResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
 	"\x05roles\x18\x03 \x03(\tR\x05roles\x12\x16\n" +
 	"\x06admins\x18\x04 \x03(\tR\x06admins\x12\x10\n" +
-	"\x03may\x18\x05 \x03(\tR\x03may\"/\n" +
+	"\x03may\x18\x05 \x03(\tR\x03may\x12#\n" +
+	"\rkafka_address\x18\x06 \x01(\tR\fkafkaAddress\"/\n" +
 	"\x13SwitchAccessRequest\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\"0\n" +
 	"\x14SwitchAccessResponse\x12\x18\n" +

@@ -60,7 +60,7 @@ goes on later where this command stopped.`,
 		Args: oneArgument("TOPIC", "orders"),
 	}
 	c.Flags().StringVar(&o.from, "from", "earliest",
-		"where to begin: earliest, latest, an offset, a time, an age (15m), or -N for the last N of each partition")
+		"where to begin: earliest, latest, an offset, a date or time (UTC), an age (15m, 7d), or -N for the last N of each partition")
 	c.Flags().StringVarP(&o.group, "group", "g", "", "read as a member of this consumer group; --from counts where it has committed nothing")
 	c.Flags().Int32Var(&o.partition, "partition", -1, "read this partition only (default: all)")
 	c.Flags().IntVarP(&o.count, "count", "n", 0, "end after so many records (default: no bound)")
@@ -293,6 +293,33 @@ type consumed struct {
 	Value       *string           `json:"value"`
 	ValueBase64 []byte            `json:"value_base64,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	// HeadersExact has all headers in order, where Headers cannot: a name is repeated, or a value is null or no text.
+	HeadersExact []exactHeader `json:"headers_exact,omitempty"`
+}
+
+type exactHeader struct {
+	Name  []byte `json:"name_base64"`
+	Value []byte `json:"value_base64"`
+}
+
+// record is the inverse of consumedOf, for the key, the value and the headers.
+func (c consumed) record() *kgo.Record {
+	r := &kgo.Record{Key: c.KeyBase64, Value: c.ValueBase64}
+	if c.Key != nil {
+		r.Key = []byte(*c.Key)
+	}
+	if c.Value != nil {
+		r.Value = []byte(*c.Value)
+	}
+	for _, h := range c.HeadersExact {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(h.Name), Value: h.Value})
+	}
+	if r.Headers == nil {
+		for _, name := range slices.Sorted(maps.Keys(c.Headers)) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(c.Headers[name])})
+		}
+	}
+	return r
 }
 
 func consumedOf(r *kgo.Record) consumed {
@@ -304,6 +331,14 @@ func consumedOf(r *kgo.Record) consumed {
 			out.Headers = map[string]string{}
 		}
 		out.Headers[h.Key] = string(h.Value)
+	}
+	isNoText := func(h kgo.RecordHeader) bool {
+		return h.Value == nil || !utf8.Valid(h.Value) || !utf8.ValidString(h.Key)
+	}
+	if len(out.Headers) < len(r.Headers) || slices.ContainsFunc(r.Headers, isNoText) {
+		for _, h := range r.Headers {
+			out.HeadersExact = append(out.HeadersExact, exactHeader{Name: []byte(h.Key), Value: h.Value})
+		}
 	}
 	return out
 }

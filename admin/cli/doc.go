@@ -59,6 +59,9 @@
 //	topics_alter.go   topics alter, topics add-partitions
 //	groups.go         groups ...
 //	records.go        produce and consume: the topic, and who has it
+//	records_kafka.go  the same without a controller, or without the admin API
+//	produce_input.go  lines, layouts and JSON as records
+//	produce_delivery.go  which records were acknowledged
 //	produce.go        records from the input to a topic
 //	consume.go        records of a topic to the output
 //	transactions.go   transactions

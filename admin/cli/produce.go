@@ -1,22 +1,20 @@
 package cli
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const lineFormat = `%v\n`
@@ -27,10 +25,19 @@ const (
 	batchBytesMax = 64 << 20
 )
 
-var errMisfit = errors.New("does not fit --format")
+// Kafka's default of max.message.bytes, and what a batch takes besides its records.
+const (
+	usualBatchBytes  = 1_048_588
+	batchHeaderBytes = 61
+)
 
-// plainLine matches a format for one line of keys and values, without sizes or encodings.
-var plainLine = regexp.MustCompile(`^(%[kv]|\\t|[^%\\{\n])*\\n$`)
+// bufferedBytesMax bounds the records that were read and wait for their acknowledgement.
+const bufferedBytesMax = 2 * batchBytesMax
+
+var (
+	errMisfit = errors.New("does not fit --format")
+	errNoKey  = errors.New("has no key, which a compacted topic needs")
+)
 
 type produceOptions struct {
 	key         string
@@ -38,6 +45,8 @@ type produceOptions struct {
 	partition   int32
 	format      string
 	compression string
+	tombstone   bool
+	raw         bool
 }
 
 var codecs = map[string]kgo.CompressionCodec{
@@ -53,11 +62,18 @@ func (a *app) produceCommand() *cobra.Command {
 Each record is acknowledged by the brokers that count before the command ends. It is
 written once, also when a broker fails meanwhile.
 
---format says how the input is read: %k is the key, %v the value, \t a tab. See
-ister consume --help for what reads it back.`,
+--format says how the input is read: %k is the key, %v the value, \t a tab. --format json
+reads what ister consume --output json prints, with headers, null values and binary data.
+
+The input is text: a byte order mark and the \r of CRLF are dropped, UTF-16 becomes UTF-8,
+and blank lines are skipped. --raw keeps every byte, as does a format with sizes (%V) or
+without a separator (%v). An empty value stays empty. A null value, which deletes its key
+from a compacted topic, takes --tombstone or a format without %v.`,
 		Example: `  echo hello | ister produce orders
   ister produce orders --format '%k:%v\n' < pairs.txt
-  ister produce orders --key 17 --header source=test < order.json --format '%v{json}'`,
+  ister produce orders --key 17 --header source=test < order.json --format '%v{json}'
+  echo anna: | ister produce customers --format '%k:%v\n' --tombstone
+  ister consume orders --until-end --output json | ister produce copy --format json`,
 		Args: oneArgument("TOPIC", "orders"),
 	}
 	c.Flags().StringVarP(&o.key, "key", "k", "", "key of every record")
@@ -65,6 +81,8 @@ ister consume --help for what reads it back.`,
 	c.Flags().Int32Var(&o.partition, "partition", -1, "write to this partition only (default: by key, or any)")
 	c.Flags().StringVarP(&o.format, "format", "f", lineFormat, "how the input is read")
 	c.Flags().Var(choiceValue{&o.compression, []string{"none", "gzip", "snappy", "lz4", "zstd"}}, "compression", "how batches are compressed")
+	c.Flags().BoolVarP(&o.tombstone, "tombstone", "Z", false, "write an empty value, also a blank line, as null")
+	c.Flags().BoolVar(&o.raw, "raw", false, "keep a byte order mark and \\r, and write a blank line as an empty value")
 	c.RunE = a.run(func(c *call) error { return c.produce(o) })
 	return c
 }
@@ -73,6 +91,7 @@ ister consume --help for what reads it back.`,
 type produced struct {
 	Topic   string `json:"topic"`
 	Records int    `json:"records"`
+	Skipped int    `json:"blank_lines_skipped,omitempty"`
 }
 
 func (c *call) produce(o produceOptions) error {
@@ -84,9 +103,9 @@ func (c *call) produce(o produceOptions) error {
 	if f, ok := input.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprintln(c.stderr, "Write a record on each line; end with Ctrl-D.")
 	}
-	ctx, stop := context.WithCancelCause(c.command.Context())
-	defer stop(nil)
-	reader, err := kgo.NewRecordReader(&lastLine{in: interruptible(ctx, input)}, o.format)
+	reading, stopReading := context.WithCancel(c.command.Context())
+	defer stopReading()
+	records, err := newRecordInput(interruptible(reading, input), o)
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%k:%v\\n'")
 	}
@@ -97,36 +116,89 @@ func (c *call) produce(o produceOptions) error {
 	if err := c.checkPartition(t, o.partition); err != nil {
 		return err
 	}
-	options := []kgo.Opt{kgo.DefaultProduceTopic(t.topic.GetKafkaName()), kgo.ProducerBatchCompression(codecs[o.compression]), kgo.RecordDeliveryTimeout(c.patience())}
-	if most, err := strconv.Atoi(t.topic.GetConfig()["max.message.bytes"]); err == nil {
-		options = append(options, kgo.ProducerBatchMaxBytes(int32(min(max(most, batchBytesMin), batchBytesMax))))
-	}
-	if o.partition >= 0 {
-		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	}
-	client, err := t.connect(options...)
+	client, err := c.producer(t, o)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	written, err := send(ctx, stop, client, func() (*kgo.Record, error) {
-		r, err := readRecord(reader, o.format)
+	judge := recordJudge(t)
+	var d delivery
+	err = d.send(c.command.Context(), client, func() (*kgo.Record, inputPosition, error) {
+		r, err := records.next()
+		if err == io.EOF {
+			return nil, records.last, err
+		}
 		if err != nil {
-			return nil, err
+			return nil, records.last, fmt.Errorf("%s %w: %w", records.last, errMisfit, err)
 		}
 		if o.key != "" {
 			r.Key = []byte(o.key)
 		}
 		r.Headers = append(r.Headers, headers...)
 		r.Partition = max(o.partition, 0)
-		return r, nil
-	})
+		if err := judge(r); err != nil {
+			return nil, records.last, fmt.Errorf("%s %w", records.last, err)
+		}
+		return r, records.last, nil
+	}, stopReading)
 	if err != nil {
-		return c.stoppedAfter(written, t, err)
+		return c.stopped(&d, t, err)
 	}
-	return c.printPlain(produced{Topic: t.topic.GetName(), Records: written}, func(w io.Writer) {
-		fmt.Fprintf(w, "Wrote %s to %s.\n", plural(written, "record", "records"), t.topic.GetName())
+	result := produced{Topic: t.topic.GetName(), Skipped: records.skipped}
+	result.Records, _ = d.account()
+	if result.Skipped > 0 {
+		_, _ = fmt.Fprintf(c.stderr, "Skipped %s.\n", plural(result.Skipped, "blank line", "blank lines"))
+	}
+	return c.printPlain(result, func(w io.Writer) {
+		fmt.Fprintf(w, "Wrote %s to %s.\n", plural(result.Records, "record", "records"), t.topic.GetName())
 	})
+}
+
+// producer connects a client that writes each record at most once.
+func (c *call) producer(t target, o produceOptions) (*kgo.Client, error) {
+	options := []kgo.Opt{
+		kgo.DefaultProduceTopic(t.topic.GetKafkaName()), kgo.ProducerBatchCompression(codecs[o.compression]),
+		kgo.RecordDeliveryTimeout(c.patience()), kgo.ProducerBatchMaxBytes(int32(batchBytesOf(t))),
+		kgo.MaxBufferedBytes(bufferedBytesMax),
+	}
+	if o.partition >= 0 {
+		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	// A record on its way to a dead broker has to time out too. It is reported as unknown, and never sent again.
+	client, err := t.connect(append(options, kgo.AllowIdempotentProduceCancellation())...)
+	if err != nil || !t.isKafkaOnly || hasProducerID(c.context, client) {
+		return client, err
+	}
+	client.Close()
+	_, _ = fmt.Fprintln(c.stderr, "Warning: the brokers give no producer id, so a write that fails is not tried again.")
+	return t.connect(append(options, kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))...)
+}
+
+func batchBytesOf(t target) int {
+	most, err := strconv.Atoi(t.topic.GetConfig()["max.message.bytes"])
+	if err != nil {
+		return usualBatchBytes
+	}
+	return min(max(most, batchBytesMin), batchBytesMax)
+}
+
+// recordJudge refuses what the topic is sure to refuse. Sent, such a record would fail together with the good ones
+// of its batch, and while later ones are written.
+func recordJudge(t target) func(*kgo.Record) error {
+	most, needsKey := batchBytesOf(t), strings.Contains(t.topic.GetConfig()["cleanup.policy"], "compact")
+	return func(r *kgo.Record) error {
+		bytes := len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			bytes += len(h.Key) + len(h.Value)
+		}
+		if batchHeaderBytes+bytes > most {
+			return fmt.Errorf("has %d bytes, and a batch may have %d: %w", bytes, most, kerr.MessageTooLarge)
+		}
+		if needsKey && r.Key == nil {
+			return errNoKey
+		}
+		return nil
+	}
 }
 
 // patience is how long a record may wait for its acknowledgement.
@@ -147,57 +219,24 @@ func interruptible(ctx context.Context, input io.Reader) io.Reader {
 	return out
 }
 
-// readRecord reads the next record. The reader looks for a missing separator in the following lines too, and would
-// make one record of them.
-func readRecord(reader *kgo.RecordReader, format string) (*kgo.Record, error) {
-	r, err := reader.ReadRecord()
-	if err != nil {
-		return nil, err
-	}
-	if (bytes.ContainsRune(r.Key, '\n') || bytes.ContainsRune(r.Value, '\n')) && plainLine.MatchString(format) {
-		return nil, errors.New("a separator is missing")
-	}
-	return r, nil
-}
-
-// send writes all records that next gives, and returns how many were acknowledged. It calls stop for the first one
-// that fails. When the input does not fit, all records before that place are still written.
-func send(ctx context.Context, stop func(error), client *kgo.Client, next func() (*kgo.Record, error)) (int, error) {
-	var written atomic.Int64
-	var misfit error
-	for number := 1; ctx.Err() == nil; number++ {
-		r, err := next()
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				misfit = fmt.Errorf("record %d of the input %w: %w", number, errMisfit, err)
-			}
-			break
-		}
-		client.Produce(ctx, r, func(_ *kgo.Record, err error) {
-			if err != nil {
-				stop(err)
-				return
-			}
-			written.Add(1)
-		})
-	}
-	_ = client.Flush(ctx) // It fails only when ctx has ended, whose cause is returned.
-	return int(written.Load()), cmp.Or(context.Cause(ctx), misfit)
-}
-
-// stoppedAfter says why not all records were written, and what helps.
-func (c *call) stoppedAfter(written int, t target, err error) error {
+// stopped says why not all records were written, which were, and what helps.
+func (c *call) stopped(d *delivery, t target, err error) error {
 	if interrupt := c.command.Context().Err(); interrupt != nil {
 		err = interrupt
 	}
-	err = fmt.Errorf("stopped after %s acknowledged: %w", plural(written, "record was", "records were"), err)
+	written, others := d.account()
+	err = fmt.Errorf("stopped after %s acknowledged: %w (%s)", plural(written, "record was", "records were"), err, others)
 	switch {
+	case errors.Is(err, userinput.ErrContent):
+		return &usageError{message: err.Error(), advice: "save the input as UTF-8, or keep its bytes with --raw"}
 	case errors.Is(err, errMisfit):
 		return &usageError{message: err.Error(), advice: "correct the input or --format, and go on from that record"}
+	case errors.Is(err, errNoKey):
+		return &usageError{message: err.Error(), advice: "give it one with --key or --format, and go on from that record"}
 	case errors.Is(err, kerr.MessageTooLarge):
 		advice := "`topics alter " + t.topic.GetName() + " --config max.message.bytes=BYTES` allows larger records"
 		return &usageError{message: err.Error(), advice: advice}
-	case errors.Is(err, kgo.ErrRecordTimeout):
+	case errors.Is(err, kgo.ErrRecordTimeout), errors.Is(err, kgo.ErrRecordRetries):
 		return notServed(err)
 	}
 	return err
@@ -213,31 +252,4 @@ func (c *call) headers(pairs []string) ([]kgo.RecordHeader, error) {
 		out = append(out, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
 	return out, nil
-}
-
-// lastLine ends the last line of the input where nobody did, so that it is a record too.
-type lastLine struct {
-	in    io.Reader
-	last  byte
-	ended bool
-}
-
-// Read implements io.Reader.
-func (l *lastLine) Read(b []byte) (int, error) {
-	if l.ended || len(b) == 0 {
-		return 0, io.EOF
-	}
-	n, err := l.in.Read(b)
-	if n > 0 {
-		l.last = b[n-1]
-		return n, nil
-	}
-	if errors.Is(err, io.EOF) {
-		l.ended = true
-		if l.last != 0 && l.last != '\n' {
-			b[0] = '\n'
-			return 1, nil
-		}
-	}
-	return n, err
 }

@@ -28,6 +28,8 @@ func NewRecordCommands() []*cobra.Command {
 		command.Flags().Lookup("timeout").Usage = "how long to wait for the cluster, such as 90s (default 30s)"
 		if command.Name() != "top" {
 			command.ValidArgsFunction = a.complete(topicNames)
+			command.Flags().String(flagname.Kafka, "",
+				"Kafka addresses of brokers, comma-separated; with them the admin API is not asked")
 		}
 		out = append(out, command)
 	}
@@ -39,10 +41,20 @@ type target struct {
 	topic *adminv1.Topic
 	seeds []string  // Kafka addresses of the brokers
 	login []kgo.Opt // encryption, and who writes or reads
+	// isKafkaOnly: there is no controller to ask, or the user named the brokers.
+	isKafkaOnly bool
 }
 
 // target looks the topic up by its full name or by the one that Kafka clients use.
 func (c *call) target(name string) (target, error) {
+	out, err := c.kafka()
+	if err != nil {
+		return target{}, err
+	}
+	if out.isKafkaOnly {
+		out.topic, err = out.describeByKafka(c.context, name)
+		return out, err
+	}
 	found, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: fullName(name)})
 	if client.AsRefusal(err) != nil && strings.Contains(name, ".") && !strings.HasPrefix(name, "/") {
 		// The dot may belong to the name of a topic in the default namespace, such as orders.v1.
@@ -51,45 +63,66 @@ func (c *call) target(name string) (target, error) {
 			found, err = dotted, nil
 		}
 	}
-	if err != nil {
-		return target{}, err
-	}
-	out, err := c.kafka()
 	out.topic = found.GetTopic()
 	return out, err
 }
 
-// kafka is the brokers that serve, without a topic.
+// kafka is the brokers that serve, without a topic. Records flow without a controller, so it needs none either.
 func (c *call) kafka() (target, error) {
-	listed, err := c.Brokers.ListBrokers(c.context, &adminv1.ListBrokersRequest{})
-	if err != nil {
+	if given, ok := c.givenBrokers(); ok {
+		return given, nil
+	}
+	status, err := c.Cluster.GetStatus(c.context, &adminv1.GetStatusRequest{})
+	if err != nil && ExitStatus(err) != ExitDenied {
 		return target{}, err
 	}
-	var out target
+	isMember := status.GetSelfNodeId() != 0
+	if isMember && status.GetAnsweredBy() != status.GetControllerId() {
+		return c.brokerAlone(status)
+	}
+	out, err := c.listedBrokers()
+	if isMember && ExitStatus(err) == ExitUnavailable && c.context.Err() == nil {
+		return c.brokerAlone(status)
+	}
+	if refusal := client.AsRefusal(err); refusal != nil && c.command.Flags().Lookup(flagname.Kafka) != nil {
+		refusal.Advice += "; or name a broker's Kafka port with --" + flagname.Kafka
+	}
+	return out, err
+}
+
+// listedBrokers asks the controller for the brokers.
+func (c *call) listedBrokers() (target, error) {
+	var who *adminv1.GetAccessResponse
+	if c.options.Token != "" || c.options.TLS != nil {
+		var err error
+		if who, err = c.Access.GetAccess(c.context, &adminv1.GetAccessRequest{}); err != nil {
+			return target{}, err
+		}
+	}
+	out := target{login: c.login(who.GetEnabled())}
+	listed, err := c.Brokers.ListBrokers(c.context, &adminv1.ListBrokersRequest{})
+	if ExitStatus(err) == ExitDenied && who.GetKafkaAddress() != "" { // Writers may not list brokers.
+		out.seeds = []string{who.GetKafkaAddress()}
+		return out, nil
+	}
 	for _, b := range listed.GetBrokers() {
 		if !b.GetFenced() {
 			out.seeds = append(out.seeds, b.GetEndpoints().GetKafka())
 		}
 	}
-	out.login, err = c.login()
 	return out, err
 }
 
 // login has Kafka's port know the caller as the admin API does: by the certificate, or by the token.
-func (c *call) login() ([]kgo.Opt, error) {
+func (c *call) login(withToken bool) []kgo.Opt {
 	var out []kgo.Opt
 	if c.options.TLS != nil {
 		out = append(out, kgo.DialTLSConfig(c.options.TLS))
 	}
-	user, password, ok := client.KafkaLogin(c.options.Token)
-	if !ok {
-		return out, nil
+	if user, password, ok := client.KafkaLogin(c.options.Token); ok && withToken {
+		out = append(out, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 	}
-	who, err := c.Access.GetAccess(c.context, &adminv1.GetAccessRequest{})
-	if err != nil || !who.GetEnabled() {
-		return out, err
-	}
-	return append(out, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())), nil
+	return out
 }
 
 // fullName turns orders into /default/orders and shop.orders into /shop/orders.

@@ -22,6 +22,9 @@ type accessService struct{ *service }
 func (s accessService) GetAccess(ctx context.Context, _ *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
 	state, who := s.backend.Access(), callerOf(ctx)
 	out := &adminv1.GetAccessResponse{Enabled: state.Enabled, Principal: who.principal.String()}
+	if !state.Enabled || who.principal != access.Anonymous {
+		out.KafkaAddress = s.backend.Info().Endpoints.Kafka
+	}
 	if u := state.Users[who.principal.Name]; u != nil {
 		out.Roles = u.Roles
 	}

@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/flagname"
+)
+
+// givenBrokers is the target that --broker-addr names, if the command has that flag and it was given.
+func (c *call) givenBrokers() (target, bool) {
+	flag := c.command.Flags().Lookup(flagname.Kafka)
+	if flag == nil || !flag.Changed {
+		return target{}, false
+	}
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
+	seeds := strings.FieldsFunc(flag.Value.String(), isSeparator)
+	return target{seeds: seeds, login: c.login(true), isKafkaOnly: true}, true
+}
+
+// brokerAlone is the target for a broker that reaches no controller. It still serves the partitions that it leads,
+// and its Kafka metadata names the other leaders.
+func (c *call) brokerAlone(status *adminv1.GetStatusResponse) (target, error) {
+	t := target{seeds: []string{status.GetSelfEndpoints().GetKafka()}, login: c.login(true), isKafkaOnly: true}
+	if c.options.Token == "" {
+		return t, nil
+	}
+	// Only the controller says whether authorization is on. The broker answered the status, so a token that it
+	// refuses here is one that it does not ask for.
+	kafka, err := t.connect()
+	if err != nil {
+		return t, err
+	}
+	defer kafka.Close()
+	err = kafka.Ping(c.context)
+	if isDenied(err) || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState) {
+		t.login = c.login(false)
+	}
+	return t, nil
+}
+
+// describeByKafka finds what `produce` and `consume` need to know of a topic with Kafka's protocol alone.
+func (t target) describeByKafka(ctx context.Context, name string) (*adminv1.Topic, error) {
+	topic := &adminv1.Topic{Name: name, KafkaName: name, Config: map[string]string{}}
+	if path, isFull := strings.CutPrefix(name, "/"); isFull {
+		topic.KafkaName = strings.Replace(strings.TrimPrefix(path, "default/"), "/", ".", 1)
+	} else if !strings.Contains(name, ".") { // Kafka's metadata does not say whether a dot ends a namespace.
+		topic.Name = fullName(name)
+	}
+	kafka, err := t.connect()
+	if err != nil {
+		return nil, &usageError{message: err.Error(), advice: "give --" + flagname.Kafka + " as HOST:PORT"}
+	}
+	defer kafka.Close()
+	admin := kadm.NewClient(kafka)
+	topics, err := admin.ListTopicsWithInternal(ctx, topic.GetKafkaName())
+	if err == nil {
+		err = topics[topic.GetKafkaName()].Err
+	}
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException):
+		return nil, &client.Refusal{
+			Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: topic.GetName(),
+			Message: fmt.Sprintf("there is no topic %q", name), Advice: "correct the name, or create the topic",
+		}
+	case isDenied(err) || errors.Is(err, context.Canceled):
+		return nil, err
+	case err != nil:
+		return nil, &client.Refusal{
+			Kind: adminv1.Refusal_UNAVAILABLE, Reason: "UNREACHABLE",
+			Message: fmt.Sprintf("ask %s for topic %q: %v", strings.Join(t.seeds, ", "), name, err),
+			Advice:  "check that this is the Kafka port of a running broker, and whether it needs --ca-file or a login",
+		}
+	}
+	topic.PartitionCount = int32(len(topics[topic.GetKafkaName()].Partitions))
+	// Whoever may only write need not be allowed to read the settings. The broker then judges each record itself.
+	configs, _ := admin.DescribeTopicConfigs(ctx, topic.GetKafkaName())
+	for _, resource := range configs {
+		for _, setting := range resource.Configs {
+			topic.Config[setting.Key] = setting.MaybeValue()
+		}
+	}
+	return topic, nil
+}
+
+// hasProducerID reports whether the brokers give an idempotent producer its id. They get ids from the controller in
+// blocks, so without one they can run out.
+func hasProducerID(ctx context.Context, kafka *kgo.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, quietMax)
+	defer cancel()
+	_, _, err := kafka.ProducerID(ctx)
+	return err == nil || isDenied(err) // A denial is reported with the first record.
+}

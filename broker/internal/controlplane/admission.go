@@ -193,6 +193,14 @@ func (term *controllerTerm) judgeCandidate(ctx context.Context, info NodeInfo) e
 		return refusal.New(refusal.NodeInOtherCluster, info.Endpoints.Admin, fmt.Sprintf("the node is in cluster %s, this is %s", info.Cluster, cluster),
 			"start it with an empty data directory and --join")
 	}
+	for _, n := range term.plane.Image().SortedNodes() {
+		// A node that is admitted twice is fresh for a moment only, and at its own address.
+		if info.State == StateFresh && n.Incarnation == info.Incarnation && n.Endpoints.Raft != info.Endpoints.Raft {
+			return refusal.New(refusal.NodeExists, info.Endpoints.Admin,
+				fmt.Sprintf("the node's data directory is a copy of that of node %v, from before that joined", n.ID),
+				"start it with an empty data directory and --join")
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	by, err := term.plane.peer.Probe(ctx, peer.Target{Address: info.Endpoints.Raft, Stranger: true})

@@ -243,6 +243,15 @@ func (p *Plane) controllerTarget() (peer.Target, bool) {
 
 // target is where a node listens.
 func (p *Plane) target(node model.NodeID) (peer.Target, bool) {
+	to, ok := p.registeredTarget(node)
+	if address, known := p.raftAddress(node); ok && known {
+		to.Address = address
+	}
+	return to, ok
+}
+
+// registeredTarget is a node as the metadata or raft's configuration has it.
+func (p *Plane) registeredTarget(node model.NodeID) (peer.Target, bool) {
 	if n := p.Image().Nodes[node]; n != nil {
 		return peer.Target{Address: n.Endpoints.Raft, Node: node, Incarnation: n.Incarnation}, true
 	}
@@ -300,6 +309,7 @@ func (p *Plane) handle() {
 	p.peer.Handle(methodJoin, peer.Anyone, p.handleJoin) // its token is looked at
 	p.peer.Handle(methodWaiting, peer.AnyNode, p.handleWaiting)
 	p.peer.Handle(methodRemoved, peer.AnyNode, p.handleRemoved)
+	p.peer.Handle(methodIntroduce, peer.AnyNode, p.handleIntroduce) // it judges the caller itself
 	p.peer.Handle(methodSigner, peer.MembersByTLS, p.handleSigner)
 	p.peer.Handle(methodShow, peer.MembersOnly, p.handleShow)
 	p.peer.Handle(methodController, peer.MembersOnly, p.handleController)

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -79,14 +80,16 @@ func (p *Plane) attend(ctx context.Context) {
 func (p *Plane) register(ctx context.Context, clean bool) bool {
 	for {
 		id := p.store.get()
-		result, err := p.Propose(ctx, &metadata.RegisterNode{
-			ID: id.Node, Cluster: id.Cluster, Incarnation: id.Incarnation,
-			Endpoints: p.cfg.Endpoints, Rack: p.cfg.Rack, Version: p.cfg.Version, Clean: clean,
-			ReplicasMax: p.cfg.ReplicasMax, Levels: p.cfg.Levels,
-		})
+		changed := p.controllers.C()
+		epoch, err := p.registerOnce(ctx, id, clean)
 		if err == nil {
-			epoch := result.(*metadata.NodeResult).Epoch
 			p.identify(epoch)
+			p.lastEpoch.Store(int64(epoch))
+			p.beside(func() {
+				if p.until(ctx, func(im *metadata.Image) bool { return im.Revision >= model.Revision(epoch) }) {
+					p.noteRegistering(false)
+				}
+			})
 			p.waits.Store(nil)
 			p.log.Info("node was registered", "node", id.Node, "revision", model.Revision(epoch))
 			return true
@@ -98,6 +101,12 @@ func (p *Plane) register(ctx context.Context, clean bool) bool {
 			p.end(e)
 			return false
 		}
+		if errors.Is(err, errOutOfQuorum) || errors.Is(err, errNoController) {
+			if p.waitController(ctx, changed) {
+				continue
+			}
+			return false
+		}
 		if why := err.Error(); p.waits.Swap(&why) == nil || !refusal.Is(err, refusal.NoController) {
 			p.log.Warn("node was not registered yet", "node", id.Node, "reason", err)
 		}
@@ -105,6 +114,33 @@ func (p *Plane) register(ctx context.Context, clean bool) bool {
 			return false
 		}
 	}
+}
+
+// registerOnce makes one attempt.
+func (p *Plane) registerOnce(ctx context.Context, id identity, clean bool) (model.NodeEpoch, error) {
+	if err := p.askController(ctx); err != nil {
+		return 0, err
+	}
+	p.entry <- struct{}{}
+	isOut := p.outOfQuorum.Load() || p.ended.Load() != nil
+	if !isOut {
+		p.lastEpoch.Store(0) // from here on a later registration may be this process's own
+	}
+	<-p.entry
+	if isOut {
+		return 0, errOutOfQuorum
+	}
+	p.noteRegistering(true)
+	result, err := p.Propose(ctx, &metadata.RegisterNode{
+		ID: id.Node, Cluster: id.Cluster, Incarnation: id.Incarnation,
+		Endpoints: p.cfg.Endpoints, Rack: p.cfg.Rack, Version: p.cfg.Version,
+		Clean:       clean && (!p.restored.Load() || p.epoch.Load() != 0),
+		ReplicasMax: p.cfg.ReplicasMax, Levels: p.cfg.Levels,
+	})
+	if err != nil {
+		return 0, err
+	}
+	return result.(*metadata.NodeResult).Epoch, nil
 }
 
 // registerEnds turns refusals that no retry helps into the end of the node.

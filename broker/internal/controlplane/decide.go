@@ -41,6 +41,11 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 	if err := term.unreached(cmd); err != nil {
 		return outcome{err: err}
 	}
+	if c, ok := cmd.(*metadata.RegisterNode); ok {
+		if err := term.refuseDuplicate(ctx, c); err != nil {
+			return outcome{err: err}
+		}
+	}
 	// This command mostly writes nothing, so a controller that was replaced could answer it without a newer hold.
 	if _, isRead := cmd.(*metadata.BeginCompaction); isRead && term.quorum.Barrier(ctx) != nil {
 		return outcome{err: term.plane.notController()}

@@ -6,6 +6,8 @@
 //   - A data directory belongs to one process, one node and one cluster. What
 //     does not fit is refused with advice and its own exit status, before
 //     anything is written.
+//   - A process takes no part in raft while another process of its node answers. One on an older copy of the
+//     data directory does not help to elect a controller that lacks what the node has forgotten.
 //   - Forming, admission and removal are sequences of steps of which each can be
 //     repeated, and which the controller finishes by itself after a crash
 //     between any two.
@@ -28,6 +30,11 @@
 //	types.go            reports, status, errors with exit statuses
 //	identity.go         the identity file and the lock of the data directory
 //	forming.go          a new cluster from its seed nodes, or of one
+//	introduction.go     what members tell each other without a controller, and when a node may take part in raft
+//	addresses.go        where the other nodes listen
+//	duplicate.go        two processes on copies of one data directory
+//	restored.go         a data directory that is an older copy
+//	streams.go          raft's connections
 //	machine.go          the metadata image and its listeners
 //	attend.go           registration, heartbeats and the lease of a node
 //	ask.go              calling the controller from any node

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -341,8 +342,8 @@ func (p *Plane) handleSeedAccept(_ context.Context, from peer.Identity, body jso
 
 // askKnownNodes asks the nodes this one knew, before it serves, whether it is still
 // a member, and the seeds whether they are of the same cluster. Silence is not an
-// answer: a cluster may start as a whole.
-func (p *Plane) askKnownNodes(ctx context.Context, id identity) error {
+// answer: a cluster may start as a whole. It returns the addresses at which members answered.
+func (p *Plane) askKnownNodes(ctx context.Context, id identity) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, otherNodesTimeout)
 	defer cancel()
 	seeds := sortedSeeds(p.cfg.SeedNodes)
@@ -352,37 +353,43 @@ func (p *Plane) askKnownNodes(ctx context.Context, id identity) error {
 	}
 	slices.Sort(addresses)
 	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == p.cfg.Endpoints.Raft })
-	replies := make(chan error, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			by, err := p.peer.Probe(ctx, peer.Target{Address: address})
-			replies <- p.judgeKnownNode(id, address, by, err, slices.Contains(seeds, address))
-		}()
+	by, errs := make([]peer.Identity, len(addresses)), make([]error, len(addresses))
+	var wait sync.WaitGroup
+	for i, address := range addresses {
+		wait.Go(func() { by[i], errs[i] = p.peer.Probe(ctx, peer.Target{Address: address}) })
 	}
-	var first error
-	for range addresses {
-		if err := <-replies; err != nil && first == nil {
-			first = err
+	wait.Wait()
+	var answering []string
+	var wrong *Error
+	foreign := map[model.ClusterID]int{}
+	for i, address := range addresses {
+		switch {
+		case refusal.Is(errs[i], refusal.NodeRemoved) && by[i].Cluster == id.Cluster && id.believes(by[i].Node):
+			if err := p.store.update(func(i *identity) { i.State = StateRemoved }); err != nil {
+				return nil, errors.Join(removedError(id.Node, id.Cluster), err)
+			}
+			return nil, removedError(id.Node, id.Cluster)
+		case errs[i] != nil || by[i].Cluster == "":
+		case by[i].Cluster == id.Cluster:
+			answering = append(answering, address)
+		case slices.Contains(seeds, address):
+			p.log.Warn("seed node belongs to another cluster", "peer", address, "cluster", string(by[i].Cluster))
+			// One stranger at a member's address, such as a wiped node that founded a cluster of its own, must not keep
+			// the other members from starting.
+			isMember := slices.ContainsFunc(id.OtherNodes, func(f otherNode) bool { return f.Address == address })
+			if foreign[by[i].Cluster]++; !isMember || foreign[by[i].Cluster] > 1 {
+				wrong = &Error{
+					Code: CodeWrongCluster, ExitStatus: ExitWrongIdentity, Advice: "correct --data-dir or --seed-nodes",
+					Message: fmt.Sprintf("data directory %s belongs to cluster %s, seed node %s to cluster %s",
+						p.cfg.DataDir, id.Cluster, address, by[i].Cluster),
+				}
+			}
 		}
 	}
-	return first
-}
-
-func (p *Plane) judgeKnownNode(id identity, address string, by peer.Identity, err error, seed bool) error {
-	if refusal.Is(err, refusal.NodeRemoved) && by.Cluster == id.Cluster && id.believes(by.Node) {
-		if werr := p.store.update(func(i *identity) { i.State = StateRemoved }); werr != nil {
-			return errors.Join(removedError(id.Node, id.Cluster), werr)
-		}
-		return removedError(id.Node, id.Cluster)
+	if wrong != nil && len(answering) == 0 {
+		return nil, wrong
 	}
-	if err == nil && seed && by.Cluster != "" && by.Cluster != id.Cluster {
-		return &Error{
-			Code: CodeWrongCluster, ExitStatus: ExitWrongIdentity,
-			Message: fmt.Sprintf("data directory %s belongs to cluster %s, seed node %s to cluster %s", p.cfg.DataDir, id.Cluster, address, by.Cluster),
-			Advice:  "correct --data-dir or --seed-nodes",
-		}
-	}
-	return nil
+	return answering, nil
 }
 
 // pause waits; false when the context ended first.

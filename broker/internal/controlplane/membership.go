@@ -425,7 +425,7 @@ func (p *Plane) handleRemoved(ctx context.Context, from peer.Identity, body json
 		return nil, refusal.New(refusal.WrongIncarnation, id.Node.String(), fmt.Sprintf("this is node %v of cluster %s", id.Node, id.Cluster), "")
 	}
 	var removed *Error
-	if err := p.askKnownNodes(ctx, id); !errors.As(err, &removed) || removed.Code != CodeNodeRemoved {
+	if _, err := p.askKnownNodes(ctx, id); !errors.As(err, &removed) || removed.Code != CodeNodeRemoved {
 		return nil, refusal.New(refusal.NodeStateConflict, id.Node.String(), "none of the nodes that this one knows has heard of its removal", "remove it with `cluster remove-node`")
 	}
 	p.end(removed)

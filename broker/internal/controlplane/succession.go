@@ -35,6 +35,8 @@ type Survivor struct {
 	Node       model.NodeID `json:"node"`
 	Reach      quorum.Reach `json:"reach"`                // of its metadata log
 	Controller model.NodeID `json:"controller,omitempty"` // that it sees
+	// OutOfQuorum is true of a node that does not vote, since its data directory is an older copy.
+	OutOfQuorum bool `json:"out_of_quorum,omitempty"`
 }
 
 // Survey is who is left of a cluster.
@@ -55,8 +57,10 @@ func (p *Plane) survivor() (Survivor, error) {
 	if q == nil || p.store.get().State != StateMember {
 		return Survivor{}, refusal.New(refusal.NodeNotReady, p.store.get().Node.String(), "this node has no metadata yet", "ask another one")
 	}
-	s := Survivor{Node: p.store.get().Node, Reach: q.Reach()}
-	s.Controller, _ = q.Leader()
+	s := Survivor{Node: p.store.get().Node, Reach: q.Reach(), OutOfQuorum: p.outOfQuorum.Load()}
+	if !s.OutOfQuorum {
+		s.Controller, _ = q.Leader()
+	}
 	return s, nil
 }
 
@@ -101,7 +105,11 @@ func (p *Plane) Survey(ctx context.Context) (Survey, error) {
 		go func() { // ends with the context at the latest
 			a := answer{node: n.ID, survivor: self}
 			if n.ID != self.Node {
-				a.err = p.peer.Call(ctx, peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}, methodSurvivor, nothing{}, &a.survivor)
+				to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
+				if e, ok := p.addresses.get(n.ID, out.Image); ok {
+					to.Address = e.address
+				}
+				a.err = p.peer.Call(ctx, to, methodSurvivor, nothing{}, &a.survivor)
 			}
 			answers <- a
 		}()
@@ -130,7 +138,7 @@ func (p *Plane) Survey(ctx context.Context) (Survey, error) {
 // judgeLoss refuses to give a quorum up that is there, or that comes back by itself.
 func (p *Plane) judgeLoss(s Survey) error {
 	alive := func(id model.NodeID) bool {
-		return slices.ContainsFunc(s.Survivors, func(one Survivor) bool { return one.Node == id })
+		return slices.ContainsFunc(s.Survivors, func(one Survivor) bool { return one.Node == id && !one.OutOfQuorum })
 	}
 	for _, one := range s.Survivors {
 		if one.Controller != model.NoNode && alive(one.Controller) {

@@ -143,6 +143,7 @@ func (t Timing) withDefaults() Timing {
 
 // ExitStatus values of an Error, stable for scripts.
 const (
+	ExitSuperseded    = 1  // another process has taken the node's place; a restart is safe
 	ExitUsage         = 2  // the settings contradict each other
 	ExitRemoved       = 10 // the node was removed from its cluster
 	ExitWrongIdentity = 11 // the data directory belongs elsewhere
@@ -159,6 +160,7 @@ const (
 
 	CodeWrongCluster   = "WRONG_CLUSTER"
 	CodeWrongIdentity  = "WRONG_IDENTITY"
+	CodeDuplicateNode  = "DUPLICATE_NODE"
 	CodeDiskWiped      = "DISK_WIPED"
 	CodeDataDirInUse   = "DATA_DIR_IN_USE"
 	CodeDataDirDamaged = "DATA_DIR_DAMAGED"

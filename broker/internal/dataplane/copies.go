@@ -258,4 +258,5 @@ func (p *Plane) clearMarks() {
 			l.marked.Store(false)
 		}
 	}
+	p.clearRestored()
 }

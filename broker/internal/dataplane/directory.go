@@ -24,6 +24,7 @@ import (
 //	journal/                            the flusher's
 //	high-watermarks                     checkpoint
 //	clock                               the node's own time
+//	restored                            the directory is an older copy, and has not caught up
 //	clean                               exists only between an orderly stop and the next start
 
 func (p *Plane) cleanMarker() string   { return path.Join(p.cfg.Dir, "clean") }
@@ -47,6 +48,9 @@ func (p *Plane) openDirectories() error {
 		p.clean = true
 	case !vfs.IsNotExist(err):
 		return fmt.Errorf("remove clean marker: %w", err)
+	}
+	if err := p.readRestored(); err != nil {
+		return err
 	}
 	if err := fsys.SyncDir(p.cfg.Dir); err != nil {
 		return fmt.Errorf("sync data directory: %w", err)

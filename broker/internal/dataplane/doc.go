@@ -48,6 +48,7 @@
 //	pace.go           that bound follows the waits of producers
 //	isr.go            ISR proposals
 //	copies.go         copies that cannot lead: what the controller is told of them
+//	restored.go       a data directory that is an older copy
 //	delete.go         DeleteRecords
 //	growth.go         how fast the disk fills
 //	housekeeping.go   what time brings: timeouts, syncs that are due, disk space

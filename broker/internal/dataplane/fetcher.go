@@ -395,6 +395,9 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 	}, time.Now())
 	end, log := l.replica.LogEnd(), l.log
 	l.dirty = l.dirty || len(batches) > 0
+	if l.atStart.witnesses != nil && err == nil && !news.Diverging {
+		l.noteFetched(news.HighWatermark)
+	}
 	if l.replica.HighWatermark() != before {
 		for _, q := range l.polls { // of consumers that read from this follower
 			q.notify()

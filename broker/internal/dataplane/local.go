@@ -53,6 +53,7 @@ type local struct {
 	dropped bool // given up; the log is closed
 	// condition is what keeps this copy from leading; see copies.go.
 	condition condition
+	atStart   startState // see restored.go
 	assigned  *metadata.Partition
 	epochAt   time.Time // when this node heard of the newest leader epoch
 	minISR    int

@@ -159,6 +159,7 @@ type Plane struct {
 	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
 	trash     trash
 	ready     atomic.Bool // the first image was carried out
+	restored  atomic.Bool // the data directory is an older copy
 	// redirected counts the answers that sent a client to another node.
 	redirected atomic.Int64
 }

@@ -173,6 +173,9 @@ func (p *Plane) openNew(im *metadata.Image, self model.NodeID, ids []model.Parti
 		l := &local{id: id, plane: p}
 		l.settings.Store(settingsOf(im.Topics[id.Topic]))
 		l.flushDone = l.leaderFlushed
+		if !p.ready.Load() {
+			l.atStart = p.startStateOf(state, self)
+		}
 		missing = append(missing, l)
 	}
 	opened := make([]bool, len(missing))
@@ -209,7 +212,8 @@ func (p *Plane) open(l *local, self model.NodeID, newest model.LeaderEpoch, held
 		l.offline = err
 		return
 	}
-	l.log, l.condition, l.offline, l.dirty, l.flushing = log, found, nil, false, false
+	l.log, l.offline, l.dirty, l.flushing = log, nil, false, false
+	l.condition = l.opened(found)
 	l.marked.Store(found.state.Suspect())
 	l.replica = replica.New(replica.Config{
 		Self: self, FlushSync: s.flushSync, MinISR: s.minISR, LagMax: p.cfg.LagMax,
@@ -261,6 +265,9 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 	l.own()
 	l.assigned, l.minISR = state, im.MinISR(state)
 	able := !l.dropped && l.offline == nil && l.mayTakePart(state, self)
+	if !state.Member(self) || l.condition.decided {
+		l.atStart.witnesses = nil // it has to catch up, or the controller compares it
+	}
 	_, unreported := l.unreported(state, self)
 	if unreported {
 		p.isr.add(l)

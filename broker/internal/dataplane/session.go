@@ -228,6 +228,9 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	if data.HighWatermarkChanged {
 		finished = l.advanced(finished)
 	}
+	if data.Diverging && l.givesWayTo(s.from.Node) {
+		err = errNotLeading(l.id)
+	}
 	log, end := l.log, l.replica.LogEnd()
 	f.ahead = refusal.Is(err, refusal.UnknownLeaderEpoch) || refusal.Is(err, refusal.IneligibleReplica)
 	ahead := f.ahead

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -25,6 +26,16 @@ func addressIn(a, b Endpoints) (kind, address string) {
 		}
 	}
 	return "", ""
+}
+
+// without returns the endpoints less the addresses that another node has taken.
+func (e Endpoints) without(taken Endpoints) Endpoints {
+	for _, address := range []*string{&e.Kafka, &e.Admin, &e.Raft} {
+		if slices.Contains(taken.All(), *address) {
+			*address = ""
+		}
+	}
+	return e
 }
 
 func endpointTaken(kind, address string, by *Node) error {
@@ -159,14 +170,24 @@ func decideRegister(im *Image, c *RegisterNode) (Decision, error) {
 	if n.Incarnation != c.Incarnation {
 		return Decision{}, refusal.New(refusal.WrongIncarnation, c.ID.String(),
 			fmt.Sprintf("node %d has incarnation %s, got %s: its data directory is not the one it joined with", c.ID, n.Incarnation, c.Incarnation),
-			"restore the directory, or remove the node and join as a new one")
+			"start it with an empty data directory and --join, and put it in the old one's place with `brokers replace`")
 	}
 	if err := im.unreadable(c.ID.String(), c.Levels); err != nil {
 		return Decision{}, err
 	}
+	// Nodes may have swapped their addresses. One that is fenced gives up those at which this one answers, and tells
+	// its new ones when it registers.
+	var freed []Record
 	for _, known := range im.SortedNodes() {
-		if kind, address := addressIn(c.Endpoints, known.Endpoints); address != "" && known.ID != c.ID {
+		kind, address := addressIn(c.Endpoints, known.Endpoints)
+		switch {
+		case address == "" || known.ID == c.ID:
+		case !known.Fenced || known.Epoch == 0: // one that was just added is told its place there
 			return Decision{}, endpointTaken(kind, address, known)
+		default:
+			other := *known
+			other.Endpoints = known.Endpoints.without(c.Endpoints)
+			freed = append(freed, &NodeChanged{Node: &other})
 		}
 	}
 	if err := mustBePropagated(n); err != nil {
@@ -180,7 +201,7 @@ func decideRegister(im *Image, c *RegisterNode) (Decision, error) {
 	}
 	changed.Endpoints, changed.Rack, changed.Version, changed.ReplicasMax = c.Endpoints, c.Rack, c.Version, c.ReplicasMax
 	changed.Levels = c.Levels
-	return Decision{Records: im.changeNode(&changed), Result: &NodeResult{ID: c.ID, Epoch: changed.Epoch}}, nil
+	return Decision{Records: append(freed, im.changeNode(&changed)...), Result: &NodeResult{ID: c.ID, Epoch: changed.Epoch}}, nil
 }
 
 // mustBePropagated refuses a change of a fenced node while its partitions have not been

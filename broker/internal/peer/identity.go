@@ -14,6 +14,8 @@ type Identity struct {
 	Epoch       model.NodeEpoch   `json:"epoch,omitempty"`
 	// Lineage is that of the metadata which the node follows.
 	Lineage model.Lineage `json:"lineage,omitempty"`
+	// Process is new at each start. It tells apart two processes on copies of one data directory.
+	Process string `json:"process,omitempty"`
 }
 
 // Target is whom a connection is for. Node 0 and Incarnation "" mean whoever

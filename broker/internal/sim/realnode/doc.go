@@ -30,6 +30,7 @@
 //	read-committed        no consumer is told that what it read was lost
 //	retention-bound       retention takes no more than the topic's settings allow
 //	one-leader-per-epoch  in the metadata of all nodes, and by how they behave
+//	one-process           a clone ends by itself and never registers while its original runs
 //	image-sane            the ISR is within the replicas
 //	watermark-monotone    a leader's high watermark does not go back in its epoch
 //	watermark-within-log  nor is it beyond the log end
@@ -62,6 +63,7 @@
 //	neighbour.go      another cluster on the same network
 //	plan.go           what a seed draws
 //	faults.go         the kinds of faults
+//	identity.go       new addresses, clones, and snapshots of a disk
 //	machine.go        one machine: its disk, its power, the process that it keeps running
 //	operator.go       adding, draining, replacing and removing nodes, topics
 //	lifecycle.go      any command for a node in any order, join tokens, changes of topics

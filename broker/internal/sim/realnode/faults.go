@@ -288,7 +288,7 @@ func aim(content []byte, random *rand.Rand) int {
 }
 
 func kindNamed(name string) *kind {
-	for _, k := range kinds {
+	for _, k := range slices.Concat(kinds, identityKinds) {
 		if k.name == name {
 			return k
 		}
@@ -304,7 +304,7 @@ func KnownKinds(names []string) bool {
 // DescribeKinds lists the kinds, and why some are not drawn by default.
 func DescribeKinds() string {
 	var b strings.Builder
-	for _, k := range kinds {
+	for _, k := range slices.Concat(kinds, identityKinds) {
 		state := "on"
 		if k.off != "" {
 			state = "off: " + k.off

@@ -191,7 +191,7 @@ func joinByToken(c *cluster, f fault) func() {
 	m := c.addMachine(0)
 	m.config.Join, m.config.AutoJoin, m.config.JoinTokenFile = false, true, file.Name()
 	for i := range c.plan.nodes {
-		m.config.SeedNodes = append(m.config.SeedNodes, c.hostOf(i+1)+":7650")
+		m.config.SeedNodes = append(m.config.SeedNodes, c.machine(i+1).raftAddress())
 	}
 	c.operator.join()
 	m.start()

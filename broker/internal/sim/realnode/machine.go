@@ -40,6 +40,7 @@ type machine struct {
 	claimed bool     // the operator replaces or removes its node, once in a run
 	refusal error    // why the node does not want to run again
 	damaged bool     // a byte was flipped on its disk
+	behind  bool     // its disk was restored from a snapshot, and has not caught up
 	trouble trouble
 	// clockAhead is how wrong the wall clock of its next process is.
 	clockAhead time.Duration
@@ -312,7 +313,7 @@ func (m *machine) running() *node.Node {
 func (m *machine) sound() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.process != nil && m.process.node != nil && !m.trouble.any() && m.refusal == nil
+	return m.process != nil && m.process.node != nil && !m.trouble.any() && m.refusal == nil && !m.behind
 }
 
 // String names the machine in traces.

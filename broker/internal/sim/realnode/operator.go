@@ -220,7 +220,7 @@ func (o *operator) recover(ctx context.Context, url string) error {
 // nodeID is the node that the metadata has at a machine's address.
 func (o *operator) nodeID(m *machine) model.NodeID {
 	for id, n := range o.cluster.image().Nodes {
-		if n.Endpoints.Raft == m.config.RaftAddr {
+		if n.Endpoints.Admin == m.config.AdminAddr {
 			return id
 		}
 	}

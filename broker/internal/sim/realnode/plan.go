@@ -112,6 +112,7 @@ func draw(s Setup) plan {
 			p.faults = append(p.faults, f)
 		}
 	}
+	p.drawIdentityFault(s, count+1, at, harmed)
 	return p
 }
 

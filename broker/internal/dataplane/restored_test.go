@@ -1,0 +1,101 @@
+package dataplane
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/vfs"
+)
+
+// rollBack has the nodes acknowledge 20 records and takes the power of all. Node 1 gets its disk from after 10 back.
+func (c *cluster) rollBack(id model.Partition, meanwhile func()) {
+	var snapshot *vfs.Memory
+	for i := range 20 {
+		if i == 10 {
+			snapshot = c.nodes[0].memory.CrashClone(1)
+		}
+		c.send(id, fmt.Sprint("v", i))
+	}
+	meanwhile()
+	c.nodes[0].memory = snapshot
+	for _, m := range c.nodes {
+		if m.plane != nil {
+			c.cutPower(m, 1)
+		}
+	}
+}
+
+func (m *testNode) markRestored(t *testing.T) {
+	if err := vfs.WriteFile(m.cfg.FS, m.cfg.Dir+"/restored", nil, true); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Nothing tells the node that its disk is old. It starts first and is elected. The next node has left the ISR by the
+// time that it fetches, as one does that has registered and is not unfenced yet.
+func TestLeaderOnAnOlderSnapshotGivesWayToAMember(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	id := c.topic("orders", nil, 1, 2, 3)
+	c.rollBack(id, func() {})
+	c.start(c.nodes[0], false)
+	c.elect(id, 1)
+	c.must(&metadata.FenceNode{ID: 2, Epoch: c.nodes[1].epoch})
+	c.start(c.nodes[1], false)
+	eventually(t, "node 1 gives way", func() bool { return c.image().Partition(id).Leader == 3 })
+	c.start(c.nodes[2], false)
+	c.isr(id, 1, 2, 3)
+	c.holds(t, id, 20)
+	c.send(id, "after")
+	eventually(t, "node 1 is whole", func() bool { return c.image().Partition(id).Impaired == nil })
+	c.elect(id, 1)
+	c.holds(t, id, 21)
+}
+
+func TestRestoredReplicaWaitsForTheOtherMembers(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	id := c.topic("orders", nil, 1, 2, 3)
+	c.rollBack(id, func() {})
+	restored := c.nodes[0]
+	restored.markRestored(t)
+	c.start(restored, false)
+	for _, m := range c.nodes[1:] {
+		c.must(&metadata.FenceNode{ID: m.id, Epoch: m.epoch})
+	}
+	eventually(t, "nobody leads", func() bool { return c.image().Partition(id).Leader == model.NoNode })
+	if restored.plane.LeaderCount() > 0 || !restored.plane.Restored() {
+		t.Fatal("the restored node leads, or has forgotten that it is restored")
+	}
+	c.start(c.nodes[1], false)
+	c.start(c.nodes[2], false)
+	c.holds(t, id, 20)
+	eventually(t, "the marker is gone", func() bool {
+		_, err := restored.cfg.FS.Stat(restored.plane.restoredMarker())
+		return vfs.IsNotExist(err)
+	})
+}
+
+// The replica outside the ISR holds more than the only member. Only a person may choose between them.
+func TestRestoredReplicaThatIsAloneInTheISRDoesNotLead(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	id := c.topic("orders", map[string]string{"min.insync.replicas": "1"}, 1, 2)
+	c.rollBack(id, func() { c.crash(c.nodes[1], 1) })
+	c.nodes[0].markRestored(t)
+	c.start(c.nodes[0], false)
+	c.start(c.nodes[1], false)
+	eventually(t, "nobody leads", func() bool { return c.image().Partition(id).Leader == model.NoNode })
+	c.must(&metadata.ElectLeaders{AcceptLoss: true, Elections: []metadata.Election{{Partition: id, Leader: 2}}})
+	c.holds(t, id, 20)
+	c.isr(id, 1, 2)
+}
+
+func TestRestoredReplicaThatIsTheOnlyOneGoesOn(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id := c.topic("orders", nil, 1)
+	c.rollBack(id, func() {})
+	c.nodes[0].markRestored(t)
+	c.start(c.nodes[0], false)
+	c.holds(t, id, 10)
+	eventually(t, "it has caught up", func() bool { return !c.nodes[0].plane.Restored() })
+}

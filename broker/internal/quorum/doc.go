@@ -29,6 +29,8 @@
 //	store.go          raft's log and stable store on badger
 //	stall.go          a member whose disk hangs is silent
 //	parts.go          large entries, in parts
+//	space.go          badger gets no work that the disk has no room for
+//	repair.go         what a kill or a full disk leaves of badger's files
 //	room_linux.go     blocks on the disk for what badger writes by way of memory
 //	room_other.go     none elsewhere
 //	log.go            raft's and badger's log lines

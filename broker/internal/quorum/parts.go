@@ -26,32 +26,51 @@ func partKey(index uint64, part int) []byte {
 // writes collects changes of the database in transactions that are as large as badger
 // takes. What was collected earlier may be durable before what comes later.
 type writes struct {
-	db  *badger.DB
-	txn *badger.Txn
+	store *store
+	txn   *badger.Txn
+	bytes int64 // an upper bound of what txn takes on the disk
 }
 
-func (s *store) write() *writes { return &writes{db: s.db, txn: s.db.NewTransaction(true)} }
+// write begins changes. The caller holds s.writing, or s is new.
+func (s *store) write() *writes { return &writes{store: s, txn: s.db.NewTransaction(true)} }
 
 func (w *writes) discard() { w.txn.Discard() }
 
-func (w *writes) do(change func(*badger.Txn) error) error {
-	err := change(w.txn)
-	if !errors.Is(err, badger.ErrTxnTooBig) {
+// commit makes the transaction durable. It waits while the disk is full.
+func (w *writes) commit() error {
+	if w.store.isClosed {
+		return badger.ErrDBClosed
+	}
+	bytes := w.bytes + keyOverhead // Badger ends a transaction with an entry of its own.
+	w.bytes = 0
+	if err := w.store.awaitRoom(bytes); err != nil {
 		return err
 	}
 	if err := w.txn.Commit(); err != nil {
 		return err
 	}
-	w.txn = w.db.NewTransaction(true)
-	return change(w.txn)
+	return w.store.wrote(bytes)
+}
+
+func (w *writes) do(bytes int, change func(*badger.Txn) error) error {
+	err := change(w.txn)
+	if errors.Is(err, badger.ErrTxnTooBig) {
+		if err := w.commit(); err != nil {
+			return err
+		}
+		w.txn = w.store.db.NewTransaction(true)
+		err = change(w.txn)
+	}
+	w.bytes += int64(bytes) + keyOverhead
+	return err
 }
 
 func (w *writes) set(key, value []byte) error {
-	return w.do(func(txn *badger.Txn) error { return txn.Set(key, value) })
+	return w.do(len(key)+len(value), func(txn *badger.Txn) error { return txn.Set(key, value) })
 }
 
 func (w *writes) delete(key []byte) error {
-	return w.do(func(txn *badger.Txn) error { return txn.Delete(key) })
+	return w.do(len(key), func(txn *badger.Txn) error { return txn.Delete(key) })
 }
 
 // setEntry stores an encoded entry. Its further parts come first: an entry that is
@@ -136,5 +155,5 @@ func (s *store) scanParts() error {
 			return err
 		}
 	}
-	return w.txn.Commit()
+	return w.commit()
 }

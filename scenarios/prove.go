@@ -41,7 +41,7 @@ func NewProveCommand() *cobra.Command {
 
 Before, during and after the command, a producer and a reader use topics of their own, named prove-1 and so on, which
 are deleted at the end. Then everything is read again and judged: no acknowledged record is missing, doubled or out of
-order, and writing never stopped for long. The command finds the names of the topics in $SCENARIO_TOPICS.
+order, and no partition stood still for long. The command finds the names of the topics in $SCENARIO_TOPICS.
 
 With --topics orders,payments the traffic is like that of your topics: prove-orders and prove-payments get their
 partitions, replicas and settings, as many records a second and of the same sizes. Your own topics are only read.
@@ -79,7 +79,7 @@ The command has to wait for its change (--wait): the traffic ends a few seconds 
 	flags.IntVar(&p.rate, "rate", 50, "records per second on each topic of its own")
 	flags.DurationVar(&p.within, "within", 10*time.Minute, "how long the command may take, at most 30m")
 	flags.DurationVar(&p.watch, "watch", 5*time.Second, "how long records flow on after it")
-	flags.DurationVar(&p.gap, "gap", 10*time.Second, "how long writing may stand still at most")
+	flags.DurationVar(&p.gap, "gap", 10*time.Second, "how long writing or reading may stand still at most")
 	flags.StringVar(&c.runsDir, "runs-dir", report.DefaultRunsDir, "directory of the evidence")
 	flags.StringVarP(&c.output, "output", "o", "text", "text or json")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show failures and the result only")

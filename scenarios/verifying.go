@@ -58,7 +58,7 @@ func (c *common) selfTest(out io.Writer, legal int) error {
 			} else {
 				mark = "MISSED"
 			}
-			fmt.Fprintf(out, "%s  %-46s %s\n", mark, row.Anomaly, row.Want)
+			fmt.Fprintf(out, "%s  %-48s %s\n", mark, row.Anomaly, row.Want)
 		}
 		fmt.Fprintf(out, "%d of %d planted anomalies caught; %d of %d legal histories raised an alarm; %d client duplicates told apart\n", caught, len(result.Rows),
 			len(result.FalseAlarms), result.Legal, result.ClientDuplicates)

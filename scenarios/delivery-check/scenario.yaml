@@ -23,7 +23,7 @@ params:
   like: {type: string, default: "", doc: "topics of the cluster, comma-separated: the load is on mirrors of them, which get their partitions, settings, rate and record sizes; they are only read"}
   prefix: {type: string, default: delivery-check-, doc: "names of the topics, before the number"}
   rate: {type: int, default: 50, min: 1, max: 1000, doc: "records per second on each topic"}
-  gap_max: {type: float, default: 10000, doc: "bound on the longest produce gap, ms"}
+  gap_max: {type: float, default: 10000, doc: "bound on the longest produce gap and consume gap, ms"}
 
 setup:
   - {id: cluster, title: Start or find the cluster, use: cluster.start, with: {least: 1}, otherwise: "a topic of the run's names is there: delete it, or choose another prefix"}
@@ -53,6 +53,7 @@ aspects:
       - {id: stopped, title: Stop the load, use: load.stop, with: {load: "${load.id}"}}
       - {id: listed, title: List the topics, use: topic.list, with: {prefix: "/default/${params.prefix}"}}
       - {id: verify, title: Read everything and judge the history, use: load.verify, with: {load: "${load.id}"}, otherwise: "keep the run's directory and the brokers' data: the violation names the record"}
+      - {id: rest, title: Look at the load from the change to its end, use: load.during, with: {load: "${load.id}", step: changed, settle: 1h}}
     guards:
       - {id: baseline, title: a baseline was seen before the change, metric: verify.baseline_records, op: ">=", value: "${load.rate}"}
       - {id: in_flight, title: sends were in flight during the change, metric: during.in_flight, op: ">=", value: 1}
@@ -67,7 +68,9 @@ aspects:
       - {id: observers, title: observers that disagree, metric: verify.disagreements + verify.delivery_errors, op: "==", value: 0}
       - {id: all, title: violations of any kind, metric: verify.violations, op: "==", value: 0, detail: "${verify.first_violation}"}
       - {id: leaders, title: topics with a leader afterwards, metric: listed.with_leader, op: "==", value: "${topics.count}", timed: true}
-      - {id: gap, title: "longest produce gap during the change, ms", metric: during.produce_gap_ms, op: "<", value: "${params.gap_max}", detail: "it lasted ${during.lasted_ms} ms; consume gap ${during.consume_gap_ms} ms; p99 before ${verify.baseline_p99_ms} ms"}
+      - {id: gap, title: "longest produce gap during the change, ms", metric: during.produce_gap_ms, op: "<", value: "${params.gap_max}", detail: "the change was watched for ${during.lasted_ms} ms; p99 before ${verify.baseline_p99_ms} ms"}
+      - {id: gap_rest, title: "longest produce gap until the load ended, ms", metric: rest.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+      - {id: gap_consume, title: "longest consume gap until the load ended, ms", metric: rest.consume_gap_ms, op: "<", value: "${params.gap_max}"}
 
 on_failure:
   - {id: captured, title: Keep the state of the cluster, use: capture.state}

@@ -292,7 +292,7 @@ aspects:
         title: Wait until everything is in sync, without a restart
         use: cluster.in_sync
         with: {within: 20s}
-      - {id: split_after, title: "Let the load go on, beyond what had waited", use: load.wait, with: {load: "${load.id}", more: "${params.topics * params.rate * 7}"}}
+      - {id: split_after, title: Let the load go on, use: load.wait, with: {load: "${load.id}", more: "${params.topics * params.rate * 2}"}}
       - {id: split_during, title: Look at the load meanwhile, use: load.during, with: {load: "${load.id}", step: split_two, settle: 5s}}
       - {id: split_quiet, title: "Look at the load while each was alone, leases over", use: load.during, with: {load: "${load.id}", step: split_two, skip: 2s, settle: 0s}}
       - {id: split_epochs, title: Compare what the brokers said of leaders, use: epochs.check}

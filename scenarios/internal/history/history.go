@@ -134,13 +134,17 @@ type Mark struct {
 	HighWatermark int64 `json:"high_watermark"`
 	// Compacted: the log need not hold a record any more once it has a later one of the same key.
 	Compacted bool `json:"compacted,omitempty"`
+	// Unexpired: by the topic's settings retention cannot have taken a record of the load, so one below From is lost.
+	Unexpired bool `json:"unexpired,omitempty"`
 }
 
 // History is the whole record.
 type History struct {
 	// Partial: it was read from a journal, whose runner ended before the run did.
 	// A violation in it is one; that there is none says nothing.
-	Partial      bool
+	Partial bool
+	// Until is when it was taken from a recorder that goes on, else 0. It is not saved.
+	Until        int64
 	Sends        []Send
 	Receives     []Receive
 	Acks         []Ack
@@ -148,9 +152,27 @@ type History struct {
 	Reads        []Read
 }
 
+// End is the last instant that the history knows of. What waits in it has waited until then.
+func (h *History) End() int64 {
+	end := h.Until
+	for i := range h.Sends {
+		end = max(end, h.Sends[i].Call, h.Sends[i].Return)
+	}
+	for i := range h.Receives {
+		end = max(end, h.Receives[i].At)
+	}
+	for _, d := range h.Disturbances {
+		end = max(end, d.Start, d.End)
+	}
+	for i := range h.Reads {
+		end = max(end, h.Reads[i].End)
+	}
+	return end
+}
+
 // Of returns the part that belongs to one load; disturbances belong to all.
 func (h *History) Of(load string) *History {
-	out := &History{Partial: h.Partial, Disturbances: h.Disturbances}
+	out := &History{Partial: h.Partial, Until: h.Until, Disturbances: h.Disturbances}
 	for _, s := range h.Sends {
 		if s.Load == load {
 			out.Sends = append(out.Sends, s)

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func sample() *History {
@@ -124,4 +126,23 @@ func TestProgressCountsAndNamesTheLongestWait(t *testing.T) {
 	if p := r.Progress(); p.Acked != 1 || p.GapNS != 0 || p.AckNS <= 0 {
 		t.Errorf("when none waits: %+v", p)
 	}
+}
+
+// After a stall the backlog is acknowledged at once. It says nothing of how long the load has flowed since.
+func TestBacklogDoesNotCountAsNewAcks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRecorder()
+		backlog := r.BeginSend(Send{Load: "l"})
+		time.Sleep(time.Second)
+		done := r.AckedAnew("l", 1)
+		for i, handle := range []int{backlog, r.BeginSend(Send{Load: "other"}), r.BeginSend(Send{Load: "l"})} {
+			select {
+			case <-done:
+				t.Fatalf("the wait was over after %d acks of other sends", i)
+			default:
+			}
+			r.EndSend(handle, OK, 0, int64(i), -1, -1, nil)
+		}
+		<-done
+	})
 }

@@ -38,7 +38,8 @@ type ended struct{ sends, disturbances []int }
 
 type wait struct {
 	load  string
-	acked int64
+	since int64 // only sends that began from here on count
+	left  int64 // acks that are missing
 	done  chan struct{}
 }
 
@@ -76,7 +77,7 @@ func (r *Recorder) EndSend(handle int, outcome Outcome, partition int32, offset 
 		r.acked[s.Load]++
 		r.progress.Acked++
 		r.progress.AckNS += s.Return - s.Call
-		r.wake(s.Load)
+		r.wake(s)
 	}
 	if err != nil {
 		s.Error = err.Error()
@@ -86,11 +87,14 @@ func (r *Recorder) EndSend(handle int, outcome Outcome, partition int32, offset 
 	}
 }
 
-// wake ends the waits that the load's acks now satisfy; r.mu is held.
-func (r *Recorder) wake(load string) {
+// wake counts an ack, and ends the waits that it satisfies; r.mu is held.
+func (r *Recorder) wake(s *Send) {
 	kept := r.waits[:0]
 	for _, w := range r.waits {
-		if w.load == load && r.acked[load] >= w.acked {
+		if w.load == s.Load && s.Call >= w.since {
+			w.left--
+		}
+		if w.left <= 0 {
 			close(w.done)
 			continue
 		}
@@ -108,9 +112,19 @@ func (r *Recorder) Acked(load string, n int64) (<-chan struct{}, int64) {
 	if r.acked[load] >= n {
 		close(done)
 	} else {
-		r.waits = append(r.waits, wait{load, n, done})
+		r.waits = append(r.waits, wait{load: load, left: n - r.acked[load], done: done})
 	}
 	return done, r.acked[load]
+}
+
+// AckedAnew returns a channel that is closed once n sends of the load that begin from now on are acknowledged. n is
+// at least 1.
+func (r *Recorder) AckedAnew(load string, n int64) <-chan struct{} {
+	w := wait{load: load, since: r.Now(), left: n, done: make(chan struct{})}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waits = append(r.waits, w)
+	return w.done
 }
 
 // Receive records a delivery; At is set here.
@@ -186,6 +200,14 @@ func (r *Recorder) Snapshot() *History {
 		Disturbances: append([]Disturbance(nil), r.h.Disturbances...),
 		Reads:        append([]Read(nil), r.h.Reads...),
 	}
+}
+
+// Live is a Snapshot that knows when it was taken, for measuring waits that have not ended.
+func (r *Recorder) Live() *History {
+	now := r.Now()
+	h := r.Snapshot()
+	h.Until = now
+	return h
 }
 
 // endings are entries that ended after they were given out by since, and where

@@ -48,7 +48,7 @@ func clientOptions(bootstrap Bootstrap) []kgo.Opt {
 func producerOptions(hooks ...kgo.Hook) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(5 * time.Second),
-		kgo.MaxBufferedRecords(pendingMax + 1000), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)), kgo.UnknownTopicRetries(-1), kgo.WithHooks(hooks...),
+		kgo.MaxBufferedRecords(pendingMax + 1000), kgo.RecordPartitioner(byKey()), kgo.UnknownTopicRetries(-1), kgo.WithHooks(hooks...),
 	}
 }
 

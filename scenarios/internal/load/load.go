@@ -25,7 +25,7 @@ type Config struct {
 	Topics    []string // as Kafka clients name them
 	Shapes    []Shape  // of what each topic gets, in their order
 	Messages  int64    // over all topics; 0 sends until Stop
-	Keys      int      // keys per topic
+	Keys      int      // keys per topic; more where a partition would get none
 	Large     int64    // so many records on each topic come first with largeSize bytes, which takes time to move
 	// Holds are counts of records, ascending, after which the sending waits for a
 	// Release.
@@ -83,7 +83,9 @@ type Load struct {
 	producer *kgo.Client
 	follower *follower // nil without Consume
 	acker    *acker
-	turns    *turns // only the sender's
+	turns    *turns              // only the sender's
+	keys     map[string][]string // by topic
+	began    time.Time
 
 	stop    context.CancelFunc
 	sending chan struct{} // closed when the last record was given to the client
@@ -105,6 +107,7 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		config:   config,
 		recorder: recorder,
 		turns:    newTurns(config.Shapes),
+		began:    time.Now(),
 		acker:    &acker{brokers: map[history.Slot]int32{}},
 		sending:  make(chan struct{}),
 		release:  make(chan struct{}, len(config.Holds)),
@@ -122,6 +125,10 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 	if err := producer.Ping(ctx); err != nil {
 		producer.Close()
 		return nil, fmt.Errorf("reach the cluster at %v: %w", bootstrap.Addresses, err)
+	}
+	if l.keys, err = keysOf(ctx, producer, config); err != nil {
+		producer.Close()
+		return nil, err
 	}
 	l.producer = producer
 	if config.Consume {
@@ -147,6 +154,22 @@ func (l *Load) Topics() []string { return l.config.Topics }
 
 // Sent counts the records given to the client so far.
 func (l *Load) Sent() int64 { return l.sent.Load() }
+
+// Sending reports that the producer has not come to its last record.
+func (l *Load) Sending() bool {
+	select {
+	case <-l.sending:
+		return false
+	default:
+		return true
+	}
+}
+
+// Retries reports that the producer tries each record again until it is acknowledged.
+func (l *Load) Retries() bool { return l.config.Only == "" && !l.stopped }
+
+// Followed reports that a reader follows the load.
+func (l *Load) Followed() bool { return l.follower != nil }
 
 // Release lets the producer pass its next hold, also one it has not reached yet, and
 // returns when the record after the hold is under way. So whatever the caller does
@@ -243,7 +266,7 @@ func (l *Load) awaitRelease(ctx context.Context) {
 func (l *Load) sendOne() {
 	at, seq, size := l.turns.next()
 	topic := l.config.Topics[at]
-	p := newPayload(l.config, topic, seq, size)
+	p := newPayload(l.config, topic, l.keys[topic], seq, size)
 	handle := l.recorder.BeginSend(history.Send{
 		Slot: history.Slot{Topic: topic, Partition: -1}, Load: l.config.ID, Producer: l.config.ID, UID: p.uid, Key: p.key, Seq: seq, CRC: p.crc, Idempotent: l.config.Only == "",
 	})
@@ -292,6 +315,22 @@ func (l *Load) WaitAcked(ctx context.Context, n int64) error {
 	case <-ctx.Done():
 		_, now = l.recorder.Acked(l.config.ID, n)
 		return fmt.Errorf("load %s: %d of %d acknowledged, %d sent, %d waiting: %w", l.config.ID, now, n, l.Sent(), l.pending.Load(), context.Cause(ctx))
+	}
+}
+
+// WaitMore waits until n records that are sent from now on are acknowledged. Those that wait already do not count:
+// after a stall they are acknowledged all at once, and the wait would be over before its time. They do count for a
+// load that has no more records to send.
+func (l *Load) WaitMore(ctx context.Context, n int64) error {
+	before := l.Acked()
+	select {
+	case <-l.recorder.AckedAnew(l.config.ID, n):
+		return nil
+	case <-l.sending:
+		return l.WaitAcked(ctx, before+n)
+	case <-ctx.Done():
+		return fmt.Errorf("load %s: %d new records are not acknowledged; %d acknowledged meanwhile, %d waiting: %w",
+			l.config.ID, n, l.Acked()-before, l.pending.Load(), context.Cause(ctx))
 	}
 }
 

@@ -1,6 +1,10 @@
 package load
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // What follows a release may take a few milliseconds only, and has to meet a producer
 // that is sending, also when the producer had not come to its hold yet.
@@ -35,6 +39,18 @@ func TestSendNowSendsAheadOfTimeButPassesNoHoldAndNoEnd(t *testing.T) {
 			if err := l.SendNow(t.Context()); err != nil || l.Sent() < min(calls, 20) || l.Sent() > 20 {
 				t.Fatalf("%s at 20 records: %d are sent after %d calls: %v", name, l.Sent(), calls, err)
 			}
+		}
+	}
+}
+
+func TestEveryPartitionGetsAKey(t *testing.T) {
+	for _, partitions := range []int{1, 3, 30, 1000} {
+		keys, covered := coveringKeys(8, partitions), map[int]bool{}
+		for _, key := range keys {
+			covered[byKey().ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, partitions)] = true
+		}
+		if len(covered) != partitions || len(keys) < 8 || len(keys) >= 8+partitions {
+			t.Errorf("%d keys go to %d of %d partitions", len(keys), len(covered), partitions)
 		}
 	}
 }

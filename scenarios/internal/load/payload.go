@@ -2,8 +2,12 @@ package load
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // payload is what one record holds: its uid, a newline, and filler that depends
@@ -20,8 +24,8 @@ const largeSize = 64 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func newPayload(c Config, topic string, seq int64, size int) payload {
-	p := payload{uid: fmt.Sprintf("%s/%s/%d", c.ID, topic, seq), key: fmt.Sprintf("k%d", seq%int64(max(c.Keys, 1)))}
+func newPayload(c Config, topic string, keys []string, seq int64, size int) payload {
+	p := payload{uid: fmt.Sprintf("%s/%s/%d", c.ID, topic, seq), key: keys[seq%int64(len(keys))]}
 	if seq < c.Large {
 		size = largeSize
 	}
@@ -35,6 +39,36 @@ func newPayload(c Config, topic string, seq int64, size int) payload {
 	p.crc = crc32.Checksum(p.value, castagnoli)
 	return p
 }
+
+// keysOf gives each topic its keys.
+func keysOf(ctx context.Context, client *kgo.Client, c Config) (map[string][]string, error) {
+	topics, err := kadm.NewClient(client).ListTopics(ctx, c.Topics...)
+	if err != nil {
+		return nil, fmt.Errorf("count the partitions of %v: %w", c.Topics, err)
+	}
+	keys := map[string][]string{}
+	for _, topic := range c.Topics {
+		keys[topic] = coveringKeys(max(c.Keys, 1), max(len(topics[topic].Partitions), 1))
+	}
+	return keys, nil
+}
+
+// coveringKeys are so many keys, and one more for each partition that none of them goes to. A partition without
+// records could stand still or be emptied unseen.
+func coveringKeys(least, partitions int) []string {
+	var keys []string
+	partitioner, covered := byKey().ForTopic(""), map[int]bool{}
+	for i := 0; i < least || len(covered) < partitions; i++ {
+		key := fmt.Sprintf("k%d", i)
+		if p := partitioner.Partition(&kgo.Record{Key: []byte(key)}, partitions); i < least || !covered[p] {
+			keys, covered[p] = append(keys, key), true
+		}
+	}
+	return keys
+}
+
+// byKey is the partitioner of a load.
+func byKey() kgo.Partitioner { return kgo.StickyKeyPartitioner(nil) }
 
 // uidOf reads the uid of a record; of a foreign one it is a short excerpt.
 func uidOf(value []byte) string {

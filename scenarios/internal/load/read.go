@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -148,6 +150,7 @@ func (l *Load) ReadRestored(ctx context.Context, bootstrap Bootstrap, moment int
 	if read.Marks, err = marksOf(ctx, client, l.config.Topics); err != nil {
 		return "", err
 	}
+	l.markUnexpired(ctx, kadm.NewClient(client), read.Marks)
 	err = drain(ctx, client, l.config.ID, read.Marks, func(r *kgo.Record) { read.Records = append(read.Records, receiveOf(l.config.ID, r)) })
 	if err != nil {
 		return "", err
@@ -160,6 +163,38 @@ func (l *Load) ReadRestored(ctx context.Context, bootstrap Bootstrap, moment int
 	read.End = l.recorder.Now()
 	l.recorder.Read(read)
 	return read.ID, nil
+}
+
+const (
+	// clockSlack is how far the clocks of the runner and the brokers may be apart.
+	clockSlack = time.Minute
+	// recordOverhead is more than what a record takes in a log beside its value, also in a batch of its own.
+	recordOverhead = 256
+)
+
+// markUnexpired marks the partitions whose log does not start at 0, though retention allows all that the load wrote.
+// Where a cluster does not tell its settings, what is missing counts.
+func (l *Load) markUnexpired(ctx context.Context, admin *kadm.Client, marks []history.Mark) {
+	if !slices.ContainsFunc(marks, func(m history.Mark) bool { return m.From > 0 }) {
+		return
+	}
+	size := int64(0)
+	for _, shape := range l.config.Shapes {
+		size = max(size, int64(slices.Max(shape.Sizes)))
+	}
+	all, _ := admin.DescribeTopicConfigs(ctx, l.config.Topics...)
+	for i, m := range marks {
+		reached := map[string]int64{
+			"retention.ms":    (time.Since(l.began) + clockSlack).Milliseconds(),
+			"retention.bytes": m.HighWatermark*(size+recordOverhead) + l.config.Large*largeSize,
+		}
+		topic, _ := all.On(m.Topic, nil)
+		marks[i].Unexpired = !slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool {
+			bound, err := strconv.ParseInt(c.MaybeValue(), 10, 64)
+			most, limits := reached[c.Key]
+			return limits && err == nil && bound >= 0 && bound <= most
+		})
+	}
 }
 
 // marksOf asks for the extent of every partition until each has answered.

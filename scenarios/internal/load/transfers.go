@@ -73,6 +73,9 @@ func StartTransfers(id string, source *Load, into string, processors int, record
 // ID is the name of the entries in the history.
 func (t *Transfers) ID() string { return t.id }
 
+// Source is the load that is processed.
+func (t *Transfers) Source() *Load { return t.source }
+
 // Group is the consumer group of the processors.
 func (t *Transfers) Group() string { return t.id }
 

@@ -19,7 +19,6 @@ const (
 	closeMax      = 12    // disturbances drawn by themselves
 	settleNS      = 2e9   // after a disturbance, in which gaps still count as its own
 	aroundNS      = 2e9   // drawn before and after one
-	lookBackNS    = 60e9  // sends begun earlier than this before a disturbance are not looked at
 	unansweredMax = 20
 )
 
@@ -102,6 +101,10 @@ type disturbed struct {
 // disturbances measures each disturbance, the earliest disturbedMax of them.
 func disturbances(h *history.History, end int64) []*disturbed {
 	var all []*disturbed
+	var loads []*verdict.Waits
+	for _, load := range loadsOf(h) {
+		loads = append(loads, verdict.WaitsOf(h, load))
+	}
 	longest := 1.0
 	for i, d := range h.Disturbances {
 		if i == disturbedMax {
@@ -113,24 +116,9 @@ func disturbances(h *history.History, end int64) []*disturbed {
 		}
 		out := &disturbed{
 			Number: i + 1, Step: d.Step, Kind: d.Kind, Target: d.Target, At: seconds1(float64(d.Start)/1e9, 60), Lasted: duration(float64(to-d.Start) / 1e6),
-			from: d.Start, to: to, Produce: "none", Consume: "none", P99: "none",
+			from: d.Start, to: to,
 		}
-		consumeMS := 0.0
-		near := window(h, d.Start-lookBackNS, to+settleNS)
-		for _, load := range loadsOf(near) {
-			w := verdict.Observe(near, load, d.Start, to, settleNS)
-			// A kill is over before a send can begin: what counts is that records flowed before and after it.
-			if w.InFlight == 0 && (w.AckedBefore == 0 || w.AckedAfter == 0) {
-				continue
-			}
-			out.Sent = true
-			out.Acked, out.Errors = out.Acked+w.Acked, out.Errors+w.Errors
-			if w.ProduceGapMS >= out.gapMS {
-				out.gapMS, out.Produce, out.P99 = w.ProduceGapMS, duration(w.ProduceGapMS), duration(w.P99MS)
-			}
-			consumeMS = max(consumeMS, w.ConsumeGapMS)
-			out.Consume = duration(consumeMS)
-		}
+		out.measure(loads)
 		longest = max(longest, out.gapMS)
 		all = append(all, out)
 	}
@@ -140,20 +128,40 @@ func disturbances(h *history.History, end int64) []*disturbed {
 	return all
 }
 
-// window is the part of a history that happened between two instants.
-func window(h *history.History, from, to int64) *history.History {
-	out := &history.History{}
-	for i := range h.Sends {
-		if s := &h.Sends[i]; s.Call >= from && s.Call <= to {
-			out.Sends = append(out.Sends, *s)
+// measure takes the worst that any load met.
+func (d *disturbed) measure(loads []*verdict.Waits) {
+	var produce, consume, p99 worst
+	for _, load := range loads {
+		w := load.Window(d.from, d.to, settleNS)
+		if w.Produce == verdict.Unmeasured {
+			continue
 		}
+		d.Sent, d.Acked, d.Errors = true, d.Acked+w.Acked, d.Errors+w.Errors
+		produce.add(w.ProduceGapMS, w.Produce)
+		consume.add(w.ConsumeGapMS, w.Consume)
+		p99.add(w.P99MS, w.Latency)
 	}
-	for i := range h.Receives {
-		if r := &h.Receives[i]; r.At >= from && r.At <= to+lookBackNS {
-			out.Receives = append(out.Receives, *r)
-		}
+	d.gapMS, d.Produce, d.Consume, d.P99 = produce.ms, produce.String(), consume.String(), p99.String()
+}
+
+// worst is the longest of several times.
+type worst struct {
+	ms        float64
+	certainty verdict.Certainty
+}
+
+func (w *worst) add(ms float64, c verdict.Certainty) {
+	w.ms, w.certainty = max(w.ms, ms), max(w.certainty, c)
+}
+
+func (w worst) String() string {
+	switch w.certainty {
+	case verdict.Unmeasured:
+		return "none"
+	case verdict.Open:
+		return "at least " + duration(w.ms)
 	}
-	return out
+	return duration(w.ms)
 }
 
 func loadsOf(h *history.History) []string {

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -69,6 +72,9 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	}
 	if err != nil {
 		out.Detail = err.Error()
+	} else if metric := e.lowerBound(c); metric != "" && !provenByLowerBound(c.Op, out.Status) {
+		out.Status = report.NotEvaluated
+		out.Detail = "this proves nothing: " + metric + " is only a lower bound, since a wait had not ended or none was seen"
 	} else if out.Status == report.CheckFail && hindered != "" && boundsTime(c) {
 		out.Status, out.Detail = report.NotEvaluated, "this proves nothing: "+hindered
 	} else if c.Detail != nil {
@@ -83,6 +89,28 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	e.log.Add(report.Event{Kind: report.CheckJudged, Stage: a.ID, Check: &shown})
 	e.blame(out)
 	return out
+}
+
+// outputPattern finds the outputs of steps in a metric.
+var outputPattern = regexp.MustCompile(`(\w+)\.(\w+)`)
+
+// lowerBound names an output in the metric of a check that its step gave as a lower bound; "" when there is none.
+func (e *engine) lowerBound(c *spec.Check) string {
+	for _, m := range outputPattern.FindAllStringSubmatch(c.Metric.String(), -1) {
+		outputs, _ := e.values[m[1]].(map[string]any)
+		if names, _ := outputs[verb.AtLeast].([]any); slices.Contains(names, any(m[2])) {
+			return m[0]
+		}
+	}
+	return ""
+}
+
+// provenByLowerBound reports whether a check would end the same with any greater value.
+func provenByLowerBound(op string, status report.CheckStatus) bool {
+	if status == report.CheckPass {
+		return op == ">" || op == ">="
+	}
+	return op == "<" || op == "<="
 }
 
 func compare(op string, observed, expected any) (report.CheckStatus, error) {

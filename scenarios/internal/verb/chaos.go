@@ -30,6 +30,8 @@ type killOutputs struct {
 	HealMS     float64  `json:"worst_recovery_ms" doc:"longest time from a restart until everything was in sync"`
 	InFlight   int64    `json:"least_in_flight" doc:"fewest sends that overlapped a round"`
 	Log        []string `json:"log" doc:"one line per round"`
+
+	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, since a wait had not ended or none was seen; they never meet an upper bound"`
 }
 
 func init() {
@@ -111,7 +113,7 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 	if err := env.Cluster.Kill(ctx, victim); err != nil {
 		return err
 	}
-	if err := l.WaitAcked(ctx, l.Acked()+in.Acks); err != nil {
+	if err := l.WaitMore(ctx, in.Acks); err != nil {
 		return fmt.Errorf("writing did not go on after the kill of %s (%s): %w", victim, described, err)
 	}
 	if err := wait(ctx, down); err != nil {
@@ -125,8 +127,14 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 		return fmt.Errorf("after the restart of %s (%s): %w", victim, described, err)
 	}
 	env.Recorder.EndDisturbance(handle)
-	w := verdict.Observe(env.Recorder.Snapshot(), in.Load, start, env.Recorder.Now(), 0)
 	heal := since(healing)
+	w, err := env.observe(ctx, in.Load, window{start: start, end: env.Recorder.Now(), within: in.Within})
+	if err != nil {
+		return err
+	}
+	if w.Produce != verdict.Exact {
+		out.AtLeast = []string{"worst_unavailability_ms"}
+	}
 	line := fmt.Sprintf("round %d: %s (%s): unavailable %.0f ms, in sync %.0f ms after restart", round, victim, described, w.ProduceGapMS, heal)
 	env.Say(line)
 	out.Log = append(out.Log, line)

@@ -26,6 +26,7 @@
 //	kafka.go         topics and brokers of a cluster without the admin API
 //	hand.go          hand.run: a command of the cluster's own tools
 //	load.go          load.*: traffic, and its verdict
+//	window.go        the time of a disturbance, and waiting until it can be measured
 //	login.go         the user as whom clients log in
 //	groups.go        groups.*: consumer groups that read a load
 //	transactions.go  transactions.*: processors that read a load and write in transactions

@@ -63,6 +63,8 @@ type inSyncOutputs struct {
 	InSync     bool    `json:"in_sync" doc:"every broker is active and a voter, every partition has a leader and all its replicas in sync"`
 	WaitingFor string  `json:"waiting_for" doc:"what was missing at the end"`
 	TookMS     float64 `json:"took_ms" doc:"until it was so, or the waiting ended"`
+
+	AtLeast []string `json:"at_least" doc:"took_ms when the waiting ended first; it never meets an upper bound then"`
 }
 
 type pickInputs struct {
@@ -321,7 +323,7 @@ func clusterInSync(ctx context.Context, env *Env, in inSyncInputs) (inSyncOutput
 	err := inSync(bounded, env)
 	out := inSyncOutputs{InSync: err == nil, TookMS: since(start)}
 	if err != nil && ctx.Err() == nil {
-		out.WaitingFor, err = err.Error(), nil
+		out.WaitingFor, out.AtLeast, err = err.Error(), []string{"took_ms"}, nil
 	}
 	return out, err
 }

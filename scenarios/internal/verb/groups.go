@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
@@ -42,12 +43,15 @@ type groupsDuringInputs struct {
 	Load   string        `json:"load" required:"true" doc:"name of the load that they read"`
 	Step   spec.StepID   `json:"step" required:"true" doc:"the step that disturbed the cluster"`
 	Settle time.Duration `json:"settle" default:"3s" doc:"how long after it things still count"`
+	Within time.Duration `json:"within" default:"30s" doc:"how long to wait after that for the end of what still waits"`
 }
 
 type groupsDuringOutputs struct {
 	Rebalances int64   `json:"rebalances" doc:"how often members were given partitions, over all groups"`
 	PauseMS    float64 `json:"pause_ms" doc:"longest time from the sending of a record to its delivery, in the slowest group"`
 	Pauses     string  `json:"pauses" doc:"the same for each group, in words"`
+
+	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, since a wait had not ended or none was seen; they never meet an upper bound"`
 }
 
 type coordinatorInputs struct {
@@ -69,7 +73,7 @@ func init() {
 		command: "ister admin groups lag", note: "took ms {took_ms}",
 	}, groupsWait, nil)
 	define(meta{
-		name: "groups.during", risk: spec.ReadOnly, doc: "How consumer groups fared while a step disturbed the cluster.",
+		name: "groups.during", risk: spec.ReadOnly, doc: "How consumer groups fared while a step disturbed the cluster. Waits until the settle time is over and they have all that was sent by then.",
 		command: "ister admin groups list", note: "rebalances {rebalances}, longest pause ms {pause_ms}",
 	}, groupsDuring, nil)
 	define(meta{
@@ -159,32 +163,38 @@ func groupsWait(ctx context.Context, env *Env, in groupsWaitInputs) (groupsWaitO
 	return out, err
 }
 
-func groupsDuring(_ context.Context, env *Env, in groupsDuringInputs) (groupsDuringOutputs, error) {
+func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsDuringOutputs, error) {
+	var out groupsDuringOutputs
 	groups, err := env.groupsOf(in.Load)
 	if err != nil {
-		return groupsDuringOutputs{}, err
+		return out, err
 	}
-	h := env.Recorder.Snapshot()
-	for _, d := range h.Disturbances {
-		if d.Step != string(in.Step) {
-			continue
-		}
-		var out groupsDuringOutputs
+	w, err := env.windowOf(string(in.Step), in.Settle, in.Within)
+	if err != nil {
+		return out, err
+	}
+	sending, _, _ := env.clientsOf(in.Load)
+	to, exact := w.end+int64(w.settle), true
+	whole, err := env.measure(ctx, w, sending, func(h *history.History) (waits bool) {
+		out, exact = groupsDuringOutputs{AtLeast: []string{}}, true
 		var lines []string
-		pauses := verdict.Pauses(h, in.Load, d.Start, d.End+int64(in.Settle))
+		pauses := verdict.Pauses(h, in.Load, w.start, to)
 		for _, g := range groups {
-			n := g.Changes(d.Start, d.End+int64(in.Settle))
+			pause, measured := pauses[g.ID()]
+			overdue, open := verdict.Overdue(h, in.Load, g.ID(), to)
+			pause, waits, exact = max(pause, overdue), waits || open, exact && measured && !open
+			n := g.Changes(w.start, to)
 			out.Rebalances += int64(n)
-			out.PauseMS = max(out.PauseMS, tenth(pauses[g.ID()]))
-			lines = append(lines, fmt.Sprintf("%s %.0f ms, given partitions %d times", g.ID(), pauses[g.ID()], n))
+			out.PauseMS = max(out.PauseMS, tenth(pause))
+			lines = append(lines, fmt.Sprintf("%s %.0f ms, given partitions %d times", g.ID(), pause, n))
 		}
 		out.Pauses = strings.Join(lines, "; ")
-		return out, nil
+		return waits
+	})
+	if !whole || !exact {
+		out.AtLeast = []string{"pause_ms"}
 	}
-	return groupsDuringOutputs{}, fmt.Errorf(
-		"step %s did not disturb the cluster: no such disturbance is in the history",
-		in.Step,
-	)
+	return out, err
 }
 
 func groupsCoordinator(ctx context.Context, env *Env, in coordinatorInputs) (coordinatorOutputs, error) {

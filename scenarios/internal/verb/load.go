@@ -16,7 +16,7 @@ type loadStartInputs struct {
 	Topics   []string `json:"topics" required:"true" doc:"topics, as Kafka clients name them"`
 	Rate     int64    `json:"rate" default:"30" min:"1" max:"100000" doc:"records per second on each topic; a mirror gets the rate and the sizes of its topic"`
 	Messages int64    `json:"messages" default:"0" min:"0" doc:"records over all topics; 0: until stopped"`
-	Keys     int64    `json:"keys" default:"8" min:"1" doc:"keys per topic"`
+	Keys     int64    `json:"keys" default:"8" min:"1" doc:"keys per topic, and one more for each partition that would get none"`
 	Size     int64    `json:"size" default:"100" min:"1" max:"1000000" doc:"bytes per record"`
 	Large    int64    `json:"large" default:"0" min:"0" doc:"so many records on each topic come first with 64 KiB: something that takes time to move"`
 	HoldAt   []int64  `json:"hold_at" doc:"counts of records after which the producer waits for a load.release"`
@@ -42,7 +42,7 @@ type loadReleaseInputs struct {
 type loadWaitInputs struct {
 	Load  string `json:"load" required:"true" doc:"name of the load"`
 	Acked int64  `json:"acked" default:"0" min:"0" doc:"wait for so many acknowledged records; 0: until all are sent and answered"`
-	More  int64  `json:"more" default:"0" min:"0" doc:"wait for so many more than now"`
+	More  int64  `json:"more" default:"0" min:"0" doc:"wait for so many of those that are sent from now on"`
 }
 
 type loadCounts struct {
@@ -85,12 +85,15 @@ type verifyOutputs struct {
 	P50MS           float64 `json:"p50_ms" doc:"median acknowledgement time"`
 	P99MS           float64 `json:"p99_ms" doc:"99th percentile of it"`
 	P999MS          float64 `json:"p999_ms" doc:"99.9th percentile of it"`
+
+	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, since a wait had not ended or none was seen; they never meet an upper bound"`
 }
 
 type duringInputs struct {
 	Load   string        `json:"load" required:"true" doc:"name of the load"`
 	Step   spec.StepID   `json:"step" required:"true" doc:"the step that disturbed the cluster"`
 	Settle time.Duration `json:"settle" default:"5s" doc:"how long after it gaps still count"`
+	Within time.Duration `json:"within" default:"30s" doc:"how long to wait after that for the end of what still waits"`
 	Skip   time.Duration `json:"skip" default:"0s" doc:"how much of its beginning is left out"`
 }
 
@@ -104,6 +107,8 @@ type duringOutputs struct {
 	ConsumeGapMS float64 `json:"consume_gap_ms" doc:"longest time from an acknowledgement to the delivery"`
 	P99MS        float64 `json:"p99_ms" doc:"99th percentile of acknowledgement time"`
 	LastedMS     float64 `json:"lasted_ms" doc:"how long the step disturbed"`
+
+	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, since a wait had not ended or none was seen; they never meet an upper bound"`
 }
 
 func init() {
@@ -128,7 +133,7 @@ func init() {
 		note:    "acked {acked}, in log {in_log}, violations {violations}",
 	}, loadVerify, nil)
 	define(meta{
-		name: "load.during", risk: spec.ReadOnly, doc: "How the load fared while a step disturbed the cluster.", command: "<look at the producer's log>",
+		name: "load.during", risk: spec.ReadOnly, doc: "How the load fared while a step disturbed the cluster. Waits until the settle time is over and every gap that began by then has ended.", command: "<look at the producer's log>",
 		note: "in flight {in_flight}, produce gap ms {produce_gap_ms}",
 	}, loadDuring, nil)
 }
@@ -180,7 +185,7 @@ func loadWait(ctx context.Context, env *Env, in loadWaitInputs) (loadCounts, err
 	start := time.Now()
 	switch {
 	case in.More > 0:
-		err = l.WaitAcked(ctx, l.Acked()+in.More)
+		err = l.WaitMore(ctx, in.More)
 	case in.Acked > 0:
 		err = l.WaitAcked(ctx, in.Acked)
 	default:
@@ -199,6 +204,9 @@ func loadStop(ctx context.Context, env *Env, in loadInputs) (loadCounts, error) 
 	return loadCounts{Sent: l.Sent(), Acked: l.Acked(), TookMS: since(start)}, err
 }
 
+// verifyWithin is how long load.verify waits for the answers to the sends that a running load has in flight.
+const verifyWithin = 2 * time.Second
+
 func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutputs, error) {
 	l, err := env.load(in.Load)
 	if err != nil {
@@ -208,7 +216,7 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	if err != nil {
 		return verifyOutputs{}, err
 	}
-	h := env.Recorder.Snapshot()
+	h := env.Recorder.Live()
 	v, err := verdict.Judge(h, in.Load, read)
 	if err != nil {
 		return verifyOutputs{}, err
@@ -239,7 +247,12 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	}
 	baseline := verdict.Baseline(h, in.Load)
 	out.BaselineRecords, out.BaselineP99MS = int64(baseline.Acked), tenth(baseline.P99MS)
-	whole := verdict.Observe(h, in.Load, 0, 0, 0)
+	whole, err := env.observe(ctx, in.Load, window{end: h.Until, within: verifyWithin})
+	if err != nil {
+		return out, err
+	}
+	out.AtLeast = lowerBounds{}.with(baseline.Latency, "baseline_p99_ms").
+		with(whole.Produce, "produce_gap_ms").with(whole.Latency, "p50_ms", "p99_ms", "p999_ms")
 	out.GapMS, out.P50MS, out.P99MS, out.P999MS = tenth(whole.ProduceGapMS), tenth(whole.P50MS), tenth(whole.P99MS), tenth(whole.P999MS)
 	return out, nil
 }
@@ -261,17 +274,21 @@ func extents(v *verdict.Verdict) string {
 	return fmt.Sprintf("%d records on %d partitions, %d with gaps", v.InLog, v.Partitions, gaps)
 }
 
-func loadDuring(_ context.Context, env *Env, in duringInputs) (duringOutputs, error) {
-	h := env.Recorder.Snapshot()
-	for _, d := range h.Disturbances {
-		if d.Step != string(in.Step) {
-			continue
-		}
-		w := verdict.Observe(h, in.Load, d.Start+int64(in.Skip), d.End, int64(in.Settle))
-		return duringOutputs{
-			InFlight: int64(w.InFlight), Acked: int64(w.Acked), AckedBefore: int64(w.AckedBefore), AckedAfter: int64(w.AckedAfter), Errors: int64(w.Errors),
-			ProduceGapMS: tenth(w.ProduceGapMS), ConsumeGapMS: tenth(w.ConsumeGapMS), P99MS: tenth(w.P99MS), LastedMS: tenth(float64(d.End-d.Start) / 1e6),
-		}, nil
+func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, error) {
+	during, err := env.windowOf(string(in.Step), in.Settle, in.Within)
+	if err != nil {
+		return duringOutputs{}, err
 	}
-	return duringOutputs{}, fmt.Errorf("step %s did not disturb the cluster: no such disturbance is in the history", in.Step)
+	lasted := float64(during.end-during.start) / 1e6
+	during.start += int64(in.Skip)
+	w, err := env.observe(ctx, in.Load, during)
+	atLeast := lowerBounds{}.with(w.Produce, "produce_gap_ms").with(w.Consume, "consume_gap_ms").with(w.Latency, "p99_ms")
+	if during.lasts {
+		atLeast = append(atLeast, "lasted_ms")
+	}
+	return duringOutputs{
+		InFlight: int64(w.InFlight), Acked: int64(w.Acked), AckedBefore: int64(w.AckedBefore), AckedAfter: int64(w.AckedAfter), Errors: int64(w.Errors),
+		ProduceGapMS: tenth(w.ProduceGapMS), ConsumeGapMS: tenth(w.ConsumeGapMS), P99MS: tenth(w.P99MS), LastedMS: tenth(lasted),
+		AtLeast: atLeast,
+	}, err
 }

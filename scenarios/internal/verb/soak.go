@@ -49,6 +49,8 @@ type soakOutputs struct {
 	OpenFiles     *float64 `json:"open_files" doc:"open files of a broker at the end, in the mean"`
 	OpenFilesMore *float64 `json:"open_files_growth" doc:"how many more than after the first window"`
 	Log           []string `json:"log" doc:"the last disturbances and windows, one line each"`
+
+	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, since a wait had not ended or none was seen; they never meet an upper bound"`
 }
 
 func init() {
@@ -178,7 +180,7 @@ func (s *soak) window(ctx context.Context, end time.Time) error {
 			return err
 		}
 		what = append(what, name)
-		if err := l.WaitAcked(ctx, l.Acked()+made.Count); err != nil {
+		if err := l.WaitMore(ctx, made.Count); err != nil {
 			return fmt.Errorf("writing did not go on after %s: %w", name, err)
 		}
 	}
@@ -263,7 +265,11 @@ func (s *soak) judge(ctx context.Context, l *load.Load, recorder *history.Record
 	if len(v.Findings) > 0 {
 		out.FirstFault = fmt.Sprintf("window %d: %s: %s", out.Windows, v.Findings[0].Check, v.Findings[0].Message)
 	}
-	if gap := tenth(verdict.Observe(h, l.ID(), 0, 0, 0).ProduceGapMS); gap > out.WorstMS {
+	whole := verdict.Observe(h, l.ID(), 0, 0, 0)
+	if whole.Produce != verdict.Exact {
+		out.AtLeast = []string{"worst_unavailability_ms"}
+	}
+	if gap := tenth(whole.ProduceGapMS); gap > out.WorstMS {
 		out.WorstMS, out.WorstWindow = gap, fmt.Sprintf("window %d: %s", out.Windows, strings.Join(what, ", "))
 	}
 	s.say("window %d: %d acknowledged, %d read, %d violations", out.Windows, v.Acked, v.InLog, v.Violations())

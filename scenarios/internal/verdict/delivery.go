@@ -18,6 +18,9 @@ func (j *judge) delivery() {
 			shared[r.Subscription] = append(shared[r.Subscription], r)
 		}
 	}
+	if len(j.h.Receives) == 0 {
+		j.delivered("any reader", nil) // One that got nothing at all has no name in the history.
+	}
 	for _, name := range sortedKeys(plain) {
 		j.sessions(name, plain[name])
 		j.delivered(name, plain[name])

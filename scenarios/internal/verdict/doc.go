@@ -16,4 +16,5 @@
 //	legal.go               a generator of legal histories
 //	legal_transactions.go  the same with transactions, and a small one to plant anomalies in
 //	selftest.go            planted anomalies, and the self-test
+//	selftest_liveness.go   stalls that are planted before, in and after a window
 package verdict

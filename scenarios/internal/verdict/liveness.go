@@ -1,12 +1,17 @@
 package verdict
 
 import (
+	"cmp"
+	"slices"
 	"sort"
 
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
 // Window tells how a load fared between two instants. Times are in ms.
+//
+// A wait that overlaps the window counts with its whole length, also where it began before the window or ended after
+// it. One that has not ended counts with the length that it has so far, and is flagged as open.
 type Window struct {
 	StartNS, EndNS int64
 
@@ -27,120 +32,250 @@ type Window struct {
 	P99MS        float64 `json:"p99_ms"`
 	P999MS       float64 `json:"p999_ms"`
 	Errors       int     `json:"errors"` // sends that ended without an ack
+
+	// Produce, Consume and Latency say how far the two gaps and the quantiles can be trusted.
+	Produce, Consume, Latency Certainty `json:"-"`
 }
+
+// Certainty says whether a measured time is the whole truth. All but Exact are lower bounds.
+type Certainty int
+
+// The certainties, from the least known to the most binding.
+const (
+	Unmeasured Certainty = iota // nothing waited in the window, so the time of 0 says nothing
+	Exact
+	Open // a wait had not ended when the history did
+)
 
 const millisecond = 1e6
 
-// Observe measures the window [start, end] of one load; gaps are looked for
-// until end+settle. end 0 stands for the end of the history.
-func Observe(h *history.History, load string, start, end, settle int64) Window {
-	own := h.Of(load)
-	last := lastInstant(own)
-	if end == 0 {
-		end = last
+// wait is a time in which a client waited for the cluster.
+type wait struct {
+	from, to int64
+	open     bool // it had not ended at to
+}
+
+func (w wait) ms() float64 { return float64(max(w.to-w.from, 0)) / millisecond }
+
+func (w wait) certainty() Certainty {
+	if w.open {
+		return Open
 	}
-	w := Window{StartNS: start, EndNS: end}
+	return Exact
+}
+
+// longest measures the waits that overlap [from, to].
+func longest(waits []wait, from, to int64) (ms float64, c Certainty) {
+	for _, w := range waits {
+		if w.to >= from && w.from <= to {
+			ms, c = max(ms, w.ms()), max(c, w.certainty())
+		}
+	}
+	return ms, c
+}
+
+// Waits are all that the clients of one load waited for. Any number of windows can be measured on them.
+type Waits struct {
+	end              int64       // of the history
+	partitions       [][]attempt // each by the end of its attempts
+	produce, consume []wait
+}
+
+// WaitsOf finds the waits of one load.
+func WaitsOf(h *history.History, load string) *Waits {
+	own, all := h.Of(load), &Waits{end: h.End()}
+	for _, attempts := range attemptsOf(h, own, all.end) {
+		all.partitions, all.produce = append(all.partitions, attempts), append(all.produce, produceGaps(attempts)...)
+	}
+	all.consume = deliveryWaits(own, all.end)
+	return all
+}
+
+// Window measures [start, end]; gaps are looked for until end+settle. end 0 stands for the end of the history.
+func (all *Waits) Window(start, end, settle int64) Window {
+	w := Window{StartNS: start, EndNS: cmp.Or(end, all.end)}
+	if w.EndNS < start {
+		return w
+	}
 	var latencies []float64
-	bySlot := map[history.Slot][]*history.Send{}
-	for i := range own.Sends {
-		s := &own.Sends[i]
-		ended := s.Return
-		if s.Outcome == history.Pending {
-			// A gap that has not ended is at least as long as it has lasted so far.
-			waiting := *s
-			waiting.Return, ended = last, last
-			bySlot[s.Slot] = append(bySlot[s.Slot], &waiting)
-		}
-		overlaps := s.Call <= end && ended >= start
-		if overlaps {
-			w.InFlight++
-		}
-		if s.Call >= start && s.Call <= end {
-			w.Sent++
-		}
-		if s.Outcome == history.OK {
-			bySlot[s.Slot] = append(bySlot[s.Slot], s)
-			if s.Return >= start && s.Return <= end {
-				w.Acked++
-			}
-			if s.Return < start {
-				w.AckedBefore++
-			}
-			if s.Call > end {
-				w.AckedAfter++
-			}
-			if overlaps {
-				latencies = append(latencies, float64(s.Return-s.Call)/millisecond)
-			}
-		} else if overlaps && s.Outcome != history.Pending {
-			w.Errors++
-		}
+	for _, attempts := range all.partitions {
+		latencies = append(latencies, w.count(attempts)...)
 	}
-	for _, sends := range bySlot {
-		w.ProduceGapMS = max(w.ProduceGapMS, produceGap(sends, start, end+settle))
-	}
-	w.ConsumeGapMS = consumeGap(own, start, end+settle)
+	w.ProduceGapMS, w.Produce = longest(all.produce, start, w.EndNS+settle)
+	w.ConsumeGapMS, w.Consume = longest(all.consume, start, w.EndNS+settle)
 	sort.Float64s(latencies)
 	w.P50MS, w.P99MS, w.P999MS = quantile(latencies, 0.50), quantile(latencies, 0.99), quantile(latencies, 0.999)
 	return w
 }
 
-func lastInstant(h *history.History) int64 {
-	last := int64(0)
-	for i := range h.Sends {
-		last = max(last, h.Sends[i].Call, h.Sends[i].Return)
-	}
-	return last
+// Observe measures one window of one load.
+func Observe(h *history.History, load string, start, end, settle int64) Window {
+	return WaitsOf(h, load).Window(start, end, settle)
 }
 
-// produceGap finds the longest wait between two acks of one partition while a
-// send was outstanding.
-func produceGap(sends []*history.Send, from, to int64) float64 {
-	sort.Slice(sends, func(a, b int) bool { return sendLess(sends[a].Return, sends[b].Return, sends[a], sends[b]) })
-	// earliest[i] is the earliest call among sends that returned at i or later.
-	earliest := make([]int64, len(sends))
-	for i := len(sends) - 1; i >= 0; i-- {
-		earliest[i] = sends[i].Call
-		if i+1 < len(sends) {
-			earliest[i] = min(earliest[i], earliest[i+1])
-		}
+// count adds the sends of one partition to the window, and returns the latencies of those that overlap it. A send
+// that failed counts until the partition acknowledged again: left out, the worst ones would improve the quantiles.
+func (w *Window) count(attempts []attempt) (latencies []float64) {
+	next := wait{open: true} // ends at the partition's next ack
+	if len(attempts) > 0 {
+		next.to = attempts[len(attempts)-1].to
 	}
-	longest, before := int64(0), int64(0)
-	for i, s := range sends {
-		waitedFrom := max(before, earliest[i])
-		before = s.Return
-		if s.Return < from || waitedFrom > to {
+	for _, a := range slices.Backward(attempts) {
+		if a.acked() {
+			next = wait{to: a.to}
+		}
+		s := a.send
+		if s == nil {
 			continue
 		}
-		longest = max(longest, s.Return-waitedFrom)
+		if s.Call >= w.StartNS && s.Call <= w.EndNS {
+			w.Sent++
+		}
+		switch {
+		case !a.acked():
+		case s.Return < w.StartNS:
+			w.AckedBefore++
+		case s.Call > w.EndNS:
+			w.AckedAfter++
+		case s.Return <= w.EndNS:
+			w.Acked++
+		}
+		if s.Call > w.EndNS || a.to < w.StartNS {
+			continue
+		}
+		w.InFlight++
+		if !a.acked() && s.Outcome != history.Pending {
+			w.Errors++
+		}
+		next.from = s.Call
+		latencies, w.Latency = append(latencies, next.ms()), max(w.Latency, next.certainty())
 	}
-	return float64(longest) / millisecond
+	return latencies
 }
 
-// consumeGap finds the longest time from an ack to the first delivery of its
-// record to a plain reader.
-func consumeGap(h *history.History, from, to int64) float64 {
-	ackedAt := map[place]int64{}
-	for i := range h.Sends {
-		if s := &h.Sends[i]; s.Outcome == history.OK && s.Return >= from && s.Return <= to {
-			ackedAt[place{s.Slot, s.Offset}] = s.Return
+// attempt is a record that waited to be written, until it was answered or the history ended.
+type attempt struct {
+	from, to int64
+	send     *history.Send // nil: a processor has yet to send it
+}
+
+func (a attempt) acked() bool { return a.send != nil && a.send.Outcome == history.OK }
+
+// attemptsOf sorts the sends of a load by partition, and those of a partition by their end.
+func attemptsOf(all, own *history.History, now int64) map[history.Slot][]attempt {
+	// A client names the partition only with the ack. For other sends the key tells it.
+	type topicKey struct{ topic, key string }
+	partitionOf := map[topicKey]int32{}
+	for i := range own.Sends {
+		if s := &own.Sends[i]; s.Outcome == history.OK {
+			partitionOf[topicKey{s.Topic, s.Key}] = s.Partition
 		}
 	}
-	longest := int64(0)
+	causes, bySlot := causesOf(all, own, now)
+	for i := range own.Sends {
+		s := &own.Sends[i]
+		a, slot := attempt{from: s.Call, to: s.Return, send: s}, s.Slot
+		if s.Outcome == history.Pending {
+			a.to = now
+		}
+		if acked, ok := causes[s.Cause]; ok {
+			a.from = min(a.from, acked)
+		}
+		if partition, ok := partitionOf[topicKey{s.Topic, s.Key}]; ok && slot.Partition < 0 {
+			slot.Partition = partition
+		}
+		bySlot[slot] = append(bySlot[slot], a)
+	}
+	for _, attempts := range bySlot {
+		slices.SortStableFunc(attempts, func(a, b attempt) int { return cmp.Compare(a.to, b.to) })
+	}
+	return bySlot
+}
+
+// causesOf is for a load that processes the records of another. A processor that is stuck sends nothing, so its
+// output waits from the ack of its input. acked has that instant by uid; unprocessed is the input that still waits.
+func causesOf(all, own *history.History, now int64) (acked map[string]int64, unprocessed map[history.Slot][]attempt) {
+	acked, unprocessed = map[string]int64{}, map[history.Slot][]attempt{}
+	processed, output := map[string]bool{}, ""
+	for i := range own.Sends {
+		if s := &own.Sends[i]; s.Cause != "" {
+			processed[s.Cause], output = processed[s.Cause] || s.Outcome != history.Failed, s.Topic
+		}
+	}
+	if len(processed) == 0 {
+		return acked, unprocessed
+	}
+	source := slices.IndexFunc(all.Sends, func(s history.Send) bool { _, ok := processed[s.UID]; return ok })
+	if source < 0 {
+		return acked, unprocessed
+	}
+	for i := range all.Sends {
+		s := &all.Sends[i]
+		if s.Load != all.Sends[source].Load || s.Outcome != history.OK {
+			continue
+		}
+		acked[s.UID] = s.Return
+		if slot := (history.Slot{Topic: output, Partition: s.Partition}); !processed[s.UID] {
+			unprocessed[slot] = append(unprocessed[slot], attempt{from: s.Return, to: now})
+		}
+	}
+	return acked, unprocessed
+}
+
+// produceGaps lists the times before each ack of one partition in which a send waited. Only an ack ends a gap: a
+// send that fails does not.
+func produceGaps(attempts []attempt) []wait {
+	// earliest[i] is the earliest beginning among the attempts from i on.
+	earliest := make([]int64, len(attempts))
+	for i, a := range slices.Backward(attempts) {
+		earliest[i] = a.from
+		if i+1 < len(attempts) {
+			earliest[i] = min(a.from, earliest[i+1])
+		}
+	}
+	var gaps []wait
+	lastAck, first := int64(0), 0 // first is the first attempt that ended after lastAck
+	for i, a := range attempts {
+		if a.acked() || i == len(attempts)-1 {
+			gaps = append(gaps, wait{from: max(lastAck, earliest[first]), to: a.to, open: !a.acked()})
+			lastAck, first = a.to, i+1
+		}
+	}
+	return gaps
+}
+
+// deliveryWaits lists the times from each ack until a plain reader had come to its record. It may have passed over
+// one that compaction or retention took. Without a reader there are none.
+func deliveryWaits(h *history.History, now int64) []wait {
+	progress := map[history.Slot][]*history.Receive{} // each farther than those before
 	for i := range h.Receives {
 		r := &h.Receives[i]
-		at := place{r.Slot, r.Offset}
-		if acked, ok := ackedAt[at]; ok && r.Subscription == "" {
-			longest = max(longest, r.At-acked)
-			delete(ackedAt, at)
+		if seen := progress[r.Slot]; r.Subscription == "" && (len(seen) == 0 || r.Offset > seen[len(seen)-1].Offset) {
+			progress[r.Slot] = append(seen, r)
 		}
 	}
-	return float64(longest) / millisecond
+	if len(progress) == 0 {
+		return nil
+	}
+	var waits []wait
+	for i := range h.Sends {
+		s := &h.Sends[i]
+		if s.Outcome != history.OK {
+			continue
+		}
+		seen := progress[s.Slot]
+		w := wait{from: s.Return, to: now, open: true}
+		if at := sort.Search(len(seen), func(i int) bool { return seen[i].Offset >= s.Offset }); at < len(seen) {
+			w.to, w.open = max(seen[at].At, s.Return), false
+		}
+		waits = append(waits, w)
+	}
+	return waits
 }
 
 // Pauses finds, for each subscription of a load, the longest time in milliseconds from the
-// sending of a record to its first delivery, for records delivered in a span. It holds what
-// the writer waited as well as what the readers did.
+// sending of a record to its first delivery, for records that were under way in a span. It holds what
+// the writer waited as well as what the readers did. See Overdue for what is not delivered yet.
 func Pauses(h *history.History, load string, from, to int64) map[string]float64 {
 	sentAt := map[place]int64{}
 	for i := range h.Sends {
@@ -162,11 +297,31 @@ func Pauses(h *history.History, load string, from, to int64) map[string]float64 
 			continue
 		}
 		seen[at] = true
-		if isSent && r.At >= from && r.At <= to {
+		if isSent && r.At >= from && sent <= to {
 			longest[r.Subscription] = max(longest[r.Subscription], float64(r.At-sent)/millisecond)
 		}
 	}
 	return longest
+}
+
+// Overdue is the age in milliseconds of the oldest record that was sent by an instant and that a subscription has not
+// been given. It is false when there is none.
+func Overdue(h *history.History, load, subscription string, sentBy int64) (ms float64, found bool) {
+	given := map[place]bool{}
+	for i := range h.Receives {
+		if r := &h.Receives[i]; r.Load == load && r.Subscription == subscription {
+			given[place{r.Slot, r.Offset}] = true
+		}
+	}
+	now := h.End()
+	for i := range h.Sends {
+		s := &h.Sends[i]
+		waits := s.Outcome == history.Pending || s.Outcome == history.OK && !given[place{s.Slot, s.Offset}]
+		if s.Load == load && s.Call <= sentBy && waits {
+			ms, found = max(ms, wait{from: s.Call, to: now}.ms()), true
+		}
+	}
+	return ms, found
 }
 
 // quantile is the nearest-rank quantile of sorted values; 0 of none.
@@ -179,17 +334,21 @@ func quantile(sorted []float64, q float64) float64 {
 }
 
 // Baseline is the window from a load's first send to the first disturbance after
-// it, or to the end of the history when there was none.
+// it, or to the end of the history when there was none. A load that began during a disturbance has an empty one.
 func Baseline(h *history.History, load string) Window {
-	own := h.Of(load)
-	first, end := lastInstant(own), lastInstant(own)
+	own, end := h.Of(load), h.End()
+	first := end
 	for i := range own.Sends {
 		first = min(first, own.Sends[i].Call)
 	}
 	for _, d := range own.Disturbances {
-		if d.Start > first {
-			end = min(end, d.Start)
+		if d.End == 0 || d.End > first {
+			end = min(end, max(d.Start, first))
 		}
 	}
-	return Observe(h, load, first, end, 0)
+	// What the disturbance delayed would make the baseline worse, and all that is compared with it better.
+	own.Sends = slices.DeleteFunc(own.Sends, func(s history.Send) bool {
+		return s.Outcome == history.Pending || s.Return > end
+	})
+	return Observe(own, load, first, end, 0)
 }

@@ -197,7 +197,7 @@ func (j *judge) acknowledged(copies map[string][]*history.Receive) {
 		}
 		owner[at] = uid
 		mark, read := j.marks[s.Slot]
-		if read && s.Offset < mark.From {
+		if read && s.Offset < mark.From && !mark.Unexpired {
 			continue // retention took it
 		}
 		if j.later(s) {

@@ -45,6 +45,7 @@ func SelfTest(legal int) SelfTestResult {
 	for _, a := range anomalies {
 		result.Rows = append(result.Rows, a.try())
 	}
+	result.Rows = append(result.Rows, livenessRows()...)
 	for seed := range legal {
 		h := Legal(uint64(seed))
 		if seed%4 == 3 {
@@ -200,6 +201,10 @@ var anomalies = []anomaly{
 	{"acked record lost at the end", AckedLost, OffsetGap, func(s *specimen) {
 		s.final().Records, s.final().Marks[0].HighWatermark = s.final().Records[:11], 11
 	}},
+	{"acked records lost at the start", AckedLost, OffsetGap, func(s *specimen) {
+		s.final().Records = s.final().Records[3:]
+		s.final().Marks[0].From, s.final().Marks[0].Unexpired = 3, true
+	}},
 	{"acked record lost, its offset used again", AckedLost, OffsetGap, func(s *specimen) {
 		r := s.sent(history.Unknown)
 		r.Offset, r.Epoch = 7, 2
@@ -261,6 +266,7 @@ var anomalies = []anomaly{
 	{"record never delivered", NeverDelivered, "", func(s *specimen) {
 		s.h.Receives = append(s.h.Receives[:22:22], s.h.Receives[23:]...)
 	}},
+	{"no record ever delivered", NeverDelivered, "", func(s *specimen) { s.h.Receives, s.h.Acks = nil, nil }},
 	{"delivered twice without a mark", DeliveryDuplicate, "", func(s *specimen) {
 		s.h.Receives = append(s.h.Receives, s.h.Receives[23])
 	}},

@@ -1,0 +1,124 @@
+package verb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/verdict"
+)
+
+// AtLeast is the output in which a verb names those of its other outputs that are only lower bounds. Such a value
+// can break an upper bound, but never meets one.
+const AtLeast = "at_least"
+
+const (
+	// windowEvery is the time between two measurements of a window in which something still waits.
+	windowEvery = 200 * time.Millisecond
+	// windowReserve is the part of a step's time that is kept for the last measurement.
+	windowReserve = 2 * time.Second
+)
+
+// window is the time in which a step disturbed the cluster, in ns of the history.
+type window struct {
+	start, end int64
+	settle     time.Duration // how long after the end a wait may begin and still count
+	within     time.Duration // how long after that the waits are given to end
+	lasts      bool          // the disturbance is not over, and end is now
+}
+
+// windowOf spans all disturbances of a step.
+func (e *Env) windowOf(step string, settle, within time.Duration) (window, error) {
+	w, found := window{settle: settle, within: within}, false
+	h := e.Recorder.Live()
+	for _, d := range h.Disturbances {
+		if d.Step != step {
+			continue
+		}
+		if !found {
+			w.start, found = d.Start, true
+		}
+		w.end, w.lasts = max(w.end, d.End), w.lasts || d.End == 0
+	}
+	if !found {
+		return w, fmt.Errorf("step %s did not disturb the cluster: no such disturbance is in the history", step)
+	}
+	if w.lasts {
+		w.end = h.Until
+	}
+	return w, nil
+}
+
+// measure calls look with the history until nothing that began to wait in the window waits any more, or the time for
+// that is over. While a load is sending, the settle time has to pass first; whole is false when it has not. A
+// disturbance that lasts is measured at once, since waiting would prolong it.
+func (e *Env) measure(
+	ctx context.Context, w window, sending bool, look func(*history.History) (waits bool),
+) (whole bool, err error) {
+	if w.lasts {
+		look(e.Recorder.Live())
+		return true, nil
+	}
+	settled := w.end
+	if sending {
+		settled += int64(w.settle)
+	}
+	left := max(time.Duration(settled-e.Recorder.Now()), 0)
+	bound := left + w.within
+	if deadline, ok := ctx.Deadline(); ok {
+		bound = min(bound, time.Until(deadline)-windowReserve)
+	}
+	waiting, cancel := context.WithTimeout(ctx, bound)
+	defer cancel()
+	for pause := left; ; pause = windowEvery {
+		over := wait(waiting, pause) != nil
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return false, context.Cause(ctx)
+		}
+		if h := e.Recorder.Live(); !look(h) || over {
+			return h.Until >= settled, nil
+		}
+	}
+}
+
+// observe measures how a load fared in a window.
+func (e *Env) observe(ctx context.Context, id string, w window) (seen verdict.Window, err error) {
+	sending, retries, reads := e.clientsOf(id)
+	whole, err := e.measure(ctx, w, sending, func(h *history.History) bool {
+		seen = verdict.Observe(h, id, w.start, w.end, int64(w.settle))
+		return retries && (seen.Produce == verdict.Open || seen.Latency == verdict.Open) ||
+			reads && seen.Consume == verdict.Open
+	})
+	if !whole {
+		seen.Produce, seen.Consume = verdict.Open, verdict.Open
+	}
+	return seen, err
+}
+
+// clientsOf says what the clients of a load still do by themselves: send new records, try again until they have an
+// ack, read what is written. Only that is worth waiting for.
+func (e *Env) clientsOf(id string) (sending, retries, reads bool) {
+	if l, err := e.load(id); err == nil {
+		return l.Sending(), l.Retries(), l.Followed()
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, t := range e.transfers {
+		if t.ID() == id {
+			return t.Source().Sending(), true, true
+		}
+	}
+	return false, false, false
+}
+
+// lowerBounds lists the outputs that are not exact.
+type lowerBounds []string
+
+func (l lowerBounds) with(c verdict.Certainty, outputs ...string) lowerBounds {
+	if c == verdict.Exact {
+		return l
+	}
+	return append(l, outputs...)
+}

@@ -11,13 +11,22 @@
 //
 //	for                                      use               back
 //	protobuf, JSON                           Encode, Marshal   Decode, Unmarshal
+//	values and messages, at any depth        EncodeAll, EncodeMessage and their opposites
 //	table cells, labels, pages               Show              Decode
 //	a command line that somebody may paste   Word              the shell
 //	Markdown                                 Markdown
 //	a sentence that may contain anything     Line, Lines
+//	logs                                     LogAttr
 //	a JSON document on a terminal            JSON              any JSON parser
 //
 // The quoted form is part of the admin API and of backups, so what Decode accepts never changes.
+//
+// Files:
+//
+//	text.go      the forms of one string
+//	values.go    the strings of a Go value
+//	messages.go  the strings of a protobuf message
+//	log.go       the strings of a log record
 package text
 
 import (
@@ -85,6 +94,16 @@ func Line(s string) string { return escapeUnprintable(s, "") }
 
 // Lines is Line for a text whose line feeds and tabs are meant.
 func Lines(s string) string { return escapeUnprintable(s, "\n\t") }
+
+// Abridge returns UTF-8 text of at most most bytes, which is 3 or more. It leaves out the middle.
+func Abridge(t string, most int) string {
+	const gap = "..."
+	if len(t) <= most {
+		return t
+	}
+	half := (most - len(gap)) / 2
+	return strings.ToValidUTF8(t[:half]+gap+t[len(t)-half:], "")
+}
 
 // Markdown returns Line(s) such that a Markdown renderer displays it, also in a table cell, and obeys none of it.
 func Markdown(s string) string {

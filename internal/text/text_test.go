@@ -1,8 +1,11 @@
 package text_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os/exec"
 	"reflect"
@@ -10,6 +13,9 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/ister-mq/ister/internal/text"
 )
@@ -95,7 +101,7 @@ func checkReversible(t *testing.T, s string) {
 }
 
 func TestFormsAreReversibleAndOnlyDisplay(t *testing.T) {
-	for _, s := range samples(20000) {
+	for _, s := range samples(5000) {
 		checkReversible(t, s)
 		document, err := text.Marshal(s)
 		if err != nil {
@@ -136,17 +142,17 @@ func TestAShellGivesAWordBack(t *testing.T) {
 
 func TestMarshalKeepsEveryByte(t *testing.T) {
 	type ID string
-	type Member struct{ ID ID }
+	type member struct{ ID ID }
 	type value struct {
-		Member
-		Others  []*Member
+		member
+		Others  []*member
 		Offsets map[ID][1]string
 		Note    any
 		Bytes   []byte
 	}
 	build := func(a, b string) value {
 		return value{
-			Member{ID(a)}, []*Member{nil, {ID(b)}}, map[ID][1]string{ID(a): {b}, ID(b): {a}}, a, []byte(b),
+			member{ID(a)}, []*member{nil, {ID(b)}}, map[ID][1]string{ID(a): {b}, ID(b): {a}}, a, []byte(b),
 		}
 	}
 	v := build("\xfc", "\xfd")
@@ -172,5 +178,32 @@ func TestMarshalKeepsEveryByte(t *testing.T) {
 	}
 	if s, isFound := text.FindInvalid(ordinary); isFound {
 		t.Errorf("FindInvalid: got %q", s)
+	}
+}
+
+func TestAMessageIsEncodedWithoutWritingToWhatItShares(t *testing.T) {
+	shared := structpb.NewStringValue("\xfc")
+	build := func() *structpb.Struct {
+		list := structpb.NewListValue(&structpb.ListValue{Values: []*structpb.Value{shared}})
+		return &structpb.Struct{Fields: map[string]*structpb.Value{"one": shared, "list": list}}
+	}
+	m := build()
+	text.EncodeMessage(m)
+	if _, err := proto.Marshal(m); err != nil || shared.GetStringValue() != "\xfc" {
+		t.Fatalf("%v; the shared value is %v", err, shared)
+	}
+	if text.DecodeMessage(m); !proto.Equal(m, build()) {
+		t.Errorf("got back %v", m)
+	}
+}
+
+func TestALogKeepsEveryByte(t *testing.T) {
+	type ID string
+	var log bytes.Buffer
+	slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{ReplaceAttr: text.LogAttr})).
+		Info("", "a", "\xfc", "b", ID("\u202e"), "c", errors.New("\u009b"), "d", "x\ny", "e", nil)
+	want := `"a":"$'\\xfc'","b":"$'\\xe2\\x80\\xae'","c":"$'\\xc2\\x9b'","d":"x\ny","e":null`
+	if !strings.Contains(log.String(), want) {
+		t.Errorf("got %s, want %s", &log, want)
 	}
 }

@@ -9,23 +9,34 @@ import (
 
 // Marshal is json.Marshal with every string and map key of v encoded, where json.Marshal would silently replace
 // what is not UTF-8. A value with ordinary strings gives the same bytes as with json.Marshal. v is not changed.
-func Marshal(v any) ([]byte, error) {
-	if v != nil {
-		encoded, _ := mapStrings(reflect.ValueOf(v), Encode)
-		v = encoded.Interface()
-	}
-	return json.Marshal(v)
-}
+func Marshal(v any) ([]byte, error) { return json.Marshal(EncodeAll(v)) }
 
 // Unmarshal reads what Marshal wrote into the zero value that v points to.
 func Unmarshal(data []byte, v any) error {
 	if err := json.Unmarshal(data, v); err != nil || !bytes.Contains(data, []byte(opening)) {
 		return err
 	}
-	target := reflect.ValueOf(v).Elem()
-	decoded, _ := mapStrings(target, Decode)
-	target.Set(decoded)
+	mapInPlace(v, Decode)
 	return nil
+}
+
+// EncodeAll returns v with every string and map key encoded. v is not changed.
+func EncodeAll[T any](v T) T {
+	mapInPlace(&v, Encode)
+	return v
+}
+
+// DecodeAll undoes EncodeAll.
+func DecodeAll[T any](v T) T {
+	mapInPlace(&v, Decode)
+	return v
+}
+
+func mapInPlace(pointer any, f func(string) string) {
+	target := reflect.ValueOf(pointer).Elem()
+	if mapped, isChanged := mapStrings(target, f); isChanged {
+		target.Set(mapped)
+	}
 }
 
 // FindInvalid returns a string or map key of v that is not UTF-8: the least, if there are several.
@@ -56,7 +67,8 @@ func mapStrings(v reflect.Value, f func(string) string) (out reflect.Value, isCh
 			return shallowCopy(elem).Addr(), true
 		}
 	case reflect.Struct:
-		return mapParts(v, v.NumField(), reflect.Value.Field, f)
+		paths := fieldPaths(v.Type())
+		return mapParts(v, len(paths), func(v reflect.Value, i int) reflect.Value { return v.FieldByIndex(paths[i]) }, f)
 	case reflect.Slice, reflect.Array:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			return mapParts(v, v.Len(), reflect.Value.Index, f)
@@ -76,14 +88,26 @@ func mapStrings(v reflect.Value, f func(string) string) (out reflect.Value, isCh
 	return v, false
 }
 
+// fieldPaths lists the exported fields of a struct. As in JSON, those of an embedded struct count even if its type is
+// not exported.
+func fieldPaths(t reflect.Type) (paths [][]int) {
+	for field := range t.Fields() {
+		if field.IsExported() {
+			paths = append(paths, field.Index)
+		} else if field.Anonymous && field.Type.Kind() == reflect.Struct {
+			for _, inner := range fieldPaths(field.Type) {
+				paths = append(paths, append([]int{field.Index[0]}, inner...))
+			}
+		}
+	}
+	return paths
+}
+
 // mapParts is mapStrings for the n fields or elements of v.
 func mapParts(v reflect.Value, n int, part func(reflect.Value, int) reflect.Value,
 	f func(string) string) (out reflect.Value, isChanged bool) {
 	out = v
 	for i := range n {
-		if !part(v, i).CanInterface() {
-			continue
-		}
 		if mapped, isPartChanged := mapStrings(part(v, i), f); isPartChanged {
 			if !isChanged {
 				out, isChanged = shallowCopy(v), true

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
+	"github.com/ister-mq/ister/broker/internal/telemetry"
 )
 
 // Control is the control plane as the coordinator uses it.
@@ -29,6 +30,8 @@ type Config struct {
 	OnLag func(map[string]int64)
 	// OnCount is told as often how many groups of each type are coordinated here. nil: nobody.
 	OnCount func(group.Kind, int)
+	// Metrics keeps a fault in the two from ending the node. nil: a private set.
+	Metrics *telemetry.Metrics
 	Logger  *slog.Logger // nil: silent
 	Limits  group.Limits // zero: group.DefaultLimits
 	// SnapshotBytes is by how much the log of a partition grows, at least, before its
@@ -55,6 +58,9 @@ var _ kafka.Groups = (*Coordinator)(nil)
 func Start(cfg Config) *Coordinator {
 	if cfg.Limits == (group.Limits{}) {
 		cfg.Limits = group.DefaultLimits()
+	}
+	if cfg.Metrics == nil {
+		cfg.Metrics = telemetry.NewMetrics()
 	}
 	c := &Coordinator{cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())

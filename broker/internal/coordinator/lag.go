@@ -24,8 +24,8 @@ func (c *Coordinator) watchLag() {
 		case <-c.ctx.Done():
 			return
 		case <-tick.C:
-			c.cfg.OnLag(c.lags(c.ctx))
-			c.count()
+			c.cfg.Metrics.Guard("group lag", func() { c.cfg.OnLag(c.lags(c.ctx)) })
+			c.cfg.Metrics.Guard("group count", c.count)
 		}
 	}
 }

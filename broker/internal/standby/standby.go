@@ -128,7 +128,7 @@ func (s *Standbys) run() {
 		s.states.keep(func(id model.Partition) bool {
 			return slices.ContainsFunc(wanted[id.Topic], func(l led) bool { return l.id == id })
 		})
-		s.states.measure(im, s.cfg.Metrics, time.Now())
+		s.cfg.Metrics.Guard("standby lag", func() { s.states.measure(im, s.cfg.Metrics, time.Now()) })
 		if tick = nil; len(working) > 0 {
 			tick = time.After(measureInterval)
 		}

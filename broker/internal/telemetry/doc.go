@@ -6,8 +6,8 @@
 // purpose.
 //
 // Invariants: every name starts with ister_; labels are bounded sets, never
-// topic names, client ids, keys or error text; log messages are constant and
-// their data is in keys.
+// client ids, keys or error text, and the name of a group or topic becomes one
+// only through label; log messages are constant and their data is in keys.
 //
 // It does not keep history, trace requests, or decide anything.
 //
@@ -16,5 +16,6 @@
 //	doc.go      this page
 //	table.go    the table of metrics and its text form
 //	metrics.go  Metrics: one field per row, and the HTTP handler
+//	guard.go    Guard: a fault of metrics is counted and logged, and the node goes on
 //	events.go   Event, the event types, and Log, which writes them
 package telemetry

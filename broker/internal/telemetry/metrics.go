@@ -1,17 +1,22 @@
 package telemetry
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Metrics are one node's metrics, one field per row of Table. All methods of
 // the fields are safe for concurrent use.
 type Metrics struct {
 	registry *prometheus.Registry
+	guard    *guard
 
 	NodeReady, NodeIsController, NodeRevision prometheus.Gauge
 	DiskCapacity, DiskFree                    prometheus.Gauge
@@ -57,13 +62,13 @@ type StandbyLag struct{ Records, Seconds float64 }
 func (m *Metrics) SetStandbyLag(lags map[string]StandbyLag) {
 	for topic := range m.standbys {
 		if _, ok := lags[topic]; !ok {
-			m.standbyRecords.DeleteLabelValues(topic)
-			m.standbySeconds.DeleteLabelValues(topic)
+			m.standbyRecords.DeleteLabelValues(label(topic))
+			m.standbySeconds.DeleteLabelValues(label(topic))
 		}
 	}
 	for topic, lag := range lags {
-		m.standbyRecords.WithLabelValues(topic).Set(lag.Records)
-		m.standbySeconds.WithLabelValues(topic).Set(lag.Seconds)
+		m.standbyRecords.WithLabelValues(label(topic)).Set(lag.Records)
+		m.standbySeconds.WithLabelValues(label(topic)).Set(lag.Seconds)
 	}
 	m.standbys = lags
 }
@@ -72,13 +77,28 @@ func (m *Metrics) SetStandbyLag(lags map[string]StandbyLag) {
 func (m *Metrics) SetGroupLag(lags map[string]int64) {
 	for id := range m.lagging {
 		if _, ok := lags[id]; !ok {
-			m.groupLag.DeleteLabelValues(id)
+			m.groupLag.DeleteLabelValues(label(id))
 		}
 	}
 	for id, records := range lags {
-		m.groupLag.WithLabelValues(id).Set(float64(records))
+		m.groupLag.WithLabelValues(label(id)).Set(float64(records))
 	}
 	m.lagging = lags
+}
+
+// labelMax bounds the value of a label, in bytes. A thousand ids of the greatest length would make a page that no
+// scraper takes.
+const labelMax = 1 << 10
+
+// label is the value of a label for a name that a client chose. One that is too long is told apart by a hash.
+func label(name string) string {
+	shown := text.Show(name)
+	if len(shown) <= labelMax {
+		return shown
+	}
+	sum := sha256.Sum256([]byte(name))
+	hash := fmt.Sprintf(" sha256:%x", sum[:16])
+	return text.Abridge(shown, labelMax-len(hash)) + hash
 }
 
 // NewMetrics builds the metrics of one node in a registry of their own, with
@@ -90,8 +110,9 @@ func NewMetrics() *Metrics {
 	for _, m := range Table {
 		b.register(m)
 	}
+	b.guard = &guard{faults: b.counters["ister_telemetry_faults_total"].WithLabelValues()}
 	return &Metrics{
-		registry:  r,
+		registry: r, guard: b.guard,
 		NodeReady: b.gauge("ister_node_ready", ""), NodeIsController: b.gauge("ister_node_is_controller", ""),
 		NodeRevision: b.gauge("ister_node_metadata_revision", ""),
 		DiskCapacity: b.gauge("ister_disk_capacity_bytes", ""), DiskFree: b.gauge("ister_disk_free_bytes", ""),
@@ -133,15 +154,16 @@ func NewMetrics() *Metrics {
 	}
 }
 
-// Handler serves the metrics in the Prometheus text format.
+// Handler serves the metrics in the Prometheus text format. A collector that fails is left out of the page.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: m.guard})
 }
 
 // Registry lets another adapter of the node add collectors of its own.
 func (m *Metrics) Registry() prometheus.Registerer { return m.registry }
 
 type builder struct {
+	guard      *guard
 	registry   *prometheus.Registry
 	gauges     map[string]*prometheus.GaugeVec
 	counters   map[string]*prometheus.CounterVec
@@ -180,7 +202,7 @@ func (b *builder) gauge(name, label string) prometheus.Gauge {
 }
 
 func (b *builder) counter(name, label string) prometheus.Counter {
-	return b.counters[name].WithLabelValues(values(label)...)
+	return &guardedCounter{b.counters[name].WithLabelValues(values(label)...), name, b.guard}
 }
 
 func values(label string) []string {

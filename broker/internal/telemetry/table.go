@@ -37,6 +37,10 @@ var Table = []Metric{
 	{Name: "ister_node_ready", Kind: Gauge, Unit: "boolean", Help: "1 when the node is admitted, caught up, registered and unfenced"},
 	{Name: "ister_node_is_controller", Kind: Gauge, Unit: "boolean", Help: "1 on the active controller"},
 	{Name: "ister_node_metadata_revision", Kind: Gauge, Unit: "revision", Help: "revision of the metadata image this node acts on"},
+	{
+		Name: "ister_telemetry_faults_total", Kind: Counter, Unit: "faults",
+		Help: "times that a metric could not be measured, which is a bug; the log has the first of each source",
+	},
 	{Name: "ister_disk_capacity_bytes", Kind: Gauge, Unit: "bytes", Help: "size of the file system that holds the data directory"},
 	{Name: "ister_disk_free_bytes", Kind: Gauge, Unit: "bytes", Help: "bytes of it that this process may still use"},
 	{Name: "ister_disk_growth_bytes_per_second", Kind: Gauge, Unit: "bytes per second", Help: "trend of what is used of it, in the time that ister_disk_watched_seconds says; 0 until then"},

@@ -103,18 +103,23 @@ func (c *Coordinator) watch() {
 			c.endHanging(ctx)
 			cancel()
 		case now := <-tick.C:
-			count, longest := 0, time.Duration(0)
-			for _, m := range c.host.Partitions() {
-				_ = m.Do(func(p *partition, _ time.Time, _ statemachine.Writer) { // one that is loading has none to show
-					if n, oldest := p.state.Open(); n > 0 {
-						count, longest = count+n, max(longest, now.Sub(oldest))
-					}
-				})
-			}
-			c.cfg.Metrics.TransactionsOpen.Set(float64(count))
-			c.cfg.Metrics.TransactionsOldest.Set(longest.Seconds())
+			c.cfg.Metrics.Guard("transactions", func() { c.measure(now) })
 		}
 	}
+}
+
+// measure sets the metrics of the open transactions.
+func (c *Coordinator) measure(now time.Time) {
+	count, longest := 0, time.Duration(0)
+	for _, m := range c.host.Partitions() {
+		_ = m.Do(func(p *partition, _ time.Time, _ statemachine.Writer) { // one that is loading has none to show
+			if n, oldest := p.state.Open(); n > 0 {
+				count, longest = count+n, max(longest, now.Sub(oldest))
+			}
+		})
+	}
+	c.cfg.Metrics.TransactionsOpen.Set(float64(count))
+	c.cfg.Metrics.TransactionsOldest.Set(longest.Seconds())
 }
 
 // TransactionCoordinator implements kafka.Transactions.

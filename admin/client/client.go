@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // DefaultEndpoint is where a node's admin port listens by default.
@@ -102,7 +104,7 @@ func New(options Options) (*Client, error) {
 	}
 	c := &Client{endpoints: newEndpoints(parsed)}
 	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: options.login(), onBehalf: options.OnBehalf}}
-	retry := connect.WithInterceptors(connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
+	retry := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	const base = "http://ister" // replaced by endpointTransport
 	c.Cluster = adminv1connect.NewClusterServiceClient(c.plain, base, retry)
 	c.Brokers = adminv1connect.NewBrokersServiceClient(c.plain, base, retry)
@@ -115,9 +117,17 @@ func New(options Options) (*Client, error) {
 	c.Access = adminv1connect.NewAccessServiceClient(c.plain, base, retry)
 	options.ReadTimeout = max(options.ReadTimeout, verifyTimeout)
 	c.patient = adminv1connect.NewOperationsServiceClient(c.plain, base,
-		connect.WithInterceptors(connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap)))
+		connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap)))
 	return c, nil
 }
+
+// encodeBytes lets a request name a group or a transactional id by bytes that are not UTF-8, which protobuf refuses.
+var encodeBytes = connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		text.RepairMessage(request.Any().(proto.Message))
+		return next(ctx, request)
+	}
+})
 
 // login is the header that proves who asks, or "".
 func (o Options) login() string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/console"
 	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 const configFileVariable = "ISTER_CONFIG_FILE"
@@ -108,7 +109,7 @@ func newConsole(admin, kafka string, secure func() *tls.Config) http.Handler {
 
 func newLogger(w io.Writer, config broker.Config, level *slog.LevelVar) *slog.Logger {
 	_ = level.UnmarshalText([]byte(config.LogLevel)) // judged by Load
-	options := &slog.HandlerOptions{Level: level}
+	options := &slog.HandlerOptions{Level: level, ReplaceAttr: text.LogAttr}
 	if config.LogFormat == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}

@@ -2,9 +2,9 @@ package access
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Decision is the answer to the question whether somebody may do something.
@@ -150,25 +150,15 @@ func (s *State) isFor(rules, p Principal) bool {
 
 // Refusal says no for a decision that does not allow something.
 func (d Decision) Refusal(p Principal, a Action, r Resource) *refusal.Refusal {
-	what := fmt.Sprintf("%s may not %s %s", p, a, r)
+	what := fmt.Sprintf("%s may not %s %s", p, a, text.Show(r.String()))
 	if d.Rule != nil {
 		return refusal.New(refusal.NotAuthorized, r.String(), what+": a rule says "+d.Rule.String(), "ask an admin to remove that rule")
 	}
 	if p == Anonymous {
-		return refusal.New(refusal.LoginRequired, r.String(), fmt.Sprintf("only who has logged in may %s %s", a, r), "log in: see `ister admin login --help`")
+		return refusal.New(refusal.LoginRequired, r.String(), fmt.Sprintf("only who has logged in may %s %s", a, text.Show(r.String())), "log in: see `ister admin login --help`")
 	}
 	return refusal.New(refusal.NotAuthorized, r.String(), what+": no rule allows it",
-		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", shellWord(p.Name), a, shellWord(r.String())))
-}
-
-// shellWord quotes a text that a shell would not take as one word.
-func shellWord(s string) string {
-	if s != "" && strings.IndexFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.:/@=+,", r))
-	}) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", text.Word(p.Name), a, text.Word(r.String())))
 }
 
 // Admins lists the users who may change the rights of others, wherever they connect from, and who have a

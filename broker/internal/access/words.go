@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Principal is who asks. Its text is "User:anna", as in Kafka.
@@ -259,5 +260,5 @@ func partNames() string {
 }
 
 func isName(name string, most int) bool {
-	return name != "" && len(name) <= most && strings.IndexFunc(name, unprintable) < 0
+	return name != "" && len(name) <= most && utf8.ValidString(name) && strings.IndexFunc(name, unprintable) < 0
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -94,23 +95,16 @@ func requestWords(request any) string {
 	}
 	clean := proto.Clone(m)
 	clean.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
-		if isSecret(f) {
+		if text.IsSecret(f) {
 			clean.ProtoReflect().Set(f, protoreflect.ValueOfString("***"))
 		}
 		return true
 	})
-	text := strings.ReplaceAll(fmt.Sprint(clean), "  ", " ") // the spaces differ from build to build
-	if len(text) > auditedRequestMax {
-		text = strings.ToValidUTF8(text[:auditedRequestMax], "") + "..."
+	words := text.Line(strings.ReplaceAll(fmt.Sprint(clean), "  ", " ")) // the spaces differ from build to build
+	if len(words) > auditedRequestMax {
+		words = strings.ToValidUTF8(words[:auditedRequestMax], "") + "..."
 	}
-	return text
-}
-
-// isSecret reports a field that must not be written down.
-func isSecret(f protoreflect.FieldDescriptor) bool {
-	name := string(f.Name())
-	return f.Kind() == protoreflect.StringKind && !f.IsList() && !f.IsMap() &&
-		(strings.Contains(name, "password") || strings.Contains(name, "secret") || name == "token")
+	return words
 }
 
 // operationOf is the operation that a change began, or 0.

@@ -8,6 +8,8 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // jsonCodec is JSON with the field names of the .proto files, every field
@@ -34,7 +36,7 @@ func (c jsonCodec) Marshal(value any) ([]byte, error) {
 	if err := json.Compact(&out, raw); err != nil {
 		return nil, err
 	}
-	return out.Bytes(), nil
+	return text.JSON(out.Bytes()), nil
 }
 
 // MarshalStable lets side-effect-free calls be made by HTTP GET.

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // codes is the one mapping of refusal kinds to the codes of Connect and gRPC.
@@ -65,14 +66,16 @@ func connectError(err error, controller model.NodeID) error {
 	default:
 		r = refusal.New(refusal.InternalInconsistency, "", err.Error(), "see the log of the node")
 	}
-	detail := &adminv1.Refusal{Kind: kinds[r.Kind], Reason: string(r.Reason), Subject: r.Subject, Message: r.Message, Advice: r.Advice}
+	detail := &adminv1.Refusal{Kind: kinds[r.Kind], Reason: string(r.Reason), Message: text.Line(r.Message), Advice: text.Line(r.Advice)}
 	if r.Kind == refusal.Redirect {
 		detail.Controller = int32(controller)
 	}
 	if len(r.Blockers) > 0 {
 		detail.Blockers = findings(r.Blockers)
 	}
-	out := connect.NewError(codes[r.Kind], errors.New(r.Error()))
+	text.EncodeMessage(detail)
+	detail.Subject = text.Show(r.Subject) // Connect writes errors as JSON by itself, without text.JSON.
+	out := connect.NewError(codes[r.Kind], errors.New(text.Line(r.Error())))
 	if d, detailErr := connect.NewErrorDetail(detail); detailErr == nil {
 		out.AddDetail(d)
 	}

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Config of the handler. Zero fields take the default.
@@ -190,9 +192,11 @@ func writeJSON(w http.ResponseWriter, status int, value any) {
 }
 
 // intercept finds out who asks, lets only those through who may, turns errors into the API's, recovers
-// nothing, and writes changes down.
+// nothing, and writes changes down. Within it the strings of requests and responses are the bytes that Kafka clients
+// use, and outside they are text.
 func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		text.DecodeMessage(request.Any().(proto.Message))
 		client, err := clientOf(request.Header().Get(clientHeader))
 		if err != nil {
 			return nil, connectError(err, model.NoNode)
@@ -222,6 +226,7 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 			return nil, connectError(err, controller)
 		}
 		s.hide(who, request.Spec().Procedure, response)
+		text.EncodeMessage(response.Any().(proto.Message))
 		return response, nil
 	}
 }

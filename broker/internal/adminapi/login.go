@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
@@ -234,7 +235,7 @@ func clientOf(header string) (string, error) {
 		return "api", nil
 	}
 	unprintable := strings.IndexFunc(header, func(r rune) bool { return !unicode.IsPrint(r) })
-	if len(header) > maxClientLength || unprintable >= 0 {
+	if len(header) > maxClientLength || unprintable >= 0 || !utf8.ValidString(header) {
 		return "", invalid(clientHeader, fmt.Sprintf("%d characters", len(header)), "at most 128 printable characters such as cli:anna")
 	}
 	if _, err := access.ParsePrincipal(header); err == nil && strings.Contains(header, ":") {

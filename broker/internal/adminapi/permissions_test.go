@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // TestEveryMethodHasAPermission so that none is open by mistake, and none stays in the table.
@@ -42,7 +43,7 @@ func TestAuditKeepsNoSecret(t *testing.T) {
 		m := messages.Get(i)
 		for j := range m.Fields().Len() {
 			f := m.Fields().Get(j)
-			if isSecret(f) {
+			if text.IsSecret(f) {
 				found += fmt.Sprintf(" %s.%s", m.Name(), f.Name())
 			}
 			if f.Kind() == protoreflect.BytesKind {

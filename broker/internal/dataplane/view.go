@@ -30,6 +30,9 @@ func (p *Plane) View() kafka.View {
 
 // Propose implements kafka.Backend.
 func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) {
+	if err := metadata.CheckText(cmd); err != nil {
+		return nil, err
+	}
 	return p.control.Propose(ctx, cmd)
 }
 

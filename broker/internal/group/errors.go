@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // The refusals that carry no detail are made once: a rebalance sends one to every
@@ -81,7 +82,7 @@ func errUnreleased(instance InstanceID, owner MemberID) error {
 	return refusal.New(
 		refusal.UnreleasedInstance,
 		string(instance),
-		fmt.Sprintf("member %s has the instance id %s and has not left", owner, instance),
+		fmt.Sprintf("member %q has the instance id %q and has not left", owner, instance),
 		"give every client an instance id of its own, or wait until the session of the other is over",
 	)
 }
@@ -108,7 +109,7 @@ func errKind(id ID, kind Kind) error {
 	return refusal.New(
 		refusal.GroupNotFound,
 		string(id),
-		fmt.Sprintf("%s is a %s group, which this member cannot join", id, kind),
+		fmt.Sprintf("%s is a %s group, which this member cannot join", text.Show(string(id)), kind),
 		"use another group id, or delete the group first",
 	)
 }

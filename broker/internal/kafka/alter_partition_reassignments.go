@@ -66,7 +66,7 @@ func refuseReassignment(answer *kmsg.AlterPartitionAssignmentsResponseTopicParti
 	if message == "" {
 		message = err.Description
 	}
-	answer.ErrorCode, answer.ErrorMessage = err.Code, &message
+	answer.ErrorCode, answer.ErrorMessage = err.Code, errorMessage(message)
 }
 
 // propose has the controller decide, in changes of bounded size.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // auditedNamesMax bounds the names of one request in the log.
@@ -63,7 +64,7 @@ func namesIn(req kmsg.Request, im *metadata.Image) string {
 		switch {
 		case name == "":
 		case len(names) < auditedNamesMax:
-			names = append(names, fmt.Sprintf("%.256s", name))
+			names = append(names, text.Show(fmt.Sprintf("%.256s", name)))
 		default:
 			more++
 		}

@@ -301,6 +301,6 @@ func setError(out reflect.Value, code *kerr.Error, message string) {
 		f.SetInt(int64(code.Code))
 	}
 	if f := out.FieldByName("ErrorMessage"); f.IsValid() && f.Type() == reflect.TypeFor[*string]() {
-		f.Set(reflect.ValueOf(&message))
+		f.Set(reflect.ValueOf(errorMessage(message)))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // codes maps every refusal to the Kafka error that makes clients do the right
@@ -194,11 +195,20 @@ func messageOf(err error) *string {
 	if err == nil {
 		return nil
 	}
-	text := "the node failed to carry out the request; its log says why"
+	message := "the node failed to carry out the request; its log says why"
 	if r := refusal.As(err); r != nil {
-		text = r.Error()
+		message = r.Error()
 	} else if e, ok := errors.AsType[*kerr.Error](err); ok {
-		text = e.Description
+		message = e.Description
 	}
-	return &text
+	return errorMessage(message)
+}
+
+// errorMessageMax bounds an error message, in bytes. It may quote a string of the request, and old versions have no
+// room for more than 32767 bytes.
+const errorMessageMax = 2 << 10
+
+// errorMessage makes a sentence fit for an answer. Clients print and log it.
+func errorMessage(message string) *string {
+	return new(text.Abridge(text.Line(message), errorMessageMax))
 }

@@ -49,7 +49,7 @@ func (l *listener) findOne(ctx context.Context, kind int8, key string) kmsg.Find
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port = key, -1, -1
 	refuse := func(e *kerr.Error, message string) kmsg.FindCoordinatorResponseCoordinator {
-		c.ErrorCode, c.ErrorMessage = e.Code, &message
+		c.ErrorCode, c.ErrorMessage = e.Code, errorMessage(message)
 		return c
 	}
 	var id model.NodeID

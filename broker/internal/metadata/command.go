@@ -1,14 +1,29 @@
 package metadata
 
 import (
+	"fmt"
+
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Command is a change somebody asks for. Decide turns it into records or a
 // refusal. Commands are plain JSON values, since any node may send one to the
 // controller; EncodeCommand and DecodeCommand add the type name.
 type Command interface{ command() }
+
+// CheckText refuses a command of a client or an admin with a string that is not UTF-8. JSON would silently replace its
+// bytes, and so give one name's settings, ACLs or quota to another. Call it before the command is sent anywhere.
+func CheckText(cmd Command) error {
+	s, isFound := text.FindInvalid(cmd)
+	if !isFound {
+		return nil
+	}
+	return refusal.New(refusal.InvalidArgument, "name",
+		fmt.Sprintf("got %.80q, expected UTF-8: settings, ACLs, quotas and users are kept as text", s),
+		"use a name or value in UTF-8")
+}
 
 // FormCluster writes the first image: the cluster id and the nodes that form
 // it, all active (fenced until they register).

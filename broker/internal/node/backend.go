@@ -48,6 +48,9 @@ func (b *backend) Status(ctx context.Context) adminapi.QuorumStatus {
 }
 
 func (b *backend) Propose(ctx context.Context, cmd metadata.Command) (any, error) {
+	if err := metadata.CheckText(cmd); err != nil {
+		return nil, err
+	}
 	return b.n.control.Propose(ctx, cmd)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Peers are the other nodes.
@@ -19,6 +20,7 @@ type Peers interface {
 }
 
 // Question is something that nodes ask each other about what they coordinate. Of is who answers.
+// Requests and responses travel as JSON with their strings encoded, since the ids of clients are any bytes.
 type Question[Of, Request, Response any] struct {
 	Name   string
 	Answer func(Of, context.Context, Request) (Response, error)
@@ -35,7 +37,8 @@ func On[Of, Request, Response any](peers Peers, of Of, q Question[Of, Request, R
 		if err := json.Unmarshal(raw, &r); err != nil {
 			return nil, fmt.Errorf("decode request of %s: %w", q.Name, err)
 		}
-		return q.Answer(of, ctx, r)
+		answer, err := q.Answer(of, ctx, text.DecodeAll(r))
+		return text.EncodeAll(answer), err
 	}
 	peers.Handle(q.Name, peer.MembersOnly, answer)
 }
@@ -89,9 +92,9 @@ func Ask[Of, Request, Response any](ctx context.Context, control Control, peers 
 		return out, ErrUnavailable
 	}
 	to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
-	err := peers.Call(ctx, to, q.Name, r, &out)
+	err := peers.Call(ctx, to, q.Name, text.EncodeAll(r), &out)
 	if err != nil && refusal.As(err) == nil {
 		err = ErrUnavailable
 	}
-	return out, err
+	return text.DecodeAll(out), err
 }

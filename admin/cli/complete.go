@@ -58,7 +58,7 @@ func groupIDs(ctx context.Context, admin *client.Client) []string {
 		return nil
 	}
 	for _, g := range answer.GetGroups() {
-		out = append(out, g.GetGroupId()+"\t"+g.GetState())
+		out = append(out, shown(g.GetGroupId())+"\t"+g.GetState())
 	}
 	return out
 }
@@ -70,7 +70,7 @@ func transactionalIDs(ctx context.Context, admin *client.Client) []string {
 		return nil
 	}
 	for _, t := range answer.GetTransactions() {
-		out = append(out, t.GetTransactionalId()+"\t"+t.GetState())
+		out = append(out, shown(t.GetTransactionalId())+"\t"+t.GetState())
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,8 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // usageError is a mistake in the command line.
@@ -134,15 +138,25 @@ func reportOf(err error) report {
 
 // printError writes an error to w: as JSON when results are JSON or YAML, so that
 // one reader suffices, else as text.
-func printError(w io.Writer, err error, format string) int {
+func printError(w io.Writer, err error, format string) int { return writeError(w, err, format, nil) }
+
+// writeError is printError with advice that reaches the cluster as command did.
+func writeError(w io.Writer, err error, format string, command *cobra.Command) int {
 	r := reportOf(err)
+	r.Message = text.Lines(r.Message)
+	var sentences bytes.Buffer
+	printReport(&sentences, r, err)
+	out := typed(sentences.Bytes(), command)
 	if format == formatJSON || format == formatYAML {
-		raw, marshalErr := json.MarshalIndent(map[string]report{"error": r}, "", "  ")
-		if marshalErr == nil {
-			fmt.Fprintln(w, string(raw))
-			return r.Exit
+		if raw, marshalErr := json.MarshalIndent(map[string]report{"error": r}, "", "  "); marshalErr == nil {
+			out = append(text.JSON(typedJSON(raw, command)), '\n')
 		}
 	}
+	_, _ = w.Write(out) // there is nobody else to tell
+	return r.Exit
+}
+
+func printReport(w io.Writer, r report, err error) {
 	fmt.Fprintf(w, "Error: %s [%s]\n", r.Message, r.Reason)
 	if len(r.Blockers) > 1 {
 		fmt.Fprintln(w, "Blockers:")
@@ -164,5 +178,4 @@ func printError(w io.Writer, err error, format string) int {
 	if errors.As(err, &usage) && usage.command != "" {
 		fmt.Fprintf(w, "Help: %s --help\n", usage.command)
 	}
-	return r.Exit
 }

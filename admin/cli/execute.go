@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -36,10 +35,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 // PrintError prints an error that command returned and gives the exit status. It
 // is for callers that run a command tree by themselves.
 func PrintError(stderr io.Writer, command *cobra.Command, args []string, err error) int {
-	var out bytes.Buffer
-	exit := printError(&out, err, errorFormat(command, args))
-	_, _ = stderr.Write(typed(out.Bytes(), command)) // there is nobody else to tell
-	return exit
+	return writeError(stderr, err, errorFormat(command, args), command)
 }
 
 // errorFormat finds the wanted format also where the flags did not parse.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -24,7 +25,8 @@ func (a *app) groupsCommand() *cobra.Command {
 		"Consumer and share groups, and what they have read",
 		`Consumer and share groups, and what they have read.
 
-ID is the group.id that clients are configured with.`,
+ID is the group.id that clients are configured with. One that is not UTF-8 or has control
+characters is shown as a shell quotes it, such as $'gr\xfcn', and can be given so.`,
 		a.groupsListCommand(),
 		a.groupsDescribeCommand(),
 		a.groupsLagCommand(),
@@ -49,7 +51,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 				}
 				t := newTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE")
 				for _, g := range r.GetGroups() {
-					t.row(g.GetGroupId(), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
+					t.row(shown(g.GetGroupId()), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
 				}
 				t.print(w)
 			})
@@ -74,7 +76,7 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 
 func printGroup(w io.Writer, g *adminv1.Group) {
 	var f fields
-	f.add("Group", g.GetGroupId())
+	f.add("Group", shown(g.GetGroupId()))
 	f.add("Type", orDash(g.GetType()))
 	f.add("State", g.GetState())
 	f.add("Protocol", orDash(strings.TrimSpace(g.GetProtocolType()+" "+g.GetProtocol())))
@@ -143,7 +145,7 @@ known: a partition without a leader, or one for which nothing was committed.`,
 			}
 			for _, g := range r.GetGroups() {
 				one, err := c.Groups.DescribeGroup(c.context, &adminv1.DescribeGroupRequest{GroupId: g.GetGroupId()})
-				if err != nil {
+				if err != nil && !client.IsReason(err, "GROUP_NOT_FOUND") { // It may have expired since the list.
 					return err
 				}
 				g.Lag = one.GetGroup().GetLag()
@@ -151,7 +153,7 @@ known: a partition without a leader, or one for which nothing was committed.`,
 			return c.print(r, func(w io.Writer) {
 				t := newTable("GROUP", "STATE", "LAG")
 				for _, g := range r.GetGroups() {
-					t.row(g.GetGroupId(), g.GetState(), knownNumber(g.GetLag()))
+					t.row(shown(g.GetGroupId()), g.GetState(), knownNumber(g.GetLag()))
 				}
 				t.print(w)
 			})
@@ -188,7 +190,7 @@ A position stays within what its partition holds.`,
 			if err != nil {
 				return err
 			}
-			return c.print(r, func(w io.Writer) { printReset(w, request.GetGroupId(), r) })
+			return c.print(r, func(w io.Writer) { printReset(w, shown(c.args[0]), r) })
 		}),
 	}
 	c.Flags().StringVar(&to, "to", "", "where to go on: earliest, latest, an offset, a time, +N or -N")
@@ -266,7 +268,7 @@ how long records are locked, and what becomes of those that nobody accepts.`,
 			if err != nil {
 				return err
 			}
-			return c.print(r, func(w io.Writer) { printSettings(w, "Group "+r.GetGroupId(), r.GetConfig(), r.GetDryRun()) })
+			return c.print(r, func(w io.Writer) { printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun()) })
 		}),
 	}
 	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
@@ -287,7 +289,7 @@ func (a *app) groupsDeleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.print(r, func(w io.Writer) { deleted(w, "group "+r.GetGroupId(), r.GetDryRun()) })
+			return c.print(r, func(w io.Writer) { deleted(w, "group "+shown(r.GetGroupId()), r.GetDryRun()) })
 		}),
 	}
 	dryRunFlag(c, &request.DryRun)

@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -99,34 +96,4 @@ func printHealth(w io.Writer, r health.Report) {
 		}
 		fmt.Fprintf(w, "  What to do: %s.\n", strings.TrimSuffix(f.Remedy, "."))
 	}
-}
-
-// printPlain is print for what is no message of the API.
-func (c *call) printPlain(value any, text func(w io.Writer)) error {
-	var out bytes.Buffer
-	if c.output == formatTable {
-		text(&out)
-	} else {
-		raw, err := json.MarshalIndent(value, "", "  ")
-		if err != nil {
-			return fmt.Errorf("encode the result: %w", err)
-		}
-		out.Write(append(raw, '\n'))
-		if c.output == formatYAML {
-			var node yaml.Node
-			if err := yaml.Unmarshal(harmless(raw), &node); err != nil {
-				return fmt.Errorf("encode the result: %w", err)
-			}
-			blockStyle(&node)
-			if raw, err = yaml.Marshal(&node); err != nil {
-				return fmt.Errorf("encode the result: %w", err)
-			}
-			out.Reset()
-			out.Write(raw)
-		}
-	}
-	if _, err := c.stdout.Write(typed(out.Bytes(), c.command)); err != nil {
-		return fmt.Errorf("write the result: %w", err)
-	}
-	return nil
 }

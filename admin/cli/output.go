@@ -3,8 +3,10 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 	"gopkg.in/yaml.v3"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // The values of --output.
@@ -23,66 +27,92 @@ const (
 	formatYAML  = "yaml"
 )
 
-// print writes a result: the message as JSON or YAML, or what text writes.
-func (c *call) print(message proto.Message, text func(w io.Writer)) error {
-	var out bytes.Buffer
-	switch c.output {
-	case formatJSON:
-		if err := writeJSON(&out, message); err != nil {
-			return err
+// print writes a result: the message as JSON or YAML, or what forPeople writes.
+func (c *call) print(message proto.Message, forPeople func(w io.Writer)) error {
+	return c.printAs(forPeople, func() ([]byte, error) {
+		return protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(message)
+	})
+}
+
+// printPlain is print for what is no message of the API.
+func (c *call) printPlain(value any, forPeople func(w io.Writer)) error {
+	return c.printAs(forPeople, func() ([]byte, error) { return text.Marshal(value) })
+}
+
+func (c *call) printAs(forPeople func(w io.Writer), asJSON func() ([]byte, error)) error {
+	var out []byte
+	if c.output == formatJSON || c.output == formatYAML {
+		raw, err := asJSON()
+		if err == nil {
+			out, err = document(typedJSON(raw, c.command), c.output)
 		}
-	case formatYAML:
-		if err := writeYAML(&out, message); err != nil {
-			return err
+		if err != nil {
+			return fmt.Errorf("encode the result: %w", err)
 		}
-	default:
-		text(&out)
+	} else {
+		p := page{command: c.command}
+		forPeople(&p)
+		out = p.flush().Bytes()
 	}
-	if _, err := c.stdout.Write(typed(out.Bytes(), c.command)); err != nil {
+	if _, err := c.stdout.Write(out); err != nil {
 		return fmt.Errorf("write the result: %w", err)
 	}
 	return nil
 }
 
-func writeJSON(w *bytes.Buffer, message proto.Message) error {
-	raw, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(message)
+// document lays JSON out in a format. Its values stay what they are, and none drives a terminal.
+func document(raw []byte, format string) ([]byte, error) {
+	var out bytes.Buffer
+	if format == formatJSON {
+		err := json.Indent(&out, raw, "", "  ")
+		return append(text.JSON(out.Bytes()), '\n'), err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	node, err := yamlNode(decoder)
 	if err != nil {
-		return fmt.Errorf("encode the result: %w", err)
+		return nil, err
 	}
-	if err := json.Indent(w, raw, "", "  "); err != nil {
-		return fmt.Errorf("encode the result: %w", err)
-	}
-	w.WriteByte('\n')
-	return nil
-}
-
-func writeYAML(w *bytes.Buffer, message proto.Message) error {
-	var raw bytes.Buffer
-	if err := writeJSON(&raw, message); err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(harmless(raw.Bytes()), &node); err != nil { // JSON is YAML; this keeps the order
-		return fmt.Errorf("encode the result: %w", err)
-	}
-	blockStyle(&node)
-	encoder := yaml.NewEncoder(w)
+	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	if err := encoder.Encode(&node); err != nil {
-		return fmt.Errorf("encode the result: %w", err)
-	}
-	return encoder.Close()
+	err = errors.Join(encoder.Encode(node), encoder.Close())
+	return text.JSON(out.Bytes()), err // What it escapes is in double quotes, where YAML has the same escapes.
 }
 
-func blockStyle(n *yaml.Node) {
-	if len(n.Content) > 0 {
-		n.Style = 0
-	} else if n.Kind == yaml.ScalarNode {
-		n.Style &^= yaml.DoubleQuotedStyle // quoted again where the text needs it
+// yaml11 matches the strings that readers of YAML 1.1 take for a boolean, a number of base 60 or an operator.
+var yaml11 = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|=|<<|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?)$`)
+
+// yamlNode reads the next JSON value, with its keys in their order. A YAML parser would refuse or fold some of the
+// characters that JSON allows in strings.
+func yamlNode(decoder *json.Decoder) (*yaml.Node, error) {
+	token, err := decoder.Token()
+	if err != nil {
+		return nil, err
 	}
-	for _, child := range n.Content {
-		blockStyle(child)
+	node := &yaml.Node{Kind: yaml.ScalarNode}
+	switch token := token.(type) {
+	case nil:
+		node.Value = "null"
+	case string:
+		if node.Tag, node.Value = "!!str", token; text.Line(token) != token || yaml11.MatchString(token) {
+			node.Style = yaml.DoubleQuotedStyle
+		}
+	case json.Delim:
+		if node.Kind = yaml.MappingNode; token == '[' {
+			node.Kind = yaml.SequenceNode
+		}
+		for decoder.More() {
+			child, err := yamlNode(decoder)
+			if err != nil {
+				return nil, err
+			}
+			node.Content = append(node.Content, child)
+		}
+		_, err = decoder.Token()
+	default:
+		node.Value = fmt.Sprint(token)
 	}
+	return node, err
 }
 
 // lower prints an enum's value as a word.

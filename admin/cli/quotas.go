@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -122,13 +123,14 @@ func printQuotas(w io.Writer, all []quota) {
 		if q.Percent != nil {
 			percent = strconv.FormatFloat(*q.Percent, 'f', -1, 64) + " %"
 		}
-		t.row(orDash(q.User), orDash(q.ClientID), rate(q.Writes), rate(q.Reads), percent)
+		t.row(orDash(text.Show(q.User)), orDash(text.Show(q.ClientID)), rate(q.Writes), rate(q.Reads), percent)
 	}
 	t.print(w)
 }
 
 // quotaFor adds the flags that say for whom a quota is.
 func quotaFor(c *cobra.Command, q *quota) *cobra.Command {
+	c.PreRun = func(*cobra.Command, []string) { q.User, q.ClientID = text.Decode(q.User), text.Decode(q.ClientID) }
 	c.Flags().StringVar(&q.User, "user", "", `for this user; "*": for each without a quota of its own`)
 	c.Flags().StringVar(&q.ClientID, "client-id", "", "for clients that call themselves so; with --user for those of the user alone")
 	return c

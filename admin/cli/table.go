@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // maxColumns is the width that tables fit.
@@ -18,7 +20,21 @@ type table struct {
 
 func newTable(header ...string) *table { return &table{header: header} }
 
-func (t *table) row(cells ...string) { t.rows = append(t.rows, cells) }
+func (t *table) row(cells ...string) {
+	row := make([]string, len(cells))
+	for i, cell := range cells {
+		row[i] = oneLine(cell)
+	}
+	t.rows = append(t.rows, row)
+}
+
+// oneLine quotes a value that would break its line or drive a terminal.
+func oneLine(value string) string {
+	if text.Line(value) == value {
+		return value
+	}
+	return text.Show(value)
+}
 
 // print writes the table. Where it is too wide, the widest columns are cut; the
 // whole text is in the other output formats.
@@ -38,7 +54,7 @@ func (t *table) print(w io.Writer) {
 			}
 			fmt.Fprintf(&line, "%-*s", widths[i], cut(cell, widths[i]))
 		}
-		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+		fmt.Fprintln(verbatim(w), strings.TrimRight(line.String(), " "))
 	}
 }
 
@@ -73,7 +89,7 @@ type fields struct {
 }
 
 func (f *fields) add(name, value string) {
-	f.names, f.values = append(f.names, name+":"), append(f.values, value)
+	f.names, f.values = append(f.names, oneLine(name)+":"), append(f.values, oneLine(value))
 }
 
 func (f *fields) print(w io.Writer) {
@@ -82,6 +98,6 @@ func (f *fields) print(w io.Writer) {
 		width = max(width, len(name))
 	}
 	for i, name := range f.names {
-		fmt.Fprintf(w, "%-*s  %s\n", width, name, f.values[i])
+		fmt.Fprintf(verbatim(w), "%-*s  %s\n", width, name, f.values[i])
 	}
 }

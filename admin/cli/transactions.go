@@ -41,7 +41,7 @@ func (a *app) transactionsListCommand() *cobra.Command {
 				}
 				t := newTable("TRANSACTIONAL ID", "STATE", "PRODUCER", "STARTED")
 				for _, one := range r.GetTransactions() {
-					t.row(one.GetTransactionalId(), one.GetState(), strconv.FormatInt(one.GetProducerId(), 10), moment(one.GetStartedAt()))
+					t.row(shown(one.GetTransactionalId()), one.GetState(), strconv.FormatInt(one.GetProducerId(), 10), moment(one.GetStartedAt()))
 				}
 				t.print(w)
 			})
@@ -65,7 +65,7 @@ func (a *app) transactionsDescribeCommand() *cobra.Command {
 
 func printTransaction(w io.Writer, t *adminv1.Transaction) {
 	var f fields
-	f.add("Transactional id", t.GetTransactionalId())
+	f.add("Transactional id", shown(t.GetTransactionalId()))
 	f.add("State", t.GetState())
 	f.add("Producer", fmt.Sprintf("%d, epoch %d", t.GetProducerId(), t.GetProducerEpoch()))
 	f.add("Started", moment(t.GetStartedAt()))
@@ -102,7 +102,7 @@ That happens by itself when the transaction's timeout is over. Its records do no
 					verb = "Would abort"
 				}
 				fmt.Fprintf(w, "%s the transaction of %s in %s.\n", verb,
-					r.GetTransaction().GetTransactionalId(), plural(len(r.GetTransaction().GetPartitions()), "partition", "partitions"))
+					shown(r.GetTransaction().GetTransactionalId()), plural(len(r.GetTransaction().GetPartitions()), "partition", "partitions"))
 			})
 		}),
 	}

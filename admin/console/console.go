@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 //go:embed page
@@ -61,7 +62,8 @@ func serveFile(w http.ResponseWriter, r *http.Request, name string) {
 
 func writeJSON(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // the caller is gone if this fails
+	raw, _ := json.Marshal(value)                // of constant shapes
+	_, _ = w.Write(append(text.JSON(raw), '\n')) // the caller is gone if this fails
 }
 
 // writeError says why not. A refusal of the cluster keeps its reason and its advice.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -194,7 +195,7 @@ func span(ctx context.Context, admin *kadm.Client, q query) (page, int64, error)
 func recordOf(r *kgo.Record) record {
 	out := record{Offset: r.Offset, Time: r.Timestamp.UTC(), Key: contentOf(r.Key), Value: contentOf(r.Value), Headers: []header{}}
 	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, header{Name: h.Key, Value: contentOf(h.Value)})
+		out.Headers = append(out.Headers, header{Name: text.Show(h.Key), Value: contentOf(h.Value)})
 	}
 	return out
 }

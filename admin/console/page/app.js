@@ -1,5 +1,5 @@
 // The frame of the console: which page is shown, when it is read anew, and what a click does.
-import { allow, element, pill, show, word } from "./dom.js";
+import { allow, element, pill, show, shown, word } from "./dom.js";
 import { get } from "./api.js";
 import { refusal, tell } from "./dialog.js";
 import * as access from "./access.js";
@@ -45,7 +45,7 @@ function draw(name, argument, data) {
   const titles = Object.entries(pages).map(([to, p]) => element("a", { href: "#/" + to, "aria-current": to === name && "page" }, p.title));
   show(document.getElementById("nav"), ...titles);
   show(document.getElementById("status"), ...status());
-  document.title = (argument ? argument + " · " : "") + pages[name].title + " · Ister";
+  document.title = (argument ? shown(argument) + " · " : "") + pages[name].title + " · Ister";
   const content = document.getElementById("content");
   if (!state && access.needsLogin(problem)) show(content, ...access.loginForm(problem));
   else if (!state) show(content, refusal(problem));

@@ -77,6 +77,17 @@ const adminCommand = /^(cluster|brokers|topics|namespaces|groups|transactions) /
 // withCommands shows what is in backquotes as code. The cluster writes its own commands short.
 export const withCommands = (text) => (text || "").split("`").map((part, i) => (i % 2 === 0 ? part : element("code", null, adminCommand.test(part) ? "ister admin " + part : part)));
 
+// The characters that move, reorder or hide text. The two joiners are part of ordinary words.
+const unprintable = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}]/gu;
+const escapes = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\0": "\\NUL" };
+const hex = (text) => [...new TextEncoder().encode(text)].map((b) => "\\x" + b.toString(16).padStart(2, "0")).join("");
+
+// shown is an id that a client chose, as the CLI shows it: text.Show, for what the admin API has encoded already.
+export function shown(id) {
+  if (id.search(unprintable) < 0 && !/^ | $/.test(id)) return id;
+  return `$'${id.replace(/[\\']/g, "\\$&").replace(unprintable, (c) => escapes[c] || hex(c)).replace(/^ | $/g, hex)}'`;
+}
+
 export const pill = (text, tone) => element("span", { class: "pill " + (tone || "") }, text);
 export const link = (to, text) => element("a", { href: "#/" + to }, text);
 export const isKnown = (value) => value !== null && value !== undefined;

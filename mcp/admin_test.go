@@ -27,6 +27,8 @@ var plausible = map[string]map[string]any{
 	"cluster_scale_in_status": {"node_id": 4}, "cluster_scale_in": {"node_id": 4, "step": "remove"},
 	"cluster_decommission": {"node_id": 3}, "cluster_decommission_cancel": {"node_id": 3},
 	"namespaces_create": {"name": "payments"}, "namespaces_delete": {"name": "payments"}, "diagnose_removal": {"node_id": 1},
+	"groups_describe": {"group_id": "billing"}, "groups_delete": {"group_id": "billing"},
+	"groups_reset_offsets": {"group_id": "billing", "to": "earliest"},
 }
 
 // TestNothingIsChangedWithoutAPlan calls every tool of the admin API: read-only
@@ -121,7 +123,10 @@ func TestPlansThatDoNotHold(t *testing.T) {
 }
 
 // restsOnNoPlacement are planned tools whose requests carry no placement revision: what they do is the same wherever replicas are.
-var restsOnNoPlacement = map[string]bool{"operations_cancel": true, "topics_alter": true, "topics_add_partitions": true, "topics_delete_records": true, "brokers_replace": true}
+var restsOnNoPlacement = map[string]bool{
+	"operations_cancel": true, "topics_alter": true, "topics_add_partitions": true, "topics_delete_records": true, "brokers_replace": true,
+	"groups_reset_offsets": true, "groups_delete": true,
+}
 
 // TestTheClusterRefusesALatePlan: the placement changes after the plan was checked
 // and before its change comes. Each planned request carries what it rests on, so

@@ -2,6 +2,7 @@ package mcp
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -33,6 +34,7 @@ type argument struct {
 	required bool
 	oneOf    []string // of a string or of each of a list
 	pattern  string   // of a string; anchored
+	bytesMax int      // of a string; 0: textMax
 	min, max int64    // of an integer, both inclusive; max 0: no bound
 	fallback any      // the value when it is left out
 }
@@ -291,9 +293,9 @@ func (a argument) parse(raw json.RawMessage) (value any, problem string) {
 }
 
 func (a argument) checkText(text string) string {
-	switch {
-	case len(text) > textMax:
-		return fmt.Sprintf("is longer than %d bytes", textMax)
+	switch most := cmp.Or(a.bytesMax, textMax); {
+	case len(text) > most:
+		return fmt.Sprintf("is longer than %d bytes", most)
 	case a.required && text == "":
 		return "is empty"
 	case len(a.oneOf) > 0 && !slices.Contains(a.oneOf, text):

@@ -43,6 +43,7 @@
 //	cluster.go        cluster and operations tools
 //	brokers.go        broker tools
 //	topics.go         topic and namespace tools
+//	groups.go         consumer group tools
 //	scaling.go        brokers that join and leave by themselves, and upgrades
 //	stages.go         brokers that a person brings in and out by stages
 //	moves.go          how fast replicas are moved, and whether they agree

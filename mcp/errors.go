@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // The codes of this package. Refusals of a cluster carry their own reason.
@@ -94,6 +95,7 @@ var repairs = map[string]repair{
 	"TOPIC_NOT_FOUND":            {tool: "topics_list", why: "see which topics there are"},
 	"PARTITION_NOT_FOUND":        {tool: "topics_describe", takes: "name", why: "see which partitions there are"},
 	"NAMESPACE_NOT_FOUND":        {tool: "namespaces_list", why: "see which namespaces there are"},
+	"GROUP_NOT_FOUND":            {tool: "groups_list", why: "see which groups there are"},
 	"NODE_NOT_FOUND":             {tool: "brokers_list", why: "see which nodes there are"},
 	"OPERATION_NOT_FOUND":        {tool: "operations_list", why: "see which operations there are"},
 	"TOPIC_EXISTS":               {tool: "topics_describe", takes: "name", why: "see whether it is what is wanted"},
@@ -258,5 +260,6 @@ func (s *Server) errorResult(f *failure) *protocol.CallToolResult {
 			}
 		}
 	}
+	raw = text.JSON(raw)
 	return &protocol.CallToolResult{IsError: true, Content: []protocol.Content{protocol.NewTextContent(string(raw))}, StructuredContent: json.RawMessage(raw)}
 }

@@ -10,6 +10,8 @@ import (
 	protocol "github.com/mark3labs/mcp-go/mcp"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // ResultMax bounds the JSON of a result, in bytes. Hosts cut what is longer.
@@ -117,7 +119,7 @@ func fit(out map[string]any, list string, in input) ([]byte, error) {
 			}
 		}
 		raw, err := json.Marshal(out)
-		switch {
+		switch raw = text.JSON(raw); {
 		case err != nil:
 			return nil, fmt.Errorf("encode the result: %w", err)
 		case len(raw) <= ResultMax:
@@ -138,7 +140,7 @@ func shorten(out map[string]any) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encode the result: %w", err)
 		}
-		if len(raw) <= ResultMax {
+		if raw = text.JSON(raw); len(raw) <= ResultMax {
 			return raw, nil
 		}
 	}

@@ -24,6 +24,7 @@ type stub struct {
 	adminv1connect.UnimplementedNamespacesServiceHandler
 	adminv1connect.UnimplementedOperationsServiceHandler
 	adminv1connect.UnimplementedScalingServiceHandler
+	adminv1connect.UnimplementedGroupsServiceHandler
 
 	mu       sync.Mutex
 	revision uint64   // guarded by mu: of the placement
@@ -44,6 +45,7 @@ func newStub(t *testing.T) *stub {
 	mux.Handle(adminv1connect.NewNamespacesServiceHandler(s))
 	mux.Handle(adminv1connect.NewOperationsServiceHandler(s))
 	mux.Handle(adminv1connect.NewScalingServiceHandler(s))
+	mux.Handle(adminv1connect.NewGroupsServiceHandler(s))
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/metrics" { // it has none
 			s.mu.Lock()

@@ -75,7 +75,7 @@ func (t *tool) planned() bool { return t.plan != nil }
 func table() []tool {
 	return slices.Concat(
 		scenarioTools(), runTools(), stepByNameTools(), toolsetTools(), clusterTools(), scalingTools(), stageTools(), movesTools(),
-		operationTools(), brokerTools(), topicTools(), topicChangeTools(), namespaceTools(), diagnoseTools(),
+		operationTools(), brokerTools(), topicTools(), topicChangeTools(), namespaceTools(), groupTools(), diagnoseTools(),
 	)
 }
 

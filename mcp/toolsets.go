@@ -19,6 +19,7 @@ const (
 	toolsetChanges    = "topic-changes"
 	toolsetScaling    = "scaling"
 	toolsetNamespaces = "namespaces"
+	toolsetGroups     = "groups"
 	toolsetDiagnose   = "diagnose"
 
 	// Of --toolsets: what is on without it, and everything.
@@ -27,11 +28,11 @@ const (
 )
 
 // Toolsets lists the toolsets that are no scenario, in the order of the list.
-var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolsetBrokers, toolsetTopics, toolsetChanges, toolsetNamespaces, toolsetDiagnose}
+var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolsetBrokers, toolsetTopics, toolsetChanges, toolsetNamespaces, toolsetGroups, toolsetDiagnose}
 
 // optional are toolsets that are off unless they are asked for, besides those of
 // scenarios: some clients take the first 40 tools only.
-var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces}
+var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, toolsetGroups}
 
 func isDefault(name string) bool {
 	return slices.Contains(Toolsets, name) && !slices.Contains(optional, name)
@@ -55,6 +56,7 @@ type toolsetRow struct {
 var toolsetDocs = map[string]string{
 	toolsetScenario: "run scenarios and read their verdicts", toolsetCluster: "members of the cluster, and operations", toolsetScaling: "brokers that join and leave, by themselves or by stages, and upgrades", toolsetBrokers: "brokers: balance, unload, cordon",
 	toolsetTopics: "topics", toolsetChanges: "change topics that are used: settings, partitions, replicas, records", toolsetNamespaces: "groups of topics", toolsetDiagnose: "what is wrong, and what is in the way",
+	toolsetGroups: "consumer groups: lag, offsets, deletion",
 }
 
 // toolsetTools is offered only where the toolsets were not chosen by who started

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // groupIDMax is the longest group id in its quoted form, which has up to four bytes for each.
@@ -88,7 +89,7 @@ func (s *Server) reset(ctx context.Context, in input, dryRun bool) (*adminv1.Res
 	request := &adminv1.ResetOffsetsRequest{GroupId: in.text("group_id"), Topics: in.texts("topics"), DryRun: dryRun}
 	to, value := in.text("to"), in.text("value")
 	n, notNumber := strconv.ParseInt(value, 10, 64)
-	at, notTime := time.Parse(time.RFC3339, value)
+	at, notTime := userinput.CertainTime(value, time.UTC)
 	switch {
 	case to == "earliest" && value == "":
 		request.Target = &adminv1.ResetOffsetsRequest_ToEarliest{ToEarliest: true}

@@ -60,6 +60,16 @@ func BuildMarker(m Marker, timestamp int64) Checked {
 	}, Rec{Timestamp: timestamp, Key: key, Value: value, Headers: []KV{{markerHeader, own}}})
 }
 
+// BuildEndOfGap makes the batch that takes a consumer past a gap at the end of a log. It is never stored. It is a
+// commit marker of no producer, because a marker is what the source of a copied log has there, and every client that
+// reads transactions skips one. A batch without records makes some clients fail.
+func BuildEndOfGap(at model.Offset, epoch model.LeaderEpoch) []byte {
+	m := Marker{Producer: model.NoProducer, Epoch: -1, Commit: true, Decision: NoDecision, First: NoOffset, Stable: NoOffset}
+	b := BuildMarker(m, -1).Bytes()
+	Stamp(b, at, epoch)
+	return b
+}
+
 // ReadMarker reads a marker out of its whole batch. It reports false for other batches, and for control records of other
 // kinds. A marker without this package's header ended a transaction of which nothing is known.
 func ReadMarker(h Header, batch []byte) (Marker, bool) {

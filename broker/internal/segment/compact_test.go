@@ -551,3 +551,19 @@ func TestCompactionKeepsTransactionsWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderIsTakenPastAGapAtTheEnd(t *testing.T) {
+	l := mustOpen(t, testConfig(newMemory(t)))
+	if _, err := l.AppendFollower(append(record.NewGap(0, 4, 3), record.NewGap(5, 9, 3)...)); err != nil {
+		t.Fatal(err)
+	}
+	for _, from := range []model.Offset{0, 7, 9} {
+		b, err := l.ReadRecordsInto(nil, from, 1, l.LogEnd(), true)
+		if err != nil || len(b) == 0 {
+			t.Fatalf("read at %d: %d bytes, %v", from, len(b), err)
+		}
+		if h, err := record.Check(b); err != nil || !h.IsControl() || h.NextOffset() != 10 || h.LeaderEpoch != 3 {
+			t.Errorf("read at %d: %+v, %v", from, h, err)
+		}
+	}
+}

@@ -40,6 +40,9 @@ func (l *Log) ReadInto(buf []byte, from model.Offset, maxBytes int, upTo model.O
 
 // ReadRecordsInto is ReadInto without the empty batches that compaction leaves: some clients
 // cannot read them. The first batch that is returned may begin after from.
+//
+// A log that was restored or copied by a standby may end in a gap. A consumer gets past offsets only by a batch that
+// follows them, so it is given a control batch at the last one.
 func (l *Log) ReadRecordsInto(buf []byte, from model.Offset, maxBytes int, upTo model.Offset, atLeastOne bool) ([]byte, error) {
 	for {
 		out, err := l.read(buf, from, maxBytes, upTo, atLeastOne)
@@ -48,6 +51,9 @@ func (l *Log) ReadRecordsInto(buf []byte, from model.Offset, maxBytes int, upTo 
 		}
 		if batches := record.DropEmpty(out.batches); len(batches) > 0 {
 			return batches, nil
+		}
+		if last := out.next - 1; out.next == upTo {
+			return record.BuildEndOfGap(last, l.EpochAt(last)), nil
 		}
 		from = out.next
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -225,7 +226,7 @@ func TestNextBackupCopiesOnlyWhatIsNew(t *testing.T) {
 func TestTopicsThatAreRestoredTakeNoOtherRecords(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1)
-	config := map[string]string{"restore.in.progress": "true", "restore.backup": "1 of topic x"}
+	config := map[string]string{"restore.in.progress": "true", "restore.backup": "1 of topic x"} // by a61aa02
 	if _, err := c.admin.Topics.CreateTopic(c.context(), &adminv1.CreateTopicRequest{Name: "/default/back", Config: config}); err != nil {
 		t.Fatal(err)
 	}
@@ -303,6 +304,12 @@ func TestRestoreThatFailsAtTheGroupsCanBeRepeated(t *testing.T) {
 	if got, err := restore(10, string(make([]byte, 30_000))); !errors.Is(err, kerr.OffsetMetadataTooLarge) {
 		t.Errorf("a position that the cluster refuses: %+v, %v", got, err)
 	}
+	ctx, interrupt := context.WithCancel(c.context())
+	options := c.backupOptions(nil)
+	options.Progress = func(backup.Progress) { interrupt() }
+	if _, err := backup.Restore(ctx, options, withoutRecords(10, backup.Position{}), backup.What{}); ctx.Err() == nil {
+		t.Error("the log was not written:", err)
+	}
 	if _, err := restore(5, ""); err == nil {
 		t.Error("an older backup was reported as restored over a longer log")
 	}
@@ -314,26 +321,6 @@ func TestRestoreThatFailsAtTheGroupsCanBeRepeated(t *testing.T) {
 	}
 	if got, err := restore(10, ""); err != nil || got.Groups != 1 {
 		t.Errorf("the second attempt: %+v, %v", got, err)
-	}
-}
-
-func TestRestoreLeavesGroupsWithMembersAlone(t *testing.T) {
-	t.Parallel()
-	c := newTestCluster(t, 1)
-	topic := c.topics(1)[0]
-	member := c.client(kgo.ConsumerGroup("readers"), kgo.ConsumeTopics(topic), kgo.DefaultProduceTopic(topic))
-	if err := member.ProduceSync(c.context(), kgo.StringRecord("x")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	if err := member.PollFetches(c.context()).Err(); err != nil {
-		t.Fatal(err)
-	}
-	m := withoutRecords(1, backup.Position{})
-	for _, what := range []backup.What{{DryRun: true}, {}} {
-		got, err := backup.Restore(c.context(), c.backupOptions(nil), m, what)
-		if err != nil || len(got.Busy) != 1 || got.Groups != 0 {
-			t.Error(got, err)
-		}
 	}
 }
 

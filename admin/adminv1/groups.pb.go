@@ -380,8 +380,10 @@ func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
 }
 
 type ListGroupsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Groups        []*Group               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Groups []*Group               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// hidden counts the groups that the caller may not describe. It is absent if there are none.
+	Hidden        *int32 `protobuf:"varint,2,opt,name=hidden,proto3,oneof" json:"hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,6 +423,13 @@ func (x *ListGroupsResponse) GetGroups() []*Group {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *ListGroupsResponse) GetHidden() int32 {
+	if x != nil && x.Hidden != nil {
+		return *x.Hidden
+	}
+	return 0
 }
 
 type DescribeGroupRequest struct {
@@ -1071,9 +1080,11 @@ const file_admin_adminv1_groups_proto_rawDesc = "" +
 	"\fcommitted_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\x12\x1a\n" +
 	"\bmetadata\x18\a \x01(\tR\bmetadata\x12\x1b\n" +
 	"\tmember_id\x18\b \x01(\tR\bmemberId\"\x13\n" +
-	"\x11ListGroupsRequest\"C\n" +
+	"\x11ListGroupsRequest\"k\n" +
 	"\x12ListGroupsResponse\x12-\n" +
-	"\x06groups\x18\x01 \x03(\v2\x15.ister.admin.v1.GroupR\x06groups\"1\n" +
+	"\x06groups\x18\x01 \x03(\v2\x15.ister.admin.v1.GroupR\x06groups\x12\x1b\n" +
+	"\x06hidden\x18\x02 \x01(\x05H\x00R\x06hidden\x88\x01\x01B\t\n" +
+	"\a_hidden\"1\n" +
 	"\x14DescribeGroupRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\"D\n" +
 	"\x15DescribeGroupResponse\x12+\n" +
@@ -1199,6 +1210,7 @@ func file_admin_adminv1_groups_proto_init() {
 	if File_admin_adminv1_groups_proto != nil {
 		return
 	}
+	file_admin_adminv1_groups_proto_msgTypes[4].OneofWrappers = []any{}
 	file_admin_adminv1_groups_proto_msgTypes[7].OneofWrappers = []any{
 		(*ResetOffsetsRequest_ToEarliest)(nil),
 		(*ResetOffsetsRequest_ToLatest)(nil),

@@ -100,7 +100,10 @@ type Topic struct {
 	Partitions           []*Partition `protobuf:"bytes,13,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	UndersizedPartitions int32        `protobuf:"varint,14,opt,name=undersized_partitions,json=undersizedPartitions,proto3" json:"undersized_partitions,omitempty"`
 	// follows is the source of a standby topic; null: clients write to the topic.
-	Follows       *Source `protobuf:"bytes,15,opt,name=follows,proto3" json:"follows,omitempty"`
+	Follows *Source `protobuf:"bytes,15,opt,name=follows,proto3" json:"follows,omitempty"`
+	// restored_from names the backup, and the topic in it, that this topic came back from.
+	// It is absent for other topics, and until the restore has ended.
+	RestoredFrom  *string `protobuf:"bytes,16,opt,name=restored_from,json=restoredFrom,proto3,oneof" json:"restored_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -238,6 +241,13 @@ func (x *Topic) GetFollows() *Source {
 		return x.Follows
 	}
 	return nil
+}
+
+func (x *Topic) GetRestoredFrom() string {
+	if x != nil && x.RestoredFrom != nil {
+		return *x.RestoredFrom
+	}
+	return ""
 }
 
 // Source is the topic that a standby follows.
@@ -1212,8 +1222,10 @@ func (x *ListTopicsRequest) GetBrokerId() int32 {
 }
 
 type ListTopicsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topics        []*Topic               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Topics []*Topic               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// hidden counts the topics that the caller may not describe. It is absent if there are none.
+	Hidden        *int32 `protobuf:"varint,2,opt,name=hidden,proto3,oneof" json:"hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1253,6 +1265,13 @@ func (x *ListTopicsResponse) GetTopics() []*Topic {
 		return x.Topics
 	}
 	return nil
+}
+
+func (x *ListTopicsResponse) GetHidden() int32 {
+	if x != nil && x.Hidden != nil {
+		return *x.Hidden
+	}
+	return 0
 }
 
 type DescribeTopicRequest struct {
@@ -2980,7 +2999,7 @@ var File_admin_adminv1_topics_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\n" +
-	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xef\x05\n" +
+	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xab\x06\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
@@ -3001,10 +3020,12 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"partitions\x18\r \x03(\v2\x19.ister.admin.v1.PartitionR\n" +
 	"partitions\x123\n" +
 	"\x15undersized_partitions\x18\x0e \x01(\x05R\x14undersizedPartitions\x120\n" +
-	"\afollows\x18\x0f \x01(\v2\x16.ister.admin.v1.SourceR\afollows\x1a9\n" +
+	"\afollows\x18\x0f \x01(\v2\x16.ister.admin.v1.SourceR\afollows\x12(\n" +
+	"\rrestored_from\x18\x10 \x01(\tH\x00R\frestoredFrom\x88\x01\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
+	"\x0e_restored_from\"}\n" +
 	"\x06Source\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12/\n" +
@@ -3087,9 +3108,11 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"N\n" +
 	"\x11ListTopicsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n" +
-	"\tbroker_id\x18\x02 \x01(\x05R\bbrokerId\"C\n" +
+	"\tbroker_id\x18\x02 \x01(\x05R\bbrokerId\"k\n" +
 	"\x12ListTopicsResponse\x12-\n" +
-	"\x06topics\x18\x01 \x03(\v2\x15.ister.admin.v1.TopicR\x06topics\"*\n" +
+	"\x06topics\x18\x01 \x03(\v2\x15.ister.admin.v1.TopicR\x06topics\x12\x1b\n" +
+	"\x06hidden\x18\x02 \x01(\x05H\x00R\x06hidden\x88\x01\x01B\t\n" +
+	"\a_hidden\"*\n" +
 	"\x14DescribeTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"D\n" +
 	"\x15DescribeTopicResponse\x12+\n" +
@@ -3408,6 +3431,8 @@ func file_admin_adminv1_topics_proto_init() {
 		return
 	}
 	file_admin_adminv1_types_proto_init()
+	file_admin_adminv1_topics_proto_msgTypes[0].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[14].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[27].OneofWrappers = []any{
 		(*DeleteRecordsRequest_Offset)(nil),
 		(*DeleteRecordsRequest_Time)(nil),

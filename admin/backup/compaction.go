@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -36,6 +37,9 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic) (
 		return h, nil
 	}
 	held, err := admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
+	for n := 1; isUnavailable(err) && n < momentAttempts && pause(ctx, momentPause); n++ {
+		held, err = admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
+	}
 	if h.isDenied = client.IsReason(err, "NOT_AUTHORIZED"); h.isDenied {
 		return h, nil
 	}
@@ -59,6 +63,11 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic) (
 		_, _ = admin.Topics.ReleaseCompaction(ctx, &adminv1.ReleaseCompactionRequest{HoldId: h.id})
 	})
 	return h, nil
+}
+
+func isUnavailable(err error) bool {
+	var refused *client.Refusal
+	return errors.As(err, &refused) && refused.Kind == adminv1.Refusal_UNAVAILABLE
 }
 
 // renew succeeds only if the hold has lasted without a break.

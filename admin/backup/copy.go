@@ -23,6 +23,8 @@ const (
 	retryPauseMax = 200 * time.Millisecond
 	// retriesMax ends a backup or a restore whose partition does not come back.
 	retriesMax = 150
+	// requestsAtOnce is how many small requests, such as one for each group, are under way at the same time.
+	requestsAtOnce = 8
 	// emptyMin is how many fetches in a row find nothing before the end of a log counts as empty.
 	emptyMin = 3
 )
@@ -44,6 +46,11 @@ type partitionOf struct {
 
 func (p partitionOf) String() string { return fmt.Sprintf("%s, partition %d", p.topic, p.index) }
 
+// partition names a partition of a topic that exists in the cluster.
+func (t Topic) partition(index int) partitionOf {
+	return partitionOf{t.KafkaName, t.kafkaID, int32(index)}
+}
+
 // cluster is the data side of a cluster.
 type cluster struct {
 	client *kgo.Client
@@ -52,20 +59,25 @@ type cluster struct {
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
 	// small partitions are no harder on the brokers than a large one, and no backup ends with a rest.
 	unrested atomic.Int64
+	// mayHideGaps reports that a broker may be of a release that never takes a reader past a gap at the end of a log.
+	mayHideGaps bool
 }
 
-// leader looks up the leader of a partition, and the id that its topic has now.
-func (c *cluster) leader(ctx context.Context, p partitionOf) (*kgo.Broker, [16]byte, error) {
+// leader looks up the leader of a partition.
+func (c *cluster) leader(ctx context.Context, p partitionOf) (*kgo.Broker, error) {
 	m, err := c.admin.Metadata(ctx, p.topic)
 	if err != nil {
-		return nil, [16]byte{}, err
+		return nil, err
 	}
 	topic := m.Topics[p.topic]
 	one, ok := topic.Partitions[p.index]
-	if !ok || one.Leader < 0 {
-		return nil, topic.ID, cmp.Or[error](topic.Err, one.Err, kerr.LeaderNotAvailable)
+	switch {
+	case topic.Err == nil && topic.ID != p.id:
+		return nil, kerr.UnknownTopicID
+	case !ok || one.Leader < 0:
+		return nil, cmp.Or[error](topic.Err, one.Err, kerr.LeaderNotAvailable)
 	}
-	return c.client.Broker(int(one.Leader)), topic.ID, nil
+	return c.client.Broker(int(one.Leader)), nil
 }
 
 // retry repeats an attempt until it succeeds or its error is final. Only the first one may use cached metadata.
@@ -133,9 +145,36 @@ type fetched struct {
 	readable int64 // how far the log can be read at the isolation level
 }
 
+// each gives take the batches of the answer that hold committed records from an offset to before end, and its gaps,
+// each with the offset after it. It returns the offset up to which it has looked.
+func (f fetched) each(at, end int64, take func(b batch, next int64) error) (int64, error) {
+	for rest := f.records; ; {
+		b, after, err := split(rest)
+		if err != nil || b == nil {
+			return at, err
+		}
+		if b.first() >= end {
+			return max(at, end), nil
+		}
+		kept, next := b, max(at, min(b.next(), end)) // Compaction joins gaps, so one may reach beyond end.
+		if !b.isGap() || !b.intact() {
+			next = max(at, b.next())
+			if kept, err = f.aborted.keep(b); err != nil {
+				return at, err
+			}
+		}
+		if kept != nil && b.next() > at {
+			if err := take(kept, next); err != nil {
+				return at, err
+			}
+		}
+		at, rest = next, after
+	}
+}
+
 // fetch reads records of one partition from its leader.
 func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level isolation) (fetched, error) {
-	leader, _, err := c.leader(ctx, p)
+	leader, err := c.leader(ctx, p)
 	if err != nil {
 		return fetched{}, err
 	}
@@ -167,8 +206,9 @@ func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level is
 }
 
 // read fetches the offsets from one to before end. It gives each answer to take, which returns where to go on.
+// The result is the offset before which the cluster deleted records that were still to be read, or 0.
 func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, level isolation,
-	take func(got fetched, at int64) (int64, error)) error {
+	take func(got fetched, at int64) (int64, error)) (expired int64, _ error) {
 	for at, empty := from, 0; at < end; {
 		var got fetched
 		var asked time.Time
@@ -180,45 +220,48 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 			return err
 		})
 		if errors.Is(err, kerr.OffsetOutOfRange) && got.logStart > at {
-			at = got.logStart // retention was faster
+			at, expired = got.logStart, min(got.logStart, end) // retention was faster
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("copy %s from offset %d: %w", p, at, err)
+			return 0, fmt.Errorf("copy %s from offset %d: %w", p, at, err)
 		}
 		if err := c.throttle(ctx, len(got.records)); err != nil {
-			return err
+			return 0, err
 		}
 		next, err := take(got, at)
 		switch {
 		case err != nil:
-			return fmt.Errorf("copy %s: %w", p, err)
+			return 0, fmt.Errorf("copy %s: %w", p, err)
 		case next >= end:
 			c.unrested.Add(int64(time.Since(asked)))
-			return nil
+			return expired, nil
 		case next > at:
 			if err := c.rest(ctx, time.Since(asked)); err != nil {
-				return err
+				return 0, err
 			}
 			at, empty = next, 0
 		case time.Since(asked) >= fetchWait:
-			// Offsets without records can end a log: compaction or a restore left them. The leader says so by
-			// finding nothing for the whole time that it may look.
-			if empty++; empty == emptyMin {
-				return nil
+			// Offsets without records can end a log. A broker of the release before says so only by finding nothing
+			// for the whole time that it may look, as any broker does while it has no memory for the answer.
+			if empty++; empty == emptyMin && c.mayHideGaps {
+				return expired, nil
+			} else if empty == retriesMax {
+				return 0, fmt.Errorf("copy %s: the leader sends no records from offset %d, expected those up to %d", p, at, end)
 			}
 		}
 	}
-	return nil
+	return expired, nil
 }
 
 // uncommitted finds the transactional batches from an offset on that have no commit marker before end. It returns
 // their first offsets.
 func (c *cluster) uncommitted(ctx context.Context, p partitionOf, from, end int64) (map[int64]bool, error) {
 	o := outcomes{uncommitted: map[int64]bool{}, open: map[int64][]int64{}}
-	return o.uncommitted, c.read(ctx, p, from, end, readUncommitted, func(got fetched, at int64) (int64, error) {
+	_, err := c.read(ctx, p, from, end, readUncommitted, func(got fetched, at int64) (int64, error) {
 		return o.note(got.records, at, end)
 	})
+	return o.uncommitted, err
 }
 
 // copying is one partition on its way to the store.
@@ -241,52 +284,36 @@ type copying struct {
 	chunks  []string
 	damaged []string
 	reused  int64 // bytes
+	expired int64 // the offset before which records were deleted before they could be copied, or 0
 }
 
 // run copies from an offset to before end, into chunks of their own.
 func (c *copying) run(ctx context.Context, from, end int64, level isolation) error {
 	c.begun, c.epoch = from, -1
 	take := func(got fetched, at int64) (int64, error) { return c.take(ctx, got, at, end) }
-	if err := c.read(ctx, c.of, from, end, level, take); err != nil {
+	expired, err := c.read(ctx, c.of, from, end, level, take)
+	if err != nil {
 		return err
 	}
+	c.expired = max(c.expired, expired)
 	return c.flush(ctx, end)
 }
 
 // take keeps the batches of an answer, and returns the offset after them.
 func (c *copying) take(ctx context.Context, got fetched, at, end int64) (int64, error) {
-	for rest := got.records; ; {
-		b, after, err := split(rest)
-		if err != nil {
-			return at, err
+	return got.each(at, end, func(b batch, next int64) error {
+		if c.leftOut[b.first()] {
+			return nil
 		}
-		if b == nil {
-			return at, nil
+		if c.epoch = b.epoch(); !b.isGap() { // A restore makes its own gaps.
+			c.data = append(c.data, b...)
+			c.copied(len(b))
 		}
-		if b.first() >= end {
-			return max(at, end), nil
+		if len(c.data) < chunkBytes {
+			return nil
 		}
-		if b.isGap() && b.intact() {
-			// Compaction joins gaps, so this one may begin before the chunk or end after the backup. It is left out:
-			// a restore makes its own gaps.
-			at, rest, c.epoch = max(at, min(b.next(), end)), after, b.epoch()
-			continue
-		}
-		kept, err := got.aborted.keep(b)
-		if err != nil {
-			return at, err
-		}
-		if kept != nil && kept.next() > at && !c.leftOut[kept.first()] {
-			c.data, c.epoch = append(c.data, kept...), kept.epoch()
-			c.copied(len(kept))
-		}
-		at, rest = max(at, b.next()), after
-		if len(c.data) >= chunkBytes {
-			if err := c.flush(ctx, at); err != nil {
-				return at, err
-			}
-		}
-	}
+		return c.flush(ctx, next)
+	})
 }
 
 // flush stores what was kept so far, as the chunk of the offsets up to before next.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
@@ -17,8 +18,12 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 )
 
-// atOnce is how many partitions are copied at the same time.
-const atOnce = 4
+const (
+	// atOnce is how many partitions are copied at the same time.
+	atOnce = 4
+	// levelShowingGaps is the first format level whose brokers all take a reader past a gap at the end of a log.
+	levelShowingGaps = 3
+)
 
 // Options of Create and Restore.
 type Options struct {
@@ -59,28 +64,69 @@ type Created struct {
 	Damaged []string
 	// Restoring are the topics that were left out because their restore has not ended.
 	Restoring []string
+	// Denied says what a backup of the whole cluster lacks because its maker may not see it.
+	Denied []string
+	// Expired names the records that the cluster deleted after the moment, before they could be copied.
+	Expired []string
 }
 
-// Create makes a backup of the topics named, or of all.
+// Refusal is the error for a backup that was made without all that was asked for, or nil.
+func (c Created) Refusal() error {
+	if len(c.Denied) == 0 {
+		return nil
+	}
+	return incomplete(c.Manifest.ID, c.Denied)
+}
+
+// lacks is what a look at the cluster passed over.
+type lacks struct {
+	restoring                  []string
+	hiddenTopics, hiddenGroups int
+}
+
+// Create makes a backup of the topics named, or of all. What the caller may not see does not keep it from saving the
+// rest: see Created.Refusal.
 func Create(ctx context.Context, o Options, topics []string) (Created, error) {
-	began := time.Now().UTC()
-	m := &Manifest{Format: formatName, Version: formatVersion, ID: began.Format("20060102T150405.000Z"), Began: began}
+	m := &Manifest{Format: formatName, Version: formatVersion, Began: time.Now().UTC()}
+	lease, err := beginBackup(ctx, o.Store)
+	if err != nil {
+		return Created{}, err
+	}
+	defer lease.release(ctx)
+	m.ID = lease.backup
 	have, err := stored(ctx, o.Store)
 	if err != nil {
 		return Created{}, err
 	}
+	out, err := o.copyCluster(ctx, m, topics, have)
+	if err != nil {
+		return out, err
+	}
+	out.noteLacks()
+	m.Ended = time.Now().UTC()
+	return out, lease.commit(ctx, m)
+}
+
+// copyCluster fills in a manifest, and stores the chunks that it names.
+func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
+	have map[string][]chunk) (Created, error) {
 	c := o.cluster()
 	status, err := o.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
 	if err != nil {
 		return Created{}, err
 	}
 	m.Cluster = status.GetClusterId()
+	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
+	if err != nil {
+		return Created{}, err
+	}
+	c.mayHideGaps = upgrade.GetCommonLevel() < levelShowingGaps
 	if len(topics) == 0 {
 		if m.Access, err = o.access(ctx, c); err != nil {
 			return Created{}, err
 		}
 	}
-	described, _, err := o.describe(uncached(ctx), c, topics)
+	described, _, err := o.describe(ctx, topics)
 	if err != nil {
 		return Created{}, err
 	}
@@ -93,55 +139,83 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 		return Created{}, err
 	}
 	m.Consistent = m.Consistent && !hold.isDenied
-	out := Created{Manifest: m, Moment: m.moment, Restoring: m.restoring}
+	m.noteChoice(topics)
+	if err := errors.Join(o.saveSettings(ctx, c, m), c.lookUpAges(ctx, m.Topics)); err != nil {
+		return Created{}, err
+	}
+	out := Created{Manifest: m, Moment: m.moment}
 	if err := o.copyAll(ctx, c, have, hold, &out); err != nil {
 		return out, err
 	}
-	if err := hold.checkCovers(ctx, m.Topics); err != nil {
-		return out, err
+	return out, hold.checkCovers(ctx, m.Topics)
+}
+
+// noteChoice notes the topics of a backup for which some were named.
+func (m *Manifest) noteChoice(named []string) {
+	if len(named) == 0 {
+		return
 	}
-	m.Ended = time.Now().UTC()
-	return out, m.save(ctx, o.Store)
+	for _, t := range m.Topics {
+		m.Only = append(m.Only, t.Name)
+	}
+	slices.Sort(m.Only)
+}
+
+// noteLacks writes into the manifest what the backup lacks, so that a restore can say it as well.
+func (c *Created) noteLacks() {
+	m := c.Manifest
+	c.Restoring = m.lacks.restoring
+	for _, topic := range c.Restoring {
+		m.LeftOut = append(m.LeftOut, fmt.Sprintf("topic %s, whose restore had not ended", topic))
+	}
+	var hidden []string
+	if n := m.lacks.hiddenTopics; n > 0 {
+		hidden = append(hidden, english.Plural(n, "topic", "")+" that its maker may not see")
+	}
+	if n := m.lacks.hiddenGroups; n > 0 {
+		hidden = append(hidden, "the positions of "+english.Plural(n, "group", "")+" that its maker may not see")
+	}
+	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
+		c.Denied = hidden
+	}
+	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Expired)
+	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0
 }
 
 // describe lists the topics with their settings, except those that the cluster keeps for itself. Topics that are
 // being restored are only named: they lack records, and would come back from this backup as if they were whole.
-func (o Options) describe(ctx context.Context, c *cluster, wanted []string) (out []Topic, restoring []string, _ error) {
+func (o Options) describe(ctx context.Context, wanted []string) ([]Topic, lacks, error) {
 	listed, err := o.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
 	if err != nil {
-		return nil, nil, err
+		return nil, lacks{}, err
 	}
-	ids, err := c.topicIDs(ctx)
-	if err != nil {
-		return nil, nil, err
+	return chooseTopics(listed, wanted)
+}
+
+func chooseTopics(listed *adminv1.ListTopicsResponse, wanted []string) (out []Topic, passed lacks, _ error) {
+	if len(wanted) == 0 {
+		passed.hiddenTopics = int(listed.GetHidden())
 	}
 	missing := slices.Clone(wanted)
-	for _, t := range listed.GetTopics() {
-		isWanted := slices.Contains(wanted, t.GetName()) || slices.Contains(wanted, t.GetKafkaName())
-		if _, isKnown := ids[t.GetKafkaName()]; !isKnown || len(wanted) > 0 && !isWanted {
-			continue
+	for _, one := range listed.GetTopics() {
+		t := topicOf(one)
+		switch isRestoring := one.GetConfig()[settingRestoring] == "true"; {
+		case t.isInternal() || !t.isAmong(wanted):
+		case isRestoring && len(wanted) > 0:
+			return nil, lacks{}, partlyRestored(t.Name)
+		case isRestoring:
+			passed.restoring = append(passed.restoring, t.Name)
+		default:
+			missing, out = slices.DeleteFunc(missing, t.isNamed), append(out, t)
 		}
-		if t.GetConfig()[settingRestoring] == "true" {
-			if isWanted {
-				return nil, nil, partlyRestored(t.GetName())
-			}
-			restoring = append(restoring, t.GetName())
-			continue
-		}
-		missing = slices.DeleteFunc(missing, func(name string) bool { return name == t.GetName() || name == t.GetKafkaName() })
-		out = append(out, Topic{
-			Name: t.GetName(), KafkaName: t.GetKafkaName(), ID: t.GetTopicId(), Config: t.GetConfig(),
-			Reliable: t.GetDispatch() == adminv1.Dispatch_RELIABLE, ReplicationFactor: t.GetReplicationFactor(),
-			Partitions: make([]Partition, t.GetPartitionCount()), kafkaID: ids[t.GetKafkaName()],
-		})
 	}
 	if len(missing) > 0 {
-		return nil, nil, &client.Refusal{
+		return nil, lacks{}, &client.Refusal{
 			Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: missing[0],
-			Message: fmt.Sprintf("there is no topic %s", missing[0]), Advice: "see `ister admin topics list`",
+			Message: fmt.Sprintf("there is no topic %s that you may see", missing[0]), Advice: "see `ister admin topics list`",
 		}
 	}
-	return out, restoring, nil
+	return out, passed, nil
 }
 
 // copyAll copies every partition, some at a time. It fills in the chunks.
@@ -155,13 +229,17 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 			do := func(ctx context.Context) error {
 				one := &copying{
 					cluster: c, store: o.Store, trustsStore: o.TrustStore, place: place(topic.ID, int32(i)),
-					of: partitionOf{topic.KafkaName, topic.kafkaID, int32(i)}, copied: t.add,
+					of: topic.partition(i), copied: t.add,
 				}
 				err := one.partition(ctx, topic.Partitions[i], topic.isCompacted(), have[one.place])
 				topic.Partitions[i].Chunks = one.chunks
 				t.done(func() {
 					out.BytesReused += one.reused
 					out.Damaged = append(out.Damaged, one.damaged...)
+					if one.expired > 0 {
+						out.Expired = append(out.Expired, fmt.Sprintf(
+							"records of %s before offset %d, which were deleted while it was made", one.of, one.expired))
+					}
 				})
 				return err
 			}
@@ -182,6 +260,7 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 	}
 	out.BytesCopied = t.now.Bytes
 	slices.Sort(out.Damaged)
+	slices.Sort(out.Expired)
 	return err
 }
 
@@ -259,21 +338,6 @@ func (c *cluster) valid(ctx context.Context, p partitionOf, have []chunk) ([]chu
 		have = have[:len(have)-1]
 	}
 	return nil, nil
-}
-
-// topicIDs looks up the topics of clients, by the name that these use.
-func (c *cluster) topicIDs(ctx context.Context) (map[string][16]byte, error) {
-	metadata, err := c.admin.Metadata(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("look up topics: %w", err)
-	}
-	out := map[string][16]byte{}
-	for _, t := range metadata.Topics {
-		if !t.IsInternal && t.Err == nil {
-			out[t.Topic] = t.ID
-		}
-	}
-	return out, nil
 }
 
 // tally adds up what workers did.

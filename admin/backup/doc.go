@@ -14,10 +14,12 @@
 //     the next backup, or one that was interrupted, goes on where the last one stopped.
 //     Compacted topics, and what follows an open transaction, are copied each time.
 //   - Records come back at the offsets that they had, so consumer groups go on where they were.
+//   - A topic under restore is closed to applications until its records and the positions of its groups are back.
+//   - A restore deletes no record, and goes on after an interruption at any step.
 //   - What is read back is checked: by the chunk's checksum, and by that of each batch.
 //
 // What it does not hold: records that a transaction has not committed, which node had which
-// replica, passwords, and the settings of groups.
+// replica, passwords, and the settings of the cluster.
 //
 // Files:
 //
@@ -38,7 +40,12 @@
 //	catalog.go    IDs: which files beside the manifests are backups
 //	prune.go      Prune: which backups go, and then which chunks
 //	lease.go      leases, which keep pruning away from running backups and restores
+//	latest.go     which backup a restore takes where none is named
 //	restore.go    Restore: which topics, and in which steps
+//	target.go     what the cluster has under a topic's name; creating, closing and opening it
+//	replace.go    replacing a topic that applications created before the restore
+//	settings.go   namespaces, and the settings of groups
+//	ages.go       how old records are
 //	access.go     users, rules and quotas
 //	write.go      writing one partition
 package backup

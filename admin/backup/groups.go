@@ -9,40 +9,53 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/text"
 )
 
-// groups looks up where every consumer group and share group is in the topics.
-func (c *cluster) groups(ctx context.Context, topics []Topic) ([]Group, error) {
-	listed, err := c.admin.ListGroups(ctx)
+// groups looks up where every consumer group and share group is in the topics, and counts the groups that the caller may
+// not see. The admin API lists them, because it fails where Kafka's list would lack those of a coordinator that is away.
+func (o Options) groups(ctx context.Context, c *cluster, topics []Topic) (_ []Group, hidden int, _ error) {
+	listed, err := o.Admin.Groups.ListGroups(ctx, &adminv1.ListGroupsRequest{})
 	if err != nil {
-		return nil, fmt.Errorf("list consumer groups: %w", err)
+		return nil, 0, fmt.Errorf("list consumer groups: %w", err)
 	}
 	var consumers, sharers []string
-	for _, g := range listed.Sorted() {
-		if g.GroupType == "share" {
-			sharers = append(sharers, g.Group)
+	for _, g := range listed.GetGroups() {
+		if g.GetType() == "share" {
+			sharers = append(sharers, text.Decode(g.GetGroupId()))
 		} else {
-			consumers = append(consumers, g.Group)
+			consumers = append(consumers, text.Decode(g.GetGroupId()))
 		}
 	}
+	groups, err := c.positions(ctx, consumers, sharers)
+	return within(groups, topics), int(listed.GetHidden()), err
+}
+
+// positions looks up where groups are, in the order of their names.
+func (c *cluster) positions(ctx context.Context, consumers, sharers []string) ([]Group, error) {
 	out, err := c.shareGroups(ctx, sharers)
 	if err != nil {
 		return nil, err
 	}
 	for name, answer := range c.admin.FetchManyOffsets(ctx, consumers...) {
 		if answer.Err != nil {
-			return nil, fmt.Errorf("offsets of group %s: %w", name, answer.Err)
+			return nil, fmt.Errorf("offsets of group %s: %w", text.Show(name), answer.Err)
 		}
 		g := Group{Name: name}
 		for _, o := range answer.Fetched.Sorted() {
-			if o.Err == nil && o.At >= 0 {
+			if o.Err != nil {
+				return nil, fmt.Errorf("offset of group %s in %s, partition %d: %w", text.Show(name), o.Topic, o.Partition, o.Err)
+			}
+			if o.At >= 0 {
 				g.Offsets = append(g.Offsets, Position{o.Topic, o.Partition, o.At, o.Metadata})
 			}
 		}
 		out = append(out, g)
 	}
 	slices.SortFunc(out, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	return within(out, topics), nil
+	return out, nil
 }
 
 func (c *cluster) shareGroups(ctx context.Context, names []string) ([]Group, error) {
@@ -57,7 +70,10 @@ func (c *cluster) shareGroups(ctx context.Context, names []string) ([]Group, err
 	for _, answer := range answers.Sorted() {
 		g := Group{Name: answer.Group, Share: true}
 		for _, o := range answer.Offsets.Sorted() {
-			if o.Err == nil && o.StartOffset >= 0 {
+			if o.Err != nil {
+				return nil, fmt.Errorf("offset of group %s in %s, partition %d: %w", text.Show(g.Name), o.Topic, o.Partition, o.Err)
+			}
+			if o.StartOffset >= 0 {
 				g.Offsets = append(g.Offsets, Position{Topic: o.Topic, Partition: o.Partition, Offset: o.StartOffset})
 			}
 		}
@@ -89,41 +105,37 @@ func partitionsByName(topics []Topic) map[string][]Partition {
 	return out
 }
 
-// busy names those of the groups that have members.
-func (c *cluster) busy(ctx context.Context, groups []Group) ([]string, error) {
-	listed, err := c.admin.ListGroups(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list consumer groups: %w", err)
-	}
-	var out []string
-	for _, g := range groups {
-		if live, ok := listed[g.Name]; ok && live.State != "Empty" {
-			out = append(out, g.Name)
-		}
-	}
-	return out, nil
-}
-
-// commit puts groups where they were, and names those that were left alone because they have members. All of their
-// positions must be within the topics.
-func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (busy []string, err error) {
+// commit puts groups where they were, and names those that a broker of the release before refused because they have
+// members. All of their positions must be within the topics.
+func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (busy []string, _ error) {
 	partitions := partitionsByName(topics)
-	for _, g := range groups {
+	isBusy := make([]bool, len(groups))
+	var todo []func(context.Context) error
+	for i, g := range groups {
 		var offsets kadm.Offsets
 		for _, p := range g.Offsets {
 			at := min(p.Offset, partitions[p.Topic][p.Partition].End) // A group beyond the end would skip new records.
 			offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: at, LeaderEpoch: -1, Metadata: p.Note})
 		}
-		switch err := c.setOffsets(ctx, g, offsets); {
-		case ctx.Err() != nil:
-			return nil, context.Cause(ctx)
-		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.NonEmptyGroup):
+		todo = append(todo, func(ctx context.Context) error {
+			switch err := c.setOffsets(ctx, g, offsets); {
+			case ctx.Err() != nil:
+				return context.Cause(ctx)
+			case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.NonEmptyGroup):
+				isBusy[i] = true
+			case err != nil:
+				return fmt.Errorf("restore the offsets of group %s: %w", text.Show(g.Name), err)
+			}
+			return nil
+		})
+	}
+	err := together(ctx, requestsAtOnce, todo)
+	for i, g := range groups {
+		if isBusy[i] {
 			busy = append(busy, g.Name)
-		case err != nil:
-			return nil, fmt.Errorf("restore the offsets of group %s: %w", g.Name, err)
 		}
 	}
-	return busy, nil
+	return busy, err
 }
 
 func (c *cluster) setOffsets(ctx context.Context, g Group, offsets kadm.Offsets) error {

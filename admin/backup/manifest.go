@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/recordage"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -19,6 +20,9 @@ const (
 
 	formatName    = "ister-backup"
 	formatVersion = 1
+
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
 )
 
 // Manifest says what one backup consists of.
@@ -38,15 +42,28 @@ type Manifest struct {
 	// Only has the full names of the topics that were asked for, sorted. It is empty in a backup of a whole cluster.
 	Only []string `json:"only,omitempty"`
 
+	// LeftOut names what was asked for and is not in the backup, each with the reason.
+	LeftOut []string `json:"left_out,omitempty"`
+	// Whole reports that every topic of the cluster is in it. The release before did not write this.
+	Whole bool `json:"whole,omitempty"`
+
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
+	// GroupSettings are those that are not at their defaults, by group.
+	GroupSettings map[string]map[string]string `json:"group_settings,omitempty"`
+	// Namespaces are those without topics.
+	Namespaces []string `json:"namespaces,omitempty"`
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
 	Access *Access `json:"access,omitempty"`
 
-	// These are known only while the backup is made. They become Created.Moment and Created.Restoring.
-	moment    time.Time
-	restoring []string
+	// These are known only while the backup is made. They go into Created.
+	moment time.Time
+	lacks  lacks
 }
+
+// isWhole reports that a restore of all topics needs no other backup. The release before saved Access only with all
+// topics.
+func (m *Manifest) isWhole() bool { return m.Whole || m.Access != nil && len(m.LeftOut) == 0 }
 
 // Topic is one topic with its settings.
 type Topic struct {
@@ -59,6 +76,18 @@ type Topic struct {
 	Partitions        []Partition       `json:"partitions"` // in order
 
 	kafkaID [16]byte // is ID as fetches need it; it is known only while the backup is made
+}
+
+// isInternal reports a topic that the cluster writes for itself.
+func (t Topic) isInternal() bool {
+	return t.KafkaName == offsetsTopic || t.KafkaName == transactionsTopic
+}
+
+func (t Topic) isNamed(name string) bool { return t.Name == name || t.KafkaName == name }
+
+// isAmong reports whether names choose the topic. No names choose all.
+func (t Topic) isAmong(names []string) bool {
+	return len(names) == 0 || slices.ContainsFunc(names, t.isNamed)
 }
 
 func (t Topic) isCompacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
@@ -84,6 +113,8 @@ type Partition struct {
 	Start  int64    `json:"start"`
 	End    int64    `json:"end"`
 	Chunks []string `json:"chunks,omitempty"`
+	// Ages say how old the records were when the backup ended, at least.
+	Ages recordage.Ages `json:"ages,omitempty"`
 
 	// stable is where the first open transaction begins, or about End. It is known only while the backup is made.
 	stable int64
@@ -111,7 +142,7 @@ type sealed struct {
 }
 
 func (m *Manifest) save(ctx context.Context, store Store) error {
-	body, err := json.Marshal(m)
+	body, err := text.Marshal(m) // Group ids and their metadata need not be UTF-8.
 	if err != nil {
 		return fmt.Errorf("encode manifest: %w", err)
 	}
@@ -139,42 +170,6 @@ func Load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	return load(ctx, store, id)
 }
 
-// LoadToRestore is Load, but careful with "latest". A schedule that outlives its cluster goes on with backups of the
-// new one, which are not what a restore wants. So clusters whose newest backup has no records are passed over, and if
-// several clusters are left, it refuses with BACKUP_AMBIGUOUS.
-func LoadToRestore(ctx context.Context, store Store, id string) (*Manifest, error) {
-	named, err := Load(ctx, store, id)
-	if err != nil || id != "latest" {
-		return named, err
-	}
-	ids, err := IDs(ctx, store)
-	if err != nil {
-		return nil, err
-	}
-	var candidates []*Manifest
-	seen := map[string]bool{}
-	for _, id := range slices.Backward(ids) {
-		m, err := load(ctx, store, id)
-		if len(candidates) > 0 && client.IsReason(err, ReasonDamaged) {
-			continue // Old damage must not stand in the way of a newer backup.
-		}
-		if err != nil {
-			return nil, err
-		}
-		if !seen[m.Cluster] && m.Offsets() > 0 {
-			candidates = append(candidates, m)
-		}
-		seen[m.Cluster] = true
-	}
-	switch len(candidates) {
-	case 0:
-		return named, nil
-	case 1:
-		return candidates[0], nil
-	}
-	return nil, ambiguous(candidates)
-}
-
 func load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	whole, err := store.Get(ctx, manifests+id+suffix, nil)
 	if err != nil {
@@ -188,7 +183,7 @@ func load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	if sum := sha256.Sum256(s.Manifest); hex.EncodeToString(sum[:]) != s.SHA256 {
 		return nil, damaged(id, fmt.Sprintf("the manifest of backup %s is damaged: its checksum differs", id))
 	}
-	if err := json.Unmarshal(s.Manifest, &m); err != nil {
+	if err := text.Unmarshal(s.Manifest, &m); err != nil {
 		return nil, damaged(id, fmt.Sprintf("the manifest of backup %s cannot be read: %v", id, err))
 	}
 	if m.Format != formatName || m.Version != formatVersion {

@@ -65,11 +65,11 @@ func (o Options) release(ctx context.Context, id string) error {
 // lookUp replaces the topics and groups of a manifest with the present ones.
 func (o Options) lookUp(ctx context.Context, c *cluster, m *Manifest, topics []string) (err error) {
 	ctx = uncached(ctx)
-	if m.Topics, m.restoring, err = o.describe(ctx, c, topics); err != nil {
+	if m.Topics, m.lacks, err = o.describe(ctx, topics); err != nil {
 		return err
 	}
 	// Groups first: what they have committed lies before the log ends that are looked up next.
-	if m.Groups, err = c.groups(ctx, m.Topics); err != nil {
+	if m.Groups, m.lacks.hiddenGroups, err = o.groups(ctx, c, m.Topics); err != nil {
 		return err
 	}
 	m.moment = time.Now()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // The reasons that this package gives beside those of the cluster.
@@ -17,6 +18,8 @@ const (
 	ReasonNoMoment  = "BACKUP_NO_MOMENT"
 	ReasonCompacted = "BACKUP_COMPACTED"
 	ReasonRestoring = "BACKUP_RESTORING"
+	// ReasonIncomplete says that a backup was made, but without all that was asked for.
+	ReasonIncomplete = "BACKUP_INCOMPLETE"
 )
 
 func invalid(what, got, expected string) error {
@@ -46,6 +49,78 @@ func ambiguous(candidates []*Manifest) error {
 		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonAmbiguous, Subject: "latest",
 		Message: fmt.Sprintf("latest: got backups of %d clusters at this place, expected those of one", len(words)),
 		Advice:  "name one with --backup; the newest of each cluster are " + strings.Join(words, ", "),
+	}
+}
+
+// namesShownMax bounds how many names a message lists.
+const namesShownMax = 10
+
+func someOf(names []string) string {
+	if more := len(names) - namesShownMax; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShownMax], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func partial(newest, older *Manifest, lacking []string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonAmbiguous, Subject: "latest",
+		Message: fmt.Sprintf("latest: backup %s has only some topics, and lacks %s of the older backup %s",
+			newest.ID, someOf(lacking), older.ID),
+		Advice: fmt.Sprintf("for all topics as they were at one moment, give --backup %s; "+
+			"for the newest state of each, give --backup %s first and then the older one", older.ID, newest.ID),
+	}
+}
+
+func incomplete(id string, denied []string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonIncomplete, Subject: id,
+		Message: fmt.Sprintf("backup %s was made, but lacks %s", id, strings.Join(denied, " and ")),
+		Advice:  "let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic",
+	}
+}
+
+func exists(topic, message, advice string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_EXISTS, Reason: "TOPIC_EXISTS", Subject: topic, Message: message, Advice: advice,
+	}
+}
+
+func originalExists(topic string) error {
+	return exists(topic, fmt.Sprintf("topic %s exists, and is the one that the backup was made of", topic),
+		"name the lost topics with --topic, or restore an old state beside the live one with --topic and --as")
+}
+
+func restoredAlready(id, first string, topics int) error {
+	what := "topic " + first + " exists: it was"
+	if topics > 1 {
+		what = fmt.Sprintf("all %d topics exist: they were", topics)
+	}
+	return exists(first, fmt.Sprintf("%s restored from backup %s already, and nothing is left to do", what, id),
+		"to look at the old state again, restore a topic beside the live one with --topic and --as")
+}
+
+func occupiedTopics(topics []string) error {
+	return exists(topics[0], "not restored, because a topic of that name exists with other records: "+someOf(topics),
+		"if applications created it before the restore, repeat with --set-aside, which keeps its records in "+
+			"another topic; or restore beside it with --topic and --as")
+}
+
+func nameTaken(aside, topic string) error {
+	return exists(aside, fmt.Sprintf("topic %s exists, and is needed for the records of %s", aside, topic),
+		"delete it, and run the command again")
+}
+
+func busyGroups(groups []string) error {
+	shown := make([]string, len(groups))
+	for i, g := range groups {
+		shown[i] = text.Show(g)
+	}
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: "GROUP_NOT_EMPTY", Subject: shown[0],
+		Message: "the topics stay closed, because these groups have members and a coordinator of an older release, " +
+			"which cannot set their offsets meanwhile: " + someOf(shown),
+		Advice: "stop their members or upgrade the brokers, and run the command again",
 	}
 }
 

@@ -2,26 +2,19 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
-	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
-	// settingRestoring keeps other producers out until a topic is whole.
-	settingRestoring = "restore.in.progress"
-	// settingBackup has the origin of a topic's records until it is whole.
-	settingBackup = "restore.backup"
+	// restoreClientID is how brokers tell a restore from the applications, which a topic under restore shuts out.
+	restoreClientID = "__ister_restore"
 	// chunksHeldMax is how many chunks a restore has in memory, and so how many partitions it writes at the same time.
 	chunksHeldMax = 8
 )
-
-// origin names a topic in a backup.
-func (m *Manifest) origin(t Topic) string { return m.ID + " of topic " + t.ID }
 
 // What says which topics come back.
 type What struct {
@@ -31,7 +24,10 @@ type What struct {
 	As string
 	// Access has users, rules and quotas come back, too.
 	Access bool
-	DryRun bool
+	// SetAside replaces a topic that has the name of one in the backup, and records of its own. These are kept in
+	// another topic.
+	SetAside bool
+	DryRun   bool
 }
 
 // Restored is what a restore did, or would do.
@@ -39,10 +35,12 @@ type Restored struct {
 	Backup string          `json:"backup"`
 	Topics []RestoredTopic `json:"topics"`
 	Groups int             `json:"groups"`
-	// Busy groups have members, which know better where they are. Their offsets were left alone.
-	Busy   []string        `json:"busy_groups,omitempty"`
-	Access *AccessRestored `json:"access,omitempty"`
-	DryRun bool            `json:"dry_run,omitempty"`
+	// Busy groups have members, and brokers of a release that cannot set their offsets meanwhile. The restore fails then.
+	Busy []string `json:"busy_groups,omitempty"`
+	// Occupied are the topics that did not come back, because another topic with records has their name.
+	Occupied []string        `json:"occupied_topics,omitempty"`
+	Access   *AccessRestored `json:"access,omitempty"`
+	DryRun   bool            `json:"dry_run,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -52,166 +50,166 @@ type RestoredTopic struct {
 	Offsets    int64  `json:"offsets"` // how many its logs span
 	// Continued: an earlier restore had begun.
 	Continued bool `json:"continued,omitempty"`
+	// Finished reports that an earlier restore had brought it back whole. It was not touched.
+	Finished bool `json:"finished,omitempty"`
+	// Replaced reports that another topic had its name. If that had records, SetAside names the topic that has them.
+	Replaced bool   `json:"replaced,omitempty"`
+	SetAside string `json:"set_aside,omitempty"`
 }
 
-// Restore brings topics of a backup back, and then where the groups were. A topic that exists is
-// refused, unless an earlier restore of it from the same backup was interrupted: then it goes on.
+// Restore brings topics of a backup back, with the positions of groups. Applications may run meanwhile: they wait
+// until a topic is whole. A restore that failed or was interrupted at any step goes on when it is called again.
+//
+// No record that the cluster has is deleted. Where a topic of the backup itself still exists, nothing is changed and
+// the error is TOPIC_EXISTS. Where another topic with records has the name of one, the rest comes back, and the
+// result is returned together with that error.
 func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, error) {
 	topics, err := m.choose(what)
 	if err != nil {
 		return Restored{}, err
 	}
-	out := Restored{Backup: m.ID, DryRun: what.DryRun}
-	targets := make([]Topic, len(topics))
-	for i, t := range topics {
-		if what.As != "" {
-			t.Name = what.As
-		}
-		targets[i] = t
-		continued, err := o.look(ctx, t.Name, m.origin(t))
-		if err != nil {
-			return Restored{}, err
-		}
-		one := RestoredTopic{Name: t.Name, Partitions: len(t.Partitions), Offsets: t.offsets(), Continued: continued}
-		out.Topics = append(out.Topics, one)
-	}
-	c := o.cluster()
 	if what.Access && m.Access == nil {
-		return Restored{}, notFound(fmt.Sprintf("backup %s has no users and rules", m.ID), "leave --access out, or use a backup that an admin made of all topics")
+		return Restored{}, notFound(fmt.Sprintf("backup %s has no users and rules", m.ID),
+			"leave --access out, or use a backup that an admin made of all topics")
 	}
-	if what.Access { // before the topics, which are never there without their rules
-		if out.Access, err = o.restoreAccess(ctx, m.Access, what.DryRun); err != nil {
-			return Restored{}, err
-		}
-	}
-	var groups []Group
-	if what.As == "" {
-		groups = within(m.Groups, topics)
-	}
-	if what.DryRun {
-		out.Busy, err = c.busy(ctx, groups)
-		out.Groups = len(groups) - len(out.Busy)
-		return out, err
-	}
-	if what.Access {
-		if err := c.setQuotas(ctx, m.Access.Quotas); err != nil {
-			return Restored{}, err
-		}
-	}
-	for i := range targets {
-		if err := o.make(ctx, &targets[i], m.origin(topics[i]), out.Topics[i].Continued); err != nil {
-			return Restored{}, err
-		}
-	}
-	if err := o.writeAll(ctx, c, targets); err != nil {
+	if o.Kafka, err = kgo.NewClient(append(slices.Clone(o.Kafka.Opts()), kgo.ClientID(restoreClientID))...); err != nil {
 		return Restored{}, err
 	}
-	if err := c.setStarts(ctx, targets); err != nil {
+	defer o.Kafka.Close()
+	r := &restore{Options: o, cluster: o.cluster(), manifest: m, what: what}
+	if err := r.plan(ctx, topics); err != nil {
 		return Restored{}, err
 	}
-	// The groups come first: once its topics are open, a restore cannot be repeated.
-	if out.Busy, err = c.commit(ctx, groups, topics); err != nil {
-		return Restored{}, err
+	if err := r.run(ctx); err != nil {
+		return Restored{Busy: r.busy}, err
 	}
-	out.Groups = len(groups) - len(out.Busy)
-	for _, t := range targets {
-		request := &adminv1.AlterTopicRequest{Name: t.Name, DeleteConfig: []string{settingRestoring, settingBackup}}
-		if _, err := o.Admin.Topics.AlterTopic(ctx, request); err != nil {
-			return Restored{}, fmt.Errorf("open topic %s for producers: %w", t.Name, err)
-		}
+	out := r.result()
+	if len(out.Occupied) > 0 {
+		return out, occupiedTopics(out.Occupied)
 	}
 	return out, nil
 }
 
-// choose gives the topics that are wanted.
+// choose gives the topics that are wanted, each once.
 func (m *Manifest) choose(what What) ([]Topic, error) {
 	if what.As != "" && len(what.Topics) != 1 {
 		return nil, invalid("another name", fmt.Sprintf("%d topics", len(what.Topics)), "one topic for it")
 	}
-	if len(what.Topics) == 0 {
-		return m.Topics, nil
-	}
-	var out []Topic
 	for _, name := range what.Topics {
-		i := slices.IndexFunc(m.Topics, func(t Topic) bool { return t.Name == name || t.KafkaName == name })
-		if i < 0 {
-			return nil, notFound(fmt.Sprintf("backup %s has no topic %s", m.ID, name), "leave the topic out, or use another backup")
+		if !slices.ContainsFunc(m.Topics, func(t Topic) bool { return t.isNamed(name) }) {
+			return nil, notFound(fmt.Sprintf("backup %s has no topic %s", m.ID, name),
+				"leave the topic out, or use another backup")
 		}
-		out = append(out, m.Topics[i])
 	}
-	return out, nil
+	return slices.DeleteFunc(slices.Clone(m.Topics), func(t Topic) bool { return !t.isAmong(what.Topics) }), nil
 }
 
-// look refuses a topic that is in the way. It reports one whose restore from the same origin was interrupted.
-func (o Options) look(ctx context.Context, name, origin string) (isRestoring bool, err error) {
-	found, err := o.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: name})
-	switch {
-	case client.IsReason(err, "TOPIC_NOT_FOUND") || client.IsReason(err, "NAMESPACE_NOT_FOUND"):
-		return false, nil
-	case err != nil:
-		return false, err
-	case found.GetTopic().GetConfig()[settingRestoring] == "true":
-		if began := found.GetTopic().GetConfig()[settingBackup]; began != origin {
-			return false, differs(name, origin, began)
-		}
-		return true, nil
-	}
-	return false, &client.Refusal{
-		Kind: adminv1.Refusal_EXISTS, Reason: "TOPIC_EXISTS", Subject: name, Message: fmt.Sprintf("topic %s exists", name),
-		Advice: "delete it first, or restore the old one beside it with --as",
-	}
+// restore is one call of Restore. All that the next call needs to know is in the settings of the topics.
+type restore struct {
+	Options
+	cluster  *cluster
+	manifest *Manifest
+	what     What
+
+	targets []*target
+	access  *AccessRestored
+	busy    []string
 }
 
-// make creates the topic, closed for other producers. Where it has more replicas than there are
-// brokers, it gets them when the cluster grows.
-func (o Options) make(ctx context.Context, t *Topic, origin string, exists bool) error {
-	if !exists {
-		namespace, _, _ := strings.Cut(strings.TrimPrefix(t.Name, "/"), "/")
-		_, err := o.Admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: namespace})
-		if err != nil && !client.IsReason(err, "NAMESPACE_EXISTS") {
+// plan looks at what the cluster has of each topic. It changes nothing.
+func (r *restore) plan(ctx context.Context, topics []Topic) error {
+	for _, t := range topics {
+		if r.what.As != "" {
+			t.Name = r.what.As
+		}
+		one, err := r.look(ctx, t)
+		if err != nil {
 			return err
 		}
-		config := maps.Clone(t.Config)
-		if config == nil {
-			config = map[string]string{}
-		}
-		config[settingRestoring], config[settingBackup] = "true", origin
-		request := &adminv1.CreateTopicRequest{
-			Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor, Dispatch: adminv1.Dispatch_NON_RELIABLE, Config: config,
-		}
-		if t.Reliable {
-			request.Dispatch = adminv1.Dispatch_RELIABLE
-		}
-		_, err = o.Admin.Topics.CreateTopic(ctx, request)
-		if client.IsReason(err, "INVALID_REPLICATION_FACTOR") {
-			request.ReplicationFactor = 0
-			_, err = o.Admin.Topics.CreateTopic(ctx, request)
-		}
-		if err != nil {
-			return fmt.Errorf("create topic %s: %w", t.Name, err)
-		}
+		r.targets = append(r.targets, one)
 	}
-	made, err := o.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.Name})
-	if err != nil {
-		return err
-	}
-	t.KafkaName = made.GetTopic().GetKafkaName()
-	if n := int(made.GetTopic().GetPartitionCount()); n != len(t.Partitions) {
-		return fmt.Errorf("topic %s has %d partitions, the backup %d: delete it and restore it again", t.Name, n, len(t.Partitions))
+	isLeft := func(t *target) bool { return t.found != finished }
+	if len(r.targets) > 0 && !slices.ContainsFunc(r.targets, isLeft) && !r.what.Access {
+		return restoredAlready(r.manifest.ID, r.targets[0].Name, len(r.targets))
 	}
 	return nil
 }
 
-// writeAll brings back every partition, some at a time.
-func (o Options) writeAll(ctx context.Context, c *cluster, topics []Topic) error {
-	t := newTally(o.Progress)
+// pending are the targets that this call has to fill and to open.
+func (r *restore) pending() []*target {
+	return slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool {
+		return t.found == finished || t.found == occupied
+	})
+}
+
+// groups are the positions in the pending topics. Those in a topic that is open again belong to its consumers.
+func (r *restore) groups() []Group {
+	if r.what.As != "" {
+		return nil
+	}
+	return within(r.manifest.Groups, topicsOf(r.pending()))
+}
+
+func (r *restore) run(ctx context.Context) (err error) {
+	if slices.ContainsFunc(r.pending(), func(t *target) bool { return t.hasChunks() }) {
+		if !r.what.DryRun {
+			lease, err := beginReading(ctx, r.Store, r.manifest.ID)
+			if err != nil {
+				return err
+			}
+			defer lease.release(ctx)
+		}
+		if err := checkChunks(ctx, r.Store, topicsOf(r.pending())); err != nil {
+			return err
+		}
+	}
+	if r.what.Access { // before the topics, which are never there without their rules
+		if r.access, err = r.restoreAccess(ctx, r.manifest.Access, r.what.DryRun); err != nil {
+			return err
+		}
+	}
+	if r.what.DryRun {
+		return nil
+	}
+	// Groups are set before the records are written, so that their members need not wait with other topics, and again
+	// afterwards, because their offsets may have been deleted in all that time.
+	for _, step := range []func(context.Context) error{
+		r.restoreSettings, r.createTopics, r.setPositions, r.writeTopics, r.setPositions, r.openTopics,
+	} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restore) createTopics(ctx context.Context) error {
+	for _, t := range r.pending() {
+		if err := r.prepare(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restore) setPositions(ctx context.Context) (err error) {
+	if r.busy, err = r.cluster.commit(ctx, r.groups(), topicsOf(r.pending())); err == nil && len(r.busy) > 0 {
+		return busyGroups(r.busy)
+	}
+	return err
+}
+
+// writeTopics brings back every partition, some at a time.
+func (r *restore) writeTopics(ctx context.Context) error {
+	topics := topicsOf(r.pending())
+	t := newTally(r.Progress)
 	var todo []func(context.Context) error
 	for _, topic := range topics {
 		for i, part := range topic.Partitions {
 			todo = append(todo, func(ctx context.Context) error {
 				w := &writing{
-					cluster: c, store: o.Store, place: place(topic.ID, int32(i)), part: part, written: t.add,
-					of: partitionOf{topic: topic.KafkaName, index: int32(i)}, readsAhead: 2*len(todo) <= chunksHeldMax,
+					cluster: r.cluster, store: r.Store, place: place(topic.ID, int32(i)), part: part, written: t.add,
+					of: topic.partition(i), readsAhead: 2*len(todo) <= chunksHeldMax, agedAt: r.manifest.Ended,
 				}
 				err := w.run(ctx)
 				if err == nil {
@@ -222,5 +220,71 @@ func (o Options) writeAll(ctx context.Context, c *cluster, topics []Topic) error
 		}
 	}
 	t.now.Partitions = len(todo)
-	return together(ctx, chunksHeldMax, todo)
+	if err := together(ctx, chunksHeldMax, todo); err != nil {
+		return err
+	}
+	if err := r.cluster.setStarts(ctx, topics); err != nil {
+		return err
+	}
+	return r.cluster.checkEnds(ctx, topics)
+}
+
+func (r *restore) openTopics(ctx context.Context) error {
+	for _, t := range r.pending() {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		// The call is not abandoned, so that a restore which has opened its last topic does not report a failure.
+		if err := r.open(context.WithoutCancel(ctx), t.Name); err != nil {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+	return nil
+}
+
+func (r *restore) result() Restored {
+	out := Restored{Backup: r.manifest.ID, Groups: len(r.groups()), Access: r.access, DryRun: r.what.DryRun}
+	out.Topics = []RestoredTopic{}
+	for _, t := range r.targets {
+		if t.found == occupied {
+			out.Occupied = append(out.Occupied, t.Name)
+			continue
+		}
+		out.Topics = append(out.Topics, RestoredTopic{
+			Name: t.Name, Partitions: len(t.Partitions), Offsets: t.offsets(),
+			Continued: t.found == begun, Finished: t.found == finished,
+			Replaced: t.found == replaceable, SetAside: t.setAside,
+		})
+	}
+	return out
+}
+
+// checkChunks refuses a backup of which an object is missing, before any topic is closed for it.
+func checkChunks(ctx context.Context, store Store, topics []Topic) error {
+	objects, err := store.List(ctx, chunks)
+	if err != nil {
+		return err
+	}
+	isListed := make(map[string]bool, len(objects))
+	for _, o := range objects {
+		isListed[o.Name] = true
+	}
+	var buf []byte
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			for _, chunk := range p.Chunks {
+				name := place(t.ID, int32(i)) + chunk
+				if isListed[name] {
+					continue
+				}
+				// A listing may lag behind.
+				if buf, err = store.Get(ctx, name, buf); errors.Is(err, ErrNotFound) {
+					return damaged(name, fmt.Sprintf("the chunk %s of %s, partition %d is missing", name, t.Name, i))
+				} else if err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/recordage"
 )
 
 const (
@@ -16,6 +20,8 @@ const (
 	// buffer that a broker takes before a body arrives, so the broker need not copy it into a larger one.
 	requestBytes = 2<<20 - 4<<10
 	produceWait  = 30_000 // milliseconds
+	// attemptsMax bounds how often one restore goes on from another end of a log than it expected.
+	attemptsMax = 5
 )
 
 // writing is one partition on its way back. The topic takes batches at the offsets that they name
@@ -27,6 +33,8 @@ type writing struct {
 	of      partitionOf
 	part    Partition
 	written func(bytes int)
+	// agedAt is when the records had the ages of part.
+	agedAt time.Time
 	// readsAhead has the next chunk read and checked while one is sent. With many partitions, others fill that time.
 	readsAhead bool
 
@@ -35,17 +43,35 @@ type writing struct {
 	pending []byte
 }
 
+// errLogMoved says that a log ends elsewhere than the last answers said. The last request of an interrupted restore
+// may be committed late, and a topic that is not reliable may lose its last records with a broker.
+var errLogMoved = errors.New("another restore writes to the topic, or a broker lost records: run the command again")
+
 // run brings the partition back, or goes on where an earlier attempt stopped.
-func (w *writing) run(ctx context.Context) error {
-	end, err := w.logEnd(ctx)
-	if err != nil {
+func (w *writing) run(ctx context.Context) (err error) {
+	for range attemptsMax {
+		if err = w.attempt(ctx); !errors.Is(err, errLogMoved) {
+			break
+		}
+	}
+	return err
+}
+
+// begin finds out where the log ends.
+func (w *writing) begin(ctx context.Context) error {
+	end, err := w.logEnd(ctx, w.of)
+	w.at, w.first, w.pending = end, end, w.pending[:0]
+	return err
+}
+
+func (w *writing) attempt(ctx context.Context) error {
+	if err := w.begin(ctx); err != nil {
 		return err
 	}
-	if end > w.part.End {
+	if w.at > w.part.End {
 		return fmt.Errorf("restore %s: the log ends at offset %d, the backup at %d: "+
-			"go on with the backup that the restore began with, or delete the topic", w.of, end, w.part.End)
+			"go on with the backup that the restore began with, or delete the topic", w.of, w.at, w.part.End)
 	}
-	w.at, w.first = end, end
 	var missing []chunk
 	for _, name := range w.part.Chunks {
 		one, ok := parseChunk(name, 0)
@@ -150,9 +176,10 @@ func (w *writing) flush(ctx context.Context) error {
 	if err := w.throttle(ctx, len(w.pending)); err != nil {
 		return err
 	}
+	w.part.Ages.Stamp(w.pending, recordage.Downtime(w.agedAt, time.Now()))
 	var last error
 	for range retriesMax {
-		if last = w.send(ctx); last == nil {
+		if last = w.send(ctx, w.of, w.pending); last == nil {
 			w.written(len(w.pending))
 			w.first, w.pending = w.at, w.pending[:0]
 			return nil
@@ -164,7 +191,7 @@ func (w *writing) flush(ctx context.Context) error {
 			break
 		}
 		ctx = uncached(ctx) // The leader may have changed.
-		end, err := w.logEnd(ctx)
+		end, err := w.logEnd(ctx, w.of)
 		if err != nil {
 			return err
 		}
@@ -175,7 +202,7 @@ func (w *writing) flush(ctx context.Context) error {
 			return nil
 		case w.first: // not there, or not committed yet
 		default:
-			return fmt.Errorf("restore %s: the log ends at offset %d, expected %d: somebody else wrote to the topic; delete it and restore it again", w.of, end, w.first)
+			return fmt.Errorf("restore %s: the log ends at offset %d, expected %d: %w", w.of, end, w.first, errLogMoved)
 		}
 		if !pause(ctx, retryPauseMax) {
 			return context.Cause(ctx)
@@ -184,15 +211,16 @@ func (w *writing) flush(ctx context.Context) error {
 	return fmt.Errorf("restore %s at offset %d: %w", w.of, w.first, last)
 }
 
-func (w *writing) send(ctx context.Context) error {
-	leader, id, err := w.leader(ctx, w.of)
+// send appends batches at the offsets that they name.
+func (c *cluster) send(ctx context.Context, p partitionOf, batches []byte) error {
+	leader, err := c.leader(ctx, p)
 	if err != nil {
 		return err
 	}
 	one := kmsg.NewProduceRequestTopicPartition()
-	one.Partition, one.Records = w.of.index, w.pending
+	one.Partition, one.Records = p.index, batches
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.TopicID, topic.Partitions = w.of.topic, id, []kmsg.ProduceRequestTopicPartition{one}
+	topic.Topic, topic.TopicID, topic.Partitions = p.topic, p.id, []kmsg.ProduceRequestTopicPartition{one}
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks, request.TimeoutMillis, request.Topics = -1, produceWait, []kmsg.ProduceRequestTopic{topic}
 	answer, err := leader.Request(ctx, request)
@@ -212,16 +240,19 @@ func (w *writing) send(ctx context.Context) error {
 }
 
 // logEnd is the offset after the last committed record.
-func (w *writing) logEnd(ctx context.Context) (end int64, err error) {
+func (c *cluster) logEnd(ctx context.Context, p partitionOf) (end int64, err error) {
 	one := kmsg.NewListOffsetsRequestTopicPartition()
-	one.Partition, one.Timestamp = w.of.index, -1 // the latest
+	one.Partition, one.Timestamp = p.index, -1 // the latest
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = []kmsg.ListOffsetsRequestTopic{
-		{Topic: w.of.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{one}},
+		{Topic: p.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{one}},
 	}
 	err = retry(ctx, func(ctx context.Context) error {
-		leader, _, err := w.leader(ctx, w.of)
+		leader, err := c.leader(ctx, p)
 		if err != nil {
+			return err
+		}
+		if err := checkKnows(ctx, leader, p); err != nil {
 			return err
 		}
 		r, err := request.RequestWith(ctx, leader)
@@ -235,7 +266,7 @@ func (w *writing) logEnd(ctx context.Context) (end int64, err error) {
 		return kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
 	})
 	if err != nil {
-		return 0, fmt.Errorf("look up the end of %s: %w", w.of, err)
+		return 0, fmt.Errorf("look up the end of %s: %w", p, err)
 	}
 	return end, nil
 }
@@ -251,9 +282,45 @@ func (c *cluster) setStarts(ctx context.Context, topics []Topic) error {
 			}
 		}
 	}
-	answers, err := c.admin.DeleteRecords(ctx, starts)
-	if err := errors.Join(err, answers.Error()); err != nil {
+	if len(starts) == 0 {
+		return nil
+	}
+	err := retry(ctx, func(ctx context.Context) error {
+		answers, err := c.admin.DeleteRecords(ctx, starts)
+		return errors.Join(err, answers.Error())
+	})
+	if err != nil {
 		return fmt.Errorf("restore the starts of the logs: %w", err)
 	}
 	return nil
+}
+
+// checkEnds looks at every log once more before it is opened. A broker may have lost its power since it was written.
+func (c *cluster) checkEnds(ctx context.Context, topics []Topic) error {
+	var todo []func(context.Context) error
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			todo = append(todo, func(ctx context.Context) error {
+				end, err := c.logEnd(ctx, t.partition(i))
+				if err == nil && end != p.End {
+					err = fmt.Errorf("restore %s: the log ends at offset %d, expected %d: %w",
+						t.partition(i), end, p.End, errLogMoved)
+				}
+				return err
+			})
+		}
+	}
+	return together(ctx, requestsAtOnce, todo)
+}
+
+// checkKnows fails while a broker does not know a topic by its id. Most requests name a topic by its name, under which
+// a broker may still have the one that was replaced.
+func checkKnows(ctx context.Context, broker *kgo.Broker, p partitionOf) error {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}
+	answer, err := request.RequestWith(ctx, broker)
+	if err == nil && (len(answer.Topics) != 1 || answer.Topics[0].TopicID != p.id) {
+		return kerr.UnknownTopicID
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
@@ -140,7 +141,13 @@ var permissions = map[string]permission{
 		note:  "and read for the source, if the caller may read the new topic",
 	},
 	adminv1connect.TopicsServiceListTopicsProcedure: listing(access.Topic, func(r *adminv1.ListTopicsResponse, sees func(string) bool) {
-		r.Topics = slices.DeleteFunc(r.GetTopics(), func(t *adminv1.Topic) bool { return !sees(t.GetKafkaName()) })
+		r.Topics = slices.DeleteFunc(r.GetTopics(), func(t *adminv1.Topic) bool {
+			isHidden := !sees(t.GetKafkaName())
+			if name, _ := model.ParseTopicName(t.GetName()); isHidden && !name.IsInternal() {
+				r.Hidden = proto.Int32(r.GetHidden() + 1)
+			}
+			return isHidden
+		})
 	}),
 	adminv1connect.TopicsServiceDescribeTopicProcedure:  onTopic(access.Describe),
 	adminv1connect.TopicsServiceDeleteTopicProcedure:    onTopic(access.Delete),
@@ -161,7 +168,11 @@ var permissions = map[string]permission{
 	adminv1connect.NamespacesServiceDeleteNamespaceProcedure: on(access.Create, access.ClusterResource),
 
 	adminv1connect.GroupsServiceListGroupsProcedure: listing(access.Group, func(r *adminv1.ListGroupsResponse, sees func(string) bool) {
+		all := len(r.GetGroups())
 		r.Groups = slices.DeleteFunc(r.GetGroups(), func(g *adminv1.Group) bool { return !sees(g.GetGroupId()) })
+		if hidden := all - len(r.GetGroups()); hidden > 0 {
+			r.Hidden = proto.Int32(int32(hidden))
+		}
 	}),
 	adminv1connect.GroupsServiceDescribeGroupProcedure: onGroup(access.Describe),
 	adminv1connect.GroupsServiceResetOffsetsProcedure:  onGroup(access.Read),

@@ -241,7 +241,10 @@ func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic 
 	out := &adminv1.Topic{
 		Name: t.Name.String(), KafkaName: t.Name.Kafka(), TopicId: t.ID.String(), Dispatch: dispatches[t.Dispatch],
 		ReplicationFactor: int32(t.DesiredReplicas), PartitionCount: int32(len(t.Partitions)), MinInsyncReplicas: int32(t.MinISR()),
-		Config: maps.Clone(t.Config), CreatedAt: timestamp(t.CreatedAt), Follows: source(t.Follows),
+		Config: t.ListedConfig(), CreatedAt: timestamp(t.CreatedAt), Follows: source(t.Follows),
+	}
+	if origin := t.RestoredFrom(); origin != "" {
+		out.RestoredFrom = &origin
 	}
 	var c counts
 	c.add(t)

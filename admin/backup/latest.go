@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// LoadToRestore is LoadToRestoreTopics for all topics.
+func LoadToRestore(ctx context.Context, store Store, id string) (*Manifest, error) {
+	return LoadToRestoreTopics(ctx, store, id, nil)
+}
+
+// LoadToRestoreTopics is Load, but careful with "latest", which has to be what a restore of the topics wants; no topics
+// stand for all. Where it cannot know, it refuses with BACKUP_AMBIGUOUS.
+//
+// A schedule that outlives its cluster goes on with backups of the new one. So clusters whose newest backup has no
+// records are passed over, and only one cluster may be left. Somebody may also have saved a few topics after the last
+// backup of all. Such a backup is passed over if it has none of the topics, and is not taken if it lacks some.
+func LoadToRestoreTopics(ctx context.Context, store Store, id string, topics []string) (*Manifest, error) {
+	named, err := Load(ctx, store, id)
+	if err != nil || id != "latest" {
+		return named, err
+	}
+	clusters, err := recentByCluster(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	hasNoRecords := func(recent []*Manifest) bool {
+		return !slices.ContainsFunc(recent, func(m *Manifest) bool { return m.Offsets() > 0 })
+	}
+	candidates := slices.DeleteFunc(slices.Clone(clusters), hasNoRecords)
+	switch {
+	case len(clusters) == 0:
+		return named, nil
+	case len(candidates) == 0:
+		return newestWith(clusters[0], topics)
+	case len(candidates) == 1:
+		return newestWith(candidates[0], topics)
+	}
+	var newest []*Manifest
+	for _, recent := range candidates {
+		newest = append(newest, recent[0])
+	}
+	return nil, ambiguous(newest)
+}
+
+// recentByCluster gives for each cluster its newest whole backup and all that came after it. Both the clusters and
+// their backups are in order of age, the newest first.
+func recentByCluster(ctx context.Context, store Store) ([][]*Manifest, error) {
+	ids, err := IDs(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	var out [][]*Manifest
+	hasWholeRecords := false
+	for _, id := range slices.Backward(ids) {
+		m, err := load(ctx, store, id)
+		if hasWholeRecords && client.IsReason(err, ReasonDamaged) {
+			continue // Old damage must not stand in the way of a newer backup.
+		}
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(out, func(recent []*Manifest) bool { return recent[0].Cluster == m.Cluster })
+		switch {
+		case i < 0:
+			out = append(out, []*Manifest{m})
+		case !out[i][len(out[i])-1].isWhole():
+			out[i] = append(out[i], m)
+		default:
+			continue
+		}
+		// Of a backup of the release before it may be unknown whether it is whole.
+		hasWholeRecords = hasWholeRecords || m.Offsets() > 0 && len(m.Only) == 0
+	}
+	return out, nil
+}
+
+// newestWith picks the backup of one cluster that has the newest state of all wanted topics.
+func newestWith(recent []*Manifest, wanted []string) (*Manifest, error) {
+	first := slices.IndexFunc(recent, func(m *Manifest) bool {
+		return slices.ContainsFunc(m.Topics, func(t Topic) bool { return t.isAmong(wanted) })
+	})
+	if first < 0 {
+		return recent[0], nil
+	}
+	newest, has := recent[first], map[string]bool{}
+	for _, t := range newest.Topics {
+		has[t.Name] = true
+	}
+	for _, older := range slices.Backward(recent[first+1:]) {
+		var lacking []string
+		for _, t := range older.Topics {
+			if t.isAmong(wanted) && !has[t.Name] {
+				lacking = append(lacking, t.Name)
+			}
+		}
+		if len(lacking) > 0 {
+			return nil, partial(newest, older, lacking)
+		}
+	}
+	return newest, nil
+}

@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// A backup is written as its topics, one letter each. A leading * marks one of all topics, a leading ? one of the
+// release before that does not say.
+func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
+	const refused = -1
+	for _, story := range []struct {
+		backups, wanted string
+		want            int
+	}{
+		{"*abc b", "", refused},
+		{"*abc ?b", "", refused},
+		{"?abc ?b", "", refused},
+		{"a b", "", refused},
+		{"*abc b", "ab", refused},
+		{"*abc b", "b", 1},
+		{"*abc b", "a", 0},
+		{"*abc b *ab", "", 2},
+		{"*abc *b", "", 1},
+		{"*a ab", "", 1},
+		{"b b", "", 1},
+	} {
+		store := directory{t.TempDir()}
+		for i, topics := range strings.Fields(story.backups) {
+			m := &Manifest{Format: formatName, Version: formatVersion, ID: idAt(i), Whole: topics[0] == '*'}
+			for _, name := range strings.Split(strings.TrimLeft(topics, "*?"), "") {
+				m.Topics = append(m.Topics, Topic{Name: name, Partitions: []Partition{{End: 1}}})
+				if topics[0] != '*' && topics[0] != '?' {
+					m.Only = append(m.Only, name)
+				}
+			}
+			if err := m.save(t.Context(), store); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err := LoadToRestoreTopics(t.Context(), store, "latest", strings.Split(story.wanted, ""))
+		if story.want == refused && !client.IsReason(err, ReasonAmbiguous) ||
+			story.want != refused && (err != nil || got.ID != idAt(story.want)) {
+			t.Errorf("%+v: got %+v, %v", story, got, err)
+		}
+	}
+}
+
+func TestBackupSaysThatItLacksWhatItsMakerMayNotSee(t *testing.T) {
+	hidden := int32(2)
+	listed := &adminv1.ListTopicsResponse{Topics: []*adminv1.Topic{{Name: "/default/a"}}, Hidden: &hidden}
+	for _, named := range [][]string{nil, {"/default/a"}} {
+		m := &Manifest{}
+		var err error
+		if m.Topics, m.lacks, err = chooseTopics(listed, named); err != nil {
+			t.Fatal(err)
+		}
+		m.noteChoice(named)
+		made := Created{Manifest: m}
+		made.noteLacks()
+		if isAll := named == nil; m.isWhole() || client.IsReason(made.Refusal(), ReasonIncomplete) != isAll ||
+			strings.Contains(strings.Join(m.LeftOut, ""), "2 topics") != isAll {
+			t.Errorf("of %v: whole %v, without %q: %v", named, m.isWhole(), m.LeftOut, made.Refusal())
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// groupsPerRequest bounds how many groups one request asks for their settings.
+const groupsPerRequest = 100
+
+// saveSettings fills in what belongs to no topic: the settings of groups, and for the whole cluster its namespaces.
+func (o Options) saveSettings(ctx context.Context, c *cluster, m *Manifest) (err error) {
+	if m.GroupSettings, err = c.groupSettings(ctx); isDenied(err) {
+		m.LeftOut = append(m.LeftOut, "the settings of groups, which its maker may not see")
+	} else if err != nil {
+		return err
+	}
+	if len(m.Only) > 0 {
+		m.GroupSettings = settingsOf(m.GroupSettings, m.Groups)
+		return nil
+	}
+	listed, err := o.Admin.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
+	if client.IsReason(err, "NOT_AUTHORIZED") {
+		return nil // Those that have topics come back with them.
+	}
+	for _, n := range listed.GetNamespaces() {
+		if n.GetTopics() == 0 {
+			m.Namespaces = append(m.Namespaces, n.GetName())
+		}
+	}
+	return err
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+}
+
+// settingsOf picks the settings of some groups.
+func settingsOf(all map[string]map[string]string, groups []Group) map[string]map[string]string {
+	out := map[string]map[string]string{}
+	for _, g := range groups {
+		if settings := all[g.Name]; settings != nil {
+			out[g.Name] = settings
+		}
+	}
+	return out
+}
+
+// groupSettings reads the settings that are not at their defaults, by group. A group need not exist to have some.
+func (c *cluster) groupSettings(ctx context.Context) (map[string]map[string]string, error) {
+	list := kmsg.NewPtrListConfigResourcesRequest()
+	list.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
+	listed, err := list.RequestWith(ctx, c.client)
+	if err == nil {
+		err = kerr.ErrorForCode(listed.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the groups with settings: %w", err)
+	}
+	out := map[string]map[string]string{}
+	for some := range slices.Chunk(listed.ConfigResources, groupsPerRequest) {
+		request := kmsg.NewPtrDescribeConfigsRequest()
+		for _, g := range some {
+			request.Resources = append(request.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Name})
+		}
+		described, err := request.RequestWith(ctx, c.client)
+		if err != nil {
+			return nil, fmt.Errorf("look up the settings of groups: %w", err)
+		}
+		for _, g := range described.Resources {
+			if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
+				return nil, fmt.Errorf("look up the settings of group %s: %w", text.Show(g.ResourceName), err)
+			}
+			settings := map[string]string{}
+			for _, one := range g.Configs {
+				if one.Source == kmsg.ConfigSourceGroupConfig && one.Value != nil {
+					settings[one.Name] = *one.Value
+				}
+			}
+			if len(settings) > 0 {
+				out[g.ResourceName] = settings
+			}
+		}
+	}
+	return out, nil
+}
+
+// restoreSettings brings back what is there before the topics: quotas, namespaces and the settings of groups.
+func (r *restore) restoreSettings(ctx context.Context) error {
+	if r.what.Access {
+		if err := r.cluster.setQuotas(ctx, r.manifest.Access.Quotas); err != nil {
+			return err
+		}
+	}
+	if len(r.targets) > 0 && len(r.pending()) == 0 {
+		return nil // The restore has ended before, and people may have changed these since.
+	}
+	if len(r.what.Topics) > 0 {
+		return r.setGroupSettings(ctx, settingsOf(r.manifest.GroupSettings, r.groups()))
+	}
+	for _, name := range r.manifest.Namespaces {
+		if err := r.createNamespace(ctx, name); err != nil {
+			return err
+		}
+	}
+	return r.setGroupSettings(ctx, r.manifest.GroupSettings)
+}
+
+func (r *restore) createNamespace(ctx context.Context, name string) error {
+	_, err := r.Admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: name})
+	if err != nil && !client.IsReason(err, "NAMESPACE_EXISTS") {
+		return fmt.Errorf("create namespace %s: %w", name, err)
+	}
+	return nil
+}
+
+// setGroupSettings gives groups the settings that they lack. What somebody has set in this cluster stays.
+func (r *restore) setGroupSettings(ctx context.Context, wanted map[string]map[string]string) error {
+	if len(wanted) == 0 {
+		return nil
+	}
+	present, err := r.cluster.groupSettings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, group := range slices.Sorted(maps.Keys(wanted)) {
+		lacking := maps.Clone(wanted[group])
+		for name := range present[group] {
+			delete(lacking, name)
+		}
+		if len(lacking) == 0 {
+			continue
+		}
+		request := &adminv1.AlterGroupRequest{GroupId: text.Encode(group), Config: lacking}
+		if _, err := r.Admin.Groups.AlterGroup(ctx, request); err != nil {
+			return fmt.Errorf("restore the settings of group %s: %w", text.Show(group), err)
+		}
+	}
+	return nil
+}

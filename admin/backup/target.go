@@ -1,0 +1,194 @@
+package backup
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+const (
+	// settingRestoring closes a topic for applications.
+	settingRestoring = "restore.in.progress"
+	// settingBackup says what a closed topic is closed for. docs/formats/backup.md lists its forms.
+	settingBackup  = "restore.backup"
+	replacedSuffix = " replaces this topic"
+)
+
+// origin names a topic in a backup.
+func (m *Manifest) origin(t Topic) string { return m.ID + " from topic " + t.ID }
+
+// formerOrigin is origin as the release before wrote it. Its restores are continued.
+func (m *Manifest) formerOrigin(t Topic) string { return m.ID + " of topic " + t.ID }
+
+// finding is what the cluster has under the name of a topic that is to come back.
+type finding int
+
+const (
+	absent      finding = iota
+	begun               // An earlier restore from the same origin has created it.
+	finished            // An earlier restore from the same origin has opened it.
+	replaceable         // It is another topic, which has no records, or whose records may be set aside.
+	occupied            // It is another topic, which has to stay.
+)
+
+// target is a topic of the backup under the name that it is to have. Once it is prepared, KafkaName and kafkaID are
+// those in the cluster.
+type target struct {
+	Topic
+	found    finding
+	existing *adminv1.Topic // is nil if it is absent.
+	setAside string         // names the topic with the records of the one that it replaces.
+}
+
+func topicsOf(targets []*target) []Topic {
+	out := make([]Topic, len(targets))
+	for i, t := range targets {
+		out[i] = t.Topic
+	}
+	return out
+}
+
+func (t *target) hasChunks() bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.Chunks) > 0 })
+}
+
+// look finds out what has to be done for a topic. It refuses if the restore as a whole looks like a mistake.
+func (r *restore) look(ctx context.Context, t Topic) (*target, error) {
+	described, err := r.Admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: t.Name})
+	if client.IsReason(err, "TOPIC_NOT_FOUND") || client.IsReason(err, "NAMESPACE_NOT_FOUND") {
+		return &target{Topic: t}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	has, origin := described.GetTopic(), r.manifest.origin(t)
+	out := &target{Topic: t, existing: has, found: replaceable}
+	isClosed, mark := has.GetConfig()[settingRestoring] == "true", has.GetConfig()[settingBackup]
+	switch {
+	case isClosed && (mark == origin || mark == r.manifest.formerOrigin(t)):
+		out.found = begun
+	case isClosed && strings.HasSuffix(mark, replacedSuffix):
+	case isClosed:
+		return nil, differs(t.Name, origin, mark)
+	case has.GetRestoredFrom() == origin || mark == origin: // A controller of the release before lists the setting.
+		out.found = finished
+	case has.GetTopicId() == t.ID:
+		return nil, originalExists(t.Name)
+	case has.GetFollows() != nil:
+		out.found = occupied
+	default:
+		isUsed, err := r.cluster.wasWritten(ctx, topicOf(has))
+		if err != nil {
+			return nil, err
+		}
+		if isUsed && !r.what.SetAside {
+			out.found = occupied
+		} else if isUsed && r.what.DryRun {
+			out.setAside = asideName(topicOf(has))
+		}
+	}
+	return out, nil
+}
+
+// prepare makes sure that the topic exists and is closed, unless the one in its way turns out to have to stay.
+func (r *restore) prepare(ctx context.Context, t *target) (err error) {
+	if t.found == replaceable {
+		if err := r.clear(ctx, t); err != nil || t.found == occupied {
+			return err
+		}
+	}
+	has := t.existing
+	if t.found == begun {
+		err = r.close(ctx, t.Name, r.manifest.origin(t.Topic))
+	} else {
+		has, err = r.create(ctx, t.Topic)
+	}
+	if t.found == absent && client.IsReason(err, "TOPIC_EXISTS") {
+		// A running application has created it since the plan was made.
+		again, err := r.look(ctx, t.Topic)
+		if err != nil {
+			return err
+		}
+		if *t = *again; t.found == finished || t.found == occupied {
+			return nil
+		}
+		return r.prepare(ctx, t)
+	}
+	if err != nil {
+		return err
+	}
+	made := topicOf(has)
+	t.KafkaName, t.kafkaID = made.KafkaName, made.kafkaID
+	if len(made.Partitions) != len(t.Partitions) {
+		return fmt.Errorf("topic %s has %d partitions, the backup %d: delete it and restore it again",
+			t.Name, len(made.Partitions), len(t.Partitions))
+	}
+	return nil
+}
+
+// create makes a closed topic. Where it has more replicas than there are brokers, it gets them when the cluster grows.
+func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
+	config := map[string]string{}
+	maps.Copy(config, t.Config)
+	config[settingRestoring], config[settingBackup] = "true", r.manifest.origin(t)
+	request := &adminv1.CreateTopicRequest{
+		Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor,
+		Dispatch: adminv1.Dispatch_NON_RELIABLE, Config: config,
+	}
+	if t.Reliable {
+		request.Dispatch = adminv1.Dispatch_RELIABLE
+	}
+	made, err := r.Admin.Topics.CreateTopic(ctx, request)
+	if client.IsReason(err, "NAMESPACE_NOT_FOUND") {
+		namespace, _, _ := strings.Cut(strings.TrimPrefix(t.Name, "/"), "/")
+		if err = r.createNamespace(ctx, namespace); err == nil {
+			made, err = r.Admin.Topics.CreateTopic(ctx, request)
+		}
+	}
+	if client.IsReason(err, "INVALID_REPLICATION_FACTOR") { // from a controller of the release before
+		request.ReplicationFactor = 0
+		made, err = r.Admin.Topics.CreateTopic(ctx, request)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create topic %s: %w", t.Name, err)
+	}
+	return made.GetTopic(), nil
+}
+
+// close shuts applications out of a topic, and notes what for.
+func (r *restore) close(ctx context.Context, name, mark string) error {
+	config := map[string]string{settingRestoring: "true", settingBackup: mark}
+	if _, err := r.Admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{Name: name, Config: config}); err != nil {
+		return fmt.Errorf("close topic %s for applications: %w", name, err)
+	}
+	return nil
+}
+
+// open lets applications into a topic, and deletes more settings with that. The origin of a restored topic stays: by
+// it a later restore knows that the topic is finished.
+func (r *restore) open(ctx context.Context, name string, more ...string) error {
+	request := &adminv1.AlterTopicRequest{Name: name, DeleteConfig: append(more, settingRestoring)}
+	if _, err := r.Admin.Topics.AlterTopic(ctx, request); err != nil {
+		return fmt.Errorf("open topic %s for applications: %w", name, err)
+	}
+	return nil
+}
+
+// topicOf converts a topic of the admin API. Its partitions are counted, and say nothing else.
+func topicOf(t *adminv1.Topic) Topic {
+	out := Topic{
+		Name: t.GetName(), KafkaName: t.GetKafkaName(), ID: t.GetTopicId(), Config: maps.Clone(t.GetConfig()),
+		Reliable: t.GetDispatch() == adminv1.Dispatch_RELIABLE, ReplicationFactor: t.GetReplicationFactor(),
+		Partitions: make([]Partition, t.GetPartitionCount()),
+	}
+	delete(out.Config, settingRestoring)
+	delete(out.Config, settingBackup)
+	id, _ := hex.DecodeString(t.GetTopicId()) // With any other id no partition is found.
+	copy(out.kafkaID[:], id)
+	return out
+}

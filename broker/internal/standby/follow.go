@@ -66,20 +66,22 @@ func (s *Standbys) newFollower(t *metadata.Topic, mine []led) *follower {
 // run copies until ctx ends, whatever happens to the source.
 func (f *follower) run(ctx context.Context) {
 	defer f.disconnect()
-	for pause := retryPause; ; {
+	for pause := retryPause; ; pause = min(2*pause, retryPauseMax) {
 		err := f.look(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			pause = retryPause
+			began := time.Now()
 			select {
 			case <-time.After(lookInterval):
 			case <-f.doubt:
 			case <-ctx.Done():
 			}
+			if time.Since(began) > retryPauseMax {
+				pause = retryPause
+			}
 		} else {
-			pause = min(2*pause, retryPauseMax)
 			f.stopWorkers()
 			// A client that stays knows the other brokers when those that it was given are down.
 			if !isLost(err) || !f.from.isCurrent() {

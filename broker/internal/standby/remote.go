@@ -365,8 +365,5 @@ func (r *remote) groups(ctx context.Context) ([]group.TopicOffsets, error) {
 	return out, failed
 }
 
-// isDenied reports that the source will not tell something, however often it is asked.
-func isDenied(err error) bool {
-	var refused *kerr.Error
-	return errors.As(err, &refused) && !refused.Retriable
-}
+// isPassing reports that a request may succeed when it is repeated.
+func isPassing(err error) bool { return kerr.IsRetriable(err) || isLost(unanswered(err)) }

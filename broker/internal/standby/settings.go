@@ -48,7 +48,7 @@ func settingsToTake(t *metadata.Topic, theirs map[string]string) map[string]stri
 // records of a compacted or long-lived topic after a week.
 func (f *follower) takeSettings(ctx context.Context, from source, t *metadata.Topic) error {
 	theirs, err := from.settings(ctx)
-	if isDenied(err) {
+	if err != nil && !isPassing(err) && ctx.Err() == nil {
 		f.cfg.Logger.Warn("settings of the source not taken over", "topic", t.Name.String(), "reason", err)
 		return nil
 	}

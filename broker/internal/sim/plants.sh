@@ -16,6 +16,13 @@ by_seeds() {
 	"$program" -expect-failure -seeds "$seeds" || missed=1
 }
 
+# by_nodes TAG PARTS: seeds of whole nodes
+by_nodes() {
+	printf '%-30s ' "$1"
+	go build -tags "$1" -o "$program" ./broker/internal/sim/realnode/cmd || exit 2
+	"$program" -expect-failure -seeds "$seeds" -parts "$2" || missed=1
+}
+
 # by_story TAG PACKAGE TEST
 by_story() {
 	printf '%-30s ' "$1"
@@ -31,6 +38,7 @@ by_story() {
 for tag in plant_ack_early plant_hw_below_min_isr plant_remove_early plant_stale_epoch_ack; do
 	by_seeds "$tag"
 done
+by_nodes plant_standby_stable_end standby
 by_story plant_isr_below_epoch_start replication TestStories
 by_story plant_switch_without_min_isr operation TestStories
 by_story plant_any_node_epoch metadata TestStories

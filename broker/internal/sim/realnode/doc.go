@@ -54,6 +54,11 @@
 //	transactions-whole    readers of committed records see all of a transaction or nothing,
 //	                      by how its end was answered
 //	aborted-hidden        and at no time anything else
+//	standby-equal         a promoted standby has the committed records of its source up to where it
+//	                      said it was, at their offsets, and no others
+//	standby-honest        what it says it lacks is never less than the source had acknowledged
+//	standby-whole         a forced promotion beside a source that answers leaves nothing behind
+//	standby-groups        groups go on in it where they were at the source
 //	runs                  no node panics or stops virtual time
 //
 // Files:
@@ -74,6 +79,9 @@
 //	members.go        a consumer group of the classic protocol, and what it was promised
 //	consumers.go      one whose partitions the coordinator assigns
 //	shares.go         a share group
+//	standby.go        a standby topic, from its creation to its promotion
+//	standby_ledger.go   the clients of its source, and what they were told
+//	standby_verdict.go  what the standby must say and have
 //	watcher.go        the invariants that are looked at while the cluster lives
 //	disks.go          what must be on the disks in the end
 //	raftstore.go      raft's log on vfs

@@ -31,8 +31,8 @@ const (
 	agesRetry = 15 * time.Second
 )
 
-// agesQuestion is about one partition that the asked node leads.
-type agesQuestion struct {
+// leaderQuestion is about one partition that the asked node leads.
+type leaderQuestion struct {
 	Partition   model.Partition   `json:"partition"`
 	LeaderEpoch model.LeaderEpoch `json:"leader_epoch"`
 }
@@ -50,7 +50,7 @@ type agesAsked struct {
 }
 
 func (p *Plane) answerAges(_ context.Context, _ peer.Identity, request json.RawMessage) (any, error) {
-	var questions []agesQuestion
+	var questions []leaderQuestion
 	if err := json.Unmarshal(request, &questions); err != nil {
 		return nil, err
 	}
@@ -119,9 +119,9 @@ func (p *Plane) ageingFollowers() map[model.NodeID][]ageing {
 }
 
 func (p *Plane) askAges(leader model.NodeID, list []ageing) error {
-	questions := make([]agesQuestion, len(list))
+	questions := make([]leaderQuestion, len(list))
 	for i, a := range list {
-		questions[i] = agesQuestion{a.local.id, a.epoch}
+		questions[i] = leaderQuestion{a.local.id, a.epoch}
 	}
 	var answers []agesAnswer
 	if err := p.call(p.ctx, leader, methodAges, questions, &answers); err != nil {

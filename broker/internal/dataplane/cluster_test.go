@@ -75,6 +75,7 @@ type testNode struct {
 	cfg      Config
 	epoch    model.NodeEpoch
 	lease    atomic.Bool
+	unheard  atomic.Bool                    // no controller answers its commands
 	frozen   atomic.Pointer[metadata.Image] // what a node that is cut off knows; nil: the newest
 	listener net.Listener
 	endpoint *peer.Endpoint
@@ -94,6 +95,9 @@ func (m *testNode) OnImage(f func(old, new *metadata.Image)) {
 	f(nil, m.q.im)
 }
 func (m *testNode) Propose(_ context.Context, cmd metadata.Command) (any, error) {
+	if m.unheard.Load() {
+		return nil, refusal.New(refusal.NoController, "", "there is no controller", "")
+	}
 	return m.q.propose(cmd)
 }
 func (m *testNode) Self() (model.NodeID, model.NodeEpoch) { return m.id, m.epoch }

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
@@ -100,7 +98,7 @@ func (p *Plane) compact(l *local) {
 		UpTo: upTo, LagMin: milliseconds(settings.LagMin), DeleteRetention: milliseconds(settings.DeleteRetention),
 		SpanMax: max(s.retention, 0) / spanPart, MapBytes: int(p.cfg.CompactionMemoryBytes),
 		Spend:  func(bytes int) error { return pace.spend(p.ctx, bytes) },
-		Permit: func() error { return p.permitCompaction(l.id.Topic) },
+		Permit: func() error { return p.permitCompaction(l) },
 		Own:    func(change func() error) error { return l.changeLog(log, change) },
 	})
 	p.metrics.CompactionRead.Add(float64(report.Read))
@@ -120,28 +118,6 @@ func (p *Plane) compact(l *local) {
 	default:
 		p.log(telemetry.LogCompacted{Partition: l.id, Offset: report.To, Freed: report.Freed, Took: time.Since(started)})
 	}
-}
-
-var (
-	errCompactionHeld = errors.New("a backup holds compaction")
-	errHoldsUnknown   = errors.New("the controller did not say whether a backup holds compaction")
-)
-
-// permitCompaction asks the controller, because this node's image may lag behind its logs. A hold that begins after the
-// answer need not stop the pass: the pass goes only by records that were committed before the question, and all of
-// those lie before the moment of that backup.
-func (p *Plane) permitCompaction(topic model.TopicID) error {
-	if t := p.control.Image().Topics[topic]; t != nil && t.Name.IsInternal() {
-		return nil // No backup copies it.
-	}
-	result, err := p.control.Propose(p.ctx, &metadata.BeginCompaction{Topic: topic})
-	if err != nil {
-		return cmp.Or(p.ctx.Err(), fmt.Errorf("%w: %w", errHoldsUnknown, err))
-	}
-	if result.(*metadata.HoldResult).ID != "" {
-		return errCompactionHeld
-	}
-	return nil
 }
 
 // changeLog runs a change as the owner of a log, if it still is the replica's.

@@ -55,6 +55,7 @@
 //	retention.go      what the age of records brings: closing segments, deleting them
 //	ages.go           followers learn how old the records are that they have
 //	compact.go        compaction of this node's copies, each log by itself
+//	holds.go          whether a backup holds compaction, with and without a controller
 //	clean.go          how leaders learn that tombstones may go
 //	see_off.go        clients of what was handed over are told where to go
 //	report.go         what this node can say about its data

@@ -158,6 +158,7 @@ type Plane struct {
 	producers producerIDs
 	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
 	trash     trash
+	holds     memoryHolds
 	ready     atomic.Bool // the first image was carried out
 	restored  atomic.Bool // the data directory is an older copy
 	// redirected counts the answers that sent a client to another node.
@@ -200,6 +201,8 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.clockLoop)
 	p.start(p.spareLoop)
 	peers.Handle(methodClean, peer.MembersOnly, p.answerClean)
+	peers.Handle(methodPermit, peer.MembersOnly, p.answerPermit)
+	peers.Handle(methodHold, peer.MembersOnly, p.answerHold)
 	p.start(p.compactLoop)
 	p.start(p.retentionLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// compactionHoldTime is how long a hold lasts after its last renewal.
-	compactionHoldTime = 5 * time.Minute
+	// CompactionHoldTime is how long a hold lasts after its last renewal.
+	CompactionHoldTime = 5 * time.Minute
 	compactionHoldsMax = 256
 )
 
@@ -90,11 +90,21 @@ func decideBeginCompaction(im *Image, c *BeginCompaction, env Env) (Decision, er
 	return Decision{Records: im.keepHolds(left), Result: &HoldResult{}}, nil
 }
 
+// HasCompactionHold reports whether a hold is in force.
+func (im *Image) HasCompactionHold(id string) bool {
+	return slices.ContainsFunc(im.CompactionHolds, func(h CompactionHold) bool { return h.ID == id })
+}
+
+// HoldsCompaction reports whether any hold is in force for a topic.
+func (im *Image) HoldsCompaction(topic model.TopicID) bool {
+	return slices.ContainsFunc(im.CompactionHolds, func(h CompactionHold) bool { return slices.Contains(h.Topics, topic) })
+}
+
 // unexpiredHolds returns a list of its own. A hold from the far future has expired too: a wrong clock must not stop
 // compaction for years.
 func (im *Image) unexpiredHolds(now time.Time) []CompactionHold {
 	return slices.DeleteFunc(slices.Clone(im.CompactionHolds), func(h CompactionHold) bool {
-		return now.Sub(h.Renewed).Abs() > compactionHoldTime
+		return now.Sub(h.Renewed).Abs() > CompactionHoldTime
 	})
 }
 

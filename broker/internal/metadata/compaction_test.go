@@ -24,7 +24,7 @@ func TestHoldIsRenewedOnlyIfNoCompactionBegan(t *testing.T) {
 		return ""
 	}
 	hold, pass := &HoldCompaction{Topics: []model.TopicID{{1}}}, &BeginCompaction{Topic: model.TopicID{1}}
-	for _, expiry := range []time.Duration{compactionHoldTime + 1, -compactionHoldTime - 1} {
+	for _, expiry := range []time.Duration{CompactionHoldTime + 1, -CompactionHoldTime - 1} {
 		first, second := do(hold), do(hold)
 		for _, step := range []struct {
 			what    string
@@ -36,7 +36,7 @@ func TestHoldIsRenewedOnlyIfNoCompactionBegan(t *testing.T) {
 			{"the release of one hold", 0, &ReleaseCompaction{ID: first}, ""},
 			{"a pass under the other", 0, pass, second},
 			{"a late renewal before any pass", expiry, &HoldCompaction{ID: second}, second},
-			{"a pass after the renewal", compactionHoldTime / 2, pass, second},
+			{"a pass after the renewal", CompactionHoldTime / 2, pass, second},
 			{"a pass after the backup died", 2 * expiry, pass, ""},
 			{"a renewal by a clock that is behind", -2 * expiry, &HoldCompaction{ID: second}, ""},
 		} {

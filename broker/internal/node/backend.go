@@ -51,6 +51,12 @@ func (b *backend) Propose(ctx context.Context, cmd metadata.Command) (any, error
 	if err := metadata.CheckText(cmd); err != nil {
 		return nil, err
 	}
+	switch c := cmd.(type) { // A hold involves the leaders of partitions, and needs no controller.
+	case *metadata.HoldCompaction:
+		return b.n.data.HoldCompaction(ctx, c)
+	case *metadata.ReleaseCompaction:
+		return nil, b.n.data.ReleaseCompaction(ctx, c)
+	}
 	return b.n.control.Propose(ctx, cmd)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/recordage"
 )
 
 func init() {
@@ -49,6 +50,7 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 			out.Partition, out.Offset, out.Timestamp, out.LeaderEpoch = p.Partition, -1, -1, int32(model.NoEpoch)
 			q := OffsetQuery{
 				Timestamp: p.Timestamp, LeaderEpoch: epoch(p.CurrentLeaderEpoch), Committed: req.IsolationLevel == readCommitted,
+				Ages: recordage.Asked(&p.UnknownTags),
 			}
 			if q.Timestamp == timestampEarliestLocal {
 				q.Timestamp = TimestampEarliest
@@ -79,6 +81,9 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 		out := targets[i]
 		if out.ErrorCode = offsetsCode(a.Err, req.Version); out.ErrorCode == 0 {
 			out.Offset, out.Timestamp, out.LeaderEpoch = int64(a.Offset), a.Timestamp, int32(a.LeaderEpoch)
+			if len(a.Ages) > 0 {
+				out.UnknownTags.Set(recordage.Tag, a.Ages.Encode())
+			}
 		}
 	}
 }

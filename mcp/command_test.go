@@ -10,15 +10,24 @@ import (
 	"testing"
 
 	"github.com/mark3labs/mcp-go/client/transport"
+
+	"github.com/ister-mq/ister/internal/userinput/saved"
 )
 
 // TestCommandServesHTTP runs the command as a person does: a token in a file, a
 // port of the loopback interface, an end in order.
 func TestCommandServesHTTP(t *testing.T) {
-	token := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(token, []byte(testToken+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	serveHTTP(t, saved.File(t, []byte(testToken+"\n")), testToken, "diagnose_machine")
+}
+
+func TestTokenIsReadHoweverItWasSaved(t *testing.T) {
+	saved.EachFile(t, testToken+"\n", func(t *testing.T, name string) { serveHTTP(t, name, testToken) })
+	// A client that was set up with the bytes of a file, byte order mark and all, still gets in.
+	serveHTTP(t, saved.File(t, []byte("\uFEFF"+testToken)), "\uFEFF"+testToken)
+}
+
+// serveHTTP runs the command with a token file, opens a session with the bearer token, and calls the tools.
+func serveHTTP(t *testing.T, token, bearer string, tools ...string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	reader, writer := io.Pipe()
 	command := NewCommand()
@@ -31,12 +40,14 @@ func TestCommandServesHTTP(t *testing.T) {
 	if err != nil || !isURL {
 		t.Fatalf("it says %q, %v", line, err)
 	}
-	over, err := transport.NewStreamableHTTP(url, transport.WithHTTPHeaders(map[string]string{"Authorization": "Bearer " + testToken}))
+	over, err := transport.NewStreamableHTTP(url, transport.WithHTTPHeaders(map[string]string{"Authorization": "Bearer " + bearer}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := dial(t, over, revisions[2])
-	c.ok("diagnose_machine", nil)
+	for _, tool := range tools {
+		c.ok(tool, nil)
+	}
 	cancel()
 	if err := <-ended; err != nil {
 		t.Errorf("ended with %v", err)

@@ -131,7 +131,7 @@ func (c *call) password(file string) (string, error) {
 // readPassword returns the first line of the input as text, and its bytes as they were saved. Spaces count.
 func (c *call) readPassword(file string) (password, asSaved string, err error) {
 	input := c.command.InOrStdin()
-	if file != "" {
+	if file != "" && file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
 			return "", "", c.wrong("--password-file", err.Error(), "a file with the password")
@@ -158,6 +158,9 @@ func (c *call) readPassword(file string) (password, asSaved string, err error) {
 	}
 	if password == "" {
 		return "", "", c.wrong("password", "none", "one on the standard input, or in --password-file")
+	}
+	if password != strings.TrimSpace(password) {
+		_, _ = fmt.Fprintln(c.stderr, "Warning: the password begins or ends with white space, which is part of it.")
 	}
 	asSaved, _, _ = strings.Cut(raw.String(), "\n")
 	return password, strings.TrimRight(asSaved, "\r"), nil

@@ -121,6 +121,9 @@ func (r *recordInput) next() (*kgo.Record, error) {
 		if err == io.EOF { // The last line has no line end.
 			if r.isText {
 				line = bytes.TrimSuffix(line, []byte("\r"))
+				if r.last.line == 1 && bytes.ContainsRune(line, '\r') {
+					return nil, errors.New(`its lines end in \r alone: use --format '%v\r', or --raw for one record`)
+				}
 			}
 			line = append(line, '\n')
 		}

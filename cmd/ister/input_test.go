@@ -10,8 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -41,6 +43,17 @@ func useContext(t *testing.T, address string) {
 	pipe(t, "", "admin context add test --admin-addr "+address, 0, "in use")
 }
 
+func kafkaAddress(t *testing.T) string {
+	t.Helper()
+	var who struct {
+		Address string `json:"kafka_address"`
+	}
+	if err := json.Unmarshal([]byte(pipe(t, "", "admin access status -o json", 0, "")), &who); err != nil {
+		t.Fatal(err)
+	}
+	return who.Address
+}
+
 func TestValuesAsPeopleTypeThem(t *testing.T) {
 	t.Setenv(client.EndpointVariable, startBroker(t))
 	pipe(t, "", "admin topics create t --config retention.ms=7d --config cleanup.policy=compact --timeout 1d", 0, "")
@@ -57,6 +70,17 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 	pipe(t, "c:\n", `produce t -f %k:%v\n --tombstone`, 0, "Wrote 1 ")
 	pipe(t, "d:1\n:2\ne:3\n", `produce t -f %k:%v\n`, 2, "after 1 record was acknowledged: record 2 of the input (line 2)")
 	pipe(t, "f:1\ng:"+strings.Repeat("x", 2<<20)+"\nh:3\n", `produce t -f %k:%v\n`, 2, "nothing after them was written")
+
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(kafkaAddress(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	asPythonSends := map[string]*string{"preallocate": new("True"), "retention.ms": new(" 5")}
+	if _, err := kadm.NewClient(kafka).CreateTopic(t.Context(), 1, 1, asPythonSends, "python"); err != nil {
+		t.Fatal(err)
+	}
+	pipe(t, "", "admin topics describe python -o json", 0, `"preallocate": "true"`)
 
 	pipe(t, "", "admin topics create copy", 0, "")
 	pipe(t, pipe(t, "", "consume t -e --from 2001-01-31 -o json", 0, ""), "produce copy -f json", 0, "Wrote 5 ")

@@ -121,6 +121,7 @@ func TestYAMLRefusalsNameLineAndCause(t *testing.T) {
 		"a:\n\tb: 1\n":                      "line 2: found character that cannot start any token; the line begins",
 		"a: 1\nb: 2\n":                      `line 2: unknown key "b"`,
 		"a: 1\na: 2\n":                      `line 2: mapping key "a" already defined`,
+		"a:\u00A01\nb: 2\n":                 "line 1: mapping values are not allowed in this context; a no-break space",
 		bomb:                                "aliases stand for more than",
 		long:                                "line 2: aliases stand for more than",
 		strings.Repeat("#", FileBytesMax+1): "larger than",

@@ -141,18 +141,21 @@ func syntaxError(text []byte, message string) *YAMLError {
 		out.Message = fmt.Sprintf("unknown key %q", strings.TrimPrefix(key, "field "))
 		return out
 	}
-	// The library names the line of the mistake or the one before it.
+	// The library names the line of the mistake or one beside it.
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; number != out.Line && number != out.Line+1 {
+		if number++; number < out.Line-1 || number > out.Line+1 {
 			continue
 		}
 		switch indented := bytes.TrimLeft(line, " "); {
 		case bytes.HasPrefix(indented, []byte("\t")):
 			out.Line, out.Hint = number, "the line begins with a tab: indent with spaces"
 			return out
-		case bytes.HasPrefix(indented, []byte("\u00A0")):
-			out.Line, out.Hint = number, "the line begins with a no-break space: indent with ordinary spaces"
+		case bytes.HasPrefix(indented, []byte("```")):
+			out.Line, out.Hint = number, "remove the ``` of Markdown"
+			return out
+		case bytes.Contains(line, []byte("\u00A0")):
+			out.Line, out.Hint = number, "a no-break space (U+00A0) stands here: replace it by an ordinary one"
 			return out
 		}
 	}

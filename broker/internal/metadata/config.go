@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -122,6 +123,20 @@ func (k ConfigKey) Check(value string) error {
 		expected += ", since " + k.Why
 	}
 	return refusal.New(refusal.InvalidConfig, k.Name, fmt.Sprintf("%s is %q, expected %s", k.Name, value, expected), "correct the value")
+}
+
+// canonical returns settings as they are stored. As in Kafka, white space around a value and the case of a boolean
+// do not count: clients in Python send False.
+func canonical(config map[string]string, lookup func(string) (ConfigKey, bool)) map[string]string {
+	out := maps.Clone(config)
+	for name, value := range config {
+		value = strings.TrimSpace(value)
+		if k, _ := lookup(name); k.Type == ConfigBoolean {
+			value = strings.ToLower(value)
+		}
+		out[name] = value
+	}
+	return out
 }
 
 // listed splits the value of a list.

@@ -42,7 +42,7 @@ func alteredConfig(t *Topic, c *AlterTopic) map[string]string {
 	for _, name := range c.Delete {
 		delete(out, name)
 	}
-	maps.Copy(out, c.Set)
+	maps.Copy(out, canonical(c.Set, LookupConfig))
 	for _, l := range c.Lists {
 		has, _ := (&Topic{Dispatch: t.Dispatch, Config: out}).Setting(l.Name)
 		elements := strings.FieldsFunc(has, func(r rune) bool { return r == ',' })

@@ -54,6 +54,9 @@ func judgeNodes(im *Image, name model.TopicName, more map[model.NodeID]int) erro
 }
 
 func decideCreateTopic(im *Image, c *CreateTopic, env Env) (Decision, error) {
+	given := *c
+	given.Config = canonical(c.Config, LookupConfig)
+	c = &given
 	var deleted Decision
 	var err error
 	if old := im.replacedBy(c); old != nil {

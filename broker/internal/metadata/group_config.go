@@ -179,7 +179,7 @@ func decideConfigureGroup(im *Image, c *ConfigureGroup) (Decision, error) {
 	for _, name := range c.Delete {
 		delete(config, name)
 	}
-	maps.Copy(config, c.Set)
+	maps.Copy(config, canonical(c.Set, GroupKey))
 	switch {
 	case c.Group == "" || len(c.Group) > groupNameMax:
 		return Decision{}, refusal.New(refusal.InvalidGroup, c.Group,

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ister-mq/ister/internal/userinput/saved"
 )
 
 // fakeVerbs are the verbs that the tests of this package know.
@@ -102,6 +104,18 @@ func TestParseGoodScenario(t *testing.T) {
 	} {
 		if got, err := c.template.Eval(values); err != nil || got != c.want {
 			t.Errorf("%s is %v (%v), want %v", c.template, got, err, c.want)
+		}
+	}
+}
+
+func TestParseReadsAFileAsPeopleSaveAndTypeIt(t *testing.T) {
+	text := "%YAML 1.2\n---\n" + good + "---\n"
+	text = strings.Replace(text, "deadline: 2m", "deadline: 2 min", 1)
+	text = strings.Replace(text, "{brokers: 3}", "{<<: {brokers: &n 3, disk: 1GB}, brokers: *n}", 1)
+	for _, variant := range saved.Variants(text) {
+		s, err := Parse(goodFile, variant.Bytes, verbs)
+		if err != nil || s.Brokers != 3 || s.Deadline != 2*time.Minute {
+			t.Errorf("%s: got %+v, %v", variant.Name, s, err)
 		}
 	}
 }

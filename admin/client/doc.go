@@ -18,6 +18,7 @@
 //	contexts.go, private_unix.go, private_other.go  clusters and logins that a person has stored
 //	environment.go  the endpoints that the environment names
 //	errors.go  Refusal, Unreachable, NotAdmin and how answers become them
+//	failure.go  which of several failed attempts the caller hears of
 //	retry.go   endpoints and what is tried again
 //	verify.go  comparing replicas, part by part
 //	wait.go    waiting for operations and drains, with progress

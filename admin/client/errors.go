@@ -64,7 +64,7 @@ const (
 // Unreachable: no endpoint answered; nothing was sent.
 type Unreachable struct {
 	Endpoints []string
-	Err       error // of the last one tried
+	Err       error // of the one that told most
 }
 
 // Error implements error.
@@ -154,6 +154,13 @@ func isUntrusted(err error) bool {
 func speaksOther(err error) bool {
 	var other tls.RecordHeaderError
 	return errors.As(err, &other) || err != nil && strings.Contains(err.Error(), "server gave HTTP response to HTTPS client")
+}
+
+// refusesCertificate reports a broker that ended the TLS handshake, as it does for a client certificate that it does not
+// accept.
+func refusesCertificate(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
 }
 
 // neverSent reports a failure before any byte of the call was read by a broker. One that refuses the

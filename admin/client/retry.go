@@ -126,9 +126,11 @@ func (r *retrier) wrap(next connect.UnaryFunc) connect.UnaryFunc {
 		started := time.Now()
 		backoff := backoffFirst
 		var refused error // the latest "not now"
+		var best failure
 		for attempt := 1; ; attempt++ {
 			index, endpoint := r.endpoints.get()
 			if err := r.probe(ctx, index, endpoint); err != nil && attempt < len(r.endpoints.urls) {
+				best = best.or(failure{unreachable, err, endpoint}, request.Spec())
 				r.endpoints.next(index)
 				continue // nothing was sent
 			}
@@ -148,14 +150,15 @@ func (r *retrier) wrap(next connect.UnaryFunc) connect.UnaryFunc {
 			if result == unknown && request.Spec().IdempotencyLevel == connect.IdempotencyUnknown {
 				return nil, outcomeUnknown(request.Spec().Procedure, endpoint, err)
 			}
-			if !r.again(result, attempt, time.Since(started)) {
-				return nil, r.final(result, err, request.Spec(), endpoint)
+			best = best.or(failure{result, err, endpoint}, request.Spec())
+			if spent := time.Since(started); !r.again(result, attempt, spent) && !r.again(best.result, attempt, spent) {
+				return nil, r.final(best.result, best.err, request.Spec(), best.endpoint)
 			}
 			if attempt < len(r.endpoints.urls) {
 				continue // the others first, without waiting
 			}
 			if waitErr := pause(ctx, backoff); waitErr != nil {
-				return nil, r.final(result, err, request.Spec(), endpoint)
+				return nil, r.final(best.result, best.err, request.Spec(), best.endpoint)
 			}
 			backoff = min(2*backoff, backoffLast)
 		}
@@ -176,6 +179,9 @@ func (r *retrier) probe(ctx context.Context, index uint32, endpoint *url.URL) er
 		return err
 	}
 	response, err := r.plain.Do(request)
+	if outer := (*url.Error)(nil); errors.As(err, &outer) {
+		return outer.Err // without the URL, whose host is a placeholder
+	}
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@
 //	judge_brokers.go  brokers that are down, not ready or not active
 //	judge_topics.go   partitions without a leader, copies that are behind
 //	forecast.go       when a disk will be full
+//	judge_foreign.go  brokers of another cluster
 //	judge_nodes.go    what each broker says: disks, replicas, clocks, versions
 //	judge_certificates.go how long certificates are good
 //	group.go          equal findings together, causes first

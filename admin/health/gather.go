@@ -21,6 +21,9 @@ import (
 type Facts struct {
 	At    time.Time
 	Nodes []Node // by id; those that answered, and those that the cluster lists
+	// Cluster is the id of the cluster that was read; nodes of others may have answered too. Empty: the one that most
+	// of the nodes belong to.
+	Cluster string
 
 	Members    *adminv1.ListMembersResponse
 	Brokers    []*adminv1.Broker
@@ -63,12 +66,21 @@ func Gather(ctx context.Context, as client.Options) (Facts, error) {
 	if as.TLS == nil && len(as.Endpoints) > 0 && strings.HasPrefix(as.Endpoints[0], "https://") {
 		as.TLS = &tls.Config{} // for the addresses that the cluster lists, too
 	}
+	if _, err := client.New(as); err != nil {
+		return f, err
+	}
+	nodes := askAll(ctx, as.Endpoints, as)
+	f.Cluster, as.Endpoints = mainCluster(nodes), nil
+	for _, n := range nodes {
+		if !f.isForeign(n) {
+			as.Endpoints = append(as.Endpoints, n.Address)
+		}
+	}
 	admin, err := client.New(as)
 	if err != nil {
 		return f, err
 	}
 	defer admin.Close()
-	nodes := askAll(ctx, as.Endpoints, as)
 	answered := false
 	for _, n := range nodes {
 		answered = answered || n.Status != nil
@@ -154,7 +166,9 @@ func (f *Facts) others(ctx context.Context, nodes []Node, as client.Options) []N
 	known := map[int32]bool{}
 	var out []Node
 	for _, n := range nodes {
-		if n.Status != nil && !known[n.ID] {
+		if f.isForeign(n) {
+			out = append(out, n)
+		} else if n.Status != nil && !known[n.ID] {
 			known[n.ID] = true
 			out = append(out, n)
 		}
@@ -167,7 +181,10 @@ func (f *Facts) others(ctx context.Context, nodes []Node, as client.Options) []N
 		}
 	}
 	for i, n := range askAll(ctx, addresses, as) {
-		if n.Status != nil && n.ID != ids[i] {
+		if f.isForeign(n) || n.Status != nil && n.Status.GetClusterId() == "" {
+			out = append(out, n) // a finding of its own
+			n = Node{Address: n.Address, Err: "a broker that is no member answers there"}
+		} else if n.Status != nil && n.ID != ids[i] {
 			n = Node{Address: n.Address, Err: fmt.Sprintf("node %d answers there", n.ID)}
 		}
 		n.ID = ids[i]

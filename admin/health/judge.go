@@ -70,9 +70,10 @@ func statusOf(findings []Finding) Status {
 }
 
 type judge struct {
-	facts   Facts
-	report  Report
-	waiting []string // admin addresses of brokers that wait to be added
+	facts     Facts
+	report    Report
+	waiting   []string // admin addresses of brokers that wait to be added
+	displaced []int32  // brokers at whose address another cluster answers
 }
 
 func (j *judge) found(severity Severity, code, object, remedy, format string, args ...any) {
@@ -106,11 +107,18 @@ func count(n int, what string) string {
 func node(id int32) string   { return fmt.Sprintf("node %d", id) }
 func broker(id int32) string { return fmt.Sprintf("broker %d", id) }
 
-// apart leaves out the brokers that are in no cluster yet: what they lack is no fault of
+// apart leaves out the brokers that are in no cluster yet, or in another one: what they lack is no fault of
 // this one. Each is named.
 func (j *judge) apart() {
+	if j.facts.Cluster == "" {
+		j.facts.Cluster = mainCluster(j.facts.Nodes)
+	}
 	var in []Node
 	for _, n := range j.facts.Nodes {
+		if j.facts.isForeign(n) {
+			j.foreign(n)
+			continue
+		}
 		if j.removed(n) {
 			j.found(Info, "BROKER_REMOVED", "broker at "+n.Address, "leave its endpoint out", "the broker at %s was removed from the cluster, and its process has not ended yet", n.Address)
 			continue
@@ -154,20 +162,15 @@ const withoutController = "start the brokers that do not run: a majority of the 
 	"other, and `cluster status` lists them. If the majority is lost for ever, " +
 	"`cluster recover --unsafe --dry-run` says how the others can go on"
 
-// controller checks that every broker that answered names one cluster and one
-// controller.
+// controller checks that every broker that answered names one controller.
 func (j *judge) controller() string {
-	views, clusters := map[int32][]int32{}, map[string][]int32{}
+	views := map[int32][]int32{}
 	for _, n := range j.facts.Nodes {
 		if n.Status == nil {
 			continue
 		}
 		views[n.Status.GetControllerId()] = append(views[n.Status.GetControllerId()], n.ID)
-		clusters[n.Status.GetClusterId()] = append(clusters[n.Status.GetClusterId()], n.ID)
 		j.report.ClusterID = n.Status.GetClusterId()
-	}
-	if len(clusters) > 1 {
-		j.found(Error, "CLUSTERS_DIFFER", "cluster", "name the endpoints of one cluster only", "the brokers asked belong to different clusters: %s", said(clusters))
 	}
 	if len(views) == 0 {
 		return j.unread("status")

@@ -24,7 +24,7 @@ func (j *judge) brokers() string {
 		n, asked := nodes[id]
 		switch {
 		case b.GetFenced():
-			j.down(b)
+			j.down(b, n)
 			continue
 		case !asked || n.Status == nil:
 			j.found(Unknown, "BROKER_NOT_ASKED", object, "name its admin address with --admin-addr, as it is reached from here",
@@ -39,8 +39,8 @@ func (j *judge) brokers() string {
 	return fmt.Sprintf("%d of %d alive", alive, total)
 }
 
-// down tells of a broker that does not run, what that means, and how it comes back.
-func (j *judge) down(b *adminv1.Broker) {
+// down tells of a broker that is fenced, what that means, and how it comes back.
+func (j *judge) down(b *adminv1.Broker, n Node) {
 	id, at := b.GetBrokerId(), b.GetEndpoints()
 	if j.leaves(id) {
 		j.found(Info, "BROKER_LEAVING", node(id), "`cluster decommission "+fmt.Sprint(id)+" --wait` follows it", "broker %d is down and is being removed", id)
@@ -59,10 +59,26 @@ func (j *judge) down(b *adminv1.Broker) {
 	case held > 0:
 		meaning = ". Other brokers took over its partitions"
 	}
+	runs := func(remedy, why string) {
+		j.found(Error, "BROKER_FENCED", node(id), remedy, "broker %d runs and is out of service (%s)%s", id, why, meaning)
+	}
+	switch {
+	case slices.Contains(j.displaced, id):
+		j.found(Error, "BROKER_FENCED", node(id), "stop the broker of the other cluster at its address first",
+			"broker %d is down%s", id, meaning)
+		return
+	case len(n.Status.GetNotReadyReasons()) > 0:
+		runs("wait for what it names; if it stays so, read its log", strings.Join(n.Status.GetNotReadyReasons(), "; "))
+		return
+	case strings.Contains(n.Err, "certificate has expired"):
+		runs("check the clocks; it asks the voters for a new one, and its log says why it gets none",
+			"its certificate has expired or is not valid yet")
+		return
+	}
 	start := "start it again"
 	if host, _, err := net.SplitHostPort(at.GetAdmin()); err == nil && at.GetKafka() != "" && at.GetRaft() != "" {
-		start += fmt.Sprintf(" on %s, with the data directory and settings that it had: `ister broker --data-dir DIRECTORY --broker-addr %s --admin-addr %s --raft-addr %s`",
-			host, at.GetKafka(), at.GetAdmin(), at.GetRaft())
+		start += fmt.Sprintf(" on %s, with the data directory and settings that it had: `ister broker --data-dir DIRECTORY --broker-addr %s --admin-addr %s --raft-addr %s %s`",
+			host, at.GetKafka(), at.GetAdmin(), at.GetRaft(), j.joinFlags(id))
 	}
 	other := "ADDRESS"
 	if len(j.waiting) > 0 {
@@ -71,6 +87,21 @@ func (j *judge) down(b *adminv1.Broker) {
 		start += ". If its disk is lost, start an empty broker with --join and --seed-nodes"
 	}
 	j.found(Error, "BROKER_FENCED", node(id), fmt.Sprintf("%s. `brokers replace %d --with %s --wait` puts the new one in its place", start, id, other), "broker %d is down%s", id, meaning)
+}
+
+// joinFlags keep a broker whose disk turns out to be empty from founding a cluster of its own. A member ignores --join.
+func (j *judge) joinFlags(id int32) string {
+	const seedsMax = 3
+	var seeds []string
+	for _, b := range j.facts.Brokers {
+		if raft := b.GetEndpoints().GetRaft(); b.GetBrokerId() != id && !b.GetFenced() && raft != "" && len(seeds) < seedsMax {
+			seeds = append(seeds, raft)
+		}
+	}
+	if len(seeds) == 0 {
+		return "--join"
+	}
+	return "--join --seed-nodes " + strings.Join(seeds, ",")
 }
 
 // leaves reports a broker that is being decommissioned.

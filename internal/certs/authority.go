@@ -31,6 +31,8 @@ const (
 type Authority struct {
 	Certificate *x509.Certificate
 	Key         crypto.Signer
+	// Issuers are the CAs above an intermediate one, up to the root, as far as they were given.
+	Issuers []*x509.Certificate
 }
 
 // NewKey makes a private key, of the kind that every TLS library of the last ten years knows.

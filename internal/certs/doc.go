@@ -13,5 +13,6 @@
 //	identity.go   Identity and the URI that carries it
 //	authority.go  Authority: a CA, and what it signs
 //	files.go      PEM files
+//	chain.go      the CAs above an intermediate one
 //	client.go     TLS settings of clients
 package certs

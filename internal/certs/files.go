@@ -167,7 +167,8 @@ func readAll(name string) ([]byte, error) {
 	return text, err
 }
 
-// ReadAuthority reads the first CA of a file, and its key where the file has it.
+// ReadAuthority reads the CA of a file that signs: the first with a key, else the first that has signed no other. The
+// CAs above it may come in any order.
 func ReadAuthority(name string) (*Authority, error) {
 	text, err := readAll(name)
 	if err != nil {
@@ -177,7 +178,17 @@ func ReadAuthority(name string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return found[0], nil
+	var bundle []*x509.Certificate
+	for _, a := range found {
+		bundle = append(bundle, a.Certificate)
+	}
+	at := slices.IndexFunc(found, func(a *Authority) bool { return a.Key != nil })
+	if own, _ := SplitIssuers(bundle); at < 0 && len(own) > 0 {
+		at = slices.Index(bundle, own[0])
+	}
+	a := found[max(at, 0)]
+	a.Issuers = Issuers(a.Certificate, bundle)
+	return a, nil
 }
 
 // SameKey reports whether two public keys are the same.

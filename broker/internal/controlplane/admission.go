@@ -122,7 +122,7 @@ func (term *controllerTerm) admitCandidate(ctx context.Context, info NodeInfo, p
 	}
 	n := term.plane.Image().Nodes[out.result.(*metadata.NodeResult).ID]
 	if n == nil {
-		return info, refusal.New(refusal.NodeStateConflict, info.Endpoints.Admin, "the node was removed while it was added", "start it with an empty data directory")
+		return info, refusal.New(refusal.NodeStateConflict, info.Endpoints.Admin, "the node was removed while it was added", "start it with an empty data directory and --join")
 	}
 	if err := term.claim(ctx); err != nil {
 		return info, err
@@ -191,7 +191,7 @@ func (term *controllerTerm) judgeCandidate(ctx context.Context, info NodeInfo) e
 			"start it with an empty data directory and --join")
 	case info.Cluster != "" && info.Cluster != cluster:
 		return refusal.New(refusal.NodeInOtherCluster, info.Endpoints.Admin, fmt.Sprintf("the node is in cluster %s, this is %s", info.Cluster, cluster),
-			"start it with an empty data directory and --join")
+			"check the address; a broker that is to join is started with a new, empty data directory and --join")
 	}
 	for _, n := range term.plane.Image().SortedNodes() {
 		// A node that is admitted twice is fresh for a moment only, and at its own address.

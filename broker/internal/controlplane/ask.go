@@ -307,6 +307,7 @@ func (p *Plane) handle() {
 	p.peer.Handle(methodSeedAccept, peer.AnyNode, p.handleSeedAccept)
 	p.peer.Handle(methodAdmit, peer.AnyNode, p.handleAdmit)
 	p.peer.Handle(methodJoin, peer.Anyone, p.handleJoin) // its token is looked at
+	p.peer.Handle(methodRenew, peer.Anyone, p.handleRenew)
 	p.peer.Handle(methodWaiting, peer.AnyNode, p.handleWaiting)
 	p.peer.Handle(methodRemoved, peer.AnyNode, p.handleRemoved)
 	p.peer.Handle(methodIntroduce, peer.AnyNode, p.handleIntroduce) // it judges the caller itself

@@ -217,6 +217,9 @@ func (p *Plane) keepCertificates(ctx context.Context) {
 func (p *Plane) keepCertificate(ctx context.Context) error {
 	im, id, k := p.Image(), p.store.get(), p.cfg.Keyring
 	n, epoch := im.Nodes[id.Node], model.NodeEpoch(p.epoch.Load())
+	if p.certificateFault() != nil {
+		return p.renewRefusedCertificate(ctx, id)
+	}
 	if im.Security == nil {
 		return nil
 	}

@@ -30,6 +30,7 @@
 //	types.go            reports, status, errors with exit statuses
 //	identity.go         the identity file and the lock of the data directory
 //	forming.go          a new cluster from its seed nodes, or of one
+//	founding.go         a wiped node that would found a second cluster at a member's address
 //	introduction.go     what members tell each other without a controller, and when a node may take part in raft
 //	addresses.go        where the other nodes listen
 //	duplicate.go        two processes on copies of one data directory
@@ -50,6 +51,7 @@
 //	join.go             a node that asks to be let in by itself
 //	waiting.go          nodes that wait to be added say so
 //	certificates.go     certificates of nodes: making, fetching and renewing them
+//	renewal.go          a certificate that expired while its node was off
 //	signer.go           the key of the cluster's CA, which the voters have
 //	lineage.go          following the cluster when it was recovered
 //	succession.go       recovering the cluster when its quorum is lost for ever

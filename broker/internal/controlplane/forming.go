@@ -118,7 +118,8 @@ func (p *Plane) adopt(intent seedIntent) error {
 	id := p.store.get()
 	if id.Cluster != intent.Cluster || id.Node != intent.Node {
 		return refusal.New(refusal.NodeInOtherCluster, id.Node.String(),
-			fmt.Sprintf("this is node %v of cluster %s already", id.Node, id.Cluster), "start it with an empty data directory")
+			fmt.Sprintf("this is node %v of cluster %s already", id.Node, id.Cluster),
+			"take its address out of the --seed-nodes of the new cluster")
 	}
 	p.identify(model.NodeEpoch(p.epoch.Load()))
 	p.enterSoon()
@@ -335,7 +336,8 @@ func (p *Plane) handleSeedAccept(_ context.Context, from peer.Identity, body jso
 	self := p.store.get().Incarnation
 	ours := slices.ContainsFunc(intent.Members, func(m metadata.NewNode) bool { return m.ID == intent.Node && m.Incarnation == self })
 	if !ours || intent.Cluster == "" || p.cfg.Join {
-		return nil, refusal.New(refusal.WrongIncarnation, intent.Node.String(), "the first membership does not name this node", "form the cluster again with empty data directories")
+		return nil, refusal.New(refusal.WrongIncarnation, intent.Node.String(), "the first membership does not name this node",
+			"once the other seed nodes have formed the cluster, start this one with --join and add it")
 	}
 	return nil, p.adopt(intent)
 }

@@ -233,6 +233,9 @@ func (p *Plane) candidates(ctx context.Context, answers map[model.NodeID]introdu
 // arrive is the life of a member beside raft. It lets the node into the quorum once that is safe, and then looks for
 // the other nodes whenever it has no lease. First are the addresses that answered a moment ago.
 func (p *Plane) arrive(ctx context.Context, first []string) {
+	if !p.awaitFormerCluster() {
+		return
+	}
 	began, said, isRunning := time.Now(), time.Now(), false
 	answers := p.introduceToAll(ctx, first)
 	for {
@@ -286,6 +289,7 @@ func (p *Plane) sayWhyAlone(why string, answered int) {
 	switch {
 	case why != "":
 		p.log.Warn("node keeps out of the quorum", "node", id.Node, "reason", why)
+	case p.certificateFault() != nil: // keepCertificates tells
 	case answered == 0 && len(id.OtherNodes) > 0:
 		p.log.Warn("no other node of the cluster was found", "node", id.Node,
 			"reason", "if the others run at new addresses, name at least one of them in --seed-nodes")

@@ -15,6 +15,7 @@
 //
 //	keyring.go    Keyring: what a node has, and its files
 //	identify.go   having the node's certificate say who it is
+//	issuers.go    the CAs above an intermediate one
 //	signer.go     the key of the CA, on nodes that may sign
 //	handshake.go  TLS with other nodes and with clients
 //	listen.go     Listen: a port that speaks TLS, or both

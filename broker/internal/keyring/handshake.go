@@ -46,7 +46,7 @@ func (s *state) serverConfigs() map[Purpose]*tls.Config {
 		pool.AddCert(a)
 	}
 	base := tls.Config{
-		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{s.pair()},
+		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{s.shown},
 		ClientCAs: pool, ClientAuth: tls.VerifyClientCertIfGiven,
 		// Whole records from the first byte on: nobody here renders a page that is half there.
 		DynamicRecordSizingDisabled: true,
@@ -67,7 +67,7 @@ func (s *state) pair() tls.Certificate {
 		chain = []*x509.Certificate{s.ownWord}
 	}
 	pair := tls.Certificate{PrivateKey: s.key, Leaf: chain[0]}
-	for _, c := range chain {
+	for _, c := range slices.Concat(chain, certs.Issuers(chain[len(chain)-1], s.issuers)) {
 		pair.Certificate = append(pair.Certificate, c.Raw)
 	}
 	return pair
@@ -120,7 +120,7 @@ func (k *Keyring) Connect(ctx context.Context, c net.Conn, stranger, insist bool
 func (s *state) clientConfig() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, DynamicRecordSizingDisabled: true}
 	if len(s.chain) > 0 {
-		pair := s.pair()
+		pair := s.shown
 		// Always this one: by default a client shows nothing to a node that trusts another CA.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
@@ -176,9 +176,12 @@ func (k *Keyring) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (certs
 		return certs.Identity{}, err
 	}
 	id, err := certs.ReadIdentity(chain[0])
-	if err != nil || len(k.Trusted()) > 0 {
-		return id, err
+	if err == nil && len(k.Trusted()) == 0 {
+		// Only a node that joins learns its CA here. Any other would undo a change that came during the handshake.
+		err = k.Trust(trusted)
 	}
-	// Only a node that joins learns its CA here. Any other would undo a change that came during the handshake.
-	return id, k.Trust(trusted)
+	if err == nil && id.Role == certs.RoleNode {
+		_ = k.learnIssuers(chain) // a full disk ends no handshake, and the next one tries again
+	}
+	return id, err
 }

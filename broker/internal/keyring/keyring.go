@@ -32,7 +32,7 @@ const (
 
 	modeName    = "mode"
 	nodeName    = "node.pem" // the node's key, its certificate, and that of the CA that signed it
-	trustedName = "ca.crt"   // the CAs that are trusted; clients need this file
+	trustedName = "ca.crt"   // the CAs that are trusted, and those above them; clients need this file
 	signerName  = "ca.pem"   // the trusted CAs with their keys: on voters only
 
 	fileSizeMax = 1 << 20
@@ -75,12 +75,16 @@ type state struct {
 	ownWord *x509.Certificate
 	// trusted are the CAs that are trusted. The first is the one that signs.
 	trusted []*x509.Certificate
-	signers []*certs.Authority // CAs of which this node has the key
-	kept    int                // how many of them are on the disk
+	// issuers may be CAs above the trusted ones, and lacksRoot says that more are needed; see issuers.go.
+	issuers   []*x509.Certificate
+	lacksRoot bool
+	signers   []*certs.Authority // CAs of which this node has the key
+	kept      int                // how many of them are on the disk
 
 	identity certs.Identity // wanted
 	hosts    []string       // wanted
 
+	shown   tls.Certificate // in handshakes
 	configs map[Purpose]*tls.Config
 }
 
@@ -95,6 +99,11 @@ func Open(cfg Config) (*Keyring, error) {
 		return nil, fmt.Errorf("read the certificates in %s: %w", k.dir, err)
 	}
 	k.publish(s)
+	if cfg.Authority != nil {
+		if err := k.learnIssuers(cfg.Authority.Issuers); err != nil {
+			return nil, err
+		}
+	}
 	if s.mode != Plain || !cfg.Secure {
 		return k, nil
 	}
@@ -155,7 +164,7 @@ func (k *Keyring) read() (*state, error) {
 	}
 	switch _, trusted, err := k.readPEM(trustedName); {
 	case err == nil:
-		s.trusted = trusted
+		s.trusted, s.issuers = certs.SplitIssuers(trusted)
 	case !vfs.IsNotExist(err):
 		return nil, err
 	}
@@ -217,8 +226,8 @@ func (k *Keyring) write(before, next *state) error {
 			return err
 		}
 	}
-	if (fresh || !slices.Equal(before.trusted, next.trusted)) && len(next.trusted) > 0 {
-		if err := k.put(trustedName, nil, next.trusted); err != nil {
+	if (fresh || !slices.Equal(before.published(), next.published())) && len(next.trusted) > 0 {
+		if err := k.put(trustedName, nil, next.published()); err != nil {
 			return err
 		}
 	}
@@ -244,7 +253,9 @@ func (k *Keyring) put(name string, key crypto.Signer, chain []*x509.Certificate)
 
 // publish has handshakes use a state from now on.
 func (k *Keyring) publish(s *state) {
+	s.findRoot()
 	if s.mode != Plain {
+		s.shown = s.pair()
 		s.configs = s.serverConfigs()
 	}
 	k.state.Store(s)

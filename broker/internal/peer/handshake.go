@@ -163,6 +163,9 @@ func (e *Endpoint) accept(raw net.Conn) (net.Conn, stream, hello, *refusal.Refus
 	}
 	self := e.Identity()
 	no := e.judge(self, h)
+	if hook := e.onForeign.Load(); hook != nil && h.From.Cluster != "" && h.From.Cluster != self.Cluster {
+		(*hook)(h.From)
+	}
 	status := statusWelcome
 	if no != nil && s != streamControl {
 		status = statusRefused

@@ -1,0 +1,51 @@
+package keyring
+
+import (
+	"crypto/x509"
+	"slices"
+
+	"github.com/ister-mq/ister/internal/certs"
+)
+
+// The cluster's CA may be an intermediate one. OpenSSL accepts no chain that does not end at a root, so the CAs above it
+// are published in ca.crt and sent in handshakes. Nodes do not trust them: whatever else the root has signed is no
+// member and no client of this cluster.
+
+// published are the certificates of ca.crt: the trusted CAs, and then those above them.
+func (s *state) published() []*x509.Certificate {
+	all := slices.Clone(s.trusted)
+	for _, a := range s.trusted {
+		for _, issuer := range certs.Issuers(a, s.issuers) {
+			if !slices.ContainsFunc(all, issuer.Equal) {
+				all = append(all, issuer)
+			}
+		}
+	}
+	return all
+}
+
+// LacksRoot reports that the CA which signs is an intermediate one, and that its root is not known.
+func (k *Keyring) LacksRoot() bool { return k.state.Load().lacksRoot }
+
+// findRoot sets lacksRoot.
+func (s *state) findRoot() {
+	s.lacksRoot = len(s.trusted) > 0 && !certs.IsRoot(s.trusted[0]) &&
+		!slices.ContainsFunc(certs.Issuers(s.trusted[0], s.issuers), certs.IsRoot)
+}
+
+// learnIssuers takes the CAs above the trusted one from a bundle, when that has more of them than are known. So a node
+// that joined with a token has them from its first handshake with another node.
+func (k *Keyring) learnIssuers(bundle []*x509.Certificate) error {
+	s := k.state.Load()
+	if !s.lacksRoot {
+		return nil
+	}
+	found := certs.Issuers(s.trusted[0], bundle)
+	if len(found) <= len(certs.Issuers(s.trusted[0], s.issuers)) {
+		return nil
+	}
+	return k.update(func(s *state) error {
+		s.issuers = slices.Concat(found, s.issuers)
+		return nil
+	})
+}

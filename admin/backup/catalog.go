@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 const (
@@ -81,7 +82,7 @@ func (c catalog) renamed(ctx context.Context, store Store) ([]string, error) {
 	var out []string
 	for _, id := range c.others {
 		whole, err := store.Get(ctx, manifests+id+suffix, nil)
-		if errors.Is(err, ErrNotFound) || errors.Is(err, fs.ErrPermission) {
+		if errors.Is(err, ErrNotFound) || client.IsReason(err, ReasonStoreDenied) {
 			continue
 		}
 		if err != nil {

@@ -3,13 +3,19 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/url"
+	"net/http"
+	"os"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 // bucket is a store in a bucket of an S3-compatible service.
@@ -19,45 +25,88 @@ type bucket struct {
 	prefix string // empty, or ends in a slash
 }
 
-// openBucket reads s3://BUCKET/PREFIX?endpoint=HOST:PORT&region=REGION&plain=true. Credentials come
-// from where every S3 tool looks: the environment, the shared file, the machine's role.
-func openBucket(u *url.URL) (Store, error) {
-	if u.Host == "" {
-		return nil, fmt.Errorf("place of the backups: got %q, expected s3://BUCKET/PREFIX", u)
+// openBucket sends no request: credentials are looked for at the first one.
+func openBucket(place string) (Store, error) {
+	p := readProfile()
+	l, err := parseS3Location(place, p)
+	if err != nil {
+		return nil, err
 	}
-	options := u.Query()
-	endpoint := options.Get("endpoint")
-	if endpoint == "" {
-		endpoint = "s3.amazonaws.com"
+	options := &minio.Options{Creds: credentials.New(&credentialChain{profile: p}), Secure: !l.isPlain, Region: l.region}
+	if l.isAnonymous {
+		options.Creds = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
 	}
-	for name := range options {
-		if name != "endpoint" && name != "region" && name != "plain" {
-			return nil, fmt.Errorf("place of the backups: got the option %q, expected endpoint, region or plain", name)
+	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" && options.Secure {
+		if options.Transport, err = trusting(file); err != nil {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}
 	}
-	client, err := minio.New(endpoint, &minio.Options{
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-		}),
-		Secure: options.Get("plain") != "true",
-		Region: options.Get("region"),
-	})
+	service, err := minio.New(l.host, options)
 	if err != nil {
-		return nil, fmt.Errorf("place of the backups: %w", err)
+		return nil, err
 	}
-	prefix := strings.Trim(u.Path, "/")
-	if prefix != "" {
-		prefix += "/"
+	return &bucket{client: service, name: l.bucket, prefix: l.prefix}, nil
+}
+
+// trusting is a transport that trusts the certificates of a file beside those of the system.
+func trusting(file string) (*http.Transport, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
 	}
-	return &bucket{client: client, name: u.Host, prefix: prefix}, nil
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("got no certificate in %s, expected PEM", file)
+	}
+	transport, err := minio.DefaultTransport(true)
+	if err == nil {
+		transport.TLSClientConfig.RootCAs = pool
+	}
+	return transport, err
+}
+
+// failed says what to do about an error of the service.
+func (b *bucket) failed(verb string, err error) error {
+	reason, advice := ReasonStoreUnavailable, "check that the service runs at this address, and try again"
+	var answer minio.ErrorResponse
+	var untrusted *tls.CertificateVerificationError
+	errors.As(err, &answer)
+	switch refusal, status := client.AsRefusal(err), answer.StatusCode; {
+	case refusal != nil: // There are no credentials.
+		reason, advice = refusal.Reason, refusal.Advice
+	case errors.Is(err, http.ErrSchemeMismatch):
+		reason, advice = ReasonStoreUnusable, "the service speaks no TLS: add &plain=true to the location if that is intended"
+	case errors.As(err, &untrusted):
+		reason, advice = ReasonStoreUnusable, "use the name in the service's certificate, and name its CA in AWS_CA_BUNDLE"
+	case answer.Code == minio.NoSuchBucket:
+		reason, advice = ReasonStoreUnusable, "create the bucket, or correct its name or the endpoint"
+	case answer.Code == "RequestTimeTooSkewed":
+		advice = "set the clock of this machine, and try again"
+	case status == http.StatusUnauthorized, status == http.StatusForbidden, strings.HasSuffix(answer.Code, "Token"):
+		reason, advice = ReasonStoreDenied, "check the credentials; reading needs s3:ListBucket and s3:GetObject, "+
+			"making backups also s3:PutObject and s3:DeleteObject"
+	case status == http.StatusRequestTimeout, status == http.StatusConflict, status == http.StatusTooManyRequests,
+		answer.Code == "RequestTimeout", answer.Code == "BadDigest", answer.Code == "IncompleteBody":
+	case status >= http.StatusMultipleChoices && status < http.StatusInternalServerError:
+		reason, advice = ReasonStoreUnusable, "check the endpoint, the region and plain of the location"
+	}
+	cause := fmt.Errorf("%s bucket %s at %s: %w", verb, b.name, b.client.EndpointURL(), err)
+	return storeFailed(reason, advice, cause)
 }
 
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{
 		ContentType: "application/octet-stream",
+		// Object Lock requires a checksum, and MD5 is the one that every service knows, except in directory buckets.
+		SendContentMd5: !s3utils.IsS3ExpressBucket(b.name),
+		// The parts of an upload that is interrupted would stay, unlisted and paid for.
+		DisableMultipart: true,
 	})
 	if err != nil {
-		return fmt.Errorf("write backup to bucket %s: %w", b.name, err)
+		return b.failed("write backup to", err)
 	}
 	return nil
 }
@@ -65,7 +114,7 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 func (b *bucket) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
 	object, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("read backup from bucket %s: %w", b.name, err)
+		return nil, b.failed("read backup from", err)
 	}
 	defer object.Close()
 	info, err := object.Stat()
@@ -77,7 +126,7 @@ func (b *bucket) Get(ctx context.Context, name string, buf []byte) ([]byte, erro
 		return nil, fmt.Errorf("read backup from bucket %s: %s: %w", b.name, b.prefix+name, ErrNotFound)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read backup from bucket %s: %w", b.name, err)
+		return nil, b.failed("read backup from", err)
 	}
 	return buf, nil
 }
@@ -88,16 +137,19 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
 	var out []Object
 	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
 		if o.Err != nil {
-			return nil, fmt.Errorf("list backups in bucket %s: %w", b.name, o.Err)
+			return nil, b.failed("list backups in", o.Err)
 		}
 		out = append(out, Object{Name: strings.TrimPrefix(o.Key, b.prefix), Bytes: o.Size})
 	}
-	return out, nil
+	if err := context.Cause(ctx); err != nil {
+		return nil, err // The listing may have ended early without a word.
+	}
+	return sortedByName(out), nil
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
 	if err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
-		return fmt.Errorf("delete backup in bucket %s: %w", b.name, err)
+		return b.failed("delete backup in", err)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 )
 
@@ -37,22 +36,23 @@ type Object struct {
 // ErrNotFound is wrapped by the error of Get.
 var ErrNotFound = errors.New("there is no such object")
 
-// Open returns the store at a place: a directory, or s3://BUCKET/PREFIX.
+// Open returns the store at a place: a directory, or s3://BUCKET/PREFIX. When such a store fails, its error holds a
+// client.Refusal with ReasonStoreDenied, ReasonStoreUnusable or ReasonStoreUnavailable.
 func Open(place string) (Store, error) {
-	scheme, _, hasScheme := strings.Cut(place, "://")
-	switch {
+	scheme, rest, hasScheme := strings.Cut(place, "://")
+	switch scheme = strings.ToLower(scheme); {
 	case place == "":
 		return nil, errors.New("place of the backups: got nothing, expected a directory or s3://BUCKET/PREFIX")
-	case !hasScheme:
-		return directory{place}, nil
-	case scheme == "file":
-		return directory{strings.TrimPrefix(place, "file://")}, nil
+	case !hasScheme && !strings.HasPrefix(scheme, "s3:") && !strings.HasPrefix(scheme, "s3//"):
+		return directory{place}, nil // A slip in s3:// must not leave the backups on this machine.
+	case scheme == "file" && rest != "":
+		return directory{rest}, nil
 	case scheme == "s3":
-		u, err := url.Parse(place)
+		store, err := openBucket(place)
 		if err != nil {
 			return nil, fmt.Errorf("place of the backups: %w", err)
 		}
-		return openBucket(u)
+		return store, nil
 	}
 	return nil, fmt.Errorf("place of the backups: got %q, expected a directory or s3://BUCKET/PREFIX", place)
 }

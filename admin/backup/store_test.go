@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/johannesboyne/gofakes3"
@@ -22,8 +23,7 @@ func stores(t *testing.T) map[string]Store {
 	}
 	server := httptest.NewServer(gofakes3.New(service).Server())
 	t.Cleanup(server.Close)
-	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	setAWS(t, someKeys)
 	out := map[string]Store{}
 	for _, place := range []string{
 		filepath.Join(t.TempDir(), "not", "there", "yet"),
@@ -86,9 +86,33 @@ func TestUnfinishedFilesAreNoObjects(t *testing.T) {
 }
 
 func TestPlacesThatAreNone(t *testing.T) {
-	for _, place := range []string{"", "ftp://host/x", "s3://", "s3://bucket/?region=x&colour=red"} {
-		if s, err := Open(place); err == nil {
-			t.Errorf("%q was taken for %T", place, s)
+	setAWS(t, nil)
+	for _, place := range []string{
+		"", "ftp://host/x", "file://", "s3://", "s3:/bucket/x", "s3:bucket", "s3//bucket", "s3://minio:9000/bucket",
+		"s3://key:secret@bucket/x", "s3://key:secret/+@bucket/x", "s3://bucket?endpoint=http://key:secret@host",
+		"s3://bucket/?region=x&colour=red", "s3://bucket?plain=maybe", "s3://bucket?plain", "s3://bucket?endpoint=",
+		"s3://bucket?endpoint=a;plain=true", "s3://bucket?endpoint=a&endpoint=b", "s3://bucket?region=a?endpoint=b",
+		"s3://bucket/x&endpoint=a", "s3://bucket/x#endpoint=a", "s3://bucket?endpoint=https://a&plain=true",
+		"s3://bucket?endpoint=ftp://a", "s3://bucket?endpoint=http://a/bucket",
+	} {
+		if s, err := Open(place); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q gave %T, %v", place, s, err)
+		}
+	}
+}
+
+func TestDirectoryThatCannotBeWrittenSaysWhatToDo(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	mustWork(t, os.WriteFile(file, nil, 0o600))
+	_, err := beginBackup(t.Context(), directory{filepath.Join(file, "below")})
+	expectRefusal(t, err, ReasonStoreUnusable, "name a directory")
+	for cause, reason := range map[error]string{
+		syscall.EACCES: ReasonStoreDenied, syscall.EROFS: ReasonStoreUnusable,
+		syscall.ENOSPC: ReasonStoreUnavailable, syscall.EIO: ReasonStoreUnavailable,
+	} {
+		err := directory{"/mnt/x"}.failed("write backup", &os.PathError{Op: "open", Path: "y", Err: cause})
+		if expectRefusal(t, err, reason, "/mnt/x"); !errors.Is(err, cause) {
+			t.Error("the cause is lost:", err)
 		}
 	}
 }

@@ -15,12 +15,15 @@ const (
 	mayStopPath = "/may-stop"
 	// asksFor is how long a pod counts as asking after its last question. It asks every second.
 	asksFor = 5 * time.Second
+	// verdictFor is how long the verdicts of a look hold while further looks fail.
+	verdictFor = 30 * time.Second
 )
 
 // verdict is the answer to a pod that was told to end.
 type verdict struct {
 	Go bool `json:"go"`
-	// Leaves: it leaves for good, so that its data has to move first.
+	// Leaves: it leaves for good, so that its data has to move first. It is also set while that is not known, since
+	// a pod without it ends after its restart wait.
 	Leaves bool   `json:"leaves"`
 	Why    string `json:"why"`
 }
@@ -35,6 +38,7 @@ type answers struct {
 	pods     map[string]types.UID // which pod had the name at that time
 	gone     map[types.UID]bool   // pods that were let go
 	verdicts map[string]verdict
+	lookedAt time.Time
 }
 
 func newAnswers() *answers {
@@ -64,11 +68,13 @@ func (a *answers) letGo(pod *unstructured.Unstructured) {
 func (a *answers) update(now look, plan Plan) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.verdicts = map[string]verdict{}
+	a.verdicts, a.lookedAt = map[string]verdict{}, time.Now()
 	there := map[types.UID]bool{}
 	for ordinal, pod := range now.pods {
 		there[pod.GetUID()] = true
-		v := verdict{Go: a.gone[pod.GetUID()], Leaves: ordinal >= now.Wanted, Why: plan.Waits[ordinal]}
+		// A pod that was not ending at this look may be told to end because the number has been lowered since.
+		comesBack := ordinal < now.Wanted && pod.GetDeletionTimestamp() != nil
+		v := verdict{Go: a.gone[pod.GetUID()], Leaves: !comesBack, Why: plan.Waits[ordinal]}
 		for _, action := range plan.Actions {
 			if action.Do == LetGo && action.Ordinal == ordinal {
 				v.Go, v.Why = true, action.Why
@@ -101,8 +107,9 @@ func (a *answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		v, known := a.verdicts[pod]
 		if known {
 			a.at[pod] = time.Now()
-		} else {
-			v.Why = "the operator has not seen this pod yet"
+		}
+		if !known || time.Since(a.lookedAt) > verdictFor {
+			v = verdict{Leaves: true, Why: "the operator has not seen this pod yet, or cannot read the Kubernetes API"}
 		}
 		a.mu.Unlock()
 		select {

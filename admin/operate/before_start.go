@@ -242,10 +242,13 @@ func (b *beginning) rack(ctx context.Context) (string, error) {
 
 // listener is the port for clients outside of the Kubernetes cluster, with this broker's own address there.
 func (b *beginning) listener() (string, error) {
-	host, port, err := net.SplitHostPort(strings.ReplaceAll(b.external, "{ordinal}", strconv.Itoa(b.ordinal)))
-	if err != nil {
-		return "", fmt.Errorf("--external-address: %w", err)
+	// Kubernetes puts an IPv6 address of the machine in without brackets, so the last colon counts.
+	address := strings.ReplaceAll(b.external, "{ordinal}", strconv.Itoa(b.ordinal))
+	colon := strings.LastIndex(address, ":")
+	if colon < 1 {
+		return "", fmt.Errorf("--external-address: got %q, expected HOST:PORT", address)
 	}
+	host, port := strings.Trim(address[:colon], "[]"), address[colon+1:]
 	number, err := strconv.Atoi(port)
 	if err != nil {
 		return "", fmt.Errorf("--external-address: port %q is no number", port)

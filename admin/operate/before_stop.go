@@ -3,8 +3,10 @@ package operate
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,14 +16,15 @@ import (
 const (
 	// askEvery is how often a pod that was told to end asks whether it may.
 	askEvery = time.Second
-	// silenceMax is how long the operator may be silent, such as while it restarts. When the whole release is
-	// removed, nobody answers any more.
-	silenceMax = time.Minute
+	// removedAfter is how long the name of the operator's Service has to be unknown until the release counts as
+	// removed. While the operator is merely away, its Service stays and the name resolves.
+	removedAfter = time.Minute
 )
 
 // ending is the preStop hook of a broker's pod. The broker serves on while it runs.
 type ending struct {
 	operator, pod string
+	client        *http.Client
 	restartWait   time.Duration
 	say           func(string)
 	// pause waits for a while; an error ends everything.
@@ -30,28 +33,38 @@ type ending struct {
 }
 
 // run returns when the broker may be told to end. It never fails: Kubernetes would end the pod at once.
+//
+// Silence is no permission. Kubernetes tells all surplus pods at once, and together they may hold every replica of a
+// partition. So only a pod that is known to come back has a bound here; the others have their grace period.
 func (e *ending) run(ctx context.Context) {
-	began, heard, said := e.now(), e.now(), ""
+	began, said, comesBack := e.now(), "", false
+	var unknownSince time.Time // of the operator's name; zero while it resolves
 	for {
 		answer, err := e.ask(ctx)
 		why := answer.Why
-		switch {
-		case err != nil && e.now().Sub(heard) >= silenceMax:
-			e.say("ends, since the operator has been silent for a minute: " + err.Error())
-			return
-		case err != nil:
-			why = err.Error()
-		case answer.Go:
-			e.say("ends: " + answer.Why)
-			return
-		default:
-			heard = e.now()
-			if waited := heard.Sub(began); !answer.Leaves && waited >= e.restartWait {
-				e.say(fmt.Sprintf("ends after %s, although %s", waited.Round(time.Second), answer.Why))
-				return
-			}
+		if err != nil {
+			why = "the operator does not answer: " + err.Error()
+		} else {
+			comesBack = !answer.Leaves
 		}
-		if why != said {
+		var lookup *net.DNSError
+		isUnknown := errors.As(err, &lookup) && lookup.IsNotFound
+		if lookup == nil {
+			unknownSince = time.Time{}
+		} else if isUnknown && unknownSince.IsZero() {
+			unknownSince = e.now()
+		}
+		switch waited := e.now().Sub(began); {
+		case err == nil && answer.Go:
+			e.say("ends: " + why)
+			return
+		case isUnknown && e.now().Sub(unknownSince) >= removedAfter:
+			e.say("ends, since the release was removed: " + err.Error())
+			return
+		case comesBack && waited >= e.restartWait:
+			e.say(fmt.Sprintf("ends after %s, although %s", waited.Round(time.Second), why))
+			return
+		case why != said:
 			e.say("serves on: " + why)
 			said = why
 		}
@@ -69,7 +82,7 @@ func (e *ending) ask(ctx context.Context) (verdict, error) {
 	if err != nil {
 		return answer, err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := e.client.Do(request)
 	if err != nil {
 		return answer, err
 	}

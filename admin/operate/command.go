@@ -122,7 +122,7 @@ while it is not certain which of them is right, and says for what.`,
 }
 
 func newBeforeStop() *cobra.Command {
-	e := ending{now: time.Now, pause: func(ctx context.Context, d time.Duration) error {
+	e := ending{client: http.DefaultClient, now: time.Now, pause: func(ctx context.Context, d time.Duration) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -134,8 +134,8 @@ func newBeforeStop() *cobra.Command {
 		Use: "before-stop", Short: "Wait until a broker's pod may end",
 		Long: `Wait until a broker's pod may end. It is the preStop hook of the pod: the broker serves on meanwhile.
 
-It also returns when the operator has been silent for a minute, and, for a pod that only restarts, after
---restart-wait.`,
+While the operator is away it waits. It returns without the operator's word after --restart-wait if the pod is known
+to come back, and after a minute if the operator's host name does not exist: then the release was removed.`,
 		Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) {
 			e.pod = os.Getenv("POD_NAME")

@@ -117,6 +117,9 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 				"that no other has. Delete the claim and its pod when nothing is missing; no broker can start on it",
 			now.claims[c.Ordinal].GetName(), c.Node))
 	}
+	if !now.Ending {
+		o.growVolumes(ctx, now)
+	}
 	if now.Brokers != nil && !now.Ending {
 		failures = append(failures, o.keepClosed(ctx, now), o.keepToken(ctx, now))
 	}

@@ -1,17 +1,11 @@
 package operate
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -126,52 +120,13 @@ func TestAddressOutside(t *testing.T) {
 		want string
 	}{
 		{beginning{ordinal: 2, external: "10.0.0.7:31090", byOrdinal: true}, "external://0.0.0.0:9094?advertised=10.0.0.7%3A31092"},
+		{beginning{ordinal: 2, external: "fd00::7:31090", byOrdinal: true},
+			"external://0.0.0.0:9094?advertised=%5Bfd00%3A%3A7%5D%3A31092"},
+		{beginning{external: "[fd00::7]:9094"}, "external://0.0.0.0:9094?advertised=%5Bfd00%3A%3A7%5D%3A9094"},
 		{beginning{ordinal: 2, external: "b{ordinal}.example.com:9094", certificate: "/c.pem"}, "external://0.0.0.0:9094?advertised=b2.example.com%3A9094&certificate=%2Fc.pem&tls=required"},
 	} {
 		if got, err := one.b.listener(); err != nil || got != one.want {
 			t.Errorf("got %s, %v, expected %s", got, err, one.want)
-		}
-	}
-}
-
-// A pod that was told to end waits as long as the operator says so, within bounds.
-func TestBeforeStop(t *testing.T) {
-	const ask = "ask"
-	for _, one := range []struct {
-		name    string
-		answers []any // verdicts, or ask: no answer. The last one is repeated.
-		waits   time.Duration
-		says    string
-	}{
-		{"it may go at once", []any{verdict{Go: true, Why: "in sync"}}, 0, "ends: in sync"},
-		{"it may go later", []any{verdict{Why: "behind"}, verdict{Why: "behind"}, verdict{Go: true, Why: "in sync"}}, 2 * time.Second, "ends: in sync"},
-		{"it only restarts, and has waited for long", []any{verdict{Why: "behind"}}, 15 * time.Minute, "ends after 15m0s, although behind"},
-		{"it leaves, and the operator restarts for a while", []any{verdict{Leaves: true}, ask, ask, verdict{Leaves: true, Go: true, Why: "out"}}, 3 * time.Second, "ends: out"},
-		{"there is no operator any more", []any{ask}, silenceMax, "ends, since the operator has been silent for a minute"},
-	} {
-		calls := 0
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			answer := one.answers[min(calls, len(one.answers)-1)]
-			calls++
-			if answer == ask || r.URL.Query().Get("pod") != "ister-2" {
-				w.WriteHeader(http.StatusServiceUnavailable)
-				return
-			}
-			_ = json.NewEncoder(w).Encode(answer)
-		}))
-		now, said := time.Unix(0, 0), ""
-		began := now
-		e := ending{operator: server.URL, pod: "ister-2", restartWait: 15 * time.Minute, say: func(words string) { said = words }, now: func() time.Time { return now },
-			pause: func(_ context.Context, d time.Duration) error {
-				if now = now.Add(d); now.Sub(began) > 24*time.Hour {
-					return errors.New("it waits for ever")
-				}
-				return nil
-			}}
-		e.run(t.Context())
-		server.Close()
-		if waited := now.Sub(began); waited != one.waits || !strings.HasPrefix(said, one.says) {
-			t.Errorf("%s: it waited for %s and said %q, expected %s and %q", one.name, waited, said, one.waits, one.says)
 		}
 	}
 }

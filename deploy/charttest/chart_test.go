@@ -311,7 +311,7 @@ func TestClusterIsClosedUnlessLoginsAreOff(t *testing.T) {
 }
 
 func TestSettingsArriveAsTheyWereWritten(t *testing.T) {
-	for _, value := range []string{"67108864", "64MiB", "false"} {
+	for _, value := range []string{"67108864", "64MiB", "false", "0.5"} {
 		c := read(t, render(t, "{settings: {any: "+value+"}}"))
 		env := c.set.Spec.Template.Spec.Containers[0].Env
 		if !slices.Contains(env, corev1.EnvVar{Name: "ISTER_ANY", Value: value}) {
@@ -358,15 +358,17 @@ func TestWhatIsAskedForIsThere(t *testing.T) {
 
 func TestWrongValuesAreRefused(t *testing.T) {
 	for text, words := range map[string]string{
-		`{replica: 5}`:                          "replica",
-		`{replicas: "5"}`:                       "replicas",
-		`{tls: {enabled: false}}`:               "logins.enabled=false",
-		`{voters: 2}`:                           "voters",
-		`{settings: {node_id: 4}}`:              "node_id",
-		`{external: {enabled: true, port: 80}}`: "port",
+		`{replica: 5}`:                             "replica",
+		`{replicas: "5"}`:                          "replicas",
+		`{tls: {enabled: false}}`:                  "logins.enabled=false",
+		`{image: {tag: 1.10}}`:                     "tag",
+		`{podLabels: {app.kubernetes.io/name: x}}`: "podLabels",
+		`{voters: 2}`:                              "voters",
+		`{settings: {node_id: 4}}`:                 "node_id",
+		`{external: {enabled: true, port: 80}}`:    "port",
 		`{external: {enabled: true, type: LoadBalancer, host: kafka.example.com}}`: "host",
 		`{tls: {certManager: {enabled: true}}}`:                                    "issuerRef",
-		`{waits: {leave: 1d}}`:                                                     "leave",
+		`{waits: {leave: soon}}`:                                                   "leave",
 	} {
 		values := map[string]any{}
 		if err := yaml.Unmarshal([]byte(text), &values); err != nil {

@@ -32,12 +32,14 @@ type Object struct {
 }
 
 // chart is read once; nothing changes it.
-var chart = sync.OnceValues(func() (*v2.Chart, error) {
+var chart = sync.OnceValues(loadChart)
+
+func loadChart() (*v2.Chart, error) {
 	before := slog.Default()
 	defer slog.SetDefault(before)
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // it tells of each symbolic link
 	return loader.LoadDir(ChartDir)
-})
+}
 
 // Render is what `helm template NAME ister --namespace apps` prints with these values, in the order of the files.
 func Render(release string, values map[string]any) ([]Object, error) {
@@ -45,12 +47,31 @@ func Render(release string, values map[string]any) ([]Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load the chart: %w", err)
 	}
-	options := common.ReleaseOptions{Name: release, Namespace: "apps", IsInstall: true, Revision: 1}
-	all, err := util.ToRenderValues(chart, values, options, common.DefaultCapabilities)
+	return install{chart: chart, release: release, namespace: "apps"}.render(values)
+}
+
+// install is where and as what a chart is rendered.
+type install struct {
+	chart              *v2.Chart
+	release, namespace string
+	apis               []string              // that the cluster has beside the usual ones
+	cluster            engine.ClientProvider // nil: as helm template, which looks nothing up
+}
+
+func (i install) render(values map[string]any) ([]Object, error) {
+	options := common.ReleaseOptions{Name: i.release, Namespace: i.namespace, IsInstall: true, Revision: 1}
+	capabilities := common.DefaultCapabilities.Copy()
+	capabilities.APIVersions = slices.Concat(capabilities.APIVersions, i.apis)
+	all, err := util.ToRenderValues(i.chart, values, options, capabilities)
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.Render(chart, all)
+	var files map[string]string
+	if i.cluster == nil {
+		files, err = engine.Render(i.chart, all)
+	} else {
+		files, err = engine.RenderWithClientProvider(i.chart, all, i.cluster)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -127,7 +127,7 @@ func TestChartIsFittedToTheRun(t *testing.T) {
 	text, err := json.Marshal(objects)
 	must(t, err)
 	rest := strings.NewReplacer(`"apps/v1"`, "", `"apiGroups":["apps"]`, "", `"image":"mine"`, "").Replace(string(text))
-	if found := regexp.MustCompile(`.{30}(\bapps\b|"image").{30}`).FindAllString(rest, -1); found != nil {
+	if found := regexp.MustCompile(`.{30}(\bapps\b|"image"|100Gi).{30}`).FindAllString(rest, -1); found != nil {
 		t.Errorf("not fitted: %q", found)
 	}
 	if strings.LastIndex(rest, `"rules"`) > strings.Index(rest, `"roleRef"`) {

@@ -36,6 +36,7 @@ func (s Setup) chartObjects(namespace string, replicas, firstPort int) ([]object
 		if o["kind"] == "StatefulSet" {
 			at(o, "spec")["replicas"] = replicas
 			at(o, "spec")["volumeClaimTemplates"].([]any)[0].(object)["spec"] = s.claimSpec()
+			delete(at(o, "metadata"), "annotations") // The operator would grow the volumes to the chart's size.
 			// The value external.enabled adds these arguments, too.
 			first := spec["initContainers"].([]any)[0].(object)
 			first["args"] = append(first["args"].([]any),

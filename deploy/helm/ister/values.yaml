@@ -1,12 +1,16 @@
-# Everything has a default that works. Each value is checked against values.schema.json.
+# Set image.repository and image.tag; everything else has a default that works.
+# Each value is checked against values.schema.json.
 
 # How many brokers there are. Change it with `helm upgrade --set replicas=5` or `kubectl scale`: brokers join by
 # themselves, and leave only after their data has moved. No running pod restarts for it.
 replicas: 3
 
+# No image is published. Build one with `make dist`, push it to your registry, and name it here. The default works
+# only on machines into which an image of that name was loaded.
 image:
-  repository: ister
+  repository: ister            # such as registry.example.com/ister
   tag: ""                      # empty: the chart's appVersion
+  digest: ""                   # sha256:...
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -23,8 +27,12 @@ settings: {}
   # default_partitions: 12
 
 storage:
+  # Raise it, and the volumes grow, if their StorageClass has allowVolumeExpansion. They never shrink.
   size: 100Gi
-  className: ""                # empty: the cluster's default
+  # Only where the chart is rendered without access to Kubernetes (helm template, Argo CD): before you raise size, put
+  # the size of the first install here. Kubernetes refuses to change that one.
+  initialSize: ""
+  className: ""                # empty: the cluster's default; "-": none
   # The volume of a broker that was decommissioned is deleted. Never one that may hold the last copy of anything.
   deleteRetired: true
 
@@ -97,6 +105,15 @@ monitoring:
   serviceMonitor: {enabled: false, interval: 15s, labels: {}}
   alerts: {enabled: false, labels: {}}
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
+
+# Pods run as user and group 65532, except on OpenShift, which gives them its own. auto looks for OpenShift's API.
+openshift: auto                # or true, false
+# Fields that replace those of the pods' securityContext, such as {runAsUser: 1000, fsGroup: 1000}. null removes one.
+podSecurityContext: {}
+
+# The name of the StatefulSet, with which all other names begin. Empty: made from the name of the release. Never
+# change it later: volumes are found by it.
+fullnameOverride: ""
 
 podAnnotations: {}
 podLabels: {}

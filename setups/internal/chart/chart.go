@@ -33,7 +33,7 @@ const (
 func Objects(namespace string) ([]map[string]any, error) {
 	// The word is also the name of an API group, so it is replaced only in references, host names and global names.
 	var pairs []string
-	for _, place := range []string{"namespace: %s", ".%s.svc", ".%s,", "name: %s-"} {
+	for _, place := range []string{`namespace: "%s"`, ".%s.svc", ".%s,", "name: %s-"} {
 		pairs = append(pairs, fmt.Sprintf(place, Namespace), fmt.Sprintf(place, namespace))
 	}
 	documents := yaml.NewDecoder(strings.NewReader(strings.NewReplacer(pairs...).Replace(rendered)))

@@ -6,10 +6,10 @@ metadata:
   name: ister-broker
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -18,12 +18,12 @@ metadata:
   name: ister-broker
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-broker}
-subjects: [{kind: ServiceAccount, name: ister-broker, namespace: apps}]
+subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -31,10 +31,10 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -43,12 +43,12 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-operator}
-subjects: [{kind: ServiceAccount, name: ister-operator, namespace: apps}]
+subjects: [{kind: ServiceAccount, name: ister-operator, namespace: "apps"}]
 ---
 # Only the first container of a broker's pod has this, until the broker starts.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -57,10 +57,10 @@ metadata:
   name: ister-broker
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, update]}
   - apiGroups: [""]
@@ -74,10 +74,10 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [ister], verbs: [get]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, delete]}
@@ -97,10 +97,10 @@ metadata:
   name: apps-ister-zones
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
@@ -110,12 +110,12 @@ metadata:
   name: apps-ister-zones
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: apps-ister-zones}
-subjects: [{kind: ServiceAccount, name: ister-broker, namespace: apps}]
+subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -123,11 +123,14 @@ metadata:
   name: ister
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
     app.kubernetes.io/component: broker
+  annotations:
+    # The operator raises the volume claims to this size.
+    ister-mq.io/volume-size: "100Gi"
 spec:
   # This is the wanted size. Pods that are too many are told to end, and end once their data has moved: see preStop.
   replicas: 3
@@ -139,24 +142,25 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: ister
-      app.kubernetes.io/instance: ister
+      app.kubernetes.io/instance: "ister"
       app.kubernetes.io/component: broker
   template:
     metadata:
       labels:
         app.kubernetes.io/name: ister
-        app.kubernetes.io/instance: ister
+        app.kubernetes.io/instance: "ister"
         app.kubernetes.io/component: broker
     spec:
       serviceAccountName: ister-broker
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       # A broker ends within ten seconds. The rest is for the data of one that leaves for good.
       terminationGracePeriodSeconds: 86400
       topologySpreadConstraints:
@@ -166,7 +170,7 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: ister
-              app.kubernetes.io/instance: ister
+              app.kubernetes.io/instance: "ister"
               app.kubernetes.io/component: broker
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -174,12 +178,12 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: ister
-              app.kubernetes.io/instance: ister
+              app.kubernetes.io/instance: "ister"
               app.kubernetes.io/component: broker
       initContainers:
         # Decides whether this broker forms the cluster or joins it, and gives it its rack and its join token.
         - name: before-start
-          image: ister:0.1.0
+          image: "ister:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -210,7 +214,7 @@ spec:
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: broker
-          image: ister:0.1.0
+          image: "ister:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - broker
@@ -300,10 +304,10 @@ spec:
         name: data
         labels:
           app.kubernetes.io/name: ister
-          app.kubernetes.io/instance: ister
+          app.kubernetes.io/instance: "ister"
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: 100Gi}}
+        resources: {requests: {storage: "100Gi"}}
 ---
 # Follows the replication factor: so many brokers may be away that every partition still takes writes.
 apiVersion: policy/v1
@@ -312,17 +316,17 @@ metadata:
   name: ister
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: ister
-      app.kubernetes.io/instance: ister
+      app.kubernetes.io/instance: "ister"
       app.kubernetes.io/component: broker
 ---
 apiVersion: networking.k8s.io/v1
@@ -331,22 +335,22 @@ metadata:
   name: ister-brokers
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: ister
-      app.kubernetes.io/instance: ister
+      app.kubernetes.io/instance: "ister"
       app.kubernetes.io/component: broker
   policyTypes: [Ingress]
   ingress:
     # Between brokers.
-    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: ister, app.kubernetes.io/component: broker}}}]
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: "ister", app.kubernetes.io/component: broker}}}]
     # The operator asks how the cluster is.
-    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: ister, app.kubernetes.io/component: operator}}}]
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: "ister", app.kubernetes.io/component: operator}}}]
       ports: [{port: admin}]
     - ports:
         - port: kafka
@@ -359,19 +363,19 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: ister
-      app.kubernetes.io/instance: ister
+      app.kubernetes.io/instance: "ister"
       app.kubernetes.io/component: operator
   policyTypes: [Ingress]
   ingress:
-    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: ister, app.kubernetes.io/component: broker}}}]
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: "ister", app.kubernetes.io/component: broker}}}]
       ports: [{port: http}]
 ---
 # Takes brokers out of the cluster before their pods end, and keeps the join token good.
@@ -381,10 +385,10 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
     app.kubernetes.io/component: operator
 spec:
   replicas: 1
@@ -392,27 +396,28 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: ister
-      app.kubernetes.io/instance: ister
+      app.kubernetes.io/instance: "ister"
       app.kubernetes.io/component: operator
   template:
     metadata:
       labels:
         app.kubernetes.io/name: ister
-        app.kubernetes.io/instance: ister
+        app.kubernetes.io/instance: "ister"
         app.kubernetes.io/component: operator
     spec:
       serviceAccountName: ister-operator
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: operator
-          image: ister:0.1.0
+          image: "ister:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -460,14 +465,14 @@ metadata:
   name: ister-operator
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 spec:
   selector:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/component: operator
   ports:
     - {name: http, port: 8080, targetPort: http}
@@ -479,16 +484,16 @@ metadata:
   name: ister-peers
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/component: broker
   ports:
     - {name: kafka, port: 6650, targetPort: kafka}
@@ -502,15 +507,15 @@ metadata:
   name: ister
   labels:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: ister-0.1.0
+    helm.sh/chart: "ister-0.1.0"
     app.kubernetes.io/component: broker
 spec:
   selector:
     app.kubernetes.io/name: ister
-    app.kubernetes.io/instance: ister
+    app.kubernetes.io/instance: "ister"
     app.kubernetes.io/component: broker
   ports:
     - {name: kafka, port: 6650, targetPort: kafka}

@@ -1,21 +1,33 @@
+{{- /* The name of the StatefulSet, and the beginning of all others. Volumes are found by it, so it must never change.
+The name of a Service has no dot and begins with a letter, which that of a release need not. */}}
 {{- define "ister.name" -}}
-{{- if contains "ister" .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}{{ else }}{{ printf "%s-ister" (.Release.Name | trunc 34 | trimSuffix "-") }}{{ end }}
+{{- $release := .Release.Name | replace "." "-" -}}
+{{- $name := printf "%s-ister" ($release | trunc 34 | trimSuffix "-") -}}
+{{- if contains "ister" $release }}{{ $name = $release | trunc 40 | trimSuffix "-" }}{{ end -}}
+{{- if .Values.fullnameOverride }}{{ $name = .Values.fullnameOverride -}}
+{{- else if regexMatch "^[0-9]" $name -}}
+{{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{- $name = printf "ister-%s" ($release | trunc 34 | trimSuffix "-") -}}
+{{- end -}}
+{{- end -}}
+{{- $name -}}
 {{- end }}
 
 {{- define "ister.selector" -}}
 app.kubernetes.io/name: ister
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "ister.labels" -}}
 {{ include "ister.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
 {{- end }}
 
 {{- define "ister.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{ .Values.image.repository }}:{{ include "ister.text" (.Values.image.tag | default .Chart.AppVersion) }}
+{{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- /* The host name of a pod, as every other pod and every client in the Kubernetes cluster reaches it. */}}
@@ -41,13 +53,17 @@ readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
 {{- end }}
 
+{{- /* OpenShift gives each namespace its own range of users, and refuses pods that name another. */}}
 {{- define "ister.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: {type: RuntimeDefault}
+{{- $out := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" -}}
+{{- $_ := set $out "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- if kindIs "bool" .Values.openshift }}{{ $isOpenShift = .Values.openshift }}{{ end -}}
+{{- if not $isOpenShift }}{{ $_ := merge $out (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}{{ end -}}
+{{- range $key, $value := .Values.podSecurityContext -}}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $out $key }}{{ else }}{{ $_ := set $out $key $value }}{{ end -}}
+{{- end -}}
+{{- toYaml $out -}}
 {{- end }}
 
 {{- /* What lets a container speak with the Kubernetes API. The broker's own container does not get it. */}}
@@ -75,8 +91,67 @@ seccompProfile: {type: RuntimeDefault}
 {{- max 1 (min $copies $votes) -}}
 {{- end }}
 
-{{- /* Seconds of a duration such as 90s, 15m or 24h. */}}
+{{- /* Seconds of a duration such as 90s, 1h30m or 2d. */}}
 {{- define "ister.seconds" -}}
-{{- $number := regexFind "^[0-9]+" . | int -}}
-{{- mul $number (get (dict "s" 1 "m" 60 "h" 3600) (regexFind "[smh]$" .)) -}}
+{{- $sum := 0 -}}
+{{- range regexFindAll "[0-9]+[smhd]" . -1 -}}
+{{- $unit := get (dict "s" 1 "m" 60 "h" 3600 "d" 86400) (regexFind "[smhd]" .) -}}
+{{- $sum = add $sum (mul (regexFind "[0-9]+" . | atoi) $unit) -}}
+{{- end -}}
+{{- $sum -}}
+{{- end }}
+
+{{- /* The same duration as Go reads it, which knows no days. */}}
+{{- define "ister.duration" -}}
+{{- if contains "d" . }}{{ include "ister.seconds" . }}s{{ else }}{{ . }}{{ end -}}
+{{- end }}
+
+{{- /* A value as it was written. Helm reads numbers as floats, and would write a million as 1e+06. */}}
+{{- define "ister.text" -}}
+{{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else }}{{ . }}{{ end -}}
+{{- end }}
+
+{{- /* Labels or annotations. Kubernetes wants strings, also where --set gives a number or true. */}}
+{{- define "ister.strings" -}}
+{{- $out := dict -}}
+{{- range $key, $value := . -}}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $out $key (include "ister.text" $value) }}{{ end -}}
+{{- end -}}
+{{- if $out }}{{ toYaml $out }}{{ end -}}
+{{- end }}
+
+{{- /* The chart's labels and those of the user. The second element of the list has the user's, which win. */}}
+{{- define "ister.labelsWith" -}}
+{{- $own := include "ister.labels" (first .) | fromYaml -}}
+{{- include "ister.strings" (mergeOverwrite $own (last . | default dict)) -}}
+{{- end }}
+
+{{- /* What the pods of the brokers and of the operator have alike. */}}
+{{- define "ister.podSpec" -}}
+automountServiceAccountToken: false
+securityContext: {{- include "ister.podSecurity" . | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
+  {{- end }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ . | quote }}
+{{- end }}
+{{- with include "ister.strings" .Values.nodeSelector }}
+nodeSelector: {{- . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* The size in the claim template. Kubernetes lets nobody change it, so an installed one is kept. */}}
+{{- define "ister.templateSize" -}}
+{{- $size := .Values.storage.initialSize | default .Values.storage.size -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ister.name" .) -}}
+{{- $size = (first .spec.volumeClaimTemplates).spec.resources.requests.storage -}}
+{{- end -}}
+{{- $size -}}
 {{- end }}

@@ -13,7 +13,7 @@ metadata:
   name: {{ $name }}-{{ $who }}
   labels: {{- include "ister.labels" $ | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-{{ $who }}}
-subjects: [{kind: ServiceAccount, name: {{ $name }}-{{ $who }}, namespace: {{ $.Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ $name }}-{{ $who }}, namespace: {{ $.Release.Namespace | quote }}}]
 ---
 {{- end }}
 # Only the first container of a broker's pod has this, until the broker starts.
@@ -65,5 +65,5 @@ metadata:
   name: {{ .Release.Namespace }}-{{ $name }}-zones
   labels: {{- include "ister.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ .Release.Namespace }}-{{ $name }}-zones}
-subjects: [{kind: ServiceAccount, name: {{ $name }}-broker, namespace: {{ .Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ $name }}-broker, namespace: {{ .Release.Namespace | quote }}}]
 {{- end }}

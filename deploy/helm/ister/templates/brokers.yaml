@@ -7,6 +7,9 @@ metadata:
   name: {{ $name }}
   labels: {{- include "ister.labels" . | nindent 4 }}
     app.kubernetes.io/component: broker
+  annotations:
+    # The operator raises the volume claims to this size.
+    ister-mq.io/volume-size: {{ .Values.storage.size | quote }}
 spec:
   # This is the wanted size. Pods that are too many are told to end, and end once their data has moved: see preStop.
   replicas: {{ .Values.replicas }}
@@ -22,28 +25,20 @@ spec:
     metadata:
       labels: {{- include "ister.selector" . | nindent 8 }}
         app.kubernetes.io/component: broker
-        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
+        {{- range $key := list "name" "instance" "component" }}
+        {{- if hasKey ($.Values.podLabels | default dict) (print "app.kubernetes.io/" $key) }}
+        {{- fail (printf "podLabels: pods are found by app.kubernetes.io/%s; leave that label out" $key) }}
+        {{- end }}
+        {{- end }}
+        {{- with include "ister.strings" .Values.podLabels }}{{ . | nindent 8 }}{{ end }}
+      {{- with include "ister.strings" .Values.podAnnotations }}
+      annotations: {{- . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: {{ $name }}-broker
-      automountServiceAccountToken: false
-      securityContext: {{- include "ister.podSecurity" . | nindent 8 }}
+      {{- include "ister.podSpec" . | nindent 6 }}
       # A broker ends within ten seconds. The rest is for the data of one that leaves for good.
       terminationGracePeriodSeconds: {{ include "ister.seconds" .Values.waits.leave }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -59,7 +54,7 @@ spec:
       initContainers:
         # Decides whether this broker forms the cluster or joins it, and gives it its rack and its join token.
         - name: before-start
-          image: {{ include "ister.image" . }}
+          image: {{ include "ister.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - operate
@@ -97,7 +92,7 @@ spec:
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: broker
-          image: {{ include "ister.image" . }}
+          image: {{ include "ister.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - broker
@@ -126,9 +121,10 @@ spec:
             {{- end }}
           env: {{- include "ister.podEnv" . | nindent 12 }}
             {{- range $key, $value := .Values.settings }}
+            {{- if not (kindIs "invalid" $value) }}
             - name: ISTER_{{ upper $key }}
-              {{- /* Helm reads numbers as floats, and would write a million as 1e+06. */}}
-              value: {{ ternary (int64 $value) $value (kindIs "float64" $value) | quote }}
+              value: {{ include "ister.text" $value | quote }}
+            {{- end }}
             {{- end }}
           ports:
             - {name: kafka, containerPort: 6650}
@@ -166,7 +162,7 @@ spec:
                   - operate
                   - before-stop
                   - --operator=http://{{ $name }}-operator.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:8080
-                  - --restart-wait={{ .Values.waits.restart }}
+                  - --restart-wait={{ include "ister.duration" .Values.waits.restart }}
           securityContext: {{- include "ister.containerSecurity" . | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
@@ -181,7 +177,7 @@ spec:
         - {name: tmp, emptyDir: {}}
         {{- include "ister.apiAccess" . | nindent 8 }}
         {{- if and $external.enabled $external.certificateSecret }}
-        - {name: external-certificate, secret: {secretName: {{ $external.certificateSecret }}, defaultMode: 0440}}
+        - {name: external-certificate, secret: {secretName: {{ $external.certificateSecret | quote }}, defaultMode: 0440}}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
@@ -192,6 +188,6 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . | quote }}
+        storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ include "ister.templateSize" . | quote }}}}

@@ -9,7 +9,7 @@ metadata:
 spec:
   isCA: true
   commonName: {{ include "ister.name" . }}
-  secretName: {{ include "ister.caSecret" . }}
+  secretName: {{ include "ister.caSecret" . | quote }}
   duration: 87600h
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   usages: [cert sign, crl sign, digital signature]

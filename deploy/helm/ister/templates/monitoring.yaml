@@ -5,8 +5,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
-  labels: {{- include "ister.labels" $ | nindent 4 }}
-    {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "ister.labelsWith" (list $ .labels) | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "ister.selector" $ | nindent 6 }}
@@ -30,9 +29,15 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels: {{- include "ister.labels" . | nindent 4 }}
-    {{- with .Values.monitoring.alerts.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-spec: {{- .Files.Get "files/prometheus-alerts.yaml" | fromYaml | toYaml | nindent 2 }}
+  labels: {{- include "ister.labelsWith" (list . .Values.monitoring.alerts.labels) | nindent 4 }}
+{{- $rules := .Files.Get "files/prometheus-alerts.yaml" }}
+{{- if .Values.monitoring.serviceMonitor.enabled }}
+{{- /* Each release brings the same rules. So that an alert comes once, they look at its own brokers only. */}}
+{{- $own := printf "namespace=%q,service=%q" .Release.Namespace $name }}
+{{- $rules = regexReplaceAll `\b(ister_\w+|up)\{` $rules (printf "${1}{%s," $own) }}
+{{- $rules = regexReplaceAll `\b(ister_\w+)([^\w{])` $rules (printf "${1}{%s}${2}" $own) }}
+{{- end }}
+spec: {{- $rules | fromYaml | toYaml | nindent 2 }}
 ---
 {{- end }}
 {{- if .Values.monitoring.dashboard.enabled }}
@@ -40,8 +45,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  labels: {{- include "ister.labels" . | nindent 4 }}
-    {{- with .Values.monitoring.dashboard.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "ister.labelsWith" (list . .Values.monitoring.dashboard.labels) | nindent 4 }}
 data:
   ister.json: |- {{- .Files.Get "files/grafana-dashboard.json" | nindent 4 }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-{{- $brokers := printf "podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: %s, app.kubernetes.io/component: broker}}" .Release.Name }}
+{{- $brokers := printf "podSelector: {matchLabels: {app.kubernetes.io/name: ister, app.kubernetes.io/instance: %q, app.kubernetes.io/component: broker}}" .Release.Name }}
 {{- $operator := $brokers | replace "component: broker" "component: operator" }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -18,20 +18,10 @@ spec:
         app.kubernetes.io/component: operator
     spec:
       serviceAccountName: {{ $name }}-operator
-      automountServiceAccountToken: false
-      securityContext: {{- include "ister.podSecurity" . | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ister.podSpec" . | nindent 6 }}
       containers:
         - name: operator
-          image: {{ include "ister.image" . }}
+          image: {{ include "ister.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - operate
@@ -76,7 +66,7 @@ spec:
       volumes:
         {{- include "ister.apiAccess" . | nindent 8 }}
         {{- with .Values.operator.tokenSecret }}
-        - {name: login, secret: {secretName: {{ . }}, defaultMode: 0440}}
+        - {name: login, secret: {secretName: {{ . | quote }}, defaultMode: 0440}}
         {{- end }}
 ---
 apiVersion: v1

@@ -40,7 +40,9 @@ metadata:
   {{- with $.Values.external.annotations }}
   annotations:
     {{- range $key, $value := . }}
-    {{ $key }}: {{ $value | replace "{ordinal}" (toString $ordinal) | quote }}
+    {{- if not (kindIs "invalid" $value) }}
+    {{ $key | quote }}: {{ include "ister.text" $value | replace "{ordinal}" (toString $ordinal) | quote }}
+    {{- end }}
     {{- end }}
   {{- end }}
 spec:

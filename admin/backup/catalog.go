@@ -112,6 +112,9 @@ func IDs(ctx context.Context, store Store) ([]string, error) {
 
 // checkExists refuses a backup whose manifest is gone.
 func checkExists(ctx context.Context, store Store, id string) error {
+	if _, ok := parseID(id); !ok {
+		return nil // Create did not make it, so Prune does not remove it.
+	}
 	found, err := listCatalog(ctx, store)
 	if err != nil || slices.Contains(found.ids, id) {
 		return err

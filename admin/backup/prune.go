@@ -26,7 +26,8 @@ type Pruned struct {
 
 // Prune removes all but the newest backups of each series, and the chunks that no other needs. A series is the backups
 // of one cluster with one choice of topics. So those of an empty cluster never push out those of the lost one which it
-// replaces, and those of one topic never push out those of all.
+// replaces, and those of one topic never push out those of all. The newest complete backup of a series stays, however
+// many incomplete ones follow.
 //
 // It may run beside Create, Restore, Verify and itself, in any process. A backup that is being read stays, and so does
 // every object that this package did not write.
@@ -63,6 +64,9 @@ func PruneSeries(ctx context.Context, o Options, topics []string, keep int) (Pru
 
 // series is the same for backups that replace each other.
 func (m *Manifest) series() string { return m.Cluster + " " + strings.Join(m.Only, " ") }
+
+// isComplete reports that a backup has all that was asked for.
+func (m *Manifest) isComplete() bool { return m.isWhole() || len(m.Only) > 0 && len(m.LeftOut) == 0 }
 
 // addChunks adds the names of the objects that hold the backup's records.
 func (m *Manifest) addChunks(to map[string]bool) {
@@ -127,7 +131,7 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int, isSpared 
 		isRead[e.backup] = true
 	}
 	var old []string
-	newer := map[string]int{}
+	newer, hasComplete := map[string]int{}, map[string]bool{}
 	for i, id := range slices.Backward(found.ids) {
 		p.seen[id] = true
 		m, err := load(ctx, p.store, id)
@@ -143,8 +147,9 @@ func (p *pruning) choose(ctx context.Context, found catalog, keep int, isSpared 
 			return nil, err // What it needs is not known, so nothing may go.
 		case m.ID != id: // Somebody copied it, in order to keep it.
 			p.stays(m)
-		case newer[m.series()] < keep || isRead[id] || isSpared(m):
+		case newer[m.series()] < keep || isRead[id] || isSpared(m) || m.isComplete() && !hasComplete[m.series()]:
 			newer[m.series()]++
+			hasComplete[m.series()] = hasComplete[m.series()] || m.isComplete()
 			p.stays(m)
 		default:
 			old = append(old, id)

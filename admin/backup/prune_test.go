@@ -230,6 +230,16 @@ func TestBackupsOfSomeTopicsCountApart(t *testing.T) {
 	expectPruned(t, store, 1, 0, 2)
 }
 
+func TestIncompleteBackupsDoNotPushOutTheLastCompleteOne(t *testing.T) {
+	for _, only := range [][]string{nil, {"/default/a"}} {
+		store := newShuffledStore(0, 0)
+		for hour, lacks := range [][]string{nil, nil, {"a group"}, {"a group"}} {
+			putBackup(t, store, hour, func(m *Manifest) { m.Only, m.LeftOut, m.Whole = only, lacks, len(only)+len(lacks) == 0 })
+		}
+		expectPruned(t, store, 1, 0, 2)
+	}
+}
+
 func TestLongBackupKeepsItsChunksAndADeadOneDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newShuffledStore(0, 0)

@@ -1,12 +1,23 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+const (
+	// backupRetryFirst is the pause after a backup that failed. It doubles, up to the time between two backups.
+	backupRetryFirst = 5 * time.Second
+	// permanentFailuresMax is how often in a row a schedule that has worked meets a permanent error before it ends. A
+	// mount or a login may be away for a moment and look like one.
+	permanentFailuresMax = 3
 )
 
 func (a *app) backupScheduleCommand() *cobra.Command {
@@ -16,29 +27,26 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 		Use: "schedule PLACE", Short: "Make a backup again and again, and remove old ones",
 		Long: `Make a backup now and then again and again, and remove old ones, until it is stopped.
 
-Run it as a service. A backup that fails is reported, and the next one is made in its
-time. Only one may run for each PLACE.`,
+Run it as a service. A backup that fails is reported and tried again. An error that needs a
+person, such as a missing topic, permission or bucket, ends the command with its exit status.
+
+It removes only backups of this cluster with the same choice of topics, and none that is
+being restored. Other backups may be made at PLACE meanwhile.`,
 		Example: `  ister admin backup schedule ` + placeExample + ` --every 6h --keep 28`,
 		Args:    oneArgument("PLACE", placeExample),
 		RunE: a.runFor(forever, func(c *call) error {
-			if every < time.Minute || keep < 1 {
-				return &usageError{message: fmt.Sprintf("got --every %s --keep %d, expected at least 1m and 1", every, keep), advice: "correct the flags", command: c.command.CommandPath()}
+			if every < time.Minute {
+				return c.wrong("--every", every.String(), "1m or more")
 			}
-			tick := time.NewTicker(every)
-			defer tick.Stop()
-			for {
-				if err := c.createAndPrune(o, keep); err != nil {
-					if c.context.Err() != nil {
-						return nil
-					}
-					printError(c.stderr, err, c.output)
-				}
-				select {
-				case <-tick.C:
-				case <-c.context.Done():
-					return nil
-				}
+			if keep < 1 {
+				return c.wrong("--keep", fmt.Sprint(keep), "1 or more")
 			}
+			return backupSchedule{
+				every:  every,
+				create: func() error { return c.createBackup(o) },
+				prune:  func() error { return c.pruneBackups(o, keep) },
+				report: func(err error) { printError(c.stderr, err, c.output) },
+			}.run(c.context)
 		}),
 	}
 	o.createFlags(c)
@@ -47,17 +55,71 @@ time. Only one may run for each PLACE.`,
 	return c
 }
 
-func (c *call) createAndPrune(o backupOptions, keep int) error {
-	if err := c.createBackup(o); err != nil {
-		return err
+// backupSchedule makes backups at a fixed pace, and prunes after each.
+type backupSchedule struct {
+	every         time.Duration
+	create, prune func() error
+	report        func(error)
+}
+
+// run returns a permanent error, or nil when it is stopped. When its time runs out while backups fail, it returns
+// their error.
+func (s backupSchedule) run(ctx context.Context) error {
+	tick := time.NewTicker(s.every)
+	defer tick.Stop()
+	retryAfter, attemptsLeft := backupRetryFirst, 1
+	failure := fmt.Errorf("no backup was made: %w", context.DeadlineExceeded)
+	for ctx.Err() == nil {
+		var retry <-chan time.Time
+		switch err := s.create(); {
+		case err == nil || client.IsReason(err, backup.ReasonIncomplete): // It was made, and has said what it lacks.
+			retryAfter, attemptsLeft, failure = backupRetryFirst, permanentFailuresMax, nil
+			// Backups matter more than room, so they go on also where nothing may be deleted.
+			if err := s.prune(); err != nil && ctx.Err() == nil {
+				s.report(err)
+			}
+		case ctx.Err() != nil:
+		case isPermanent(err) && attemptsLeft == 1:
+			return err
+		default:
+			if isPermanent(err) {
+				attemptsLeft--
+			}
+			s.report(err)
+			retry, retryAfter, failure = time.After(retryAfter), min(2*retryAfter, s.every), err
+		}
+		select {
+		case <-tick.C:
+		case <-retry:
+		case <-ctx.Done():
+		}
 	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil
+	}
+	return failure
+}
+
+// isPermanent reports an error that lasts until a person changes the command, a permission or the store.
+func isPermanent(err error) bool {
+	var notAdmin *client.NotAdmin
+	status := ExitStatus(err)
+	return status == ExitUsage || status == ExitMissing || status == ExitDenied ||
+		client.IsReason(err, backup.ReasonStoreUnusable) || errors.As(err, &notAdmin)
+}
+
+func (c *call) pruneBackups(o backupOptions, keep int) error {
 	store, err := c.store()
 	if err != nil {
 		return err
 	}
-	gone, err := backup.Prune(c.context, store, keep)
-	if err == nil && len(gone.Backups) > 0 {
-		fmt.Fprintf(c.stderr, "Removed %s, %s.\n", plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))
+	gone, err := backup.PruneSeries(c.context, backup.Options{Admin: c.Client, Store: store}, o.topics, keep)
+	if len(gone.Backups)+gone.Chunks > 0 {
+		_, _ = fmt.Fprintf(c.stderr, "Removed %s, %s.\n",
+			plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))
+	}
+	if gone.Postponed {
+		_, _ = fmt.Fprintln(c.stderr, "Records that no backup needs stay until the next time: another backup is running.")
 	}
 	return err
 }

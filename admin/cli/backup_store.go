@@ -5,8 +5,9 @@ import "github.com/ister-mq/ister/admin/backup"
 const placeExample = "/mnt/backups/ister"
 
 const placeHelp = `PLACE is a directory, or s3://BUCKET/PREFIX with the usual AWS variables for credentials.
-Other S3-compatible services are named by ?endpoint=HOST:PORT, and &plain=true for one
-without TLS.`
+Another S3-compatible service is named by AWS_ENDPOINT_URL or by ?endpoint=HOST:PORT. Further
+options are &region=REGION, &plain=true for a service without TLS, and &anonymous=true for a
+public bucket. Put a location with options in quotes.`
 
 // store opens the place that the command names.
 func (c *call) store() (backup.Store, error) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +44,7 @@ func (c *common) doctorCommand() *cobra.Command {
 			}
 			found("", c.checkRunsDir())
 			for _, setup := range chosen { // each is shown before the next is looked at
-				found(setup.Name(), setup.Check(cmd.Context())...)
+				found(setup.Name(), append(setup.Check(cmd.Context()), checkSmallDisks(setup)...)...)
 			}
 			if c.json() {
 				if err := printJSON(out, findings); err != nil {
@@ -97,6 +98,20 @@ func (c *common) toCheck(ctx context.Context, name string, f *setupFlags) ([]set
 		return nil, &usageError{fmt.Errorf("no setup is called %s", name), spec.Suggest(name, known)}
 	}
 	return chosen, nil
+}
+
+// checkSmallDisks names the scenarios that this machine or user keeps from running. All others run, so it is not fatal.
+func checkSmallDisks(setup setups.Setup) []setups.Finding {
+	refused := setups.Cannot(setup, setups.AbilityFillDisk)
+	if refused == nil || !refused.Here {
+		return nil
+	}
+	names := slices.DeleteFunc(shippedNames(), func(name string) bool {
+		s, err := load(name)
+		return err != nil || s.Limits.DiskBytes == 0
+	})
+	message := fmt.Sprintf("%s cannot run: %s", strings.Join(names, " and "), refused.Why)
+	return []setups.Finding{{Code: "SMALL_DISKS", Message: message, Remedy: refused.Remedy}}
 }
 
 // checkRunsDir looks whether runs can be written, without leaving anything.

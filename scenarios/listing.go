@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,23 @@ type listed struct {
 	Risk    string   `json:"risk"`
 	Setups  []string `json:"setups"`
 	Aspects []string `json:"aspects"`
+	// NeedsRoot are the setups on which it needs root.
+	NeedsRoot []string `json:"needs_root,omitempty"`
+}
+
+func listedOf(s *spec.Scenario) listed {
+	return listed{s.ID, s.Title, string(s.Risk), s.Setups, s.AspectIDs(), rootSetups(s)}
+}
+
+// setupsText names the setups, and marks those on which the scenario needs root.
+func (l listed) setupsText() string {
+	names := slices.Clone(l.Setups)
+	for i, name := range names {
+		if slices.Contains(l.NeedsRoot, name) {
+			names[i] += " (as root)"
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 func (c *common) listCommand() *cobra.Command {
@@ -32,14 +50,14 @@ func (c *common) listCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				all = append(all, listed{s.ID, s.Title, string(s.Risk), s.Setups, s.AspectIDs()})
+				all = append(all, listedOf(s))
 			}
 			if c.json() {
 				return printJSON(cmd.OutOrStdout(), all)
 			}
 			for _, l := range all {
 				fold(cmd.OutOrStdout(), padded(l.ID, 18)+" ", l.Title, "")
-				fold(cmd.OutOrStdout(), padded("", 19), fmt.Sprintf("aspects: %s; setups: %s; %s", strings.Join(l.Aspects, ", "), strings.Join(l.Setups, ", "), l.Risk), "")
+				fold(cmd.OutOrStdout(), padded("", 19), fmt.Sprintf("aspects: %s; setups: %s; %s", strings.Join(l.Aspects, ", "), l.setupsText(), l.Risk), "")
 			}
 			return nil
 		},
@@ -131,13 +149,13 @@ func (c *common) showCommand() *cobra.Command {
 			}
 			criteria, guards := checksOf(s)
 			if c.json() {
-				return printJSON(cmd.OutOrStdout(), shown{listed{s.ID, s.Title, string(s.Risk), s.Setups, s.AspectIDs()}, s.Description, s.Params, criteria, guards, planOf(s, nil)})
+				return printJSON(cmd.OutOrStdout(), shown{listedOf(s), s.Description, s.Params, criteria, guards, planOf(s, nil)})
 			}
 			out := cmd.OutOrStdout()
 			fold(out, "", s.ID+": "+s.Title, "")
 			fmt.Fprintln(out)
 			fold(out, "", s.Description, "")
-			fmt.Fprintf(out, "\n%s; setups: %s; %d brokers; at most %s\n", s.Risk, strings.Join(s.Setups, ", "), s.Brokers, s.Deadline)
+			fmt.Fprintf(out, "\n%s; setups: %s; %d brokers; at most %s\n", s.Risk, listedOf(s).setupsText(), s.Brokers, s.Deadline)
 			if len(s.Params) > 0 {
 				fmt.Fprintln(out, "\nparameters")
 				var rows [][2]string

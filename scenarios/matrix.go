@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/scenarios/internal/run"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
 // setupNeeds are what a machine must have for a setup, beside this binary. A
@@ -27,6 +28,23 @@ const (
 	needCluster = "cluster"
 	needRoot    = "root"
 )
+
+// needsOf is what a machine must have for a scenario on a setup. The small disks that a scenario declares are mounted
+// by the runner itself when brokers are processes.
+func needsOf(s *spec.Scenario, setup string) []string {
+	needs := append([]string{}, setupNeeds[setup]...)
+	if setup == "process" && s.Limits.DiskBytes != 0 {
+		needs = append(needs, needRoot)
+	}
+	return needs
+}
+
+// rootSetups are the setups on which a scenario needs root.
+func rootSetups(s *spec.Scenario) []string {
+	return slices.DeleteFunc(slices.Clone(s.Setups), func(setup string) bool {
+		return !slices.Contains(needsOf(s, setup), needRoot)
+	})
+}
 
 // matrixCellsMax is the bound that GitHub sets on a matrix.
 const matrixCellsMax = 256
@@ -49,7 +67,7 @@ const matrixSlackMinutes = 10
 
 // matrix lists every shipped scenario with every setup that it runs on and this
 // build has, in a fixed order. A cell has the aspects that the setup can do, and
-// is left out when there are none.
+// is left out when there are none. It does not depend on who asks.
 func (c *common) matrix() ([]matrixCell, error) {
 	cells := []matrixCell{}
 	for _, name := range shippedNames() {
@@ -66,12 +84,8 @@ func (c *common) matrix() ([]matrixCell, error) {
 			if len(aspects) == 0 {
 				continue // whatever flags it is given
 			}
-			needs := setupNeeds[setup]
-			if needs == nil {
-				needs = []string{}
-			}
 			cell := matrixCell{
-				Scenario: s.ID, Setup: setup, Needs: needs, Risk: string(s.Risk), TimeoutMinutes: int(s.Deadline.Minutes()) + matrixSlackMinutes,
+				Scenario: s.ID, Setup: setup, Needs: needsOf(s, setup), Risk: string(s.Risk), TimeoutMinutes: int(s.Deadline.Minutes()) + matrixSlackMinutes,
 				Command: fmt.Sprintf("scenario run %s --setup %s", s.ID, setup),
 			}
 			if len(aspects) < len(s.Aspects) {

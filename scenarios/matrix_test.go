@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/setups"
 )
 
 func TestMatrix(t *testing.T) {
@@ -46,6 +47,35 @@ func TestMatrix(t *testing.T) {
 	}
 	if code, _, errOut := scenario(t, fakecluster.Setup{}, "matrix", "--format", "xml"); code != 2 || !strings.Contains(errOut, "github or json") {
 		t.Errorf("exit %d, %s", code, errOut)
+	}
+}
+
+// withoutRoot is the setup process for a user who may not mount.
+type withoutRoot struct{ fakecluster.Setup }
+
+func (s withoutRoot) Cannot(ability setups.Ability) *setups.Refused {
+	if ability != setups.AbilityFillDisk {
+		return nil
+	}
+	return &setups.Refused{Setup: s.Name(), Why: "mounting needs root", Remedy: "run as root", Here: true}
+}
+
+func TestScenarioThatNeedsRootSaysSoToEverybody(t *testing.T) {
+	for command, want := range map[string]string{
+		"matrix --format github":           `{"scenario":"disk-full","setup":"process","needs":["root"]`,
+		"list":                             "process (as root)",
+		"show disk-full":                   "process (as root)",
+		"doctor --runs-dir " + t.TempDir(): "disk-full cannot run",
+	} {
+		for _, setup := range []setups.Setup{withoutRoot{}, fakecluster.Setup{}} {
+			var out strings.Builder
+			code := execute(t.Context(), newCommand(setup), strings.Fields(command), &out, &out)
+			_, isRoot := setup.(fakecluster.Setup)
+			isWanted := !isRoot || !strings.HasPrefix(command, "doctor")
+			if code != 0 || strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) != isWanted {
+				t.Errorf("%s, root %t: exit %d, %s", command, isRoot, code, out.String())
+			}
+		}
 	}
 }
 

@@ -52,13 +52,13 @@ func Obstacles(s *spec.Scenario, aspects []string, until string, setup setups.Se
 }
 
 // RunnableAspects are the aspects that meet no obstacle on a setup, with what
-// they need. lifted leaves out the obstacles that a flag would take away.
+// they need. lifted leaves out the obstacles that a flag, or another machine or user, would take away.
 func RunnableAspects(s *spec.Scenario, setup setups.Setup, lifted bool) []string {
 	runnable := []string{}
 	for _, id := range s.AspectIDs() {
 		blocked := false
 		for _, o := range Obstacles(s, []string{id}, "", setup) {
-			blocked = blocked || !lifted || o.Refused.Flag == ""
+			blocked = blocked || !lifted || o.Refused.Flag == "" && !o.Refused.Here
 		}
 		if !blocked {
 			runnable = append(runnable, id)

@@ -51,6 +51,7 @@ not read.`,
 		Args: cobra.NoArgs,
 	}
 	file := c.Flags().String("config-file", os.Getenv(configFileVariable), "YAML file with settings (environment "+configFileVariable+")")
+	c.Flags().String(defaultHostFlag, "", defaultHostHelp)
 	for _, s := range broker.Settings() {
 		if s.Type == "true or false" {
 			c.Flags().Bool(s.Name, s.Default == "true", s.Help)
@@ -74,7 +75,7 @@ func runBroker(c *cobra.Command, file string) error {
 	if runtime.GOOS == "windows" {
 		return &broker.UsageError{Text: "a broker runs on Linux and macOS, not on Windows: start it in WSL or in a container"}
 	}
-	config, err := broker.Load(broker.Sources{
+	config, err := broker.Load(withDefaultHost(broker.Sources{
 		File: file,
 		Env:  os.LookupEnv,
 		Flag: func(name string) (string, bool) {
@@ -84,7 +85,7 @@ func runBroker(c *cobra.Command, file string) error {
 			}
 			return f.Value.String(), true
 		},
-	})
+	}, c.Flags().Lookup(defaultHostFlag).Value.String()))
 	if errors.Is(err, os.ErrNotExist) {
 		return &broker.UsageError{Text: fmt.Sprintf("%v; give an existing file with --config-file", err)}
 	}

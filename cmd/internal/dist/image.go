@@ -6,9 +6,12 @@ import (
 	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"time"
+
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 type object = map[string]any
@@ -38,7 +41,7 @@ func (a *archive) file(name string, mode int64, content []byte) {
 
 func (a *archive) folder(name string, mode int64, user int) {
 	if a.err == nil {
-		a.err = a.tar.WriteHeader(&tar.Header{Name: name, Mode: mode, Uid: user, Gid: user, ModTime: a.at, Typeflag: tar.TypeDir, Format: tar.FormatPAX})
+		a.err = a.tar.WriteHeader(&tar.Header{Name: name, Mode: mode, Uid: user, ModTime: a.at, Typeflag: tar.TypeDir, Format: tar.FormatPAX})
 	}
 }
 
@@ -53,7 +56,7 @@ func (a *archive) bytes() ([]byte, error) {
 const user = 65532
 
 // writeImage writes an OCI image that `docker load`, `podman load` and `skopeo copy oci-archive:` read. It holds the
-// binary and a place for the data.
+// binary, the root certificates and a place for the data.
 func writeImage(path, binary, arch, version string, at time.Time) error {
 	program, err := os.ReadFile(binary)
 	if err != nil {
@@ -69,9 +72,25 @@ func writeImage(path, binary, arch, version string, at time.Time) error {
 	return nil
 }
 
+// rootCertificates are Mozilla's, for S3 and for other clusters. They come from a module and not from this machine, so
+// that the same source gives the same image. Roots with a constraint are left out, since PEM cannot express it.
+func rootCertificates() []byte {
+	var out []byte
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return out
+}
+
 func image(program []byte, arch, version string, at time.Time) ([]byte, error) {
 	files := newArchive(at)
-	files.folder("data/", 0o755, user)
+	files.folder("data/", 0o775, user) // OpenShift runs an image as any user, in group 0.
+	files.folder("etc/", 0o755, 0)
+	files.folder("etc/ssl/", 0o755, 0)
+	files.folder("etc/ssl/certs/", 0o755, 0)
+	files.file("etc/ssl/certs/ca-certificates.crt", 0o644, rootCertificates())
 	files.folder("tmp/", 0o1777, 0)
 	files.folder("usr/", 0o755, 0)
 	files.folder("usr/bin/", 0o755, 0)
@@ -83,7 +102,8 @@ func image(program []byte, arch, version string, at time.Time) ([]byte, error) {
 	config := encoded(object{
 		"architecture": arch, "os": "linux", "created": at.Format(time.RFC3339),
 		"config": object{
-			"User": fmt.Sprint(user), "WorkingDir": "/data", "Entrypoint": []string{"/usr/bin/ister"}, "Cmd": []string{"broker", "--data-dir", "/data/ister"},
+			"User": fmt.Sprint(user), "WorkingDir": "/data", "Entrypoint": []string{"/usr/bin/ister"},
+			"Cmd":          []string{"broker", "--data-dir", "/data/ister", "--default-listen-host", "0.0.0.0"},
 			"ExposedPorts": object{"6650/tcp": object{}, "7650/tcp": object{}, "50051/tcp": object{}}, "Volumes": object{"/data": object{}},
 		},
 		"rootfs":  object{"type": "layers", "diff_ids": []string{digest(layer)}},

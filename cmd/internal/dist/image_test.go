@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,5 +45,28 @@ func TestImageIsWholeAndReproducible(t *testing.T) {
 	}
 	if err := json.Unmarshal(files["manifest.json"], &loaded); err != nil || len(loaded) != 1 || files[loaded[0].Config] == nil || files[loaded[0].Layers[0]] == nil {
 		t.Errorf("manifest.json names what is not there: %s, %v", files["manifest.json"], err)
+	}
+	if !bytes.Contains(files[loaded[0].Config], []byte(`"--default-listen-host","0.0.0.0"`)) {
+		t.Errorf("a published port would lead nowhere: %s", files[loaded[0].Config])
+	}
+	checkLayer(t, tar.NewReader(bytes.NewReader(files[loaded[0].Layers[0]])))
+}
+
+func checkLayer(t *testing.T, layer *tar.Reader) {
+	t.Helper()
+	roots, anyUserWrites := 0, false
+	for h, err := layer.Next(); err == nil; h, err = layer.Next() {
+		switch h.Name {
+		case "data/":
+			anyUserWrites = h.Gid == 0 && h.Mode&0o070 == 0o070
+		case "etc/ssl/certs/ca-certificates.crt":
+			text, _ := io.ReadAll(layer)
+			if x509.NewCertPool().AppendCertsFromPEM(text) {
+				roots = bytes.Count(text, []byte("BEGIN CERTIFICATE"))
+			}
+		}
+	}
+	if roots < 50 || !anyUserWrites {
+		t.Errorf("root certificates: %d; group 0 may write the data: %t", roots, anyUserWrites)
 	}
 }

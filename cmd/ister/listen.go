@@ -1,0 +1,45 @@
+package main
+
+import (
+	"net"
+	"slices"
+
+	"github.com/ister-mq/ister/broker"
+)
+
+const (
+	defaultHostFlag = "default-listen-host"
+	defaultHostHelp = "for containers: where the Kafka and admin ports listen if no config file or listen address is " +
+		"given; it implies --insecure unless --secure or --insecure is given"
+)
+
+// withDefaultHost makes a broker without settings reachable through a container's published ports. The image cannot
+// pass these settings as flags: those would beat the user's variables, and turn --insecure on in a secured cluster.
+func withDefaultHost(sources broker.Sources, host string) broker.Sources {
+	given := func(names ...string) bool {
+		return slices.ContainsFunc(broker.Settings(), func(s broker.Setting) bool {
+			_, isFlag := sources.Flag(s.Name)
+			value, isSet := sources.Env(s.Env())
+			return slices.Contains(names, s.Name) && (isFlag || isSet && value != "")
+		})
+	}
+	file, hasFile := sources.Env(configFileVariable)
+	if host == "" || sources.File != "" || hasFile && file != "" ||
+		given("broker-addr", "admin-addr", "raft-addr", "prom-exporter", "listeners") {
+		return sources
+	}
+	defaults := map[string]string{
+		"broker-addr": net.JoinHostPort(host, "6650"), "admin-addr": net.JoinHostPort(host, "50051"),
+	}
+	if !given("secure", "insecure", "ca-file", "join-token-file") {
+		defaults["insecure"] = "true"
+	}
+	flags := sources.Flag
+	sources.Flag = func(name string) (string, bool) {
+		if value, ok := defaults[name]; ok {
+			return value, true
+		}
+		return flags(name)
+	}
+	return sources
+}

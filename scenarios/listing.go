@@ -155,7 +155,9 @@ func (c *common) showCommand() *cobra.Command {
 			fold(out, "", s.ID+": "+s.Title, "")
 			fmt.Fprintln(out)
 			fold(out, "", s.Description, "")
-			fmt.Fprintf(out, "\n%s; setups: %s; %d brokers; at most %s\n", s.Risk, listedOf(s).setupsText(), s.Brokers, s.Deadline)
+			fmt.Fprintln(out)
+			fold(out, "", fmt.Sprintf("%s; setups: %s; %d brokers; at most %s",
+				s.Risk, listedOf(s).setupsText(), s.Brokers, s.Deadline), "")
 			if len(s.Params) > 0 {
 				fmt.Fprintln(out, "\nparameters")
 				var rows [][2]string

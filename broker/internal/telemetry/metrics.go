@@ -48,11 +48,43 @@ type Metrics struct {
 	TransactionsOpen, TransactionsOldest                             prometheus.Gauge
 	TransactionsCommitted, TransactionsAborted, TransactionsTimedOut prometheus.Counter
 
+	hasController, offlinePartitions *prometheus.GaugeVec
+	cluster                          string // the id in them; of the one who sets them
+
 	groupLag *prometheus.GaugeVec
 	lagging  map[string]int64 // the groups in it; of the one who sets them
 
 	standbyRecords, standbySeconds *prometheus.GaugeVec
 	standbys                       map[string]StandbyLag // the topics in them; of the one who sets them
+}
+
+// Cluster is what a node knows of its cluster as a whole.
+type Cluster struct {
+	ID                          string // empty: it is in none
+	HasController, IsController bool
+	// OfflinePartitions have no leader. Only the controller knows who is alive, so that of others does not count.
+	OfflinePartitions int
+}
+
+// SetCluster replaces the metrics of the cluster. What is not known is absent, not 0. One goroutine calls it.
+func (m *Metrics) SetCluster(c Cluster) {
+	if c.ID != m.cluster {
+		m.hasController.Reset()
+	}
+	if c.ID != m.cluster || !c.IsController {
+		m.offlinePartitions.Reset()
+	}
+	if m.cluster = c.ID; c.ID == "" {
+		return
+	}
+	known := 0.0
+	if c.HasController {
+		known = 1
+	}
+	m.hasController.WithLabelValues(label(c.ID)).Set(known)
+	if c.IsController {
+		m.offlinePartitions.WithLabelValues(label(c.ID)).Set(float64(c.OfflinePartitions))
+	}
 }
 
 // StandbyLag is how far a standby topic is behind its source.
@@ -148,6 +180,8 @@ func NewMetrics() *Metrics {
 		TransactionsCommitted: b.counter("ister_transaction_ended_total", "committed"),
 		TransactionsAborted:   b.counter("ister_transaction_ended_total", "aborted"),
 		TransactionsTimedOut:  b.counter("ister_transaction_ended_total", "timed_out"),
+		hasController:         b.gauges["ister_cluster_has_controller"],
+		offlinePartitions:     b.gauges["ister_cluster_offline_partition_count"],
 		groupLag:              b.gauges["ister_group_lag_records"],
 		standbyRecords:        b.gauges["ister_standby_lag_records"],
 		standbySeconds:        b.gauges["ister_standby_lag_seconds"],

@@ -90,6 +90,8 @@ func dashboard() object {
 			"type": "timeseries", "id": i + 1, "title": strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(m.Name, "ister_"), "_total"), "_", " "), "description": m.Help,
 			"datasource": object{"type": "prometheus", "uid": "${source}"}, "gridPos": object{"h": 7, "w": 8, "x": i % 3 * 8, "y": y},
 			"fieldConfig": object{"defaults": object{"unit": unit(m)}}, "targets": targets(m),
+			// Prometheus scrapes once a minute by default, and Grafana assumes 15 s. This makes $__rate_interval 4m.
+			"interval": "1m",
 		})
 		if i%3 == 2 {
 			y += 7
@@ -97,7 +99,18 @@ func dashboard() object {
 	}
 	return object{
 		"title": "Ister", "uid": "ister", "schemaVersion": 39, "time": object{"from": "now-1h", "to": "now"}, "refresh": "10s", "panels": panels,
-		"templating": object{"list": []object{{"name": "source", "type": "datasource", "query": "prometheus"}}},
+		"templating": object{"list": []object{
+			{"name": "source", "type": "datasource", "query": "prometheus"}, choice("namespace"), choice("job"),
+		}},
+	}
+}
+
+// choice is a variable of the dashboard that picks clusters by a label of their targets.
+func choice(label string) object {
+	return object{
+		"name": label, "type": "query", "query": "label_values(ister_node_ready, " + label + ")", "refresh": 2,
+		"datasource": object{"type": "prometheus", "uid": "${source}"},
+		"multi":      true, "includeAll": true, "allValue": ".*", "current": object{"text": "All", "value": "$__all"},
 	}
 }
 
@@ -115,31 +128,57 @@ func unit(m telemetry.Metric) string {
 
 // targets are the queries of a panel: rates of counters, two quantiles of distributions, and gauges as they are.
 func targets(m telemetry.Metric) []object {
-	by, legend := "instance", "{{instance}}"
+	const chosen, broker = `{namespace=~"$namespace",job=~"$job"}`, cluster + ", instance"
+	by, legend := broker, "{{instance}}"
 	if m.Label != "" {
-		by, legend = "instance, "+m.Label, "{{instance}} {{"+m.Label+"}}"
+		by, legend = broker+", "+m.Label, "{{instance}} {{"+m.Label+"}}"
 	}
 	switch m.Kind {
 	case telemetry.Counter:
-		return []object{{"refId": "A", "expr": fmt.Sprintf("sum by (%s) (rate(%s[1m]))", by, m.Name), "legendFormat": legend}}
+		expr := fmt.Sprintf("sum by (%s) (rate(%s%s[$__rate_interval]))", by, m.Name, chosen)
+		return []object{{"refId": "A", "expr": expr, "legendFormat": legend}}
 	case telemetry.Histogram:
 		var out []object
 		for i, q := range []string{"0.5", "0.99"} {
-			out = append(out, object{"refId": string(rune('A' + i)), "expr": fmt.Sprintf("histogram_quantile(%s, sum by (instance, le) (rate(%s_bucket[1m])))", q, m.Name), "legendFormat": legend + " p" + strings.TrimPrefix(q, "0.")})
+			expr := fmt.Sprintf("histogram_quantile(%s, sum by (%s, le) (rate(%s_bucket%s[$__rate_interval])))",
+				q, broker, m.Name, chosen)
+			name := legend + " p" + map[string]string{"0.5": "50", "0.99": "99"}[q]
+			out = append(out, object{"refId": string(rune('A' + i)), "expr": expr, "legendFormat": name})
 		}
 		return out
 	}
-	return []object{{"refId": "A", "expr": m.Name, "legendFormat": legend}}
+	return []object{{"refId": "A", "expr": m.Name + chosen, "legendFormat": legend}}
 }
 
-// alerts are what a person has to act on.
+// cluster are the labels by which the targets of one cluster usually differ from those of another.
+const cluster = "cluster, namespace, job, service"
+
+// alerts are what a person has to act on. testdata/alerts.yaml has promtool judge them.
 func alerts() []object {
+	forEachCluster := strings.NewReplacer("CLUSTER", cluster, "\n\t\t", " ").Replace
+	// A broker that is dead has no metrics. Its target is known by those that it had, or else by the name of its job.
+	const named = `up{job=~"(.*[^a-z])?ister([^a-z].*)?"}`
+	brokerDown := `(up{job!=""} == 0 and on (CLUSTER, instance) last_over_time(ister_node_ready[1d]))
+		or ` + named + ` == 0`
+	// On Kubernetes the targets go with the pods.
+	clusterDown := `((group by (CLUSTER) (last_over_time(ister_node_ready[1d])) or group by (CLUSTER) (` + named + `))
+		unless on (CLUSTER) ister_node_ready) or on () absent(ister_node_ready)`
+	// The cluster's id also tells clusters apart whose targets have the same labels. Older brokers do not report it.
+	noController := `max by (CLUSTER, cluster_id) (ister_cluster_has_controller) < 1
+		or (sum by (CLUSTER) (ister_node_is_controller) < 1 unless on (CLUSTER) ister_cluster_has_controller)`
+	const which = "{{ $labels.job }} {{ $labels.namespace }} {{ $labels.cluster }} {{ $labels.cluster_id }}"
 	rule := func(name, severity, expr, lasts, summary string) object {
 		return object{"alert": name, "expr": expr, "for": lasts, "labels": object{"severity": severity}, "annotations": object{"summary": summary, "description": "Run `ister admin cluster health`: it names the cause and what to do."}}
 	}
 	return []object{
 		rule("IsterBrokerNotReady", "critical", "ister_node_ready == 0", "2m", "Broker {{ $labels.instance }} does not serve."),
-		rule("IsterNoController", "critical", "sum(ister_node_is_controller) < 1", "1m", "No broker is the controller: nothing can be changed."),
+		rule("IsterBrokerDown", "critical", forEachCluster(brokerDown), "2m", "Broker {{ $labels.instance }} does not answer."),
+		rule("IsterClusterDown", "critical", forEachCluster(clusterDown), "2m", "No broker answers. "+which),
+		rule("IsterNoController", "critical", forEachCluster(noController), "1m",
+			"No broker is the controller: nothing can be changed. "+which),
+		rule("IsterPartitionsOffline", "critical",
+			forEachCluster("max by (CLUSTER, cluster_id) (ister_cluster_offline_partition_count) > 0"), "1m",
+			"{{ $value }} partitions have no leader: they can be neither read nor written. "+which),
 		rule("IsterWritesRefused", "critical", "ister_replica_under_min_isr_count > 0", "1m", "{{ $value }} partitions on {{ $labels.instance }} refuse writes with acks=all: too few copies are in sync."),
 		rule("IsterCopiesOffline", "critical", `ister_replica_count{role="offline"} > 0`, "1m", "{{ $value }} copies on {{ $labels.instance }} are out of use."),
 		rule("IsterCopiesBehind", "warning", "ister_replica_under_replicated_count > 0", "10m", "{{ $value }} partitions on {{ $labels.instance }} have had a copy that is behind for ten minutes."),
@@ -147,5 +186,7 @@ func alerts() []object {
 		rule("IsterDiskLow", "warning", "ister_disk_free_bytes / ister_disk_capacity_bytes < 0.1", "5m", "The disk of {{ $labels.instance }} is nearly full."),
 		rule("IsterCertificateEnds", "warning", "ister_certificate_remaining_seconds < 7 * 86400", "1h", "The {{ $labels.of }} certificate of {{ $labels.instance }} ends within a week."),
 		rule("IsterTransactionHangs", "warning", "ister_transaction_oldest_seconds > 900", "5m", "A transaction on {{ $labels.instance }} has been open for more than 15 minutes; readers wait for it."),
+		rule("IsterStandbyBehind", "warning", "ister_standby_lag_seconds > 300", "5m",
+			"Standby topic {{ $labels.topic }} on {{ $labels.instance }} is more than five minutes behind its source."),
 	}
 }

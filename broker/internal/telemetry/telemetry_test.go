@@ -65,6 +65,8 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetGroupLag(map[string]int64{"readers": 7})
 	m.SetStandbyLag(map[string]telemetry.StandbyLag{"gone": {}})
 	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}})
+	m.SetCluster(telemetry.Cluster{ID: "gone", IsController: true})
+	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
 	w := httptest.NewRecorder()
 	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

@@ -10,11 +10,35 @@ groups:
           for: 2m
           labels:
             severity: critical
+        - alert: IsterBrokerDown
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: Broker {{ $labels.instance }} does not answer.
+          expr: (up{job!=""} == 0 and on (cluster, namespace, job, service, instance) last_over_time(ister_node_ready[1d])) or up{job=~"(.*[^a-z])?ister([^a-z].*)?"} == 0
+          for: 2m
+          labels:
+            severity: critical
+        - alert: IsterClusterDown
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: No broker answers. {{ $labels.job }} {{ $labels.namespace }} {{ $labels.cluster }} {{ $labels.cluster_id }}
+          expr: ((group by (cluster, namespace, job, service) (last_over_time(ister_node_ready[1d])) or group by (cluster, namespace, job, service) (up{job=~"(.*[^a-z])?ister([^a-z].*)?"})) unless on (cluster, namespace, job, service) ister_node_ready) or on () absent(ister_node_ready)
+          for: 2m
+          labels:
+            severity: critical
         - alert: IsterNoController
           annotations:
             description: 'Run `ister admin cluster health`: it names the cause and what to do.'
-            summary: 'No broker is the controller: nothing can be changed.'
-          expr: sum(ister_node_is_controller) < 1
+            summary: 'No broker is the controller: nothing can be changed. {{ $labels.job }} {{ $labels.namespace }} {{ $labels.cluster }} {{ $labels.cluster_id }}'
+          expr: max by (cluster, namespace, job, service, cluster_id) (ister_cluster_has_controller) < 1 or (sum by (cluster, namespace, job, service) (ister_node_is_controller) < 1 unless on (cluster, namespace, job, service) ister_cluster_has_controller)
+          for: 1m
+          labels:
+            severity: critical
+        - alert: IsterPartitionsOffline
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: '{{ $value }} partitions have no leader: they can be neither read nor written. {{ $labels.job }} {{ $labels.namespace }} {{ $labels.cluster }} {{ $labels.cluster_id }}'
+          expr: max by (cluster, namespace, job, service, cluster_id) (ister_cluster_offline_partition_count) > 0
           for: 1m
           labels:
             severity: critical
@@ -71,6 +95,14 @@ groups:
             description: 'Run `ister admin cluster health`: it names the cause and what to do.'
             summary: A transaction on {{ $labels.instance }} has been open for more than 15 minutes; readers wait for it.
           expr: ister_transaction_oldest_seconds > 900
+          for: 5m
+          labels:
+            severity: warning
+        - alert: IsterStandbyBehind
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: Standby topic {{ $labels.topic }} on {{ $labels.instance }} is more than five minutes behind its source.
+          expr: ister_standby_lag_seconds > 300
           for: 5m
           labels:
             severity: warning

@@ -6,10 +6,11 @@ title: Lose a topic for ever, and go on with its standby
 description: >-
   Five brokers in two racks. A topic lives on the two brokers of one rack, and a standby follows it on the other three. While records
   are written the rack is lost with its disks. The standby is promoted: every record that had arrived is there at its offset, what had not
-  is counted and named, and writers and a consumer group go on.
+  is counted and named, and writers and a consumer group go on. Before that, a topic is moved as from another cluster: its standby reads
+  it by Kafka's protocol, through the crash of a broker, and a planned promotion leaves no record and no position behind.
 risk: destructive
 setups: [process]
-deadline: 4m
+deadline: 6m
 cluster: {brokers: 5}
 
 params:
@@ -39,6 +40,35 @@ aspects:
       - {id: apart, title: brokers with copies of both, metric: standby.together, op: "==", value: 0}
       - {id: refused, title: promotions beside a source that lives, metric: early.refusals, op: "==", value: 1}
 
+  - id: move
+    title: A topic is moved as from another cluster, and nothing is left behind
+    steps:
+      - id: old
+        title: Create a topic on three brokers
+        use: standby.source
+        with: {name: /default/legacy, partitions: "${params.partitions}", brokers: ["${cluster.names[0]}", "${cluster.names[1]}", "${cluster.names[2]}"]}
+      - {id: old_load, title: Start a load on it, use: load.start, with: {id: legacy, topics: ["${old.topic}"], rate: "${params.rate}", consume: false}}
+      - {id: new, title: Follow it by Kafka's protocol, use: standby.follow, with: {name: /default/moved, source: "${old.topic}", remote: true}}
+      - {id: old_warm, title: Write records, use: load.wait, with: {load: "${old_load.id}", acked: "${params.rate * 2}"}}
+      - {id: crashed, title: Kill a broker of the source, use: broker.kill, with: {broker: "${cluster.names[1]}"}}
+      - {id: restarted, title: Start it again, use: broker.restart, with: {broker: "${cluster.names[1]}", within: 30s}}
+      - {id: old_more, title: Write more records, use: load.wait, with: {load: "${old_load.id}", more: "${params.rate}"}}
+      - {id: hasty, title: Try to force it while records are written, use: standby.promote, with: {name: /default/moved, force: true, once: true}}
+      - {id: old_stopped, title: Stop the producers, use: load.stop, with: {load: "${old_load.id}"}}
+      - {id: old_group, title: Put a consumer group in the middle of each partition, use: groups.position, with: {group: movers, topics: ["${old.topic}"], commit: true}}
+      - {id: spread, title: Wait until it lacks nothing, use: standby.status, with: {topic: "${new.topic}"}, until: {path: lacks, op: "==", value: 0, within: 30s}}
+      - {id: moved, title: Promote it, use: standby.promote, with: {name: /default/moved, force: true}, otherwise: "`ister admin topics standby` says what is lacking"}
+      - {id: all, title: Compare it with what was acknowledged, use: standby.arrived, with: {topic: "${new.topic}", ends: "${moved.ends}", before: "${old_load.id}"}}
+      - {id: new_group, title: Look where the consumer group is, use: groups.position, with: {group: movers, topics: ["${new.topic}"]}}
+      - {id: healed, title: Wait for full replication, use: cluster.status, until: {path: under_replicated, op: "==", value: 0, within: 30s}}
+    guards:
+      - {id: moved_records, title: records were moved, metric: all.arrived, op: ">=", value: "${params.rate * 3}"}
+    criteria:
+      - {id: hasty, title: forced promotions refused beside producers, metric: hasty.refusals, op: "==", value: 1}
+      - {id: left, title: "records left behind, lost, doubled, or at another offset", metric: all.missing + all.wrong, op: "==", value: 0, detail: "${all.which}${all.first}"}
+      - {id: positions, title: partitions in which the consumer group has a position, metric: new_group.partitions, op: "==", value: "${params.partitions}", detail: "led by ${spread.leaders} brokers"}
+      - {id: moved_group, title: how far the consumer group moved, metric: new_group.sum - old_group.sum, op: "==", value: 0}
+
   - id: promote
     title: The standby takes its place
     needs: [follow]
@@ -47,6 +77,7 @@ aspects:
       - {id: killed_too, title: Kill the other, use: broker.kill, with: {broker: "${cluster.names[4]}"}}
       - {id: wiped, title: Lose its disk, use: broker.wipe, with: {broker: "${cluster.names[3]}"}}
       - {id: wiped_too, title: Lose the other disk, use: broker.wipe, with: {broker: "${cluster.names[4]}"}}
+      - {id: blind, title: Ask what the standby lacks, use: standby.status, with: {topic: "${standby.topic}"}}
       - {id: promoted, title: Promote the standby, use: standby.promote, with: {name: /default/orders-standby, load: "${load.id}"}, otherwise: "`ister admin topics standby` says what is not known"}
       - {id: writers, title: Write to it, use: load.start, with: {id: after, topics: ["${standby.topic}"], rate: "${params.rate}", consume: false}}
       - {id: written, title: Write records, use: load.wait, with: {load: "${writers.id}", acked: "${params.rate * 2}"}}
@@ -56,6 +87,7 @@ aspects:
     guards:
       - {id: records, title: records had arrived, metric: there.arrived, op: ">=", value: "${params.rate * 3}"}
     criteria:
+      - {id: unknown, title: "what it lacks of a source that does not answer (-1: not known)", metric: blind.lacks, op: "==", value: -1}
       - {id: wrong, title: "records lost, doubled, or at another offset", metric: there.wrong, op: "==", value: 0, detail: "${there.first}"}
       - {id: missing, title: acknowledged records that had not arrived, metric: there.missing, op: "<=", value: "${params.rate}", detail: "${there.which}"}
       - {id: written, title: records written since that are there, metric: there.written, op: ">=", value: "${params.rate * 2}"}

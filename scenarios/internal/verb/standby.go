@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,6 +34,7 @@ type placeOutputs struct {
 type followInputs struct {
 	Name   string `json:"name" required:"true" doc:"name of the standby"`
 	Source string `json:"source" required:"true" doc:"topic to follow, as Kafka clients name it"`
+	Remote bool   `json:"remote" doc:"read the source by Kafka's protocol, as one in another cluster is"`
 }
 
 type followOutputs struct {
@@ -42,23 +45,25 @@ type followOutputs struct {
 
 type standbyInputs struct {
 	Topic string `json:"topic" required:"true" doc:"the standby, as Kafka clients name it"`
-	Group string `json:"group" required:"true" doc:"consumer group of its source"`
+	Group string `json:"group" doc:"consumer group of its source"`
 }
 
 type standbyOutputs struct {
-	Lacks    int64 `json:"lacks" doc:"offsets that the source is known to have and the standby does not; -1: not known"`
+	Lacks    int64 `json:"lacks" doc:"offsets that the source has and the standby does not; -1: not known"`
+	Leaders  int64 `json:"leaders" doc:"brokers that lead a partition of the standby"`
 	Position int64 `json:"position" doc:"sum of the group's positions in the standby"`
 }
 
 type promoteInputs struct {
-	Name string `json:"name" required:"true" doc:"name of the standby"`
-	Load string `json:"load" doc:"load that wrote to the source, which is lost: it is ended"`
-	Once bool   `json:"once" doc:"ask once, and take a refusal for the answer; default: ask until it is promoted"`
+	Name  string `json:"name" required:"true" doc:"name of the standby"`
+	Load  string `json:"load" doc:"load that wrote to the source, which is lost: it is ended"`
+	Once  bool   `json:"once" doc:"ask once, and take a refusal for the answer; default: ask until it is promoted"`
+	Force bool   `json:"force" doc:"also beside a source that answers, once the standby has all of it"`
 }
 
 type promoteOutputs struct {
 	Promoted bool    `json:"promoted" doc:"clients may write to it"`
-	Refusals int64   `json:"refusals" doc:"how often it was refused, since the source answered or was not known not to"`
+	Refusals int64   `json:"refusals" doc:"how often it was refused, since the source may answer or records were missing"`
 	Ends     []int64 `json:"ends" doc:"where each partition ended"`
 	TookMS   float64 `json:"took_ms" doc:"until it was promoted"`
 }
@@ -67,7 +72,7 @@ type arrivedInputs struct {
 	Topic  string  `json:"topic" required:"true" doc:"the promoted topic, as Kafka clients name it"`
 	Ends   []int64 `json:"ends" required:"true" doc:"where each partition ended when it was promoted"`
 	Before string  `json:"before" required:"true" doc:"load that wrote to the source"`
-	After  string  `json:"after" required:"true" doc:"load that writes to the promoted topic"`
+	After  string  `json:"after" doc:"load that writes to the promoted topic"`
 }
 
 type arrivedOutputs struct {
@@ -87,15 +92,15 @@ func init() {
 	}, standbySource, nil)
 	define(meta{
 		name: "standby.follow", needs: needs, risk: spec.Additive, doc: "Create a topic that follows another one.",
-		command: "ister admin topics create {name} --follow {source}", note: "partitions {partitions}",
+		command: "ister admin topics create {name} --follow {source}[ --source-cluster <brokers>?remote]", note: "partitions {partitions}",
 	}, standbyFollow, nil)
 	define(meta{
 		name: "standby.status", needs: needs, risk: spec.ReadOnly, doc: "How far a standby is, and where a group of its source is in it.",
-		command: "ister admin topics standby {topic}; ister admin groups describe {group}", note: "lacks {lacks}, position {position}",
+		command: "ister admin topics standby {topic}[; ister admin groups describe {group}]", note: "lacks {lacks}, position {position}",
 	}, standbyStatus, nil)
 	define(meta{
 		name: "standby.promote", needs: needs, risk: spec.Disruptive, doc: "Let clients write to a standby. That is refused while its source answers.",
-		command: "ister admin topics promote {name}", note: "promoted {promoted}, refused {refusals} times",
+		command: "ister admin topics promote {name}[ --force?force]", note: "promoted {promoted}, refused {refusals} times",
 	}, standbyPromote, nil)
 	define(meta{
 		name: "standby.arrived", risk: spec.ReadOnly, doc: "Read a promoted topic, and compare it with what its source and then it itself acknowledged.",
@@ -121,7 +126,8 @@ func standbySource(ctx context.Context, env *Env, in placeInputs) (placeOutputs,
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = kafkaName(in.Name), -1, -1
 	for i := range in.Partitions {
 		one := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		one.Partition, one.Replicas = int32(i), nodes
+		first := int(i) % len(nodes) // Each broker leads some partitions.
+		one.Partition, one.Replicas = int32(i), slices.Concat(nodes[first:], nodes[:first])
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, one)
 	}
 	request := kmsg.NewPtrCreateTopicsRequest()
@@ -141,7 +147,15 @@ func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutput
 	if err != nil {
 		return followOutputs{}, err
 	}
-	made, err := admin.Topics.FollowTopic(ctx, &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}})
+	request := &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
+	if in.Remote {
+		bootstrap, err := env.bootstrapOf("")
+		if err != nil {
+			return followOutputs{}, err
+		}
+		request.Source.Cluster = strings.Join(bootstrap.Addresses, ",")
+	}
+	made, err := admin.Topics.FollowTopic(ctx, request)
 	if err != nil {
 		return followOutputs{}, fmt.Errorf("follow %s: %w", in.Source, err)
 	}
@@ -183,6 +197,10 @@ func standbyStatus(ctx context.Context, env *Env, in standbyInputs) (out standby
 		}
 		out.Lacks += max(0, p.GetSourceEndOffset().GetValue()-p.GetEndOffset().GetValue())
 	}
+	described, err := admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: in.Topic})
+	if out.Leaders = int64(len(described.GetTopic().GetLeaders())); err != nil || in.Group == "" {
+		return out, err
+	}
 	at, err := groupPosition(ctx, env, positionInputs{Group: in.Group, Topics: []string{in.Topic}})
 	out.Position = at.Sum
 	return out, err
@@ -202,7 +220,7 @@ func standbyPromote(ctx context.Context, env *Env, in promoteInputs) (out promot
 	}
 	start := time.Now()
 	for {
-		r, err := admin.Topics.PromoteTopic(ctx, &adminv1.PromoteTopicRequest{Name: in.Name})
+		r, err := admin.Topics.PromoteTopic(ctx, &adminv1.PromoteTopicRequest{Name: in.Name, Force: in.Force})
 		out.TookMS = since(start)
 		if err == nil {
 			out.Promoted = true
@@ -211,7 +229,8 @@ func standbyPromote(ctx context.Context, env *Env, in promoteInputs) (out promot
 			}
 			return out, nil
 		}
-		if !client.IsReason(err, "SOURCE_ALIVE") && !client.IsReason(err, "UNKNOWN_HEALTH") {
+		if !client.IsReason(err, "SOURCE_ALIVE") && !client.IsReason(err, "UNKNOWN_HEALTH") &&
+			!client.IsReason(err, "NOT_IN_SYNC") {
 			return out, err
 		}
 		if out.Refusals++; in.Once {
@@ -257,7 +276,11 @@ func standbyArrived(ctx context.Context, env *Env, in arrivedInputs) (out arrive
 			wrong("record %s of partition %d, offset %d: %q is there", s.UID, s.Partition, s.Offset, found[at])
 		}
 	}
-	for _, s := range h.Of(in.After).Sends {
+	var after []history.Send
+	if in.After != "" {
+		after = h.Of(in.After).Sends
+	}
+	for _, s := range after {
 		sent[s.UID] = true
 		if at := (place{s.Partition, s.Offset}); s.Outcome == history.OK && found[at] == s.UID {
 			out.Written++

@@ -21,6 +21,7 @@
 //	lock.go            taking the data directory
 //	advertise.go       the addresses that others are given
 //	node.go            Node: Start, Wait, Stop
+//	metrics.go         the metrics of the cluster as a whole
 //	backend.go         the node as the admin API sees it
 //	host.go            what it tells Kafka clients of itself
 //	listeners.go       further ports for Kafka clients

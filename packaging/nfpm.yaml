@@ -12,5 +12,8 @@ license: Apache-2.0
 contents:
   - {src: "${DIST_DIR}/ister", dst: /usr/bin/ister, expand: true, file_info: {mode: 0755}}
   - {src: packaging/ister.service, dst: /usr/lib/systemd/system/ister.service, file_info: {mode: 0644}}
+  - {src: packaging/ister.sysusers, dst: /usr/lib/sysusers.d/ister.conf, file_info: {mode: 0644}}
   - {src: packaging/ister.yaml, dst: /etc/ister/ister.yaml, type: config|noreplace, file_info: {mode: 0644}}
   - {src: LICENSE, dst: /usr/share/doc/ister/copyright, file_info: {mode: 0644}}
+scripts:
+  postinstall: packaging/postinstall.sh

@@ -24,6 +24,7 @@ import (
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "broker" {
 		relaxTimers() // before a signal can be taken and then be lost
+		abortOnCrash()
 	}
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }

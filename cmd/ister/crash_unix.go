@@ -1,0 +1,19 @@
+//go:build unix
+
+package main
+
+import (
+	"os"
+	"runtime/debug"
+	"syscall"
+)
+
+// abortOnCrash has a panic or a fatal error of the runtime end the process by SIGABRT. Go's own exit status for them is
+// 2, which is ours for wrong usage, and after which a service manager does not start a broker again.
+func abortOnCrash() {
+	if os.Getenv("GOTRACEBACK") != "crash" { // Whoever sets that wants the core dump.
+		// A dump would hold keys and records, and could fill the disk. Lowering a limit is never refused.
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
+	}
+	debug.SetTraceback("crash")
+}

@@ -31,6 +31,8 @@ package text
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -105,21 +107,19 @@ func Abridge(t string, most int) string {
 	return strings.ToValidUTF8(t[:half]+gap+t[len(t)-half:], "")
 }
 
+// markup matches what Markdown would obey within a line. An underscore within a word and a < that opens no tag are
+// plain text, and are left so for those who read the source.
+var markup = regexp.MustCompile("[\\\\`*\\[|~]|<[A-Za-z/!?]|&[A-Za-z#]|\\B_\\b|\\b_")
+
 // Markdown returns Line(s) such that a Markdown renderer displays it, also in a table cell, and obeys none of it.
-func Markdown(s string) string {
-	var out strings.Builder
-	for _, r := range Line(s) {
-		if strings.ContainsRune("\\`*_[]<>|&~$#!", r) {
-			out.WriteByte('\\')
-		}
-		out.WriteRune(r)
-	}
-	return out.String()
-}
+func Markdown(s string) string { return markup.ReplaceAllString(Line(s), `\$0`) }
 
 // JSON returns the same JSON document with \u escapes for what a terminal would obey. Encoders leave DEL, the C1
 // controls and the bidirectional controls as they are.
 func JSON(document []byte) []byte {
+	if !slices.ContainsFunc(document, func(b byte) bool { return b >= 0x7f }) {
+		return document
+	}
 	out := make([]byte, 0, len(document))
 	for _, r := range string(document) {
 		if r < ' ' || !isUnprintable(r) { // Below the space, a document has only the white space between its values.

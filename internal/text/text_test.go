@@ -59,7 +59,7 @@ func TestForms(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", c.s, got, want)
 		}
 	}
-	if got, want := text.Markdown("a|<b>\n[c]"), `a\|\<b\>\\n\[c\]`; got != want {
+	if got, want := text.Markdown("a|<b>\n[c] _d_ e_f <= 1"), `a\|\<b>\\n\[c] \_d\_ e_f <= 1`; got != want {
 		t.Errorf("Markdown: got %s, want %s", got, want)
 	}
 }

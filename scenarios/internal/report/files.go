@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 type junitSuites struct {
@@ -135,7 +137,11 @@ func Markdown(r *Run) string {
 	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, r.took(),
 		r.StartedAt.UTC().Format(time.RFC3339))
 	for _, f := range r.Failures {
-		fmt.Fprintf(&b, "\n```\n%s\n```\n", strings.Join(f.Lines(), "\n"))
+		lines, fence := text.Lines(strings.Join(f.Lines(), "\n")), "```"
+		for strings.Contains(lines, fence) {
+			fence += "`"
+		}
+		fmt.Fprintf(&b, "\n%s\n%s\n%s\n", fence, lines, fence)
 	}
 	for _, aspect := range aspectsOf(r) {
 		fmt.Fprintf(&b, "\n## %s\n\n| | criterion | observed | want |\n|---|---|---|---|\n", aspect)
@@ -147,11 +153,11 @@ func Markdown(r *Run) string {
 			if c.Guard {
 				title = "guard: " + title
 			}
-			observed := c.Observed
+			observed := text.Markdown(c.Observed)
 			if c.Detail != "" {
-				observed += "<br>" + c.Detail
+				observed += "<br>" + text.Markdown(c.Detail)
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s %s |\n", c.Status, cell(title), cell(observed), cell(c.Op), cell(c.Expected))
+			fmt.Fprintf(&b, "| %s | %s | %s | %s %s |\n", c.Status, cell(title), observed, cell(c.Op), cell(c.Expected))
 		}
 	}
 	b.WriteString("\n## Steps\n\n| stage | step | took | result |\n|---|---|---|---|\n")
@@ -164,7 +170,7 @@ func Markdown(r *Run) string {
 		if s.Error != "" {
 			result += ": " + firstLine(s.Error)
 		}
-		fmt.Fprintf(&b, "| %s | %s (`%s`) | %.1f s | %s |\n", s.Stage, s.ID, s.Use, float64(s.TookMS)/1000, cell(result))
+		fmt.Fprintf(&b, "| %s | %s (`%s`) | %.1f s | %s |\n", s.Stage, s.ID, s.Use, float64(s.TookMS)/1000, text.Markdown(result))
 	}
 	fmt.Fprintf(&b, "\nAgain: `%s`\n", r.Repro)
 	return b.String()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ister-mq/ister/internal/text"
 )
 
 // Width is the widest line that is written on purpose, also where there is more room.
@@ -110,19 +112,21 @@ func (t *Terminal) stepEnded(s *Step) {
 	t.line("  %s   %s  %s", t.paint(green, "ok"), took, text)
 }
 
-func clip(text string, width int) string {
-	text = strings.ReplaceAll(text, "\n", " ")
-	if utf8.RuneCountInString(text) <= width {
-		return text
+// clip makes one line of at most width that does not drive the terminal, whoever wrote the words.
+func clip(words string, width int) string {
+	words = text.Lines(strings.ReplaceAll(words, "\n", " "))
+	if utf8.RuneCountInString(words) <= width {
+		return words
 	}
-	return string([]rune(text)[:max(0, width-3)]) + "..."
+	return string([]rune(words)[:max(0, width-3)]) + "..."
 }
 
 // wrap breaks text at spaces into lines of at most width, and clips words that
 // are longer. Lines of the text stay lines.
-func wrap(text string, width int) []string {
+func wrap(words string, width int) []string {
 	var lines []string
-	for _, paragraph := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
+	words = text.Lines(strings.ReplaceAll(words, "\r\n", "\n"))
+	for _, paragraph := range strings.Split(strings.TrimRight(words, "\n"), "\n") {
 		indent := paragraph[:len(paragraph)-len(strings.TrimLeft(paragraph, " "))]
 		line := indent
 		for _, word := range strings.Fields(paragraph) {

@@ -1,0 +1,25 @@
+package report
+
+import (
+	"strings"
+	"testing"
+)
+
+// The notes and errors of steps quote programs under test and brokers of any kind.
+func TestForeignTextIsOnlyDisplayed(t *testing.T) {
+	const foreign = "gr\xfcn\x1b[2J\u202e <img src=x> [a](b) \\|\n| forged |\n```\n# forged"
+	step := Step{ID: "one", Status: StepFailed, Note: foreign, Error: foreign}
+	page := Markdown(&Run{Steps: []Step{step}, Criteria: []Check{{Observed: foreign, Detail: foreign}}})
+	for _, bad := range []string{"\xfc", "\x1b", "\u202e", " <img", " [a]", ` \\|`, "\n| forged", "\n# forged"} {
+		if strings.Contains(page, bad) {
+			t.Errorf("the page has %q:\n%s", bad, page)
+		}
+	}
+	var out strings.Builder
+	terminal := NewTerminal(&out, false, false, false)
+	terminal.Event(Event{Kind: StepSays, Text: foreign})
+	terminal.Event(Event{Kind: StepEnded, Step: &step})
+	if !strings.Contains(out.String(), `gr\xfcn`) || strings.ContainsAny(out.String(), "\xfc\x1b\u202e") {
+		t.Errorf("the terminal got %q", out.String())
+	}
+}

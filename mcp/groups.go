@@ -89,7 +89,7 @@ func (s *Server) reset(ctx context.Context, in input, dryRun bool) (*adminv1.Res
 	request := &adminv1.ResetOffsetsRequest{GroupId: in.text("group_id"), Topics: in.texts("topics"), DryRun: dryRun}
 	to, value := in.text("to"), in.text("value")
 	n, notNumber := strconv.ParseInt(value, 10, 64)
-	at, notTime := userinput.CertainTime(value, time.UTC)
+	at, notTime := userinput.CertainTime(value, time.Local)
 	switch {
 	case to == "earliest" && value == "":
 		request.Target = &adminv1.ResetOffsetsRequest_ToEarliest{ToEarliest: true}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -103,7 +105,7 @@ func (c *call) consume(o consumeOptions) error {
 	topic := t.topic.GetKafkaName()
 	switch {
 	case o.group != "":
-		options = append(options, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(o.group), kgo.AutoCommitMarks())
+		options = append(options, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(text.Decode(o.group)), kgo.AutoCommitMarks())
 	case o.partition >= 0:
 		options = append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {o.partition: start}}))
 	default:
@@ -119,9 +121,17 @@ func (c *call) consume(o consumeOptions) error {
 		return err
 	}}
 	if c.output != formatTable {
-		encoder := json.NewEncoder(c.stdout)
+		var line bytes.Buffer
+		encoder := json.NewEncoder(&line)
 		encoder.SetEscapeHTML(false)
-		p.print = func(r *kgo.Record) error { return encoder.Encode(consumedOf(r)) }
+		p.print = func(r *kgo.Record) error {
+			line.Reset()
+			if err := encoder.Encode(consumedOf(r)); err != nil {
+				return err
+			}
+			_, err := c.stdout.Write(text.JSON(line.Bytes()))
+			return err
+		}
 	}
 	if o.untilEnd {
 		p.patience = c.patience()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,6 +151,9 @@ func (c *call) consume(o consumeOptions) error {
 	return err
 }
 
+// ageShape matches a number with a unit.
+var ageShape = regexp.MustCompile(`^[0-9.,]+ ?[A-Za-z]+$`)
+
 // parseStart reads --from.
 func parseStart(text string, now time.Time) (kgo.Offset, error) {
 	offset := kgo.NewOffset()
@@ -165,10 +169,14 @@ func parseStart(text string, now time.Time) (kgo.Offset, error) {
 		}
 		return offset.At(n), nil
 	}
-	if age, err := userinput.Duration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {
+	age, notAge := userinput.Duration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago"))
+	if notAge == nil {
 		return offset.AfterMilli(max(now.Add(-age).UnixMilli(), 0)), nil
 	}
 	at, err := userinput.Time(text, time.UTC)
+	if errors.Is(err, userinput.ErrNoTime) && ageShape.MatchString(text) {
+		err = notAge
+	}
 	// In Kafka's protocol a negative time stands for the start or the end of a partition.
 	return offset.AfterMilli(max(at.UnixMilli(), 0)), err
 }

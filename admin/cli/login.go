@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -122,9 +123,12 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 	return one.Name, all.Write(file)
 }
 
-// password reads a password from a file, the terminal or the standard input.
+// password reads a new password from a file, the terminal or the standard input.
 func (c *call) password(file string) (string, error) {
 	password, _, err := c.readPassword(file)
+	if err == nil && !utf8.ValidString(password) {
+		return "", c.wrong("--password-file", "text in another encoding", "UTF-8 or UTF-16")
+	}
 	return password, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,11 +19,16 @@ import (
 // givenBrokers is the target that --broker-addr names, if the command has that flag and it was given.
 func (c *call) givenBrokers() (target, bool) {
 	flag := c.command.Flags().Lookup(flagname.Kafka)
-	if flag == nil || !flag.Changed {
+	if flag == nil || flag.Value.String() == "" {
 		return target{}, false
 	}
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
 	seeds := strings.FieldsFunc(flag.Value.String(), isSeparator)
+	for i, seed := range seeds {
+		if _, err := strconv.ParseUint(seed, 10, 16); err == nil { // A port alone is on loopback, as for the broker.
+			seeds[i] = "127.0.0.1:" + seed
+		}
+	}
 	return target{seeds: seeds, login: c.login(true), isKafkaOnly: true}, true
 }
 

@@ -65,10 +65,12 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 	pipe(t, "", "admin capacity plan --rate 1MB/s --retention 7d --network 1Gbit/s --disk 2TB", 0, "")
 	pipe(t, "", "admin topics delete-records t --before 01/02/2026", 2, "ambiguous")
 
+	pipe(t, "", "consume t --from 1,5h", 2, "comma")
+
 	pipe(t, "one\n\n", "produce t --key a", 0, "Skipped 1 blank line.")
 	pipe(t, "b:\r\n", `produce t -f %k:%v\n`, 0, "Wrote 1 ")
 	pipe(t, "c:\n", `produce t -f %k:%v\n --tombstone`, 0, "Wrote 1 ")
-	pipe(t, "d:1\n:2\ne:3\n", `produce t -f %k:%v\n`, 2, "after 1 record was acknowledged: record 2 of the input (line 2)")
+	pipe(t, "d:1\n:2\ne:3\n", `produce t -f %k:%v\n`, 2, "1 record was acknowledged: record 2 of the input (line 2)")
 	pipe(t, "f:1\ng:"+strings.Repeat("x", 2<<20)+"\nh:3\n", `produce t -f %k:%v\n`, 2, "nothing after them was written")
 
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(kafkaAddress(t)))
@@ -123,6 +125,7 @@ func TestPasswordsAndTokensAsPeopleSaveThem(t *testing.T) {
 	saved.EachFile(t, password+"\n", func(t *testing.T, name string) {
 		pipe(t, "", "admin login anna --password-file "+name, 0, "Logged in")
 	})
+	pipe(t, "caf\xE9-horse-battery", "admin users create ben --password-file -", 2, "another encoding")
 	pipe(t, strings.Repeat("x", 20_000), "admin login anna", 2, "longer than the limit")
 	saved.EachFile(t, pipe(t, "", "admin tokens create", 0, ""), func(t *testing.T, name string) {
 		pipe(t, "", "admin users list --token-file "+name, 0, "anna")
@@ -173,7 +176,7 @@ func TestProduceGoesOnWhenBrokersHaveNoProducerIDs(t *testing.T) {
 		response.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return response, nil, true
 	})
-	at := " --broker-addr " + kafka.ListenAddrs()[0]
+	at := " --broker-addr " + strings.TrimPrefix(kafka.ListenAddrs()[0], "127.0.0.1:")
 	pipe(t, "one\n", "produce t"+at, 0, "not tried again")
 	pipe(t, "", "consume t -e"+at, 0, "one\n")
 }

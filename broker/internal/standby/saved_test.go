@@ -15,7 +15,8 @@ func TestClustersAreReadHoweverTheyWereSaved(t *testing.T) {
 		}
 	})
 	for more, want := range map[string]string{"---\nsouth: {}\n": "second YAML document", "  usr: a\n": "unknown key"} {
-		if _, err := findCluster(saved.File(t, []byte(text+more)), "west"); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := findCluster(saved.File(t, []byte(text+more)), "west")
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", more, err)
 		}
 	}

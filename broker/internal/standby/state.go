@@ -112,7 +112,10 @@ func (s *states) measure(im *metadata.Image, m *telemetry.Metrics, now time.Time
 		}
 		told, lag := one.at(now), lags[t.Name.Kafka()]
 		lag.Seconds = max(lag.Seconds, told.Behind.Seconds())
-		if told.Known != nil && told.End != nil {
+		isFresh := now.Sub(told.Seen) <= freshFor && !told.IsUnchecked && one.growth == nil
+		if told.Known == nil || told.End == nil || !isFresh {
+			lag.IsUnknown = true
+		} else {
 			lag.Records += max(0, float64(*told.Known-*told.End))
 		}
 		lags[t.Name.Kafka()] = lag

@@ -88,7 +88,11 @@ func (m *Metrics) SetCluster(c Cluster) {
 }
 
 // StandbyLag is how far a standby topic is behind its source.
-type StandbyLag struct{ Records, Seconds float64 }
+type StandbyLag struct {
+	Records, Seconds float64
+	// IsUnknown: Records is not known, and its series is left out.
+	IsUnknown bool
+}
 
 // SetStandbyLag replaces the lag of all standby topics. One goroutine calls it.
 func (m *Metrics) SetStandbyLag(lags map[string]StandbyLag) {
@@ -99,7 +103,11 @@ func (m *Metrics) SetStandbyLag(lags map[string]StandbyLag) {
 		}
 	}
 	for topic, lag := range lags {
-		m.standbyRecords.WithLabelValues(label(topic)).Set(lag.Records)
+		if lag.IsUnknown {
+			m.standbyRecords.DeleteLabelValues(label(topic))
+		} else {
+			m.standbyRecords.WithLabelValues(label(topic)).Set(lag.Records)
+		}
 		m.standbySeconds.WithLabelValues(label(topic)).Set(lag.Seconds)
 	}
 	m.standbys = lags

@@ -64,7 +64,8 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetGroupLag(map[string]int64{"gone": 1})
 	m.SetGroupLag(map[string]int64{"readers": 7})
 	m.SetStandbyLag(map[string]telemetry.StandbyLag{"gone": {}})
-	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}})
+	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}, "blind": {}})
+	m.SetStandbyLag(map[string]telemetry.StandbyLag{"copy": {Records: 7}, "blind": {IsUnknown: true}})
 	m.SetCluster(telemetry.Cluster{ID: "gone", IsController: true})
 	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
@@ -84,6 +85,9 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	}
 	if !bytes.Contains(body, []byte(`ister_group_lag_records{group="readers"} 7`)) || bytes.Contains(body, []byte("gone")) {
 		t.Error("the lag of groups is not as it was set last")
+	}
+	if bytes.Contains(body, []byte(`ister_standby_lag_records{topic="blind"}`)) {
+		t.Error("a lag that is unknown has a value")
 	}
 }
 

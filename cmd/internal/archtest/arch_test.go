@@ -36,7 +36,7 @@ var layers = [][]string{
 	{"broker/internal/operation", "broker/internal/verify"},
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget"},
-	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/keyring"},
+	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
 	{"broker/internal/segment"},
 	{"broker/internal/replica"},
 	// adapters

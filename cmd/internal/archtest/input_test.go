@@ -36,6 +36,7 @@ var notFromUsers = map[string]string{
 	"broker/internal/node/ports.go":         "files of the system",
 	"broker/internal/node/resources*.go":    "files of the system",
 	"broker/internal/quorum/":               "the data directory",
+	"broker/internal/sim/seeded/":           "the source of Go",
 	"broker/internal/vfs/":                  "the data directory",
 	"mcp/run*.go":                           "files of a run",
 	"scenarios/detached.go":                 "the log of a run",

@@ -47,6 +47,10 @@ type Setup struct {
 	Parts []string
 	// WritesWithin is the bound of the invariant "available"; 0: availableBound.
 	WritesWithin time.Duration
+	// Schedule picks one of the orders in which the goroutines of a seed can run.
+	Schedule int
+	// Traced has the result hold the trace also when nothing failed.
+	Traced bool
 	// Trace gets each line at once; nil: only a failed result has them.
 	Trace func(line string) `json:"-"`
 }
@@ -68,6 +72,8 @@ type Result struct {
 	Faults    []string   `json:"faults,omitempty"`
 	Trace     []string   `json:"trace,omitempty"` // of a failed run
 	Counts    Counts     `json:"counts"`
+	// Traffic is a checksum of all that was sent over the network, and when.
+	Traffic uint32 `json:"traffic"`
 }
 
 // Counts tell whether a run was worth something.
@@ -183,12 +189,12 @@ func run(setup Setup) Result {
 	c.live()
 	c.cancel()
 	c.end()
-	r := Result{Seed: setup.Seed, Violation: c.violation, Counts: c.counts}
+	r := Result{Seed: setup.Seed, Violation: c.violation, Counts: c.counts, Traffic: c.net.Checksum()}
 	r.Counts.Virtual = time.Since(c.trace.begin) - graveTime
 	for _, f := range c.plan.faults {
 		r.Faults = append(r.Faults, f.String())
 	}
-	if c.violation != nil {
+	if c.violation != nil || setup.Traced {
 		r.Trace = c.trace.all()
 	}
 	return r

@@ -11,13 +11,14 @@
 // a run that hangs shows who does it.
 //
 // A seed gives a plan: how many nodes, and which faults, when and for how long. Then the
-// cluster runs under load, faults happen and overlap, and everything heals. Goroutines
-// are scheduled anew each time, so a seed that failed may hold the next time. `make
-// sim-node SEED=7` repeats it until it fails, takes away the faults that are not needed,
-// and prints the trace of what is left.
+// cluster runs under load, faults happen and overlap, and everything heals. In a worker
+// (workers.go) the seed also decides the order of goroutines and everything random, so it
+// gives the same trace every time; Run in a test's own process does not. `make sim-node
+// SEED=7` tries the seed with several schedules until it fails, takes away the faults that
+// are not needed, and prints the trace of what is left. With TRACE=1 it runs the seed once.
 //
-// The pure simulator (package sim) has the decisions and the storage alone. It gives the
-// same trace for a seed and looks between any two events; this one sees what is between
+// The pure simulator (package sim) has the decisions and the storage alone. It looks
+// between any two events; this one sees what is between
 // the decisions.
 //
 // Invariants by name:
@@ -87,7 +88,7 @@
 //	raftstore.go      raft's log on vfs
 //	raftsnapshots.go  raft's snapshots on vfs
 //	trace.go          what happened
-//	workers.go        many seeds, in processes of their own
+//	workers.go        seeds in processes of their own, which repeat
 //	shrink.go         the fewest faults that still fail
 //
 // The command in cmd is what `make sim-node` and `make sim-long` run.

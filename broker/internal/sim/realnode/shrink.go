@@ -2,9 +2,9 @@ package realnode
 
 import "slices"
 
-// Goroutines are scheduled anew in each run, so that a seed that failed may hold the
-// next time. Therefore a failure is repeated until it comes again, and a fault counts
-// as needed only when several runs without it held.
+// A seed that failed fails again, as long as the code and the faults are the same. Any change
+// shifts the order of goroutines, so that a defect may hide. Therefore a setup is tried
+// with several schedules, and a fault counts as needed only when several runs without it held.
 const (
 	repeatMax = 20
 	needRuns  = 4
@@ -32,9 +32,9 @@ func Shrink(setup Setup, run func(Setup) Result) (smallest Setup, failure Result
 	return setup, failure, true
 }
 
-// repeat runs a setup until it fails, at most n times.
+// repeat runs a setup with its first n schedules, until it fails.
 func repeat(setup Setup, n int, run func(Setup) Result) (r Result, failed bool) {
-	for range n {
+	for setup.Schedule = range n {
 		if r = run(setup); r.Violation != nil {
 			return r, true
 		}

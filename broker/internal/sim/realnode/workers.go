@@ -1,11 +1,9 @@
 package realnode
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"iter"
 	"os"
 	"os/exec"
@@ -14,82 +12,82 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ister-mq/ister/broker/internal/sim/seeded"
 )
 
-// Seeds are simulated by processes of their own, each with one processor: that is
-// faster than one process with several, repeats better, and a broker that panics or
-// stops virtual time costs one seed.
+// Each seed is simulated by a process of its own, with one processor. Nothing is left from the seed before it, and
+// a broker that panics or stops virtual time costs one seed.
 
 // seedTimeout bounds one seed in real time.
 const seedTimeout = 15 * time.Minute
 
-// Work is the worker's side: it simulates the setups that come in, a line of JSON each,
-// until the input ends. It does not return.
+// WorkerArgument is the only argument of a worker. With it the command in cmd calls Work.
+const WorkerArgument = "worker"
+
+// Worker is the absolute path of a program that simulates one setup.
+type Worker string
+
+// LinkWorker makes a worker in dir that gives the same trace for a setup every time.
+func LinkWorker(dir string) (Worker, error) {
+	program, err := seeded.Link("github.com/ister-mq/ister/broker/internal/sim/realnode/cmd", dir)
+	return Worker(program), err
+}
+
+// Work is the worker's side: it reads a setup and writes the result, both as JSON. It does not return.
 func Work() {
 	results := os.Stdout
 	os.Stdout = os.Stderr // the test framework prints a last word
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{
 		Name: "Worker",
 		F: func(t *testing.T) {
-			in, out := json.NewDecoder(os.Stdin), json.NewEncoder(results)
-			for {
-				var setup Setup
-				if in.Decode(&setup) != nil {
-					return
-				}
-				if out.Encode(Run(t, setup)) != nil {
-					return
-				}
+			var setup Setup
+			if err := json.NewDecoder(os.Stdin).Decode(&setup); err != nil {
+				t.Fatal(err)
+			}
+			seeded.SeedCrypto(t)
+			if err := json.NewEncoder(results).Encode(Run(t, setup)); err != nil {
+				t.Fatal(err)
 			}
 		},
 	}}, nil, nil)
 }
 
-// worker is one such process, as its owner sees it.
-type worker struct {
-	cmd    *exec.Cmd
-	in     io.WriteCloser
-	out    *bufio.Reader
-	stderr *bytes.Buffer
-}
-
-// startWorker runs this program again with the arguments that make it call Work.
-func startWorker(args []string) (*worker, error) {
-	w := &worker{cmd: exec.Command(os.Args[0], args...), stderr: new(bytes.Buffer)}
-	// With one processor nobody waits for a goroutine to be preempted; on a busy machine that costs a tenth.
-	w.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=asyncpreemptoff=1")
-	w.cmd.Stderr = w.stderr
-	var err error
-	if w.in, err = w.cmd.StdinPipe(); err != nil {
-		return nil, err
+// Run simulates one setup in a new process.
+func (w Worker) Run(setup Setup) (r Result) {
+	out, dump, err := w.process(setup)
+	if json.Unmarshal(out, &r) == nil {
+		return r
 	}
-	out, err := w.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	w.out = bufio.NewReader(out)
-	return w, w.cmd.Start()
-}
-
-// run simulates one setup. alive is false when the worker is of no more use.
-func (w *worker) run(setup Setup) (r Result, alive bool) {
-	late := time.AfterFunc(seedTimeout, func() { _ = w.cmd.Process.Signal(syscall.SIGQUIT) }) // prints every goroutine
-	defer late.Stop()
-	err := json.NewEncoder(w.in).Encode(setup)
-	line, readErr := w.out.ReadBytes('\n')
-	if err == nil && readErr == nil && json.Unmarshal(line, &r) == nil {
-		return r, true
-	}
-	_ = w.in.Close()
-	ended := w.cmd.Wait()
 	return Result{Seed: setup.Seed, Violation: &Violation{
-		Invariant: "runs", Detail: fmt.Sprintf("the process ended: %v", ended),
-	}, Trace: suspects(w.stderr.String())}, false
+		Invariant: "runs", Detail: fmt.Sprintf("the process ended: %v", err),
+	}, Trace: suspects(dump)}
 }
 
-func (w *worker) close() {
-	_ = w.in.Close()
-	_ = w.cmd.Wait()
+// process returns what the worker wrote to stdout and to stderr.
+func (w Worker) process(setup Setup) (out []byte, dump string, err error) {
+	in, err := json.Marshal(setup)
+	if err != nil {
+		return nil, "", err
+	}
+	// Even the names of temporary files follow the seed, so two workers would get in each other's way.
+	dir, err := os.MkdirTemp("", "ister-seed-")
+	if err != nil {
+		return nil, "", err
+	}
+	defer os.RemoveAll(dir)
+	var stdout, stderr bytes.Buffer
+	cmd := exec.Command(string(w), WorkerArgument)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &stdout, &stderr
+	cmd.Env = append(os.Environ(), seeded.Environment(setup.Seed+uint64(setup.Schedule)<<48)...)
+	cmd.Dir, cmd.Env = dir, append(cmd.Env, "TMPDIR=.", "TMP=.")
+	if err := cmd.Start(); err != nil {
+		return nil, "", err
+	}
+	late := time.AfterFunc(seedTimeout, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // prints every goroutine
+	defer late.Stop()
+	err = cmd.Wait()
+	return stdout.Bytes(), stderr.String(), err
 }
 
 // suspects picks the goroutines that explain a hang or a panic: those in a bubble that
@@ -105,14 +103,17 @@ func suspects(dump string) []string {
 	return out[:min(len(out), 200)]
 }
 
-// RunMany simulates setups in several workers and gives the results as they come. args
-// make this program a worker.
-func RunMany(setups iter.Seq[Setup], workers int, args ...string) iter.Seq[Result] {
+// RunMany simulates setups in several processes at a time, and gives the results as they come.
+func (w Worker) RunMany(setups iter.Seq[Setup], processes int) iter.Seq[Result] {
 	return func(yield func(Result) bool) {
 		next, results, stop := make(chan Setup), make(chan Result), make(chan struct{})
 		var wait sync.WaitGroup
-		for range workers {
-			wait.Go(func() { work(next, results, args) })
+		for range processes {
+			wait.Go(func() {
+				for setup := range next {
+					results <- w.Run(setup)
+				}
+			})
 		}
 		go func() {
 			defer close(next)
@@ -135,28 +136,5 @@ func RunMany(setups iter.Seq[Setup], workers int, args ...string) iter.Seq[Resul
 				close(stop) // and let those under way end
 			}
 		}
-	}
-}
-
-// work serves one worker at a time from next, and replaces it when it dies.
-func work(next <-chan Setup, results chan<- Result, args []string) {
-	var w *worker
-	for setup := range next {
-		if w == nil {
-			var err error
-			if w, err = startWorker(args); err != nil {
-				results <- Result{Seed: setup.Seed, Violation: &Violation{Invariant: "runs", Detail: err.Error()}}
-				w = nil
-				continue
-			}
-		}
-		r, alive := w.run(setup)
-		if !alive {
-			w = nil
-		}
-		results <- r
-	}
-	if w != nil {
-		w.close()
 	}
 }

@@ -36,6 +36,7 @@ type Network struct {
 	off       map[string]bool // machines without power
 	conns     map[*conn]struct{}
 	port      int // of the latest outgoing connection
+	checksum  uint32
 	opened    int // connections so far; their order, since maps have none
 }
 
@@ -45,6 +46,14 @@ func New(seed uint64) *Network {
 		seed: seed, listeners: map[string]*listener{}, links: map[[2]string]*link{}, off: map[string]bool{},
 		conns: map[*conn]struct{}{}, port: 40_000,
 	}
+}
+
+// Checksum covers every byte that was sent so far, with its connection and its time. Two runs that did the same have
+// the same one.
+func (n *Network) Checksum() uint32 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.checksum
 }
 
 // link is one direction between two machines.

@@ -1,6 +1,10 @@
 package simnet
 
-import "time"
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"time"
+)
 
 // pipe is one direction of a connection. Network.mu guards it.
 type pipe struct {
@@ -29,6 +33,8 @@ func (p *pipe) send(data []byte) {
 	}
 	p.flight = append(p.flight, segment{at, data})
 	p.size += len(data)
+	stamp := binary.AppendVarint(binary.AppendVarint(nil, at.UnixNano()), int64(p.writer.order))
+	p.network.checksum = crc32.Update(crc32.Update(p.network.checksum, crc32.IEEETable, stamp), crc32.IEEETable, data)
 	if !p.armed {
 		p.arm(time.Until(at))
 	}

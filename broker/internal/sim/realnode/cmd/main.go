@@ -4,35 +4,38 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"iter"
 	"os"
+	"os/signal"
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/sim/realnode"
 )
 
-// worker is the only argument of the processes that do the work.
-const worker = "worker"
-
 // progressInterval is how often a long run says on stderr how far it is.
 const progressInterval = time.Minute
+
+// exitInterrupted is what a shell reports after Ctrl-C.
+const exitInterrupted = 130
 
 // tailLines of the trace are printed for a failure that was not shrunk.
 const tailLines = 40
 
 func main() {
-	if len(os.Args) == 2 && os.Args[1] == worker {
+	if len(os.Args) == 2 && os.Args[1] == realnode.WorkerArgument {
 		os.Args = os.Args[:1]
 		realnode.Work()
 	}
 	var setup realnode.Setup
-	seed := flag.Uint64("seed", 0, "look into this seed alone: repeat it until it fails, take faults away, print the trace")
+	seed := flag.Uint64("seed", 0, "look into this seed alone: try schedules until it fails, take faults away, print the trace")
 	first := flag.Uint64("first", 1, "the first of the seeds")
 	seeds := flag.Int("seeds", 20, "how many seeds to simulate")
 	workers := flag.Int("workers", runtime.NumCPU(), "how many at the same time")
@@ -44,6 +47,7 @@ func main() {
 	list := flag.Bool("list", false, "list the kinds of faults")
 	flag.BoolVar(&setup.Long, "long", false, "faults that outlast every lease, 1 to 7 nodes")
 	flag.DurationVar(&setup.WritesWithin, "writes-within", 0, "how long a partition may take no writes while it could; 0: the usual bound")
+	flag.BoolVar(&setup.Traced, "trace", false, "with -seed: run it once, and print its trace also when it holds")
 	flag.Parse()
 	if *kinds != "" {
 		setup.Kinds = strings.Split(*kinds, ",")
@@ -51,19 +55,65 @@ func main() {
 	if *parts != "" {
 		setup.Parts = strings.Split(*parts, ",")
 	}
-	if flag.NArg() > 0 || !realnode.KnownParts(setup.Parts) || *seeds < 1 || *workers < 1 || !parseKeep(*keep, &setup) || !realnode.KnownKinds(setup.Kinds) {
+	if flag.NArg() > 0 || setup.Traced && *seed == 0 ||
+		!realnode.KnownParts(setup.Parts) || *seeds < 1 || *workers < 1 || !parseKeep(*keep, &setup) || !realnode.KnownKinds(setup.Kinds) {
 		flag.Usage()
 		os.Exit(2)
 	}
-	switch {
-	case *list:
+	if *list {
 		fmt.Print(realnode.DescribeKinds())
-	case *seed != 0:
-		setup.Seed = *seed
-		os.Exit(one(setup))
-	default:
-		os.Exit(many(from(setup, *first, *seeds, *budget), setup, *workers, *expect))
+		return
 	}
+	setup.Seed = *seed
+	os.Exit(withWorker(func(w realnode.Worker) int {
+		switch {
+		case setup.Traced:
+			return traced(w, setup)
+		case *seed != 0:
+			return one(w, setup)
+		}
+		return many(w.RunMany(from(setup, *first, *seeds, *budget), *workers), setup, *expect)
+	}))
+}
+
+// withWorker gives work the worker whose seeds repeat, or this program where that cannot be linked. It removes the
+// worker afterwards, also at an interrupt.
+func withWorker(work func(realnode.Worker) int) int {
+	dir, err := os.MkdirTemp("", "ister-sim-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "No directory for the worker:", err)
+		return 1
+	}
+	defer os.RemoveAll(dir)
+	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	code := make(chan int, 1)
+	go func() {
+		w, err := realnode.LinkWorker(dir)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "Seeds will not repeat their traces, since the seeded runtime was not linked:", err)
+			self, _ := os.Executable() // Without it, each seed says that its process did not start.
+			w = realnode.Worker(self)
+		}
+		code <- work(w)
+	}()
+	select {
+	case c := <-code:
+		return c
+	case <-interrupted.Done():
+		return exitInterrupted
+	}
+}
+
+// traced runs a seed once and prints its trace.
+func traced(w realnode.Worker, setup realnode.Setup) int {
+	r := w.Run(setup)
+	fmt.Printf("%s\n%v\nchecksum of the network's traffic: %08x\n", strings.Join(r.Trace, "\n"), r.Counts, r.Traffic)
+	if r.Violation == nil {
+		return 0
+	}
+	report(setup, r)
+	return 1
 }
 
 func parseKeep(text string, setup *realnode.Setup) bool {
@@ -80,17 +130,11 @@ func parseKeep(text string, setup *realnode.Setup) bool {
 	return true
 }
 
-// one repeats a seed and shrinks its failure.
-func one(setup realnode.Setup) int {
-	run := func(s realnode.Setup) realnode.Result {
-		for r := range realnode.RunMany(func(yield func(realnode.Setup) bool) { yield(s) }, 1, worker) {
-			return r
-		}
-		return realnode.Result{}
-	}
-	smallest, failure, failed := realnode.Shrink(setup, run)
+// one tries a seed with several schedules and shrinks its failure.
+func one(w realnode.Worker, setup realnode.Setup) int {
+	smallest, failure, failed := realnode.Shrink(setup, w.Run)
 	if !failed {
-		fmt.Printf("seed %d held each time\n%v\n", setup.Seed, failure.Counts)
+		fmt.Printf("seed %d held with each schedule\n%v\n", setup.Seed, failure.Counts)
 		return 0
 	}
 	fmt.Println(strings.Join(failure.Trace, "\n"))
@@ -106,7 +150,7 @@ func report(setup realnode.Setup, r realnode.Result) {
 	fmt.Printf("repeat: %s\n", command(setup, r.Seed))
 }
 
-// keepTrace writes the whole trace of a failure to a temporary file, because the seed may hold the next time.
+// keepTrace writes the whole trace of a failure to a temporary file, because the seed may hold once the code has changed.
 func keepTrace(r realnode.Result) error {
 	file, err := os.CreateTemp("", fmt.Sprintf("ister-seed-%d-*.txt", r.Seed))
 	if err != nil {
@@ -138,11 +182,11 @@ func command(setup realnode.Setup, seed uint64) string {
 	return out
 }
 
-func many(seeds iter.Seq[realnode.Setup], setup realnode.Setup, workers int, expect bool) int {
+func many(results iter.Seq[realnode.Result], setup realnode.Setup, expect bool) int {
 	began := time.Now()
 	var total realnode.Counts
 	ran, failed, said := 0, 0, began
-	for r := range realnode.RunMany(seeds, workers, worker) {
+	for r := range results {
 		ran++
 		total.Add(r.Counts)
 		if time.Since(said) >= progressInterval {

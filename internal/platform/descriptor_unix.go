@@ -4,6 +4,7 @@ package platform
 
 import (
 	"errors"
+	"math"
 	"os"
 	"syscall"
 )
@@ -15,6 +16,21 @@ func Lock(file *os.File) error { return syscall.Flock(int(file.Fd()), syscall.LO
 func Peek(fd uintptr, b []byte) (int, error) {
 	n, _, err := syscall.Recvfrom(int(fd), b, syscall.MSG_PEEK)
 	return n, err
+}
+
+// Receive reads what a non-blocking socket has now.
+func Receive(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
+
+// Send writes what a non-blocking socket takes now.
+func Send(fd uintptr, b []byte) (int, error) { return syscall.Write(int(fd), b) }
+
+// DescriptorsMax is how many files and connections the process may have open; 0: unknown.
+func DescriptorsMax() int {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return int(min(limit.Cur, math.MaxInt32))
 }
 
 // SyncDir makes the names in a directory durable.

@@ -11,6 +11,15 @@ func Lock(*os.File) error { return errors.ErrUnsupported }
 // Peek is not supported. Only brokers need it, and they do not run on Windows.
 func Peek(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
 
+// Receive is not supported, like Peek.
+func Receive(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
+
+// Send is not supported, like Peek.
+func Send(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
+
+// DescriptorsMax is unknown.
+func DescriptorsMax() int { return 0 }
+
 // SyncDir only checks that the directory is there. Windows refuses to flush one; NTFS journals changes of names.
 func SyncDir(path string) error {
 	_, err := os.Stat(path)

@@ -8,5 +8,5 @@
 //	doc.go          this page
 //	process*.go     process groups, sessions, signals and the shell
 //	inspect*.go     when a process started, and whether it is stopped
-//	descriptor*.go  locks, durable directories, and a look into a socket
+//	descriptor*.go  locks, durable directories, and sockets that never wait
 package platform

@@ -39,7 +39,6 @@
 //	direct.go                           small answers that need no writer
 //	socket_linux.go                     reads and writes that never wait, on Linux
 //	socket_other.go                     the same on other systems
-//	socket_windows.go                   what lets the package compile on Windows, where no broker runs
 //	buffers.go                          pooled request buffers
 //	wire.go                             primitive types and the request header
 //	apis.go                             the table of APIs, which their files fill

@@ -1,11 +1,11 @@
-//go:build unix && (!linux || !(amd64 || arm64))
+//go:build !linux || !(amd64 || arm64)
 
 package kafka
 
-import "syscall"
+import "github.com/ister-mq/ister/internal/platform"
 
 // receive reads what a socket has now.
-func receive(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
+func receive(fd uintptr, b []byte) (int, error) { return platform.Receive(fd, b) }
 
 // send writes what a socket takes now.
-func send(fd uintptr, b []byte) (int, error) { return syscall.Write(int(fd), b) }
+func send(fd uintptr, b []byte) (int, error) { return platform.Send(fd, b) }

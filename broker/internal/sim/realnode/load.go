@@ -137,6 +137,9 @@ func newLoad(c *cluster) *load {
 		}
 	}
 	l.consumer = l.client(kgo.ConsumePartitions(from), kgo.FetchMaxWait(500*time.Millisecond))
+	if c.plan.has(ageingPart) {
+		l.parts = append(l.parts, newAgeing(l))
+	}
 	if c.plan.has(groupPart) {
 		l.parts = append(l.parts, newMembers(l, "turns"))
 	}

@@ -48,6 +48,7 @@ type plan struct {
 const (
 	rollingPart   = "rolling"   // a topic from which retention takes
 	tablePart     = "table"     // a compacted topic
+	ageingPart    = "ageing"    // records whose age is known, and a topic that expires by time
 	groupPart     = "group"     // a consumer group of the classic protocol
 	consumersPart = "consumers" // a consumer group of the new protocol
 	sharesPart    = "shares"    // a share group
@@ -58,7 +59,7 @@ var (
 	dataParts        = []string{rollingPart, tablePart}
 	coordinatedParts = []string{groupPart, consumersPart, sharesPart, transfersPart}
 
-	allParts = slices.Concat(dataParts, coordinatedParts)
+	allParts = slices.Concat(dataParts, coordinatedParts, []string{ageingPart})
 )
 
 // namedParts run only where Setup.Parts names them, because each needs a second cluster. The file of a part adds it
@@ -140,6 +141,9 @@ func (p *plan) drawClients(s Setup) {
 	p.parts = append(p.parts, coordinatedParts[first])
 	if second := random.IntN(2 * len(coordinatedParts)); second < len(coordinatedParts) && second != first {
 		p.parts = append(p.parts, coordinatedParts[second])
+	}
+	if random.IntN(3) == 0 {
+		p.parts = append(p.parts, ageingPart)
 	}
 	if slices.ContainsFunc(s.Parts, func(part string) bool { return namedParts[part] == nil }) {
 		p.parts = nil

@@ -3,6 +3,8 @@ package dataplane
 import (
 	"context"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/recordage"
 )
@@ -45,6 +48,24 @@ func (c *cluster) wantHours(m *testNode, id model.Partition, want ...int64) {
 	})
 }
 
+func TestMoveDoesNotRestartRetention(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	id := c.topic("orders", nil, 1)
+	c.send(id, "old")
+	c.letTimePass(c.nodes[0], 48*time.Hour)
+	c.elect(id, 1)
+	move := &metadata.Move{Partition: id, From: []model.NodeID{1}, To: []model.NodeID{2}, State: metadata.MovePlanned}
+	op := c.must(&metadata.StartOperation{
+		Kind: metadata.OpMoveTopic, Key: "move", PlacementRevision: c.image().PlacementRevision, Moves: []*metadata.Move{move},
+	}).(*metadata.OperationResult)
+	c.must(&metadata.AdvanceMove{Operation: op.ID, Partition: id, To: metadata.MoveAdding})
+	c.isr(id, 1, 2)
+	// It has the age as soon as it may lead: the old replica can be gone a moment later.
+	if got := hours(c.nodes[1].plane.local(id).log.Ages()); !slices.Equal(got, []int64{48}) {
+		t.Fatalf("the records of the new replica are %v hours old, want 48", got)
+	}
+}
+
 func TestReplicaThatWasAwayKnowsTheAgeOfAllItsRecords(t *testing.T) {
 	c := newCluster(t, 2, quickRounds)
 	leader, away := c.nodes[0], c.nodes[1]
@@ -72,9 +93,8 @@ func TestReplicaThatWasAwayKnowsTheAgeOfAllItsRecords(t *testing.T) {
 	}
 }
 
-func TestRestoredRecordsKeepTheirAge(t *testing.T) {
-	c := newCluster(t, 2, quickRounds)
-	id := c.topic("orders", map[string]string{metadata.KeyRestoring: "true", metadata.KeyRetentionMs: "86400000"}, 1, 2)
+// restoreTwoSegments sends one request with records that were 41 and 3 hours old at their source.
+func (m *testNode) restoreTwoSegments(id model.Partition) error {
 	hour := time.Hour.Milliseconds()
 	var batches []byte
 	for offset := range model.Offset(6) {
@@ -88,9 +108,16 @@ func TestRestoredRecordsKeepTheirAge(t *testing.T) {
 		Partitions: []kafka.ProducePartition{{ID: id, Restored: batches}}, Results: make([]kafka.ProduceResult, 1),
 	}
 	done := make(chan struct{})
-	c.nodes[0].plane.Produce(request, func() { close(done) })
-	if <-done; request.Results[0].Err != nil {
-		t.Fatal(request.Results[0].Err)
+	m.plane.Produce(request, func() { close(done) })
+	<-done
+	return request.Results[0].Err
+}
+
+func TestRestoredRecordsKeepTheirAge(t *testing.T) {
+	c := newCluster(t, 2, quickRounds)
+	id := c.topic("orders", map[string]string{metadata.KeyRestoring: "true", metadata.KeyRetentionMs: "86400000"}, 1, 2)
+	if err := c.nodes[0].restoreTwoSegments(id); err != nil {
+		t.Fatal(err)
 	}
 	c.nodes[0].plane.local(id).retain()
 	query := kafka.OffsetQuery{ID: id, Timestamp: kafka.TimestampEarliest, LeaderEpoch: model.NoEpoch, Ages: true}
@@ -143,4 +170,22 @@ func TestTombstonesLeaveAnIdleTopic(t *testing.T) {
 			return records == 1 && tombstones == 0
 		})
 	}
+}
+
+func TestRestoreThatFindsNoRoomHalfwayAppendsNothing(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	m, id := c.nodes[0], c.topic("orders", map[string]string{metadata.KeyRestoring: "true"}, 1)
+	m.fs.Fail(func(op vfs.Op, name string) error {
+		if op == vfs.OpCreate && strings.HasSuffix(name, "2.log") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	wantRefusal(t, m.restoreTwoSegments(id), refusal.DiskFull)
+	if end := m.plane.local(id).log.LogEnd(); end != 0 {
+		t.Fatalf("the log ends at offset %d", end)
+	}
+	m.fs.Fail(func(vfs.Op, string) error { return nil })
+	eventually(t, "the restore goes on", func() bool { return m.restoreTwoSegments(id) == nil })
+	c.wantHours(m, id, 41, 3)
 }

@@ -53,7 +53,7 @@ const unlimited = "9223372036854775807"
 // create topics, and flush.policy. What has no effect here says so, and why nothing is missing.
 var ConfigKeys = []ConfigKey{
 	{Name: KeyCleanup, Type: ConfigList, Default: CleanupDelete, Values: []string{CleanupDelete, CleanupCompact},
-		Doc: "What happens to old records: delete (closed segments go by retention.ms and retention.bytes), compact (of each key the last record stays, and no record without a key), or both."},
+		Doc: "What happens to old records: delete (segments go by retention.ms and retention.bytes), compact (of each key the last record stays, and no record without a key), or both."},
 	{Name: KeyGzipLevel, Type: ConfigInt, Default: "-1", Min: -1, Max: 9,
 		Doc: "Level for compression.type=gzip, from 1 to 9; -1 is the codec's own."},
 	{Name: KeyLZ4Level, Type: ConfigInt, Default: "9", Min: 1, Max: 17,
@@ -113,7 +113,8 @@ var ConfigKeys = []ConfigKey{
 	{Name: KeyRetentionBytes, Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64,
 		Doc: "Bytes kept for each partition where cleanup.policy has delete; -1 for no bound."},
 	{Name: KeyRetentionMs, Type: ConfigLong, Default: "604800000", Min: -1, Max: math.MaxInt64,
-		Doc: "Milliseconds a closed segment is kept where cleanup.policy has delete, by the time of its last append; -1 for ever."},
+		Doc: "Milliseconds that a record is kept after its first append where cleanup.policy has delete; -1 for ever. " +
+			"A segment goes once its last record is that old, also the open one."},
 	{Name: KeySegmentBytes, Type: ConfigInt, Default: "268435456", Min: 14, Max: math.MaxInt32,
 		Doc: "Bytes at which a segment file is closed; at least 16 KiB are in force."},
 	{Name: "segment.index.bytes", Type: ConfigInt, Default: "10485760", Min: 4, Max: math.MaxInt32,
@@ -121,7 +122,8 @@ var ConfigKeys = []ConfigKey{
 	{Name: "segment.jitter.ms", Type: ConfigLong, Default: "0", Min: 0, Max: math.MaxInt64,
 		Doc: "No effect: segments that are due are closed one after the other, and synced by the flusher's rounds."},
 	{Name: KeySegmentMs, Type: ConfigLong, Default: "604800000", Min: 1, Max: math.MaxInt64,
-		Doc: "Milliseconds after its first record at which a segment file is closed, full or not, so that retention and compaction reach it."},
+		Doc: "Milliseconds after its first record at which a segment file is closed, full or not, so that " +
+			"compaction reaches it. A shorter retention.ms closes it earlier."},
 	{Name: KeyUnclean, Type: ConfigBoolean, Default: "false", Values: []string{"false"},
 		Why: "a replica that may lack committed records never leads by itself: bring back a node that has them",
 		Doc: "Always false: a replica outside the ISR never becomes leader by itself."},

@@ -30,6 +30,8 @@
 //	read-in-order         a consumer never gets an offset twice
 //	read-committed        no consumer is told that what it read was lost
 //	retention-bound       retention takes no more than the topic's settings allow
+//	retention-not-early   no record counts as older than it is, or goes before retention.ms
+//	retention-on-time     nor does one count as much younger, and an idle topic becomes empty
 //	one-leader-per-epoch  in the metadata of all nodes, and by how they behave
 //	one-process           a clone ends by itself and never registers while its original runs
 //	image-sane            the ISR is within the replicas
@@ -75,6 +77,7 @@
 //	lifecycle.go      any command for a node in any order, join tokens, changes of topics
 //	health.go         what `cluster health` says in the end
 //	load.go           producers and consumers, and what they were promised
+//	ageing.go         the age of records, and a topic that expires by time
 //	table.go          a compacted topic, and what must be left of it
 //	transfers.go      transactions, and what was promised of them
 //	members.go        a consumer group of the classic protocol, and what it was promised

@@ -34,13 +34,15 @@ func TestDataGoesOnWithoutAQuorum(t *testing.T) {
 	if len(held) == 0 {
 		t.Fatal("the broker holds none of three partitions on three brokers")
 	}
-	eventually(t, "there are ids for new producers", func() bool { return survivor.broker.node.Image().NextProducer > 3000 })
 	for _, n := range c.nodes[1:] {
 		n.kill()
 	}
 	eventually(t, "the lease is out", func() bool { ready, _ := survivor.broker.Ready(); return !ready })
 
 	connect := func(options ...kgo.Opt) *kgo.Client {
+		// A dead broker that no controller has fenced is still listed, as in Kafka. The client asks any broker for its
+		// producer id, and by default doubles its pause each time it meets a dead one: six in a row take twelve seconds.
+		options = append(options, kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
 		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(survivor.config.BrokerAddr), kgo.FetchMaxWait(100*time.Millisecond))...)
 		if err != nil {
 			t.Fatal(err)

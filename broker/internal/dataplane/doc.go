@@ -37,6 +37,7 @@
 //	directory.go      the data directory: open, set aside, give up, purge, close
 //	produce.go        Produce and the queues of waiters
 //	standing.go       who may act as a leader, also while no controller answers
+//	gone.go           fenced nodes that are dead, of which clients are not told meanwhile
 //	early.go          produces that came before the news that this node leads
 //	news.go           reads that came before the news of a new leader epoch
 //	read.go           Fetch, ListOffsets, OffsetForLeaderEpoch

@@ -36,6 +36,7 @@ type Control interface {
 type Peers interface {
 	OpenFetch(ctx context.Context, to peer.Target) (*peer.FetchClient, error)
 	Call(ctx context.Context, to peer.Target, name string, request, response any) error
+	Probe(ctx context.Context, to peer.Target) (peer.Identity, error)
 	Handle(name string, access peer.Access, handler peer.Handler)
 }
 
@@ -156,6 +157,7 @@ type Plane struct {
 	pace      movePace
 	disk      diskState
 	producers producerIDs
+	gone      atomic.Value                     // []model.NodeID; see gone.go
 	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
 	trash     trash
 	holds     memoryHolds
@@ -200,6 +202,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.housekeepingLoop)
 	p.start(p.clockLoop)
 	p.start(p.spareLoop)
+	p.start(p.goneLoop)
 	peers.Handle(methodClean, peer.MembersOnly, p.answerClean)
 	peers.Handle(methodPermit, peer.MembersOnly, p.answerPermit)
 	peers.Handle(methodHold, peer.MembersOnly, p.answerHold)

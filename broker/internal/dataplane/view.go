@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/kafka"
@@ -22,9 +23,10 @@ func (p *Plane) View() kafka.View {
 	self, _ := p.control.Self()
 	controller, _ := p.control.Controller()
 	im := p.control.Image()
+	gone, _ := p.gone.Load().([]model.NodeID)
 	return kafka.View{
 		Image: im, Self: self, Controller: controller,
-		Replaying: !p.ready.Load() && !p.current(im), Stale: !p.control.LeaseValid(),
+		Replaying: !p.ready.Load() && !p.current(im), Stale: !p.control.LeaseValid(), Gone: gone,
 	}
 }
 
@@ -94,6 +96,27 @@ func (p *Plane) reserveProducers(ctx context.Context) (metadata.ProducersResult,
 	return *block, nil
 }
 
+const (
+	// reserveWait is how long a new producer waits for the controller to reserve a block.
+	reserveWait = time.Second
+	// drawnProducers is the first of the ids that no controller gives out, and how many of them there are.
+	drawnProducers = 1 << 62
+)
+
+// anyProducers is a block from the controller, or one drawn at random when none answers: new producers must be able
+// to write while the quorum is lost. Two of a thousand such blocks are the same with a chance of one in ten billion.
+func (p *Plane) anyProducers(ctx context.Context) metadata.ProducersResult {
+	if p.control.LeaseValid() {
+		ctx, cancel := context.WithTimeout(ctx, reserveWait)
+		defer cancel()
+		if block, err := p.reserveProducers(ctx); err == nil {
+			return block
+		}
+	}
+	first := drawnProducers + rand.Int64N(drawnProducers/producerBlock)*producerBlock
+	return metadata.ProducersResult{First: model.ProducerID(first), Count: producerBlock}
+}
+
 // AllocateProducerID implements kafka.Backend. Ids come in blocks, one command
 // for many; what is left of a block at a stop is never used.
 func (p *Plane) AllocateProducerID(ctx context.Context) (model.ProducerID, error) {
@@ -108,10 +131,7 @@ func (p *Plane) AllocateProducerID(ctx context.Context) (model.ProducerID, error
 		block := ids.spare
 		ids.spare = metadata.ProducersResult{}
 		if block.Count == 0 {
-			var err error
-			if block, err = p.reserveProducers(ctx); err != nil {
-				return model.NoProducer, err
-			}
+			block = p.anyProducers(ctx)
 		}
 		ids.next, ids.last = block.First, block.First+model.ProducerID(block.Count)
 	}

@@ -96,6 +96,8 @@ type View struct {
 	Replaying bool
 	// Stale reports that the node has no lease from the controller, so the image may be out of date.
 	Stale bool
+	// Gone are fenced nodes that this one has found dead by itself, while it is stale.
+	Gone []model.NodeID
 }
 
 // Acks is how many confirmations a producer waits for.

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,6 +69,7 @@ type wholeMetadata struct {
 	image                 *metadata.Image
 	controller            int32
 	stale                 bool
+	gone                  []model.NodeID
 	body                  []byte
 }
 
@@ -77,7 +79,8 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 	v := c.backend.View()
 	place := &c.listener.whole[version]
 	fresh := func() *wholeMetadata {
-		if a := place.Load(); a != nil && a.image == v.Image && a.controller == controllerID(v) && a.stale == v.Stale {
+		if a := place.Load(); a != nil && a.image == v.Image && a.controller == controllerID(v) && a.stale == v.Stale &&
+			slices.Equal(a.gone, v.Gone) {
 			return a
 		}
 		return nil
@@ -92,7 +95,7 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 		}
 		req := kmsg.NewPtrMetadataRequest()
 		req.SetVersion(version)
-		answer = &wholeMetadata{image: v.Image, controller: controllerID(v), stale: v.Stale}
+		answer = &wholeMetadata{image: v.Image, controller: controllerID(v), stale: v.Stale, gone: v.Gone}
 		answer.SetVersion(version)
 		describeMetadata(ctx, c.listener, req, &answer.MetadataResponse, false)
 		answer.body = answer.MetadataResponse.AppendTo(nil)
@@ -277,11 +280,11 @@ func (v View) isListed(n *metadata.Node) bool {
 }
 
 // advertisedNodes are those that clients are told of, by id. A stale view also lists the others that it knows as
-// fenced. They may be the cluster by now, and most clients ask only the brokers of their latest answer.
+// fenced and not as gone. They may be the cluster by now, and most clients ask only the brokers of their latest answer.
 func (v View) advertisedNodes() []*metadata.Node {
 	var out []*metadata.Node
 	for _, n := range v.Image.SortedNodes() {
-		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self) {
+		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self && !slices.Contains(v.Gone, n.ID)) {
 			out = append(out, n)
 		}
 	}

@@ -104,4 +104,7 @@ func TestStaleViewListsFencedNodes(t *testing.T) {
 			t.Errorf("stale is %v: %d nodes are listed, want %d", stale, got, want)
 		}
 	}
+	if got := (View{Image: im, Self: 1, Stale: true, Gone: []model.NodeID{2}}).advertisedNodes(); len(got) != 2 || got[1].ID != 3 {
+		t.Errorf("node 2 is gone, and %v are listed", got)
+	}
 }

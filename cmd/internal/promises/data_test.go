@@ -84,7 +84,9 @@ func TestBackupsRestoreWhole(t *testing.T) {
 				target := form(t, current)
 				target.admin("backup verify " + location)
 				target.admin("backup restore --access " + location)
-				target.expect(r.level, source.view(r.level), when)
+				want := source.view(r.level)
+				delete(want, "user ben") // A backup holds no SCRAM credentials, so that a stolen one lets nobody in.
+				target.expect(r.level, want, when)
 				target.Close(t.Context())
 			}
 			restored("restored from the release's backup")

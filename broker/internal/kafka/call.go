@@ -93,6 +93,7 @@ func (k *call) encode(o *output) {
 			k.connection.throttle(k, k.limits.fetched.use(float64(sharedBytes(shared)), time.Now()))
 		}
 		tellPause(k.response, k.throttleMillis)
+		replaceNulls(k.response)
 		o.encoded = k.response.AppendTo(o.encoded)
 	}
 }

@@ -90,7 +90,7 @@ func describePage(v View, t *metadata.Topic, name string, partitions []*metadata
 		one := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 		one.ErrorCode, one.Partition, one.LeaderID, one.LeaderEpoch = as.ErrorCode, as.Partition, as.Leader, as.LeaderEpoch
 		one.Replicas, one.ISR, one.OfflineReplicas = as.Replicas, as.ISR, as.OfflineReplicas
-		one.EligibleLeaderReplicas, one.LastKnownELR = nodeIDs(p.Eligible), []int32{}
+		one.EligibleLeaderReplicas = nodeIDs(p.Eligible)
 		out.Partitions = append(out.Partitions, one)
 	}
 	return out

@@ -35,6 +35,7 @@
 //	reader.go                           what a client sends, buffered while there is any
 //	queue.go                            the open requests of a connection, in order
 //	call.go                             one request: dispatch and its answer
+//	nulls.go                            lists that are sent empty, never null
 //	output.go                           answers on their way to one vectored write
 //	direct.go                           small answers that need no writer
 //	socket_linux.go                     reads and writes that never wait, on Linux

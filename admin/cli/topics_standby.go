@@ -87,6 +87,7 @@ offsets, when any are missing. --accept-data-loss promotes without them.`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
+			request.Force = request.Force || request.AcceptDataLoss // for brokers that know only force
 			r, err := c.Topics.PromoteTopic(c.context, &request)
 			if err != nil {
 				return err

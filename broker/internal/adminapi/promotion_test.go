@@ -37,7 +37,8 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 	type script = func(looks int, isPromoted bool) StandbyStatus
 	has := func(end, source int) StandbyPartition {
 		return StandbyPartition{
-			Start: new(model.Offset), End: new(model.Offset(end)), SourceEnd: new(model.Offset(source)), Seen: time.Now(),
+			Start: new(model.Offset), End: new(model.Offset(end)), SourceEnd: new(model.Offset(source)),
+			Seen: time.Now(),
 		}
 	}
 	of := func(p ...StandbyPartition) StandbyStatus { return StandbyStatus{Partitions: p} }
@@ -94,7 +95,8 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 			topic := &metadata.Topic{Follows: &metadata.Source{Topic: "orders"}}
 			p := promotion{backend: s, topic: topic, reload: func() (*metadata.Topic, error) { return topic, nil }}
 			_, err := p.run(t.Context(), c.force, c.acceptsLoss)
-			if s.isPromoted != c.isPromoted || (err == nil) != (c.says == "") || !strings.Contains(fmt.Sprint(err), c.says) {
+			if s.isPromoted != c.isPromoted || (err == nil) != (c.says == "") ||
+				!strings.Contains(fmt.Sprint(err), c.says) {
 				t.Errorf("%s: promoted %v, error %v", c.name, s.isPromoted, err)
 			}
 		})

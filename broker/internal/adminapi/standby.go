@@ -281,7 +281,7 @@ func isAlive(status StandbyStatus) bool {
 	})
 }
 
-// judgeLoss refuses to promote a standby whose source may still be written to, and one of which not everything is known.
+// judgeLoss refuses to promote a standby whose source may still be written to, or whose state is unknown.
 func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 	if isAlive(status) {
 		message := fmt.Sprintf("%s answers, and its producers would write to two topics", t.Follows)
@@ -300,7 +300,8 @@ func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 		}
 		if p.Seen.IsZero() && p.Behind < sourceAliveFor {
 			return refusal.New(refusal.UnknownHealth, subject,
-				fmt.Sprintf("partition %d has a new leader, which does not know yet whether the source answers", p.Partition),
+				fmt.Sprintf("partition %d has a new leader, which does not know yet whether the source answers",
+					p.Partition),
 				"repeat in some seconds")
 		}
 	}

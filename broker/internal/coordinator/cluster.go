@@ -254,15 +254,6 @@ func (c *Coordinator) ResetOffsets(ctx context.Context, r group.Reset) ([]group.
 	return changes, err
 }
 
-// Commit commits for a group without members, wherever it is coordinated.
-func (c *Coordinator) Commit(ctx context.Context, r *group.CommitRequest) error {
-	node, err := c.GroupCoordinator(ctx, r.Group)
-	if err == nil {
-		_, err = ask(ctx, c, node, commitFor, r)
-	}
-	return err
-}
-
 // selected lists the positions that a reset is about.
 func (c *Coordinator) selected(im *metadata.Image, o group.Overview, topics []string) ([]group.Changed, error) {
 	from := map[group.TopicPartition]*model.Offset{}

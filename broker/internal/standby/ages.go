@@ -62,7 +62,8 @@ func (s *Standbys) tellAges(ctx context.Context, r agesRequest) (partitionAges, 
 }
 
 func (n near) ages(ctx context.Context, id model.TopicID, leader model.NodeID, partitions []int32) partitionAges {
-	out, _ := statemachine.Ask(ctx, n.cfg.Control, n.cfg.Peers, n.Standbys, leader, agesHere, agesRequest{id, partitions})
+	request := agesRequest{id, partitions}
+	out, _ := statemachine.Ask(ctx, n.cfg.Control, n.cfg.Peers, n.Standbys, leader, agesHere, request)
 	return out
 }
 

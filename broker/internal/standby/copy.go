@@ -227,7 +227,8 @@ func (c *copying) took(p *part, end model.Offset) {
 	if p.isNew && end >= p.start { // the log begins where that of the source does
 		p.isNew = false
 		if err := c.cfg.Log.DeleteBefore(p.id, p.epoch, p.start); err != nil {
-			c.cfg.Logger.Debug("log start of the source not taken over", "topic", c.name, "partition", p.id.Index, "reason", err)
+			c.cfg.Logger.Debug("log start of the source not taken over",
+				"topic", c.name, "partition", p.id.Index, "reason", err)
 		}
 	}
 	p.end = end

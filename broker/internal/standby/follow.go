@@ -118,7 +118,11 @@ func (f *follower) look(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := f.identify(ctx, found.id); err != nil {
+	err = f.identify(ctx, found.id)
+	for _, p := range f.parts {
+		f.states.note(p.id, func(one *state) { one.SourceID = f.sourceID })
+	}
+	if err != nil {
 		return err
 	}
 	if f.workers == nil || !found.equal(f.layout) {
@@ -187,6 +191,12 @@ func (f *follower) identify(ctx context.Context, id model.TopicID) error {
 			}
 		}
 	}
+	if f.sourceID.IsZero() && !id.IsZero() {
+		f.sourceID = knownID(t, f.gather(ctx, t)) // Below Level3 the other leaders are all that remembers it.
+	}
+	if areOthers(f.sourceID, id) {
+		return errReplaced
+	}
 	if t.Follows.ID.IsZero() && !id.IsZero() && f.cfg.Control.Image().Level >= metadata.Level3 {
 		result, err := f.propose(ctx, &metadata.IdentifySource{ID: f.id, SourceID: id})
 		if err != nil {
@@ -198,9 +208,6 @@ func (f *follower) identify(ctx context.Context, id model.TopicID) error {
 	}
 	if f.sourceID = cmp.Or(t.Follows.ID, f.sourceID, id); areOthers(f.sourceID, id) {
 		return errReplaced
-	}
-	for _, p := range f.parts {
-		f.states.note(p.id, func(one *state) { one.SourceID = f.sourceID })
 	}
 	return nil
 }

@@ -102,8 +102,10 @@ func (c *carrier) carry(ctx context.Context, t *metadata.Topic) (isWhole bool, e
 		work.Go(func() error {
 			var err error
 			after := before
-			if len(positions) > 0 && (!maps.Equal(positions, before.positions) || now.Sub(before.at) >= refreshInterval) {
-				after, err = sent{now, positions}, c.cfg.Groups.Carry(ctx, request(t, g.Group, positions, before.positions))
+			isDue := !maps.Equal(positions, before.positions) || now.Sub(before.at) >= refreshInterval
+			if len(positions) > 0 && isDue {
+				after = sent{now, positions}
+				err = c.cfg.Groups.Carry(ctx, request(t, g.Group, positions, before.positions))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -127,7 +129,8 @@ func positionsOf(offsets []group.Commit, reports []report) map[int32]position {
 			continue
 		}
 		if r := reports[o.Partition]; r.End != nil && !r.IsUnchecked && !r.IsStopped {
-			out[o.Partition] = position{theirs: o.Offset.Offset, here: min(o.Offset.Offset, *r.End), metadata: o.Metadata}
+			theirs := o.Offset.Offset
+			out[o.Partition] = position{theirs: theirs, here: min(theirs, *r.End), metadata: o.Metadata}
 		}
 	}
 	return out
@@ -141,7 +144,9 @@ func request(t *metadata.Topic, id group.ID, now, before map[int32]position) *gr
 		out.Offsets = append(out.Offsets, group.Carried{
 			Commit: group.Commit{
 				TopicPartition: group.TopicPartition{Topic: t.Name.Kafka(), Partition: partition},
-				Offset:         group.Offset{Offset: p.here, LeaderEpoch: model.NoEpoch, Metadata: p.metadata, TopicID: t.ID},
+				Offset: group.Offset{
+					Offset: p.here, LeaderEpoch: model.NoEpoch, Metadata: p.metadata, TopicID: t.ID,
+				},
 			},
 			MayRewind: !isKnown || p.theirs < was.theirs,
 		})

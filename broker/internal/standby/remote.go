@@ -263,8 +263,8 @@ func (r *remote) read(ctx context.Context, leader model.NodeID, p kmsg.FetchResp
 		return fetched{err: fmt.Errorf("the source refused a fetch: %w", err)}
 	}
 	out := fetched{
-		records: p.RecordBatches,
-		start:   model.Offset(p.LogStartOffset), stable: model.Offset(p.LastStableOffset), end: model.Offset(p.HighWatermark),
+		records: p.RecordBatches, start: model.Offset(p.LogStartOffset),
+		stable: model.Offset(p.LastStableOffset), end: model.Offset(p.HighWatermark),
 	}
 	for _, a := range p.AbortedTransactions {
 		out.aborted = append(out.aborted, kafka.Aborted{Producer: model.ProducerID(a.ProducerID), First: model.Offset(a.FirstOffset)})

@@ -62,7 +62,8 @@ func (f *follower) takeSettings(ctx context.Context, from source, t *metadata.To
 	if _, err := f.propose(ctx, &metadata.AlterTopic{ID: t.ID, Set: taken}); err != nil {
 		return fmt.Errorf("take over the settings of the source: %w", err)
 	}
-	f.cfg.Logger.Info("standby took over settings of its source", "topic", t.Name.String(), "settings", fmt.Sprint(taken))
+	f.cfg.Logger.Info("standby took over settings of its source",
+		"topic", t.Name.String(), "settings", fmt.Sprint(taken))
 	return nil
 }
 
@@ -74,7 +75,8 @@ func keptSince(t *metadata.Topic, theirs map[string]string, now time.Time) (int6
 	}
 	own, _ := t.Setting(metadata.KeyRetentionBytes)
 	ownBytes, _ := bound(own)
-	if bytes, isKnown := bound(theirs[metadata.KeyRetentionBytes]); isKnown && bytes <= ownBytes && ownBytes < math.MaxInt64 {
+	bytes, isKnown := bound(theirs[metadata.KeyRetentionBytes])
+	if isKnown && bytes <= ownBytes && ownBytes < math.MaxInt64 {
 		return 0, false
 	}
 	if ms, isKnown := bound(theirs[metadata.KeyRetentionMs]); isKnown && ms < now.UnixMilli() {

@@ -123,7 +123,9 @@ func (s *states) measure(im *metadata.Image, m *telemetry.Metrics, now time.Time
 	m.SetStandbyLag(lags)
 }
 
-var stateHere = statemachine.Question[*Standbys, model.TopicID, []report]{Name: "standby.state", Answer: (*Standbys).tell}
+var stateHere = statemachine.Question[*Standbys, model.TopicID, []report]{
+	Name: "standby.state", Answer: (*Standbys).tell,
+}
 
 // tell takes the offsets from the logs, which refuse when this node may not lead any more.
 func (s *Standbys) tell(ctx context.Context, id model.TopicID) ([]report, error) {

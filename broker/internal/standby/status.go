@@ -13,7 +13,7 @@ import (
 )
 
 // statusTimeout bounds StandbyStatus. Admin clients wait five seconds for an answer.
-const statusTimeout = 4 * time.Second
+const statusTimeout = 3500 * time.Millisecond
 
 // probe is what the source says of one partition when it is asked.
 type probe struct {

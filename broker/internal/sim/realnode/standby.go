@@ -297,7 +297,8 @@ func (s *standby) catchesUp() bool {
 		told := s.status()
 		partitions := told.GetPartitions()
 		for p, end := range goal.ends {
-			if p >= len(partitions) || partitions[p].GetEndOffset().GetValue() < end || partitions[p].GetProblem() != "" {
+			if p >= len(partitions) || partitions[p].GetEndOffset().GetValue() < end ||
+				partitions[p].GetProblem() != "" {
 				return fmt.Sprintf("partition %d is to reach offset %d: %v", p, end, told)
 			}
 		}
@@ -316,7 +317,8 @@ func (s *standby) end() bool {
 	switch s.plan.ending {
 	case carelessChange:
 		request.Force = true
-		if m := s.to.machine(1); m.running() != nil && s.promote(s.to.ctx, "http://"+m.config.AdminAddr, request) == nil {
+		m := s.to.machine(1)
+		if m.running() != nil && s.promote(s.to.ctx, "http://"+m.config.AdminAddr, request) == nil {
 			return true
 		}
 		s.ledger.stop()

@@ -27,8 +27,8 @@ const (
 
 	// idleGroup commits without members, and liveGroup has one that reads the source. Neither the first id nor the
 	// metadata is UTF-8.
-	idleGroup, liveGroup = "green", "live"
-	commitMetadata       = "x"
+	idleGroup, liveGroup = "gr\xfcn", "live"
+	commitMetadata       = "\xff"
 )
 
 var filteredKeys = regexp.MustCompile("^[0-3]$")

@@ -11,7 +11,8 @@ func TestStandbysEqualTheirSourcesUnderFaults(t *testing.T) {
 	for seed := range uint64(len(standbyEndings)) {
 		r := Run(t, Setup{Seed: seed + 1, Parts: []string{standbyPart, rollingPart}})
 		if r.Violation != nil {
-			t.Errorf("%s\nseed %d: %v\n%s", strings.Join(r.Trace, "\n"), r.Seed, r.Violation, strings.Join(r.Faults, "\n"))
+			t.Errorf("%s\nseed %d: %v\n%s", strings.Join(r.Trace, "\n"), r.Seed, r.Violation,
+				strings.Join(r.Faults, "\n"))
 		}
 		sum.Add(r.Counts)
 	}

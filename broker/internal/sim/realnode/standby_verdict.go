@@ -26,7 +26,8 @@ func (l *ledger) judgeStatus(told *adminv1.Standby, before progress) {
 		isKnown = true
 		lacks := min(p.GetLacks().GetValue(), p.GetSourceEndOffset().GetValue()-end)
 		if i < len(before.ends) && end+lacks < before.ends[i] {
-			l.cluster.fail("standby-honest", "partition %d of the source had reached offset %d: %v", i, before.ends[i], told)
+			l.cluster.fail("standby-honest", "partition %d of the source had reached offset %d: %v",
+				i, before.ends[i], told)
 		}
 		l.cluster.count("lags told", 1)
 	}
@@ -54,7 +55,8 @@ func (p progress) behindIn(ctx context.Context, client *kgo.Client) string {
 		found, err := positionsIn(ctx, client, group)
 		for partition, want := range p.positions[group] {
 			if got, has := found[int32(partition)]; !has || got.At < want {
-				return fmt.Sprintf("group %q is to reach offset %d in partition %d: %v (%v)", group, want, partition, found, err)
+				return fmt.Sprintf("group %q is to reach offset %d in partition %d: %v (%v)",
+					group, want, partition, found, err)
 			}
 		}
 	}
@@ -107,7 +109,8 @@ func (s *standby) seal() ([]int64, error) {
 	defer cancel()
 	var records []*kgo.Record
 	for i := range t.Partitions {
-		records = append(records, &kgo.Record{Topic: standbyTopic, Partition: int32(i), Key: []byte(sealKey), Value: []byte{}})
+		r := &kgo.Record{Topic: standbyTopic, Partition: int32(i), Key: []byte(sealKey), Value: []byte{}}
+		records = append(records, r)
 	}
 	ends := make([]int64, len(records))
 	err := client.ProduceSync(ctx, records...).FirstErr()
@@ -215,12 +218,13 @@ func (l *ledger) judgePositions(group string, found map[int32]kadm.OffsetRespons
 	defer l.mu.Unlock()
 	for partition, want := range l.promised[group] {
 		if got, has := found[int32(partition)]; !has || got.At < want {
-			l.cluster.fail("standby-groups", "group %q was at offset %d of partition %d: %v", group, want, partition, found)
+			l.cluster.fail("standby-groups", "group %q was at offset %d of partition %d: %v",
+				group, want, partition, found)
 		}
 	}
 	for partition, got := range found {
-		if int(partition) >= min(len(ends), len(l.acked.ends)) || got.At > min(ends[partition], l.acked.ends[partition]) ||
-			got.Metadata != l.name+commitMetadata {
+		if int(partition) >= min(len(ends), len(l.acked.ends)) ||
+			got.At > min(ends[partition], l.acked.ends[partition]) || got.Metadata != l.name+commitMetadata {
 			l.cluster.fail("standby-groups", "group %q has %+v; the standby ends at %v, the source at %v",
 				group, got, ends, l.acked.ends)
 		}

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/ister-mq/ister/broker"
@@ -31,7 +34,13 @@ func withDefaultHost(sources broker.Sources, host string) broker.Sources {
 	defaults := map[string]string{
 		"broker-addr": net.JoinHostPort(host, "6650"), "admin-addr": net.JoinHostPort(host, "50051"),
 	}
-	if !given("secure", "insecure", "ca-file", "join-token-file") {
+	// A data directory remembers that its cluster speaks TLS, so --secure need not be repeated.
+	dataDir, isFlag := sources.Flag("data-dir")
+	if !isFlag {
+		dataDir, _ = sources.Env("ISTER_DATA_DIR")
+	}
+	_, noTLS := os.Stat(filepath.Join(cmp.Or(dataDir, "ister-data"), "tls", "ca.crt"))
+	if noTLS != nil && !given("secure", "insecure", "ca-file", "join-token-file") {
 		defaults["insecure"] = "true"
 	}
 	flags := sources.Flag

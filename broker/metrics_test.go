@@ -33,7 +33,8 @@ func TestMetricsTellOfPartitionsWithoutALeaderAndOfNoController(t *testing.T) {
 					got[found[1]] += found[2]
 				}
 			}
-			return got["has_controller"] == controllerKnown && got["offline_partition_count"] == strings.Join(offline, "")
+			return got["has_controller"] == controllerKnown &&
+				got["offline_partition_count"] == strings.Join(offline, "")
 		})
 	}
 	await(c.nodes, "111", "0")

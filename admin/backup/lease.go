@@ -206,7 +206,8 @@ func (l *lease) commit(ctx context.Context, m *Manifest) error {
 func beginReading(ctx context.Context, store Store, id string) (*lease, error) {
 	l := newLease(store, leaseRead, id)
 	_ = l.renew(ctx)
-	// Pruning deletes a manifest before it looks at leases for the last time. If this one is still there, its chunks stay.
+	// Pruning deletes a manifest before it looks at leases for the last time. If this one is still there, its
+	// chunks stay.
 	if err := checkExists(ctx, store, id); err != nil {
 		l.release(ctx)
 		return nil, err

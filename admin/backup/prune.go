@@ -118,14 +118,16 @@ func prune(ctx context.Context, store Store, keep int, isSpared func(*Manifest) 
 		}
 	}
 	if len(p.staying) == 0 {
-		return p.out, nil // The chunks are those of a first backup that was interrupted, or the manifests are out of sight.
+		// The chunks are those of a first backup that was interrupted, or the manifests are out of sight.
+		return p.out, nil
 	}
 	err = p.sweep(ctx)
 	return p.out, err
 }
 
 // choose gives the backups that go, the oldest first, and notes what the others need.
-func (p *pruning) choose(ctx context.Context, found catalog, keep int, isSpared func(*Manifest) bool) ([]string, error) {
+func (p *pruning) choose(ctx context.Context, found catalog, keep int,
+	isSpared func(*Manifest) bool) ([]string, error) {
 	isRead := map[string]bool{}
 	for _, e := range found.live(leaseRead) {
 		isRead[e.backup] = true

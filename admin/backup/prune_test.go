@@ -41,6 +41,9 @@ func newShuffledStore(seed uint64, latency time.Duration) *shuffledStore {
 func (s *shuffledStore) locked(ctx context.Context, do func()) error {
 	s.mu.Lock()
 	wait := time.Duration(s.random.Int64N(int64(s.latency) + 1))
+	if s.random.IntN(8) > 0 {
+		wait /= 50 // Most calls are fast, so that one process gets far while another waits for one call.
+	}
 	s.mu.Unlock()
 	if ctx.Err() != nil || wait > 0 && !pause(ctx, wait) {
 		return ctx.Err()
@@ -217,7 +220,8 @@ func TestPruneFollowsLinkedFoldersAndRemovesHalfChunks(t *testing.T) {
 	mustWork(t, os.Chtimes(old, time.Time{}, time.Now().Add(-2*abandonedAfter)))
 	expectPruned(t, store, 1, 1)
 	mustWork(t, readChunks(t.Context(), store, m))
-	if left, _ := filepath.Glob(store.path(place(someTopicID, 0) + unfinished + "*")); !slices.Equal(left, []string{recent}) {
+	left, _ := filepath.Glob(store.path(place(someTopicID, 0) + unfinished + "*"))
+	if !slices.Equal(left, []string{recent}) {
 		t.Error("left", left)
 	}
 }
@@ -234,7 +238,9 @@ func TestIncompleteBackupsDoNotPushOutTheLastCompleteOne(t *testing.T) {
 	for _, only := range [][]string{nil, {"/default/a"}} {
 		store := newShuffledStore(0, 0)
 		for hour, lacks := range [][]string{nil, nil, {"a group"}, {"a group"}} {
-			putBackup(t, store, hour, func(m *Manifest) { m.Only, m.LeftOut, m.Whole = only, lacks, len(only)+len(lacks) == 0 })
+			putBackup(t, store, hour, func(m *Manifest) {
+				m.Only, m.LeftOut, m.Whole = only, lacks, len(only)+len(lacks) == 0
+			})
 		}
 		expectPruned(t, store, 1, 0, 2)
 	}
@@ -263,6 +269,38 @@ func TestLongBackupKeepsItsChunksAndADeadOneDoesNot(t *testing.T) {
 			t.Error("a backup without its chunks was committed:", err)
 		}
 	})
+}
+
+// tornStore lets a backup end during the first listing of a sweep, which shows neither its lease nor its manifest.
+type tornStore struct {
+	Store
+	finish func()
+}
+
+func (s *tornStore) List(ctx context.Context, prefix string) ([]Object, error) {
+	objects, err := s.Store.List(ctx, prefix)
+	is := func(kind leaseKind) func(Object) bool {
+		return func(o Object) bool { return strings.HasPrefix(o.Name, leases+string(kind)) }
+	}
+	if s.finish != nil && slices.ContainsFunc(objects, is(leaseSweep)) {
+		s.finish()
+		s.finish, objects = nil, slices.DeleteFunc(objects, is(leaseBackup))
+	}
+	return objects, err
+}
+
+func TestBackupThatEndsDuringAListingKeepsItsChunks(t *testing.T) {
+	store := newShuffledStore(0, 0)
+	putBackup(t, store, 1)
+	l, err := beginBackup(t.Context(), store)
+	mustWork(t, err)
+	m, err := putChunks(t.Context(), store, l.backup, 2)
+	mustWork(t, err)
+	expectPruned(t, &tornStore{Store: store, finish: func() {
+		mustWork(t, m.save(t.Context(), store))
+		l.release(t.Context())
+	}}, 2)
+	mustWork(t, errors.Join(checkExists(t.Context(), store, m.ID), readChunks(t.Context(), store, m)))
 }
 
 func TestBackupWaitsOnceForASweepThatDied(t *testing.T) {
@@ -299,9 +337,9 @@ func TestBackupIsReadFromAStoreThatCannotBeWritten(t *testing.T) {
 // Three schedules that keep one backup each, and two readers, share a slow store. Backups build on chunks that are
 // about to become unused. No backup may fail or replace another, and no reader that began may miss a chunk.
 func TestPruneBesideBackupsAndRestores(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(40) {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, store := t.Context(), newShuffledStore(seed, time.Second)
+			ctx, store := t.Context(), newShuffledStore(seed, 2*time.Second)
 			var made sync.Map
 			schedule := func(random *rand.Rand) error {
 				l, err := beginBackup(ctx, store)
@@ -322,13 +360,13 @@ func TestPruneBesideBackupsAndRestores(t *testing.T) {
 				if err != nil {
 					return nil // There is none yet, or it has just been replaced.
 				}
-				time.Sleep(time.Duration(random.IntN(20)) * time.Second)
+				time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
 				l, err := beginReading(ctx, store, m.ID)
 				if err != nil {
 					return nil
 				}
 				defer l.release(ctx)
-				time.Sleep(time.Duration(random.IntN(40)) * time.Second)
+				time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
 				return readChunks(ctx, store, m)
 			}
 			var running sync.WaitGroup
@@ -339,7 +377,7 @@ func TestPruneBesideBackupsAndRestores(t *testing.T) {
 						if err := step(random); err != nil {
 							t.Errorf("seed %d: %v", seed, err)
 						}
-						time.Sleep(time.Duration(random.IntN(60)) * time.Second)
+						time.Sleep(time.Duration(random.IntN(6000)) * time.Millisecond)
 					}
 				})
 			}

@@ -22,8 +22,8 @@ const (
 	machineRoleTimeout = 3 * time.Second
 	roleTimeout        = 30 * time.Second
 
-	credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role; " +
-		"for a public bucket add ?anonymous=true to the location"
+	credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, " +
+		"or give the machine a role; for a public bucket add ?anonymous=true to the location"
 )
 
 // profile is the chosen profile of the shared AWS files.

@@ -8,10 +8,11 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const amazonEndpoint = "s3.amazonaws.com"
@@ -50,7 +51,7 @@ func parseS3Location(place string, p profile) (s3Location, error) {
 		l.prefix = prefix + "/"
 	}
 	for name, to := range map[string]*bool{"plain": &l.isPlain, "anonymous": &l.isAnonymous} {
-		*to, _ = strconv.ParseBool(options.Get(name)) // It is valid, or left out.
+		*to, _ = userinput.Bool(options.Get(name)) // It is valid, or left out.
 	}
 	source, endpoint := "endpoint", options.Get("endpoint")
 	if endpoint == "" {
@@ -73,7 +74,7 @@ func parseS3Options(query string) (url.Values, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		value := options.Get(name)
-		_, notBool := strconv.ParseBool(value)
+		_, notBool := userinput.Bool(value)
 		switch isBool := name == "plain" || name == "anonymous"; {
 		case !isBool && name != "endpoint" && name != "region":
 			return nil, fmt.Errorf("got the option %q, expected endpoint, region, plain or anonymous", name)

@@ -119,7 +119,7 @@ func (c *call) pruneBackups(o backupOptions, keep int) error {
 			plural(len(gone.Backups), "old backup", "old backups"), size(gone.Bytes))
 	}
 	if gone.Postponed {
-		_, _ = fmt.Fprintln(c.stderr, "Records that no backup needs stay until the next time: another backup is running.")
+		_, _ = fmt.Fprintln(c.stderr, "Old records stay until the next round: another backup is being made or read.")
 	}
 	return err
 }

@@ -13,7 +13,8 @@ public bucket. Put a location with options in quotes.`
 func (c *call) store() (backup.Store, error) {
 	store, err := backup.Open(c.args[0])
 	if err != nil {
-		return nil, &usageError{message: err.Error(), advice: "for example " + placeExample, command: c.command.CommandPath()}
+		advice := "for example " + placeExample + ", or 's3://backups/ister?endpoint=HOST:PORT'"
+		return nil, &usageError{message: err.Error(), advice: advice, command: c.command.CommandPath()}
 	}
 	return store, nil
 }

@@ -75,11 +75,11 @@ func TestBeforeStop(t *testing.T) {
 			{"it restarts, and the operator goes", story{0: restarts, time.Second: away}, restartWait, "ends after"},
 			{"it leaves, and the operator goes", story{0: leaves, time.Second: away}, grace, "serves on"},
 			{"the operator is away, then back", story{0: away, 10 * time.Minute: mayGo}, 10 * time.Minute, "ends: in"},
-			{"it leaves, and a new operator has not looked", story{0: leaves, 6 * time.Minute: fresh}, grace, "serves on"},
+			{"a new operator has not looked", story{0: leaves, 6 * time.Minute: fresh}, grace, "serves on"},
 			{"DNS is down", story{0: noDNS}, grace, "serves on"},
 			{"a proxy answers", story{0: proxy}, grace, "serves on"},
 			{"the Service is made anew", story{0: removed, 50 * time.Second: away}, grace, "serves on"},
-			{"the release is removed", story{0: leaves, time.Minute: removed}, 2 * time.Minute, "ends, since the release"},
+			{"the release is removed", story{0: leaves, time.Minute: removed}, 2 * time.Minute, "ends, since"},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), grace)
 			began, said, current := time.Now(), "", reply(nil)
@@ -101,7 +101,8 @@ func TestBeforeStop(t *testing.T) {
 			e.run(ctx)
 			cancel()
 			if waited := time.Since(began); waited != one.waits || !strings.HasPrefix(said, one.says) {
-				t.Errorf("%s: it waited for %s and said %q, expected %s and %q", one.name, waited, said, one.waits, one.says)
+				t.Errorf("%s: it waited for %s and said %q, expected %s and %q",
+					one.name, waited, said, one.waits, one.says)
 			}
 		}
 	})

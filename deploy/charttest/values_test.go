@@ -149,7 +149,8 @@ func TestPodsNameNoUserOnOpenShift(t *testing.T) {
 		i.apis = []string{one.api}
 		c := i.accepted(t, one.values)
 		is := func(got *int64, want int64) bool { return got == nil && want == 0 || got != nil && *got == want }
-		for _, s := range []any{c.set.Spec.Template.Spec.SecurityContext, c.operator.Spec.Template.Spec.SecurityContext} {
+		brokers, operator := c.set.Spec.Template.Spec, c.operator.Spec.Template.Spec
+		for _, s := range []any{brokers.SecurityContext, operator.SecurityContext} {
 			var got struct {
 				RunAsUser, FSGroup *int64
 				RunAsNonRoot       bool

@@ -178,7 +178,7 @@ export const actions = {
   async remove({ id }, state) {
     const request = { node_id: Number(id) };
     const agreed = await confirm({ title: `Remove broker ${id} for ever?`, goOn: "Remove it", danger: true, command: `cluster remove-node --node-id ${id}`,
-      content: element("p", null, "Its number is never used again, and its process ends. To use the machine again, start it with an empty data directory.") });
+      content: element("p", null, "Its number is never used again, and its process ends. To use the machine again, start it with an empty data directory and --join.") });
     if (!agreed) return;
     await call("Cluster", "RemoveNode", { ...request, reason: "removed in the console" });
     goOnWithout(id, state, "#/brokers");

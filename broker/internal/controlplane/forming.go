@@ -388,7 +388,7 @@ func (p *Plane) askKnownNodes(ctx context.Context, id identity) ([]string, error
 			}
 		}
 	}
-	if wrong != nil && len(answering) == 0 {
+	if wrong != nil && !slices.ContainsFunc(answering, func(a string) bool { return slices.Contains(seeds, a) }) {
 		return nil, wrong
 	}
 	return answering, nil

@@ -339,3 +339,23 @@ func TestCopyOfADirectoryFromBeforeItJoinedIsNotAdded(t *testing.T) {
 		}
 	})
 }
+
+// Raft would elect the only voter, and have the learner drop what that has forgotten.
+func TestOnlyVoterThatIsRestoredLeavesTheRecoveryToItsLearner(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, _ *wires, nodes []*node) {
+		demoteLast(t, nodes)
+		restored, learner := nodes[0].snapshot(t), nodes[1]
+		restored.cfg.Restored = true
+		topic(t, learner, "after")
+		nodes[0].kill()
+		must(t, restored, restored.run())
+		pause(t.Context(), 5*time.Second)
+		if ready, waits := restored.Ready(); ready || !strings.Contains(fmt.Sprint(waits), "newer metadata") {
+			t.Fatalf("ready: %v, %v", ready, waits)
+		}
+		survey, err := restored.Survey(t.Context())
+		if err != nil || survey.Survivors[0].Node != id(learner) || survey.Survivors[0].OutOfQuorum {
+			t.Errorf("a recovery would begin with %+v: %v", survey.Survivors, err)
+		}
+	})
+}

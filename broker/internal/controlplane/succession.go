@@ -60,6 +60,8 @@ func (p *Plane) survivor() (Survivor, error) {
 	s := Survivor{Node: p.store.get().Node, Reach: q.Reach(), OutOfQuorum: p.outOfQuorum.Load()}
 	if !s.OutOfQuorum {
 		s.Controller, _ = q.Leader()
+	} else if slices.Equal(p.Voters(), []model.NodeID{s.Node}) {
+		s.Reach = quorum.Reach{} // it elects itself without a connection, so its term says nothing
 	}
 	return s, nil
 }
@@ -103,8 +105,10 @@ func (p *Plane) Survey(ctx context.Context) (Survey, error) {
 	answers := make(chan answer, len(nodes))
 	for _, n := range nodes {
 		go func() { // ends with the context at the latest
-			a := answer{node: n.ID, survivor: self}
-			if n.ID != self.Node {
+			a := answer{node: n.ID}
+			if n.ID == self.Node {
+				a.survivor = self
+			} else {
 				to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
 				if e, ok := p.addresses.get(n.ID, out.Image); ok {
 					to.Address = e.address

@@ -141,7 +141,7 @@ func decideForm(im *Image, c *FormCluster, env Env) (Decision, error) {
 	}
 	if im.Cluster != "" {
 		return Decision{}, refusal.New(refusal.WrongCluster, string(im.Cluster),
-			fmt.Sprintf("this is cluster %s, it cannot be formed again as %s", im.Cluster, c.Cluster), "start with an empty data directory")
+			fmt.Sprintf("this is cluster %s, it cannot be formed again as %s", im.Cluster, c.Cluster), "check --seed-nodes and --data-dir")
 	}
 	level := c.Level
 	if level == 0 {

@@ -107,7 +107,7 @@ func (f *fsm) watchRepeats(index uint64) {
 	if f.repeats >= restoreAlarm {
 		f.alarms.Add(1)
 		if f.repeats == restoreAlarm || f.repeats%1000 == 0 {
-			f.log.Error("metadata snapshot restored again and again; unload and remove this node, then add it again with an empty data directory",
+			f.log.Error("metadata snapshot restored again and again; unload and remove this node, then add it again with an empty data directory and --join",
 				"index", index, "repeats", f.repeats, "reason", "hashicorp/raft issue 697")
 		}
 	}

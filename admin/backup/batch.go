@@ -127,7 +127,7 @@ func (a *aborted) keep(b batch) (batch, error) {
 			delete(a.open, b.producer())
 		}
 		return nil, nil
-	case attributes&transactional != 0 && a.open[b.producer()]:
+	case attributes&transactional != 0 && a.open[b.producer()] && !plantKeepsAborted:
 		return nil, nil
 	}
 	if b.producer() >= 0 {

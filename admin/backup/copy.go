@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/time/rate"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 const (
@@ -56,6 +58,8 @@ type cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	limit  *rate.Limiter // of record bytes; nil: none
+	// fetchFrom is fetch, unless the cluster has no quorum.
+	fetchFrom fetcher
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
 	// small partitions are no harder on the brokers than a large one, and no backup ends with a rest.
 	unrested atomic.Int64
@@ -95,7 +99,8 @@ func retry(ctx context.Context, attempt func(context.Context) error) error {
 // isFinal reports an answer that will not change when the same is asked again.
 func isFinal(err error) bool {
 	var answer *kerr.Error
-	return errors.As(err, &answer) && !answer.Retriable
+	var refused *client.Refusal
+	return errors.As(err, &answer) && !answer.Retriable || errors.As(err, &refused) && !isUnavailable(err)
 }
 
 // pause reports false when ctx ended instead.
@@ -144,6 +149,9 @@ type fetched struct {
 	logStart int64
 	readable int64 // how far the log can be read at the isolation level
 }
+
+// fetcher reads batches of one partition from an offset on.
+type fetcher func(ctx context.Context, p partitionOf, from int64, level isolation) (fetched, error)
 
 // each gives take the batches of the answer that hold committed records from an offset to before end, and its gaps,
 // each with the offset after it. It returns the offset up to which it has looked.
@@ -214,7 +222,7 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 		var asked time.Time
 		err := retry(ctx, func(ctx context.Context) (err error) {
 			asked = time.Now()
-			if got, err = c.fetch(ctx, p, at, level); err == nil && len(got.records) == 0 && got.readable < end {
+			if got, err = c.fetchFrom(ctx, p, at, level); err == nil && len(got.records) == 0 && got.readable < end {
 				return kerr.OffsetNotAvailable // A new leader does not know yet how much is committed.
 			}
 			return err

@@ -35,6 +35,9 @@ type Options struct {
 	BytesPerSecond int64
 	// TrustStore has Create build on the chunks of earlier backups without reading them.
 	TrustStore bool
+	// WithoutQuorum lets Create read the replicas that are left where the cluster has no controller. Such a backup is
+	// not consistent, so a schedule should rather wait for the controller.
+	WithoutQuorum bool
 	// Progress, when set, is called now and then, from one goroutine at a time.
 	Progress func(Progress)
 }
@@ -47,11 +50,15 @@ type Progress struct {
 
 func (o Options) cluster() *cluster {
 	c := &cluster{client: o.Kafka, admin: kadm.NewClient(o.Kafka)}
+	c.fetchFrom = c.fetch
 	if o.BytesPerSecond > 0 {
 		c.limit = rate.NewLimiter(rate.Limit(o.BytesPerSecond), int(min(max(o.BytesPerSecond/4, 64<<10), fetchBytes)))
 	}
 	return c
 }
+
+// unlimited is a rate that never makes anybody wait. With it a backup does not rest.
+func unlimited() *rate.Limiter { return rate.NewLimiter(rate.Inf, fetchBytes) }
 
 // Created is what a backup did.
 type Created struct {
@@ -66,21 +73,27 @@ type Created struct {
 	Restoring []string
 	// Denied says what a backup of the whole cluster lacks because its maker may not see it.
 	Denied []string
+	// Lost says what a backup without a quorum lacks because the brokers that had it do not answer.
+	Lost []string
 	// Expired names the records that the cluster deleted after the moment, before they could be copied.
 	Expired []string
 }
 
 // Refusal is the error for a backup that was made without all that was asked for, or nil.
 func (c Created) Refusal() error {
-	if len(c.Denied) == 0 {
-		return nil
+	switch {
+	case len(c.Denied) > 0:
+		return incomplete(c.Manifest.ID, c.Denied,
+			"let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic")
+	case len(c.Lost) > 0:
+		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
 	}
-	return incomplete(c.Manifest.ID, c.Denied)
+	return nil
 }
 
 // lacks is what a look at the cluster passed over.
 type lacks struct {
-	restoring                  []string
+	restoring, lost            []string
 	hiddenTopics, hiddenGroups int
 }
 
@@ -117,7 +130,9 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	}
 	m.Cluster = status.GetClusterId()
 	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
-	if err != nil {
+	if client.IsReason(err, "NO_CONTROLLER") && o.WithoutQuorum {
+		return o.salvage(ctx, m, topics)
+	} else if err != nil {
 		return Created{}, err
 	}
 	c.mayHideGaps = upgrade.GetCommonLevel() < levelShowingGaps
@@ -164,7 +179,7 @@ func (m *Manifest) noteChoice(named []string) {
 // noteLacks writes into the manifest what the backup lacks, so that a restore can say it as well.
 func (c *Created) noteLacks() {
 	m := c.Manifest
-	c.Restoring = m.lacks.restoring
+	c.Restoring, c.Lost = m.lacks.restoring, m.lacks.lost
 	for _, topic := range c.Restoring {
 		m.LeftOut = append(m.LeftOut, fmt.Sprintf("topic %s, whose restore had not ended", topic))
 	}
@@ -178,8 +193,8 @@ func (c *Created) noteLacks() {
 	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
 		c.Denied = hidden
 	}
-	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Expired)
-	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0
+	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, c.Expired)
+	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0 && !m.WithoutQuorum
 }
 
 // describe lists the topics with their settings, except those that the cluster keeps for itself. Topics that are

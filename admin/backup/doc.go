@@ -33,6 +33,8 @@
 //	chunk.go      the names of chunks, and which of them join up
 //	batch.go      record batches: their headers, and what of them is kept
 //	create.go     Create: what to copy, and the manifest
+//	salvage.go    a backup of a cluster without a quorum
+//	plant_*.go    planted bugs, for the simulator to catch
 //	moment.go     the point in time that a backup shows
 //	compaction.go keeping compaction away while topics are copied
 //	groups.go     the positions of consumer groups and share groups

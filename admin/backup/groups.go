@@ -14,6 +14,8 @@ import (
 	"github.com/ister-mq/ister/internal/text"
 )
 
+const shareGroupType = "share"
+
 // groups looks up where every consumer group and share group is in the topics, and counts the groups that the caller may
 // not see. The admin API lists them, because it fails where Kafka's list would lack those of a coordinator that is away.
 func (o Options) groups(ctx context.Context, c *cluster, topics []Topic) (_ []Group, hidden int, _ error) {
@@ -23,7 +25,7 @@ func (o Options) groups(ctx context.Context, c *cluster, topics []Topic) (_ []Gr
 	}
 	var consumers, sharers []string
 	for _, g := range listed.GetGroups() {
-		if g.GetType() == "share" {
+		if g.GetType() == shareGroupType {
 			sharers = append(sharers, text.Decode(g.GetGroupId()))
 		} else {
 			consumers = append(consumers, text.Decode(g.GetGroupId()))

@@ -88,7 +88,7 @@ func newestWith(recent []*Manifest, wanted []string) (*Manifest, error) {
 	}
 	newest, has := recent[first], map[string]bool{}
 	for _, t := range newest.Topics {
-		has[t.Name] = true
+		has[t.Name] = !slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Lost })
 	}
 	for _, older := range slices.Backward(recent[first+1:]) {
 		var lacking []string

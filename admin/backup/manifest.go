@@ -46,6 +46,8 @@ type Manifest struct {
 	LeftOut []string `json:"left_out,omitempty"`
 	// Whole reports that every topic of the cluster is in it. The release before did not write this.
 	Whole bool `json:"whole,omitempty"`
+	// WithoutQuorum reports that it was read from the replicas that were left of a cluster without a controller.
+	WithoutQuorum bool `json:"without_quorum,omitempty"`
 
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
@@ -113,6 +115,8 @@ type Partition struct {
 	Start  int64    `json:"start"`
 	End    int64    `json:"end"`
 	Chunks []string `json:"chunks,omitempty"`
+	// Lost reports that no replica answered, so that the backup has nothing of this partition.
+	Lost bool `json:"lost,omitempty"`
 	// Ages say how old the records were when the backup ended, at least.
 	Ages recordage.Ages `json:"ages,omitempty"`
 

@@ -72,11 +72,27 @@ func partial(newest, older *Manifest, lacking []string) error {
 	}
 }
 
-func incomplete(id string, denied []string) error {
+func incomplete(id string, lacks []string, advice string) error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonIncomplete, Subject: id,
-		Message: fmt.Sprintf("backup %s was made, but lacks %s", id, strings.Join(denied, " and ")),
-		Advice:  "let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic",
+		Message: fmt.Sprintf("backup %s was made, but lacks %s", id, someOf(lacks)), Advice: advice,
+	}
+}
+
+func nothingToSalvage() error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_UNAVAILABLE, Reason: "NO_CONTROLLER",
+		Message: "the cluster has no controller, and no broker that answers has a log open: " +
+			"one that is started without a quorum opens none",
+		Advice: "stop these brokers and copy their data directories",
+	}
+}
+
+func hasController(address string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_UNAVAILABLE, Reason: "NO_CONTROLLER", Subject: address,
+		Message: fmt.Sprintf("the broker that was asked knows no controller, but the one at %s does", address),
+		Advice:  "run the command again with --endpoint " + address,
 	}
 }
 

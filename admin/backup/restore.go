@@ -193,6 +193,9 @@ func (r *restore) createTopics(ctx context.Context) error {
 }
 
 func (r *restore) setPositions(ctx context.Context) (err error) {
+	if plantForgetsGroups && slices.ContainsFunc(r.targets, func(t *target) bool { return t.found == begun }) {
+		return nil
+	}
 	if r.busy, err = r.cluster.commit(ctx, r.groups(), topicsOf(r.pending())); err == nil && len(r.busy) > 0 {
 		return busyGroups(r.busy)
 	}

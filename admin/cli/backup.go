@@ -24,6 +24,8 @@ type backupOptions struct {
 	topics     []string
 	rate       string
 	trustStore bool
+	// withoutQuorum is not a flag: create has it, and schedule waits for the controller.
+	withoutQuorum bool
 }
 
 func (a *app) backupCommand() *cobra.Command {
@@ -66,6 +68,7 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 		}
 		defer with.Kafka.Close()
 		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, rate, o.trustStore
+		with.WithoutQuorum = o.withoutQuorum
 		return do(with)
 	})
 }
@@ -92,10 +95,21 @@ func (c *call) withStore(do func(backup.Options) error) error {
 
 // warnIfNotConsistent writes to the standard error, so that people see it also where a program reads the result.
 func (c *call) warnIfNotConsistent(m *backup.Manifest) {
-	if !m.Consistent {
+	if m.WithoutQuorum {
+		fmt.Fprintf(c.stderr, "Warning: Backup %s is of a cluster without a quorum. It may have parts of transactions "+
+			"and records that were never acknowledged, and has no users and ACLs. [BACKUP_NOT_CONSISTENT]\n", m.ID)
+	} else if !m.Consistent {
 		fmt.Fprintf(c.stderr, "Warning: Backup %s may have parts of transactions and lack keys of compacted topics. "+
 			"Its maker was not allowed to hold commits and compaction: give that user the role operator. "+
 			"[BACKUP_NOT_CONSISTENT]\n", m.ID)
+	}
+}
+
+// warnOfLacks says what a backup was asked for and does not have.
+func (c *call) warnOfLacks(m *backup.Manifest) {
+	c.warnIfNotConsistent(m)
+	for _, what := range m.LeftOut {
+		fmt.Fprintf(c.stderr, "Warning: Backup %s lacks %s. [%s]\n", m.ID, what, backup.ReasonIncomplete)
 	}
 }
 
@@ -108,6 +122,7 @@ type created struct {
 	BytesReused int64    `json:"bytes_reused"`
 	Damaged     []string `json:"damaged_chunks,omitempty"`
 	Restoring   []string `json:"left_out_restoring,omitempty"`
+	LeftOut     []string `json:"left_out,omitempty"`
 	Consistent  bool     `json:"consistent"`
 	Access      bool     `json:"access"` // users, rules and quotas are in it
 }
@@ -122,17 +137,17 @@ func (c *call) createBackup(o backupOptions) error {
 		return err
 	}
 	m := made.Manifest
-	c.warnIfNotConsistent(m)
+	c.warnOfLacks(m)
 	r := created{
 		Backup: m.ID, Topics: len(m.Topics), Groups: len(m.Groups),
-		Consistent: m.Consistent, Access: m.Access != nil,
+		Consistent: m.Consistent, Access: m.Access != nil, LeftOut: m.LeftOut,
 		BytesCopied: made.BytesCopied, BytesReused: made.BytesReused, Damaged: made.Damaged, Restoring: made.Restoring,
 	}
-	return c.printPlain(r, func(w io.Writer) {
+	err = c.printPlain(r, func(w io.Writer) {
 		fmt.Fprintf(w, "Backup %s: %s, %s. Copied %s; %s were there already.\n", r.Backup,
 			plural(r.Topics, "topic", "topics"),
 			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
-		if !r.Access && len(o.topics) == 0 {
+		if !r.Access && len(o.topics) == 0 && !m.WithoutQuorum {
 			fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
 		}
 		for _, topic := range r.Restoring {
@@ -142,16 +157,23 @@ func (c *call) createBackup(o backupOptions) error {
 			fmt.Fprintf(w, "%s was damaged, and its records were copied again. Verify older backups.\n", chunk)
 		}
 	})
+	return cmp.Or(err, made.Refusal())
 }
 
 func (a *app) backupCreateCommand() *cobra.Command {
-	var o backupOptions
+	o := backupOptions{withoutQuorum: true}
 	c := &cobra.Command{
 		Use: "create PLACE", Short: "Make a backup now",
 		Long: `Make a backup now, of all topics or of some.
 
 Only what the last backup at this place does not have is copied. One that was interrupted
-goes on where it stopped: run the command again.`,
+goes on where it stopped: run the command again.
+
+Where the cluster has lost its quorum, it saves the best replica of each partition that a
+broker still has. Do that before 'ister admin cluster recover --unsafe'.
+
+Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but without topics or groups that
+you may not see, or of which no replica answered.`,
 		Example: `  ister admin backup create ` + placeExample + `
   ister admin backup create s3://company-backups/ister --rate 50MB`,
 		Args: oneArgument("PLACE", placeExample),
@@ -170,6 +192,19 @@ type listed struct {
 	Groups     int       `json:"groups"`
 	Records    int64     `json:"offsets"`
 	Consistent bool      `json:"consistent"`
+	Only       []string  `json:"only,omitempty"`
+	LeftOut    []string  `json:"left_out,omitempty"`
+}
+
+func (b listed) note() string {
+	var notes []string
+	if len(b.Only) > 0 {
+		notes = append(notes, "only the topics that were named")
+	}
+	if len(b.LeftOut) > 0 {
+		notes = append(notes, "incomplete")
+	}
+	return strings.Join(notes, ", ")
 }
 
 func (a *app) backupListCommand() *cobra.Command {
@@ -193,6 +228,7 @@ func (a *app) backupListCommand() *cobra.Command {
 				}
 				one := listed{Backup: id, Cluster: m.Cluster, Began: m.Began, Topics: len(m.Topics), Groups: len(m.Groups)}
 				one.Records, one.Consistent = m.Offsets(), m.Consistent
+				one.Only, one.LeftOut = m.Only, m.LeftOut
 				out = append(out, one)
 			}
 			return c.printPlain(out, func(w io.Writer) {
@@ -200,10 +236,10 @@ func (a *app) backupListCommand() *cobra.Command {
 					fmt.Fprintf(w, "There is no backup at %s.\n", c.args[0])
 					return
 				}
-				t := newTable("BACKUP", "CLUSTER", "TOPICS", "GROUPS", "OFFSETS", "CONSISTENT")
+				t := newTable("BACKUP", "CLUSTER", "TOPICS", "GROUPS", "OFFSETS", "CONSISTENT", "")
 				for _, b := range out {
 					t.row(b.Backup, b.Cluster,
-						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records), yesNo(b.Consistent))
+						fmt.Sprint(b.Topics), fmt.Sprint(b.Groups), fmt.Sprint(b.Records), yesNo(b.Consistent), b.note())
 				}
 				t.print(w)
 			})
@@ -231,7 +267,7 @@ Exit status 4: something is damaged or missing, and it says what.`,
 				if err != nil {
 					return err
 				}
-				c.warnIfNotConsistent(m)
+				c.warnOfLacks(m)
 				r, err := backup.Verify(c.context, with, m)
 				if err != nil {
 					return err
@@ -259,17 +295,22 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 	id := ""
 	c := &cobra.Command{
 		Use: "restore PLACE", Short: "Bring topics and consumer groups back",
-		Long: `Bring topics of a backup back, with the offsets that they had, and then the positions of
-consumer groups.
+		Long: `Bring topics of a backup back, with the offsets that they had and the positions of consumer
+groups. Applications may run meanwhile: they wait until their topics are whole.
 
-A topic that exists is not touched: the command refuses, before it changes anything. Until
-a topic is whole it takes no other records. A restore that was interrupted goes on when the
-command is run again with the same backup. Where PLACE has records of several clusters,
---backup has to name one.
+A restore that was interrupted goes on when the command is run again with the same backup.
+Where the newest backup at PLACE has only some topics, or PLACE has records of several
+clusters, --backup has to name one.
+
+No record of the cluster is deleted. A topic that applications have created before the
+restore is replaced if it is empty. If it has records, the other topics come back and the
+exit status is 3; --set-aside then moves those records to another topic. While a topic that
+the backup was made of still exists, the command refuses before it changes anything.
 
 With --access the users come back with their roles, and rules and quotas. A backup has no
 passwords: give each user a new one with 'ister admin users alter NAME --new-password'.
-Users that the cluster has are left alone, and authorization stays on or off.`,
+Users that the cluster has are left alone, and authorization stays on or off. This also
+works after the topics are back.`,
 		Example: `  ister admin backup restore ` + placeExample + ` --dry-run
   ister admin backup restore ` + placeExample + ` --topic orders --as /default/orders-of-monday`,
 		Args: oneArgument("PLACE", placeExample),
@@ -279,22 +320,27 @@ Users that the cluster has are left alone, and authorization stays on or off.`,
 				what.As = fullName(what.As)
 			}
 			return c.backup(o, func(with backup.Options) error {
-				m, err := backup.LoadToRestore(c.context, with.Store, id)
+				m, err := backup.LoadToRestoreTopics(c.context, with.Store, id, what.Topics)
 				if err != nil {
 					return err
 				}
-				c.warnIfNotConsistent(m)
+				c.warnOfLacks(m)
+				if len(m.Only) > 0 && len(what.Topics) == 0 {
+					fmt.Fprintf(c.stderr, "Warning: Backup %s has only the topics that its maker named.\n", m.ID)
+				}
 				r, err := backup.Restore(c.context, with, m, what)
-				if err != nil {
+				if err != nil && len(r.Occupied) == 0 {
 					return err
 				}
-				return c.printPlain(r, func(w io.Writer) { printRestored(w, r) })
+				return cmp.Or(c.printPlain(r, func(w io.Writer) { printRestored(w, r) }), err)
 			})
 		}),
 	}
 	o.flags(c)
 	backupFlag(c, &id)
 	c.Flags().BoolVar(&what.Access, "access", false, "bring users, rules and quotas back, too")
+	c.Flags().BoolVar(&what.SetAside, "set-aside", false,
+		"replace a topic that applications have created and written to; its records are kept in another topic")
 	c.Flags().StringVar(&what.As, "as", "", "another name for the one --topic, so that it comes back beside the live one")
 	dryRunFlag(c, &what.DryRun)
 	return c
@@ -305,8 +351,15 @@ func printRestored(w io.Writer, r backup.Restored) {
 	t := newTable("TOPIC", "PARTITIONS", "OFFSETS", "")
 	for _, one := range r.Topics {
 		note := ""
-		if one.Continued {
+		switch {
+		case one.Continued:
 			note = "goes on where an earlier restore stopped"
+		case one.Finished:
+			note = "was restored before, and stays as it is"
+		case one.SetAside != "":
+			note = "replaces a topic whose records are kept in " + one.SetAside
+		case one.Replaced:
+			note = "replaces a topic without records"
 		}
 		t.row(one.Name, fmt.Sprint(one.Partitions), fmt.Sprint(one.Offsets), note)
 	}
@@ -323,9 +376,6 @@ func printRestored(w io.Writer, r backup.Restored) {
 		put = "Would put"
 	}
 	fmt.Fprintf(w, "%s %s where they were.\n", put, plural(r.Groups, "consumer group", "consumer groups"))
-	for _, group := range r.Busy {
-		fmt.Fprintf(w, "Group %s has members: it stays where it is. To set it back, stop them and see `ister admin groups reset-offsets`.\n", group)
-	}
 	if r.DryRun {
 		fmt.Fprintln(w, "Dry run: nothing was changed.")
 	}

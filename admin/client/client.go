@@ -60,6 +60,8 @@ type Options struct {
 	// side effects. Defaults 5 s and 30 s.
 	ReadTimeout   time.Duration
 	ChangeTimeout time.Duration
+	// Dial connects to an endpoint. Default TCP, with a timeout of 3 s.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Client calls the admin API. It is safe for concurrent use.
@@ -74,7 +76,10 @@ type Client struct {
 	// Transactions are those of producers.
 	Transactions adminv1connect.TransactionsServiceClient
 	Access       adminv1connect.AccessServiceClient
+	// Salvage is about the node that is asked. Use it with a client of one endpoint: see At.
+	Salvage adminv1connect.SalvageServiceClient
 
+	options *Options
 	// patient is Operations for calls that take longer than a look.
 	patient   adminv1connect.OperationsServiceClient
 	endpoints *endpoints
@@ -93,8 +98,11 @@ func New(options Options) (*Client, error) {
 	if options.Actor == "" {
 		options.Actor = "api"
 	}
+	if options.Dial == nil {
+		options.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
+	}
 	transport := &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
+		DialContext:         options.Dial,
 		MaxIdleConnsPerHost: 4,
 		IdleConnTimeout:     30 * time.Second,
 	}
@@ -102,7 +110,8 @@ func New(options Options) (*Client, error) {
 		transport.TLSClientConfig = options.TLS.Clone()
 		transport.TLSClientConfig.NextProtos = nil // HTTP/1.1 is all that is needed
 	}
-	c := &Client{endpoints: newEndpoints(parsed)}
+	own := options
+	c := &Client{endpoints: newEndpoints(parsed), options: &own}
 	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: options.login(), onBehalf: options.OnBehalf}}
 	retry := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	const base = "http://ister" // replaced by endpointTransport
@@ -116,8 +125,9 @@ func New(options Options) (*Client, error) {
 	c.Transactions = adminv1connect.NewTransactionsServiceClient(c.plain, base, retry)
 	c.Access = adminv1connect.NewAccessServiceClient(c.plain, base, retry)
 	options.ReadTimeout = max(options.ReadTimeout, verifyTimeout)
-	c.patient = adminv1connect.NewOperationsServiceClient(c.plain, base,
-		connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap)))
+	patient := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
+	c.patient = adminv1connect.NewOperationsServiceClient(c.plain, base, patient)
+	c.Salvage = adminv1connect.NewSalvageServiceClient(c.plain, base, patient)
 	return c, nil
 }
 
@@ -128,6 +138,14 @@ var encodeBytes = connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) conn
 		return next(ctx, request)
 	}
 })
+
+// At returns a client with the same options for one admin address, such as one that the cluster lists. The caller
+// closes it.
+func (c *Client) At(address string) (*Client, error) {
+	options := *c.options
+	options.Endpoints, options.UnreachableFor = []string{c.endpoints.urls[0].Scheme + "://" + address}, 0
+	return New(options)
+}
 
 // login is the header that proves who asks, or "".
 func (o Options) login() string {

@@ -79,6 +79,9 @@ func TestEachIllnessIsFound(t *testing.T) {
 			f.Topics[0].UnderReplicatedPartitions = 1
 			f.Topics[0].Partitions = []*adminv1.Partition{{Leader: 1, Replicas: []int32{1, 2, 3}, Isr: []int32{1}}}
 		}, "PARTITIONS_BELOW_MIN_ISR", "/default/t", Unhealthy},
+		{"a restore has not ended", func(f *Facts) {
+			f.Topics[0].Config = map[string]string{"restore.in.progress": "true"}
+		}, "TOPIC_RESTORING", "/default/t", Degraded},
 		{"copies are missing though there are brokers", func(f *Facts) {
 			f.Topics[0].UndersizedPartitions = 1
 		}, "PARTITIONS_UNDERSIZED", "/default/t", Degraded},

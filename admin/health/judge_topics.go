@@ -48,6 +48,10 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.Severity, f.alike = "PARTITIONS_BELOW_MIN_ISR", Error, "refuse writes with acks=all, since too few copies are in sync"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: fewer than %d copies are in sync%s", number(t, below), total, name, t.GetMinInsyncReplicas(), which(t, below))
 		f.Cause, f.Remedy = j.missing(t, below), "start the brokers that hold the other copies"
+	case t.GetConfig()["restore.in.progress"] == "true":
+		f.Code, f.alike = "TOPIC_RESTORING", "are closed to clients until their restore has ended"
+		f.Message = name + " is closed to clients until its restore has ended"
+		f.Remedy = "wait for `backup restore`; if it was interrupted, run it again"
 	case t.GetUnderReplicatedPartitions() > 0:
 		f.Code, f.alike = "PARTITIONS_UNDER_REPLICATED", "have copies that are behind"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have a copy that is behind%s", t.GetUnderReplicatedPartitions(), total, name, which(t, behind))

@@ -45,6 +45,7 @@
 //	brokers.go        BrokersService
 //	topics.go         TopicsService and NamespacesService
 //	recover.go        RecoverCluster
+//	salvage.go        what this node holds, for a backup without a quorum
 //	strangers.go      callers on other machines, while authorization is off
 //	compaction.go     HoldCompaction, ReleaseCompaction
 //	standby.go        FollowTopic, GetStandby, PromoteTopic

@@ -99,6 +99,10 @@ func Handler(backend Backend, config Config) http.Handler {
 	transactions, transactionsHandler := adminv1connect.NewTransactionsServiceHandler(transactionsService{s}, options...)
 	mux.Handle(transactions, http.MaxBytesHandler(transactionsHandler, groupsRequestMax))
 	mux.Handle(adminv1connect.AccessServiceListAuditProcedure, http.MaxBytesHandler(services, statusRequestMax))
+	if replicas, ok := backend.(ReplicaLogs); ok {
+		salvage, salvageHandler := adminv1connect.NewSalvageServiceHandler(salvageService{s, replicas.ReplicaLog}, options...)
+		mux.Handle(salvage, http.MaxBytesHandler(salvageHandler, statusRequestMax))
+	}
 	mux.HandleFunc("GET /healthz", s.health)
 	mux.HandleFunc("GET /readyz", s.ready)
 	mux.HandleFunc("GET /ister/node", s.node)

@@ -163,6 +163,11 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceHoldCompactionProcedure:    on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceReleaseCompactionProcedure: on(access.Alter, access.PlacementPart),
 
+	adminv1connect.SalvageServiceDescribeHoldingsProcedure: {needs: access.On(access.Alter, access.NodePart), early: true},
+	adminv1connect.SalvageServiceReadReplicaProcedure: {
+		needs: access.OnAny(access.Read, access.Topic), of: onTopic(access.Read).of, early: true,
+	},
+
 	adminv1connect.NamespacesServiceListNamespacesProcedure:  on(access.Describe, access.PlacementPart),
 	adminv1connect.NamespacesServiceCreateNamespaceProcedure: on(access.Create, access.ClusterResource),
 	adminv1connect.NamespacesServiceDeleteNamespaceProcedure: on(access.Create, access.ClusterResource),

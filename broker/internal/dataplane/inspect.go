@@ -3,6 +3,7 @@ package dataplane
 import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
+	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
 // ReplicaState is one replica of this node at one moment.
@@ -32,4 +33,19 @@ func (p *Plane) Replicas() []ReplicaState {
 		l.mu.Unlock()
 	}
 	return out
+}
+
+// LogOf returns the log of this node's replica of a partition, for reading, or nil if it has none that works. Behind
+// the high watermark the log may be cut at any time.
+func (p *Plane) LogOf(id model.Partition) *segment.Log {
+	l := p.local(id)
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dropped || l.offline != nil {
+		return nil
+	}
+	return l.log
 }

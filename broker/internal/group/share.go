@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -159,6 +160,21 @@ func (s *State) ShareStarts(id ID) ([]ShareStart, error) {
 	}
 	slices.SortFunc(out, func(a, b ShareStart) int { return a.TopicPartition.Compare(b.TopicPartition) })
 	return out, nil
+}
+
+// SharedStarts yields where a share group is, in the order of the partitions' ids. It yields nothing for other groups.
+func (s *State) SharedStarts(id ID) iter.Seq2[model.Partition, model.Offset] {
+	return func(yield func(model.Partition, model.Offset) bool) {
+		g, err := s.shareGroup(id)
+		if err != nil {
+			return
+		}
+		for _, at := range g.modern.sharedPartitions() {
+			if !yield(at, g.modern.shared[at].Start) {
+				return
+			}
+		}
+	}
 }
 
 // areClosed reports that there are starts, and all of them in topics under restore, of which no member holds a record.

@@ -19,7 +19,10 @@ type backend struct {
 	n *Node
 }
 
-var _ adminapi.Backend = (*backend)(nil)
+var (
+	_ adminapi.Backend     = (*backend)(nil)
+	_ adminapi.ReplicaLogs = (*backend)(nil)
+)
 
 func (b *backend) Info() adminapi.NodeInfo { return infoOf(b.n.control.Info()) }
 
@@ -141,4 +144,12 @@ func (n *Node) report() controlplane.Report {
 		})
 	}
 	return out
+}
+
+// ReplicaLog implements adminapi.ReplicaLogs.
+func (b *backend) ReplicaLog(id model.Partition) adminapi.ReplicaLog {
+	if log := b.n.data.LogOf(id); log != nil {
+		return log
+	}
+	return nil
 }

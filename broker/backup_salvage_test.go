@@ -1,0 +1,59 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+func TestOneSurvivorOfThreeGivesABackupAndNamesWhatItLacks(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 3)
+	topic := c.topics(1)[0]
+	c.fill(topic)
+	want := c.kept(topic)
+	c.setPosition("gr\xfcn", topic, 13, "\xff")
+	request := &adminv1.CreateTopicRequest{Name: "/default/single", Partitions: 3, ReplicationFactor: 1}
+	_, err := c.admin.Topics.CreateTopic(c.context(), request)
+	c.mustNot(err)
+	survivor := c.nodes[(c.leader(topic)+1)%3] // It only follows.
+	eventually(t, "the survivor knows the topic", func() bool {
+		return survivor.broker.node.Image().TopicByKafkaName("single") != nil
+	})
+	store, _ := newStore(t)
+	options := c.backupOptions(store)
+	for _, n := range c.nodes {
+		if n != survivor {
+			n.kill()
+		}
+	}
+	options.Admin, err = client.New(client.Options{Endpoints: []string{survivor.config.AdminAddr}, RetryFor: time.Millisecond})
+	c.mustNot(err)
+	defer options.Admin.Close()
+	options.WithoutQuorum = true
+	var made backup.Created
+	eventually(t, "the survivor gives a backup", func() bool {
+		made, err = backup.Create(c.context(), options, nil)
+		return err == nil
+	})
+	m := made.Manifest
+	lost := slices.DeleteFunc(slices.Clone(m.Topics[0].Partitions), func(p backup.Partition) bool { return !p.Lost })
+	if !client.IsReason(made.Refusal(), backup.ReasonIncomplete) || len(lost) < 2 || m.Consistent {
+		t.Errorf("%+v: %v", m, made.Refusal())
+	}
+	groups := []backup.Group{{Name: "gr\xfcn", Offsets: []backup.Position{{Topic: topic, Offset: 13, Note: "\xff"}}}}
+	if fmt.Sprint(m.Groups) != fmt.Sprint(groups) {
+		t.Errorf("got the groups %#v", m.Groups)
+	}
+	got := restoredCluster(t, store, m).kept(topic)
+	last := m.Topics[1].Partitions[0].End - 1 // is the record that kept wrote to the source.
+	want[last], want[-1] = "last", fmt.Sprint("from 7 to ", last+1)
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("restored:\n%v\nwanted:\n%v", got, want)
+	}
+}

@@ -38,6 +38,8 @@ by_story() {
 for tag in plant_ack_early plant_hw_below_min_isr plant_remove_early plant_stale_epoch_ack; do
 	by_seeds "$tag"
 done
+by_nodes plant_backup_keeps_aborted backup
+by_nodes plant_restore_forgets_groups backup
 by_nodes plant_standby_stable_end standby
 by_story plant_isr_below_epoch_start replication TestStories
 by_story plant_switch_without_min_isr operation TestStories

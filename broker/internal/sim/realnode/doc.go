@@ -57,6 +57,10 @@
 //	transactions-whole    readers of committed records see all of a transaction or nothing,
 //	                      by how its end was answered
 //	aborted-hidden        and at no time anything else
+//	backup-kept           every backup that is listed is whole, whatever was pruned or interrupted
+//	restore-equal         what comes back is what the source had at the backup's moment: records,
+//	                      settings and positions; and what applications wrote meanwhile is kept
+//	restore-closed        no application reads half a log, or is told another position than its own
 //	standby-equal         a promoted standby has the committed records of its source up to where it
 //	                      said it was, at their offsets, and no others
 //	standby-honest        what it says it lacks is never less than the source had acknowledged
@@ -83,6 +87,10 @@
 //	members.go        a consumer group of the classic protocol, and what it was promised
 //	consumers.go      one whose partitions the coordinator assigns
 //	shares.go         a share group
+//	backup.go         backups during the faults, and a restore into another cluster
+//	backup_store.go         a store that fails, is slow and lists in any order
+//	backup_applications.go  the clients that run during the restore
+//	backup_compare.go       what the restored cluster must have
 //	standby.go        a standby topic, from its creation to its promotion
 //	standby_ledger.go   the clients of its source, and what they were told
 //	standby_verdict.go  what the standby must say and have

@@ -39,11 +39,21 @@ type backupOutputs struct {
 	TookMS     float64 `json:"took_ms" doc:"until it was there, without reading it back"`
 }
 
+type restoreInputs struct {
+	Topic string `json:"applications_on" doc:"topic that two producers and a member of the group use during the restore"`
+	Group string `json:"group" doc:"consumer group with a position in that topic"`
+}
+
 type restoreOutputs struct {
 	Topics int64   `json:"topics" doc:"topics that came back"`
 	Groups int64   `json:"groups" doc:"consumer groups that are where they were"`
 	Bytes  int64   `json:"bytes" doc:"bytes of records"`
 	TookMS float64 `json:"took_ms" doc:"until all was there"`
+
+	Written   int64 `json:"written" doc:"records that the applications sent during the restore, and were acknowledged"`
+	Displaced int64 `json:"displaced" doc:"of them, those at the offset of a record of the backup"`
+	Read      int64 `json:"read" doc:"records that the member was given"`
+	Misread   int64 `json:"misread" doc:"times that it was given another record than the next after its position"`
 }
 
 type positionInputs struct {
@@ -143,16 +153,29 @@ func createBackup(ctx context.Context, env *Env, _ none) (out backupOutputs, err
 	return out, err
 }
 
-func restoreBackup(ctx context.Context, env *Env, _ none) (out restoreOutputs, err error) {
+func restoreBackup(ctx context.Context, env *Env, in restoreInputs) (out restoreOutputs, err error) {
 	err = env.backups(func(with backup.Options) error {
 		start := time.Now()
 		m, err := backup.LoadToRestore(ctx, with.Store, "latest")
 		if err != nil {
 			return err
 		}
+		var apps *applications
+		if in.Topic != "" {
+			if apps, err = startApplications(ctx, env, m, in.Topic, in.Group); err != nil {
+				return err
+			}
+			defer apps.close()
+			with.Store = awaitedStore{with.Store, apps.joined}
+		}
 		with.Progress = func(p backup.Progress) { out.Bytes = p.Bytes }
 		restored, err := backup.Restore(ctx, with, m, backup.What{})
 		out.Topics, out.Groups, out.TookMS = int64(len(restored.Topics)), int64(restored.Groups), since(start)
+		if err != nil || apps == nil {
+			return err
+		}
+		counts, err := apps.judge(ctx)
+		out.Written, out.Displaced, out.Read, out.Misread = counts.written, counts.displaced, counts.read, counts.misread
 		return err
 	})
 	return out, err

@@ -147,19 +147,29 @@ func askOnce[Req, Resp any](p *Plane, ctx context.Context, v verb[Req, Resp], re
 			return resp, errNoController
 		}
 	}
-	// A controller that is cut off says nothing, so the call would last until its deadline. A request that must not be
-	// sent twice waits all the same: only this answer can tell its outcome.
+	ctx, done := p.whileController(ctx, to.Node, func() bool { return v.repeatable(&req) })
+	defer done()
+	err := p.peer.Call(ctx, to, v.name, req, &resp)
+	return resp, err
+}
+
+// whileController gives the context for a call to the controller, which ends soon after another one is known. A
+// controller that is cut off says nothing, so the call would last until its deadline. A request that must not be sent
+// twice waits all the same: only this answer can tell its outcome. done has to be called after the call.
+func (p *Plane) whileController(
+	ctx context.Context, controller model.NodeID, repeatable func() bool,
+) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		if p.waitReplaced(ctx, to.Node) && v.repeatable(&req) && pause(ctx, replacedGrace) {
+		if p.waitReplaced(ctx, controller) && repeatable() && pause(ctx, replacedGrace) {
 			cancel()
 		}
 	})
-	err := p.peer.Call(ctx, to, v.name, req, &resp)
-	cancel()
-	watcher.Wait()
-	return resp, err
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
 }
 
 // waitReplaced waits until raft names another controller than this node. It is false when ctx ends first.

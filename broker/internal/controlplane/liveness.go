@@ -204,7 +204,9 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	case c.changed || n.ID == term.self && !n.Fenced:
 		// Being decided; or this node itself, whose word is its being here.
 	case !n.Fenced && c.gone:
-		cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "its process is gone"}
+		if to.silent > 2*lease || !term.othersOverdue(n.ID, now) {
+			cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "its process is gone"}
+		}
 	case !n.Fenced:
 		if fault := term.links.faultOf(to, lease); fault != "" {
 			cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: fault}
@@ -221,6 +223,21 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	if probe {
 		term.probe(ctx, n)
 	}
+}
+
+// othersOverdue reports whether heartbeats are missing of an unfenced node beside this one, and it is not known why.
+// That one is to be heard or fenced first: it may have died earlier, as the leader of partitions. Their followers then
+// hold all that is committed, and one that was taken out of the ISR meanwhile could not be elected. term.mu is held.
+func (term *controllerTerm) othersOverdue(node model.NodeID, now time.Time) bool {
+	for _, n := range term.plane.Image().Nodes {
+		if n.ID == node || n.ID == term.self || n.Fenced {
+			continue
+		}
+		if c := term.contact(n.ID); !c.gone && now.Sub(c.heard) > probeAfter*term.plane.timing.Heartbeat {
+			return true
+		}
+	}
+	return false
 }
 
 // enact has a fence or unfence decided, beside the watch.

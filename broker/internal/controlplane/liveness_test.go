@@ -57,6 +57,36 @@ func TestKilledNodeIsFencedAtOnce(t *testing.T) {
 	})
 }
 
+// A leader loses power, and a moment later a follower is killed. The follower has every committed record. If it left
+// the ISR first it could not lead, and the partition would depend on the log that the power cut may have torn.
+func TestKilledFollowerOfASilentLeaderMayStillLead(t *testing.T) {
+	inVirtualTime(t, 7, func(t *testing.T, w *wires, nodes []*node) {
+		c := controllerOf(t, nodes...)
+		rest := others(nodes, c)
+		leader, silent, killed := rest[0], rest[1], rest[2]
+		name := model.TopicName{Namespace: model.DefaultNamespace, Topic: "kept"}
+		replicas := []model.NodeID{id(leader), id(silent), id(killed)}
+		if _, err := c.Propose(t.Context(), &metadata.CreateTopic{Name: name, Assignment: [][]model.NodeID{replicas}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			for _, away := range []*node{leader, silent} {
+				w.set(w.lost, n, away, true)
+				w.set(w.lost, away, n, true)
+			}
+		}
+		pause(t.Context(), c.timing.Lease/3)
+		killed.kill()
+		for _, n := range replicas {
+			fencedAt(t, c, n)
+		}
+		if p := c.Image().TopicByKafkaName("kept").Partitions[0]; !p.Whole(replicas[2]) {
+			t.Errorf("node %v may not lead: ISR %v, eligible %v", replicas[2], p.ISR, p.Eligible)
+		}
+		w.heal()
+	})
+}
+
 func TestKilledControllerIsReplacedAndFenced(t *testing.T) {
 	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
 		topic(t, nodes[0], "led")

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -150,8 +151,12 @@ func (p *Plane) askController(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
+	ctx, done := p.whileController(ctx, to.Node, func() bool { return true })
+	defer done()
 	other, err := p.introduceTo(ctx, to)
 	switch {
+	case err != nil && errors.Is(ctx.Err(), context.Canceled):
+		return errNoController // There is another one, which is asked at once.
 	case peer.UnknownMethod(err):
 		return nil
 	case err == nil && other.Controller != other.From.Node:

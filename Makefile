@@ -96,6 +96,10 @@ byhand: build ## do what the README, the docs and the skills tell a person to ty
 chart: build ## render the Helm chart for many values and check each object; REWRITE=1 renews what the setup pods plays
 	cd deploy/charttest && go test -count=1 . $(if $(REWRITE),-rewrite)
 
+.PHONY: alerts
+alerts: ## Prometheus evaluates the alert rules on made-up series (needs promtool)
+	promtool test rules broker/internal/telemetry/testdata/alerts.yaml
+
 .PHONY: kubernetes
 kubernetes: build ## run kubernetes-scale on a real Kubernetes, built from source (root; see deploy/kubetest/README.md)
 	go run ./cmd/internal/dist -packages= -version 0.0.0-test -dir bin/kubernetes

@@ -39,8 +39,8 @@ func groupTools() []tool {
 			result: messageSchema(&adminv1.DescribeGroupResponse{}), run: describeGroup,
 		},
 		{
-			name: "groups_reset_offsets", title: "Reset the offsets of a group", toolset: toolsetGroups, risk: Destructive,
-			doc: "Change the offsets from which a group without members reads on. It skips records or reads them again.",
+			name: "groups_reset_offsets", title: "Reset a group's offsets", toolset: toolsetGroups, risk: Destructive,
+			doc: "Change where a group without members reads on. It then skips records, or reads them again.",
 			arguments: []argument{
 				groupArgument,
 				{
@@ -50,7 +50,8 @@ func groupTools() []tool {
 				{name: "value", kind: kindString, doc: resetValues},
 				{name: "topics", kind: kindStrings, doc: "only these; left out: all that the group committed for"},
 			},
-			result: messageSchema(&adminv1.ResetOffsetsResponse{}), list: "positions", run: resetOffsets, plan: planReset,
+			result: messageSchema(&adminv1.ResetOffsetsResponse{}), list: "positions",
+			run: resetOffsets, plan: planReset,
 		},
 		{
 			name: "groups_delete", title: "Delete a group", toolset: toolsetGroups, risk: Destructive,

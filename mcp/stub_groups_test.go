@@ -10,7 +10,8 @@ func (s *stub) ListGroups(context.Context, *adminv1.ListGroupsRequest) (*adminv1
 	return &adminv1.ListGroupsResponse{Groups: []*adminv1.Group{{GroupId: "billing", State: "Empty"}}}, nil
 }
 
-func (s *stub) DescribeGroup(_ context.Context, r *adminv1.DescribeGroupRequest) (*adminv1.DescribeGroupResponse, error) {
+func (s *stub) DescribeGroup(_ context.Context,
+	r *adminv1.DescribeGroupRequest) (*adminv1.DescribeGroupResponse, error) {
 	positions := []*adminv1.GroupPosition{{Topic: "/default/orders"}}
 	return &adminv1.DescribeGroupResponse{Group: &adminv1.Group{GroupId: r.GetGroupId(), Positions: positions}}, nil
 }

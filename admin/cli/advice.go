@@ -22,7 +22,8 @@ const doubleQuoted = `"(?:[^"\\\n]|\\.)*"`
 // them is somebody's name, whatever it looks like.
 var adminCommand = regexp.MustCompile(doubleQuoted + `|\$'(?:[^'\\\n]|\\.)*'|` +
 	"`(?:ister admin )?((?:cluster|brokers|topics|namespaces|groups|" +
-	"transactions|backup|verify|context|users|roles|acls|quotas|access|tokens|audit|config|log-level|capacity) [^`\n]*)`")
+	"transactions|backup|verify|context|users|roles|acls|quotas|access|tokens|audit|config|" +
+	"log-level|capacity) [^`\n]*)`")
 
 // typed makes the commands in sentences such that they work when they are typed: with the name of the program, and
 // with the flags that said how to reach the cluster and who asks. Nothing in the result drives a terminal.

@@ -114,10 +114,14 @@ func scaleByClicks(t *testing.T, endpoint string) {
 }
 
 // startWaiting starts a broker that waits to be added, and returns its admin address.
-func startWaiting(t *testing.T) string {
+func startWaiting(t *testing.T) string { return startBroker(t, "--join") }
+
+// startBroker starts a broker on free ports, and returns its admin address.
+func startBroker(t *testing.T, flags ...string) string {
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
-	broker := exec.Command(binaries+"/ister", "broker", "--join", "--data-dir", t.TempDir(), "--broker-addr", anyPort, "--admin-addr", anyPort, "--raft-addr", anyPort, "--log-format", "json")
+	broker := exec.Command(binaries+"/ister", "broker", "--data-dir", t.TempDir(), "--broker-addr", anyPort, "--admin-addr", anyPort, "--raft-addr", anyPort, "--log-format", "json")
+	broker.Args = append(broker.Args, flags...)
 	log, err := broker.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -140,7 +144,7 @@ func startWaiting(t *testing.T) string {
 			return line.Admin
 		}
 	}
-	t.Fatal("the broker ended before it waited to be added")
+	t.Fatal("the broker ended before it had started")
 	return ""
 }
 

@@ -21,6 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -49,6 +52,7 @@ func TestHostileStringsAreKeptAndShown(t *testing.T) {
 
 	h.forEachID(h.work)
 	h.forEachID(h.configure)
+	h.forEachID(h.authenticate)
 	sweep(t, h.kafka, random)
 	h.readAll()
 	for _, m := range h.brokers {
@@ -158,7 +162,8 @@ func (h *hostileCluster) join(client *kgo.Client, id string) error {
 		return fmt.Errorf("join a consumer group: %+v, %v", answer, err)
 	}
 	share := kmsg.NewPtrShareGroupHeartbeatRequest()
-	share.GroupID, share.MemberID, share.RackID, share.SubscribedTopicNames = "share"+id, id, &id, []string{"orders", id}
+	share.GroupID, share.MemberID, share.RackID = "share"+id, id, &id
+	share.SubscribedTopicNames = []string{"orders", id}
 	if answer, err := share.RequestWith(h.t.Context(), client); err != nil || answer.ErrorCode != 0 {
 		return fmt.Errorf("join a share group: %+v, %v", answer, err)
 	}
@@ -188,8 +193,27 @@ func (h *hostileCluster) configure(id string) error {
 			limited.(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode,
 		} {
 			if (code == 0) != utf8.ValidString(id) || code == kerr.UnknownServerError.Code {
-				return fmt.Errorf("a change of settings or quotas at %s ended with %v", address, kerr.ErrorForCode(code))
+				return fmt.Errorf("settings or quotas at %s ended with %v", address, kerr.ErrorForCode(code))
 			}
+		}
+	}
+	return nil
+}
+
+// authenticate gives id as the name of a user that does not exist. Such names travel inside of bytes, where the sweep
+// does not reach.
+func (h *hostileCluster) authenticate(id string) error {
+	for _, mechanism := range []sasl.Mechanism{
+		plain.Auth{User: id, Pass: id}.AsMechanism(), scram.Auth{User: id, Pass: id}.AsSha256Mechanism(),
+	} {
+		client, err := kgo.NewClient(kgo.SeedBrokers(h.kafka[0]), kgo.SASL(mechanism))
+		if err != nil {
+			return err
+		}
+		err = client.Ping(h.t.Context())
+		client.Close()
+		if !errors.Is(err, kerr.SaslAuthenticationFailed) || !isDisplayable(err.Error(), "") {
+			return fmt.Errorf("authentication with %s ended with %q", mechanism.Name(), fmt.Sprint(err))
 		}
 	}
 	return nil
@@ -226,7 +250,8 @@ func (h *hostileCluster) post(m *member, method string, request map[string]any) 
 	}
 	var answer string
 	h.until(method+" is available", func() bool { // Coordinators load their groups after a restart.
-		answer = h.body(http.Post("http://"+m.admin+"/ister.admin.v1."+method, "application/json", bytes.NewReader(body)))
+		url := "http://" + m.admin + "/ister.admin.v1." + method
+		answer = h.body(http.Post(url, "application/json", bytes.NewReader(body)))
 		return !strings.HasPrefix(answer, `{"code":"unavailable"`)
 	})
 	if !isDisplayable(answer, "") || strings.HasPrefix(answer, `{"code":"internal"`) || !json.Valid([]byte(answer)) {
@@ -370,7 +395,8 @@ func (h *hostileCluster) readGroup(m *member, id string) {
 		h.t.Errorf("group %q: %+v", id, g)
 	}
 	g := h.describe(m, "classic"+id)
-	if g.Protocol != encoded || len(g.Members) != 1 || g.Members[0].InstanceID != encoded || g.Members[0].ClientID != encoded {
+	if g.Protocol != encoded || len(g.Members) != 1 ||
+		g.Members[0].InstanceID != encoded || g.Members[0].ClientID != encoded {
 		h.t.Errorf("classic group of %q: %+v", id, g)
 	}
 	h.describe(m, "consumer"+id)
@@ -492,7 +518,8 @@ func (h *hostileCluster) resetAndDelete() {
 			h.t.Errorf("group %q was at %s and is at %s, expected 1 and 3", id, before, committed())
 		}
 		other.remove(id)
-		if answer := h.post(m, "GroupsService/DescribeGroup", map[string]any{"group_id": text.Encode(id)}); answer.Code != "not_found" {
+		answer := h.post(m, "GroupsService/DescribeGroup", map[string]any{"group_id": text.Encode(id)})
+		if answer.Code != "not_found" {
 			h.t.Errorf("group %q is still there: %+v", id, answer)
 		}
 	}

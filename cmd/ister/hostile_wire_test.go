@@ -140,7 +140,7 @@ func sweep(t *testing.T, addresses []string, random *rand.Rand) {
 				text    string
 			}{
 				{api.MinVersion, long}, {between, pick()}, {api.MaxVersion, pick()}, {api.MaxVersion, long + "\xff"},
-				{api.MaxVersion, long[:200]}, // This is within the bounds of names, until JSON makes three bytes of each.
+				{api.MaxVersion, long[:200]}, // A name may be that long, but not once JSON has tripled it.
 			} {
 				request, fields := build(c.version)
 				if len(c.text) >= 1<<15 && !request.IsFlexible() {

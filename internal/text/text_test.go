@@ -32,8 +32,8 @@ func Example() {
 
 func TestOrdinaryStringsStandForThemselves(t *testing.T) {
 	for _, s := range []string{
-		"", "orders", "grün", "注文", `a\b`, `gr\xfcn`, "100%", "%FC", "`groups list`", "it's", `"q"`, "a b", "$'abc'",
-		"$'", `$'\q'`, "\ufffd", "👩\u200d💻",
+		"", "orders", "grün", "注文", `a\b`, `gr\xfcn`, "100%", "%FC", "`groups list`", "it's", `"q"`, "a b",
+		"$'abc'", "$'", `$'\q'`, "\ufffd", "👩\u200d💻",
 	} {
 		for _, got := range []string{text.Encode(s), text.Decode(s), text.Show(s), text.Line(s)} {
 			if got != s {

@@ -68,7 +68,8 @@ func mapStrings(v reflect.Value, f func(string) string) (out reflect.Value, isCh
 		}
 	case reflect.Struct:
 		paths := fieldPaths(v.Type())
-		return mapParts(v, len(paths), func(v reflect.Value, i int) reflect.Value { return v.FieldByIndex(paths[i]) }, f)
+		field := func(v reflect.Value, i int) reflect.Value { return v.FieldByIndex(paths[i]) }
+		return mapParts(v, len(paths), field, f)
 	case reflect.Slice, reflect.Array:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			return mapParts(v, v.Len(), reflect.Value.Index, f)

@@ -33,7 +33,8 @@ func (m *Metrics) Guard(source string, measure func()) {
 func (g *guard) note(source string, fault any) {
 	g.faults.Inc()
 	if _, wasLogged := g.logged.LoadOrStore(source, true); !wasLogged && g.logger != nil {
-		g.logger.Error("metrics not measured", "source", source, "error", fmt.Sprint(fault), "stack", string(debug.Stack()))
+		g.logger.Error("metrics not measured",
+			"source", source, "error", fmt.Sprint(fault), "stack", string(debug.Stack()))
 	}
 }
 

@@ -38,7 +38,8 @@ func TestAFaultOfMetricsIsCountedAndLoggedOnce(t *testing.T) {
 		t.Errorf("two sources are logged in %d lines:\n%s", n, &log)
 	}
 	log.Reset()
-	if page := scrape(m); !strings.Contains(page, "\nister_node_ready 0\n") || !strings.Contains(log.String(), "scrape") {
+	page := scrape(m)
+	if !strings.Contains(page, "\nister_node_ready 0\n") || !strings.Contains(log.String(), "scrape") {
 		t.Errorf("a collector that panics leaves the page\n%s\nand the log\n%s", page, &log)
 	}
 }

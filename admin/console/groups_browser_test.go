@@ -1,0 +1,70 @@
+//go:build browser
+
+package console
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/chromium"
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// TestGroupsOfAnyIDByClicks finds each group under the name that the CLI shows, resets it and deletes it.
+func TestGroupsOfAnyIDByClicks(t *testing.T) {
+	address := startBroker(t)
+	admin, err := client.New(client.Options{Endpoints: []string{address}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	p := &person{t: t, browser: chromium.Start(t), ui: "http://" + address + "/ui/"}
+	p.goTo("#/")
+	p.see("1 of 1")
+	info, err := admin.NodeInfo(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	kafka, err := kadm.NewOptClient(kgo.SeedBrokers(info.Endpoints.Kafka))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	if _, err := kafka.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	ids := []string{"gr\xfcn", `$'gr\xfcn'`, " a\n\x00\x1b\u202e\U000e0041'\\ ", "<img src=x>/100%#", "grün"}
+	for _, id := range ids {
+		var offsets kadm.Offsets
+		offsets.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: id})
+		if err := kafka.CommitAllOffsets(t.Context(), id, offsets); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, id := range ids {
+		p.goTo("#/groups")
+		p.waitFor("the link to "+text.Show(id), fmt.Sprintf(`(() => {
+			const link = [...document.querySelectorAll("td a")].find((a) => a.innerText === %q);
+			link?.click();
+			return link;
+		})()`, text.Show(id)))
+		p.click("Go on elsewhere")
+		p.see("Where should " + text.Show(id) + " go on?")
+		p.click("Show what changes")
+		p.click("Change it")
+		p.click("Delete")
+		p.click("Delete it")
+		p.waitFor("the list", `location.hash === "#/groups"`)
+		left, err := kafka.ListGroups(t.Context())
+		if _, isLeft := left[id]; err != nil || isLeft || len(left) != len(ids)-i-1 {
+			t.Fatalf("after deleting %q there are %q, %v", id, left.Groups(), err)
+		}
+	}
+	for _, complaint := range p.complaints {
+		t.Error(complaint)
+	}
+}

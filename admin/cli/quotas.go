@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -140,6 +141,9 @@ func quotaFor(c *cobra.Command, q *quota) *cobra.Command {
 func (c *call) changeQuota(q quota, ops []kadm.AlterClientQuotaOp) error {
 	entry := kadm.AlterClientQuotaEntry{Ops: ops}
 	for _, e := range []struct{ kind, name string }{{quotaUser, q.User}, {quotaClient, q.ClientID}} {
+		if !utf8.ValidString(e.name) {
+			return c.wrong("--"+e.kind, text.Show(e.name), "a name in UTF-8")
+		}
 		switch e.name {
 		case "":
 		case everyOther:

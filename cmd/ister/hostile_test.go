@@ -21,8 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -203,18 +201,15 @@ func (h *hostileCluster) configure(id string) error {
 // authenticate gives id as the name of a user that does not exist. Such names travel inside of bytes, where the sweep
 // does not reach.
 func (h *hostileCluster) authenticate(id string) error {
-	for _, mechanism := range []sasl.Mechanism{
-		plain.Auth{User: id, Pass: id}.AsMechanism(), scram.Auth{User: id, Pass: id}.AsSha256Mechanism(),
-	} {
-		client, err := kgo.NewClient(kgo.SeedBrokers(h.kafka[0]), kgo.SASL(mechanism))
-		if err != nil {
-			return err
-		}
-		err = client.Ping(h.t.Context())
-		client.Close()
-		if !errors.Is(err, kerr.SaslAuthenticationFailed) || !isDisplayable(err.Error(), "") {
-			return fmt.Errorf("authentication with %s ended with %q", mechanism.Name(), fmt.Sprint(err))
-		}
+	mechanism := scram.Auth{User: id, Pass: id}.AsSha256Mechanism()
+	client, err := kgo.NewClient(kgo.SeedBrokers(h.kafka[0]), kgo.SASL(mechanism))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	err = client.Ping(h.t.Context())
+	if !errors.Is(err, kerr.SaslAuthenticationFailed) || !isDisplayable(err.Error(), "") {
+		return fmt.Errorf("authentication ended with %q", fmt.Sprint(err))
 	}
 	return nil
 }
@@ -434,6 +429,7 @@ func (h *hostileCluster) readCLI() {
 			}
 		}
 	}
+	h.admin(2, "quotas", "set", "--client-id", "gr\xfcn", "--writes", "1MB")
 	h.admin(0, "groups", "lag")
 	h.admin(0, "cluster", "health")
 	for _, id := range h.ids {

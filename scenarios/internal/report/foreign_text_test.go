@@ -19,7 +19,7 @@ func TestForeignTextIsOnlyDisplayed(t *testing.T) {
 	terminal := NewTerminal(&out, false, false, false)
 	terminal.Event(Event{Kind: StepSays, Text: foreign})
 	terminal.Event(Event{Kind: StepEnded, Step: &step})
-	if !strings.Contains(out.String(), `gr\xfcn`) || strings.ContainsAny(out.String(), "\xfc\x1b\u202e") {
+	if !strings.Contains(out.String(), `gr\xfcn`) || strings.ContainsAny(out.String(), "\ufffd\x1b\u202e") {
 		t.Errorf("the terminal got %q", out.String())
 	}
 }

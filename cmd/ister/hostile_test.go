@@ -173,7 +173,9 @@ func (h *hostileCluster) configure(id string) error {
 	settings := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	settings.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: id,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: deadLetters, Value: &id}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: deadLetters, Value: new(deadLettersOf(id))},
+		},
 	}}
 	quota := kmsg.NewPtrAlterClientQuotasRequest()
 	quota.Entries = []kmsg.AlterClientQuotasRequestEntry{{
@@ -215,6 +217,9 @@ func (h *hostileCluster) authenticate(id string) error {
 }
 
 const deadLetters = "errors.deadletterqueue.topic.name"
+
+// deadLettersOf is a value with id in it. Spaces at the ends of a value do not count.
+func deadLettersOf(id string) string { return "." + id + "." }
 
 // shown is what the test reads of any answer: of the admin API, the CLI and MCP.
 type shown struct {
@@ -384,7 +389,7 @@ func (h *hostileCluster) describe(m *member, id string) shown {
 func (h *hostileCluster) readGroup(m *member, id string) {
 	encoded, setting := text.Encode(id), ""
 	if utf8.ValidString(id) {
-		setting = encoded
+		setting = deadLettersOf(id)
 	}
 	if g := h.describe(m, id); g.Positions[0].Metadata != encoded || g.Config[deadLetters] != setting {
 		h.t.Errorf("group %q: %+v", id, g)

@@ -76,6 +76,7 @@ type ageing struct {
 	upTo model.Offset
 }
 
+// agesLoop saves the ages that copies have brought, and asks leaders for the others.
 func (p *Plane) agesLoop() {
 	tick := time.NewTicker(agesInterval)
 	defer tick.Stop()
@@ -85,6 +86,11 @@ func (p *Plane) agesLoop() {
 		case <-p.ctx.Done():
 			return
 		case <-tick.C:
+		}
+		for _, l := range p.snapshot() {
+			if log, _ := l.committed(); log != nil && p.ctx.Err() == nil {
+				l.noteAgeError(log.SaveCopiedAge())
+			}
 		}
 		maps.DeleteFunc(failed, func(_ model.NodeID, at time.Time) bool { return time.Since(at) >= agesRetry })
 		byLeader := p.ageingFollowers()

@@ -126,6 +126,20 @@ func (l *Log) SaveAge(after time.Duration) error {
 	return l.saveAge(s)
 }
 
+// SaveCopiedAge is SaveAge for a log whose latest batches were old when they arrived, since a crash would take all of
+// their age. It writes once the copying has paused. It may run at any time.
+func (l *Log) SaveCopiedAge() error {
+	l.mu.Lock()
+	s := l.active()
+	isDue := s.size > segmentHeader && s.indexed < s.size && !l.copied.IsZero() &&
+		l.copied.Sub(s.appended) >= ageStep && l.now().Sub(l.copied) >= ageStep/2
+	l.mu.Unlock()
+	if !isDue {
+		return nil
+	}
+	return l.saveAge(s)
+}
+
 // saveAge writes the index file of a segment. The file vouches for the bytes that it covers, so it is summed up before
 // the sync, and no truncation may come between the two and the write.
 func (l *Log) saveAge(s *segment) error {

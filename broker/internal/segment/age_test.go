@@ -127,6 +127,17 @@ func TestCrashDoesNotMakeIdleRecordsNew(t *testing.T) {
 	l.wantAges(want)
 }
 
+func TestCrashSoonAfterACopyKeepsItsAge(t *testing.T) {
+	var elapsed time.Duration
+	source, copied := newTimed(t, &elapsed, 2000), newTimed(t, &elapsed, 2040)
+	threeSegments(source, &elapsed)
+	copied.copyFrom(source)
+	elapsed += time.Second
+	copied.must(copied.SaveCopiedAge())
+	copied.restart()
+	copied.wantAges(source.Ages())
+}
+
 func TestBackdateTakesOverWhatTheLeaderKnows(t *testing.T) {
 	var elapsed, stopped time.Duration
 	leader, follower := newTimed(t, &elapsed, 2000), newTimed(t, &stopped, 2040)

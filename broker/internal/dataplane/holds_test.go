@@ -98,7 +98,8 @@ func TestHoldWithoutAControllerLastsOrSaysThatItDidNot(t *testing.T) {
 	c, id := compactedCluster(t, nil)
 	for name, end := range map[string]func(hold string){
 		"it is released": func(hold string) {
-			if err := c.nodes[1].plane.ReleaseCompaction(t.Context(), &metadata.ReleaseCompaction{ID: hold}); err != nil {
+			release := &metadata.ReleaseCompaction{ID: hold}
+			if err := c.nodes[1].plane.ReleaseCompaction(t.Context(), release); err != nil {
 				t.Fatal(err)
 			}
 		},

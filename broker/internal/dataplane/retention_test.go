@@ -56,7 +56,8 @@ func TestMoveDoesNotRestartRetention(t *testing.T) {
 	c.elect(id, 1)
 	move := &metadata.Move{Partition: id, From: []model.NodeID{1}, To: []model.NodeID{2}, State: metadata.MovePlanned}
 	op := c.must(&metadata.StartOperation{
-		Kind: metadata.OpMoveTopic, Key: "move", PlacementRevision: c.image().PlacementRevision, Moves: []*metadata.Move{move},
+		Kind: metadata.OpMoveTopic, Key: "move", PlacementRevision: c.image().PlacementRevision,
+		Moves: []*metadata.Move{move},
 	}).(*metadata.OperationResult)
 	c.must(&metadata.AdvanceMove{Operation: op.ID, Partition: id, To: metadata.MoveAdding})
 	c.isr(id, 1, 2)
@@ -98,10 +99,11 @@ func (m *testNode) restoreTwoSegments(id model.Partition) error {
 	hour := time.Hour.Milliseconds()
 	var batches []byte
 	for offset := range model.Offset(6) {
-		batches = append(batches, record.Build(record.BuildOptions{BaseOffset: offset}, record.Rec{Value: []byte("v")})...)
+		batches = append(batches, record.Build(record.BuildOptions{BaseOffset: offset}, record.Rec{})...)
 	}
 	recordage.Ages{
-		{Base: 0, Next: 2, FirstMs: 50 * hour, LastMs: 40 * hour}, {Base: 2, Next: 6, FirstMs: 5 * hour, LastMs: 2 * hour},
+		{Base: 0, Next: 2, FirstMs: 50 * hour, LastMs: 40 * hour},
+		{Base: 2, Next: 6, FirstMs: 5 * hour, LastMs: 2 * hour},
 	}.Stamp(batches, time.Hour)
 	request := &kafka.ProduceRequest{
 		Acks: kafka.AcksAll, Timeout: time.Minute,

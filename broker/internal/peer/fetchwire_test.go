@@ -20,7 +20,8 @@ func TestOriginTakesRoomOnlyWhereThereIsOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, p := range got.Partitions {
-		if want := sent.Partitions[i]; p.Origin != want.Origin || p.Reason != want.Reason || p.Diverging != want.Diverging {
+		want := sent.Partitions[i]
+		if p.Origin != want.Origin || p.Reason != want.Reason || p.Diverging != want.Diverging {
 			t.Errorf("got %+v, want %+v", p, want)
 		}
 	}

@@ -42,7 +42,7 @@ func (s *store) repair(opts badger.Options) error {
 	if len(tables) == 0 && (err != nil || info.Size() <= manifestHeaderSize) {
 		least[badger.ManifestFilename] = manifestHeaderSize
 	} else if err := s.checkTables(opts, tables); err != nil {
-		return fmt.Errorf("%w; this copy of the metadata is damaged: replace the broker, or restore its data directory", err)
+		return fmt.Errorf("%w; this broker's metadata is damaged: replace it, or restore its data directory", err)
 	}
 	for name, size := range least {
 		path := filepath.Join(s.dir, name)

@@ -158,7 +158,7 @@ func TestHalfMadeFilesDoNotFailAStart(t *testing.T) {
 		succeed(t, os.WriteFile(filepath.Join(dir, "MANIFEST"), make([]byte, size), 0o600))
 		s := must(openStore(dir, quiet()))(t)
 		succeed(t, errors.Join(storeNumbered(s, 1), s.Close()))
-		for _, name := range []string{"00001.mem", "000001.vlog", "000002.vlog", "000009.sst", "DISCARD", "KEYREGISTRY"} {
+		for _, name := range strings.Fields("00001.mem 000001.vlog 000002.vlog 000009.sst DISCARD KEYREGISTRY") {
 			succeed(t, os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600))
 		}
 		wantNumbered(t, dir, 1)

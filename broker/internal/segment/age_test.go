@@ -178,9 +178,10 @@ func TestEmptiedLogFreesItsFilesAndKeepsItsProducers(t *testing.T) {
 			retry := header(record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7}}, record.Rec{}))
 			duplicate, _, err := log.CheckSequence(retry)
 			stable, isOpen := log.FirstOpen()
-			if log.Bytes() != 0 || !duplicate || err != nil || !isOpen || stable != 2 || log.ProducersIdle(2) != time.Hour {
+			idle := log.ProducersIdle(2)
+			if log.Bytes() != 0 || !duplicate || err != nil || !isOpen || stable != 2 || idle != time.Hour {
 				t.Fatalf("seed %d: %d bytes; a retry is a duplicate: %v, %v; open at %d: %v; idle for %v",
-					seed, log.Bytes(), duplicate, err, stable, isOpen, log.ProducersIdle(2))
+					seed, log.Bytes(), duplicate, err, stable, isOpen, idle)
 			}
 		}
 	}

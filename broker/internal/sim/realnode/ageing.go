@@ -178,16 +178,19 @@ func (a *ageing) judge() {
 	}
 	records := a.aged.all()
 	if len(records) > 0 && (len(ages) == 0 || ages[len(ages)-1].Next != int64(len(records))) {
-		c.fail("retention-on-time", "%s has %d records, and its leader tells the ages %v", agedTopic, len(records), ages)
+		c.fail("retention-on-time", "%s has %d records, and its leader tells the ages %v",
+			agedTopic, len(records), ages)
 		return
 	}
 	for _, span := range ages {
 		last, told := records[span.Next-1], time.Duration(span.LastMs)*time.Millisecond
 		if age := time.Since(last.sent); told > age+older {
-			c.fail("retention-not-early", "offset %d of %s counts as %v old, and is %v", last.offset, agedTopic, told, age)
+			c.fail("retention-not-early", "offset %d of %s counts as %v old, and is %v",
+				last.offset, agedTopic, told, age)
 		}
 		if age := asked.Sub(last.acked); told < age-younger {
-			c.fail("retention-on-time", "offset %d of %s counts as %v old, and is %v", last.offset, agedTopic, told, age)
+			c.fail("retention-on-time", "offset %d of %s counts as %v old, and is %v",
+				last.offset, agedTopic, told, age)
 		}
 	}
 	a.judgeEmptied(younger)

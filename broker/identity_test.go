@@ -32,7 +32,8 @@ func signAuthority(t *testing.T, name string, parent *certs.Authority) *certs.Au
 	key, err := certs.NewKey()
 	noError(t, err)
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(5, 0, 0),
+		Subject:   pkix.Name{CommonName: name},
+		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(5, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	if parent == nil {
@@ -91,7 +92,8 @@ func TestSecureClusterComesBackAtNewAddressesWithExpiredCertificates(t *testing.
 	for _, n := range slices.Backward(c.nodes) {
 		n.config.SeedNodes = seeds[:3]
 		n.start(t)
-		if _, waits := n.broker.Ready(); n == learner && !strings.Contains(strings.Join(waits, "; "), "certificate expired") {
+		_, waits := n.broker.Ready()
+		if n == learner && !strings.Contains(strings.Join(waits, "; "), "certificate expired") {
 			t.Errorf("the learner does not say what keeps it out: %v", waits)
 		}
 	}
@@ -101,7 +103,7 @@ func TestSecureClusterComesBackAtNewAddressesWithExpiredCertificates(t *testing.
 		noError(t, err)
 		want := []*x509.Certificate{issuing.Certificate, middle.Certificate, root.Certificate}
 		if !slices.EqualFunc(published, want, (*x509.Certificate).Equal) {
-			t.Errorf("ca.crt of %s has %d certificates, want the CA and the two above it", n.config.DataDir, len(published))
+			t.Errorf("ca.crt of %s has %d certificates, want the whole chain", n.config.DataDir, len(published))
 		}
 		noError(t, askAs(t, n, c.tls, nil))
 		if askAs(t, n, c.tls, issuing) != nil || askAs(t, n, c.tls, root) == nil {
@@ -140,7 +142,8 @@ func TestHealthNamesAForeignClusterAtAMembersAddress(t *testing.T) {
 	wiped.config.DataDir, wiped.config.SeedNodes, wiped.config.RaftAddr = t.TempDir(), nil, porttest.Address(t)
 	wiped.start(t)
 	wiped.ready(t)
-	for _, endpoints := range [][]string{{wiped.config.AdminAddr, c.nodes[1].config.AdminAddr}, {c.nodes[2].config.AdminAddr}} {
+	member := c.nodes[1].config.AdminAddr
+	for _, endpoints := range [][]string{{wiped.config.AdminAddr, member}, {member}} {
 		eventually(t, "health names it", func() bool {
 			facts, err := health.Gather(c.context(), client.Options{Endpoints: endpoints})
 			return err == nil && slices.ContainsFunc(health.Judge(facts).Findings, func(f health.Finding) bool {

@@ -22,7 +22,8 @@ func notReady(subject string) func() error {
 	return func() error {
 		err := connect.NewError(connect.CodeUnavailable, errors.New("not ready"))
 		detail, _ := connect.NewErrorDetail(&adminv1.Refusal{
-			Kind: adminv1.Refusal_UNAVAILABLE, Reason: reasonNodeNotReady, Subject: subject, Message: "about " + subject,
+			Kind: adminv1.Refusal_UNAVAILABLE, Reason: reasonNodeNotReady,
+			Subject: subject, Message: "about " + subject,
 		})
 		err.AddDetail(detail)
 		return err

@@ -47,9 +47,9 @@ func (j *judge) foreign(n Node) {
 		return
 	}
 	j.displaced = append(j.displaced, id)
-	remedy := fmt.Sprintf("stop that broker and keep its data directory, which may hold records that clients meant for "+
-		"this cluster. Then start broker %d with its own data directory; if that is lost, start an empty broker with "+
-		"--join, and `brokers replace %d --with ADDRESS --wait` puts it in its place", id, id)
+	remedy := fmt.Sprintf("stop that broker and keep its data directory, which may hold records that clients "+
+		"meant for this cluster. Then start broker %d with its own data directory; if that is lost, start an empty "+
+		"broker with --join, and `brokers replace %d --with ADDRESS --wait` puts it in its place", id, id)
 	j.found(Error, "FOREIGN_CLUSTER", node(id), remedy,
 		"a broker of another cluster (%s) answers at %s, the address of broker %d: what clients write there is not in "+
 			"this cluster", n.Status.GetClusterId(), j.facts.Brokers[at].GetEndpoints().GetAdmin(), id)

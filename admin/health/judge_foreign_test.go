@@ -44,7 +44,8 @@ func TestForeignClusterAtAMembersAddressIsNamed(t *testing.T) {
 	if got := finding(t, r, "FOREIGN_CLUSTER"); got.Object != "node 3" || !strings.Contains(got.Message, "other") {
 		t.Errorf("%+v", got)
 	}
-	if r.ClusterID != "c" || r.Controller != 2 || strings.Contains(finding(t, r, "BROKER_FENCED").Remedy, "ister broker") {
+	remedy := finding(t, r, "BROKER_FENCED").Remedy
+	if r.ClusterID != "c" || r.Controller != 2 || strings.Contains(remedy, "ister broker") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -65,7 +65,8 @@ func (p *Plane) awaitFormerProcess(ctx context.Context, began time.Time) string 
 func duplicateRefusal(node model.NodeID, address string) *refusal.Refusal {
 	return refusal.New(refusal.NodeExists, node.String(),
 		fmt.Sprintf("node %v runs already at %s, so this data directory is a copy of that node's", node, address),
-		"to add a broker, start this one with an empty --data-dir and --join; to move the node, stop the other one first")
+		"to add a broker, start this one with an empty --data-dir and --join; "+
+			"to move the node, stop the other one first")
 }
 
 func duplicateError(r *refusal.Refusal) *Error {
@@ -78,8 +79,9 @@ func duplicateError(r *refusal.Refusal) *Error {
 func supersededError(node model.NodeID, address string) *Error {
 	return &Error{
 		Code: CodeDuplicateNode, ExitStatus: ExitSuperseded,
-		Message: fmt.Sprintf("another process has registered as node %v, at %s, on a copy of this data directory", node, address),
-		Advice:  "keep one of the two: this one can be started again once the other is stopped",
+		Message: fmt.Sprintf("another process has registered as node %v, at %s, on a copy of this data directory",
+			node, address),
+		Advice: "keep one of the two: this one can be started again once the other is stopped",
 	}
 }
 

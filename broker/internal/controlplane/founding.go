@@ -9,8 +9,8 @@ import (
 )
 
 // The first broker of a cluster is often started without seed nodes. When its disk is wiped and it is started as usual,
-// nothing in its settings tells it from a new cluster of one, and clients that know its address would write to that. But
-// the members of its cluster keep calling that address. So a node that founds a cluster alone listens for them first.
+// nothing in its settings tells it from a new cluster of one, and clients that know its address would write to that.
+// But the members of its cluster keep calling that address, so a node that founds one alone listens for them first.
 
 // foundingQuiet is how long it listens. That is longer than the dial back-off of the callers, and passes while raft
 // holds its first election.
@@ -52,7 +52,7 @@ func (p *Plane) awaitFormerCluster() bool {
 	}
 	p.end(&Error{
 		Code: CodeDiskWiped, ExitStatus: ExitWrongIdentity, Err: err,
-		Message: fmt.Sprintf("data directory %s is new, but node %v of cluster %s expects a member of that cluster at %s",
+		Message: fmt.Sprintf("data directory %s is new, but node %v of cluster %s expects one of its members at %s",
 			p.cfg.DataDir, from.Node, from.Cluster, p.cfg.Endpoints.Raft),
 		Advice: "if this node's disk was lost: start it with --join, then put it in the place of the old one with " +
 			"`ister admin brokers replace`; else correct --data-dir, or give a new cluster another --raft-addr",

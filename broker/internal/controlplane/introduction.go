@@ -153,7 +153,8 @@ func (p *Plane) learnAddress(ctx context.Context, other introduction) error {
 	if known != other.Address {
 		p.log.Info("node was found at another address", "node", from.Node, "peer", other.Address)
 	}
-	p.addresses.put(from.Node, addressEntry{address: other.Address, process: from.Process, epoch: max(latest, from.Epoch)})
+	latest = max(latest, from.Epoch)
+	p.addresses.put(from.Node, addressEntry{address: other.Address, process: from.Process, epoch: latest})
 	return nil
 }
 

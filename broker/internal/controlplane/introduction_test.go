@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -45,7 +44,9 @@ func (n *node) snapshot(t *testing.T) *node {
 	check(t, to.SetUint64([]byte("CurrentTerm"), term))
 	out := &node{t: t, cfg: n.cfg, raft: n.raft, dial: n.dial, listen: n.listen, removed: make(chan *Error, 1)}
 	out.cfg.FS = n.cfg.FS.(*vfs.Memory).CrashClone(1)
-	out.cfg.OpenStore = func(string, *slog.Logger) (quorum.Store, raft.SnapshotStore, error) { return to, snapshots, nil }
+	out.cfg.OpenStore = func(string, *slog.Logger) (quorum.Store, raft.SnapshotStore, error) {
+		return to, snapshots, nil
+	}
 	out.cfg.OnRemoved = func(e *Error) { out.removed <- e }
 	return out
 }
@@ -334,7 +335,8 @@ func TestCopyOfADirectoryFromBeforeItJoinedIsNotAdded(t *testing.T) {
 	inVirtualTime(t, 1, func(t *testing.T, _ *wires, nodes []*node) {
 		info := NodeInfo{State: StateFresh, Incarnation: nodes[0].Info().Incarnation}
 		info.Endpoints.Raft = "10.0.0.9:7650"
-		if err := nodes[0].term.Load().judgeCandidate(context.Background(), info); !refusal.Is(err, refusal.NodeExists) {
+		err := nodes[0].term.Load().judgeCandidate(t.Context(), info)
+		if !refusal.Is(err, refusal.NodeExists) {
 			t.Errorf("got %v, want NODE_EXISTS", err)
 		}
 	})

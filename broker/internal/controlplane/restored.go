@@ -58,7 +58,7 @@ func (p *Plane) compareWithOwnStart(other introduction) {
 	case epoch == 0 && (known.Epoch > last || isLogged) && !p.restored.Swap(true):
 		p.outOfQuorum.Store(true)
 		p.log.Warn("data directory is an older copy, and the node catches up before it votes or leads", "node", node,
-			"reason", fmt.Sprintf("it ends at node epoch %d, and node %v knows epoch %d", last, other.From.Node, known.Logged))
+			"reason", fmt.Sprintf("it ends at node epoch %d, node %v knows %d", last, other.From.Node, known.Logged))
 		if p.cfg.OnRestored == nil {
 			return
 		}
@@ -83,7 +83,9 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 	q.Abstain(!stands)
 	if !stands {
 		p.beside(func() {
-			p.until(p.lifetime, func(im *metadata.Image) bool { return p.epoch.Load() != 0 || im.Revision > self.Revision })
+			p.until(p.lifetime, func(im *metadata.Image) bool {
+				return p.epoch.Load() != 0 || im.Revision > self.Revision
+			})
 			q.Abstain(false)
 		})
 	}
@@ -93,7 +95,9 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 // judgeWitnesses decides whether a restored node may vote, and whether it may stand for election. It may vote once a
 // controller was elected without it. Where the other voters are too few for that, all of them must be there, and a
 // restored node stands only when none of them has a longer log.
-func judgeWitnesses(self introduction, m quorum.Members, answers map[model.NodeID]introduction) (why string, stands bool) {
+func judgeWitnesses(
+	self introduction, m quorum.Members, answers map[model.NodeID]introduction,
+) (why string, stands bool) {
 	for _, other := range answers {
 		if other.Controller == other.From.Node && other.InQuorum {
 			return "", false
@@ -121,12 +125,13 @@ func judgeWitnesses(self introduction, m quorum.Members, answers map[model.NodeI
 		return "it waits for the other voters to elect a controller", false
 	case len(missing) > 0:
 		return fmt.Sprintf("it waits for a controller, or for node %s, which may hold what it has forgotten; "+
-			"if that is lost for ever, see `ister admin cluster recover --unsafe --dry-run`", strings.Join(missing, " and ")), false
+			"if that is lost for ever, see `ister admin cluster recover --unsafe --dry-run`",
+			strings.Join(missing, " and ")), false
 	}
 	for _, other := range answers {
 		if other.Revision > newest {
-			return fmt.Sprintf("node %v has newer metadata than every voter: restore that node from the same moment too, "+
-				"or see `ister admin cluster recover --unsafe --dry-run`", other.From.Node), false
+			return fmt.Sprintf("node %v has newer metadata than every voter: restore that node from the same "+
+				"moment too, or see `ister admin cluster recover --unsafe --dry-run`", other.From.Node), false
 		}
 	}
 	return "", stands

@@ -7,8 +7,8 @@ import (
 	"github.com/ister-mq/ister/internal/certs"
 )
 
-// The cluster's CA may be an intermediate one. OpenSSL accepts no chain that does not end at a root, so the CAs above it
-// are published in ca.crt and sent in handshakes. Nodes do not trust them: whatever else the root has signed is no
+// The cluster's CA may be an intermediate one. OpenSSL accepts no chain that does not end at a root, so the CAs above
+// it are published in ca.crt and sent in handshakes. Nodes do not trust them: whatever else the root has signed is no
 // member and no client of this cluster.
 
 // published are the certificates of ca.crt: the trusted CAs, and then those above them.

@@ -29,7 +29,8 @@ func TestAdviceToStartAnEmptyBrokerSaysJoin(t *testing.T) {
 		}
 		lines := strings.Split(string(raw), "\n")
 		for i, line := range lines {
-			if !strings.Contains(line, "empty") && !strings.Contains(line, "`ister broker") || !startsEmpty.MatchString(line) {
+			mayMatch := strings.Contains(line, "empty") || strings.Contains(line, "`ister broker")
+			if !mayMatch || !startsEmpty.MatchString(line) {
 				continue
 			}
 			sentence := strings.Join(lines[i:min(i+2, len(lines))], " ")

@@ -48,7 +48,8 @@
 //	salvage.go        what this node holds, for a backup without a quorum
 //	strangers.go      callers on other machines, while authorization is off
 //	compaction.go     HoldCompaction, ReleaseCompaction
-//	standby.go        FollowTopic, GetStandby, PromoteTopic
+//	standby.go        FollowTopic, GetStandby
+//	promotion.go      PromoteTopic, and when it is refused
 //	topics_change.go  SetReplication, DeleteRecords, RecoverTopic
 //	groups.go         GroupsService, which needs no controller
 //	transactions.go   transactions

@@ -1,0 +1,260 @@
+package adminapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+const (
+	// sourceAliveFor is how long after its last answer a source counts as alive.
+	sourceAliveFor = 5 * time.Second
+	// catchUpWait is how long a forced promotion waits for the standby to have everything, and quietFor how long the
+	// source must take no record.
+	catchUpWait = 8 * time.Second
+	quietFor    = time.Second
+	// carryTimeout bounds the last copy of the positions of groups.
+	carryTimeout = 8 * time.Second
+	// shortfallsMax bounds the partitions that one refusal names.
+	shortfallsMax = 20
+)
+
+// PromoteTopic lets clients write to a standby topic, which follows its source no longer.
+func (s topicsService) PromoteTopic(ctx context.Context, request *adminv1.PromoteTopicRequest) (
+	*adminv1.PromoteTopicResponse, error,
+) {
+	t, err := s.standby(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	p := promotion{backend: s.backend, topic: t, isDryRun: request.GetDryRun()}
+	p.reload = func() (*metadata.Topic, error) { return s.standby(request.GetName()) }
+	status, err := p.run(ctx, request.GetForce(), request.GetAcceptDataLoss())
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.PromoteTopicResponse{Standby: standby(t, status), DryRun: request.GetDryRun()}, nil
+}
+
+// promotion is one attempt to promote a standby.
+type promotion struct {
+	backend interface {
+		Standbys
+		Propose(ctx context.Context, command metadata.Command) (any, error)
+	}
+	// topic is the standby as reload gave it last. It gets partitions while it catches up.
+	topic    *metadata.Topic
+	reload   func() (*metadata.Topic, error)
+	isDryRun bool
+}
+
+// run returns how far the standby was when it was promoted.
+func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbyStatus, error) {
+	status := p.backend.StandbyStatus(ctx, p.topic)
+	var err error
+	switch {
+	case acceptsLoss:
+		if !status.IsSourceLost {
+			failed := p.carryGroups(ctx)
+			if status = p.backend.StandbyStatus(ctx, p.topic); failed != nil {
+				status.GroupsProblem = failed.Error()
+			}
+		}
+	case force:
+		status, err = p.catchUp(ctx, status)
+	default:
+		err = judgeLoss(p.topic, status)
+	}
+	if err != nil || p.isDryRun {
+		return status, err
+	}
+	if _, err := p.backend.Propose(ctx, &metadata.PromoteTopic{ID: p.topic.ID}); err != nil {
+		return status, err
+	}
+	if status.IsSourceLost {
+		return status, nil
+	}
+	// Nothing fences the producers of the source, so only a look afterwards shows what was left behind.
+	late := overtaken(&status, p.backend.StandbyStatus(ctx, p.topic))
+	if len(late) == 0 || acceptsLoss {
+		return status, nil
+	}
+	return status, refusal.New(refusal.SourceAlive, p.topic.Name.String(),
+		fmt.Sprintf("%s is promoted, but %s took records meanwhile, which may be missing here: %s",
+			p.topic.Name, p.topic.Follows, someOf(late)),
+		"stop the producers of the source and copy these records, or delete the topic and follow anew")
+}
+
+func (p *promotion) carryGroups(ctx context.Context) error {
+	if p.isDryRun {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, carryTimeout)
+	defer cancel()
+	return p.backend.CarryGroups(ctx, p.topic)
+}
+
+// catchUp waits until the source is lost, or takes no records while the standby has all of its records and positions.
+func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
+	for deadline := time.Now().Add(catchUpWait); isAlive(status); {
+		before := status
+		select {
+		case <-time.After(quietFor):
+		case <-ctx.Done():
+			return status, ctx.Err()
+		}
+		t, err := p.reload()
+		if err != nil {
+			return status, err
+		}
+		if t.ID != p.topic.ID {
+			return status, refusal.New(refusal.TopicNotFound, t.Name.String(), "the standby was deleted meanwhile",
+				"see `topics list`")
+		}
+		p.topic = t
+		if status = p.backend.StandbyStatus(ctx, t); !isAlive(status) {
+			break
+		}
+		if err = judgeWhole(t, before, status); err == nil {
+			if err = p.carryGroups(ctx); err == nil {
+				status.GroupsProblem = ""
+				break
+			}
+			err = refusal.New(refusal.NotInSync, t.Name.String(),
+				fmt.Sprintf("the positions of groups have not all arrived: %v", err),
+				"repeat, or give --accept-data-loss to go on with the positions that are here")
+		}
+		if time.Now().After(deadline) {
+			return status, err
+		}
+	}
+	return status, nil
+}
+
+// isAlive reports that the source is not known to be lost. The leaders may reach it while this node does not.
+func isAlive(status StandbyStatus) bool {
+	return !status.IsSourceLost || slices.ContainsFunc(status.Partitions, func(p StandbyPartition) bool {
+		return !p.Seen.IsZero() && time.Since(p.Seen) < sourceAliveFor
+	})
+}
+
+// judgeLoss refuses to promote a standby whose source may still be written to, or whose state is unknown.
+func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
+	if isAlive(status) {
+		message := fmt.Sprintf("%s answers, and its producers would write to two topics", t.Follows)
+		if first := status.Partitions[0]; first.SourceEnd == nil && first.Problem != "" {
+			message = fmt.Sprintf("%s is not known to be lost, and its producers would write to two topics (%s)",
+				t.Follows, first.Problem)
+		}
+		return refusal.New(refusal.SourceAlive, t.Name.String(), message,
+			"if it is lost, repeat in some seconds; otherwise stop its producers and repeat with --force")
+	}
+	for _, p := range status.Partitions {
+		subject := fmt.Sprintf("%s/%d", t.Name, p.Partition)
+		if p.End == nil {
+			return refusal.New(refusal.UnknownHealth, subject, fmt.Sprintf("partition %d: %s", p.Partition, p.Problem),
+				"wait until it has a leader that answers, or repeat with --force")
+		}
+		if p.Seen.IsZero() && p.Behind < sourceAliveFor {
+			return refusal.New(refusal.UnknownHealth, subject,
+				fmt.Sprintf("partition %d has a new leader, which does not know yet whether the source answers",
+					p.Partition),
+				"repeat in some seconds")
+		}
+	}
+	return nil
+}
+
+// judgeWhole refuses unless the standby has all that the source has, and the source has taken nothing since before.
+func judgeWhole(t *metadata.Topic, before, now StandbyStatus) error {
+	var missing []string
+	isWritten, isQuiet := false, len(before.Partitions) == len(now.Partitions)
+	for i, p := range now.Partitions {
+		if words := shortfall(p); words != "" {
+			missing = append(missing, words)
+		}
+		if i >= len(before.Partitions) || before.Partitions[i].SourceEnd == nil || p.SourceEnd == nil {
+			isQuiet = false
+		} else if *before.Partitions[i].SourceEnd != *p.SourceEnd {
+			isWritten = true
+		}
+	}
+	const accept = "to promote it all the same, give --accept-data-loss"
+	switch {
+	case isWritten:
+		message := fmt.Sprintf("%s still takes records, which would not arrive", t.Follows)
+		if len(missing) > 0 {
+			message += ": " + someOf(missing)
+		}
+		return refusal.New(refusal.SourceAlive, t.Name.String(), message, "stop its producers and repeat; "+accept)
+	case len(missing) > 0:
+		return refusal.New(refusal.NotInSync, t.Name.String(),
+			fmt.Sprintf("the standby does not have all of %s: %s", t.Follows, someOf(missing)),
+			"repeat when `topics standby` shows that nothing is lacking; "+accept)
+	case !isQuiet:
+		return refusal.New(refusal.NotInSync, t.Name.String(),
+			fmt.Sprintf("it is not known yet whether %s still takes records", t.Follows), "repeat in some seconds")
+	}
+	return nil
+}
+
+// shortfall says what a partition lacks; "": nothing.
+func shortfall(p StandbyPartition) string {
+	var words []string
+	lacks, isKnown := p.lacks()
+	if !isKnown {
+		return fmt.Sprintf("what partition %d lacks is unknown (%s)", p.Partition, p.Problem)
+	}
+	if p.Expired > 0 {
+		words = append(words, fmt.Sprintf("has deleted the offsets %d to %d, which the source keeps",
+			int64(*p.Start)-p.Expired, *p.Start-1))
+	}
+	if lacks > 0 {
+		lacking := fmt.Sprintf("lacks the offsets %d to %d", *p.End, *p.SourceEnd-1)
+		if p.OpenTransaction != nil {
+			lacking += fmt.Sprintf(" (a transaction is open at the source from offset %d)", *p.OpenTransaction)
+		} else if p.Problem != "" {
+			lacking += " (" + p.Problem + ")"
+		}
+		words = append(words, lacking)
+	} else if p.Start == nil && p.Problem != "" { // The source has a partition more, which is empty.
+		words = append(words, "is not there yet")
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("partition %d %s", p.Partition, strings.Join(words, " and "))
+}
+
+// overtaken raises the source's ends in status to those of a later look, and names the partitions that then lack
+// records. The ends of the standby stay, since clients may have written to it.
+func overtaken(status *StandbyStatus, later StandbyStatus) (late []string) {
+	for i, p := range later.Partitions {
+		if p.SourceEnd == nil {
+			p.SourceEnd = p.LastSourceEnd
+		}
+		if i >= len(status.Partitions) {
+			status.Partitions = append(status.Partitions, p)
+		}
+		one := &status.Partitions[i]
+		if p.SourceEnd == nil || one.End == nil || one.SourceEnd == nil || *p.SourceEnd <= *one.End {
+			continue
+		}
+		one.SourceEnd = new(max(*one.SourceEnd, *p.SourceEnd))
+		late = append(late, fmt.Sprintf("partition %d, offsets %d to %d", one.Partition, *one.End, *one.SourceEnd-1))
+	}
+	return late
+}
+
+func someOf(shortfalls []string) string {
+	if more := len(shortfalls) - shortfallsMax; more > 0 {
+		shortfalls = append(shortfalls[:shortfallsMax:shortfallsMax], fmt.Sprintf("and %d partitions more", more))
+	}
+	return strings.Join(shortfalls, "; ")
+}

@@ -15,7 +15,7 @@ import (
 const AtLeast = "at_least"
 
 const (
-	// windowEvery is the time between two measurements of a window in which something still waits.
+	// windowEvery is the least time between two measurements of a window in which something still waits.
 	windowEvery = 200 * time.Millisecond
 	// windowReserve is the part of a step's time that is kept for the last measurement.
 	windowReserve = 2 * time.Second
@@ -72,14 +72,17 @@ func (e *Env) measure(
 	}
 	waiting, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	for pause := left; ; pause = windowEvery {
+	for pause := left; ; {
 		over := wait(waiting, pause) != nil
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return false, context.Cause(ctx)
 		}
+		began := time.Now()
 		if h := e.Recorder.Live(); !look(h) || over {
 			return h.Until >= settled, nil
 		}
+		// Measuring a long history takes processor time from the clients that are measured.
+		pause = max(windowEvery, 4*time.Since(began))
 	}
 }
 

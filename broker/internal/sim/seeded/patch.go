@@ -67,7 +67,7 @@ var edits = []edit{
 		unlock(&bubble.mu); gp.bubble = nil; GC(); gp.bubble = bubble; lock(&bubble.mu) }`),
 }
 
-// writeOverlay puts the edited files of source, which is GOROOT/src, into dir, and returns the file for the flag -overlay.
+// writeOverlay puts the edited files of source (GOROOT/src) into dir, and returns the file for -overlay.
 func writeOverlay(source, dir string) (string, error) {
 	texts := map[string]string{}
 	for _, e := range edits {
@@ -79,7 +79,7 @@ func writeOverlay(source, dir string) (string, error) {
 			texts[e.file] = string(text)
 		}
 		if n := strings.Count(texts[e.file], e.old); n != 1 {
-			return "", fmt.Errorf("%s has %q %d times, expected once: fit the edits in package seeded to this release of Go",
+			return "", fmt.Errorf("%s has %q %d times, expected once: fit the edits in package seeded to this Go",
 				filepath.Join(source, e.file), e.old, n)
 		}
 		texts[e.file] = strings.Replace(texts[e.file], e.old, e.new, 1)

@@ -237,9 +237,9 @@ func TestRestoreGoesOnAfterEachChangeAndLosesNoRecordOfTheCluster(t *testing.T) 
 		ctx, interrupt := context.WithCancel(c.context())
 		options, admin := c.backupOptions(store), *c.admin
 		admin.Topics, options.Admin = &changes{c.admin.Topics, step, interrupt}, &admin
-		_, err := backup.Restore(ctx, options, m, backup.What{SetAside: true})
+		got, err := backup.Restore(ctx, options, m, backup.What{SetAside: true})
 		if interrupt(); errors.Is(err, context.Canceled) {
-			_, err = backup.Restore(c.context(), c.backupOptions(store), m, backup.What{SetAside: true})
+			got, err = backup.Restore(c.context(), c.backupOptions(store), m, backup.What{SetAside: true})
 		} else {
 			isInterrupted = false
 		}
@@ -254,6 +254,9 @@ func TestRestoreGoesOnAfterEachChangeAndLosesNoRecordOfTheCluster(t *testing.T) 
 		}
 		c.expectValues("orders", "0", "1", "2", "3")
 		c.expectValues(topics[1].GetKafkaName(), "early")
+		if one := got.Topics[0]; !one.Finished && one.SetAside != topics[1].GetName() {
+			t.Errorf("interrupted after change %d: the result is %+v", step, one)
+		}
 		for _, topic := range topics {
 			if len(topic.GetConfig()) > 0 {
 				t.Errorf("interrupted after change %d: %s has %v", step, topic.GetName(), topic.GetConfig())

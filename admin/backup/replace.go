@@ -21,15 +21,18 @@ import (
 //  3. If there are any, they are copied to another topic at the same offsets.
 //  4. The controller deletes it and creates the restored topic, in one decision.
 
-// topicNameMax is the longest name that Kafka clients take.
-const topicNameMax = 249
+const (
+	// topicNameMax is the longest name that Kafka clients take.
+	topicNameMax = 249
+	asideInfix   = "-before-restore-"
+)
 
 // errHasRecords stops the search for the first record.
 var errHasRecords = errors.New("the topic has records")
 
 // asideName is the name of the topic that keeps the records of one that is replaced.
 func asideName(t Topic) string {
-	suffix := "-before-restore-" + t.ID[:min(8, len(t.ID))]
+	suffix := asideInfix + t.ID[:min(8, len(t.ID))]
 	excess := max(0, len(t.KafkaName)+len(suffix)-topicNameMax)
 	return t.Name[:max(strings.LastIndex(t.Name, "/")+1, len(t.Name)-excess)] + suffix
 }

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/admin/adminv1"
 )
 
 const (
@@ -132,7 +135,27 @@ func (r *restore) plan(ctx context.Context, topics []Topic) error {
 	if len(r.targets) > 0 && !slices.ContainsFunc(r.targets, isLeft) && !r.what.Access {
 		return restoredAlready(r.manifest.ID, r.targets[0].Name, len(r.targets))
 	}
+	if r.what.SetAside {
+		return r.findSetAside(ctx)
+	}
 	return nil
+}
+
+// findSetAside names the topics in which an interrupted restore has kept records, since that one could not report them.
+func (r *restore) findSetAside(ctx context.Context) error {
+	listed, err := r.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	byName := map[string]*target{}
+	for _, t := range r.targets {
+		byName[t.Name] = t
+	}
+	for _, aside := range listed.GetTopics() {
+		name, _, isAside := strings.Cut(aside.GetName(), asideInfix)
+		if t := byName[name]; isAside && t != nil && t.found == begun &&
+			strings.HasPrefix(aside.GetRestoredFrom(), r.manifest.ID+" ") {
+			t.setAside = aside.GetName()
+		}
+	}
+	return err
 }
 
 // pending are the targets that this call has to fill and to open.

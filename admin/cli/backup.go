@@ -330,6 +330,10 @@ works after the topics are back.`,
 				}
 				r, err := backup.Restore(c.context, with, m, what)
 				if err != nil && len(r.Occupied) == 0 {
+					if c.context.Err() != nil && !what.DryRun {
+						fmt.Fprintln(c.stderr, "Warning: Topics that are not whole stay closed to clients. "+
+							"Run the same command again: it goes on where it stopped.")
+					}
 					return err
 				}
 				return cmp.Or(c.printPlain(r, func(w io.Writer) { printRestored(w, r) }), err)
@@ -352,6 +356,8 @@ func printRestored(w io.Writer, r backup.Restored) {
 	for _, one := range r.Topics {
 		note := ""
 		switch {
+		case one.Continued && one.SetAside != "":
+			note = "goes on; the records of the topic that it replaced are kept in " + one.SetAside
 		case one.Continued:
 			note = "goes on where an earlier restore stopped"
 		case one.Finished:

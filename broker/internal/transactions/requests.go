@@ -133,7 +133,7 @@ func (c *Coordinator) VerifyPartitions(caller txn.Caller, partitions []model.Top
 func (c *Coordinator) EndTransaction(r txn.EndRequest, done func(txn.Producer, error)) {
 	producer := txn.NoProducer
 	c.do(request{
-		id: r.ID, awaitsEnd: true, obeysHold: true, done: func(err error) { done(producer, err) },
+		id: r.ID, isPatient: true, awaitsEnd: true, obeysHold: true, done: func(err error) { done(producer, err) },
 		take: func(s *txn.State, now time.Time, fresh model.ProducerID) (out txn.Output, err error) {
 			r.Fresh = fresh
 			producer, out, err = s.End(now, r)

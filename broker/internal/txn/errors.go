@@ -22,6 +22,8 @@ var (
 		"the transaction before is being ended", "retry")
 	errPhase = refusal.New(refusal.InvalidTransactionState, "transactional id",
 		"there is no transaction that could be ended so", "begin a transaction and write to it first")
+	errAborted = refusal.New(refusal.InvalidTransactionState, "transactional id",
+		"the coordinator has aborted the transaction", "commit within transaction.timeout.ms, or raise it")
 	errNotAdded = refusal.New(refusal.TransactionAbortable, "transactional id",
 		"the partition does not belong to the open transaction", "abort the transaction")
 	errNotFound = refusal.New(refusal.TransactionNotFound, "transactional id",
@@ -41,5 +43,5 @@ func NothingToAbort(id ID) error {
 func errTimeout(got, most time.Duration) error {
 	return refusal.New(refusal.InvalidTransactionTimeout, "transaction timeout",
 		fmt.Sprintf("the transaction timeout is %s; expected more than 0 and at most %s", got, most),
-		"set transaction.timeout.ms of the producer within the bound")
+		"lower transaction.timeout.ms of the producer, or raise --transaction-timeout-max on every broker")
 }

@@ -15,6 +15,7 @@ import (
 // model of one transactional id: who has it by the answers that were given, and what the open transaction must end with.
 type truth struct {
 	owner      Producer // the last one that any answer named; NoProducer when it was fenced since
+	timedOut   Producer // the owner whose transaction timed out, until somebody has the id again
 	partitions map[model.TopicPartition]bool
 	decided    map[int64]bool // by number: commit
 }
@@ -74,6 +75,7 @@ func TestRandomClients(t *testing.T) {
 					if err == nil {
 						s.fresh = fresh
 						known[id].owner, seen = p, append(seen, p)
+						known[id].timedOut = Producer{}
 					} else if len(out.Endings) > 0 {
 						known[id].owner = NoProducer
 					}
@@ -102,8 +104,11 @@ func TestRandomClients(t *testing.T) {
 					take(out)
 					if err == nil {
 						s.fresh = fresh
-						if len(out.Records) > 0 {
-							k.owner, seen = p, append(seen, p)
+						switch resumes := as.Producer == k.timedOut; {
+						case resumes && r.Commit:
+							t.Fatalf("%v committed a transaction that had timed out", as)
+						case resumes || len(out.Records) > 0:
+							k.owner, k.timedOut, seen = p, Producer{}, append(seen, p)
 						}
 					}
 				case 8:
@@ -114,7 +119,7 @@ func TestRandomClients(t *testing.T) {
 					s.now = s.now.Add(time.Duration(random.IntN(40)) * time.Second)
 					out := s.state.Tick(s.now)
 					for _, e := range out.Endings {
-						known[e.ID].owner = NoProducer
+						known[e.ID].owner, known[e.ID].timedOut = NoProducer, known[e.ID].owner
 					}
 					take(out)
 					take(s.state.Expire(s.now))

@@ -13,6 +13,8 @@ func (s *State) current(c Caller) (*transaction, error) {
 	switch {
 	case c.ID == "":
 		return nil, errNoID
+	case t != nil && t.next != model.NoProducer && c.Producer == t.future():
+		return nil, errEnding // End has told the caller its next producer id, which counts once the markers are written.
 	case t == nil || t.producer.ID != c.Producer.ID:
 		return nil, errMapping
 	case t.producer.Epoch != c.Producer.Epoch:
@@ -83,11 +85,15 @@ func (s *State) End(now time.Time, r EndRequest) (Producer, Output, error) {
 			return NoProducer, Output{}, errPhase
 		}
 		return t.future(), s.take(), nil
+	case t != nil && r.Bumps && t.wasAbortedFor(r.Producer):
+		return s.resume(now, t, r)
 	}
 	t, err := s.current(r.Caller)
 	switch {
 	case err != nil:
 		return NoProducer, Output{}, err
+	case t.phase.isEnding() && r.Bumps:
+		return NoProducer, Output{}, errEnding // The caller has the new epoch, so it means its next transaction.
 	case t.phase.isEnding():
 		return NoProducer, Output{}, errPhase // with the other decision: the same one is a repetition
 	case t.phase != Ongoing && (!r.Bumps || r.Commit):
@@ -108,6 +114,33 @@ func (s *State) End(now time.Time, r EndRequest) (Producer, Output, error) {
 	t.hasBumped = r.Bumps
 	s.end(now, t, r.Commit)
 	return t.future(), s.take(), nil
+}
+
+// wasAbortedFor reports that the coordinator aborted the latest transaction of a producer, after a timeout or for an
+// operator, and that no other instance has asked for the transactional id: that would have cleared last.
+func (t *transaction) wasAbortedFor(p Producer) bool {
+	isAborted := t.phase == PrepareAbort || t.phase == CompleteAbort
+	return isAborted && t.last != noEpoch && p == Producer{t.producer.ID, t.last}
+}
+
+// resume answers a producer of transaction.version 2 that ends a transaction which the coordinator has aborted. Such a
+// client does not call Init to recover: it aborts, and takes its next epoch from the answer. It gets what Init would
+// give it.
+func (s *State) resume(now time.Time, t *transaction, r EndRequest) (Producer, Output, error) {
+	switch {
+	case r.Commit:
+		return NoProducer, Output{}, errAborted
+	case t.phase.isEnding():
+		return NoProducer, Output{}, errEnding
+	case t.producer.Epoch <= lastEpoch:
+		return t.producer, Output{}, nil
+	}
+	if err := t.renew(InitRequest{Known: r.Producer, Fresh: r.Fresh}); err != nil {
+		return NoProducer, Output{}, err
+	}
+	t.hasBumped = true // isEndedBy knows a repetition by it.
+	s.write(now, t)
+	return t.producer, s.take(), nil
 }
 
 // Abort ends the open transaction of a transactional id without its producer, which may go on with a new epoch.

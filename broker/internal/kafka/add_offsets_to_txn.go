@@ -23,13 +23,13 @@ func addOffsetsToTxn(ctx context.Context, k *call, req *kmsg.AddOffsetsToTxnRequ
 	answered func()) {
 	at, err := k.connection.backend.OffsetsPartition(ctx, group.ID(req.Group))
 	if err != nil {
-		resp.ErrorCode = codeOf(err)
+		resp.ErrorCode = coordinatorCode(err, req.Version, 2, 4)
 		answered()
 		return
 	}
 	caller := callerIn(req.TransactionalID, req.ProducerID, req.ProducerEpoch)
 	k.connection.backend.AddPartitions(caller, []model.TopicPartition{at}, func(_ int64, err error) {
-		resp.ErrorCode = transactionCode(err, req.Version, 2, 4)
+		resp.ErrorCode = coordinatorCode(err, req.Version, 2, 4)
 		answered()
 	})
 }

@@ -25,7 +25,7 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 	answered func()) {
 	im := k.connection.backend.View().Image
 	var partitions []model.TopicPartition
-	mayAdd := true // every partition may be added
+	mayAdd := !k.isPartial // every partition may be added
 	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		topic := im.TopicByKafkaName(t.Topic)
@@ -54,7 +54,7 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 	}
 	caller := callerIn(req.TransactionalID, req.ProducerID, req.ProducerEpoch)
 	k.connection.backend.AddPartitions(caller, partitions, func(_ int64, err error) {
-		code := transactionCode(err, req.Version, 2, 5)
+		code := coordinatorCode(err, req.Version, 2, 5)
 		for _, t := range resp.Topics {
 			for j := range t.Partitions {
 				t.Partitions[j].ErrorCode = code

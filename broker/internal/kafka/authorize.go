@@ -34,6 +34,8 @@ var (
 // judged is a request after its authorization.
 type judged struct {
 	refused bool // nothing of it may be done: the response is complete
+	// isPartial: some of what it names was taken out.
+	isPartial bool
 	// amend, when not nil, completes the response once it is made.
 	amend func()
 }
@@ -64,7 +66,7 @@ func (g *guard) authorize(r *rights, im *metadata.Image, req kmsg.Request, resp 
 		q.answer()
 		return judged{refused: true}
 	}
-	return judged{amend: func() {
+	return judged{isPartial: len(q.answers) > 0, amend: func() {
 		for _, p := range r.each {
 			q.hide(q.resp, p)
 		}

@@ -56,6 +56,8 @@ func (l *listener) brokerConfig(v View, name string) ([]configEntry, *kerr.Error
 		fixed("log.dirs", text, l.backend.Storage().Dir, "The directory of this node's data."),
 		fixed("node.id", number, v.Self.String(), "The permanent number of this node."),
 		fixed("num.partitions", number, strconv.Itoa(l.cfg.DefaultPartitions), "Partitions of topics for which no number is given."),
+		fixed("transaction.max.timeout.ms", number, fmt.Sprint(l.backend.TransactionTimeoutMax().Milliseconds()),
+			"The longest timeout that a transactional producer may ask for."),
 	}
 	for _, key := range metadata.ConfigKeys {
 		out = append(out, configEntry{name: brokerName(key.Name), value: key.Default, readOnly: true, key: key, inherited: key.Default})

@@ -25,6 +25,7 @@ type call struct {
 	flexibleHeader bool // of the answer
 	held           int  // bytes noted in the connection's account
 	holdsLargeSlot bool
+	isPartial      bool // authorization took something out of the request
 	answered       bool // guarded by the queue
 	left           bool // a fetch that the writer has to begin; guarded by the queue
 	encoded        bool // its answer, or the rest of it, is in the connection's output already
@@ -231,7 +232,7 @@ func (c *connection) decode(ctx context.Context, k *call, body []byte) (kmsg.Req
 	if c.guard != nil {
 		verdict = c.guard.authorize(&k.api.rights, k.view.Image, req, k.response)
 	}
-	if k.amend = verdict.amend; isAudited {
+	if k.amend, k.isPartial = verdict.amend, verdict.isPartial; isAudited {
 		k.audit(names)
 	}
 	if verdict.refused {

@@ -112,6 +112,7 @@
 //	share_session.go                    the sessions of members of share groups
 //	sync_group.go                       SyncGroup
 //	txn_offset_commit.go                TxnOffsetCommit
+//	write_txn_markers.go                WriteTxnMarkers
 //	alter_client_quotas.go              AlterClientQuotas
 //	alter_user_scram_credentials.go     AlterUserScramCredentials
 //	audit.go                            the line in the log for each change

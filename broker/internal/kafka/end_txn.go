@@ -28,7 +28,7 @@ func endTxn(_ context.Context, k *call, req *kmsg.EndTxnRequest, resp *kmsg.EndT
 		Commit: req.Commit, Bumps: req.Version >= endTxnBumps,
 	}
 	k.connection.backend.EndTransaction(r, func(p txn.Producer, err error) {
-		if resp.ErrorCode = transactionCode(err, req.Version, 2, 4); err == nil {
+		if resp.ErrorCode = coordinatorCode(err, req.Version, 2, 4); err == nil {
 			resp.ProducerID, resp.ProducerEpoch = int64(p.ID), int16(p.Epoch)
 		}
 		answered()

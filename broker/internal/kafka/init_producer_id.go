@@ -45,7 +45,7 @@ func initProducerID(ctx context.Context, k *call, req *kmsg.InitProducerIDReques
 		return
 	}
 	k.connection.backend.InitProducer(r, func(p txn.Producer, err error) {
-		if resp.ErrorCode = transactionCode(err, req.Version, 4, 5); err == nil {
+		if resp.ErrorCode = coordinatorCode(err, req.Version, 4, 5); err == nil {
 			resp.ProducerID, resp.ProducerEpoch = int64(p.ID), int16(p.Epoch)
 		}
 		answered()

@@ -24,7 +24,7 @@ func init() {
 // listTransactions lists the transactional ids that this node coordinates, as far as every filter lets them through.
 func listTransactions(_ context.Context, l *listener, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) {
 	pattern := regexp.MustCompile("")
-	if req.TransactionalIDPattern != nil {
+	if req.TransactionalIDPattern != nil && *req.TransactionalIDPattern != "" {
 		var err error
 		if pattern, err = regexp.Compile("^(?:" + *req.TransactionalIDPattern + ")$"); err != nil {
 			resp.ErrorCode = kerr.InvalidRegularExpression.Code
@@ -32,7 +32,8 @@ func listTransactions(_ context.Context, l *listener, req *kmsg.ListTransactions
 		}
 	}
 	for _, state := range req.StateFilters {
-		if !slices.Contains(txn.Phases(), txn.Phase(state)) {
+		// Kafka knows two more states, in which it never lists a transaction.
+		if !slices.Contains(txn.Phases(), txn.Phase(state)) && state != string(txn.Dead) && state != "PrepareEpochFence" {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, state)
 		}
 	}

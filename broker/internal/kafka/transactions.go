@@ -2,10 +2,12 @@ package kafka
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/txn"
 )
 
@@ -32,6 +34,12 @@ type Transactions interface {
 	DescribeTransaction(id txn.ID) (txn.Description, error)
 	// ListTransactions lists the transactional ids that this node coordinates.
 	ListTransactions() ([]txn.Listed, error)
+	// TransactionTimeoutMax is the longest timeout that this node lets a producer ask for.
+	TransactionTimeoutMax() time.Duration
+
+	// AbortInPartition aborts, for an operator, the transaction that a producer has open in a partition which this node
+	// leads. If a coordinator knows the transaction, it is aborted in all of its partitions. It waits.
+	AbortInPartition(ctx context.Context, at model.TopicPartition, producer txn.Producer) error
 }
 
 // transactionCode is codeOf for the APIs of transactions. Two errors are newer than the APIs: fences is the version from which
@@ -45,6 +53,23 @@ func transactionCode(err error, version, fences, abortable int16) int16 {
 	default:
 		return code
 	}
+}
+
+// coordinatorCode is transactionCode for the answers of a coordinator. Older Java clients retry only the errors that
+// Kafka's coordinators send, and take the others as fatal. So whatever passes by itself, or has an unknown outcome, is
+// COORDINATOR_NOT_AVAILABLE. All these requests may be repeated.
+func coordinatorCode(err error, version, fences, abortable int16) int16 {
+	code := transactionCode(err, version, fences, abortable)
+	switch code {
+	case kerr.NotCoordinator.Code, kerr.CoordinatorLoadInProgress.Code, kerr.ConcurrentTransactions.Code:
+		return code
+	}
+	r := refusal.As(err)
+	if code == kerr.RequestTimedOut.Code || code == kerr.NotEnoughReplicas.Code ||
+		r != nil && (r.Kind == refusal.Unavailable || r.Kind == refusal.Redirect || r.Kind == refusal.Exhausted) {
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	return code
 }
 
 func callerIn(id string, producer int64, epoch int16) txn.Caller {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -61,9 +62,9 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 	finish := func(errs []error, err error) {
 		for i, t := range targets {
 			if err == nil && errs != nil {
-				t.ErrorCode = transactionCode(errs[i], req.Version, 0, 4)
+				t.ErrorCode = txnOffsetCode(errs[i], req.Version)
 			} else {
-				t.ErrorCode = transactionCode(err, req.Version, 0, 4)
+				t.ErrorCode = txnOffsetCode(err, req.Version)
 			}
 		}
 		answered()
@@ -86,4 +87,17 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 		return
 	}
 	backend.CommitInTransaction(r, caller, number, finish)
+}
+
+// txnOffsetCode keeps to the errors that clients know in the versions served; they take any other as fatal.
+// STALE_MEMBER_EPOCH and GROUP_ID_NOT_FOUND come with version 6 (KIP-1319).
+func txnOffsetCode(err error, version int16) int16 {
+	switch code := coordinatorCode(err, version, math.MaxInt16, 4); code {
+	case kerr.StaleMemberEpoch.Code, kerr.GroupIDNotFound.Code:
+		return kerr.IllegalGeneration.Code
+	case kerr.ConcurrentTransactions.Code:
+		return kerr.CoordinatorLoadInProgress.Code
+	default:
+		return code
+	}
 }

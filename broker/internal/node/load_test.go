@@ -100,6 +100,8 @@ func TestLoadRefusesBadFilesWithLineKeyAndExpectation(t *testing.T) {
 		{"seed_nodes: a:1,a:1\n", "a:1 is listed twice"},
 		{"disk_reserve_bytes: 5 apples\n", "expected a size"},
 		{"retired_grace: soon\n", "expected a duration"},
+		{"transaction_timeout_max: 0s\n", "expected a duration from 1ms to 596h"},
+		{"transaction_timeout_max: 597h\n", "expected a duration from 1ms to 596h"},
 		{"disk_reserve_bytes: 1,5GB\n", "the comma is ambiguous"},
 		{"rack:\n", "expected string, got nothing"},
 		{"rack: a\n---\nlog_level: warn\n", "line 2: a second YAML document follows"},

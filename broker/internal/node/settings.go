@@ -92,6 +92,8 @@ type Config struct {
 	// OffsetsRetention is how long committed offsets outlive the last member of their group; 0: the
 	// default.
 	OffsetsRetention time.Duration
+	// TransactionTimeoutMax bounds the timeout that a transactional producer may ask for; 0: the default.
+	TransactionTimeoutMax time.Duration
 
 	// Given are all settings as Load found them, for people who ask the running node.
 	Given []GivenSetting
@@ -185,6 +187,11 @@ var Settings = []Setting{
 	{"group-initial-delay", TypeDuration, "3s", "how long an empty consumer group waits for more members after the first", duration(func(c *Config) *time.Duration { return &c.GroupInitialDelay })},
 	{"group-members-max", TypeInteger, "10000", "members that a group may have", count(1, func(c *Config) *int { return &c.GroupMembersMax })},
 	{"offsets-retention", TypeDuration, "168h", "how long committed offsets outlive the last member of their group", duration(func(c *Config) *time.Duration { return &c.OffsetsRetention })},
+	{
+		"transaction-timeout-max", TypeDuration, "15m",
+		"longest transaction.timeout.ms that a producer may ask for, as Kafka's transaction.max.timeout.ms",
+		transactionTimeoutMax,
+	},
 }
 
 // Lookup returns the setting with this flag name.
@@ -307,6 +314,19 @@ func between(least, most int, field func(*Config) *int) func(*Config, string) er
 		*field(c) = int(n)
 		return nil
 	}
+}
+
+// transactionTimeoutMax takes what the protocol can carry: milliseconds in 32 bits.
+func transactionTimeoutMax(c *Config, v string) error {
+	d, err := userinput.Duration(v)
+	if err != nil {
+		return err
+	}
+	if d < time.Millisecond || d.Milliseconds() > math.MaxInt32 {
+		return errors.New("expected a duration from 1ms to 596h")
+	}
+	c.TransactionTimeoutMax = d
+	return nil
 }
 
 func hostNames(c *Config, v string) error {

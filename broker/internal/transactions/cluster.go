@@ -26,6 +26,9 @@ var (
 
 	holdHere    = question[string, []int32]{Name: "transactions.hold", Answer: (*Coordinator).hold}
 	releaseHere = question[string, []int32]{Name: "transactions.release", Answer: (*Coordinator).release}
+
+	coveringHere = question[openIn, []txn.Listed]{Name: "transactions.covering", Answer: (*Coordinator).covering}
+	disownHere   = question[openIn, []int32]{Name: "transactions.disown", Answer: (*Coordinator).disown}
 )
 
 func (c *Coordinator) handle(peers Peers) {
@@ -36,6 +39,8 @@ func (c *Coordinator) handle(peers Peers) {
 	statemachine.On(peers, c, abortHere)
 	statemachine.On(peers, c, holdHere)
 	statemachine.On(peers, c, releaseHere)
+	statemachine.On(peers, c, coveringHere)
+	statemachine.On(peers, c, disownHere)
 }
 
 func ask[Request, Response any](ctx context.Context, c *Coordinator, id model.NodeID,

@@ -19,5 +19,6 @@
 //	markers.go       the end of a transaction in its partitions
 //	hold.go          a short time without commits, for backups
 //	hanging.go       transactions that no coordinator knows of
+//	abort.go         an abort that names a partition, as Kafka's tools ask for it
 //	cluster.go       questions between nodes
 package transactions

@@ -130,6 +130,9 @@ func (c *Coordinator) TransactionCoordinator(ctx context.Context, id txn.ID) (mo
 	return c.host.Leader(ctx, string(id))
 }
 
+// TransactionTimeoutMax implements kafka.Transactions.
+func (c *Coordinator) TransactionTimeoutMax() time.Duration { return c.cfg.Limits.TimeoutMax }
+
 const (
 	gaugeInterval = 10 * time.Second
 	// endWait is how long an answer waits for the markers of a transaction that is being ended. What

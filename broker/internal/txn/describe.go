@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 // List describes every transactional id, sorted.
@@ -32,11 +34,25 @@ func (s *State) Open() (n int, oldest time.Time) {
 	return n, oldest
 }
 
+// Covering finds the transaction of a producer id that has not ended, and that will write a marker to a partition.
+func (s *State) Covering(producer model.ProducerID, at model.TopicPartition) (Listed, bool) {
+	for _, t := range s.byID {
+		if t.producer.ID == producer && t.partitions[at] {
+			return t.listed(), true
+		}
+	}
+	return Listed{}, false
+}
+
 // Describe tells all of one transactional id. Refusal: TRANSACTION_NOT_FOUND, with the description of a Dead one.
 func (s *State) Describe(id ID) (Description, error) {
 	t := s.byID[id]
-	if t == nil {
-		return Description{Listed: Listed{ID: id, Producer: NoProducer.ID, Phase: Dead}, Epoch: noEpoch}, errNotFound
+	dead := Description{Listed: Listed{ID: id, Producer: NoProducer.ID, Phase: Dead}, Epoch: noEpoch}
+	switch {
+	case id == "":
+		return dead, errNoID
+	case t == nil:
+		return dead, errNotFound
 	}
 	return Description{Listed: t.listed(), Epoch: t.producer.Epoch, Timeout: t.timeout, Partitions: partitionsOf(t)}, nil
 }

@@ -2,6 +2,7 @@ package realnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -90,25 +91,32 @@ func (a *ageing) begin() {
 }
 
 func (a *ageing) write(t *timeline) {
-	c := a.load.cluster
 	for n := 0; !a.load.isOver(); n++ {
 		if n%ageingCycle < ageingWritten {
-			sent := time.Now()
-			r := &kgo.Record{Topic: t.topic, Timestamp: sent.Add(clocks[n%len(clocks)]), Value: []byte("v")}
-			if err := t.producer.ProduceSync(c.ctx, r).FirstErr(); err != nil {
-				if c.ctx.Err() == nil {
-					c.fail("live", "the producer of %s cannot go on: %v", t.topic, err)
-				}
-				return
-			}
-			if want := int64(len(t.all())); r.Offset != want {
-				c.fail("in-order-once", "record %d of %s was acknowledged at offset %d", want, t.topic, r.Offset)
-			}
-			t.mu.Lock()
-			t.appends = append(t.appends, appended{r.Offset, sent, time.Now()})
-			t.mu.Unlock()
+			a.send(t, clocks[n%len(clocks)])
 		}
-		sleep(c.ctx, ageingPause)
+		sleep(a.load.cluster.ctx, ageingPause)
+	}
+}
+
+// send writes records until one is acknowledged, so that the time of the last one in the log is known. A client gives a
+// record up after some faults of the network. A broker must not refuse it.
+func (a *ageing) send(t *timeline, ahead time.Duration) {
+	c := a.load.cluster
+	for began := time.Now(); c.ctx.Err() == nil; sleep(c.ctx, ageingPause) {
+		sent := time.Now()
+		r := &kgo.Record{Topic: t.topic, Timestamp: sent.Add(ahead), Value: []byte("v")}
+		err := t.producer.ProduceSync(c.ctx, r).FirstErr()
+		if err == nil {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.appends = append(t.appends, appended{r.Offset, sent, time.Now()})
+			return
+		}
+		isRefused := errors.As(err, new(*kerr.Error)) && !kerr.IsRetriable(err)
+		if c.ctx.Err() == nil && (isRefused || a.load.calm.Load() && time.Since(began) > healBound+finishBound) {
+			c.fail("live", "the producer of %s cannot go on: %v", t.topic, err)
+		}
 	}
 }
 
@@ -177,13 +185,17 @@ func (a *ageing) judge() {
 		return
 	}
 	records := a.aged.all()
-	if len(records) > 0 && (len(ages) == 0 || ages[len(ages)-1].Next != int64(len(records))) {
-		c.fail("retention-on-time", "%s has %d records, and its leader tells the ages %v",
-			agedTopic, len(records), ages)
+	if n := len(records); n > 0 && (len(ages) == 0 || ages[len(ages)-1].Next != records[n-1].offset+1) {
+		c.fail("retention-on-time", "the last offset of %s is %d, and its leader tells the ages %v",
+			agedTopic, records[n-1].offset, ages)
 		return
 	}
 	for _, span := range ages {
-		last, told := records[span.Next-1], time.Duration(span.LastMs)*time.Millisecond
+		i := slices.IndexFunc(records, func(r appended) bool { return r.offset == span.Next-1 })
+		if i < 0 {
+			continue // The client gave that record up.
+		}
+		last, told := records[i], time.Duration(span.LastMs)*time.Millisecond
 		if age := time.Since(last.sent); told > age+older {
 			c.fail("retention-not-early", "offset %d of %s counts as %v old, and is %v",
 				last.offset, agedTopic, told, age)

@@ -66,8 +66,8 @@ bench-partitions: ## times of a cluster's life with 100,000 partitions (PARTITIO
 	go test ./broker/internal/controlplane -run '^$$' -bench ManyPartitions -benchtime 1x -v $(if $(PARTITIONS),-partitions $(PARTITIONS))
 
 .PHONY: sim-node
-sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, trace; LONG=1 KEEP=1,4 KINDS=power,kill PARTS=group WITHIN=5s
-	go run ./broker/internal/sim/realnode/cmd -seed $(or $(SEED),1) $(if $(LONG),-long) $(if $(KEEP),-keep $(KEEP)) $(if $(KINDS),-kinds $(KINDS)) $(if $(PARTS),-parts $(PARTS)) $(if $(WITHIN),-writes-within $(WITHIN))
+sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, trace; TRACE=1 LONG=1 KEEP=1,4 KINDS=power,kill PARTS=group WITHIN=5s
+	go run ./broker/internal/sim/realnode/cmd -seed $(or $(SEED),1) $(if $(TRACE),-trace) $(if $(LONG),-long) $(if $(KEEP),-keep $(KEEP)) $(if $(KINDS),-kinds $(KINDS)) $(if $(PARTS),-parts $(PARTS)) $(if $(WITHIN),-writes-within $(WITHIN))
 
 .PHONY: sim-long
 sim-long: ## SEEDS=5000 clusters of 1 to 7 whole nodes with faults of 40 s and more; FIRST=1 is the first seed, FOR=10m ends it

@@ -71,6 +71,8 @@ func drawStandby(c *cluster, random *rand.Rand) standbyPlan {
 		neighbourNodes: 1, partitions: 2 + random.Int32N(2), isPatient: random.IntN(2) == 0,
 		isLate: random.IntN(8) == 0, hasFilter: random.IntN(8) == 0,
 	}
+	// A filter can take the last record of a log's last batch, and the reader that judges a restore waits for that one.
+	p.hasFilter = p.hasFilter && !c.plan.has(backupPart)
 	if random.IntN(8) == 0 {
 		p.neighbourNodes = 3
 	}

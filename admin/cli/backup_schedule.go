@@ -91,6 +91,10 @@ func (s backupSchedule) run(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case <-retry:
+			select {
+			case <-tick.C: // Both are due, and one backup serves both.
+			default:
+			}
 		case <-ctx.Done():
 		}
 	}

@@ -20,8 +20,8 @@ const (
 	replacedSuffix = " replaces this topic"
 )
 
-// origin names a topic in a backup.
-func (m *Manifest) origin(t Topic) string { return m.ID + " from topic " + t.ID }
+// origin names a topic in a backup. It is stored as a topic setting, whose value brokers trim.
+func (m *Manifest) origin(t Topic) string { return strings.TrimSpace(m.ID + " from topic " + t.ID) }
 
 // formerOrigin is origin as the release before wrote it. Its restores are continued.
 func (m *Manifest) formerOrigin(t Topic) string { return m.ID + " of topic " + t.ID }

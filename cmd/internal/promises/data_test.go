@@ -94,6 +94,8 @@ func TestBackupsRestoreWhole(t *testing.T) {
 			source.binary = current
 			source.admin("backup create --rate 100MB " + location)
 			restored("restored from a backup of the release's brokers that builds on the release's backups")
+			source.binary = r.binary
+			source.admin("backup verify " + location) // The format is the same, so the release reads it too.
 		})
 	}
 }

@@ -146,7 +146,7 @@ func (p *Plane) registerOnce(ctx context.Context, id identity, clean bool) (mode
 // registerEnds turns refusals that no retry helps into the end of the node.
 func (p *Plane) registerEnds(id identity, err error) *Error {
 	r := refusal.As(err)
-	if r == nil {
+	if r == nil || unsent(err) { // Another node may have the address that this one knows of the controller.
 		return nil
 	}
 	switch r.Reason {

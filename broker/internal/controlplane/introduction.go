@@ -170,7 +170,8 @@ func (p *Plane) introduceTo(ctx context.Context, to peer.Target) (introduction, 
 		return other, err
 	}
 	if r := p.judgeIntroduced(other.From); r != nil {
-		return other, r
+		// It is not wrapped: a refusal of the other node must not pass for one of this node, which would end it.
+		return other, fmt.Errorf("the answer from %s does not count: %s", to.Address, r.Message)
 	}
 	return other, p.learnFrom(ctx, other)
 }

@@ -361,3 +361,34 @@ func TestOnlyVoterThatIsRestoredLeavesTheRecoveryToItsLearner(t *testing.T) {
 		}
 	})
 }
+
+// A node hears from raft who the controller is, and may not know yet where it has moved to.
+func TestRefusalAtTheControllersFormerAddressEndsNoNode(t *testing.T) {
+	for _, there := range []string{"the node itself", "a node that waits to join", "another cluster", "a removed node"} {
+		t.Run(there, func(t *testing.T) {
+			inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+				c := controllerOf(t, nodes...)
+				n := others(nodes, c)[0]
+				pause(t.Context(), time.Second)
+				address := n.raft
+				switch there {
+				case "a node that waits to join", "another cluster":
+					stranger := &node{t: t, cfg: n.cfg}
+					stranger.placeAt(w, "10.0.0.9")
+					stranger.cfg.FS, stranger.cfg.OpenStore = vfs.NewMemory(), memoryStores(new(atomic.Bool))
+					stranger.cfg.Join, stranger.cfg.SeedNodes = there != "another cluster", nil
+					address = must(t, stranger, stranger.run()).raft
+					pause(t.Context(), 5*time.Second)
+				case "a removed node":
+					address = c.raft
+					check(t, n.store.update(func(i *identity) { i.Removed = append(i.Removed, id(c)) }))
+				}
+				n.addresses.put(id(c), addressEntry{address: address, epoch: n.Image().Nodes[id(c)].Epoch})
+				_, err := n.registerOnce(t.Context(), n.store.get(), true)
+				if end := n.registerEnds(n.store.get(), err); err == nil || end != nil {
+					t.Errorf("the registration gave %v and ends the node with %v, want another attempt", err, end)
+				}
+			})
+		})
+	}
+}

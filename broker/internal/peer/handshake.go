@@ -49,6 +49,12 @@ type hello struct {
 	doubt     string // why
 }
 
+// isFor reports that the caller wants this node, or whoever answers.
+func (h hello) isFor(self Identity) bool {
+	return (h.ToIncarnation == "" || h.ToIncarnation == string(self.Incarnation)) &&
+		(h.ToNode == 0 || h.ToNode == int32(self.Node))
+}
+
 // welcome answers a hello. On a control connection Refusal may come with
 // statusWelcome: the caller may then use only the methods for Anyone.
 type welcome struct {
@@ -109,8 +115,7 @@ func (e *Endpoint) judge(self Identity, h hello) *refusal.Refusal {
 		return refusal.New(refusal.CertificateRefused, "certificate", "the caller has shown no certificate of a node: "+h.doubt,
 			"start the node with --secure and a join token, or with the cluster's CA in --ca-file")
 	}
-	if h.ToIncarnation != "" && h.ToIncarnation != string(self.Incarnation) ||
-		h.ToNode != 0 && h.ToNode != int32(self.Node) {
+	if !h.isFor(self) {
 		return refusal.New(refusal.WrongIncarnation, fmt.Sprintf("node %d", h.ToNode),
 			fmt.Sprintf("this is node %v incarnation %s, not node %d incarnation %s", self.Node, self.Incarnation, h.ToNode, h.ToIncarnation),
 			"the address belongs to another node now; re-read the cluster's members")

@@ -325,3 +325,28 @@ func TestReaderComesToTheEndOfARestoredLogThatEndsInAGap(t *testing.T) {
 		t.Error("the reader was given", fmt.Sprint(got))
 	}
 }
+
+func TestRestoreRemovesAReaderWhoseGroupTheBackupDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	store, m := savedOrders(t)
+	c := newTestCluster(t, 1)
+	c.createTopic("orders", "early")
+	member := c.eagerClient(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("late"),
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+	c.firstValues(member, 1)
+	c.mustNot(member.CommitUncommittedOffsets(c.context()))
+	stale := kmsg.NewPtrHeartbeatRequest()
+	stale.Group = "late"
+	stale.MemberID, _ = member.GroupMetadata()
+	_, err := backup.Restore(c.context(), c.backupOptions(store), m, backup.What{SetAside: true})
+	c.mustNot(err)
+	asker := c.eagerClient()
+	eventually(t, "the member is removed", func() bool {
+		answer, err := stale.RequestWith(c.context(), asker)
+		return err == nil && answer.ErrorCode == kerr.UnknownMemberID.Code
+	})
+	offsets, err := kadm.NewClient(asker).FetchOffsets(c.context(), "late")
+	if o, has := offsets.Lookup("orders", 0); err != nil || has && o.At == 1 {
+		t.Errorf("the group has its offset of the earlier topic: %+v, %v", o, err)
+	}
+}

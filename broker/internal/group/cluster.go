@@ -24,12 +24,6 @@ type Cluster interface {
 	Settings(id ID, kind Kind) Settings
 }
 
-// Restores is implemented by a Cluster in which topics may come back from a backup.
-type Restores interface {
-	// IsBeingRestored reports that no member can read the topic yet.
-	IsBeingRestored(id model.TopicID) bool
-}
-
 // Settings are what an operator can set for one group. They concern groups whose partitions
 // the coordinator assigns; members of the classic protocol bring their own.
 type Settings struct {
@@ -48,12 +42,15 @@ func (nowhere) Topics() iter.Seq[Topic]            { return func(func(Topic) boo
 func (nowhere) Settings(ID, Kind) Settings         { return Settings{} }
 
 // SetCluster has the groups go on with newer metadata. Groups whose topics were created,
-// deleted or got more partitions are assigned anew.
+// deleted or got more partitions are assigned anew, and readers of a topic that a restore has created are removed.
 func (s *State) SetCluster(now time.Time, c Cluster) Output {
+	earlier := s.cluster
 	s.cluster = c
+	restored := s.restoredSince(earlier)
 	for _, id := range s.IDs() {
 		g := s.groups[id]
 		if g.modern == nil {
+			s.removeReaders(now, g, restored)
 			continue
 		}
 		for _, at := range g.modern.sharedPartitions() {
@@ -64,16 +61,22 @@ func (s *State) SetCluster(now time.Time, c Cluster) Output {
 		if len(g.modern.members) == 0 {
 			continue
 		}
-		for _, m := range g.modern.members {
-			s.resolve(m)
-			s.weigh(g, m)
-		}
-		if g.modern.hash != topicsHash(g.modern) {
+		s.resolveAll(g)
+		s.removeReaders(now, g, restored) // That may turn the group into a classic one.
+		if g.modern != nil && g.modern.hash != topicsHash(g.modern) {
 			s.bump(now, g)
 			s.maybeAssign(now, g)
 		}
 	}
 	return s.take()
+}
+
+// resolveAll finds the topics of every member anew.
+func (s *State) resolveAll(g *group) {
+	for _, m := range g.modern.members {
+		s.resolve(m)
+		s.weigh(g, m)
+	}
 }
 
 // settings are those of a group, with the defaults for what is not set.

@@ -33,6 +33,7 @@
 //	rebalance.go     the phases of a rebalance
 //	sync.go          assignments, heartbeats, leaving
 //	offsets.go       committed offsets and their expiry
+//	restore.go       members that read a topic which a restore replaces
 //	standby.go       offsets that a standby topic takes over from its source
 //	transactions.go  offsets committed in transactions
 //	describe.go      what people and tools are shown

@@ -21,12 +21,12 @@ func sizeOf(at TopicPartition, o Offset) int { return offsetBytes + len(at.Topic
 // Commit keeps positions, with one error for each. The error for all is that of the
 // caller: it is not a member, or of another generation.
 func (s *State) Commit(now time.Time, r *CommitRequest) ([]error, Output, error) {
+	if s.isAheadOfRestore(r) {
+		return nil, Output{}, errRestoreUnseen
+	}
 	g, err := s.committer(now, r)
 	if err != nil {
 		return nil, Output{}, err
-	}
-	if r.Restores {
-		s.removeReaders(now, g, r.Offsets)
 	}
 	errs := make([]error, len(r.Offsets))
 	for i, c := range r.Offsets {
@@ -43,43 +43,6 @@ func (s *State) Commit(now time.Time, r *CommitRequest) ([]error, Output, error)
 		}
 	}
 	return errs, s.take(), nil
-}
-
-// removeReaders takes the members out that subscribe to a topic whose offsets a restore changes. They may have a
-// position from an earlier topic of the same name, and would go on there and commit it. A rebalance is not enough,
-// since members keep the positions of partitions that stay theirs. Removed members join again and ask for the offsets.
-func (s *State) removeReaders(now time.Time, g *group, restored []Commit) {
-	changed := map[string]bool{}
-	for _, c := range restored {
-		if was, ok := g.offsets[c.TopicPartition]; !ok || was.TopicID != c.TopicID || was.Offset != c.Offset.Offset {
-			changed[c.Topic] = true
-		}
-	}
-	if g.modern != nil {
-		var readers []*subscriber
-		for _, id := range slices.Sorted(maps.Keys(g.modern.members)) {
-			if m := g.modern.members[id]; slices.ContainsFunc(m.reads, func(t Topic) bool { return changed[t.Name] }) {
-				readers = append(readers, m)
-			}
-		}
-		if len(readers) > 0 {
-			s.expel(now, g, readers...)
-		}
-		return
-	}
-	before := len(g.members)
-	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		m := g.members[id]
-		if slices.ContainsFunc(m.protocols, func(p Protocol) bool {
-			said, _ := readSubscription(p.Metadata)
-			return slices.ContainsFunc(said.topics, func(topic string) bool { return changed[topic] })
-		}) {
-			s.remove(g, m, errUnknownMember)
-		}
-	}
-	if len(g.members) < before {
-		s.membersLeft(now, g)
-	}
 }
 
 // committer judges who commits. Tools and consumers that assign their partitions by

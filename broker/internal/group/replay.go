@@ -92,6 +92,7 @@ func (s *State) Loaded(now time.Time, c Cluster) {
 			s.rebalance(now, g)
 		}
 	}
+	s.removeMissedReaders(now)
 }
 
 // Snapshot returns the records that make up a group now.

@@ -55,6 +55,9 @@ var errTransactionOver = refusal.New(refusal.TransactionAbortable, "group",
 // CommitInTransaction keeps positions that count when the transaction is committed. Errors are as in Commit. The output's
 // records belong to the transaction.
 func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transaction) ([]error, Output, error) {
+	if s.isAheadOfRestore(r) {
+		return nil, Output{}, errRestoreUnseen
+	}
 	g, err := s.transactionCommitter(now, r)
 	if err != nil {
 		return nil, s.take(), err

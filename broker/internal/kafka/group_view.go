@@ -35,14 +35,37 @@ func (v GroupView) WithID(id model.TopicID) (group.Topic, bool) {
 	return groupTopic(v.Image.Topics[id])
 }
 
+// newest is the image to ask for what changes while the topics stay the same, such as their settings.
+func (v GroupView) newest() *metadata.Image {
+	if v.Newest != nil {
+		return v.Newest()
+	}
+	return v.Image
+}
+
 // IsBeingRestored implements group.Restores.
 func (v GroupView) IsBeingRestored(id model.TopicID) bool {
-	im := v.Image
-	if v.Newest != nil {
-		im = v.Newest() // A topic is opened without a change of the other topics.
-	}
-	t := im.Topics[id]
+	t := v.newest().Topics[id]
 	return t != nil && t.IsBeingFilled()
+}
+
+// IsRestored implements group.Restores.
+func (v GroupView) IsRestored(id model.TopicID) bool { return isRestored(v.newest().Topics[id]) }
+
+func isRestored(t *metadata.Topic) bool {
+	return t != nil && t.Config[metadata.KeyRestoreBackup] != "" && (t.IsBeingFilled() || t.RestoredFrom() != "")
+}
+
+// RestoredTopics implements group.Restores.
+func (v GroupView) RestoredTopics() []group.RestoredTopic {
+	var out []group.RestoredTopic
+	for _, t := range v.Image.Topics {
+		if isRestored(t) {
+			one, _ := groupTopic(t)
+			out = append(out, group.RestoredTopic{Topic: one, CreatedAt: t.CreatedAt})
+		}
+	}
+	return out
 }
 
 // Topics implements group.Cluster.
@@ -58,10 +81,7 @@ func (v GroupView) Topics() iter.Seq[group.Topic] {
 
 // Settings implements group.Cluster.
 func (v GroupView) Settings(id group.ID, kind group.Kind) group.Settings {
-	im := v.Image
-	if v.Newest != nil {
-		im = v.Newest() // settings change without other topics
-	}
+	im := v.newest()
 	if kind == group.Share {
 		return group.Settings{
 			Session:   im.GroupDuration(string(id), metadata.KeyShareSession),

@@ -22,12 +22,14 @@ type compactionHold struct {
 	topics   []string // are the ids of the compacted topics.
 	id       string   // is empty if nothing is held.
 	isDenied bool     // reports that the caller may not hold compaction.
+	asksOnce bool     // reports that a call is not repeated beyond what the admin client does.
 	release  func()   // ends the hold. It may be called again.
 }
 
-// holdCompaction holds the compacted ones of the topics, and renews the hold until it is released.
-func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic) (*compactionHold, error) {
-	h := &compactionHold{admin: admin, release: func() {}}
+// holdCompaction holds the compacted ones of the topics, and renews the hold until it is released. It asks
+// so many times while the cluster is unavailable.
+func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic, attempts int) (*compactionHold, error) {
+	h := &compactionHold{admin: admin, asksOnce: attempts == 1, release: func() {}}
 	for _, t := range topics {
 		if t.isCompacted() {
 			h.topics = append(h.topics, t.ID)
@@ -37,7 +39,7 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic) (
 		return h, nil
 	}
 	held, err := admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
-	for n := 1; isUnavailable(err) && n < momentAttempts && pause(ctx, momentPause); n++ {
+	for n := 1; isUnavailable(err) && n < attempts && pause(ctx, momentPause); n++ {
 		held, err = admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
 	}
 	if h.isDenied = client.IsReason(err, "NOT_AUTHORIZED"); h.isDenied {
@@ -78,10 +80,14 @@ func (h *compactionHold) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, renewPause)
 	defer cancel()
 	var held *adminv1.HoldCompactionResponse
-	err := retry(ctx, func(ctx context.Context) (err error) {
+	ask := func(ctx context.Context) (err error) {
 		held, err = h.admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{HoldId: h.id})
 		return err
-	})
+	}
+	err := ask(ctx)
+	if err != nil && !h.asksOnce {
+		err = retry(ctx, ask)
+	}
 	if err != nil {
 		return fmt.Errorf("renew the hold on compaction: %w", err)
 	}

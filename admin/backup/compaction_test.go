@@ -35,7 +35,7 @@ func TestHoldIsRenewedAndACancelledBackupReleasesIt(t *testing.T) {
 		calls := make(chan string, 1)
 		ctx, cancel := context.WithCancel(t.Context())
 		topics := []Topic{{Config: map[string]string{"cleanup.policy": "compact"}}}
-		hold, err := holdCompaction(ctx, &client.Client{Topics: holdCalls{calls: calls}}, topics)
+		hold, err := holdCompaction(ctx, &client.Client{Topics: holdCalls{calls: calls}}, topics, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -100,7 +100,9 @@ func retry(ctx context.Context, attempt func(context.Context) error) error {
 func isFinal(err error) bool {
 	var answer *kerr.Error
 	var refused *client.Refusal
-	return errors.As(err, &answer) && !answer.Retriable || errors.As(err, &refused) && !isUnavailable(err)
+	var unread *unreadError
+	return errors.As(err, &answer) && !answer.Retriable || errors.As(err, &refused) && !isUnavailable(err) ||
+		errors.As(err, &unread)
 }
 
 // pause reports false when ctx ended instead.

@@ -145,7 +145,7 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	if err != nil {
 		return Created{}, err
 	}
-	hold, err := holdCompaction(ctx, o.Admin, described)
+	hold, err := holdCompaction(ctx, o.Admin, described, momentAttempts)
 	if err != nil {
 		return Created{}, err
 	}
@@ -248,7 +248,16 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 				}
 				err := one.partition(ctx, topic.Partitions[i], topic.isCompacted(), have[one.place])
 				topic.Partitions[i].Chunks = one.chunks
+				var unread *unreadError
+				if errors.As(err, &unread) {
+					topic.Partitions[i].endAt(one.begun)
+					err = nil
+				}
 				t.done(func() {
+					if unread != nil {
+						out.Manifest.lacks.lost = append(out.Manifest.lacks.lost, fmt.Sprintf(
+							"the records in %s from offset %d on, which could not be read (%v)", one.of, one.begun, unread))
+					}
 					out.BytesReused += one.reused
 					out.Damaged = append(out.Damaged, one.damaged...)
 					if one.expired > 0 {
@@ -268,7 +277,7 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 	t.now.Partitions = len(compacted) + len(others)
 	err := together(ctx, atOnce, compacted)
 	if err == nil {
-		err = hold.renew(ctx)
+		err = out.Manifest.excuseHold(ctx, hold.renew(ctx))
 	}
 	if hold.release(); err == nil {
 		err = together(ctx, atOnce, others)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,36 @@ import (
 type survivor struct {
 	admin    *client.Client
 	holdings *adminv1.DescribeHoldingsResponse
+	// gone is set when it has stopped answering, so that its other partitions do not wait for it in turn.
+	gone atomic.Pointer[unreadError]
+}
+
+// unreadError says that the rest of a replica cannot be read. The backup goes on without it.
+type unreadError struct{ why string }
+
+func (e *unreadError) Error() string { return e.why }
+
+// read asks for batches of a replica. The admin client has repeated a call that fails here.
+func (s *survivor) read(ctx context.Context, r *adminv1.ReadReplicaRequest) (*adminv1.ReadReplicaResponse, error) {
+	if gone := s.gone.Load(); gone != nil {
+		return nil, gone
+	}
+	got, err := s.admin.Salvage.ReadReplica(ctx, r)
+	if err == nil || ctx.Err() != nil || client.IsReason(err, "NOT_AUTHORIZED") {
+		return got, err
+	}
+	unread := &unreadError{fmt.Sprintf("broker %d: %v", s.holdings.GetNodeId(), err)}
+	if _, err := s.admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{}); err != nil {
+		s.gone.Store(unread)
+	}
+	return nil, unread
+}
+
+// endAt cuts a partition off behind the chunks that were stored of it.
+func (p *Partition) endAt(next int64) {
+	if p.End = next; len(p.Chunks) == 0 {
+		*p = Partition{Lost: true}
+	}
 }
 
 // heldBy is a replica with the broker that has it.
@@ -61,9 +92,12 @@ func (o Options) salvage(ctx context.Context, m *Manifest, wanted []string) (Cre
 	m.noteChoice(wanted)
 	m.takeHoldings(newest, best)
 	// Leaders that still serve may compact. If they cannot be held, what they have is still better than nothing.
-	hold, err := holdCompaction(ctx, o.Admin, m.Topics)
+	hold, err := holdCompaction(ctx, o.Admin, m.Topics, 1)
 	if err != nil {
 		hold = &compactionHold{release: func() {}}
+		if err := m.excuseHold(ctx, err); err != nil {
+			return Created{}, err
+		}
 	}
 	defer hold.release()
 	c := o.cluster()
@@ -73,6 +107,15 @@ func (o Options) salvage(ctx context.Context, m *Manifest, wanted []string) (Cre
 	}
 	out := Created{Manifest: m, Moment: m.moment}
 	return out, o.copyAll(ctx, c, nil, hold, &out)
+}
+
+// excuseHold turns the failure of a hold on compaction into a lack, if the backup is one without a quorum.
+func (m *Manifest) excuseHold(ctx context.Context, err error) error {
+	if err == nil || !m.WithoutQuorum || ctx.Err() != nil {
+		return err
+	}
+	m.lacks.lost = append(m.lacks.lost, "perhaps keys of compacted topics, because compaction was not held throughout")
+	return nil
 }
 
 // survivors asks every member what it holds. It refuses if one of them knows a controller: then only the broker that
@@ -91,7 +134,7 @@ func (o Options) survivors(ctx context.Context) ([]*survivor, error) {
 	asked.Wait()
 	found = slices.DeleteFunc(found, func(s *survivor) bool { return s == nil })
 	if !slices.ContainsFunc(found, func(s *survivor) bool { return s.holdings.GetNodeId() == first.GetNodeId() }) {
-		found = append(found, &survivor{o.Admin, first}) // The address that it advertises is not reached from here.
+		found = append(found, &survivor{admin: o.Admin, holdings: first}) // Its advertised address is out of reach.
 	}
 	return found, cmp.Or(append(refused, context.Cause(ctx))...)
 }
@@ -196,7 +239,7 @@ func replicaReader(topics []Topic, best map[replicaKey]heldBy) fetcher {
 	return func(ctx context.Context, p partitionOf, from int64, _ isolation) (fetched, error) {
 		t := byID[p.id]
 		request := &adminv1.ReadReplicaRequest{Name: t.Name, TopicId: t.ID, Partition: p.index, Offset: from}
-		got, err := best[replicaKey{t.ID, p.index}].broker.admin.Salvage.ReadReplica(ctx, request)
+		got, err := best[replicaKey{t.ID, p.index}].broker.read(ctx, request)
 		if err == nil && got.GetLogStart() > from {
 			err = kerr.OffsetOutOfRange
 		}

@@ -2,11 +2,25 @@ package adminapi
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
+
+// hereWithoutController serves a request on this node while it knows no controller, and forwards it otherwise. Leaders
+// compact without a quorum too, so a backup must be able to hold them then.
+func hereWithoutController(backend Backend, local, forward http.Handler) http.Handler {
+	local = http.MaxBytesHandler(local, groupsRequestMax)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, isKnown := backend.Controller(); isKnown {
+			forward.ServeHTTP(w, r)
+		} else {
+			local.ServeHTTP(w, r)
+		}
+	})
+}
 
 // HoldCompaction begins or renews a time in which no compaction of some topics begins.
 func (s topicsService) HoldCompaction(ctx context.Context,

@@ -160,8 +160,12 @@ var permissions = map[string]permission{
 	adminv1connect.TopicsServiceSetReplicationProcedure: on(access.Alter, access.PlacementPart),
 	adminv1connect.TopicsServiceRecoverTopicProcedure:   on(access.Alter, access.PlacementPart),
 
-	adminv1connect.TopicsServiceHoldCompactionProcedure:    on(access.Alter, access.PlacementPart),
-	adminv1connect.TopicsServiceReleaseCompactionProcedure: on(access.Alter, access.PlacementPart),
+	adminv1connect.TopicsServiceHoldCompactionProcedure: {
+		needs: access.On(access.Alter, access.PlacementPart), early: true,
+	},
+	adminv1connect.TopicsServiceReleaseCompactionProcedure: {
+		needs: access.On(access.Alter, access.PlacementPart), early: true,
+	},
 
 	adminv1connect.SalvageServiceDescribeHoldingsProcedure: {needs: access.On(access.Alter, access.NodePart), early: true},
 	adminv1connect.SalvageServiceReadReplicaProcedure: {

@@ -124,16 +124,25 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	have map[string][]chunk) (Created, error) {
 	c := o.cluster()
+	// A broker that waits to be added answers GetStatus too, without a cluster id. This call passes it over.
+	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
+	isSalvage := client.IsReason(err, "NO_CONTROLLER") && o.WithoutQuorum
+	if err != nil && !isSalvage {
+		return Created{}, err
+	}
 	status, err := o.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
 	if err != nil {
 		return Created{}, err
 	}
-	m.Cluster = status.GetClusterId()
-	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
-	if client.IsReason(err, "NO_CONTROLLER") && o.WithoutQuorum {
+	if m.Cluster = status.GetClusterId(); m.Cluster == "" {
+		return Created{}, &client.Refusal{
+			Kind: adminv1.Refusal_UNAVAILABLE, Reason: "NODE_NOT_READY",
+			Message: "the broker that answered is not a member of a cluster yet",
+			Advice:  "run the command again, or name a member with --admin-addr",
+		}
+	}
+	if isSalvage {
 		return o.salvage(ctx, m, topics)
-	} else if err != nil {
-		return Created{}, err
 	}
 	c.mayHideGaps = upgrade.GetCommonLevel() < levelShowingGaps
 	if len(topics) == 0 {

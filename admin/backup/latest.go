@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ister-mq/ister/admin/client"
@@ -19,6 +20,36 @@ func LoadToRestore(ctx context.Context, store Store, id string) (*Manifest, erro
 // records are passed over, and only one cluster may be left. Somebody may also have saved a few topics after the last
 // backup of all. Such a backup is passed over if it has none of the topics, and is not taken if it lacks some.
 func LoadToRestoreTopics(ctx context.Context, store Store, id string, topics []string) (*Manifest, error) {
+	m, err := loadLatest(ctx, store, id, topics)
+	if err != nil || id != "latest" {
+		return m, err
+	}
+	for _, name := range topics {
+		if !m.hasTopic(name) {
+			return m, findOlder(ctx, store, m, name)
+		}
+	}
+	return m, nil
+}
+
+func (m *Manifest) hasTopic(name string) bool {
+	return slices.ContainsFunc(m.Topics, func(t Topic) bool { return t.isNamed(name) })
+}
+
+// findOlder refuses with the newest backup that has a topic which m lacks, as it does when the topic was deleted before
+// m was made. That backup is not taken unasked, since it may be of any age. The error is nil if there is none.
+func findOlder(ctx context.Context, store Store, m *Manifest, topic string) error {
+	ids, err := IDs(ctx, store)
+	for _, id := range slices.Backward(ids) {
+		if older, err := load(ctx, store, id); err == nil && older.Cluster == m.Cluster && older.hasTopic(topic) {
+			return notFound(fmt.Sprintf("backup %s has no topic %s", m.ID, topic),
+				fmt.Sprintf("the newest backup that has it is %s; name that with --backup", id))
+		}
+	}
+	return err
+}
+
+func loadLatest(ctx context.Context, store Store, id string, topics []string) (*Manifest, error) {
 	named, err := Load(ctx, store, id)
 	if err != nil || id != "latest" {
 		return named, err

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 // A backup is written as its topics, one letter each. A leading * marks one of all topics, a leading ? one of the
 // release before that does not say.
 func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
-	const refused = -1
+	const refused, inFirst = -1, -2
 	for _, story := range []struct {
 		backups, wanted string
 		want            int
@@ -27,6 +28,7 @@ func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
 		{"*abc *b", "", 1},
 		{"*a ab", "", 1},
 		{"b b", "", 1},
+		{"*ab *a", "b", inFirst},
 	} {
 		store := directory{t.TempDir()}
 		for i, topics := range strings.Fields(story.backups) {
@@ -42,7 +44,12 @@ func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
 			}
 		}
 		got, err := LoadToRestoreTopics(t.Context(), store, "latest", strings.Split(story.wanted, ""))
-		if story.want == refused && !client.IsReason(err, ReasonAmbiguous) ||
+		if story.want == inFirst {
+			var r *client.Refusal
+			if !errors.As(err, &r) || r.Reason != ReasonNotFound || !strings.Contains(r.Advice, idAt(0)) {
+				t.Errorf("%+v: the older backup is not named: %v", story, err)
+			}
+		} else if story.want == refused && !client.IsReason(err, ReasonAmbiguous) ||
 			story.want != refused && (err != nil || got.ID != idAt(story.want)) {
 			t.Errorf("%+v: got %+v, %v", story, got, err)
 		}

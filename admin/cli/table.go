@@ -45,7 +45,11 @@ func (t *table) print(w io.Writer) {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
 	}
-	fit(widths)
+	if last := len(widths) - 1; t.header[last] == "" {
+		fit(widths[:last]) // A last column without a heading holds notes. They run over rather than cut a name.
+	} else {
+		fit(widths)
+	}
 	for _, row := range append([][]string{t.header}, t.rows...) {
 		var line strings.Builder
 		for i, cell := range row {

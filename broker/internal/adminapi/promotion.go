@@ -100,7 +100,7 @@ func (p *promotion) carryGroups(ctx context.Context) error {
 	return p.backend.CarryGroups(ctx, p.topic)
 }
 
-// catchUp waits until the source is lost, or takes no records while the standby has all of its records and positions.
+// catchUp waits until a source that is not lost takes no records, and the standby has all of its records and positions.
 func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
 	for deadline := time.Now().Add(catchUpWait); isAlive(status); {
 		before := status
@@ -119,7 +119,10 @@ func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyS
 		}
 		p.topic = t
 		if status = p.backend.StandbyStatus(ctx, t); !isAlive(status) {
-			break
+			// A planned change must not turn into a failover by itself: the source may only be slow.
+			return status, refusal.New(refusal.NotInSync, t.Name.String(),
+				fmt.Sprintf("%s has stopped answering, so the standby may lack records", t.Follows),
+				"repeat when it answers again; if it is lost, repeat without --force")
 		}
 		if err = judgeWhole(t, before, status); err == nil {
 			if err = p.carryGroups(ctx); err == nil {

@@ -68,6 +68,13 @@ func TestPromotionNeverLeavesRecordsBehindWithoutAWord(t *testing.T) {
 			status: func(looks int, _ bool) StandbyStatus { return of(has(min(5+looks, 9), 9)) }},
 		{name: "stuck", force: true, says: "partition 0 lacks the offsets 5 to 8",
 			status: func(int, bool) StandbyStatus { return of(has(5, 9)) }},
+		{name: "stalls during the wait", force: true, says: "has stopped answering",
+			status: func(looks int, _ bool) StandbyStatus {
+				if looks < 3 {
+					return of(has(5, 9))
+				}
+				return lost
+			}},
 		{name: "stuck, accepted", acceptsLoss: true, isPromoted: true,
 			status: func(int, bool) StandbyStatus { return of(has(5, 9)) }},
 		{name: "one partition unknown", force: true, says: "what partition 1 lacks is unknown (why)",

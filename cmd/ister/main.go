@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/operate"
 	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/mcp"
 	"github.com/ister-mq/ister/scenarios"
@@ -24,7 +25,7 @@ import (
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "broker" {
 		relaxTimers() // before a signal can be taken and then be lost
-		abortOnCrash()
+		platform.AbortOnCrash()
 	}
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -1,0 +1,4 @@
+package platform
+
+// AbortOnCrash does nothing, since no broker runs here.
+func AbortOnCrash() {}

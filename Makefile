@@ -73,6 +73,10 @@ sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, tr
 sim-long: ## SEEDS=5000 clusters of 1 to 7 whole nodes with faults of 40 s and more; FIRST=1 is the first seed, FOR=10m ends it
 	go run ./broker/internal/sim/realnode/cmd -long $(if $(FOR),-for $(FOR)) -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),5000,$(SEEDS))
 
+.PHONY: sim-backup
+sim-backup: ## SEEDS=1000 clusters of whole nodes that are backed up, restored and followed by a standby (2 s of CPU each)
+	go run ./broker/internal/sim/realnode/cmd -parts backup,standby -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS))
+
 .PHONY: plants
 plants: ## build the simulator with each planted bug; it must catch every one
 	./broker/internal/sim/plants.sh

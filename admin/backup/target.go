@@ -69,13 +69,24 @@ func (r *restore) look(ctx context.Context, t Topic) (*target, error) {
 	has, origin := described.GetTopic(), r.manifest.origin(t)
 	out := &target{Topic: t, existing: has, found: replaceable}
 	isClosed, mark := has.GetConfig()[settingRestoring] == "true", has.GetConfig()[settingBackup]
+	// A controller of the release before lists the setting.
+	isRestored := !isClosed && (has.GetRestoredFrom() == origin || mark == origin)
+	if isRestored { // Somebody may have opened it by hand before it was whole.
+		short, err := r.cluster.shortLogs(ctx, topicOf(has), t.Partitions)
+		if err != nil {
+			return nil, err
+		}
+		if isRestored = len(short) == 0; !isRestored && !r.what.SetAside {
+			return nil, lacksRecords(t.Name, r.manifest.ID, short)
+		}
+	}
 	switch {
 	case isClosed && (mark == origin || mark == r.manifest.formerOrigin(t)):
 		out.found = begun
 	case isClosed && strings.HasSuffix(mark, replacedSuffix):
 	case isClosed:
 		return nil, differs(t.Name, origin, mark)
-	case has.GetRestoredFrom() == origin || mark == origin: // A controller of the release before lists the setting.
+	case isRestored:
 		out.found = finished
 	case has.GetTopicId() == t.ID:
 		return nil, originalExists(t.Name)
@@ -93,6 +104,34 @@ func (r *restore) look(ctx context.Context, t Topic) (*target, error) {
 		}
 	}
 	return out, nil
+}
+
+// shortLogs describes the partitions of a topic that end before those of the backup.
+func (c *cluster) shortLogs(ctx context.Context, has Topic, saved []Partition) ([]string, error) {
+	short := make([]string, len(saved))
+	var todo []func(context.Context) error
+	for i, p := range saved {
+		todo = append(todo, func(ctx context.Context) error {
+			end, err := c.logEnd(ctx, has.partition(i))
+			if end < p.End {
+				short[i] = fmt.Sprintf("partition %d ends at offset %d, expected %d", i, end, p.End)
+			}
+			return err
+		})
+	}
+	if err := together(ctx, requestsAtOnce, todo); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(short, func(s string) bool { return s == "" }), nil
+}
+
+func lacksRecords(topic, id string, short []string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonDiffers, Subject: topic,
+		Message: fmt.Sprintf("topic %s is open, but lacks records of backup %s: %s", topic, id, someOf(short)),
+		Advice: "repeat with --set-aside, which restores it anew and keeps the records that it has in another topic; " +
+			"or delete the topic and run the command again",
+	}
 }
 
 // prepare makes sure that the topic exists and is closed, unless the one in its way turns out to have to stay.

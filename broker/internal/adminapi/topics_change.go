@@ -48,6 +48,9 @@ func (s topicsService) DeleteRecords(ctx context.Context, request *adminv1.Delet
 	if t.Name.IsInternal() {
 		return nil, refusal.New(refusal.TopicProtected, t.Name.String(), "the cluster keeps its own state in this topic", "")
 	}
+	if t.Restoring() {
+		return nil, metadata.ErrRestoring(t)
+	}
 	which := Deletion{DryRun: request.GetDryRun()}
 	if err := aimDeletion(&which, request); err != nil {
 		return nil, err

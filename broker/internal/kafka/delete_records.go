@@ -14,13 +14,20 @@ func init() {
 	register(api{
 		key: kmsg.DeleteRecords, name: "DeleteRecords", min: 0, max: 2, flexible: 2, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Delete, access.Topic))},
-		start:  small(deleteRecords), isChange: true,
+		start: byClient(func(isRestore bool) starter {
+			return small(func(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequest,
+				resp *kmsg.DeleteRecordsResponse) {
+				deleteRecords(ctx, l, req, resp, isRestore)
+			})
+		}),
+		isChange: true,
 	})
 }
 
 // deleteRecords answers once all replicas in sync have deleted, so that the records do not come
 // back with the next leader.
-func deleteRecords(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
+func deleteRecords(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse,
+	isRestore bool) {
 	ctx, cancel := l.adminContext(ctx, req.TimeoutMillis)
 	defer cancel()
 	im := l.backend.View().Image
@@ -39,6 +46,8 @@ func deleteRecords(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequ
 				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case topic.Name.IsInternal():
 				out.ErrorCode = kerr.InvalidTopicException.Code
+			case topic.IsClosed() && !isRestore:
+				out.ErrorCode = kerr.PolicyViolation.Code
 			case !named.add(topic, p.Partition):
 				out.ErrorCode = kerr.InvalidRequest.Code
 			default:

@@ -224,8 +224,8 @@ type DeleteTopic struct {
 }
 
 // AlterTopic changes the settings of a topic. Set and Delete change single settings, of
-// which Delete takes back to their defaults; with Replace, all that Set lacks goes back.
-// flush.policy stays as the topic was created with. Result: TopicResult.
+// which Delete takes back to their defaults; with Replace, all that Set lacks goes back,
+// except for the state of a restore. flush.policy stays as the topic was created with. Result: TopicResult.
 type AlterTopic struct {
 	Name    model.TopicName   `json:"name,omitzero"`
 	ID      model.TopicID     `json:"id,omitzero"` // instead of Name

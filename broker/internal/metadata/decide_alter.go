@@ -36,8 +36,10 @@ func decideAlterTopic(im *Image, c *AlterTopic) (Decision, error) {
 
 func alteredConfig(t *Topic, c *AlterTopic) map[string]string {
 	out := map[string]string{}
-	if !c.Replace {
-		maps.Copy(out, t.Config)
+	for name, value := range t.Config {
+		if !c.Replace || isRestoreState(name) {
+			out[name] = value
+		}
 	}
 	for _, name := range c.Delete {
 		delete(out, name)
@@ -105,6 +107,8 @@ func decideAddPartitions(im *Image, c *AddPartitions) (Decision, error) {
 			"groups are found by the number of partitions of this topic, which stays", "")
 	case t.Follows != nil && !c.AsSource:
 		return Decision{}, errFollows(t)
+	case t.Restoring():
+		return Decision{}, ErrRestoring(t)
 	case c.Partitions <= have || c.Partitions > TopicPartitionsMax:
 		return Decision{}, refusal.New(refusal.InvalidPartition, t.Name.String(),
 			fmt.Sprintf("the topic has %d partitions and cannot have %d, expected %d to %d", have, c.Partitions, have+1, TopicPartitionsMax),

@@ -3,6 +3,8 @@ package metadata
 import (
 	"maps"
 	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // A restore keeps its state in two settings of each topic, which every build of Level2 stores. KeyRestoring is true
@@ -15,6 +17,16 @@ const (
 	replacedSuffix    = " replaces this topic"
 	anonymousRestorer = " of topic "
 )
+
+// isRestoreState reports the settings that a request changes only if it names them.
+func isRestoreState(name string) bool { return name == KeyRestoring || name == KeyRestoreBackup }
+
+// ErrRestoring refuses a change after which a topic under restore could not become what its backup is.
+func ErrRestoring(t *Topic) error {
+	return refusal.New(refusal.TopicProtected, t.Name.String(),
+		"the topic is being restored, and keeps its partitions and records until it is whole",
+		"wait for `ister admin backup restore`, or run it again if it was interrupted; to give it up, delete the topic")
+}
 
 // IsClosed reports that only a restore may read and write the topic, and commit offsets for it.
 func (t *Topic) IsClosed() bool {

@@ -130,12 +130,19 @@ func beginBackup(ctx context.Context, store Store) (*lease, error) {
 	}
 	for id := found.nextID(time.Now()); ; id = found.nextID(time.Now()) {
 		l := newLease(store, leaseBackup, id)
-		if found, err = l.excludeSweeps(ctx); err != nil {
+		first, err := l.excludeSweeps(ctx)
+		if err == nil {
+			// A listing is no snapshot. If a rival ends during the first, that may show neither its lease nor its manifest.
+			found, err = listCatalog(ctx, store)
+		}
+		if err != nil {
 			l.release(ctx)
 			return nil, err
 		}
 		rival := func(e leaseEntry) bool { return e.backup == id && e.holder != l.holder }
-		if !slices.ContainsFunc(found.leases, rival) && !slices.Contains(found.ids, id) {
+		// A later backup counts too: one with this id may have been made and pruned while the lease was being written.
+		notOlder := func(other string) bool { _, isID := parseID(other); return isID && other >= id }
+		if !slices.ContainsFunc(first.leases, rival) && !slices.ContainsFunc(slices.Concat(first.ids, found.ids), notOlder) {
 			l.keepRenewing(ctx)
 			return l, nil
 		}

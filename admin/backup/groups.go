@@ -143,6 +143,9 @@ func (c *cluster) commit(ctx context.Context, groups []Group, topics []Topic) (b
 func (c *cluster) setOffsets(ctx context.Context, g Group, offsets kadm.Offsets) error {
 	return retry(ctx, func(ctx context.Context) error {
 		if g.Share {
+			// franz-go keeps a coordinator that has moved when it hears of that from AlterShareGroupOffsets, and would ask
+			// it for ever. It looks for the new one when it hears of it here.
+			_, _ = c.admin.DescribeShareGroups(ctx, g.Name)
 			answers, err := c.admin.AlterShareGroupOffsets(ctx, g.Name, offsets)
 			return errors.Join(err, answers.Error())
 		}

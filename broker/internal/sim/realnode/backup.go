@@ -193,6 +193,7 @@ func (b *backups) writeStill(ctx context.Context) error {
 func placeApplications(ctx context.Context, admin *kadm.Client) error {
 	var at kadm.Offsets
 	at.Add(kadm.Offset{Topic: keptTopic, At: savedPosition, LeaderEpoch: -1, Metadata: "\xff"})
+	_, _ = admin.DescribeShareGroups(ctx, shareApplication) // Only this call makes franz-go drop a stale coordinator.
 	shared, err := admin.AlterShareGroupOffsets(ctx, shareApplication, at)
 	return errors.Join(err, shared.Error(),
 		admin.CommitAllOffsets(ctx, classicApplication, at), admin.CommitAllOffsets(ctx, consumerApplication, at))

@@ -40,7 +40,7 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 	ids := []string{"gr\xfcn", `$'gr\xfcn'`, " a\n\x00\x1b\u202e\U000e0041'\\ ", "<img src=x>/100%#", "grün"}
 	for _, id := range ids {
 		var offsets kadm.Offsets
-		offsets.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: id})
+		offsets.Add(kadm.Offset{Topic: "orders", At: 5, LeaderEpoch: -1, Metadata: id})
 		if err := kafka.CommitAllOffsets(t.Context(), id, offsets); err != nil {
 			t.Fatal(err)
 		}
@@ -56,6 +56,7 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 		p.see("Where should " + text.Show(id) + " go on?")
 		p.click("Show what changes")
 		p.click("Change it")
+		p.see("/default/orders 0\t0\t0\t") // The committed offset is the earliest one.
 		p.click("Delete")
 		p.click("Delete it")
 		p.waitFor("the list", `location.hash === "#/groups"`)

@@ -13,10 +13,18 @@ function open(title, content, goOn, danger) {
       element("button", { value: "", formnovalidate: true, id: "dialog-no" }, goOn ? "Cancel" : "Close")));
   const box = dialog();
   box.replaceChildren(form);
-  box.returnValue = "";
   box.showModal();
+  let answer = null;
+  form.addEventListener("submit", ({ submitter }) => {
+    answer = submitter?.value === "yes" ? Object.fromEntries(new FormData(form)) : null;
+  });
   return new Promise((done) => {
-    box.addEventListener("close", () => done(box.returnValue === "yes" ? Object.fromEntries(new FormData(form)) : null), { once: true });
+    // The browser reports a close a little later, when the next dialog may be open already.
+    box.addEventListener("close", function closed() {
+      if (box.open && form.isConnected) return;
+      box.removeEventListener("close", closed);
+      done(answer);
+    });
   });
 }
 

@@ -50,7 +50,8 @@ func Link(pkg, dir string) (string, error) {
 	}
 	list := func(args ...string) *exec.Cmd {
 		const line = `{{if .Export}}packagefile {{.ImportPath}}={{.Export}}{{end}}`
-		return goCommand(slices.Concat([]string{"list", "-export", "-f", line}, ownBuildFlags(), args)...)
+		// Without -trimpath the paths of overlaid files get into the export data, and the linker refuses the runtime.
+		return goCommand(slices.Concat([]string{"list", "-trimpath", "-export", "-f", line}, ownBuildFlags(), args)...)
 	}
 	overlay, err := writeOverlay(filepath.Join(root, "src"), dir)
 	if err != nil {
@@ -80,11 +81,11 @@ func Link(pkg, dir string) (string, error) {
 	return program, err
 }
 
-// ownBuildFlags are those of the running program that choose the code, and the entries of the build cache.
+// ownBuildFlags are those of the running program that choose the code.
 func ownBuildFlags() (flags []string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
-			if s.Key == "-tags" || s.Key == "-trimpath" {
+			if s.Key == "-tags" {
 				flags = append(flags, s.Key+"="+s.Value)
 			}
 		}

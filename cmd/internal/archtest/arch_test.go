@@ -43,7 +43,7 @@ var layers = [][]string{
 	{"broker/internal/quorum", "broker/internal/kafka", "broker/internal/peer", "broker/internal/adminapi", "broker/internal/telemetry"},
 	// shell
 	{"broker/internal/controlplane", "broker/internal/dataplane", "broker/internal/statemachine"},
-	{"broker/internal/coordinator", "broker/internal/sharing", "broker/internal/transactions", "broker/internal/standby"},
+	{"broker/internal/group/coordinator", "broker/internal/share/leader", "broker/internal/txn/coordinator", "broker/internal/standby"},
 	{"broker/internal/node", "broker/internal/sim"},
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only

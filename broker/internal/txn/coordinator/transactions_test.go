@@ -1,4 +1,4 @@
-package transactions
+package coordinator
 
 import (
 	"context"

@@ -11,7 +11,7 @@ import (
 )
 
 // What share groups know of partitions is kept by their coordinator, for the leaders of those
-// partitions: package sharing.
+// partitions: package share/leader.
 
 var (
 	readShared  = question[*group.ShareRequest, group.Shared]{Name: "groups.shared", Answer: (*Coordinator).readShared}

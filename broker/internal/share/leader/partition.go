@@ -1,4 +1,4 @@
-package sharing
+package leader
 
 import (
 	"context"

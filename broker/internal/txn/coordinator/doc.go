@@ -1,4 +1,4 @@
-// Package transactions coordinates the transactions of this node: those whose transactional id belongs to a partition of the
+// Package coordinator coordinates the transactions of this node: those whose transactional id belongs to a partition of the
 // internal topic that it leads.
 //
 // Package txn decides, and package statemachine runs it. This package carries out what an end of a transaction asks for: it has
@@ -21,4 +21,4 @@
 //	hanging.go       transactions that no coordinator knows of
 //	abort.go         an abort that names a partition, as Kafka's tools ask for it
 //	cluster.go       questions between nodes
-package transactions
+package coordinator

@@ -1,4 +1,4 @@
-// Package sharing serves share groups (KIP-932) at the leaders of the partitions that they read.
+// Package leader serves share groups (KIP-932) at the leaders of the partitions that they read.
 //
 // Package share decides who gets which records. This package reads them from the log, keeps the answers
 // of members with the coordinator of their group, and ends locks whose time is over.
@@ -17,4 +17,4 @@
 //	partition.go  partition: one that a group reads here, and how its state is kept
 //	fetch.go      reading and locking
 //	dead.go       records that were given up
-package sharing
+package leader

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -27,7 +27,7 @@ func TestProduceAllocatesPerRequestOnly(t *testing.T) {
 			recs[i] = record.Rec{Value: []byte("v")}
 		}
 		b := record.Build(record.BuildOptions{}, recs...)
-		request := &kafka.ProduceRequest{Acks: kafka.AcksAll, Partitions: []kafka.ProducePartition{{ID: id, Batch: checked(b)}}, Results: make([]kafka.ProduceResult, 1)}
+		request := &dataapi.ProduceRequest{Acks: dataapi.AcksAll, Partitions: []dataapi.ProducePartition{{ID: id, Batch: checked(b)}}, Results: make([]dataapi.ProduceResult, 1)}
 		return testing.AllocsPerRun(100, func() {
 			node.plane.Produce(request, func() {})
 			if request.Results[0].Err != nil {
@@ -46,7 +46,7 @@ func BenchmarkProduce(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			node, id := quick(b)
 			batch := checked(record.Build(record.BuildOptions{}, record.Rec{Value: []byte(strings.Repeat("v", size))}))
-			request := &kafka.ProduceRequest{Acks: kafka.AcksAll, Partitions: []kafka.ProducePartition{{ID: id, Batch: batch}}, Results: make([]kafka.ProduceResult, 1)}
+			request := &dataapi.ProduceRequest{Acks: dataapi.AcksAll, Partitions: []dataapi.ProducePartition{{ID: id, Batch: batch}}, Results: make([]dataapi.ProduceResult, 1)}
 			b.SetBytes(int64(batch.Size()))
 			b.ReportAllocs()
 			for b.Loop() {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -276,16 +276,16 @@ func (c *cluster) elect(id model.Partition, to model.NodeID) {
 }
 
 // produce sends one batch and waits for the answer.
-func (m *testNode) produce(id model.Partition, acks kafka.Acks, batch record.Checked) kafka.ProduceResult {
+func (m *testNode) produce(id model.Partition, acks dataapi.Acks, batch record.Checked) dataapi.ProduceResult {
 	return <-m.produceLater(id, acks, 10*time.Second, batch)
 }
 
-func (m *testNode) produceLater(id model.Partition, acks kafka.Acks, timeout time.Duration, batch record.Checked) chan kafka.ProduceResult {
-	request := &kafka.ProduceRequest{
+func (m *testNode) produceLater(id model.Partition, acks dataapi.Acks, timeout time.Duration, batch record.Checked) chan dataapi.ProduceResult {
+	request := &dataapi.ProduceRequest{
 		Acks: acks, Timeout: timeout,
-		Partitions: []kafka.ProducePartition{{ID: id, Batch: batch}}, Results: make([]kafka.ProduceResult, 1),
+		Partitions: []dataapi.ProducePartition{{ID: id, Batch: batch}}, Results: make([]dataapi.ProduceResult, 1),
 	}
-	out := make(chan kafka.ProduceResult, 1)
+	out := make(chan dataapi.ProduceResult, 1)
 	m.plane.Produce(request, func() { out <- request.Results[0] })
 	return out
 }
@@ -293,7 +293,7 @@ func (m *testNode) produceLater(id model.Partition, acks kafka.Acks, timeout tim
 // must produces and returns the base offset.
 func (c *cluster) send(id model.Partition, values ...string) model.Offset {
 	c.t.Helper()
-	result := c.leader(id).produce(id, kafka.AcksAll, batch(values...))
+	result := c.leader(id).produce(id, dataapi.AcksAll, batch(values...))
 	if result.Err != nil {
 		c.t.Fatalf("produce: %v", result.Err)
 	}
@@ -322,7 +322,7 @@ func (m *testNode) values(t *testing.T, id model.Partition, from model.Offset) [
 	t.Helper()
 	var out []string
 	for {
-		response := m.plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 1 << 20, Partitions: []kafka.FetchPartition{{
+		response := m.plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 1 << 20, Partitions: []dataapi.FetchPartition{{
 			ID: id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20,
 		}}})
 		part := response.Partitions[0]

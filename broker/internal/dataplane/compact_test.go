@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -19,7 +19,7 @@ func (m *testNode) table(t *testing.T, id model.Partition) (table map[string]str
 	t.Helper()
 	table = map[string]string{}
 	for from := model.Offset(0); ; {
-		response := m.plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 1 << 20, Partitions: []kafka.FetchPartition{{
+		response := m.plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 1 << 20, Partitions: []dataapi.FetchPartition{{
 			ID: id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20,
 		}}})
 		part := response.Partitions[0]
@@ -74,7 +74,7 @@ func TestCompactedTopicKeepsTheLastValuesOnEveryReplica(t *testing.T) {
 				}
 				sent++
 			}
-			if result := c.leader(id).produce(id, kafka.AcksAll, checked(record.Build(record.BuildOptions{}, recs...))); result.Err != nil {
+			if result := c.leader(id).produce(id, dataapi.AcksAll, checked(record.Build(record.BuildOptions{}, recs...))); result.Err != nil {
 				t.Fatalf("produce: %v", result.Err)
 			}
 		}

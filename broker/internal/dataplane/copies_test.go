@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -341,7 +341,7 @@ func TestHealthyCopyLeadsWhenTwoDisksFailTogether(t *testing.T) {
 	eventually(t, "the copy that has everything leads", func() bool {
 		for _, m := range c.nodes[:2] {
 			if m.plane.local(id).leads.Load() { // a disk is found broken when it is written
-				m.produceLater(id, kafka.AcksAll, time.Second, batch("y"))
+				m.produceLater(id, dataapi.AcksAll, time.Second, batch("y"))
 			}
 		}
 		return c.nodes[2].plane.local(id).leads.Load()
@@ -397,7 +397,7 @@ func TestDamageThatAReaderMeetsIsRepaired(t *testing.T) {
 		if leader == model.NoNode {
 			return false
 		}
-		response := c.nodes[leader-1].plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 100, Partitions: []kafka.FetchPartition{{
+		response := c.nodes[leader-1].plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 100, Partitions: []dataapi.FetchPartition{{
 			ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 100,
 		}}})
 		return response.Partitions[0].Err == nil && len(response.Partitions[0].Records) > 0
@@ -416,7 +416,7 @@ func TestDamageInTheOnlyCopyCostsOneRecord(t *testing.T) {
 	}
 	m := c.nodes[0]
 	damageFirstSegment(t, m.memory, "/data/logs/"+id.String())
-	response := m.plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 100, Partitions: []kafka.FetchPartition{{
+	response := m.plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 100, Partitions: []dataapi.FetchPartition{{
 		ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 100,
 	}}})
 	wantRefusal(t, response.Partitions[0].Err, refusal.CorruptBatch)
@@ -428,8 +428,8 @@ func TestDamageInTheOnlyCopyCostsOneRecord(t *testing.T) {
 
 // firstBatch is the error of a fetch of the first batch of a partition.
 func (m *testNode) firstBatch(id model.Partition) error {
-	part := kafka.FetchPartition{ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1}
-	request := &kafka.FetchRequest{MaxBytes: 1, Partitions: []kafka.FetchPartition{part}}
+	part := dataapi.FetchPartition{ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1}
+	request := &dataapi.FetchRequest{MaxBytes: 1, Partitions: []dataapi.FetchPartition{part}}
 	return m.plane.Fetch(context.Background(), request).Partitions[0].Err
 }
 
@@ -461,7 +461,7 @@ func TestEligibleCopyTakesOverFromADamagedLeader(t *testing.T) {
 	first, second := c.nodes[0], c.nodes[1]
 	c.send(id, "committed")
 	c.stop(second)
-	first.produceLater(id, kafka.AcksAll, time.Second, batch("pending"))
+	first.produceLater(id, dataapi.AcksAll, time.Second, batch("pending"))
 	eventually(t, "the leader has appended the record", func() bool { return first.logEnd(id) == 2 })
 	c.must(&metadata.FenceNode{ID: second.id, Epoch: second.epoch, Reason: "the node stops"})
 	flipBit(t, first.memory, id, "pending")

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -16,7 +16,7 @@ import (
 const deletedInterval = 10 * time.Millisecond
 
 // DeleteRecords implements kafka.Backend.
-func (p *Plane) DeleteRecords(ctx context.Context, deletions []kafka.Deletion) {
+func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion) {
 	epochs := make([]model.LeaderEpoch, len(deletions))
 	for i := range deletions {
 		d := &deletions[i]
@@ -45,7 +45,7 @@ func (p *Plane) DeleteRecords(ctx context.Context, deletions []kafka.Deletion) {
 }
 
 // deleteRecords deletes on this node, which leads in the epoch returned.
-func (p *Plane) deleteRecords(d *kafka.Deletion) (model.LeaderEpoch, error) {
+func (p *Plane) deleteRecords(d *dataapi.Deletion) (model.LeaderEpoch, error) {
 	l := p.local(d.ID)
 	if l == nil {
 		return 0, errNotLeading(d.ID)
@@ -67,13 +67,13 @@ func (p *Plane) deleteRecords(d *kafka.Deletion) (model.LeaderEpoch, error) {
 }
 
 // deleteRecords judges the offset and moves the log start. Under own.
-func (l *local) deleteRecords(d *kafka.Deletion) error {
+func (l *local) deleteRecords(d *dataapi.Deletion) error {
 	latest, err := l.replica.LatestOffset()
 	if err != nil {
 		return err
 	}
 	before := d.Before
-	if before == kafka.BeforeHighWatermark {
+	if before == dataapi.BeforeHighWatermark {
 		before = latest
 	}
 	if before < 0 || before > latest {
@@ -90,7 +90,7 @@ func (l *local) deleteRecords(d *kafka.Deletion) error {
 
 // deletedInSync reports whether all replicas in sync have the log start of d. Another leader
 // may have taken over before it heard of that.
-func (p *Plane) deletedInSync(d *kafka.Deletion, epoch model.LeaderEpoch) (bool, error) {
+func (p *Plane) deletedInSync(d *dataapi.Deletion, epoch model.LeaderEpoch) (bool, error) {
 	l := p.local(d.ID)
 	if l == nil {
 		return false, errNotLeading(d.ID)

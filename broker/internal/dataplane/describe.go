@@ -1,14 +1,14 @@
 package dataplane
 
 import (
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 )
 
 // Storage describes the data directory with the replicas that are in use.
-func (p *Plane) Storage() kafka.Storage {
-	out := kafka.Storage{Dir: p.cfg.Dir, TotalBytes: -1, FreeBytes: -1}
+func (p *Plane) Storage() dataapi.Storage {
+	out := dataapi.Storage{Dir: p.cfg.Dir, TotalBytes: -1, FreeBytes: -1}
 	if p.disk.known.Load() {
 		out.TotalBytes, out.FreeBytes = p.disk.total.Load(), p.disk.free.Load()
 	}
@@ -20,7 +20,7 @@ func (p *Plane) Storage() kafka.Storage {
 		case l.log == nil || l.offline != nil:
 			offline++
 		default:
-			r := kafka.StoredReplica{ID: l.id, Bytes: l.log.Bytes()}
+			r := dataapi.StoredReplica{ID: l.id, Bytes: l.log.Bytes()}
 			if l.replica.Role() != replica.RoleLeader {
 				r.Lag = max(0, int64(l.replica.HighWatermark()-l.log.LogEnd()))
 			}
@@ -33,7 +33,7 @@ func (p *Plane) Storage() kafka.Storage {
 }
 
 // Producers lists the idempotent producers that a partition led here remembers.
-func (p *Plane) Producers(id model.Partition) ([]kafka.Producer, error) {
+func (p *Plane) Producers(id model.Partition) ([]dataapi.Producer, error) {
 	l := p.local(id)
 	if l == nil {
 		return nil, errNotLeading(id)
@@ -46,9 +46,9 @@ func (p *Plane) Producers(id model.Partition) ([]kafka.Producer, error) {
 		return nil, err
 	}
 	known := l.log.Producers()
-	out := make([]kafka.Producer, len(known))
+	out := make([]dataapi.Producer, len(known))
 	for i, one := range known {
-		out[i] = kafka.Producer{ID: one.ID, Epoch: one.Epoch, LastSequence: one.LastSequence, LastSeen: one.LastSeen.UnixMilli(), Open: one.Open}
+		out[i] = dataapi.Producer{ID: one.ID, Epoch: one.Epoch, LastSequence: one.LastSequence, LastSeen: one.LastSeen.UnixMilli(), Open: one.Open}
 	}
 	return out, nil
 }

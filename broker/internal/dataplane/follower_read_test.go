@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // fetchFrom reads as a consumer in a rack.
-func (m *testNode) fetchFrom(t *testing.T, id model.Partition, rack string, at model.Offset, wait time.Duration, epoch model.LeaderEpoch) kafka.FetchResult {
-	return m.plane.Fetch(t.Context(), &kafka.FetchRequest{
+func (m *testNode) fetchFrom(t *testing.T, id model.Partition, rack string, at model.Offset, wait time.Duration, epoch model.LeaderEpoch) dataapi.FetchResult {
+	return m.plane.Fetch(t.Context(), &dataapi.FetchRequest{
 		MaxWait: wait, MinBytes: 1, MaxBytes: 1 << 20, Rack: rack,
-		Partitions: []kafka.FetchPartition{{ID: id, Offset: at, LeaderEpoch: epoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}},
+		Partitions: []dataapi.FetchPartition{{ID: id, Offset: at, LeaderEpoch: epoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}},
 	}).Partitions[0]
 }
 
@@ -38,7 +38,7 @@ func TestConsumersReadFromTheFollowerInTheirRack(t *testing.T) {
 		t.Fatalf("at the follower: got %+v, want the record", got)
 	}
 
-	polled := make(chan kafka.FetchResult, 1)
+	polled := make(chan dataapi.FetchResult, 1)
 	go func() { polled <- near.fetchFrom(t, id, "rack-2", 1, time.Hour, model.NoEpoch) }()
 	l := near.plane.local(id)
 	eventually(t, "the poll waits", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.polls) == 1 })

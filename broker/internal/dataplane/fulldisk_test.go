@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -36,7 +36,7 @@ func (m *testNode) fill(below string) *noRoom {
 func (f *noRoom) heal() { f.node.fs.Fail(nil) }
 
 func (m *testNode) accepts(id model.Partition) func() bool {
-	return func() bool { return m.produce(id, kafka.AcksAll, batch("y")).Err == nil }
+	return func() bool { return m.produce(id, dataapi.AcksAll, batch("y")).Err == nil }
 }
 
 // The disk is full to the last byte while retention runs.
@@ -71,7 +71,7 @@ func TestJournalThatFoundNoRoomIsForgotten(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					c.nodes[0].produce(id, kafka.AcksAll, batch(strings.Repeat("x", 2000)))
+					c.nodes[0].produce(id, dataapi.AcksAll, batch(strings.Repeat("x", 2000)))
 				}
 			}
 		})
@@ -130,7 +130,7 @@ func TestFullFollowerHoldsUpNobody(t *testing.T) {
 	follower := c.nodes[2]
 	follower.memory.SetFree(1 << 19)
 	eventually(t, "the follower is full", follower.plane.disk.full.Load)
-	if r := <-c.nodes[0].produceLater(id, kafka.AcksAll, 10*time.Second, batch("second")); r.Err != nil {
+	if r := <-c.nodes[0].produceLater(id, dataapi.AcksAll, 10*time.Second, batch("second")); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	c.isr(id, 1, 2)
@@ -153,7 +153,7 @@ func TestReplicaThatCouldOpenNoFileIsOpenedLater(t *testing.T) {
 		return nil
 	})
 	sent := 0
-	for m.produce(id, kafka.AcksAll, batch(strings.Repeat("x", 6000))).Err == nil {
+	for m.produce(id, dataapi.AcksAll, batch(strings.Repeat("x", 6000))).Err == nil {
 		sent++
 	}
 	if !refused.Load() {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -61,7 +61,7 @@ func TestCompactionGoesOnWithoutAController(t *testing.T) {
 		recs[i] = record.Rec{Key: []byte("k"), Value: make([]byte, 100)}
 	}
 	eventually(t, "the leader takes records", func() bool {
-		return c.nodes[0].produce(id, kafka.AcksAll, checked(record.Build(record.BuildOptions{}, recs...))).Err == nil
+		return c.nodes[0].produce(id, dataapi.AcksAll, checked(record.Build(record.BuildOptions{}, recs...))).Err == nil
 	})
 	for _, m := range c.nodes[:2] {
 		eventually(t, "one value is left", func() bool { return m.plane.local(id).log.Bytes() < 1000 })

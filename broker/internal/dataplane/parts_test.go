@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -68,7 +68,7 @@ func TestThrottleSpendsItsRateAndPaysBack(t *testing.T) {
 }
 
 func TestWaitQueueKeepsOrderAndExpires(t *testing.T) {
-	call := &produceCall{request: &kafka.ProduceRequest{}}
+	call := &produceCall{request: &dataapi.ProduceRequest{}}
 	at := time.Unix(100, 0)
 	var q waitQueue
 	for i := range 300 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -33,7 +33,7 @@ func TestProduceIsOnEveryReplicaAndReadBack(t *testing.T) {
 		eventually(t, "every replica holds all", func() bool { return m.plane.local(id).log.LogEnd() == 40 })
 	}
 	// Followers do not serve.
-	wantRefusal(t, c.nodes[1].produce(id, kafka.AcksAll, batch("x")).Err, refusal.NotLeader)
+	wantRefusal(t, c.nodes[1].produce(id, dataapi.AcksAll, batch("x")).Err, refusal.NotLeader)
 }
 
 func TestAckWaitsForTheSlowestInSyncReplicaAndIsNotGivenTwice(t *testing.T) {
@@ -42,14 +42,14 @@ func TestAckWaitsForTheSlowestInSyncReplicaAndIsNotGivenTwice(t *testing.T) {
 	c.send(id, "first")
 	c.nodes[2].endpoint.Close() // it neither fetches nor serves any more
 	c.nodes[2].plane.FailWaiters()
-	waiting := c.nodes[0].produceLater(id, kafka.AcksAll, 200*time.Millisecond, batch("second"))
+	waiting := c.nodes[0].produceLater(id, dataapi.AcksAll, 200*time.Millisecond, batch("second"))
 	result := <-waiting
 	wantRefusal(t, result.Err, refusal.OutcomeUnknown)
 	if got := c.nodes[0].values(t, id, 0); len(got) != 1 {
 		t.Fatalf("an uncommitted record was read: %v", got)
 	}
 	// acks=1 needs the leader's own disk only.
-	if result := c.nodes[0].produce(id, kafka.AcksLeader, batch("third")); result.Err != nil || result.Base != 2 {
+	if result := c.nodes[0].produce(id, dataapi.AcksLeader, batch("third")); result.Err != nil || result.Base != 2 {
 		t.Fatalf("acks=1: %+v", result)
 	}
 	c.must(&metadata.FenceNode{ID: 3, Epoch: c.nodes[2].epoch, Reason: "dead"})
@@ -63,13 +63,13 @@ func TestLeaderGoesOnWithoutALeaseWhileItsFollowersDo(t *testing.T) {
 	c.send(id, "first")
 	c.nodes[2].endpoint.Close()
 	c.nodes[2].plane.FailWaiters()
-	waiting := c.nodes[0].produceLater(id, kafka.AcksAll, time.Hour, batch("second"))
+	waiting := c.nodes[0].produceLater(id, dataapi.AcksAll, time.Hour, batch("second"))
 	c.must(&metadata.FenceNode{ID: 3, Epoch: c.nodes[2].epoch, Reason: "dead"})
 	c.nodes[0].lease.Store(false)
 	if err := (<-waiting).Err; err != nil {
 		t.Fatalf("what was committed is not confirmed: %v", err)
 	}
-	for _, acks := range []kafka.Acks{kafka.AcksAll, kafka.AcksLeader} {
+	for _, acks := range []dataapi.Acks{dataapi.AcksAll, dataapi.AcksLeader} {
 		if err := c.nodes[0].produce(id, acks, batch("later")).Err; err != nil {
 			t.Fatalf("acks=%v is refused although node 2 follows: %v", acks, err)
 		}
@@ -87,7 +87,7 @@ func TestLeaderWithoutALeaseAcknowledgesNothingByItself(t *testing.T) {
 	c.nodes[0].lease.Store(false)
 	c.nodes[1].endpoint.Close()
 	c.nodes[1].plane.FailWaiters()
-	if err := c.nodes[0].produce(id, kafka.AcksLeader, batch("x")).Err; err == nil {
+	if err := c.nodes[0].produce(id, dataapi.AcksLeader, batch("x")).Err; err == nil {
 		t.Fatal("acks=1 was confirmed while nobody follows")
 	}
 }
@@ -102,7 +102,7 @@ func TestLeaderWhoseLeaseIsOutLetsItsClientsGo(t *testing.T) {
 		other.endpoint.Close()
 		other.plane.FailWaiters()
 	}
-	waiting := c.nodes[0].produceLater(id, kafka.AcksAll, time.Hour, batch("second"))
+	waiting := c.nodes[0].produceLater(id, dataapi.AcksAll, time.Hour, batch("second"))
 	eventually(t, "it was appended", func() bool { return c.nodes[0].plane.local(id).waiting.Load() == 1 })
 	c.nodes[0].lease.Store(false)
 	select {
@@ -129,8 +129,8 @@ func TestLeaderWhoseLeaseIsOutSaysNothingOfNewerRecords(t *testing.T) {
 		c.send(id, fmt.Sprint("w", i))
 	}
 	eventually(t, "its followers have left", func() bool { return !old.plane.Leads(id) })
-	fetch := func(offset model.Offset, last model.LeaderEpoch) kafka.FetchResult {
-		return old.plane.Fetch(t.Context(), &kafka.FetchRequest{MaxBytes: 1 << 20, Partitions: []kafka.FetchPartition{{
+	fetch := func(offset model.Offset, last model.LeaderEpoch) dataapi.FetchResult {
+		return old.plane.Fetch(t.Context(), &dataapi.FetchRequest{MaxBytes: 1 << 20, Partitions: []dataapi.FetchPartition{{
 			ID: id, Offset: offset, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: last, MaxBytes: 1 << 20,
 		}}}).Partitions[0]
 	}
@@ -141,12 +141,12 @@ func TestLeaderWhoseLeaseIsOutSaysNothingOfNewerRecords(t *testing.T) {
 	if got := fetch(0, model.NoEpoch); got.Err != nil || len(got.Records) == 0 {
 		t.Errorf("what was committed is not served: %+v", got)
 	}
-	for _, at := range []int64{kafka.TimestampLatest, kafka.TimestampMax, time.Now().UnixMilli()} {
-		got := old.plane.ListOffsets(t.Context(), []kafka.OffsetQuery{{ID: id, Timestamp: at, LeaderEpoch: model.NoEpoch}})
+	for _, at := range []int64{dataapi.TimestampLatest, dataapi.TimestampMax, time.Now().UnixMilli()} {
+		got := old.plane.ListOffsets(t.Context(), []dataapi.OffsetQuery{{ID: id, Timestamp: at, LeaderEpoch: model.NoEpoch}})
 		wantRefusal(t, got[0].Err, refusal.LeaseExpired)
 	}
 	newest := c.image().Partition(id).LeaderEpoch
-	epochs := old.plane.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{{ID: id, CurrentEpoch: model.NoEpoch, Epoch: newest}})
+	epochs := old.plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{{ID: id, CurrentEpoch: model.NoEpoch, Epoch: newest}})
 	wantRefusal(t, epochs[0].Err, refusal.UnknownLeaderEpoch)
 }
 
@@ -160,7 +160,7 @@ func TestLastInSyncLeaderWithoutALeaseSendsItsClientsOn(t *testing.T) {
 	eventually(t, "the leader knows that it is alone", func() bool { return old.plane.image.Load().Partition(id).InSync() == 1 })
 	old.lease.Store(false)
 	eventually(t, "it stops acting as the leader", func() bool { return !old.plane.Leads(id) })
-	wantRefusal(t, old.produce(id, kafka.AcksAll, batch("second")).Err, refusal.LeaseExpired)
+	wantRefusal(t, old.produce(id, dataapi.AcksAll, batch("second")).Err, refusal.LeaseExpired)
 	wantRefusal(t, old.fetchFrom(t, id, "", 5, 0, model.NoEpoch).Err, refusal.LeaseExpired)
 }
 
@@ -190,7 +190,7 @@ func TestWaitersFailWhenTheLeaderStepsDown(t *testing.T) {
 	c.send(id, "first")
 	c.nodes[2].endpoint.Close()
 	c.nodes[2].plane.FailWaiters()
-	waiting := c.nodes[0].produceLater(id, kafka.AcksAll, time.Hour, batch("second"))
+	waiting := c.nodes[0].produceLater(id, dataapi.AcksAll, time.Hour, batch("second"))
 	c.elect(id, 2)
 	wantRefusal(t, (<-waiting).Err, refusal.NotLeader)
 }
@@ -203,9 +203,9 @@ func TestProduceThatComesBeforeTheNewsIsServedInOrder(t *testing.T) {
 	build := func(sequence int32) record.Checked {
 		return checked(record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Epoch: 0, Sequence: sequence}}, record.Rec{Timestamp: 1, Value: []byte("v")}))
 	}
-	var waiting []chan kafka.ProduceResult
+	var waiting []chan dataapi.ProduceResult
 	for i := range int32(20) {
-		waiting = append(waiting, c.nodes[1].produceLater(id, kafka.AcksAll, time.Hour, build(i)))
+		waiting = append(waiting, c.nodes[1].produceLater(id, dataapi.AcksAll, time.Hour, build(i)))
 		if i == 10 {
 			c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}})
 		}
@@ -225,7 +225,7 @@ func TestOldLeaderRefusesAtOnce(t *testing.T) {
 	l := c.nodes[0].plane.local(id)
 	eventually(t, "node 1 steps down", func() bool { return !l.leads.Load() && l.steppedDown.Load() != 0 })
 	answered := false
-	request := &kafka.ProduceRequest{Acks: kafka.AcksAll, Partitions: []kafka.ProducePartition{{ID: id, Batch: batch("x")}}, Results: make([]kafka.ProduceResult, 1)}
+	request := &dataapi.ProduceRequest{Acks: dataapi.AcksAll, Partitions: []dataapi.ProducePartition{{ID: id, Batch: batch("x")}}, Results: make([]dataapi.ProduceResult, 1)}
 	c.nodes[0].plane.Produce(request, func() { answered = true })
 	if !answered {
 		t.Fatal("the client of an old leader is kept waiting")
@@ -264,7 +264,7 @@ func TestWholeClusterCrashKeepsWhatWasAcknowledged(t *testing.T) {
 			for i := range 10 {
 				c.send(id, fmt.Sprint("v", i))
 			}
-			c.leader(id).produceLater(id, kafka.AcksAll, time.Hour, batch("perhaps"))
+			c.leader(id).produceLater(id, dataapi.AcksAll, time.Hour, batch("perhaps"))
 			for i, m := range c.nodes {
 				c.crash(m, seed*10+uint64(i))
 			}
@@ -303,12 +303,12 @@ func TestCleanStopLeavesTheMarker(t *testing.T) {
 func TestLongPollWakesOnCommitAndOnLeaderChange(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	id := c.topic("orders", nil, 1, 2)
-	fetch := func(from model.Offset) chan kafka.FetchResult {
-		out := make(chan kafka.FetchResult, 1)
+	fetch := func(from model.Offset) chan dataapi.FetchResult {
+		out := make(chan dataapi.FetchResult, 1)
 		go func() {
-			response := c.nodes[0].plane.Fetch(context.Background(), &kafka.FetchRequest{
+			response := c.nodes[0].plane.Fetch(context.Background(), &dataapi.FetchRequest{
 				MaxWait: time.Hour, MinBytes: 1, MaxBytes: 1 << 20,
-				Partitions: []kafka.FetchPartition{{ID: id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}},
+				Partitions: []dataapi.FetchPartition{{ID: id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}},
 			})
 			out <- response.Partitions[0]
 		}()
@@ -334,11 +334,11 @@ func TestReadersGoOnWhenAMoveLeavesTheirLeader(t *testing.T) {
 	c.elect(id, 2)
 	c.send(id, "before")
 	known, plane := c.image().Partition(id).LeaderEpoch, c.nodes[1].plane
-	polled := make(chan kafka.FetchResult, 1)
+	polled := make(chan dataapi.FetchResult, 1)
 	go func() {
-		polled <- plane.Fetch(t.Context(), &kafka.FetchRequest{
+		polled <- plane.Fetch(t.Context(), &dataapi.FetchRequest{
 			MaxWait: time.Hour, MinBytes: 1, MaxBytes: 1 << 20,
-			Partitions: []kafka.FetchPartition{{ID: id, Offset: 1, LeaderEpoch: known, LastFetchedEpoch: known, MaxBytes: 1 << 20}},
+			Partitions: []dataapi.FetchPartition{{ID: id, Offset: 1, LeaderEpoch: known, LastFetchedEpoch: known, MaxBytes: 1 << 20}},
 		}).Partitions[0]
 	}()
 	l := plane.local(id)
@@ -350,23 +350,23 @@ func TestReadersGoOnWhenAMoveLeavesTheirLeader(t *testing.T) {
 	if got := <-polled; got.Err != nil || len(got.Records) == 0 {
 		t.Errorf("the poll that waited over the move got %+v, want the record that came after it", got)
 	}
-	latest := kafka.OffsetQuery{ID: id, LeaderEpoch: known, Timestamp: kafka.TimestampLatest}
-	if got := plane.ListOffsets(t.Context(), []kafka.OffsetQuery{latest})[0]; got.Err != nil || got.Offset != 2 {
+	latest := dataapi.OffsetQuery{ID: id, LeaderEpoch: known, Timestamp: dataapi.TimestampLatest}
+	if got := plane.ListOffsets(t.Context(), []dataapi.OffsetQuery{latest})[0]; got.Err != nil || got.Offset != 2 {
 		t.Errorf("the latest offset: got %+v, want 2", got)
 	}
-	ended := kafka.EpochQuery{ID: id, CurrentEpoch: known, Epoch: known}
-	if got := plane.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{ended})[0]; got.Err != nil || got.End != 1 {
+	ended := dataapi.EpochQuery{ID: id, CurrentEpoch: known, Epoch: known}
+	if got := plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{ended})[0]; got.Err != nil || got.End != 1 {
 		t.Errorf("the end of epoch %d: got %+v, want 1", known, got)
 	}
 
 	plane.cfg.EpochGrace = 0
-	late := plane.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{ended})[0]
+	late := plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{ended})[0]
 	wantRefusal(t, late.Err, refusal.FencedLeaderEpoch)
 	plane.cfg.EpochGrace = time.Hour
 
 	c.elect(id, 3)
 	c.elect(id, 2)
-	got := plane.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{ended})[0]
+	got := plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{ended})[0]
 	wantRefusal(t, got.Err, refusal.FencedLeaderEpoch) // another node led in between
 }
 
@@ -387,12 +387,12 @@ func TestFetchAnswersBeyondTheLogAndForStaleEpochs(t *testing.T) {
 		{0, epoch - 1, refusal.FencedLeaderEpoch},
 		{0, epoch + 1, refusal.UnknownLeaderEpoch},
 	} {
-		got := c.nodes[0].plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 100, Partitions: []kafka.FetchPartition{{
+		got := c.nodes[0].plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 100, Partitions: []dataapi.FetchPartition{{
 			ID: id, Offset: q.offset, LeaderEpoch: q.epoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 100,
 		}}})
 		wantRefusal(t, got.Partitions[0].Err, q.want)
 	}
-	unknown := c.nodes[0].plane.Fetch(context.Background(), &kafka.FetchRequest{Partitions: []kafka.FetchPartition{{LeaderEpoch: model.NoEpoch}}})
+	unknown := c.nodes[0].plane.Fetch(context.Background(), &dataapi.FetchRequest{Partitions: []dataapi.FetchPartition{{LeaderEpoch: model.NoEpoch}}})
 	wantRefusal(t, unknown.Partitions[0].Err, refusal.NotLeader)
 }
 
@@ -401,15 +401,15 @@ func TestListOffsets(t *testing.T) {
 	id := c.topic("orders", nil, 1)
 	for _, at := range []int64{1000, 3000, 2000} {
 		b := checked(record.Build(record.BuildOptions{}, record.Rec{Timestamp: at, Value: []byte("v")}))
-		if r := c.nodes[0].produce(id, kafka.AcksAll, b); r.Err != nil {
+		if r := c.nodes[0].produce(id, dataapi.AcksAll, b); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
 	for _, q := range []struct {
 		at   int64
 		want model.Offset
-	}{{kafka.TimestampEarliest, 0}, {kafka.TimestampLatest, 3}, {kafka.TimestampMax, 1}, {1500, 1}, {9999, -1}} {
-		got := c.nodes[0].plane.ListOffsets(context.Background(), []kafka.OffsetQuery{{ID: id, Timestamp: q.at, LeaderEpoch: model.NoEpoch}})[0]
+	}{{dataapi.TimestampEarliest, 0}, {dataapi.TimestampLatest, 3}, {dataapi.TimestampMax, 1}, {1500, 1}, {9999, -1}} {
+		got := c.nodes[0].plane.ListOffsets(context.Background(), []dataapi.OffsetQuery{{ID: id, Timestamp: q.at, LeaderEpoch: model.NoEpoch}})[0]
 		if got.Err != nil || got.Offset != q.want {
 			t.Errorf("at %d: got %+v, want offset %d", q.at, got, q.want)
 		}
@@ -482,7 +482,7 @@ func TestDeletedTopicGoesAndUnknownDirectoriesStay(t *testing.T) {
 		names, err := c.nodes[0].memory.List("/data/logs")
 		return err == nil && len(names) == 1 && strings.HasPrefix(names[0], stray.String())
 	})
-	wantRefusal(t, c.nodes[0].produce(id, kafka.AcksAll, batch("x")).Err, refusal.NotLeader)
+	wantRefusal(t, c.nodes[0].produce(id, dataapi.AcksAll, batch("x")).Err, refusal.NotLeader)
 }
 
 // A node that was away learns from the metadata that the data may go.
@@ -544,13 +544,13 @@ func TestReadsWaitForTheNewsOfTheirLeaderEpoch(t *testing.T) {
 	node := c.nodes[1].plane
 	outcomes := make(chan error, 3)
 	go func() {
-		outcomes <- node.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{{ID: id, CurrentEpoch: next, Epoch: next - 1}})[0].Err
+		outcomes <- node.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{{ID: id, CurrentEpoch: next, Epoch: next - 1}})[0].Err
 	}()
 	go func() {
-		outcomes <- node.ListOffsets(t.Context(), []kafka.OffsetQuery{{ID: id, LeaderEpoch: next, Timestamp: kafka.TimestampEarliest}})[0].Err
+		outcomes <- node.ListOffsets(t.Context(), []dataapi.OffsetQuery{{ID: id, LeaderEpoch: next, Timestamp: dataapi.TimestampEarliest}})[0].Err
 	}()
 	go func() {
-		outcomes <- node.Fetch(t.Context(), &kafka.FetchRequest{MaxBytes: 1 << 20, Partitions: []kafka.FetchPartition{{
+		outcomes <- node.Fetch(t.Context(), &dataapi.FetchRequest{MaxBytes: 1 << 20, Partitions: []dataapi.FetchPartition{{
 			ID: id, LeaderEpoch: next, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20,
 		}}}).Partitions[0].Err
 	}()
@@ -568,7 +568,7 @@ func TestReadsWaitForTheNewsOfTheirLeaderEpoch(t *testing.T) {
 func TestReadsOfAnEpochThatNeverComesAreRefused(t *testing.T) {
 	c := newCluster(t, 1, func(cfg *Config) { cfg.NewsWait = time.Millisecond })
 	id := c.topic("orders", nil, 1)
-	err := c.nodes[0].plane.OffsetForLeaderEpoch(t.Context(), []kafka.EpochQuery{{ID: id, CurrentEpoch: 99, Epoch: 1}})[0].Err
+	err := c.nodes[0].plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{{ID: id, CurrentEpoch: 99, Epoch: 1}})[0].Err
 	wantRefusal(t, err, refusal.UnknownLeaderEpoch)
 }
 
@@ -654,13 +654,13 @@ func TestSyncErrorTakesOneReplicaOfflineAndHandsItOver(t *testing.T) {
 		}
 		return nil
 	})
-	if r := c.nodes[0].produce(broken, kafka.AcksAll, batch("second")); r.Err == nil {
+	if r := c.nodes[0].produce(broken, dataapi.AcksAll, batch("second")); r.Err == nil {
 		t.Fatal("a batch that could not be written was acknowledged")
 	}
 	eventually(t, "node 2 takes over", func() bool { return c.nodes[1].plane.local(broken).leads.Load() })
 	c.isr(broken, 2)
 	c.send(broken, "third")
-	if r := c.nodes[0].produce(fine, kafka.AcksAll, batch("second")); r.Err != nil {
+	if r := c.nodes[0].produce(fine, dataapi.AcksAll, batch("second")); r.Err != nil {
 		t.Fatalf("another replica of the node suffers: %v", r.Err)
 	}
 }
@@ -671,13 +671,13 @@ func TestFullDiskRefusesAppendsAndRecovers(t *testing.T) {
 	c.send(id, "first")
 	c.nodes[0].memory.SetFree(1000)
 	eventually(t, "appends are refused", func() bool {
-		return refusal.Is(c.nodes[0].produce(id, kafka.AcksAll, batch("x")).Err, refusal.DiskFull)
+		return refusal.Is(c.nodes[0].produce(id, dataapi.AcksAll, batch("x")).Err, refusal.DiskFull)
 	})
 	if got := c.nodes[0].values(t, id, 0); len(got) == 0 {
 		t.Fatal("reads do not work on a full disk")
 	}
 	c.nodes[0].memory.SetFree(1 << 30)
-	eventually(t, "appends work again", func() bool { return c.nodes[0].produce(id, kafka.AcksAll, batch("y")).Err == nil })
+	eventually(t, "appends work again", func() bool { return c.nodes[0].produce(id, dataapi.AcksAll, batch("y")).Err == nil })
 }
 
 // Records carry any time that a client likes. One from the future must not keep all that
@@ -687,7 +687,7 @@ func TestRetentionByTimeGoesByTheBrokersClock(t *testing.T) {
 	send := func(id model.Partition, at time.Time) {
 		for range 5 {
 			rec := record.Rec{Timestamp: at.UnixMilli(), Value: make([]byte, 6000)}
-			if r := c.nodes[0].produce(id, kafka.AcksAll, checked(record.Build(record.BuildOptions{}, rec))); r.Err != nil {
+			if r := c.nodes[0].produce(id, dataapi.AcksAll, checked(record.Build(record.BuildOptions{}, rec))); r.Err != nil {
 				t.Fatal(r.Err)
 			}
 		}
@@ -716,7 +716,7 @@ func TestRetentionDeletesWholeSegmentsOnEveryReplica(t *testing.T) {
 			return log.LogStart() > 10 && log.Bytes() < 80_000
 		})
 	}
-	got := c.nodes[0].plane.Fetch(context.Background(), &kafka.FetchRequest{MaxBytes: 100, Partitions: []kafka.FetchPartition{{
+	got := c.nodes[0].plane.Fetch(context.Background(), &dataapi.FetchRequest{MaxBytes: 100, Partitions: []dataapi.FetchPartition{{
 		ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 100,
 	}}})
 	wantRefusal(t, got.Partitions[0].Err, refusal.OffsetOutOfRange)
@@ -738,10 +738,10 @@ func TestReadersDoNotWaitForTheDiskOfRetention(t *testing.T) {
 		}
 		return nil
 	})
-	var last chan kafka.ProduceResult
+	var last chan dataapi.ProduceResult
 	for i := 0; ; i++ {
-		last = make(chan kafka.ProduceResult, 1)
-		go func() { last <- m.produce(id, kafka.AcksAll, batch(strings.Repeat("x", 6000))) }()
+		last = make(chan dataapi.ProduceResult, 1)
+		go func() { last <- m.produce(id, dataapi.AcksAll, batch(strings.Repeat("x", 6000))) }()
 		select {
 		case r := <-last:
 			if r.Err != nil {
@@ -771,16 +771,16 @@ func TestIdempotentRetryAfterLeaderChangeIsADuplicate(t *testing.T) {
 		return checked(record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Epoch: 0, Sequence: sequence}}, record.Rec{Timestamp: 1, Value: []byte("v")}))
 	}
 	for i := range int32(3) {
-		if r := c.nodes[0].produce(id, kafka.AcksAll, build(i)); r.Err != nil || r.Base != model.Offset(i) {
+		if r := c.nodes[0].produce(id, dataapi.AcksAll, build(i)); r.Err != nil || r.Base != model.Offset(i) {
 			t.Fatalf("batch %d: %+v", i, r)
 		}
 	}
 	c.elect(id, 2)
 	eventually(t, "node 2 leads", func() bool { return c.nodes[1].plane.local(id).leads.Load() })
-	if r := c.nodes[1].produce(id, kafka.AcksAll, build(2)); r.Err != nil || r.Base != 2 {
+	if r := c.nodes[1].produce(id, dataapi.AcksAll, build(2)); r.Err != nil || r.Base != 2 {
 		t.Fatalf("a retry got %+v, want the offset of the first", r)
 	}
-	wantRefusal(t, c.nodes[1].produce(id, kafka.AcksAll, build(5)).Err, refusal.OutOfOrderSequence)
+	wantRefusal(t, c.nodes[1].produce(id, dataapi.AcksAll, build(5)).Err, refusal.OutOfOrderSequence)
 }
 
 func TestProducerIDsAreUniqueOverNodes(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/replica"
@@ -12,7 +12,7 @@ import (
 
 // produceCall is one produce request until its last partition is answered.
 type produceCall struct {
-	request *kafka.ProduceRequest
+	request *dataapi.ProduceRequest
 	done    func()
 	left    atomic.Int32 // partitions not yet answered, and one for Produce itself
 	started time.Time
@@ -85,7 +85,7 @@ func (q *waitQueue) expire(now time.Time, mayAct bool, finished []waiter) []wait
 }
 
 // Produce implements kafka.Backend.
-func (p *Plane) Produce(request *kafka.ProduceRequest, done func()) {
+func (p *Plane) Produce(request *dataapi.ProduceRequest, done func()) {
 	call := &produceCall{request: request, done: done, started: time.Now()}
 	call.left.Store(int32(len(request.Partitions)) + 1)
 	lease := p.control.LeaseValid()
@@ -191,9 +191,9 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 // safe from it. Under mu.
 func (l *local) enqueue(w waiter, lease bool) (answered bool) {
 	switch acks := w.call.request.Acks; {
-	case acks == kafka.AcksNone:
+	case acks == dataapi.AcksNone:
 		return true
-	case acks == kafka.AcksLeader && lease:
+	case acks == dataapi.AcksLeader && lease:
 		if !l.settings.Load().flushSync || l.log.Durable() > w.last {
 			return true
 		}

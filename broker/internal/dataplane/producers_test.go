@@ -3,7 +3,7 @@ package dataplane
 import (
 	"testing"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -17,7 +17,7 @@ func TestProducerWhoseRecordsAreDeletedIsKnownAfterAMove(t *testing.T) {
 	send := func(sequence int32) model.Offset {
 		t.Helper()
 		b := record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: sequence}}, record.Rec{Timestamp: 1, Value: []byte("v")})
-		result := c.leader(id).produce(id, kafka.AcksAll, checked(b))
+		result := c.leader(id).produce(id, dataapi.AcksAll, checked(b))
 		if result.Err != nil {
 			t.Fatal(result.Err)
 		}

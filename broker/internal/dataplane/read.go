@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -39,8 +39,8 @@ type poll struct{ wake chan struct{} }
 func (q *poll) notify() { kick(q.wake) }
 
 // Fetch implements kafka.Backend.
-func (p *Plane) Fetch(ctx context.Context, request *kafka.FetchRequest) kafka.FetchResponse {
-	out := &fetched{results: make([]kafka.FetchResult, len(request.Partitions))}
+func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {
+	out := &fetched{results: make([]dataapi.FetchResult, len(request.Partitions))}
 	p.fetch(ctx, request, out)
 	if out.refused {
 		p.redirected.Add(1)
@@ -50,12 +50,12 @@ func (p *Plane) Fetch(ctx context.Context, request *kafka.FetchRequest) kafka.Fe
 		total += len(out.results[i].Records)
 	}
 	p.metrics.FetchConsumer.Add(float64(total))
-	return kafka.FetchResponse{Partitions: out.results, Release: out.release}
+	return dataapi.FetchResponse{Partitions: out.results, Release: out.release}
 }
 
 // fetched is an answer and the buffers it is in.
 type fetched struct {
-	results []kafka.FetchResult
+	results []dataapi.FetchResult
 	lent    []buffer
 	refused bool // a partition was
 	short   int  // bytes that there was no memory for, though nothing else was read
@@ -68,7 +68,7 @@ func (f *fetched) release() {
 	f.lent = f.lent[:0]
 }
 
-func (p *Plane) fetch(ctx context.Context, request *kafka.FetchRequest, out *fetched) {
+func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *fetched) {
 	enough := p.collect(request, out)
 	if out.short > 0 && request.Await(ctx, out.short) == nil {
 		enough = p.collect(request, out)
@@ -119,7 +119,7 @@ func (p *Plane) fetch(ctx context.Context, request *kafka.FetchRequest, out *fet
 }
 
 // collect reads every partition and reports whether the answer should go out.
-func (p *Plane) collect(request *kafka.FetchRequest, out *fetched) (enough bool) {
+func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough bool) {
 	out.release()
 	request.Drop()
 	out.refused, out.short = false, 0
@@ -139,10 +139,10 @@ func (p *Plane) collect(request *kafka.FetchRequest, out *fetched) (enough bool)
 }
 
 // read answers one partition. AtLeastOne lets the first batch exceed maxBytes.
-func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, maxBytes int, atLeastOne bool, out *fetched) (kafka.FetchResult, buffer) {
+func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition, maxBytes int, atLeastOne bool, out *fetched) (dataapi.FetchResult, buffer) {
 	l := p.local(part.ID)
 	if l == nil {
-		return kafka.FetchResult{Err: errNotLeading(part.ID), HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
+		return dataapi.FetchResult{Err: errNotLeading(part.ID), HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
 	}
 	l.mu.Lock()
 	err, leads := l.readable(part.LeaderEpoch), true
@@ -151,10 +151,10 @@ func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, ma
 	}
 	if err != nil {
 		l.mu.Unlock()
-		return kafka.FetchResult{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
+		return dataapi.FetchResult{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
 	}
 	log := l.log
-	result := kafka.FetchResult{HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: log.LogStart()}
+	result := dataapi.FetchResult{HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: log.LogStart()}
 	readable := result.HighWatermark
 	if request.Committed {
 		readable = result.LastStable
@@ -168,7 +168,7 @@ func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, ma
 	if part.LastFetchedEpoch != model.NoEpoch {
 		if epoch, at := log.EndOffsetFor(part.LastFetchedEpoch); epoch < part.LastFetchedEpoch || at < part.Offset {
 			l.mu.Unlock()
-			result.Diverging = &kafka.Divergence{Epoch: epoch, End: at}
+			result.Diverging = &dataapi.Divergence{Epoch: epoch, End: at}
 			return result, buffer{}
 		}
 	}
@@ -225,7 +225,7 @@ func (p *Plane) read(request *kafka.FetchRequest, part *kafka.FetchPartition, ma
 }
 
 // abortedIn lists the transactions that do not count among the records that were read from an offset on.
-func abortedIn(id model.Partition, log *segment.Log, from model.Offset, records []byte) ([]kafka.Aborted, error) {
+func abortedIn(id model.Partition, log *segment.Log, from model.Offset, records []byte) ([]dataapi.Aborted, error) {
 	end := from
 	for rest := records; len(rest) > 0; {
 		_, after, h, err := record.Next(rest)
@@ -248,9 +248,9 @@ func abortedIn(id model.Partition, log *segment.Log, from model.Offset, records 
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	out := make([]kafka.Aborted, len(found))
+	out := make([]dataapi.Aborted, len(found))
 	for i, a := range found {
-		out[i] = kafka.Aborted{Producer: a.Producer, First: a.First}
+		out[i] = dataapi.Aborted{Producer: a.Producer, First: a.First}
 	}
 	return out, nil
 }
@@ -268,7 +268,7 @@ func outOfRange(id model.Partition, offset, start, end model.Offset) error {
 }
 
 // join registers a poll with every partition of a request; leave takes it off.
-func (p *Plane) join(request *kafka.FetchRequest, q *poll) {
+func (p *Plane) join(request *dataapi.FetchRequest, q *poll) {
 	for i := range request.Partitions {
 		if l := p.local(request.Partitions[i].ID); l != nil {
 			l.mu.Lock()
@@ -278,7 +278,7 @@ func (p *Plane) join(request *kafka.FetchRequest, q *poll) {
 	}
 }
 
-func (p *Plane) leave(request *kafka.FetchRequest, q *poll) {
+func (p *Plane) leave(request *dataapi.FetchRequest, q *poll) {
 	for i := range request.Partitions {
 		if l := p.local(request.Partitions[i].ID); l != nil {
 			l.mu.Lock()
@@ -291,12 +291,12 @@ func (p *Plane) leave(request *kafka.FetchRequest, q *poll) {
 }
 
 // ListOffsets implements kafka.Backend.
-func (p *Plane) ListOffsets(ctx context.Context, queries []kafka.OffsetQuery) []kafka.OffsetAnswer {
+func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].LeaderEpoch })
-	answers := make([]kafka.OffsetAnswer, len(queries))
+	answers := make([]dataapi.OffsetAnswer, len(queries))
 	for i, q := range queries {
 		if ctx.Err() != nil || p.ctx.Err() != nil {
-			answers[i] = kafka.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch, Err: errNotLeading(q.ID)}
+			answers[i] = dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch, Err: errNotLeading(q.ID)}
 			continue
 		}
 		answers[i] = p.listOffset(ctx, q)
@@ -309,8 +309,8 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []kafka.OffsetQuery) []
 	return answers
 }
 
-func (p *Plane) listOffset(ctx context.Context, q kafka.OffsetQuery) kafka.OffsetAnswer {
-	none := kafka.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch}
+func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.OffsetAnswer {
+	none := dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch}
 	l := p.local(q.ID)
 	if l == nil {
 		none.Err = errNotLeading(q.ID)
@@ -332,21 +332,21 @@ func (p *Plane) listOffset(ctx context.Context, q kafka.OffsetQuery) kafka.Offse
 	}
 
 	switch q.Timestamp {
-	case kafka.TimestampEarliest:
-		return kafka.OffsetAnswer{Offset: log.LogStart(), Timestamp: -1, LeaderEpoch: log.EpochAt(log.LogStart())}
-	case kafka.TimestampLatest:
+	case dataapi.TimestampEarliest:
+		return dataapi.OffsetAnswer{Offset: log.LogStart(), Timestamp: -1, LeaderEpoch: log.EpochAt(log.LogStart())}
+	case dataapi.TimestampLatest:
 		if err != nil {
 			none.Err = err
 			return none
 		}
-		return kafka.OffsetAnswer{Offset: latest, Timestamp: -1, LeaderEpoch: epoch}
+		return dataapi.OffsetAnswer{Offset: latest, Timestamp: -1, LeaderEpoch: epoch}
 	}
 	if err != nil {
 		none.Err = err
 		return none
 	}
 	wanted := q.Timestamp
-	if wanted == kafka.TimestampMax {
+	if wanted == dataapi.TimestampMax {
 		wanted = -1
 		for _, s := range log.Segments() {
 			wanted = max(wanted, s.MaxTimestamp)
@@ -370,15 +370,15 @@ func (p *Plane) listOffset(ctx context.Context, q kafka.OffsetQuery) kafka.Offse
 	if !ok || offset >= latest {
 		return none
 	}
-	return kafka.OffsetAnswer{Offset: offset, Timestamp: at, LeaderEpoch: found}
+	return dataapi.OffsetAnswer{Offset: offset, Timestamp: at, LeaderEpoch: found}
 }
 
 // OffsetForLeaderEpoch implements kafka.Backend.
-func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []kafka.EpochQuery) []kafka.EpochAnswer {
+func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []dataapi.EpochQuery) []dataapi.EpochAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].CurrentEpoch })
-	answers := make([]kafka.EpochAnswer, len(queries))
+	answers := make([]dataapi.EpochAnswer, len(queries))
 	for i, q := range queries {
-		answers[i] = kafka.EpochAnswer{Epoch: model.NoEpoch, End: -1}
+		answers[i] = dataapi.EpochAnswer{Epoch: model.NoEpoch, End: -1}
 		l := p.local(q.ID)
 		if l == nil {
 			answers[i].Err = errNotLeading(q.ID)

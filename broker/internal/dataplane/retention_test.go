@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -105,9 +105,9 @@ func (m *testNode) restoreTwoSegments(id model.Partition) error {
 		{Base: 0, Next: 2, FirstMs: 50 * hour, LastMs: 40 * hour},
 		{Base: 2, Next: 6, FirstMs: 5 * hour, LastMs: 2 * hour},
 	}.Stamp(batches, time.Hour)
-	request := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: time.Minute,
-		Partitions: []kafka.ProducePartition{{ID: id, Restored: batches}}, Results: make([]kafka.ProduceResult, 1),
+	request := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: time.Minute,
+		Partitions: []dataapi.ProducePartition{{ID: id, Restored: batches}}, Results: make([]dataapi.ProduceResult, 1),
 	}
 	done := make(chan struct{})
 	m.plane.Produce(request, func() { close(done) })
@@ -122,8 +122,8 @@ func TestRestoredRecordsKeepTheirAge(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nodes[0].plane.local(id).retain()
-	query := kafka.OffsetQuery{ID: id, Timestamp: kafka.TimestampEarliest, LeaderEpoch: model.NoEpoch, Ages: true}
-	answer := c.nodes[0].plane.ListOffsets(context.Background(), []kafka.OffsetQuery{query})[0]
+	query := dataapi.OffsetQuery{ID: id, Timestamp: dataapi.TimestampEarliest, LeaderEpoch: model.NoEpoch, Ages: true}
+	answer := c.nodes[0].plane.ListOffsets(context.Background(), []dataapi.OffsetQuery{query})[0]
 	if got := hours(answer.Ages); !slices.Equal(got, []int64{41, 3}) {
 		t.Fatalf("during the restore the segments are %v hours old, want 41 and 3", got)
 	}
@@ -138,7 +138,7 @@ func TestRetentionEmptiesAnIdleTopicAndItsProducersGoOn(t *testing.T) {
 	send := func(sequence int32) {
 		t.Helper()
 		b := record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: sequence}}, record.Rec{})
-		if r := c.leader(id).produce(id, kafka.AcksAll, checked(b)); r.Err != nil || r.Base != model.Offset(sequence) {
+		if r := c.leader(id).produce(id, dataapi.AcksAll, checked(b)); r.Err != nil || r.Base != model.Offset(sequence) {
 			t.Fatalf("sequence %d got offset %d: %v", sequence, r.Base, r.Err)
 		}
 	}
@@ -162,7 +162,7 @@ func TestTombstonesLeaveAnIdleTopic(t *testing.T) {
 	}, 1, 2)
 	b := record.Build(record.BuildOptions{}, record.Rec{Key: []byte("a"), Value: []byte("1")},
 		record.Rec{Key: []byte("a")}, record.Rec{Key: []byte("b"), Value: []byte("1")})
-	if r := c.leader(id).produce(id, kafka.AcksAll, checked(b)); r.Err != nil {
+	if r := c.leader(id).produce(id, dataapi.AcksAll, checked(b)); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	for _, m := range c.nodes {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -56,11 +56,11 @@ func TestEachClientThatIsSentElsewhereCounts(t *testing.T) {
 	p := c.nodes[0].plane
 	elsewhere := model.Partition{Topic: model.TopicID{9}, Index: 3}
 	before := p.redirected.Load()
-	p.Fetch(t.Context(), &kafka.FetchRequest{Partitions: []kafka.FetchPartition{{ID: elsewhere}}})
+	p.Fetch(t.Context(), &dataapi.FetchRequest{Partitions: []dataapi.FetchPartition{{ID: elsewhere}}})
 	if got := p.redirected.Load(); got != before+1 {
 		t.Errorf("after a fetch %d more, want 1", got-before)
 	}
-	request := &kafka.ProduceRequest{Partitions: []kafka.ProducePartition{{ID: elsewhere}}, Results: make([]kafka.ProduceResult, 1)}
+	request := &dataapi.ProduceRequest{Partitions: []dataapi.ProducePartition{{ID: elsewhere}}, Results: make([]dataapi.ProduceResult, 1)}
 	done := make(chan struct{})
 	p.Produce(request, func() { close(done) })
 	<-done

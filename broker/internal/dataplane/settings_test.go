@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -37,17 +37,17 @@ func TestChangedSettingsWorkOnRunningLogs(t *testing.T) {
 
 	alter(metadata.KeyMaxMessage, "1024")
 	eventually(t, "a large batch is refused", func() bool {
-		return refusal.Is(c.leader(id).produce(id, kafka.AcksAll, batch(big)).Err, refusal.BatchTooLarge)
+		return refusal.Is(c.leader(id).produce(id, dataapi.AcksAll, batch(big)).Err, refusal.BatchTooLarge)
 	})
 
 	c.stop(c.nodes[1])
 	c.must(&metadata.FenceNode{ID: 2, Epoch: c.image().Nodes[2].Epoch})
 	c.isr(id, 1)
 	eventually(t, "nothing is committed below min ISR", func() bool {
-		return refusal.Is(c.nodes[0].produce(id, kafka.AcksAll, batch("x")).Err, refusal.NotEnoughReplicas)
+		return refusal.Is(c.nodes[0].produce(id, dataapi.AcksAll, batch("x")).Err, refusal.NotEnoughReplicas)
 	})
 	alter(metadata.KeyMinISR, "1")
-	eventually(t, "one replica is enough", func() bool { return c.nodes[0].produce(id, kafka.AcksAll, batch("x")).Err == nil })
+	eventually(t, "one replica is enough", func() bool { return c.nodes[0].produce(id, dataapi.AcksAll, batch("x")).Err == nil })
 }
 
 // Kafka closes a segment by its age only when the next record comes, so that the last records of

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
@@ -86,7 +86,7 @@ func TestLeaderWhoseDiskHangsHandsOver(t *testing.T) {
 				})
 			}
 			answered := make(chan error, 1)
-			go func() { answered <- c.nodes[0].produce(id, kafka.AcksAll, batch("second")).Err }()
+			go func() { answered <- c.nodes[0].produce(id, dataapi.AcksAll, batch("second")).Err }()
 			eventually(t, "another node leads", func() bool { return c.image().Partition(id).Leader > 1 })
 			c.isr(id, 2, 3)
 			c.send(id, "third")

@@ -3,7 +3,7 @@ package dataplane
 import (
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
@@ -25,7 +25,7 @@ func (p *Plane) IsInTransaction(id model.Partition, producer model.ProducerID, e
 
 // mayJoin reports whether a transactional batch goes on with a transaction, or may begin one: its coordinator said so, and
 // the marker of that transaction has not overtaken the batch. A batch that came after the marker would be open for ever. Under mu.
-func (l *local) mayJoin(part *kafka.ProducePartition) bool {
+func (l *local) mayJoin(part *dataapi.ProducePartition) bool {
 	h := part.Batch.Header()
 	t := l.log.Transaction(h.ProducerID)
 	return t.Open && t.Epoch == h.ProducerEpoch || part.Transaction > max(t.Ended, 0)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -17,10 +17,10 @@ import (
 )
 
 // join writes a batch that may begin the transaction with this number.
-func (m *testNode) join(id model.Partition, batch record.Checked, number int64) kafka.ProduceResult {
-	request := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: 10 * time.Second,
-		Partitions: []kafka.ProducePartition{{ID: id, Batch: batch, Transaction: number}}, Results: make([]kafka.ProduceResult, 1),
+func (m *testNode) join(id model.Partition, batch record.Checked, number int64) dataapi.ProduceResult {
+	request := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: 10 * time.Second,
+		Partitions: []dataapi.ProducePartition{{ID: id, Batch: batch, Transaction: number}}, Results: make([]dataapi.ProduceResult, 1),
 	}
 	done := make(chan struct{})
 	m.plane.Produce(request, func() { close(done) })
@@ -28,10 +28,10 @@ func (m *testNode) join(id model.Partition, batch record.Checked, number int64) 
 	return request.Results[0]
 }
 
-func (m *testNode) end(id model.Partition, marker record.Marker) kafka.ProduceResult {
-	request := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: 10 * time.Second,
-		Partitions: []kafka.ProducePartition{{ID: id, Marker: &marker}}, Results: make([]kafka.ProduceResult, 1),
+func (m *testNode) end(id model.Partition, marker record.Marker) dataapi.ProduceResult {
+	request := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: 10 * time.Second,
+		Partitions: []dataapi.ProducePartition{{ID: id, Marker: &marker}}, Results: make([]dataapi.ProduceResult, 1),
 	}
 	done := make(chan struct{})
 	m.plane.Produce(request, func() { close(done) })
@@ -41,8 +41,8 @@ func (m *testNode) end(id model.Partition, marker record.Marker) kafka.ProduceRe
 
 // committedView is what a reader of committed records is told: where it ends, and which transactions do not count.
 func (m *testNode) committedView(id model.Partition) string {
-	response := m.plane.Fetch(context.Background(), &kafka.FetchRequest{Committed: true, MaxBytes: 1 << 20,
-		Partitions: []kafka.FetchPartition{{ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}}})
+	response := m.plane.Fetch(context.Background(), &dataapi.FetchRequest{Committed: true, MaxBytes: 1 << 20,
+		Partitions: []dataapi.FetchPartition{{ID: id, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20}}})
 	r := response.Partitions[0]
 	if r.Err != nil {
 		return r.Err.Error()
@@ -104,7 +104,7 @@ func TestReadersOfCommittedRecordsAcrossAFailover(t *testing.T) {
 	if r := c.leader(id).join(id, checked(late), 40); !refusal.Is(r.Err, refusal.NodeNotReady) {
 		t.Errorf("a batch that came after the marker of its transaction: %+v", r)
 	}
-	latest := c.leader(id).plane.ListOffsets(t.Context(), []kafka.OffsetQuery{{ID: id, Timestamp: kafka.TimestampLatest, LeaderEpoch: model.NoEpoch, Committed: true}})
+	latest := c.leader(id).plane.ListOffsets(t.Context(), []dataapi.OffsetQuery{{ID: id, Timestamp: dataapi.TimestampLatest, LeaderEpoch: model.NoEpoch, Committed: true}})
 	if latest[0].Offset != 5 {
 		t.Errorf("the latest stable offset is %+v", latest[0])
 	}

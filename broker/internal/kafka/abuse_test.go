@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 )
 
 // These tests have clients that take what they can get.
@@ -109,7 +110,7 @@ func TestPartitionIsReadOnceForEachRequest(t *testing.T) {
 
 	offsets := kmsg.NewPtrListOffsetsRequest()
 	of := func(p int32) kmsg.ListOffsetsRequestTopicPartition {
-		return kmsg.ListOffsetsRequestTopicPartition{Partition: p, Timestamp: TimestampLatest, CurrentLeaderEpoch: -1}
+		return kmsg.ListOffsetsRequestTopicPartition{Partition: p, Timestamp: dataapi.TimestampLatest, CurrentLeaderEpoch: -1}
 	}
 	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "repeated", Partitions: []kmsg.ListOffsetsRequestTopicPartition{of(0), of(1), of(0)}}}
 	answers := c.request(offsets, 5).(*kmsg.ListOffsetsResponse).Topics[0].Partitions
@@ -121,7 +122,7 @@ func TestPartitionIsReadOnceForEachRequest(t *testing.T) {
 // TestBatchLargerThanAnyShareIsRead: its reader would never get past it otherwise.
 func TestBatchLargerThanAnyShareIsRead(t *testing.T) {
 	memory := budget.New(1 << 20)
-	r := FetchRequest{memory: memory.Open(func() {})}
+	r := dataapi.FetchRequest{Memory: memory.Open(func() {})}
 	const size = 1 << 20
 	if r.Hold(size) {
 		t.Fatal("it was granted although others may need the memory")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
@@ -25,17 +26,17 @@ type instantBackend struct {
 
 func (b *instantBackend) View() View { return b.view }
 
-func (b *instantBackend) Produce(req *ProduceRequest, done func()) {
+func (b *instantBackend) Produce(req *dataapi.ProduceRequest, done func()) {
 	for i := range req.Results {
-		req.Results[i] = ProduceResult{Base: 1}
+		req.Results[i] = dataapi.ProduceResult{Base: 1}
 	}
 	done()
 }
 
-func (b *instantBackend) Fetch(_ context.Context, req *FetchRequest) FetchResponse {
-	resp := FetchResponse{Partitions: make([]FetchResult, len(req.Partitions))}
+func (b *instantBackend) Fetch(_ context.Context, req *dataapi.FetchRequest) dataapi.FetchResponse {
+	resp := dataapi.FetchResponse{Partitions: make([]dataapi.FetchResult, len(req.Partitions))}
 	for i := range resp.Partitions {
-		resp.Partitions[i] = FetchResult{HighWatermark: 10, Records: b.records}
+		resp.Partitions[i] = dataapi.FetchResult{HighWatermark: 10, Records: b.records}
 	}
 	return resp
 }
@@ -159,8 +160,8 @@ func benchFetch(partitions, bytes int) *fetchCall {
 		p.Partition = int32(i)
 		topic.Partitions = append(topic.Partitions, p)
 		f.parts = append(f.parts, fetchPart{slot: i})
-		f.req.Partitions = append(f.req.Partitions, FetchPartition{ID: model.Partition{Index: int32(i)}})
-		f.resp.Partitions = append(f.resp.Partitions, FetchResult{HighWatermark: 10, Records: records})
+		f.req.Partitions = append(f.req.Partitions, dataapi.FetchPartition{ID: model.Partition{Index: int32(i)}})
+		f.resp.Partitions = append(f.resp.Partitions, dataapi.FetchResult{HighWatermark: 10, Records: records})
 	}
 	f.wire.Topics = []kmsg.FetchRequestTopic{topic}
 	return f

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
@@ -67,7 +68,7 @@ func (k *call) recycle() {
 }
 
 // silent reports a call that gets no answer: a produce that asked for none.
-func (k *call) silent() bool { return k.produce != nil && k.produce.req.Acks == AcksNone }
+func (k *call) silent() bool { return k.produce != nil && k.produce.req.Acks == dataapi.AcksNone }
 
 // failed reports a silent call that went wrong.
 func (k *call) failed() bool { return k.produce != nil && k.produce.failed() }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -184,7 +185,7 @@ func TestProduceWithoutAcknowledgement(t *testing.T) {
 func TestAcksReachTheBackend(t *testing.T) {
 	f, addrs := startCluster(t, 1, Config{})
 	f.topic(t, "acks", 1)
-	for acks, opt := range map[Acks]kgo.Acks{AcksLeader: kgo.LeaderAck(), AcksAll: kgo.AllISRAcks()} {
+	for acks, opt := range map[dataapi.Acks]kgo.Acks{dataapi.AcksLeader: kgo.LeaderAck(), dataapi.AcksAll: kgo.AllISRAcks()} {
 		cl := client(t, addrs[0], kgo.DefaultProduceTopic("acks"), kgo.RequiredAcks(opt), kgo.DisableIdempotentWrite())
 		if err := cl.ProduceSync(testContext(t), kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatal(err)

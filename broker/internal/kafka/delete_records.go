@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -32,7 +33,7 @@ func deleteRecords(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequ
 	defer cancel()
 	im := l.backend.View().Image
 	var named partitionSet
-	var deletions []Deletion
+	var deletions []dataapi.Deletion
 	var answers []*kmsg.DeleteRecordsResponseTopicPartition
 	resp.Topics = make([]kmsg.DeleteRecordsResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -51,7 +52,7 @@ func deleteRecords(ctx context.Context, l *listener, req *kmsg.DeleteRecordsRequ
 			case !named.add(topic, p.Partition):
 				out.ErrorCode = kerr.InvalidRequest.Code
 			default:
-				deletions = append(deletions, Deletion{ID: model.Partition{Topic: topic.ID, Index: p.Partition}, Before: model.Offset(p.Offset)})
+				deletions = append(deletions, dataapi.Deletion{ID: model.Partition{Topic: topic.ID, Index: p.Partition}, Before: model.Offset(p.Offset)})
 				answers = append(answers, out)
 			}
 		}

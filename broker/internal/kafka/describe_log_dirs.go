@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -42,7 +43,7 @@ func describeLogDirs(_ context.Context, l *listener, req *kmsg.DescribeLogDirsRe
 		dir.ErrorCode = kerr.KafkaStorageError.Code
 	}
 	wanted := wantedReplicas(v.Image, req.Topics)
-	slices.SortFunc(storage.Replicas, func(a, b StoredReplica) int { return a.ID.Compare(b.ID) })
+	slices.SortFunc(storage.Replicas, func(a, b dataapi.StoredReplica) int { return a.ID.Compare(b.ID) })
 	for _, r := range storage.Replicas {
 		topic := v.Image.Topics[r.ID.Topic]
 		if topic == nil || wanted != nil && !wanted[r.ID] {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -58,10 +59,10 @@ func randomRecords(r *rand.Rand) []byte {
 	return noise[from : from+n : from+n]
 }
 
-func randomAborted(r *rand.Rand) ([]Aborted, []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
-	ours, theirs := []Aborted{}, []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+func randomAborted(r *rand.Rand) ([]dataapi.Aborted, []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	ours, theirs := []dataapi.Aborted{}, []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	for range r.IntN(3) {
-		a, b := Aborted{model.ProducerID(r.Int64()), model.Offset(r.Int64())}, kmsg.NewFetchResponseTopicPartitionAbortedTransaction()
+		a, b := dataapi.Aborted{model.ProducerID(r.Int64()), model.Offset(r.Int64())}, kmsg.NewFetchResponseTopicPartitionAbortedTransaction()
 		b.ProducerID, b.FirstOffset = int64(a.Producer), int64(a.First)
 		ours, theirs = append(ours, a), append(theirs, b)
 	}
@@ -88,7 +89,7 @@ func randomFetch(r *rand.Rand, version int16) (*fetchCall, *kmsg.FetchResponse) 
 			p, wp := kmsg.NewFetchRequestTopicPartition(), kmsg.NewFetchResponseTopicPartition()
 			wp.HighWatermark, wp.LastStableOffset, wp.LogStartOffset, wp.RecordBatches = -1, -1, -1, []byte{}
 			part := fetchPart{slot: len(f.req.Partitions)}
-			result := FetchResult{HighWatermark: 50, LastStable: 40, LogStart: 3}
+			result := dataapi.FetchResult{HighWatermark: 50, LastStable: 40, LogStart: 3}
 			switch r.IntN(6) {
 			case 0: // refused before the backend
 				part = fetchPart{slot: -1, code: kerr.UnknownTopicOrPartition.Code}
@@ -103,7 +104,7 @@ func randomFetch(r *rand.Rand, version int16) (*fetchCall, *kmsg.FetchResponse) 
 				wp.ErrorCode = kerr.OffsetOutOfRange.Code
 				wp.HighWatermark, wp.LastStableOffset, wp.LogStartOffset = 50, 40, 3
 			case 3:
-				result.Diverging, result.ReadFrom = &Divergence{Epoch: 4, End: 33}, 3
+				result.Diverging, result.ReadFrom = &dataapi.Divergence{Epoch: 4, End: 33}, 3
 				wp.PreferredReadReplica = 3
 				wp.DivergingEpoch.Epoch, wp.DivergingEpoch.EndOffset = 4, 33
 				wp.HighWatermark, wp.LastStableOffset, wp.LogStartOffset = 50, 40, 3
@@ -119,7 +120,7 @@ func randomFetch(r *rand.Rand, version int16) (*fetchCall, *kmsg.FetchResponse) 
 			}
 			wp.Partition = p.Partition
 			if part.slot >= 0 {
-				f.req.Partitions = append(f.req.Partitions, FetchPartition{ID: model.Partition{Topic: id, Index: p.Partition}})
+				f.req.Partitions = append(f.req.Partitions, dataapi.FetchPartition{ID: model.Partition{Topic: id, Index: p.Partition}})
 				f.resp.Partitions = append(f.resp.Partitions, result)
 			}
 			f.parts = append(f.parts, part)
@@ -246,7 +247,7 @@ func TestProduceAnswerAgainstReference(t *testing.T) {
 					wp := kmsg.NewProduceResponseTopicPartition()
 					wp.BaseOffset, wp.LogAppendTime, wp.LogStartOffset = -1, -1, -1
 					part := producePart{slot: len(p.req.Partitions)}
-					var result ProduceResult
+					var result dataapi.ProduceResult
 					switch r.IntN(3) {
 					case 0:
 						part = producePart{index: 9, slot: -1}
@@ -260,11 +261,11 @@ func TestProduceAnswerAgainstReference(t *testing.T) {
 							want.Brokers = []kmsg.ProduceResponseBroker{{NodeID: 2, Host: "::1", Port: 6651, Rack: kmsg.StringPtr("r")}}
 						}
 					default:
-						result = ProduceResult{Base: 41, LogStart: 5}
+						result = dataapi.ProduceResult{Base: 41, LogStart: 5}
 						wp.BaseOffset, wp.LogStartOffset = 41, 5
 					}
 					if part.slot >= 0 {
-						p.req.Partitions = append(p.req.Partitions, ProducePartition{ID: model.Partition{Topic: id}})
+						p.req.Partitions = append(p.req.Partitions, dataapi.ProducePartition{ID: model.Partition{Topic: id}})
 						p.req.Results = append(p.req.Results, result)
 					}
 					p.parts = append(p.parts, part)

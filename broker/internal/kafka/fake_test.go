@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -28,7 +29,7 @@ type fakeCluster struct {
 	holding bool
 	refuse  error // what every produce, fetch and offset query is refused with
 	uuids   byte
-	lastAck Acks
+	lastAck dataapi.Acks
 	count   int // produces seen
 	polling int // fetches that wait
 
@@ -254,7 +255,7 @@ func (n *fakeNode) leading(id model.Partition, known model.LeaderEpoch) (*fakeLo
 	return n.logs[id], p, nil
 }
 
-func (n *fakeNode) Produce(req *ProduceRequest, done func()) {
+func (n *fakeNode) Produce(req *dataapi.ProduceRequest, done func()) {
 	n.mu.Lock()
 	n.lastAck = req.Acks
 	n.count++
@@ -277,12 +278,12 @@ func (n *fakeNode) Produce(req *ProduceRequest, done func()) {
 	}
 }
 
-func (l *fakeLog) append(batch []byte, epoch model.LeaderEpoch) ProduceResult {
+func (l *fakeLog) append(batch []byte, epoch model.LeaderEpoch) dataapi.ProduceResult {
 	h, err := record.Check(batch)
 	if err != nil {
-		return ProduceResult{Err: err}
+		return dataapi.ProduceResult{Err: err}
 	}
-	r := ProduceResult{Base: l.end, LogStart: l.start}
+	r := dataapi.ProduceResult{Base: l.end, LogStart: l.start}
 	if h.Idempotent() {
 		seen := l.produced[h.ProducerID]
 		if seen == nil {
@@ -301,7 +302,7 @@ func (l *fakeLog) append(batch []byte, epoch model.LeaderEpoch) ProduceResult {
 	return r
 }
 
-func (n *fakeNode) Fetch(ctx context.Context, req *FetchRequest) FetchResponse {
+func (n *fakeNode) Fetch(ctx context.Context, req *dataapi.FetchRequest) dataapi.FetchResponse {
 	wait := time.NewTimer(req.MaxWait)
 	defer wait.Stop()
 	counted := false
@@ -329,15 +330,15 @@ func (n *fakeNode) Fetch(ctx context.Context, req *FetchRequest) FetchResponse {
 	}
 }
 
-func (n *fakeNode) read(req *FetchRequest) (resp FetchResponse, total int, failed bool) {
+func (n *fakeNode) read(req *dataapi.FetchRequest) (resp dataapi.FetchResponse, total int, failed bool) {
 	for _, p := range req.Partitions {
 		log, _, err := n.leading(p.ID, p.LeaderEpoch)
 		if err != nil {
-			resp.Partitions = append(resp.Partitions, FetchResult{Err: err})
+			resp.Partitions = append(resp.Partitions, dataapi.FetchResult{Err: err})
 			failed = true
 			continue
 		}
-		r := FetchResult{HighWatermark: log.end, LastStable: log.end, LogStart: log.start}
+		r := dataapi.FetchResult{HighWatermark: log.end, LastStable: log.end, LogStart: log.start}
 		if p.Offset < log.start || p.Offset > log.end {
 			r.Err = refusal.New(refusal.OffsetOutOfRange, p.ID.String(), "not in the log", "")
 			failed = true
@@ -368,21 +369,21 @@ func (l *fakeLog) read(from model.Offset, maxBytes int, atLeastOne bool) []byte 
 	return out
 }
 
-func (n *fakeNode) ListOffsets(_ context.Context, queries []OffsetQuery) []OffsetAnswer {
+func (n *fakeNode) ListOffsets(_ context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := make([]OffsetAnswer, len(queries))
+	out := make([]dataapi.OffsetAnswer, len(queries))
 	for i, q := range queries {
 		log, p, err := n.leading(q.ID, q.LeaderEpoch)
 		if err != nil {
 			out[i].Err = err
 			continue
 		}
-		out[i] = OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: p.LeaderEpoch}
+		out[i] = dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: p.LeaderEpoch}
 		switch q.Timestamp {
-		case TimestampLatest:
+		case dataapi.TimestampLatest:
 			out[i].Offset = log.end
-		case TimestampEarliest:
+		case dataapi.TimestampEarliest:
 			out[i].Offset = log.start
 		default:
 			log.find(q.Timestamp, &out[i])
@@ -391,7 +392,7 @@ func (n *fakeNode) ListOffsets(_ context.Context, queries []OffsetQuery) []Offse
 	return out
 }
 
-func (n *fakeNode) DeleteRecords(_ context.Context, deletions []Deletion) {
+func (n *fakeNode) DeleteRecords(_ context.Context, deletions []dataapi.Deletion) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i := range deletions {
@@ -401,7 +402,7 @@ func (n *fakeNode) DeleteRecords(_ context.Context, deletions []Deletion) {
 			continue
 		}
 		before := d.Before
-		if before == BeforeHighWatermark {
+		if before == dataapi.BeforeHighWatermark {
 			before = log.end
 		}
 		if before < 0 || before > log.end {
@@ -413,7 +414,7 @@ func (n *fakeNode) DeleteRecords(_ context.Context, deletions []Deletion) {
 	}
 }
 
-func (l *fakeLog) find(timestamp int64, out *OffsetAnswer) {
+func (l *fakeLog) find(timestamp int64, out *dataapi.OffsetAnswer) {
 	for _, b := range l.batches {
 		recs, err := record.Decode(b, 1<<20)
 		if err != nil {
@@ -421,7 +422,7 @@ func (l *fakeLog) find(timestamp int64, out *OffsetAnswer) {
 		}
 		h, _, _ := record.Parse(b)
 		for i, r := range recs {
-			better := timestamp == TimestampMax && r.Timestamp > out.Timestamp
+			better := timestamp == dataapi.TimestampMax && r.Timestamp > out.Timestamp
 			first := timestamp >= 0 && r.Timestamp >= timestamp && out.Offset < 0
 			if better || first {
 				out.Offset, out.Timestamp = h.BaseOffset+model.Offset(i), r.Timestamp
@@ -430,42 +431,42 @@ func (l *fakeLog) find(timestamp int64, out *OffsetAnswer) {
 	}
 }
 
-func (n *fakeNode) OffsetForLeaderEpoch(_ context.Context, queries []EpochQuery) []EpochAnswer {
+func (n *fakeNode) OffsetForLeaderEpoch(_ context.Context, queries []dataapi.EpochQuery) []dataapi.EpochAnswer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := make([]EpochAnswer, len(queries))
+	out := make([]dataapi.EpochAnswer, len(queries))
 	for i, q := range queries {
 		log, p, err := n.leading(q.ID, q.CurrentEpoch)
 		switch {
 		case err != nil:
 			out[i].Err = err
 		case q.Epoch > p.LeaderEpoch:
-			out[i] = EpochAnswer{Epoch: model.NoEpoch, End: -1}
+			out[i] = dataapi.EpochAnswer{Epoch: model.NoEpoch, End: -1}
 		default:
-			out[i] = EpochAnswer{Epoch: p.LeaderEpoch, End: log.end}
+			out[i] = dataapi.EpochAnswer{Epoch: p.LeaderEpoch, End: log.end}
 		}
 	}
 	return out
 }
 
 // Storage counts every record as a byte.
-func (n *fakeNode) Storage() Storage {
+func (n *fakeNode) Storage() dataapi.Storage {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := Storage{Dir: "/data", TotalBytes: 100, FreeBytes: 40}
+	out := dataapi.Storage{Dir: "/data", TotalBytes: 100, FreeBytes: 40}
 	for _, p := range n.im.SortedPartitions() {
 		if log := n.logs[p.ID]; log != nil && model.HasNode(p.Replicas, n.id) {
-			out.Replicas = append(out.Replicas, StoredReplica{ID: p.ID, Bytes: int64(log.end - log.start)})
+			out.Replicas = append(out.Replicas, dataapi.StoredReplica{ID: p.ID, Bytes: int64(log.end - log.start)})
 		}
 	}
 	return out
 }
 
-func (n *fakeNode) Producers(id model.Partition) ([]Producer, error) {
+func (n *fakeNode) Producers(id model.Partition) ([]dataapi.Producer, error) {
 	if n.image().Partition(id).Leader != n.id {
 		return nil, refusal.New(refusal.NotLeader, id.String(), "this node does not lead the partition", "")
 	}
-	return []Producer{{ID: 7, Epoch: 1, LastSequence: 9, LastSeen: 1000, Open: -1}}, nil
+	return []dataapi.Producer{{ID: 7, Epoch: 1, LastSequence: 9, LastSeen: 1000, Open: -1}}, nil
 }
 
 func (n *fakeNode) Recover(ctx context.Context, ids []model.Partition) []error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -44,8 +45,8 @@ const (
 type fetchCall struct {
 	wire  kmsg.FetchRequest // its strings alias the request; the topics may be the session's
 	parts []fetchPart       // of all topics, in order
-	req   FetchRequest
-	resp  FetchResponse
+	req   dataapi.FetchRequest
+	resp  dataapi.FetchResponse
 	code  int16  // of the whole answer
 	view  View   // at its arrival
 	set   uint64 // stands for the partitions asked for; see member
@@ -70,7 +71,7 @@ func (f *fetchCall) recycle() {
 	}
 	f.req.Drop()
 	f.named.reset()
-	*f = fetchCall{parts: f.parts[:0], req: FetchRequest{Partitions: f.req.Partitions[:0]}, named: f.named}
+	*f = fetchCall{parts: f.parts[:0], req: dataapi.FetchRequest{Partitions: f.req.Partitions[:0]}, named: f.named}
 	fetchCalls.Put(f)
 }
 
@@ -98,7 +99,7 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 		defer c.finish(k)
 		return c.refuse(k.header, "body is malformed")
 	}
-	f.view, f.req.memory = k.view, c.memory
+	f.view, f.req.Memory = k.view, c.memory
 	partitionsMax := fetchSparePartitions + 2*c.partitions(f.view.Image)
 	if n := f.count(); n > partitionsMax {
 		defer c.finish(k)
@@ -189,7 +190,7 @@ func (f *fetchCall) addPartition(topic *metadata.Topic, code int16, p *kmsg.Fetc
 	default:
 		part.slot = len(f.req.Partitions)
 		f.set += member(topic.ID, p.Partition)
-		f.req.Partitions = append(f.req.Partitions, FetchPartition{
+		f.req.Partitions = append(f.req.Partitions, dataapi.FetchPartition{
 			ID:               model.Partition{Topic: topic.ID, Index: p.Partition},
 			Offset:           model.Offset(p.FetchOffset),
 			LeaderEpoch:      epoch(p.CurrentLeaderEpoch),

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -101,7 +102,7 @@ func toSend(parts []fetchPart) int {
 // encodePartition writes one partition's part of the answer. Records are never
 // null, since librdkafka takes null for a broken answer.
 func (f *fetchCall) encodePartition(o *output, version int16, index int32, part fetchPart, hints *hints) {
-	r := FetchResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
+	r := dataapi.FetchResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
 	code := part.code
 	var hint *leaderHint
 	if part.slot >= 0 {
@@ -145,7 +146,7 @@ func preferredReplica(id model.NodeID) int32 {
 }
 
 // appendAborted writes the list of transactions that do not count, which is null for those who read everything.
-func (f *fetchCall) appendAborted(b []byte, all []Aborted, flexible bool) []byte {
+func (f *fetchCall) appendAborted(b []byte, all []dataapi.Aborted, flexible bool) []byte {
 	if !f.req.Committed {
 		return appendLength(b, -1, flexible)
 	}
@@ -168,7 +169,7 @@ const divergenceBytes = 4 + 8 + 1
 
 // appendPartitionTags writes a partition's tag section: the divergence as tag 0,
 // the leader hint as tag 1.
-func appendPartitionTags(b []byte, d *Divergence, hint *leaderHint) []byte {
+func appendPartitionTags(b []byte, d *dataapi.Divergence, hint *leaderHint) []byte {
 	if d == nil {
 		return hint.appendTag(b, 1)
 	}

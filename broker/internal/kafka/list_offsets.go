@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/recordage"
@@ -36,7 +37,7 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 	isRestore bool) {
 	im := l.backend.View().Image
 	twice := repeated(im, req.Topics)
-	var queries []OffsetQuery
+	var queries []dataapi.OffsetQuery
 	var targets []*kmsg.ListOffsetsResponseTopicPartition
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -48,12 +49,12 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 			parts[j] = kmsg.NewListOffsetsResponseTopicPartition()
 			out := &parts[j]
 			out.Partition, out.Offset, out.Timestamp, out.LeaderEpoch = p.Partition, -1, -1, int32(model.NoEpoch)
-			q := OffsetQuery{
+			q := dataapi.OffsetQuery{
 				Timestamp: p.Timestamp, LeaderEpoch: epoch(p.CurrentLeaderEpoch), Committed: req.IsolationLevel == readCommitted,
 				Ages: recordage.Asked(&p.UnknownTags),
 			}
 			if q.Timestamp == timestampEarliestLocal {
-				q.Timestamp = TimestampEarliest
+				q.Timestamp = dataapi.TimestampEarliest
 			}
 			switch {
 			case topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
@@ -63,7 +64,7 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 			case topic.IsClosed() && !isRestore:
 				out.ErrorCode = kerr.NotLeaderForPartition.Code
 			case q.Timestamp == timestampLatestTiered:
-			case q.Timestamp < TimestampMax:
+			case q.Timestamp < dataapi.TimestampMax:
 				out.ErrorCode = kerr.UnsupportedVersion.Code
 			default:
 				q.ID = model.Partition{Topic: topic.ID, Index: p.Partition}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -24,7 +25,7 @@ func init() {
 func offsetForLeaderEpoch(ctx context.Context, l *listener, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) {
 	im := l.backend.View().Image
 	var named partitionSet
-	var queries []EpochQuery
+	var queries []dataapi.EpochQuery
 	var targets []*kmsg.OffsetForLeaderEpochResponseTopicPartition
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -43,7 +44,7 @@ func offsetForLeaderEpoch(ctx context.Context, l *listener, req *kmsg.OffsetForL
 				out.ErrorCode = kerr.InvalidRequest.Code
 				continue
 			}
-			queries = append(queries, EpochQuery{
+			queries = append(queries, dataapi.EpochQuery{
 				ID:           model.Partition{Topic: topic.ID, Index: p.Partition},
 				CurrentEpoch: epoch(p.CurrentLeaderEpoch),
 				Epoch:        epoch(p.LeaderEpoch),

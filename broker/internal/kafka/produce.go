@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -42,7 +43,7 @@ type produceCall struct {
 	transactionalID string // aliases the request
 	topics          []produceTopic
 	parts           []producePart // of all topics, in order
-	req             ProduceRequest
+	req             dataapi.ProduceRequest
 	done            func()
 	call            *call
 
@@ -81,7 +82,7 @@ func (p *produceCall) recycle() {
 	clear(p.req.Results)
 	*p = produceCall{
 		topics: p.topics[:0], parts: p.parts[:0], done: p.done,
-		req: ProduceRequest{Partitions: p.req.Partitions[:0], Results: p.req.Results[:0]},
+		req: dataapi.ProduceRequest{Partitions: p.req.Partitions[:0], Results: p.req.Results[:0]},
 	}
 	produceCalls.Put(p)
 }
@@ -118,7 +119,7 @@ func (p *produceCall) decode(body []byte, version int16) error {
 	if version >= produceV2Batches {
 		p.transactionalID, p.transactional = c.optionalString(flexible)
 	}
-	p.req.Acks = Acks(c.int16())
+	p.req.Acks = dataapi.Acks(c.int16())
 	p.req.Timeout = time.Duration(max(0, c.int32())) * time.Millisecond
 	for topics := c.arrayLength(flexible, topicBytesMin); topics > 0 && !c.bad; topics-- {
 		t := produceTopic{name: c.string(flexible)}
@@ -177,7 +178,7 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 	if p.transactional {
 		p.join(ctx, version)
 	}
-	p.req.Results = append(p.req.Results, make([]ProduceResult, len(p.req.Partitions))...)
+	p.req.Results = append(p.req.Results, make([]dataapi.ProduceResult, len(p.req.Partitions))...)
 	return nil
 }
 
@@ -188,7 +189,7 @@ func (p *produceCall) refused(version int16) (*kerr.Error, string) {
 		return kerr.UnsupportedForMessageFormat, "message formats 0 and 1 are not supported; use Produce version 3 or later"
 	case p.transactional && !p.call.connection.guard.has(access.Permission{Action: access.Write, Type: access.TransactionalID, Name: p.transactionalID}):
 		return kerr.TransactionalIDAuthorizationFailed, ""
-	case p.req.Acks != AcksNone && p.req.Acks != AcksLeader && p.req.Acks != AcksAll:
+	case p.req.Acks != dataapi.AcksNone && p.req.Acks != dataapi.AcksLeader && p.req.Acks != dataapi.AcksAll:
 		return kerr.InvalidRequiredAcks, "acks must be 0, 1 or -1 (all)"
 	}
 	return nil, ""
@@ -260,7 +261,7 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 		return nil
 	}
 	part.slot = len(p.req.Partitions)
-	p.req.Partitions = append(p.req.Partitions, ProducePartition{
+	p.req.Partitions = append(p.req.Partitions, dataapi.ProducePartition{
 		ID:    model.Partition{Topic: topic.ID, Index: part.index},
 		Batch: checked,
 	})

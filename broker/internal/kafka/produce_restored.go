@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -28,7 +29,7 @@ func (p *produceCall) admitRestored(part *producePart, topic *metadata.Topic) {
 		return
 	}
 	part.slot = len(p.req.Partitions)
-	p.req.Partitions = append(p.req.Partitions, ProducePartition{
+	p.req.Partitions = append(p.req.Partitions, dataapi.ProducePartition{
 		ID:       model.Partition{Topic: topic.ID, Index: part.index},
 		Restored: part.records,
 	})

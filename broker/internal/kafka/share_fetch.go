@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/share"
@@ -143,7 +144,7 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 		Partitions: sessions.change(f.session, add, forget),
 		MaxWait:    min(time.Duration(max(0, f.req.MaxWaitMillis))*time.Millisecond, f.c.cfg.WaitMax),
 		RecordsMax: int(f.req.MaxRecords), IsStrict: f.req.ShareAcquireMode == shareStrict,
-		Reads: FetchRequest{MaxBytes: min(max(0, int(f.req.MaxBytes)), shareFetchBytesMax), memory: f.c.memory},
+		Reads: dataapi.FetchRequest{MaxBytes: min(max(0, int(f.req.MaxBytes)), shareFetchBytesMax), Memory: f.c.memory},
 	}
 	f.fetch.Partitions = slices.DeleteFunc(f.fetch.Partitions, func(id model.Partition) bool {
 		t := im.Topics[id.Topic]

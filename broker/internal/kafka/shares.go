@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -45,7 +46,7 @@ type ShareFetch struct {
 	RecordsMax int
 	IsStrict   bool
 	// Reads is how the log is read: it has the bound in bytes and the memory that they are held in.
-	Reads FetchRequest
+	Reads dataapi.FetchRequest
 }
 
 // ShareFetched has a result for each partition that has anything to tell.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/txn"
 )
@@ -67,7 +68,7 @@ func abortOpen(ctx context.Context, backend Backend, at model.TopicPartition, pr
 	if err != nil {
 		return err
 	}
-	switch i := slices.IndexFunc(known, func(p Producer) bool { return p.ID == producer.ID }); {
+	switch i := slices.IndexFunc(known, func(p dataapi.Producer) bool { return p.ID == producer.ID }); {
 	case i < 0 || known[i].Open < 0:
 		return nil
 	case known[i].Epoch != producer.Epoch:

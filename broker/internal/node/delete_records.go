@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -84,7 +84,7 @@ func fail(deletions []adminapi.Deletion, r *refusal.Refusal) {
 
 // deleteRecordsHere deletes from partitions that this node leads.
 func (n *Node) deleteRecordsHere(ctx context.Context, deletions []adminapi.Deletion) {
-	var wanted []kafka.Deletion
+	var wanted []dataapi.Deletion
 	var at []int
 	for i := range deletions {
 		d := &deletions[i]
@@ -95,7 +95,7 @@ func (n *Node) deleteRecordsHere(ctx context.Context, deletions []adminapi.Delet
 		}
 		d.Was, d.Start = start, max(start, before)
 		if !d.DryRun && before > start {
-			wanted, at = append(wanted, kafka.Deletion{ID: d.Partition, Before: before}), append(at, i)
+			wanted, at = append(wanted, dataapi.Deletion{ID: d.Partition, Before: before}), append(at, i)
 		}
 	}
 	n.data.DeleteRecords(ctx, wanted)
@@ -108,10 +108,10 @@ func (n *Node) deleteRecordsHere(ctx context.Context, deletions []adminapi.Delet
 
 // recordsBefore is where a log starts, and the offset that it is to start at.
 func (n *Node) recordsBefore(ctx context.Context, d *adminapi.Deletion) (start, before model.Offset, err error) {
-	query := func(timestamp int64) kafka.OffsetQuery {
-		return kafka.OffsetQuery{ID: d.Partition, Timestamp: timestamp, LeaderEpoch: model.NoEpoch}
+	query := func(timestamp int64) dataapi.OffsetQuery {
+		return dataapi.OffsetQuery{ID: d.Partition, Timestamp: timestamp, LeaderEpoch: model.NoEpoch}
 	}
-	queries := []kafka.OffsetQuery{query(kafka.TimestampEarliest), query(kafka.TimestampLatest)}
+	queries := []dataapi.OffsetQuery{query(dataapi.TimestampEarliest), query(dataapi.TimestampLatest)}
 	if d.Time > 0 {
 		queries = append(queries, query(d.Time))
 	}

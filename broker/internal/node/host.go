@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -17,7 +18,7 @@ type host struct {
 }
 
 // Storage names the directory in full, for whoever reads it on another machine.
-func (h host) Storage() kafka.Storage {
+func (h host) Storage() dataapi.Storage {
 	s := h.Plane.Storage()
 	if dir, err := filepath.Abs(s.Dir); err == nil {
 		s.Dir = dir

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/internal/recordage"
@@ -47,11 +47,11 @@ var agesHere = statemachine.Question[*Standbys, agesRequest, partitionAges]{
 }
 
 func (s *Standbys) tellAges(ctx context.Context, r agesRequest) (partitionAges, error) {
-	queries := make([]kafka.OffsetQuery, len(r.Partitions))
+	queries := make([]dataapi.OffsetQuery, len(r.Partitions))
 	for i, index := range r.Partitions {
-		queries[i] = kafka.OffsetQuery{
+		queries[i] = dataapi.OffsetQuery{
 			ID:        model.Partition{Topic: r.ID, Index: index},
-			Timestamp: kafka.TimestampEarliest, LeaderEpoch: model.NoEpoch, Ages: true,
+			Timestamp: dataapi.TimestampEarliest, LeaderEpoch: model.NoEpoch, Ages: true,
 		}
 	}
 	out := partitionAges{}
@@ -68,7 +68,7 @@ func (n near) ages(ctx context.Context, id model.TopicID, leader model.NodeID, p
 }
 
 func (r *remote) ages(ctx context.Context, _ model.TopicID, leader model.NodeID, partitions []int32) partitionAges {
-	request := r.listOffsetsRequest(query{partitions: partitions, timestamp: kafka.TimestampEarliest})
+	request := r.listOffsetsRequest(query{partitions: partitions, timestamp: dataapi.TimestampEarliest})
 	for i := range partitions {
 		request.Topics[0].Partitions[i].UnknownTags.Set(recordage.Tag, nil)
 	}

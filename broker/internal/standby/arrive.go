@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
@@ -93,13 +93,13 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 
 // transactions tells which records of an answer do not count.
 type transactions struct {
-	coming []kafka.Aborted // by their first offset
+	coming []dataapi.Aborted // by their first offset
 	open   map[model.ProducerID]bool
 }
 
-func abortedIn(list []kafka.Aborted) *transactions {
+func abortedIn(list []dataapi.Aborted) *transactions {
 	list = slices.Clone(list)
-	slices.SortFunc(list, func(a, b kafka.Aborted) int { return int(max(-1, min(1, a.First-b.First))) })
+	slices.SortFunc(list, func(a, b dataapi.Aborted) int { return int(max(-1, min(1, a.First-b.First))) })
 	return &transactions{coming: list, open: map[model.ProducerID]bool{}}
 }
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
@@ -78,7 +78,7 @@ func TestOnlyCommittedRecordsArriveAtTheirOffsets(t *testing.T) {
 		{"compaction left a hole", 5, fetched{records: at(8, "c", 0), stable: 9}, rules{isDue: all}, "...c", 9},
 		{"an aborted and a committed transaction", 0, fetched{
 			records: join(at(0, "ab", 7), at(2, "c", 8), marker(3, 7, false), at(4, "d", 7), marker(5, 7, true), marker(6, 8, true)),
-			aborted: []kafka.Aborted{{Producer: 7, First: 0}}, stable: 7,
+			aborted: []dataapi.Aborted{{Producer: 7, First: 0}}, stable: 7,
 		}, rules{isDue: all}, "..c.d..", 7},
 		{"a filter keeps offsets", 0, fetched{records: join(at(0, "abc", 0), at(3, "aa", 0)), stable: 5}, rules{isDue: all, keys: regexp.MustCompile("b")}, ".b...", 5},
 		{"young records wait", 0, fetched{records: join(at(0, "ab", 0), at(2, "cd", 0)), stable: 4},

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -113,8 +113,8 @@ func (c *copying) lastRecords(ctx context.Context, p *part) ([]record.Rec, error
 }
 
 // readOwn reads one batch of the log here.
-func (c *copying) readOwn(ctx context.Context, p *part, from model.Offset) kafka.FetchResult {
-	got := c.cfg.Log.Fetch(ctx, &kafka.FetchRequest{MaxBytes: 1, Partitions: []kafka.FetchPartition{
+func (c *copying) readOwn(ctx context.Context, p *part, from model.Offset) dataapi.FetchResult {
+	got := c.cfg.Log.Fetch(ctx, &dataapi.FetchRequest{MaxBytes: 1, Partitions: []dataapi.FetchPartition{
 		{ID: p.id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1},
 	}})
 	if got.Release != nil {

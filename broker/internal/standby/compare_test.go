@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -15,8 +15,8 @@ import (
 // ownLog begins at offset 2, has x, a and b there, and only gaps behind them.
 type ownLog struct{ statemachine.Log }
 
-func (ownLog) Fetch(_ context.Context, r *kafka.FetchRequest) kafka.FetchResponse {
-	result := kafka.FetchResult{LogStart: 2}
+func (ownLog) Fetch(_ context.Context, r *dataapi.FetchRequest) dataapi.FetchResponse {
+	result := dataapi.FetchResult{LogStart: 2}
 	switch r.Partitions[0].Offset {
 	case 0, 1:
 		result.Err = refusal.New(refusal.OffsetOutOfRange, "", "before the log start", "")
@@ -25,7 +25,7 @@ func (ownLog) Fetch(_ context.Context, r *kafka.FetchRequest) kafka.FetchRespons
 	case 3, 4:
 		result.Records = at(3, "ab", 0)
 	}
-	return kafka.FetchResponse{Partitions: []kafka.FetchResult{result}}
+	return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{result}}
 }
 
 // fixedSource has one answer.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/internal/recordage"
@@ -136,7 +136,7 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 		return
 	}
 	now := time.Now()
-	appended := make([]*kafka.ProduceRequest, len(asked))
+	appended := make([]*dataapi.ProduceRequest, len(asked))
 	ends := make([]model.Offset, len(asked))
 	done := make(chan struct{}, len(asked))
 	waiting := 0
@@ -171,11 +171,11 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 	}
 }
 
-func (c *copying) append(p *part, batches []byte, done chan<- struct{}) *kafka.ProduceRequest {
+func (c *copying) append(p *part, batches []byte, done chan<- struct{}) *dataapi.ProduceRequest {
 	p.ages.Stamp(batches, time.Since(p.agesAt))
-	request := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: appendTimeout, Fence: &p.epoch,
-		Partitions: []kafka.ProducePartition{{ID: p.id, Restored: batches}}, Results: make([]kafka.ProduceResult, 1),
+	request := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: appendTimeout, Fence: &p.epoch,
+		Partitions: []dataapi.ProducePartition{{ID: p.id, Restored: batches}}, Results: make([]dataapi.ProduceResult, 1),
 	}
 	c.cfg.Log.Produce(request, func() { done <- struct{}{} })
 	return request

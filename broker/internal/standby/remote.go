@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/text"
@@ -253,7 +253,7 @@ func (r *remote) read(ctx context.Context, leader model.NodeID, p kmsg.FetchResp
 		find := func(timestamp int64) listed {
 			return r.listOffsets(ctx, model.TopicID{}, leader, query{[]int32{p.Partition}, timestamp, false})[0]
 		}
-		start, end := find(kafka.TimestampEarliest), find(kafka.TimestampLatest)
+		start, end := find(dataapi.TimestampEarliest), find(dataapi.TimestampLatest)
 		if err := cmp.Or(start.err, end.err); err != nil {
 			return fetched{err: fmt.Errorf("look up where the source begins and ends: %w", err)}
 		}
@@ -267,7 +267,7 @@ func (r *remote) read(ctx context.Context, leader model.NodeID, p kmsg.FetchResp
 		stable: model.Offset(p.LastStableOffset), end: model.Offset(p.HighWatermark),
 	}
 	for _, a := range p.AbortedTransactions {
-		out.aborted = append(out.aborted, kafka.Aborted{Producer: model.ProducerID(a.ProducerID), First: model.Offset(a.FirstOffset)})
+		out.aborted = append(out.aborted, dataapi.Aborted{Producer: model.ProducerID(a.ProducerID), First: model.Offset(a.FirstOffset)})
 	}
 	return out
 }

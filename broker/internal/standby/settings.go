@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
@@ -71,7 +71,7 @@ func (f *follower) takeSettings(ctx context.Context, from source, t *metadata.To
 // wait for their segment to go. False: both topics are cut to a size, the standby to no smaller one.
 func keptSince(t *metadata.Topic, theirs map[string]string, now time.Time) (int64, bool) {
 	if !strings.Contains(theirs[metadata.KeyCleanup], metadata.CleanupDelete) {
-		return kafka.TimestampEarliest, true
+		return dataapi.TimestampEarliest, true
 	}
 	own, _ := t.Setting(metadata.KeyRetentionBytes)
 	ownBytes, _ := bound(own)
@@ -82,5 +82,5 @@ func keptSince(t *metadata.Topic, theirs map[string]string, now time.Time) (int6
 	if ms, isKnown := bound(theirs[metadata.KeyRetentionMs]); isKnown && ms < now.UnixMilli() {
 		return now.UnixMilli() - ms, true
 	}
-	return kafka.TimestampEarliest, true
+	return dataapi.TimestampEarliest, true
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -103,7 +103,7 @@ type want struct {
 // fetched is the answer for one partition.
 type fetched struct {
 	records []byte // whole batches, the last one may be cut short
-	aborted []kafka.Aborted
+	aborted []dataapi.Aborted
 	start   model.Offset // of the log
 	// stable is the offset before which every transaction has ended: records are read up to there.
 	stable model.Offset
@@ -117,7 +117,7 @@ type fetched struct {
 // query asks for the same of several partitions.
 type query struct {
 	partitions []int32
-	timestamp  int64 // in milliseconds, kafka.TimestampEarliest or kafka.TimestampLatest
+	timestamp  int64 // in milliseconds, dataapi.TimestampEarliest or dataapi.TimestampLatest
 	committed  bool
 }
 
@@ -176,9 +176,9 @@ func (n near) settings(context.Context) (map[string]string, error) {
 
 // listOffsets never says that the source is lost. That is for the controller to decide, which then takes the leader.
 func (n near) listOffsets(ctx context.Context, id model.TopicID, leader model.NodeID, q query) []listed {
-	queries := make([]kafka.OffsetQuery, len(q.partitions))
+	queries := make([]dataapi.OffsetQuery, len(q.partitions))
 	for i, index := range q.partitions {
-		queries[i] = kafka.OffsetQuery{
+		queries[i] = dataapi.OffsetQuery{
 			ID:        model.Partition{Topic: id, Index: index},
 			Timestamp: q.timestamp, Committed: q.committed, LeaderEpoch: model.NoEpoch,
 		}
@@ -205,13 +205,13 @@ type readRequest struct {
 
 // readAnswer is a fetched on its way.
 type readAnswer struct {
-	Records   []byte          `json:"records,omitempty"`
-	Aborted   []kafka.Aborted `json:"aborted,omitempty"`
-	Start     model.Offset    `json:"start"`
-	Stable    model.Offset    `json:"stable"`
-	End       model.Offset    `json:"end"` // 0 from builds that read Level2 at most
-	IsOutside bool            `json:"is_outside,omitempty"`
-	Error     string          `json:"error,omitempty"`
+	Records   []byte            `json:"records,omitempty"`
+	Aborted   []dataapi.Aborted `json:"aborted,omitempty"`
+	Start     model.Offset      `json:"start"`
+	Stable    model.Offset      `json:"stable"`
+	End       model.Offset      `json:"end"` // 0 from builds that read Level2 at most
+	IsOutside bool              `json:"is_outside,omitempty"`
+	Error     string            `json:"error,omitempty"`
 }
 
 var readHere = statemachine.Question[*Standbys, readRequest, []readAnswer]{Name: "standby.read", Answer: (*Standbys).read}
@@ -247,9 +247,9 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	if t == nil || areOthers(t.ID, r.ID) {
 		return nil, refusal.New(refusal.TopicNotFound, r.Topic, "the topic does not exist", "see `topics list`")
 	}
-	request := &kafka.FetchRequest{MaxWait: fetchWait, MinBytes: 1, MaxBytes: answerBytes, Committed: true}
+	request := &dataapi.FetchRequest{MaxWait: fetchWait, MinBytes: 1, MaxBytes: answerBytes, Committed: true}
 	for _, w := range r.Wanted {
-		request.Partitions = append(request.Partitions, kafka.FetchPartition{
+		request.Partitions = append(request.Partitions, dataapi.FetchPartition{
 			ID: model.Partition{Topic: t.ID, Index: w.Partition}, Offset: w.From, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: w.MaxBytes,
 		})
 	}

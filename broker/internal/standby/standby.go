@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -20,7 +20,7 @@ import (
 type Groups interface {
 	OffsetsIn(ctx context.Context, topic string) ([]group.TopicOffsets, error)
 	Carry(ctx context.Context, r *group.CarryRequest) error
-	ListOffsetsAt(ctx context.Context, node model.NodeID, queries []kafka.OffsetQuery) ([]model.Offset, error)
+	ListOffsetsAt(ctx context.Context, node model.NodeID, queries []dataapi.OffsetQuery) ([]model.Offset, error)
 }
 
 // Config of Standbys.

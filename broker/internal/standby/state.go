@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
@@ -147,9 +147,9 @@ type offsets struct {
 }
 
 func (s *Standbys) ownOffsets(ctx context.Context, id model.Partition) offsets {
-	answers := s.cfg.Log.ListOffsets(ctx, []kafka.OffsetQuery{
-		{ID: id, Timestamp: kafka.TimestampEarliest, LeaderEpoch: model.NoEpoch},
-		{ID: id, Timestamp: kafka.TimestampLatest, LeaderEpoch: model.NoEpoch},
+	answers := s.cfg.Log.ListOffsets(ctx, []dataapi.OffsetQuery{
+		{ID: id, Timestamp: dataapi.TimestampEarliest, LeaderEpoch: model.NoEpoch},
+		{ID: id, Timestamp: dataapi.TimestampLatest, LeaderEpoch: model.NoEpoch},
 	})
 	return offsets{answers[0].Offset, answers[1].Offset, cmp.Or(answers[0].Err, answers[1].Err)}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -88,7 +88,7 @@ func (p prober) each(ctx context.Context, q query, take func(partition int32, go
 
 func (p prober) run(ctx context.Context, t *metadata.Topic, partitions []int32) {
 	var behind, cut, shorter []int32
-	p.each(ctx, query{partitions, kafka.TimestampLatest, plantStableEnd}, func(i int32, got listed) {
+	p.each(ctx, query{partitions, dataapi.TimestampLatest, plantStableEnd}, func(i int32, got listed) {
 		if p.probes[i].err = got.err; got.err != nil {
 			return
 		}
@@ -101,12 +101,12 @@ func (p prober) run(ctx context.Context, t *metadata.Topic, partitions []int32) 
 			cut = append(cut, i)
 		}
 	})
-	p.each(ctx, query{behind, kafka.TimestampLatest, true}, func(i int32, got listed) {
+	p.each(ctx, query{behind, dataapi.TimestampLatest, true}, func(i int32, got listed) {
 		if got.err == nil {
 			p.probes[i].stable = min(got.offset, p.probes[i].end)
 		}
 	})
-	p.each(ctx, query{cut, kafka.TimestampEarliest, false}, func(i int32, got listed) {
+	p.each(ctx, query{cut, dataapi.TimestampEarliest, false}, func(i int32, got listed) {
 		if got.err != nil {
 			p.probes[i] = probe{err: got.err}
 		} else if got.offset < *p.reports[i].Start {

@@ -3,7 +3,7 @@ package statemachine
 import (
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -31,22 +31,22 @@ type stored struct {
 // batch is one append. Its number orders the confirmations.
 type batch struct {
 	number  uint64
-	request kafka.ProduceRequest
+	request dataapi.ProduceRequest
 }
 
 // append gives one batch to the log, or to the backlog while there is one. Under mu.
 func (p *Partition[M]) append(options record.BuildOptions, records []record.Rec) *batch {
 	checked := record.BuildChecked(options, records...)
 	p.stored.bytes += checked.Size()
-	return p.give(kafka.ProducePartition{ID: p.id, Batch: checked})
+	return p.give(dataapi.ProducePartition{ID: p.id, Batch: checked})
 }
 
 // give appends what one produce request takes. Under mu.
-func (p *Partition[M]) give(what kafka.ProducePartition) *batch {
+func (p *Partition[M]) give(what dataapi.ProducePartition) *batch {
 	p.stored.appended++
-	b := &batch{number: p.stored.appended, request: kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: appendTimeout, Fence: &p.epoch,
-		Partitions: []kafka.ProducePartition{what}, Results: make([]kafka.ProduceResult, 1),
+	b := &batch{number: p.stored.appended, request: dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: appendTimeout, Fence: &p.epoch,
+		Partitions: []dataapi.ProducePartition{what}, Results: make([]dataapi.ProduceResult, 1),
 	}}
 	if len(p.stored.backlog) > 0 || !p.send(b) {
 		p.stored.backlog = append(p.stored.backlog, b)

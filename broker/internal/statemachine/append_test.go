@@ -3,7 +3,7 @@ package statemachine
 import (
 	"testing"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -15,7 +15,7 @@ type slowLog struct {
 	commit    func()
 }
 
-func (l *slowLog) Produce(r *kafka.ProduceRequest, done func()) {
+func (l *slowLog) Produce(r *dataapi.ProduceRequest, done func()) {
 	if r.Partitions[0].Marker == nil {
 		l.commit = done
 		return

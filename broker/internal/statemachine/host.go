@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -31,9 +31,9 @@ type Control interface {
 type Log interface {
 	// Leads reports whether this node leads a partition and may act as its leader now.
 	Leads(id model.Partition) bool
-	Produce(req *kafka.ProduceRequest, done func())
-	Fetch(ctx context.Context, req *kafka.FetchRequest) kafka.FetchResponse
-	ListOffsets(ctx context.Context, queries []kafka.OffsetQuery) []kafka.OffsetAnswer
+	Produce(req *dataapi.ProduceRequest, done func())
+	Fetch(ctx context.Context, req *dataapi.FetchRequest) dataapi.FetchResponse
+	ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer
 	DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error
 }
 

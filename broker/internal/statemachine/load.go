@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -72,7 +72,7 @@ func (p *Partition[M]) replay() (M, int, error) {
 	if err != nil {
 		return machine, 0, err
 	}
-	start := p.ask(kafka.TimestampEarliest)
+	start := p.ask(dataapi.TimestampEarliest)
 	if start.Err != nil {
 		return machine, 0, start.Err
 	}
@@ -90,16 +90,16 @@ func (p *Partition[M]) replay() (M, int, error) {
 }
 
 // ask finds an end of the log, as this epoch's leader.
-func (p *Partition[M]) ask(timestamp int64) kafka.OffsetAnswer {
-	query := kafka.OffsetQuery{ID: p.id, Timestamp: timestamp, LeaderEpoch: p.epoch}
-	return p.host.cfg.Log.ListOffsets(p.ctx, []kafka.OffsetQuery{query})[0]
+func (p *Partition[M]) ask(timestamp int64) dataapi.OffsetAnswer {
+	query := dataapi.OffsetQuery{ID: p.id, Timestamp: timestamp, LeaderEpoch: p.epoch}
+	return p.host.cfg.Log.ListOffsets(p.ctx, []dataapi.OffsetQuery{query})[0]
 }
 
 // end is where the replay stops. A leader's high watermark is known once it has reached the
 // start of its epoch; nobody but this node's machine writes afterwards.
 func (p *Partition[M]) end() (model.Offset, error) {
 	if !p.isAgain {
-		answer := p.ask(kafka.TimestampLatest)
+		answer := p.ask(dataapi.TimestampLatest)
 		return answer.Offset, answer.Err
 	}
 	// Whatever the failed one has appended is committed when a record behind it is.
@@ -136,7 +136,7 @@ func (p *Partition[M]) committed() error {
 
 // read replays the batches from an offset on, and returns the next one.
 func (p *Partition[M]) read(machine M, from model.Offset) (model.Offset, int, error) {
-	answer := p.host.cfg.Log.Fetch(p.ctx, &kafka.FetchRequest{MaxBytes: readBytes, Partitions: []kafka.FetchPartition{{
+	answer := p.host.cfg.Log.Fetch(p.ctx, &dataapi.FetchRequest{MaxBytes: readBytes, Partitions: []dataapi.FetchPartition{{
 		ID: p.id, Offset: from, LeaderEpoch: p.epoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: readBytes,
 	}}})
 	if answer.Release != nil {

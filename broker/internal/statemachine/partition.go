@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 )
@@ -147,7 +147,7 @@ func (p *Partition[M]) WriteAs(options record.BuildOptions, records []record.Rec
 
 // WriteMarker implements Writer. Under mu.
 func (p *Partition[M]) WriteMarker(m record.Marker) {
-	p.give(kafka.ProducePartition{ID: p.id, Marker: &m})
+	p.give(dataapi.ProducePartition{ID: p.id, Marker: &m})
 }
 
 // WhenCommitted implements Writer. Under mu.

@@ -38,7 +38,7 @@ var layers = [][]string{
 	{"broker/internal/vfs", "broker/internal/budget"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
 	{"broker/internal/segment"},
-	{"broker/internal/replica"},
+	{"broker/internal/replica", "broker/internal/dataapi"},
 	// adapters
 	{"broker/internal/quorum", "broker/internal/kafka", "broker/internal/peer", "broker/internal/adminapi", "broker/internal/telemetry"},
 	// shell

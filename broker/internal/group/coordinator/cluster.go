@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -26,7 +26,7 @@ var (
 	showGroup   = question[group.ID, group.Overview]{Name: "groups.show", Answer: (*Coordinator).show}
 	commitFor   = question[*group.CommitRequest, struct{}]{Name: "groups.commit", Answer: (*Coordinator).commit}
 	deleteGroup = question[group.ID, struct{}]{Name: "groups.delete", Answer: (*Coordinator).delete}
-	findOffsets = question[[]kafka.OffsetQuery, []model.Offset]{Name: "groups.offsets", Answer: (*Coordinator).offsets}
+	findOffsets = question[[]dataapi.OffsetQuery, []model.Offset]{Name: "groups.offsets", Answer: (*Coordinator).offsets}
 )
 
 func (c *Coordinator) list(context.Context, struct{}) ([]group.Listed, error) { return c.ListGroups() }
@@ -99,7 +99,7 @@ func (c *Coordinator) show(_ context.Context, id group.ID) (group.Overview, erro
 }
 
 // offsets answers queries for partitions led here; -1 is unknown.
-func (c *Coordinator) offsets(ctx context.Context, queries []kafka.OffsetQuery) ([]model.Offset, error) {
+func (c *Coordinator) offsets(ctx context.Context, queries []dataapi.OffsetQuery) ([]model.Offset, error) {
 	out := make([]model.Offset, len(queries))
 	for i, a := range c.cfg.Log.ListOffsets(ctx, queries) {
 		if out[i] = a.Offset; a.Err != nil {
@@ -152,7 +152,7 @@ func (c *Coordinator) fillEnds(ctx context.Context, positions []group.Position) 
 	for i, p := range positions {
 		at[i] = p.TopicPartition
 	}
-	for i, end := range c.find(ctx, at, kafka.TimestampLatest) {
+	for i, end := range c.find(ctx, at, dataapi.TimestampLatest) {
 		if end >= 0 {
 			positions[i].End = &end
 		}
@@ -165,18 +165,18 @@ func (c *Coordinator) find(ctx context.Context, positions []group.TopicPartition
 	im := c.cfg.Control.Image()
 	out := make([]model.Offset, len(positions))
 	byLeader := map[model.NodeID][]int{}
-	queries := make([]kafka.OffsetQuery, len(positions))
+	queries := make([]dataapi.OffsetQuery, len(positions))
 	for i, at := range positions {
 		out[i] = -1
 		if p := partitionNamed(im, at); p != nil && p.Leader != model.NoNode {
-			queries[i] = kafka.OffsetQuery{ID: p.ID, Timestamp: timestamp, LeaderEpoch: model.NoEpoch}
+			queries[i] = dataapi.OffsetQuery{ID: p.ID, Timestamp: timestamp, LeaderEpoch: model.NoEpoch}
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
 		}
 	}
 	var asked sync.WaitGroup
 	for leader, indexes := range byLeader {
 		asked.Go(func() {
-			mine := make([]kafka.OffsetQuery, len(indexes))
+			mine := make([]dataapi.OffsetQuery, len(indexes))
 			for j, i := range indexes {
 				mine[j] = queries[i]
 			}
@@ -287,7 +287,7 @@ func (c *Coordinator) aim(ctx context.Context, r group.Reset, changes []group.Ch
 	for i, ch := range changes {
 		positions[i] = ch.TopicPartition
 	}
-	starts, ends := c.find(ctx, positions, kafka.TimestampEarliest), c.find(ctx, positions, kafka.TimestampLatest)
+	starts, ends := c.find(ctx, positions, dataapi.TimestampEarliest), c.find(ctx, positions, dataapi.TimestampLatest)
 	times := ends
 	if r.To == group.ResetToTime {
 		times = c.find(ctx, positions, r.Value)

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -139,7 +139,7 @@ func (n node) log(id model.Partition, epoch model.LeaderEpoch) (*memoryLog, erro
 	return n.logs[id], nil
 }
 
-func (n node) Produce(req *kafka.ProduceRequest, done func()) {
+func (n node) Produce(req *dataapi.ProduceRequest, done func()) {
 	n.mu.Lock()
 	part := req.Partitions[0]
 	log, err := n.log(part.ID, *req.Fence)
@@ -163,33 +163,33 @@ func (n node) Produce(req *kafka.ProduceRequest, done func()) {
 	done()
 }
 
-func (n node) ListOffsets(_ context.Context, queries []kafka.OffsetQuery) []kafka.OffsetAnswer {
+func (n node) ListOffsets(_ context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	log, err := n.log(queries[0].ID, queries[0].LeaderEpoch)
 	if err != nil {
-		return []kafka.OffsetAnswer{{Err: err}}
+		return []dataapi.OffsetAnswer{{Err: err}}
 	}
-	if queries[0].Timestamp == kafka.TimestampEarliest {
-		return []kafka.OffsetAnswer{{Offset: log.start}}
+	if queries[0].Timestamp == dataapi.TimestampEarliest {
+		return []dataapi.OffsetAnswer{{Offset: log.start}}
 	}
-	return []kafka.OffsetAnswer{{Offset: log.end}}
+	return []dataapi.OffsetAnswer{{Offset: log.end}}
 }
 
 // Fetch returns one batch at a time.
-func (n node) Fetch(_ context.Context, req *kafka.FetchRequest) kafka.FetchResponse {
+func (n node) Fetch(_ context.Context, req *dataapi.FetchRequest) dataapi.FetchResponse {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	log, err := n.log(req.Partitions[0].ID, req.Partitions[0].LeaderEpoch)
 	if err != nil {
-		return kafka.FetchResponse{Partitions: []kafka.FetchResult{{Err: err}}}
+		return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{Err: err}}}
 	}
 	for _, b := range log.batches {
 		if h, _, _ := record.Parse(b); h.LastOffset() >= req.Partitions[0].Offset {
-			return kafka.FetchResponse{Partitions: []kafka.FetchResult{{Records: b}}}
+			return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{Records: b}}}
 		}
 	}
-	return kafka.FetchResponse{Partitions: []kafka.FetchResult{{}}}
+	return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{}}}
 }
 
 func (n node) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -109,7 +109,7 @@ func (c *Coordinator) ShareStarts(ctx context.Context, id group.ID) (out []group
 	for i := range out {
 		positions[i] = out[i].TopicPartition
 	}
-	for i, end := range c.find(ctx, positions, kafka.TimestampLatest) {
+	for i, end := range c.find(ctx, positions, dataapi.TimestampLatest) {
 		if end >= 0 {
 			out[i].End = &end
 		}

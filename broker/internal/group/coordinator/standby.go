@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -152,7 +152,7 @@ func (c *Coordinator) carry(ctx context.Context, r *group.CarryRequest) (struct{
 }
 
 // ListOffsetsAt asks a node for offsets of partitions that it leads; -1 is unknown.
-func (c *Coordinator) ListOffsetsAt(ctx context.Context, node model.NodeID, queries []kafka.OffsetQuery) (
+func (c *Coordinator) ListOffsetsAt(ctx context.Context, node model.NodeID, queries []dataapi.OffsetQuery) (
 	[]model.Offset, error,
 ) {
 	answers, err := ask(ctx, c, node, findOffsets, queries)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -171,7 +172,7 @@ func (p *partition) letter(source *metadata.Topic, d share.Dead, r record.Rec, i
 // eachRecord reads records of the log. What retention has taken meanwhile is left out.
 func (p *partition) eachRecord(ctx context.Context, within share.Range, use func(record.Rec) error) error {
 	for at := within.First; at <= within.Last; {
-		answer := p.owner.cfg.Log.Fetch(ctx, &kafka.FetchRequest{MaxBytes: deadReadBytes, Partitions: []kafka.FetchPartition{{
+		answer := p.owner.cfg.Log.Fetch(ctx, &dataapi.FetchRequest{MaxBytes: deadReadBytes, Partitions: []dataapi.FetchPartition{{
 			ID: p.id, Offset: at, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: deadReadBytes,
 		}}})
 		read := answer.Partitions[0]
@@ -265,9 +266,9 @@ func (s *Sharing) append(ctx context.Context, b burial) error {
 		return err
 	}
 	done := make(chan struct{})
-	req := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: keepTimeout, Partitions: []kafka.ProducePartition{{ID: b.Partition, Batch: checked}},
-		Results: make([]kafka.ProduceResult, 1),
+	req := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: keepTimeout, Partitions: []dataapi.ProducePartition{{ID: b.Partition, Batch: checked}},
+		Results: make([]dataapi.ProduceResult, 1),
 	}
 	s.cfg.Log.Produce(req, func() { close(done) })
 	select {

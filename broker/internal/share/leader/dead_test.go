@@ -3,7 +3,7 @@ package leader
 import (
 	"testing"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -25,7 +25,7 @@ type watchedLog struct {
 	isWritten bool
 }
 
-func (l *watchedLog) Produce(_ *kafka.ProduceRequest, done func()) {
+func (l *watchedLog) Produce(_ *dataapi.ProduceRequest, done func()) {
 	l.isWritten = true
 	done()
 }

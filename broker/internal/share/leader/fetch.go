@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -52,7 +53,7 @@ func (s *Sharing) fetchOnce(
 		defer p.watch(w)()
 		if at, ok := p.next(); ok {
 			from = append(from, p)
-			reads.Partitions = append(reads.Partitions, kafka.FetchPartition{
+			reads.Partitions = append(reads.Partitions, dataapi.FetchPartition{
 				ID: id, Offset: at, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: reads.MaxBytes,
 			})
 		}
@@ -92,7 +93,7 @@ func (s *Sharing) fetchOnce(
 }
 
 // isBeyondEnd reports whether a read began after the end of its log. The log refuses that without waiting for records.
-func isBeyondEnd(asked []kafka.FetchPartition, read []kafka.FetchResult) bool {
+func isBeyondEnd(asked []dataapi.FetchPartition, read []dataapi.FetchResult) bool {
 	for i, r := range read {
 		if refusal.Is(r.Err, refusal.OffsetOutOfRange) && asked[i].Offset >= r.LogStart {
 			return true
@@ -102,7 +103,7 @@ func isBeyondEnd(asked []kafka.FetchPartition, read []kafka.FetchResult) bool {
 }
 
 // confirmAll returns why records that were read may not be delivered, for each partition.
-func confirmAll(ctx context.Context, from []*partition, read []kafka.FetchResult) []error {
+func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResult) []error {
 	errs, writes := make([]error, len(from)), make([]*write, len(from))
 	for i, p := range from {
 		if len(read[i].Records) > 0 {
@@ -160,7 +161,7 @@ func (p *partition) next() (at model.Offset, ok bool) {
 
 // lock gives a member what it can have of records that were read from an offset on.
 func (p *partition) lock(
-	now time.Time, member share.Member, from model.Offset, read kafka.FetchResult, most int, isWhole bool,
+	now time.Time, member share.Member, from model.Offset, read dataapi.FetchResult, most int, isWhole bool,
 ) kafka.SharePartition {
 	out := kafka.SharePartition{ID: p.id, Err: read.Err}
 	if refusal.Is(read.Err, refusal.OffsetOutOfRange) {
@@ -197,9 +198,9 @@ type batches struct {
 	all    []byte
 }
 
-func rangesOf(from model.Offset, records []byte, aborted []kafka.Aborted) (batches, error) {
+func rangesOf(from model.Offset, records []byte, aborted []dataapi.Aborted) (batches, error) {
 	out := batches{all: records}
-	aborted = slices.SortedFunc(slices.Values(aborted), func(a, b kafka.Aborted) int { return cmp.Compare(a.First, b.First) })
+	aborted = slices.SortedFunc(slices.Values(aborted), func(a, b dataapi.Aborted) int { return cmp.Compare(a.First, b.First) })
 	void := map[model.ProducerID]bool{} // whose transactional records do not count here
 	for rest := records; len(rest) > 0; {
 		_, after, h, err := record.Next(rest)

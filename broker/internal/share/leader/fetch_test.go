@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/share"
@@ -36,7 +36,7 @@ func TestOnlyCommittedRecordsAreShared(t *testing.T) {
 	add(2, false, 3)  // 13-15: committed
 	add(1, true, 1)   // 16
 	add(1, false, 2)  // 17-18: another transaction
-	got, err := rangesOf(10, log[:len(log)-1], []kafka.Aborted{{Producer: 1, First: 4}})
+	got, err := rangesOf(10, log[:len(log)-1], []dataapi.Aborted{{Producer: 1, First: 4}})
 	if want := "[{12 12} {13 15}] [{10 11} {16 16}]"; err != nil || fmt.Sprint(got.ranges, got.marks) != want {
 		t.Errorf("records %v, nothing at %v, error %v; want %s", got.ranges, got.marks, err, want)
 	}
@@ -64,7 +64,7 @@ func TestRecordsBeforeAMarkerAreDelivered(t *testing.T) {
 			p := &partition{state: share.New(share.Limits{Deliveries: 5, LocksMax: locksMax}, share.State{})}
 			var got []model.Offset
 			for range 9 {
-				for _, l := range p.lock(time.Now(), "m", 0, kafka.FetchResult{Records: log}, most, false).Locked {
+				for _, l := range p.lock(time.Now(), "m", 0, dataapi.FetchResult{Records: log}, most, false).Locked {
 					for at := l.First; at <= l.Last; at++ {
 						got = append(got, at)
 					}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -21,7 +22,7 @@ type sparseLog struct {
 	reads   int
 }
 
-func (l *sparseLog) Fetch(_ context.Context, r *kafka.FetchRequest) kafka.FetchResponse {
+func (l *sparseLog) Fetch(_ context.Context, r *dataapi.FetchRequest) dataapi.FetchResponse {
 	if l.reads++; l.reads > 100 {
 		l.t.Fatalf("the log is read again and again at offset %d", r.Partitions[0].Offset)
 	}
@@ -29,10 +30,10 @@ func (l *sparseLog) Fetch(_ context.Context, r *kafka.FetchRequest) kafka.FetchR
 		if at >= r.Partitions[0].Offset {
 			batch := record.BuildChecked(record.BuildOptions{}, record.Rec{})
 			batch.Stamp(at, 1)
-			return kafka.FetchResponse{Partitions: []kafka.FetchResult{{Records: batch.Bytes()}}}
+			return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{Records: batch.Bytes()}}}
 		}
 	}
-	return kafka.FetchResponse{Partitions: []kafka.FetchResult{{Err: refusal.New(refusal.OffsetOutOfRange, "", "", "")}}}
+	return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{Err: refusal.New(refusal.OffsetOutOfRange, "", "", "")}}}
 }
 
 // fetchFrom has a member fetch once, for a group in this state, from a log with records at these offsets.

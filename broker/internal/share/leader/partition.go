@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
-	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -98,22 +98,22 @@ func (p *partition) load() {
 // begin finds where a group begins that never read the partition.
 func (p *partition) begin(ctx context.Context) (model.Offset, error) {
 	reset, _ := p.owner.cfg.Control.Image().GroupSetting(string(p.group), metadata.KeyShareReset)
-	at := kafka.TimestampLatest
+	at := dataapi.TimestampLatest
 	if age, isAge := metadata.ResetAge(reset); isAge {
 		at = time.Now().Add(-age).UnixMilli()
 	} else if reset == metadata.ResetEarliest {
-		at = kafka.TimestampEarliest
+		at = dataapi.TimestampEarliest
 	}
 	found, err := p.offset(ctx, at)
 	if err == nil && found < 0 { // nothing is as young
-		return p.offset(ctx, kafka.TimestampLatest)
+		return p.offset(ctx, dataapi.TimestampLatest)
 	}
 	return found, err
 }
 
 func (p *partition) offset(ctx context.Context, timestamp int64) (model.Offset, error) {
-	query := kafka.OffsetQuery{ID: p.id, Timestamp: timestamp, LeaderEpoch: p.epoch}
-	answer := p.owner.cfg.Log.ListOffsets(ctx, []kafka.OffsetQuery{query})[0]
+	query := dataapi.OffsetQuery{ID: p.id, Timestamp: timestamp, LeaderEpoch: p.epoch}
+	answer := p.owner.cfg.Log.ListOffsets(ctx, []dataapi.OffsetQuery{query})[0]
 	return answer.Offset, answer.Err
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -53,7 +54,7 @@ func TestLocksLastAsLongAsTheLeaderStays(t *testing.T) {
 		}
 		return p
 	}
-	read := kafka.FetchResult{Records: record.Build(record.BuildOptions{}, record.Rec{})}
+	read := dataapi.FetchResult{Records: record.Build(record.BuildOptions{}, record.Rec{})}
 	first := open(4)
 	if got := first.lock(time.Now(), "m", 0, read, 10, true); len(got.Locked) != 1 {
 		t.Fatalf("the first fetch got %+v", got)
@@ -80,7 +81,7 @@ func TestLeaderThatItsCoordinatorDoesNotAnswerDeliversNothing(t *testing.T) {
 	p := &partition{key: key{group: "g", id: model.Partition{}}, owner: s, waiting: map[*waiter]struct{}{}, confirmed: time.Now()}
 	p.state = share.New(share.Limits{Deliveries: 5, LocksMax: 100}, share.State{})
 	ask := func() error {
-		return confirmAll(t.Context(), []*partition{p}, []kafka.FetchResult{{Records: []byte("some")}})[0]
+		return confirmAll(t.Context(), []*partition{p}, []dataapi.FetchResult{{Records: []byte("some")}})[0]
 	}
 	kept.err = errors.New("no answer")
 	if err := ask(); err != nil {

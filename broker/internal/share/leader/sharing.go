@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -30,9 +31,9 @@ type Peers interface {
 
 // Log is the data plane as share groups use it.
 type Log interface {
-	Produce(req *kafka.ProduceRequest, done func())
-	Fetch(ctx context.Context, req *kafka.FetchRequest) kafka.FetchResponse
-	ListOffsets(ctx context.Context, queries []kafka.OffsetQuery) []kafka.OffsetAnswer
+	Produce(req *dataapi.ProduceRequest, done func())
+	Fetch(ctx context.Context, req *dataapi.FetchRequest) dataapi.FetchResponse
+	ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer
 }
 
 // States keeps what share groups know, with the coordinators of the groups.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -65,9 +65,9 @@ func (c *Coordinator) abortHanging(ctx context.Context, open openIn, epoch model
 		return err
 	}
 	marker := record.Marker{Producer: open.Producer, Epoch: epoch, Decision: record.NoDecision, Silence: abortSilence}
-	request := &kafka.ProduceRequest{
-		Acks: kafka.AcksAll, Timeout: abortTimeout,
-		Partitions: []kafka.ProducePartition{{ID: p.ID, Marker: &marker}}, Results: make([]kafka.ProduceResult, 1),
+	request := &dataapi.ProduceRequest{
+		Acks: dataapi.AcksAll, Timeout: abortTimeout,
+		Partitions: []dataapi.ProducePartition{{ID: p.ID, Marker: &marker}}, Results: make([]dataapi.ProduceResult, 1),
 	}
 	written := make(chan struct{})
 	c.cfg.Log.Produce(request, func() { close(written) })

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -19,7 +19,7 @@ type markerLog struct {
 	release chan struct{}
 }
 
-func (l markerLog) Produce(r *kafka.ProduceRequest, done func()) {
+func (l markerLog) Produce(r *dataapi.ProduceRequest, done func()) {
 	if len(r.Partitions) == 0 || r.Partitions[0].Marker == nil {
 		l.world.Produce(r, done)
 		return

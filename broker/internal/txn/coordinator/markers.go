@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -84,7 +84,7 @@ type endRequest struct {
 // end writes a marker to partitions that this node leads, and returns those where that did not succeed.
 func (c *Coordinator) end(ctx context.Context, r endRequest) ([]model.TopicPartition, error) {
 	im := c.cfg.Control.Image()
-	plain := &kafka.ProduceRequest{Acks: kafka.AcksAll, Timeout: markerTimeout}
+	plain := &dataapi.ProduceRequest{Acks: dataapi.AcksAll, Timeout: markerTimeout}
 	var asked, ofGroups, left []model.TopicPartition
 	for _, at := range r.Partitions {
 		switch p := partitionOf(im, at); {
@@ -94,10 +94,10 @@ func (c *Coordinator) end(ctx context.Context, r endRequest) ([]model.TopicParti
 			ofGroups = append(ofGroups, at)
 		default:
 			asked = append(asked, at)
-			plain.Partitions = append(plain.Partitions, kafka.ProducePartition{ID: p.ID, Marker: &r.Marker})
+			plain.Partitions = append(plain.Partitions, dataapi.ProducePartition{ID: p.ID, Marker: &r.Marker})
 		}
 	}
-	plain.Results = make([]kafka.ProduceResult, len(asked))
+	plain.Results = make([]dataapi.ProduceResult, len(asked))
 	outcomes := make(chan []model.TopicPartition, 1+len(ofGroups)) // the partitions that failed
 	c.cfg.Log.Produce(plain, func() {
 		var failed []model.TopicPartition

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -66,7 +66,7 @@ func (w *world) OnImage(l func(old, new *metadata.Image)) { l(nil, w.im) }
 func (w *world) Self() (model.NodeID, model.NodeEpoch)    { return 1, w.im.Nodes[1].Epoch }
 func (w *world) Leads(model.Partition) bool               { return true }
 
-func (w *world) Produce(r *kafka.ProduceRequest, done func()) {
+func (w *world) Produce(r *dataapi.ProduceRequest, done func()) {
 	w.mu.Lock()
 	for i, p := range r.Partitions {
 		r.Results[i].Base = w.end
@@ -85,12 +85,12 @@ func (w *world) Produce(r *kafka.ProduceRequest, done func()) {
 	}
 }
 
-func (w *world) Fetch(context.Context, *kafka.FetchRequest) kafka.FetchResponse {
-	return kafka.FetchResponse{Partitions: make([]kafka.FetchResult, 1)}
+func (w *world) Fetch(context.Context, *dataapi.FetchRequest) dataapi.FetchResponse {
+	return dataapi.FetchResponse{Partitions: make([]dataapi.FetchResult, 1)}
 }
 
-func (w *world) ListOffsets(_ context.Context, queries []kafka.OffsetQuery) []kafka.OffsetAnswer {
-	return make([]kafka.OffsetAnswer, len(queries))
+func (w *world) ListOffsets(_ context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
+	return make([]dataapi.OffsetAnswer, len(queries))
 }
 
 func (w *world) DeleteBefore(model.Partition, model.LeaderEpoch, model.Offset) error { return nil }

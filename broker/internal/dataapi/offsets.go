@@ -1,0 +1,64 @@
+package dataapi
+
+import (
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/recordage"
+)
+
+// Special timestamps of an OffsetQuery.
+const (
+	TimestampLatest   int64 = -1 // the high watermark, or with OffsetQuery.Committed the last stable offset
+	TimestampEarliest int64 = -2 // the log start offset
+	TimestampMax      int64 = -3 // the record with the largest timestamp (KIP-734)
+)
+
+// OffsetQuery asks for the first offset at or after a time.
+type OffsetQuery struct {
+	ID model.Partition
+	// Timestamp is in milliseconds since 1970, or one of the special values.
+	Timestamp   int64
+	LeaderEpoch model.LeaderEpoch // as in FetchPartition
+	// Committed: nothing from the first open transaction on is there (read_committed).
+	Committed bool
+	// Ages asks for OffsetAnswer.Ages.
+	Ages bool
+}
+
+// OffsetAnswer answers an OffsetQuery. No such record: Offset -1, Timestamp -1.
+// For latest and earliest, Timestamp is -1. A leader whose high watermark has not
+// reached the start of its own epoch refuses TimestampLatest and a time lookup
+// with OFFSET_NOT_AVAILABLE (KIP-207).
+type OffsetAnswer struct {
+	Offset      model.Offset
+	Timestamp   int64
+	LeaderEpoch model.LeaderEpoch // epoch of the record; model.NoEpoch: none
+	Ages        recordage.Ages    // of the whole log, if the query asked for them
+	Err         error
+}
+
+// EpochQuery asks where a leader epoch ended.
+type EpochQuery struct {
+	ID           model.Partition
+	CurrentEpoch model.LeaderEpoch // what the client knows, as in FetchPartition.LeaderEpoch
+	Epoch        model.LeaderEpoch
+}
+
+// EpochAnswer is the largest epoch not above the asked one, and the offset after
+// its last record; model.NoEpoch and -1 when there is none.
+type EpochAnswer struct {
+	Epoch model.LeaderEpoch
+	End   model.Offset
+	Err   error
+}
+
+// Deletion is what DeleteRecords does to one partition.
+type Deletion struct {
+	ID     model.Partition
+	Before model.Offset // or BeforeHighWatermark
+	// Start is where the log starts then: at the batch that holds Before.
+	Start model.Offset
+	Err   error
+}
+
+// BeforeHighWatermark deletes all that is committed.
+const BeforeHighWatermark model.Offset = -1

@@ -1,0 +1,64 @@
+package dataapi
+
+import (
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+)
+
+// Acks is how many confirmations a producer waits for.
+type Acks int16
+
+// The acknowledgement levels. AcksLeader is confirmed when the leader's own
+// append is durable as its topic's flush.policy says; AcksAll when the batch is
+// below the high watermark, hence on at least min.insync.replicas nodes. Readers
+// never see a record above the high watermark, whatever its producer asked for.
+const (
+	AcksNone   Acks = 0
+	AcksLeader Acks = 1
+	AcksAll    Acks = -1
+)
+
+// ProduceRequest is a produce call on partitions whose topics exist in the view.
+type ProduceRequest struct {
+	Acks Acks
+	// Timeout bounds the wait for AcksAll; 0 means do not wait. When it passes the
+	// batch stays in the log and the result is an OUTCOME_UNKNOWN refusal, which
+	// clients see as REQUEST_TIMED_OUT.
+	Timeout    time.Duration
+	Partitions []ProducePartition
+	// Fence, when not nil, is the only leader epoch in which the batches may be
+	// appended; in another they are refused at once. It is for those who decided on
+	// what the log of that epoch held.
+	Fence *model.LeaderEpoch
+	// Results has the length of Partitions; the backend fills it.
+	Results []ProduceResult
+}
+
+// ProducePartition is one batch for one partition.
+type ProducePartition struct {
+	ID model.Partition
+	// Batch aliases the request buffer. The backend may stamp offset and leader
+	// epoch in place.
+	Batch record.Checked
+	// Transaction is the number of the transaction that a transactional batch may begin here, by its coordinator; 0: it may
+	// only go on with one. With ProduceRequest.Fence it is not looked at.
+	Transaction int64
+	// Marker, when not nil, is appended instead of a batch: it ends a transaction in the partition.
+	Marker *record.Marker
+	// Restored, when not nil, are batches of a backup that are appended instead, at the offsets that they name. The first must
+	// begin at the log end. The backend stamps the leader epoch in place.
+	Restored []byte
+}
+
+// ProduceResult is the outcome for one partition.
+type ProduceResult struct {
+	// Base is the offset of the batch's first record; of the original one when
+	// the batch is a duplicate (KIP-98).
+	Base     model.Offset
+	LogStart model.Offset
+	// Err nil is success. With AcksNone it tells only whether the batch was
+	// taken.
+	Err error
+}

@@ -378,7 +378,7 @@ var verbPropose = verb[proposal, proposed]{
 	name: "propose",
 	repeatable: func(r *proposal) bool {
 		cmd, err := metadata.DecodeCommand(r.Command)
-		return err == nil && repeatable(cmd)
+		return err == nil && metadata.Has(cmd, metadata.Repeatable)
 	},
 	check: func(from model.NodeID, r *proposal) error {
 		cmd, err := r.decode()
@@ -405,24 +405,9 @@ var verbPropose = verb[proposal, proposed]{
 	},
 }
 
-// repeatable reports commands whose repetition has the effect of one.
-func repeatable(cmd metadata.Command) bool {
-	switch cmd.(type) {
-	case *metadata.AddNode, *metadata.RegisterNode, *metadata.ReportLevels, *metadata.RaiseLevel, *metadata.SetSecurity, *metadata.ReportKey,
-		*metadata.SetVoters, *metadata.ThrottleMoves, *metadata.SetBalancing,
-		*metadata.HoldCompaction, *metadata.ReleaseCompaction, *metadata.BeginCompaction, // A spare hold expires.
-		*metadata.Decommission, *metadata.Serve, *metadata.PursueGoal, *metadata.FenceNode, *metadata.UnfenceNode, *metadata.SetNodeState,
-		*metadata.RemoveNode, *metadata.ElectLeaders, *metadata.AllocateProducers, *metadata.StartOperation,
-		*metadata.AlterTopic, *metadata.CancelOperation, *metadata.ReplicaRetired, *metadata.ReportCopies, *metadata.FinishOperation, *metadata.Propagate:
-		return true
-	}
-	return false
-}
-
 // settle waits until a change of who may do what counts on every node: whoever was told that it is made relies on it.
 func (term *controllerTerm) settle(ctx context.Context, cmd metadata.Command, r model.Revision) {
-	switch cmd.(type) {
-	case *metadata.SwitchAccess, *metadata.ChangeRules, *metadata.ChangeUser, *metadata.RemoveUser, *metadata.CreateToken, *metadata.RevokeToken:
+	if metadata.Has(cmd, metadata.Everywhere) {
 		term.everywhere(ctx, r)
 	}
 }
@@ -440,7 +425,7 @@ func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) 
 	if term := p.term.Load(); term != nil {
 		out := term.submit(ctx, cmd)
 		// Not written for certain, or harmless to repeat: ask the next controller.
-		again := refusal.Is(out.err, refusal.NotController) || refusal.Is(out.err, refusal.OutcomeUnknown) && repeatable(cmd)
+		again := refusal.Is(out.err, refusal.NotController) || refusal.Is(out.err, refusal.OutcomeUnknown) && metadata.Has(cmd, metadata.Repeatable)
 		if !again {
 			if out.err == nil {
 				term.settle(ctx, cmd, out.revision)

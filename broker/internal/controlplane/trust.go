@@ -13,12 +13,11 @@ import (
 // checkSender refuses a command that only the controller makes, and one in which a node speaks for another node.
 // All other commands pass, because every node sends them on behalf of its clients.
 func checkSender(from model.NodeID, cmd metadata.Command) error {
-	switch c := cmd.(type) {
-	case *metadata.FormCluster, *metadata.AddNode, *metadata.RemoveNode, *metadata.FenceNode, *metadata.UnfenceNode,
-		*metadata.Decommission, *metadata.PursueGoal, *metadata.Propagate, *metadata.SetSecurity,
-		*metadata.StartOperation, *metadata.ExtendOperation, *metadata.AdvanceMove, *metadata.FinishOperation:
+	if metadata.Has(cmd, metadata.ControllerOnly) {
 		return refusal.New(refusal.NotAuthorized, from.String(),
 			fmt.Sprintf("node %v sent %T, which only the controller proposes", from, cmd), adviceForged)
+	}
+	switch c := cmd.(type) {
 	case *metadata.RegisterNode:
 		return checkOwn(from, c.ID)
 	case *metadata.ReportKey:

@@ -11,6 +11,23 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&SwitchAccess{}, "switch_access", Everywhere)
+	registerCommand(&ChangeRules{}, "change_rules", Everywhere)
+	registerCommand(&ChangeUser{}, "change_user", Everywhere)
+	registerCommand(&RemoveUser{}, "remove_user", Everywhere)
+	registerCommand(&CreateToken{}, "create_token", Everywhere)
+	registerCommand(&RevokeToken{}, "revoke_token", Everywhere)
+	registerCommand(&ChangeQuotas{}, "change_quotas")
+	registerRecord(&AccessSwitched{}, "access_switched", Level2)
+	registerRecord(&RulesChanged{}, "rules_changed", Level2)
+	registerRecord(&UserChanged{}, "user_changed", Level2)
+	registerRecord(&UserRemoved{}, "user_removed", Level2)
+	registerRecord(&TokenChanged{}, "token_changed", Level2)
+	registerRecord(&TokenRemoved{}, "token_removed", Level2)
+	registerRecord(&QuotaChanged{}, "quota_changed", Level2)
+}
+
 // SwitchAccess has the rules count, or not any more. It is refused unless By, who asks and has logged in,
 // could switch it off again.
 type SwitchAccess struct {
@@ -18,11 +35,19 @@ type SwitchAccess struct {
 	By      string `json:"by"` // a principal, such as User:anna
 }
 
+func (c *SwitchAccess) decide(im *Image, _ Env) (Decision, error) {
+	return im.decideAccess(im.switchAccess(c))
+}
+
 // ChangeRules adds and removes rows of the rule table, all or none. A row that is there already, or not
 // there any more, is fine.
 type ChangeRules struct {
 	Add    []access.Rule `json:"add,omitempty"`
 	Remove []access.Rule `json:"remove,omitempty"`
+}
+
+func (c *ChangeRules) decide(im *Image, _ Env) (Decision, error) {
+	return im.decideAccess(im.changeRules(c))
 }
 
 // ChangeUser changes credentials and roles of a user, and makes the user when there is none. A user that is
@@ -39,10 +64,18 @@ type ChangeUser struct {
 	Revoke []string                          `json:"revoke,omitempty"`
 }
 
+func (c *ChangeUser) decide(im *Image, env Env) (Decision, error) {
+	return im.decideAccess(im.changeUser(c, env.Now))
+}
+
 // RemoveUser ends a user with its credentials, roles, tokens and rules, so that a later user of the same
 // name has none of them.
 type RemoveUser struct {
 	Name string `json:"name"`
+}
+
+func (c *RemoveUser) decide(im *Image, _ Env) (Decision, error) {
+	return im.decideAccess(im.removeUser(c))
 }
 
 // CreateToken makes a login of the admin API. Its hash is given, its secret is nowhere.
@@ -50,9 +83,20 @@ type CreateToken struct {
 	Token access.Token `json:"token"`
 }
 
+func (c *CreateToken) decide(im *Image, env Env) (Decision, error) {
+	return im.decideAccess(im.createToken(c, env.Now))
+}
+
 // RevokeToken ends a login of the admin API.
 type RevokeToken struct {
 	ID string `json:"id"`
+}
+
+func (c *RevokeToken) decide(im *Image, _ Env) (Decision, error) {
+	if im.Access.Tokens[c.ID] == nil {
+		return Decision{}, refusal.New(refusal.TokenNotFound, c.ID, fmt.Sprintf("there is no token %q", c.ID), "see `ister admin tokens list`")
+	}
+	return im.decideAccess([]Record{&TokenRemoved{ID: c.ID}}, nil)
 }
 
 // ChangeQuotas changes limits of clients, all or none.
@@ -62,18 +106,16 @@ type ChangeQuotas struct {
 	ValidateOnly bool `json:"validate_only,omitempty"`
 }
 
-func (*SwitchAccess) command() {}
-func (*ChangeRules) command()  {}
-func (*ChangeUser) command()   {}
-func (*RemoveUser) command()   {}
-func (*CreateToken) command()  {}
-func (*RevokeToken) command()  {}
-func (*ChangeQuotas) command() {}
+func (c *ChangeQuotas) decide(im *Image, _ Env) (Decision, error) {
+	return im.decideAccess(im.changeQuotas(c))
+}
 
 // AccessSwitched is whether the rules count.
 type AccessSwitched struct {
 	Enabled bool `json:"enabled"`
 }
+
+func (r *AccessSwitched) apply(d *draft) { d.ownAccess().Enabled = r.Enabled }
 
 // RulesChanged are rows that are there from now on, and rows that are not.
 type RulesChanged struct {
@@ -81,80 +123,61 @@ type RulesChanged struct {
 	Remove []access.Rule `json:"remove,omitempty"`
 }
 
+func (r *RulesChanged) apply(d *draft) {
+	s := d.ownAccess()
+	for _, rule := range r.Remove {
+		s.Remove(rule)
+	}
+	for _, rule := range r.Add {
+		s.Add(rule)
+	}
+}
+
 // UserChanged is a user that is new or changed.
 type UserChanged struct {
 	User *access.Account `json:"user"`
 }
+
+func (r *UserChanged) apply(d *draft) { d.ownAccess().Users[r.User.Name] = r.User }
 
 // UserRemoved is a user that is gone.
 type UserRemoved struct {
 	Name string `json:"name"`
 }
 
+func (r *UserRemoved) apply(d *draft) { delete(d.ownAccess().Users, r.Name) }
+
 // TokenChanged is a new login of the admin API.
 type TokenChanged struct {
 	Token *access.Token `json:"token"`
 }
+
+func (r *TokenChanged) apply(d *draft) { d.ownAccess().Tokens[r.Token.ID] = r.Token }
 
 // TokenRemoved is a login that was revoked or is too old.
 type TokenRemoved struct {
 	ID string `json:"id"`
 }
 
+func (r *TokenRemoved) apply(d *draft) { delete(d.ownAccess().Tokens, r.ID) }
+
 // QuotaChanged is all limits of one entity; none forget it.
 type QuotaChanged struct {
 	access.Limits
 }
 
-func (*AccessSwitched) record() {}
-func (*RulesChanged) record()   {}
-func (*UserChanged) record()    {}
-func (*UserRemoved) record()    {}
-func (*TokenChanged) record()   {}
-func (*TokenRemoved) record()   {}
-func (*QuotaChanged) record()   {}
-
-// applyAccess puts a fact about access in place; false for other records. own gives the state that may be
-// changed.
-func applyAccess(own func() *access.State, r Record) bool {
-	switch r := r.(type) {
-	case *AccessSwitched:
-		own().Enabled = r.Enabled
-	case *RulesChanged:
-		s := own()
-		for _, rule := range r.Remove {
-			s.Remove(rule)
-		}
-		for _, rule := range r.Add {
-			s.Add(rule)
-		}
-	case *UserChanged:
-		own().Users[r.User.Name] = r.User
-	case *UserRemoved:
-		delete(own().Users, r.Name)
-	case *TokenChanged:
-		own().Tokens[r.Token.ID] = r.Token
-	case *TokenRemoved:
-		delete(own().Tokens, r.ID)
-	case *QuotaChanged:
-		if s := own(); len(r.Values) == 0 {
-			delete(s.Quotas, r.Entity)
-		} else {
-			s.Quotas[r.Entity] = r.Values
-		}
-	default:
-		return false
+func (r *QuotaChanged) apply(d *draft) {
+	if s := d.ownAccess(); len(r.Values) == 0 {
+		delete(s.Quotas, r.Entity)
+	} else {
+		s.Quotas[r.Entity] = r.Values
 	}
-	return true
 }
 
 // keepAdmin refuses facts after which nobody could change the rights of others any more.
 func (im *Image) keepAdmin(facts []Record) error {
-	after := im.Access.Clone()
-	for _, r := range facts {
-		applyAccess(func() *access.State { return after }, r)
-	}
-	if !after.Enabled || len(after.Admins()) > 0 {
+	changed, _ := im.Apply(Batch{Base: im.Revision, Records: facts})
+	if after := changed.Access; !after.Enabled || len(after.Admins()) > 0 {
 		return nil
 	}
 	return refusal.New(refusal.LastAdmin, access.AdminRole,
@@ -162,38 +185,15 @@ func (im *Image) keepAdmin(facts []Record) error {
 		"make another admin first: `ister admin users create NAME --role admin`")
 }
 
-// decideAccess answers the commands about access; false for other commands.
-func decideAccess(im *Image, cmd Command, env Env) (Decision, bool, error) {
-	var facts []Record
-	var err error
-	switch c := cmd.(type) {
-	case *SwitchAccess:
-		facts, err = im.switchAccess(c)
-	case *ChangeRules:
-		facts, err = im.changeRules(c)
-	case *ChangeUser:
-		facts, err = im.changeUser(c, env.Now)
-	case *RemoveUser:
-		facts, err = im.removeUser(c)
-	case *CreateToken:
-		facts, err = im.createToken(c, env.Now)
-	case *RevokeToken:
-		if im.Access.Tokens[c.ID] == nil {
-			err = refusal.New(refusal.TokenNotFound, c.ID, fmt.Sprintf("there is no token %q", c.ID), "see `ister admin tokens list`")
-		}
-		facts = []Record{&TokenRemoved{ID: c.ID}}
-	case *ChangeQuotas:
-		facts, err = im.changeQuotas(c)
-	default:
-		return Decision{}, false, nil
-	}
+// decideAccess makes the decision of a command about access from its facts, unless they lock every admin out.
+func (im *Image) decideAccess(facts []Record, err error) (Decision, error) {
 	if err == nil && len(facts) > 0 {
 		err = im.keepAdmin(facts)
 	}
 	if err != nil {
-		return Decision{}, true, err
+		return Decision{}, err
 	}
-	return Decision{Records: facts}, true, nil
+	return Decision{Records: facts}, nil
 }
 
 func (im *Image) switchAccess(c *SwitchAccess) ([]Record, error) {

@@ -7,6 +7,11 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&SetBalancing{}, "set_balancing", Repeatable)
+	registerRecord(&BalancingChanged{}, "balancing_changed", Level2)
+}
+
 // Balancing says when the controller evens out the brokers by itself.
 type Balancing struct {
 	Mode BalancingMode `json:"mode,omitempty"`
@@ -48,7 +53,12 @@ func (b Balancing) Open(now time.Time) bool {
 	return b.Always() || b.From <= minute || minute < b.Until
 }
 
-func decideBalancing(im *Image, c *SetBalancing) (Decision, error) {
+// SetBalancing says when the controller evens out the nodes by itself.
+type SetBalancing struct {
+	Balancing Balancing `json:"balancing"`
+}
+
+func (c *SetBalancing) decide(im *Image, _ Env) (Decision, error) {
 	b := c.Balancing
 	switch {
 	case b.Mode != BalancingJoined && b.Mode != BalancingOn && b.Mode != BalancingOff:
@@ -63,3 +73,10 @@ func decideBalancing(im *Image, c *SetBalancing) (Decision, error) {
 	}
 	return Decision{Records: []Record{&BalancingChanged{Balancing: b}}}, nil
 }
+
+// BalancingChanged is when the controller evens out the nodes by itself.
+type BalancingChanged struct {
+	Balancing Balancing `json:"balancing"`
+}
+
+func (r *BalancingChanged) apply(d *draft) { d.image.Balancing = r.Balancing }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"reflect"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -57,87 +56,6 @@ type typed struct {
 	Type string          `json:"t"`
 	Data json.RawMessage `json:"d"`
 }
-
-// registry maps stable names to types, both ways.
-type registry struct {
-	what   string
-	byName map[string]reflect.Type
-	byType map[reflect.Type]string
-}
-
-func newRegistry(what string, values map[string]any) registry {
-	r := registry{what: what, byName: map[string]reflect.Type{}, byType: map[reflect.Type]string{}}
-	for name, v := range values {
-		t := reflect.TypeOf(v).Elem()
-		r.byName[name], r.byType[t] = t, name
-	}
-	return r
-}
-
-func (r registry) encode(v any) (typed, error) {
-	name, ok := r.byType[reflect.TypeOf(v).Elem()]
-	if !ok {
-		return typed{}, fmt.Errorf("encode %s: type %T has no name", r.what, v)
-	}
-	data, err := json.Marshal(v)
-	return typed{Type: name, Data: data}, err
-}
-
-// name is the stable name of a value's type.
-func (r registry) name(v any) string { return r.byType[reflect.TypeOf(v).Elem()] }
-
-func (r registry) decode(t typed) (any, error) {
-	typ, ok := r.byName[t.Type]
-	if !ok {
-		return nil, fmt.Errorf("decode %s: type %q is not known to this build", r.what, t.Type)
-	}
-	v := reflect.New(typ)
-	if err := json.Unmarshal(t.Data, v.Interface()); err != nil {
-		return nil, fmt.Errorf("decode %s %s: %w", r.what, t.Type, err)
-	}
-	return v.Interface(), nil
-}
-
-var records = newRegistry("record", map[string]any{
-	"cluster_formed": &ClusterFormed{}, "level_raised": &LevelRaised{}, "security_changed": &SecurityChanged{}, "voters_wanted": &VotersWanted{}, "moves_throttled": &MovesThrottled{},
-	"balancing_changed": &BalancingChanged{}, "join_token_changed": &JoinTokenChanged{}, "join_token_removed": &JoinTokenRemoved{}, "node_changed": &NodeChanged{}, "node_removed": &NodeRemoved{},
-	"namespace_created": &NamespaceCreated{}, "namespace_deleted": &NamespaceDeleted{},
-	"topic_created": &TopicCreated{}, "topic_deleted": &TopicDeleted{},
-	"topic_cleared": &TopicCleared{}, "topic_configured": &TopicConfigured{}, "topic_resized": &TopicResized{}, "topic_promoted": &TopicPromoted{}, "partitions_added": &PartitionsAdded{},
-	"partition_changed": &PartitionChanged{}, "partitions_changed": &partitionsChanged{}, "producers_allocated": &ProducersAllocated{}, "group_configured": &GroupConfigured{},
-	"operation_started": &OperationStarted{}, "operation_changed": &OperationChanged{},
-	"access_switched": &AccessSwitched{}, "rules_changed": &RulesChanged{}, "user_changed": &UserChanged{}, "user_removed": &UserRemoved{},
-	"token_changed": &TokenChanged{}, "token_removed": &TokenRemoved{}, "quota_changed": &QuotaChanged{},
-	"move_changed": &MoveChanged{}, "moves_planned": &MovesPlanned{}, "operation_forgotten": &OperationForgotten{},
-	"source_identified": &SourceIdentified{},
-	"compaction_held":   &CompactionHeld{},
-})
-
-var commands = newRegistry("command", map[string]any{
-	"form_cluster": &FormCluster{}, "add_node": &AddNode{}, "register_node": &RegisterNode{},
-	"set_security": &SetSecurity{}, "report_key": &ReportKey{},
-	"report_levels": &ReportLevels{}, "raise_level": &RaiseLevel{},
-	"create_join_token": &CreateJoinToken{}, "revoke_join_token": &RevokeJoinToken{}, "set_voters": &SetVoters{}, "throttle_moves": &ThrottleMoves{},
-	"set_balancing": &SetBalancing{}, "decommission": &Decommission{}, "serve": &Serve{}, "pursue_goal": &PursueGoal{},
-	"fence_node": &FenceNode{}, "unfence_node": &UnfenceNode{}, "set_node_state": &SetNodeState{},
-	"propagate": &Propagate{}, "remove_node": &RemoveNode{}, "create_namespace": &CreateNamespace{}, "delete_namespace": &DeleteNamespace{},
-	"create_topic": &CreateTopic{}, "delete_topic": &DeleteTopic{}, "alter_topic": &AlterTopic{}, "promote_topic": &PromoteTopic{}, "add_partitions": &AddPartitions{}, "configure_group": &ConfigureGroup{}, "alter_isr": &AlterISR{},
-	"elect_leaders": &ElectLeaders{}, "allocate_producers": &AllocateProducers{},
-	"start_operation": &StartOperation{}, "extend_operation": &ExtendOperation{}, "advance_move": &AdvanceMove{}, "finish_operation": &FinishOperation{},
-	"cancel_operation": &CancelOperation{}, "reassign": &Reassign{}, "replica_retired": &ReplicaRetired{},
-	"report_copies": &ReportCopies{},
-	"switch_access": &SwitchAccess{}, "change_rules": &ChangeRules{}, "change_user": &ChangeUser{}, "remove_user": &RemoveUser{},
-	"create_token": &CreateToken{}, "revoke_token": &RevokeToken{}, "change_quotas": &ChangeQuotas{},
-	"hold_compaction": &HoldCompaction{}, "release_compaction": &ReleaseCompaction{},
-	"identify_source":  &IdentifySource{},
-	"begin_compaction": &BeginCompaction{},
-})
-
-var results = newRegistry("result", map[string]any{
-	"node": &NodeResult{}, "level": &LevelResult{}, "remove": &RemoveResult{}, "topic": &TopicResult{}, "group": &GroupResult{}, "operation": &OperationResult{},
-	"alter_isr": &AlterISRResult{}, "elect": &ElectResult{}, "producers": &ProducersResult{},
-	"report": &ReportResult{}, "reassign": &ReassignResult{}, "hold": &HoldResult{},
-})
 
 // EncodeCommand gives the command's bytes for another node.
 func EncodeCommand(c Command) ([]byte, error) {

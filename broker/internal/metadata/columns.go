@@ -9,6 +9,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
+func init() {
+	registerRecord(&partitionsChanged{}, "partitions_changed", Level1)
+}
+
 // columnsFrom is how many partitions of one topic are written as columns rather than
 // one by one. A change that concerns a whole node can touch every partition, and a
 // column takes a tenth of the bytes and of the time.
@@ -168,7 +172,9 @@ func (r *PartitionsAdded) UnmarshalJSON(b []byte) error {
 // partitionsChanged is how a run of PartitionChanged of one topic is written.
 type partitionsChanged struct{ columns }
 
-func (*partitionsChanged) record() {}
+func (*partitionsChanged) apply(*draft) {
+	panic("metadata: apply: columns are unpacked when they are decoded")
+}
 
 // pack replaces long runs of changed partitions of one topic by columns.
 func pack(records []Record) []Record {

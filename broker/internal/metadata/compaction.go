@@ -9,6 +9,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&HoldCompaction{}, "hold_compaction", Repeatable) // A spare hold expires.
+	registerCommand(&ReleaseCompaction{}, "release_compaction", Repeatable)
+	registerCommand(&BeginCompaction{}, "begin_compaction", Repeatable)
+	registerResult(&HoldResult{}, "hold")
+	registerRecord(&CompactionHeld{}, "compaction_held", Level2)
+}
+
 const (
 	// CompactionHoldTime is how long a hold lasts after its last renewal.
 	CompactionHoldTime = 5 * time.Minute
@@ -49,12 +57,9 @@ type CompactionHeld struct {
 	Holds []CompactionHold `json:"holds,omitempty"`
 }
 
-func (*HoldCompaction) command()    {}
-func (*ReleaseCompaction) command() {}
-func (*BeginCompaction) command()   {}
-func (*CompactionHeld) record()     {}
+func (r *CompactionHeld) apply(d *draft) { d.image.CompactionHolds = r.Holds }
 
-func decideHoldCompaction(im *Image, c *HoldCompaction, env Env) (Decision, error) {
+func (c *HoldCompaction) decide(im *Image, env Env) (Decision, error) {
 	hold := CompactionHold{ID: c.ID, Topics: c.Topics, Renewed: env.Now}
 	isSame := func(h CompactionHold) bool { return h.ID == c.ID }
 	others := slices.DeleteFunc(im.unexpiredHolds(env.Now), isSame)
@@ -75,12 +80,12 @@ func decideHoldCompaction(im *Image, c *HoldCompaction, env Env) (Decision, erro
 	return Decision{Records: []Record{held}, Result: &HoldResult{ID: hold.ID}}, nil
 }
 
-func decideReleaseCompaction(im *Image, c *ReleaseCompaction) (Decision, error) {
+func (c *ReleaseCompaction) decide(im *Image, _ Env) (Decision, error) {
 	left := slices.DeleteFunc(slices.Clone(im.CompactionHolds), func(h CompactionHold) bool { return h.ID == c.ID })
 	return Decision{Records: im.keepHolds(left)}, nil
 }
 
-func decideBeginCompaction(im *Image, c *BeginCompaction, env Env) (Decision, error) {
+func (c *BeginCompaction) decide(im *Image, env Env) (Decision, error) {
 	left := im.unexpiredHolds(env.Now)
 	for _, h := range left {
 		if slices.Contains(h.Topics, c.Topic) {

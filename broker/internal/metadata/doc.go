@@ -11,14 +11,23 @@
 // It does not place replicas of running clusters (placement), advance
 // operations by itself (operation), or know who is alive: fencing is a command.
 //
-// Files: image.go (the state), command.go (what can be asked), record.go (the
-// facts), decide.go, decide_node.go, decide_goal.go, decide_join.go, decide_partition.go, decide_topic.go, decide_alter.go,
-// decide_operation.go and decide_reassign.go (the rules), elect.go (who may lead a partition), apply.go
-// (replay), lookup.go (reading), group_config.go (settings of groups), access.go (users, rules, tokens and quotas), config.go and config_keys.go (topic settings), codec.go and
-// columns.go (bytes), level.go (what the members of a cluster may write for each other),
-// propagate.go (changes that concern very many partitions), throttle.go (how fast moves may copy), balancing.go (when nodes are evened out), security.go (how members and clients connect), standby.go (topics that follow others),
-// restore.go (topics that come back from a backup),
-// propagate.go (changes that concern very many partitions), recover.go (a cluster
-// that lost its quorum for ever), compaction.go (backups keep compaction away),
-// plant_*.go (planted bugs for testing the simulator).
+// A command, or a small family of them, is one file. It holds the command with its decide, its result, and its
+// records with their apply, and registers their names, traits and levels in its init.
+//
+// The machinery: image.go (the state), lookup.go (reading), command.go (Decide), apply.go (replay), registry.go,
+// codec.go and columns.go (bytes), plant_*.go (planted bugs for testing the simulator).
+//
+// The cluster: cluster.go (forming), level.go (what its members may write for each other), voters.go,
+// security.go (how members and clients connect), recover.go (a cluster that lost its quorum for ever),
+// access.go (users, ACLs, tokens and quotas), producers.go (producer ids), group_config.go (settings of groups).
+//
+// Nodes: node_add.go, join_token.go, node.go (registration and fencing), node_state.go, goal.go (joining and
+// leaving without a hand), node_remove.go, propagate.go (changes that concern very many partitions).
+//
+// Topics: namespace.go, topic.go (creation), topic_alter.go, topic_delete.go, config.go and config_keys.go (topic
+// settings), standby.go (topics that follow others), restore.go (topics that come back from a backup),
+// compaction.go (backups keep compaction away).
+//
+// Partitions: partition.go, isr.go, elect.go (who may lead), copies.go (what nodes report of their replicas),
+// operation.go, move.go, reassign.go, throttle.go (how fast moves may copy), balancing.go (when nodes are evened out).
 package metadata

@@ -7,7 +7,13 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
+
+func init() {
+	registerCommand(&ElectLeaders{}, "elect_leaders", Repeatable)
+	registerResult(&ElectResult{}, "elect")
+}
 
 // CopyState says what is wrong with one copy of a partition.
 type CopyState string
@@ -249,4 +255,78 @@ func (im *Image) WhyOffline(p *Partition) string {
 		out = append(out, fmt.Sprintf("the copy on node %s cannot lead: see the log of the node", strings.Join(lost, ", ")))
 	}
 	return strings.Join(out, "; ")
+}
+
+// Election is one wanted hand-over. Leader NoNode means the best choice by
+// itself (preferred first).
+type Election struct {
+	Partition model.Partition `json:"partition"`
+	Leader    model.NodeID    `json:"leader"`
+}
+
+// ElectResult has one reason per election, in order; "" is success.
+type ElectResult struct {
+	Refusals []string `json:"refusals"`
+}
+
+// ElectLeaders hands partition leaderships over. Each is refused alone unless
+// the wanted leader is an unfenced member of the ISR. Result: ElectResult.
+type ElectLeaders struct {
+	Elections []Election `json:"elections"`
+	// AcceptLoss, which a person asks for, takes any live replica that can be written as the leader of
+	// a partition that has none. Records that only others hold are lost.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+}
+
+func (c *ElectLeaders) decide(im *Image, _ Env) (Decision, error) {
+	var d Decision
+	result := &ElectResult{}
+	done := map[model.Partition]bool{}
+	for _, e := range c.Elections {
+		p := im.Partition(e.Partition)
+		reason := refusal.Reason("")
+		switch {
+		case p == nil:
+			reason = refusal.PartitionNotFound
+		case done[e.Partition]:
+			reason = refusal.StalePartitionEpoch
+		case c.AcceptLoss:
+			np := im.recovered(p, e.Leader)
+			if np == nil {
+				reason = refusal.UncleanRefused
+				break
+			}
+			d.Records = append(d.Records, &PartitionChanged{Partition: np})
+			done[e.Partition] = true
+		default:
+			leader := e.Leader
+			if leader == model.NoNode {
+				leader = im.ChooseLeader(p)
+			}
+			switch {
+			case leader == model.NoNode, !model.HasNode(p.ISR, leader), !im.Unfenced(leader), !p.mayLead(leader):
+				reason = refusal.NotInSync
+			case leader != p.Leader:
+				d.Records = append(d.Records, &PartitionChanged{Partition: im.elected(p, leader)})
+				done[e.Partition] = true
+			}
+		}
+		result.Refusals = append(result.Refusals, string(reason))
+	}
+	d.Result = result
+	return d, nil
+}
+
+// recovered is a partition without a leader under one whose copy may lack committed records. What it
+// holds is from now on what is committed: the others follow it when they come back. Nil when the
+// partition has a leader, or this one cannot lead.
+func (im *Image) recovered(p *Partition, leader model.NodeID) *Partition {
+	i := p.Impairment(leader)
+	if p.Leader != model.NoNode || !im.Unfenced(leader) || !model.HasNode(p.Replicas, leader) || i != nil && i.State == CopyBroken {
+		return nil
+	}
+	np := im.elected(p, leader)
+	np.ISR, np.Eligible = []model.NodeID{leader}, nil
+	np.Impaired = slices.DeleteFunc(slices.Clone(p.Impaired), func(i Impairment) bool { return i.Node == leader })
+	return im.tidy(np)
 }

@@ -11,6 +11,12 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&ConfigureGroup{}, "configure_group")
+	registerResult(&GroupResult{}, "group")
+	registerRecord(&GroupConfigured{}, "group_configured", Level2)
+}
+
 // ConfigureGroup changes the settings of a consumer or share group, which need not exist yet. Set,
 // Delete and Replace are as in AlterTopic. Result: GroupResult.
 type ConfigureGroup struct {
@@ -21,8 +27,6 @@ type ConfigureGroup struct {
 	// ValidateOnly decides and writes nothing.
 	ValidateOnly bool `json:"validate_only,omitempty"`
 }
-
-func (*ConfigureGroup) command() {}
 
 // GroupResult is the explicit settings of a group after a change.
 type GroupResult struct {
@@ -35,7 +39,13 @@ type GroupConfigured struct {
 	Config map[string]string `json:"config,omitempty"`
 }
 
-func (*GroupConfigured) record() {}
+func (r *GroupConfigured) apply(d *draft) {
+	if groups := own(&d.groups, &d.image.Groups); len(r.Config) == 0 {
+		delete(groups, r.Group)
+	} else {
+		groups[r.Group] = r.Config
+	}
+}
 
 // The keys of the settings of groups.
 const (
@@ -170,7 +180,7 @@ func checkGroupConfig(config map[string]string) error {
 	return nil
 }
 
-func decideConfigureGroup(im *Image, c *ConfigureGroup) (Decision, error) {
+func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 	old := im.Groups[c.Group]
 	config := map[string]string{}
 	if !c.Replace {

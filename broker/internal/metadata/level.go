@@ -9,6 +9,13 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&ReportLevels{}, "report_levels", Repeatable)
+	registerCommand(&RaiseLevel{}, "raise_level", Repeatable)
+	registerResult(&LevelResult{}, "level")
+	registerRecord(&LevelRaised{}, "level_raised", Level1) // every member reads the level that it raises to
+}
+
 // Level numbers what the nodes of a cluster may write for each other: records of the metadata
 // log, records of internal partitions, and batches in partition logs. A cluster writes at one
 // level, which every member reads. A person raises it when all run a newer build.
@@ -19,36 +26,13 @@ const (
 	// Level1 is what releases wrote that knew no levels. A data directory or a node that
 	// names none is at this one.
 	Level1 Level = 1
-	// Level2 adds what the tables below list, and whatever asks Image.Needs for it.
+	// Level2 adds the records that are registered with it, what fieldLevels lists, and whatever asks Image.Needs for it.
 	Level2 Level = 2
-	// Level3 adds what the tables below list for it, and whatever asks Image.Needs for it.
+	// Level3 adds to Level2 in the same three ways.
 	Level3 Level = 3
 
 	LevelNewest = Level3
 )
-
-// recordLevels lists the metadata records that need a later level than Level1, by the name that
-// they have in the log. Decide refuses a command that would write one too early.
-var recordLevels = map[string]Level{
-	"level_raised": Level1, // every member reads the level that it raises to
-
-	"group_configured": Level2,
-	"topic_resized":    Level2,
-	"topic_promoted":   Level2,
-	"compaction_held":  Level2,
-
-	"join_token_changed": Level2,
-	"join_token_removed": Level2,
-	"voters_wanted":      Level2,
-	"moves_throttled":    Level2,
-	"balancing_changed":  Level2,
-	"security_changed":   Level2,
-
-	"access_switched": Level2, "rules_changed": Level2, "user_changed": Level2, "user_removed": Level2,
-	"token_changed": Level2, "token_removed": Level2, "quota_changed": Level2,
-
-	"source_identified": Level3,
-}
 
 // fieldLevels lists values in older records that a build without the level would ignore or
 // misunderstand, to the harm of data. What is harmless when ignored is not listed.
@@ -81,13 +65,6 @@ var fieldLevels = []struct {
 	{Level2, "standby topics", func(r Record) bool { t, ok := r.(*TopicCreated); return ok && t.Topic.Follows != nil }},
 	// An older controller would leave the node where it is.
 	{Level2, "joining and leaving without a hand", func(r Record) bool { n, ok := r.(*NodeChanged); return ok && n.Node.Goal != "" }},
-}
-
-// firstRecords are the records of Level1. A record type is here or in recordLevels.
-var firstRecords = []string{
-	"cluster_formed", "node_changed", "node_removed", "namespace_created", "namespace_deleted", "topic_created",
-	"topic_deleted", "topic_cleared", "topic_configured", "partitions_added", "partition_changed", "partitions_changed",
-	"producers_allocated", "operation_started", "operation_changed", "move_changed", "moves_planned", "operation_forgotten",
 }
 
 // Levels are the lowest and the highest level that a build reads. The zero value is a build that
@@ -181,9 +158,16 @@ func Unreadable(subject string, level Level, levels Levels) *refusal.Refusal {
 		fmt.Sprintf("the cluster writes format level %d, this build reads level %s", level, levels), advice)
 }
 
-// decideLevels notes which levels a node reads. Controllers of the release before did not write
+// ReportLevels corrects the levels that a registered node reads.
+type ReportLevels struct {
+	ID     model.NodeID    `json:"id"`
+	Epoch  model.NodeEpoch `json:"epoch"`
+	Levels Levels          `json:"levels"`
+}
+
+// decide notes which levels a node reads. Controllers of the release before did not write
 // it at the registration.
-func decideLevels(im *Image, c *ReportLevels) (Decision, error) {
+func (c *ReportLevels) decide(im *Image, _ Env) (Decision, error) {
 	n := im.Nodes[c.ID]
 	if n == nil {
 		return Decision{}, nodeNotFound(c.ID)
@@ -201,9 +185,16 @@ func (im *Image) LevelBlockers(level Level) []*Node {
 	return slices.DeleteFunc(im.SortedNodes(), func(n *Node) bool { return n.Levels.Read(level) })
 }
 
-// decideRaise raises the level of the cluster. There is no way back, since members may have
+// RaiseLevel has the cluster write at a later level, once every member reads it. Result:
+// LevelResult.
+type RaiseLevel struct {
+	To     Level `json:"to,omitempty"` // 0: the newest
+	DryRun bool  `json:"dry_run,omitempty"`
+}
+
+// decide raises the level of the cluster. There is no way back, since members may have
 // written what older builds do not read.
-func decideRaise(im *Image, c *RaiseLevel) (Decision, error) {
+func (c *RaiseLevel) decide(im *Image, _ Env) (Decision, error) {
 	to := c.To
 	if to == 0 {
 		to = LevelNewest
@@ -240,3 +231,15 @@ func orUnknown(s string) string {
 	}
 	return s
 }
+
+// LevelResult is the level that the cluster writes, or would on a dry run.
+type LevelResult struct {
+	Level Level `json:"level"`
+}
+
+// LevelRaised has the cluster write at a later level from here on.
+type LevelRaised struct {
+	Level Level `json:"level"`
+}
+
+func (r *LevelRaised) apply(d *draft) { d.image.Level = r.Level }

@@ -1,7 +1,7 @@
 package metadata
 
 import (
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -18,16 +18,28 @@ func formed(t *testing.T, level Level, nodes ...NewNode) *Image {
 	return im
 }
 
+// A record that a released build does not know must not be written at a level that it reads.
 func TestEveryRecordHasALevel(t *testing.T) {
+	released := map[Level]string{
+		Level1: `cluster_formed level_raised node_changed node_removed namespace_created namespace_deleted topic_created
+			topic_deleted topic_cleared topic_configured partitions_added partition_changed partitions_changed
+			producers_allocated operation_started operation_changed move_changed moves_planned operation_forgotten`,
+		Level2: `group_configured topic_resized topic_promoted compaction_held join_token_changed join_token_removed
+			voters_wanted moves_throttled balancing_changed security_changed access_switched rules_changed user_changed
+			user_removed token_changed token_removed quota_changed`,
+	}
+	want := map[string]Level{}
 	for name := range records.byName {
-		_, later := recordLevels[name]
-		if first := slices.Contains(firstRecords, name); first == later {
-			t.Errorf("record %q: add it to recordLevels in level.go with the newest level, so that older builds never meet it", name)
+		want[name] = LevelNewest
+	}
+	for level, names := range released {
+		for _, name := range strings.Fields(names) {
+			want[name] = level
 		}
 	}
-	for name, level := range recordLevels {
-		if records.byName[name] == nil || level < Level1 || level > LevelNewest {
-			t.Errorf("recordLevels has %q at level %d", name, level)
+	for name, level := range want {
+		if recordLevels[name] != level {
+			t.Errorf("record %q is registered with level %d, expected %d", name, recordLevels[name], level)
 		}
 	}
 }

@@ -4,6 +4,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
+func init() {
+	registerCommand(&Propagate{}, "propagate", Repeatable, ControllerOnly)
+}
+
 // A change of one node's state can concern every partition of the cluster, more than
 // fit one entry of the metadata log. So the node's own record comes first, together
 // with as many partitions as PropagateMax; the record says what is left, and the
@@ -127,8 +131,12 @@ func (im *Image) propagateSome() (changed []Record, all bool) {
 	return changed, true
 }
 
-// decidePropagate goes on with what changes of nodes have left.
-func decidePropagate(im *Image) (Decision, error) {
+// Propagate goes on with telling partitions of changes of nodes that concern more of them
+// than fit one change. To be repeated while Image.Propagating has nodes.
+type Propagate struct{}
+
+// decide goes on with what changes of nodes have left.
+func (*Propagate) decide(im *Image, _ Env) (Decision, error) {
 	changed, all := im.propagateSome()
 	if all {
 		for _, n := range im.Propagating() {

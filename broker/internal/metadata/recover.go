@@ -63,7 +63,7 @@ func (im *Image) Recover(r Recovery) (*Image, error) {
 		return nil, refusal.New(refusal.LastVoter, "nodes", "no node would be left", "start one of the nodes")
 	}
 	for len(d.image.Propagating()) > 0 {
-		next, err := decidePropagate(d.image)
+		next, err := (&Propagate{}).decide(d.image, Env{})
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,12 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&SetSecurity{}, "set_security", Repeatable, ControllerOnly)
+	registerCommand(&ReportKey{}, "report_key", Repeatable)
+	registerRecord(&SecurityChanged{}, "security_changed", Level2)
+}
+
 // SecurityMode says who is served without TLS.
 type SecurityMode string
 
@@ -77,7 +83,7 @@ type SecurityChanged struct {
 	Security *Security `json:"security"`
 }
 
-func (*SecurityChanged) record() {}
+func (r *SecurityChanged) apply(d *draft) { d.image.Security = r.Security }
 
 // SetSecurity changes how nodes and clients connect. Before is what the caller has seen; the
 // command is refused when that has changed.
@@ -93,9 +99,6 @@ type ReportKey struct {
 	Epoch model.NodeEpoch `json:"epoch"`
 	Key   []byte          `json:"key"` // PKIX
 }
-
-func (*SetSecurity) command() {}
-func (*ReportKey) command()   {}
 
 // Equal reports that two settings are the same.
 func (s *Security) Equal(other *Security) bool {
@@ -118,7 +121,7 @@ func (s *Security) check() error {
 	return nil
 }
 
-func decideSecurity(im *Image, c *SetSecurity) (Decision, error) {
+func (c *SetSecurity) decide(im *Image, _ Env) (Decision, error) {
 	if im.Security.Equal(c.After) {
 		return Decision{}, nil
 	}
@@ -156,7 +159,7 @@ func someNodes(nodes []*Node) string {
 	return "each of the nodes " + strings.Join(names, ", ")
 }
 
-func decideKey(im *Image, c *ReportKey) (Decision, error) {
+func (c *ReportKey) decide(im *Image, _ Env) (Decision, error) {
 	n := im.Nodes[c.ID]
 	if n == nil {
 		return Decision{}, nodeNotFound(c.ID)

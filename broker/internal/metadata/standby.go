@@ -11,6 +11,13 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&PromoteTopic{}, "promote_topic")
+	registerCommand(&IdentifySource{}, "identify_source")
+	registerRecord(&TopicPromoted{}, "topic_promoted", Level2)
+	registerRecord(&SourceIdentified{}, "source_identified", Level3)
+}
+
 // Source is the topic that a standby topic follows. Its records arrive at the offsets that they have there, and clients write
 // none until the standby is promoted.
 type Source struct {
@@ -51,6 +58,12 @@ type TopicPromoted struct {
 	ID model.TopicID `json:"id"`
 }
 
+func (r *TopicPromoted) apply(d *draft) {
+	if t := d.ownTopic(r.ID); t != nil {
+		t.Follows = nil
+	}
+}
+
 // IdentifySource notes the topic id of a standby's source. The first one stays.
 type IdentifySource struct {
 	ID       model.TopicID `json:"id"`
@@ -63,10 +76,11 @@ type SourceIdentified struct {
 	SourceID model.TopicID `json:"source_id"`
 }
 
-func (*IdentifySource) command()  {}
-func (*SourceIdentified) record() {}
-func (*PromoteTopic) command()    {}
-func (*TopicPromoted) record()    {}
+func (r *SourceIdentified) apply(d *draft) {
+	if t := d.ownTopic(r.ID); t != nil && t.Follows != nil {
+		t.Follows = t.Follows.withID(r.SourceID)
+	}
+}
 
 // delayMax keeps a delay within what a topic can be expected to retain, in milliseconds.
 const delayMax = 366 * 24 * 3600 * 1000
@@ -143,7 +157,7 @@ func (im *Image) apart(eligible []*Node, from *Source, wanted int) []*Node {
 	return eligible
 }
 
-func decidePromote(im *Image, c *PromoteTopic) (Decision, error) {
+func (c *PromoteTopic) decide(im *Image, _ Env) (Decision, error) {
 	t, err := im.named(c.ID, model.TopicName{})
 	if err != nil {
 		return Decision{}, err
@@ -156,7 +170,7 @@ func decidePromote(im *Image, c *PromoteTopic) (Decision, error) {
 	return Decision{Records: []Record{&TopicPromoted{ID: t.ID}}, Result: &TopicResult{Topic: &changed}}, nil
 }
 
-func decideIdentifySource(im *Image, c *IdentifySource) (Decision, error) {
+func (c *IdentifySource) decide(im *Image, _ Env) (Decision, error) {
 	t, err := im.named(c.ID, model.TopicName{})
 	if err != nil {
 		return Decision{}, err

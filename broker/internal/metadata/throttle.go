@@ -6,6 +6,11 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&ThrottleMoves{}, "throttle_moves", Repeatable)
+	registerRecord(&MovesThrottled{}, "moves_throttled", Level2)
+}
+
 // MoveThrottle bounds what each node gives to replicas outside the ISR, over all moves. Replicas in
 // the ISR are never held back.
 type MoveThrottle struct {
@@ -28,7 +33,12 @@ const (
 // throttleLeast is the lowest fixed bound, in bytes per second. Below it a batch takes minutes.
 const throttleLeast = 64 << 10
 
-func decideThrottle(im *Image, c *ThrottleMoves) (Decision, error) {
+// ThrottleMoves sets how fast nodes give data to replicas outside the ISR.
+type ThrottleMoves struct {
+	Throttle MoveThrottle `json:"throttle"`
+}
+
+func (c *ThrottleMoves) decide(im *Image, _ Env) (Decision, error) {
 	t := c.Throttle
 	switch {
 	case t.Mode != ThrottleAuto && t.Mode != ThrottleFixed && t.Mode != ThrottleOff:
@@ -43,3 +53,10 @@ func decideThrottle(im *Image, c *ThrottleMoves) (Decision, error) {
 	}
 	return Decision{Records: []Record{&MovesThrottled{Throttle: t}}}, nil
 }
+
+// MovesThrottled is how fast nodes give data to replicas outside the ISR.
+type MovesThrottled struct {
+	Throttle MoveThrottle `json:"throttle"`
+}
+
+func (r *MovesThrottled) apply(d *draft) { d.image.MoveThrottle = r.Throttle }

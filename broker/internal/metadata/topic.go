@@ -1,13 +1,38 @@
 package metadata
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
+
+func init() {
+	registerCommand(&CreateTopic{}, "create_topic")
+	registerResult(&TopicResult{}, "topic")
+	registerRecord(&TopicCreated{}, "topic_created", Level1)
+}
+
+// CreateTopic makes a topic and places its partitions. Result: TopicResult.
+type CreateTopic struct {
+	Name       model.TopicName `json:"name"`
+	Partitions int             `json:"partitions"` // 0: 1
+	// Replicas 0 means the dispatch default (3 or 1) lowered to the number of
+	// eligible nodes, with the default kept as DesiredReplicas; an explicit
+	// number above the eligible nodes is refused.
+	Replicas int `json:"replicas"`
+	// DesiredReplicas, with Replicas 0, takes the place of the dispatch default.
+	DesiredReplicas int               `json:"desired_replicas,omitempty"`
+	Dispatch        Dispatch          `json:"dispatch,omitempty"` // "": reliable
+	Config          map[string]string `json:"config,omitempty"`
+	// Assignment, when given, is the replica list of each partition.
+	Assignment [][]model.NodeID `json:"assignment,omitempty"`
+	// Follows, when given, makes a standby of another topic, with as many partitions as that has.
+	Follows *Source `json:"follows,omitempty"`
+	// ValidateOnly decides and writes nothing.
+	ValidateOnly bool `json:"validate_only,omitempty"`
+}
 
 const (
 	// TopicPartitionsMax is how many partitions a topic may have, and ReplicasMax how many
@@ -53,14 +78,14 @@ func judgeNodes(im *Image, name model.TopicName, more map[model.NodeID]int) erro
 	return nil
 }
 
-func decideCreateTopic(im *Image, c *CreateTopic, env Env) (Decision, error) {
+func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 	given := *c
 	given.Config = canonical(c.Config, LookupConfig)
 	c = &given
 	var deleted Decision
 	var err error
 	if old := im.replacedBy(c); old != nil {
-		deleted, err = decideDeleteTopic(im, &DeleteTopic{ID: old.ID}, env)
+		deleted, err = (&DeleteTopic{ID: old.ID}).decide(im, env)
 	} else {
 		err = judgeTopicName(im, c.Name)
 	}
@@ -289,63 +314,23 @@ func (im *Image) named(id model.TopicID, name model.TopicName) (*Topic, error) {
 	return t, nil
 }
 
-func decideDeleteTopic(im *Image, c *DeleteTopic, env Env) (Decision, error) {
-	t, err := im.named(c.ID, c.Name)
-	if err != nil {
-		return Decision{}, err
-	}
-	if t.Name.IsInternal() {
-		return Decision{}, refusal.New(refusal.TopicProtected, t.Name.String(), "this topic holds the consumer groups and what they have read", "delete single groups instead")
-	}
-	if err := im.CheckPlacement(c.PlacementRevision); err != nil {
-		return Decision{}, err
-	}
-	d := Decision{Records: []Record{&TopicDeleted{ID: t.ID, Nodes: holders(t)}}}
-	for _, o := range im.LiveOperations() {
-		for _, m := range o.Moves {
-			if m.Partition.Topic == t.ID && !m.State.Done() {
-				d.Records = append(d.Records, &MoveChanged{Operation: o.ID, Partition: m.Partition,
-					State: MoveCancelled, Reason: string(refusal.TopicNotFound), UpdatedAt: env.Now})
-			}
-		}
-	}
-	return d, nil
+// TopicResult is the topic as created or changed. On ValidateOnly the topic is as it would be.
+type TopicResult struct {
+	Topic *Topic `json:"topic"`
 }
 
-// holders lists the nodes that have a copy of any partition.
-func holders(t *Topic) []model.NodeID {
-	var out []model.NodeID
-	for _, p := range t.Partitions {
-		for _, id := range slices.Concat(p.Replicas, p.Retiring) {
-			if !model.HasNode(out, id) {
-				out = append(out, id)
-			}
-		}
-	}
-	return model.SortNodes(out)
+// TopicCreated is a new topic with all its partitions.
+type TopicCreated struct {
+	Topic *Topic `json:"topic"`
 }
 
-// DeletedOn lists the deleted topics of which a node may still hold data, by id.
-func (im *Image) DeletedOn(node model.NodeID) []model.TopicID {
-	var out []model.TopicID
-	for id, nodes := range im.Deleted {
-		if model.HasNode(nodes, node) {
-			out = append(out, id)
-		}
-	}
-	slices.SortFunc(out, compareTopics)
-	return out
-}
-
-func compareTopics(a, b model.TopicID) int { return bytes.Compare(a[:], b[:]) }
-
-// cleared are the records that take a node off deleted topics.
-func (im *Image) cleared(node model.NodeID, topics []model.TopicID) []Record {
-	var out []Record
-	for _, id := range topics {
-		if nodes := im.Deleted[id]; model.HasNode(nodes, node) {
-			out = append(out, &TopicCleared{ID: id, Nodes: model.WithoutNode(nodes, node)})
-		}
-	}
-	return out
+func (r *TopicCreated) apply(d *draft) {
+	t := *r.Topic
+	t.rules = t.makeRules()
+	d.ownTopics()[t.ID] = &t
+	d.ownNames()
+	d.image.index(&t)
+	d.count(r.Topic.Partitions, 1)
+	d.topicOwned[r.Topic.ID] = false
+	d.placementChanged()
 }

@@ -10,7 +10,36 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-func decideAlterTopic(im *Image, c *AlterTopic) (Decision, error) {
+func init() {
+	registerCommand(&AlterTopic{}, "alter_topic", Repeatable)
+	registerCommand(&AddPartitions{}, "add_partitions")
+	registerRecord(&TopicConfigured{}, "topic_configured", Level1)
+	registerRecord(&PartitionsAdded{}, "partitions_added", Level1)
+}
+
+// ListChange adds the elements of Value, which commas part, to a setting that is a list, or removes them.
+type ListChange struct {
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Remove bool   `json:"remove,omitempty"`
+}
+
+// AlterTopic changes the settings of a topic. Set and Delete change single settings, of
+// which Delete takes back to their defaults; with Replace, all that Set lacks goes back,
+// except for the state of a restore. flush.policy stays as the topic was created with. Result: TopicResult.
+type AlterTopic struct {
+	Name    model.TopicName   `json:"name,omitzero"`
+	ID      model.TopicID     `json:"id,omitzero"` // instead of Name
+	Set     map[string]string `json:"set,omitempty"`
+	Delete  []string          `json:"delete,omitempty"`
+	Replace bool              `json:"replace,omitempty"`
+	// Lists add to settings that are lists, or take off.
+	Lists []ListChange `json:"lists,omitempty"`
+	// ValidateOnly decides and writes nothing.
+	ValidateOnly bool `json:"validate_only,omitempty"`
+}
+
+func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 	t, err := im.named(c.ID, c.Name)
 	if err != nil {
 		return Decision{}, err
@@ -95,7 +124,22 @@ func (im *Image) underMinISR(changed *Topic) []Record {
 	return out
 }
 
-func decideAddPartitions(im *Image, c *AddPartitions) (Decision, error) {
+// AddPartitions gives a topic more partitions, placed as those of a new topic are. Result:
+// TopicResult.
+type AddPartitions struct {
+	Name model.TopicName `json:"name,omitzero"`
+	ID   model.TopicID   `json:"id,omitzero"` // instead of Name
+	// Partitions is how many the topic has afterwards, more than it has now.
+	Partitions int `json:"partitions"`
+	// Assignment, when given, is the replica list of each new partition.
+	Assignment [][]model.NodeID `json:"assignment,omitempty"`
+	// AsSource: the topic is a standby, and the one that it follows has so many partitions.
+	AsSource bool `json:"as_source,omitempty"`
+	// ValidateOnly decides and writes nothing.
+	ValidateOnly bool `json:"validate_only,omitempty"`
+}
+
+func (c *AddPartitions) decide(im *Image, _ Env) (Decision, error) {
 	t, err := im.named(c.ID, c.Name)
 	if err != nil {
 		return Decision{}, err
@@ -147,4 +191,35 @@ func assignAdded(im *Image, c *AddPartitions, t *Topic) ([][]model.NodeID, error
 		return nil, errNoPlacement(t.Name)
 	}
 	return spread(im, eligible, more, min(t.DesiredReplicas, len(eligible))), nil
+}
+
+// TopicConfigured is all explicit settings of a topic.
+type TopicConfigured struct {
+	ID     model.TopicID     `json:"id"`
+	Config map[string]string `json:"config"`
+}
+
+func (r *TopicConfigured) apply(d *draft) {
+	if t := d.ownTopic(r.ID); t != nil {
+		t.Config = r.Config
+		t.rules = t.makeRules()
+	}
+}
+
+// PartitionsAdded are new partitions of a topic that exists, from the next index on. They
+// have replicas, an ISR and a leader and nothing else. There is at least one.
+type PartitionsAdded struct {
+	Partitions []*Partition
+}
+
+func (r *PartitionsAdded) apply(d *draft) { d.addPartitions(r.Partitions) }
+
+func (d *draft) addPartitions(added []*Partition) {
+	t := d.ownTopic(added[0].ID.Topic)
+	if t == nil || int(added[0].ID.Index) != len(t.Partitions) {
+		return
+	}
+	t.Partitions = append(t.Partitions, added...)
+	d.count(added, 1)
+	d.placementChanged()
 }

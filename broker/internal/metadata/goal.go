@@ -7,6 +7,12 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&Decommission{}, "decommission", Repeatable, ControllerOnly)
+	registerCommand(&Serve{}, "serve", Repeatable)
+	registerCommand(&PursueGoal{}, "pursue_goal", Repeatable, ControllerOnly)
+}
+
 // NodeGoal is where the controller brings a node by itself. Each step on the way is an ordinary
 // change, and the goal stays in the metadata until it is reached. So whoever is the controller goes on.
 type NodeGoal string
@@ -24,18 +30,19 @@ const (
 	GoalStay NodeGoal = "stay"
 )
 
-const (
-	// VotersMax bounds the wanted number of voters.
-	VotersMax = 7
-	// votersLeast is how many voters a cluster keeps at least that is left to itself.
-	votersLeast = 3
-)
+// Decommission has the controller drain nodes, take them out of the quorum and remove them, or
+// with Cancel take them back, which is possible until they are leaving. Repeating it is fine.
+type Decommission struct {
+	Nodes  []model.NodeID `json:"nodes"`
+	Cancel bool           `json:"cancel,omitempty"`
+	Reason string         `json:"reason,omitempty"`
+	// Voters is the wanted number from now on, when nobody has set one.
+	Voters int `json:"voters,omitempty"`
+	// PlacementRevision, when not zero, must be current.
+	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
+}
 
-// VotersKept is how many voters the controller keeps when it is first left to it: as many as there are, but an
-// odd number, and no fewer than votersLeast.
-func VotersKept(now int) int { return min(max(now-(now+1)%2, votersLeast), VotersMax) }
-
-func decideDecommission(im *Image, c *Decommission) (Decision, error) {
+func (c *Decommission) decide(im *Image, _ Env) (Decision, error) {
 	if len(c.Nodes) == 0 {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "nodes", "no node was named", "give the ids that `cluster members` shows")
 	}
@@ -82,7 +89,15 @@ func decideDecommission(im *Image, c *Decommission) (Decision, error) {
 	return im.handVoters(d, c.Voters), nil
 }
 
-func decideServe(im *Image, c *Serve) (Decision, error) {
+// Serve has the controller make nodes active and give them their share of leaders and replicas. It is for
+// new nodes and for those that were drained or cordoned. Repeating it is fine.
+type Serve struct {
+	Nodes []model.NodeID `json:"nodes"`
+	// Voters is how many voters the controller keeps from now on, if nobody has set a number.
+	Voters int `json:"voters,omitempty"`
+}
+
+func (c *Serve) decide(im *Image, _ Env) (Decision, error) {
 	var d Decision
 	for _, id := range c.Nodes {
 		n := im.Nodes[id]
@@ -117,27 +132,14 @@ func (im *Image) staying() []*Node {
 	return out
 }
 
-// handVoters has the controller keep so many voters from now on, if it was left to people before.
-func (im *Image) handVoters(d Decision, voters int) Decision {
-	if im.Voters == 0 && voters > 0 {
-		d.Records = append(d.Records, &VotersWanted{Count: voters})
-	}
-	return d
+// PursueGoal takes the next step of a node towards its goal, if From is still the goal.
+type PursueGoal struct {
+	ID   model.NodeID `json:"id"`
+	From NodeGoal     `json:"from"`
 }
 
-func decideVoters(im *Image, c *SetVoters) (Decision, error) {
-	switch {
-	case c.Count < 0 || c.Count > VotersMax || c.Count != 0 && c.Count%2 == 0:
-		return Decision{}, refusal.New(refusal.InvalidArgument, "voters", fmt.Sprintf("voters is %d, expected 1, 3, 5 or 7, or 0 to choose them by hand", c.Count),
-			"an even number survives no more losses than the odd one below it")
-	case c.Count == im.Voters:
-		return Decision{}, nil
-	}
-	return Decision{Records: []Record{&VotersWanted{Count: c.Count}}}, nil
-}
-
-// decidePursue takes the part of a goal's next step that is a change of the node alone.
-func decidePursue(im *Image, c *PursueGoal) (Decision, error) {
+// decide takes the part of a goal's next step that is a change of the node alone.
+func (c *PursueGoal) decide(im *Image, _ Env) (Decision, error) {
 	n := im.Nodes[c.ID]
 	if n == nil {
 		return Decision{}, nodeNotFound(c.ID)

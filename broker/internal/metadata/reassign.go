@@ -9,6 +9,36 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&Reassign{}, "reassign")
+	registerResult(&ReassignResult{}, "reassign")
+	registerRecord(&TopicResized{}, "topic_resized", Level2)
+}
+
+// Reassign has partitions moved to replicas that somebody chose. Each change is taken or refused
+// by itself. A move that is under way is taken back first, whoever started it; one with the same
+// aim goes on. Result: ReassignResult.
+type Reassign struct {
+	Actor   string         `json:"actor,omitempty"`
+	Changes []Reassignment `json:"changes"`
+	// KeepFactor refuses to change how many replicas a partition has.
+	KeepFactor bool `json:"keep_factor,omitempty"`
+}
+
+// Reassignment is what one partition is to have.
+type Reassignment struct {
+	Partition model.Partition `json:"partition"`
+	// To has the preferred leader first. None: the move under way is taken back and no other begun.
+	To []model.NodeID `json:"to,omitempty"`
+}
+
+// ReassignResult has one refusal per change, in order; nil is success. Operation is 0 when
+// nothing has to be moved.
+type ReassignResult struct {
+	Operation model.OperationID  `json:"operation,omitempty"`
+	Refusals  []*refusal.Refusal `json:"refusals"`
+}
+
 // unfinished is a move that has not ended, with its operation.
 type unfinished struct {
 	operation *Operation
@@ -28,7 +58,7 @@ func (im *Image) unfinishedMoves() map[model.Partition]unfinished {
 	return out
 }
 
-func decideReassign(im *Image, c *Reassign, env Env) (Decision, error) {
+func (c *Reassign) decide(im *Image, env Env) (Decision, error) {
 	result := &ReassignResult{Refusals: make([]*refusal.Refusal, len(c.Changes))}
 	d := Decision{Result: result}
 	before := im.unfinishedMoves()
@@ -212,4 +242,17 @@ func desired(replicas map[model.TopicID]int) []Record {
 		out = append(out, &TopicResized{ID: id, DesiredReplicas: replicas[id]})
 	}
 	return out
+}
+
+// TopicResized is how many replicas a topic wants for each partition.
+type TopicResized struct {
+	ID              model.TopicID `json:"id"`
+	DesiredReplicas int           `json:"desired_replicas"`
+}
+
+func (r *TopicResized) apply(d *draft) {
+	if t := d.ownTopic(r.ID); t != nil {
+		t.DesiredReplicas = r.DesiredReplicas
+		d.placementChanged()
+	}
 }

@@ -13,6 +13,13 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&CreateJoinToken{}, "create_join_token")
+	registerCommand(&RevokeJoinToken{}, "revoke_join_token")
+	registerRecord(&JoinTokenChanged{}, "join_token_changed", Level2)
+	registerRecord(&JoinTokenRemoved{}, "join_token_removed", Level2)
+}
+
 // JoinToken lets nodes join by themselves. The metadata has the hash of its secret only.
 type JoinToken struct {
 	ID        string         `json:"id"`
@@ -77,7 +84,12 @@ func ProofOf(token string) (*JoinProof, error) {
 	return &JoinProof{ID: id, Hash: HashJoinSecret(secret)}, nil
 }
 
-func decideCreateToken(im *Image, c *CreateJoinToken, env Env) (Decision, error) {
+// CreateJoinToken makes a token with which nodes can join by themselves.
+type CreateJoinToken struct {
+	Token JoinToken `json:"token"`
+}
+
+func (c *CreateJoinToken) decide(im *Image, env Env) (Decision, error) {
 	t := c.Token
 	t.CreatedAt, t.Nodes = env.Now, nil
 	valid := t.ExpiresAt.Sub(env.Now)
@@ -107,7 +119,12 @@ func decideCreateToken(im *Image, c *CreateJoinToken, env Env) (Decision, error)
 	return d, nil
 }
 
-func decideRevokeToken(im *Image, c *RevokeJoinToken) (Decision, error) {
+// RevokeJoinToken ends a token. Nodes that have joined with it stay.
+type RevokeJoinToken struct {
+	ID string `json:"id"`
+}
+
+func (c *RevokeJoinToken) decide(im *Image, _ Env) (Decision, error) {
 	if im.JoinTokens[c.ID] == nil {
 		return Decision{}, refusal.New(refusal.JoinTokenNotFound, c.ID, fmt.Sprintf("there is no join token %q", c.ID), "see `cluster join-tokens list`")
 	}
@@ -141,3 +158,19 @@ func (im *Image) joinedWith(proof *JoinProof, incarnation model.Incarnation, now
 func (t *JoinToken) accepts(proof *JoinProof, now time.Time) bool {
 	return t != nil && subtle.ConstantTimeCompare(t.Hash, proof.Hash) == 1 && now.Before(t.ExpiresAt)
 }
+
+// JoinTokenChanged is a new token, or one that was used.
+type JoinTokenChanged struct {
+	Token *JoinToken `json:"token"`
+}
+
+func (r *JoinTokenChanged) apply(d *draft) {
+	own(&d.tokens, &d.image.JoinTokens)[r.Token.ID] = r.Token
+}
+
+// JoinTokenRemoved is a token that was revoked or is too old.
+type JoinTokenRemoved struct {
+	ID string `json:"id"`
+}
+
+func (r *JoinTokenRemoved) apply(d *draft) { delete(own(&d.tokens, &d.image.JoinTokens), r.ID) }

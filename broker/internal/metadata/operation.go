@@ -3,15 +3,41 @@ package metadata
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func init() {
+	registerCommand(&StartOperation{}, "start_operation", Repeatable, ControllerOnly)
+	registerCommand(&ExtendOperation{}, "extend_operation", ControllerOnly)
+	registerCommand(&FinishOperation{}, "finish_operation", Repeatable, ControllerOnly)
+	registerCommand(&CancelOperation{}, "cancel_operation", Repeatable)
+	registerResult(&OperationResult{}, "operation")
+	registerRecord(&OperationStarted{}, "operation_started", Level1)
+	registerRecord(&OperationChanged{}, "operation_changed", Level1)
+	registerRecord(&MovesPlanned{}, "moves_planned", Level1)
+	registerRecord(&OperationForgotten{}, "operation_forgotten", Level1)
+}
+
 // keptOperations bounds the finished operations that the image remembers.
 const keptOperations = 200
 
-func decideStart(im *Image, c *StartOperation, env Env) (Decision, error) {
+// StartOperation makes a plan durable. A live operation with the same Key is
+// returned instead (Attached). Fenced on PlacementRevision. An unload also sets
+// the node draining. Result: OperationResult.
+type StartOperation struct {
+	Kind              OperationKind  `json:"kind"`
+	Subject           string         `json:"subject,omitempty"`
+	Actor             string         `json:"actor,omitempty"`
+	Key               string         `json:"key"`
+	Node              model.NodeID   `json:"node,omitempty"`
+	Moves             []*Move        `json:"moves,omitempty"`
+	PlacementRevision model.Revision `json:"placement_revision"`
+}
+
+func (c *StartOperation) decide(im *Image, env Env) (Decision, error) {
 	if c.Key == "" {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "key", "an operation needs a key", "")
 	}
@@ -72,7 +98,14 @@ func takeOver(im *Image, moves []*Move, env Env) []Record {
 	return out
 }
 
-func decideExtend(im *Image, c *ExtendOperation, env Env) (Decision, error) {
+// ExtendOperation adds moves to a live unload or rebalance whose plan is used up while there is more
+// to do: the cluster has changed since, or the plan was cut.
+type ExtendOperation struct {
+	Operation model.OperationID `json:"operation"`
+	Moves     []*Move           `json:"moves"`
+}
+
+func (c *ExtendOperation) decide(im *Image, env Env) (Decision, error) {
 	o := im.Operations[c.Operation]
 	switch {
 	case o == nil:
@@ -188,227 +221,16 @@ func operationNotFound(id model.OperationID) error {
 	return refusal.New(refusal.OperationNotFound, id.String(), fmt.Sprintf("operation %s does not exist", id), "see `cluster operations list`")
 }
 
-func decideAdvance(im *Image, c *AdvanceMove, env Env) (Decision, error) {
-	o := im.Operations[c.Operation]
-	if o == nil {
-		return Decision{}, operationNotFound(c.Operation)
-	}
-	m := o.move(c.Partition)
-	if m == nil {
-		return Decision{}, refusal.New(refusal.PartitionNotFound, c.Partition.String(), fmt.Sprintf("%s has no move of it", o.ID), "")
-	}
-	if m.State == c.To {
-		return Decision{}, nil
-	}
-	p := im.Partition(c.Partition)
-	if p == nil {
-		c.To = MoveCancelled
-	} else if im.propagate(im.Topics[p.ID.Topic], p, im.Propagating()) != nil {
-		return Decision{}, refusal.New(refusal.NodeNotReady, c.Partition.String(), "a change of a node has not reached the partition yet", "wait a moment")
-	}
-	moved := &MoveChanged{Operation: o.ID, Partition: m.Partition, State: c.To, Reason: c.Reason, UpdatedAt: env.Now}
-	np, err := advanced(im, o, m, p, c.To)
-	if err != nil {
-		return Decision{}, err
-	}
-	d := Decision{Records: []Record{moved}}
-	if np != nil {
-		d.Records = append(d.Records, &PartitionChanged{Partition: np})
-	}
-	return d, nil
+// FinishOperation sets a final or blocked state (or running again). An unload
+// that succeeds also sets its node drained.
+type FinishOperation struct {
+	Operation model.OperationID `json:"operation"`
+	State     OperationState    `json:"state"`
+	Reason    string            `json:"reason,omitempty"`
+	Message   string            `json:"message,omitempty"`
 }
 
-// advanced is the partition after the stage, nil when it does not change.
-func advanced(im *Image, o *Operation, m *Move, p *Partition, to MoveState) (*Partition, error) {
-	switch {
-	case p == nil && !m.State.Done():
-		return nil, nil
-	case m.State == MovePlanned && (to == MoveCancelled || to == MoveFailed):
-		return nil, nil
-	case m.State == MovePlanned && to == MoveDone:
-		return handOver(im, m, p)
-	case m.State == MovePlanned && to == MoveAdding:
-		return startAdding(im, o, m, p)
-	case m.State == MoveAdding && to == MoveSwitched:
-		return switchOver(im, m, p)
-	case m.State == MoveAdding && (to == MoveCancelled || to == MoveFailed):
-		return revert(im, m, p)
-	case m.State == MoveSwitched && to == MoveDone:
-		for _, id := range p.Retiring {
-			if im.Unfenced(id) {
-				return nil, refusal.New(refusal.NodeHoldsReplicas, id.String(),
-					fmt.Sprintf("node %d has not given up its copy of %s", id, p.ID), "wait")
-			}
-		}
-		return nil, nil
-	}
-	return nil, refusal.New(refusal.OperationPastCancel, m.Partition.String(),
-		fmt.Sprintf("a move cannot go from %s to %s", m.State, to), "")
-}
-
-// handOver reorders the replicas and elects the wanted leader.
-func handOver(im *Image, m *Move, p *Partition) (*Partition, error) {
-	if m.ReplicasChange() || len(p.Target) > 0 || !sameNodes(m.To, p.Replicas) {
-		return nil, refusal.New(refusal.StaleRevision, p.ID.String(), "the partition's replicas are not those of the plan", "plan again")
-	}
-	leader := m.Leader
-	if leader == model.NoNode {
-		leader = p.Leader
-	} else if !model.HasNode(p.ISR, leader) || !im.Unfenced(leader) || !p.mayLead(leader) {
-		return nil, refusal.New(refusal.NotInSync, leader.String(), fmt.Sprintf("node %d is not an in-sync replica of %s", leader, p.ID), "wait until it has caught up")
-	}
-	np := im.elected(p, leader)
-	np.Replicas = m.To
-	return im.tidy(np), nil
-}
-
-func startAdding(im *Image, o *Operation, m *Move, p *Partition) (*Partition, error) {
-	if len(p.Target) > 0 || !sameNodes(m.From, p.Replicas) {
-		return nil, refusal.New(refusal.StaleRevision, p.ID.String(), "the partition's replicas are not those of the plan", "plan again")
-	}
-	np := p.clone()
-	np.Target, np.Operation = m.To, o.ID
-	np.Adding, np.Removing = nil, nil
-	for _, id := range m.To {
-		if model.HasNode(p.Replicas, id) {
-			continue
-		}
-		if !im.CanPlace(id) {
-			return nil, refusal.New(refusal.NoPlacement, id.String(), fmt.Sprintf("node %d is not active and alive", id), "wait for it, or cancel")
-		}
-		if model.HasNode(p.Retiring, id) {
-			return nil, refusal.New(refusal.NodeHoldsReplicas, id.String(),
-				fmt.Sprintf("node %d is still giving up an earlier copy of %s", id, p.ID), "wait")
-		}
-		np.Adding = append(np.Adding, id)
-	}
-	np.Replicas = slices.Clone(m.To)
-	for _, id := range p.Replicas {
-		if !model.HasNode(m.To, id) {
-			np.Removing = append(np.Removing, id)
-			np.Replicas = append(np.Replicas, id)
-		}
-	}
-	return np, nil
-}
-
-// switchOver is the one record by which a replica set changes.
-func switchOver(im *Image, m *Move, p *Partition) (*Partition, error) {
-	isr := slices.Clone(p.ISR)
-	for _, id := range p.Removing {
-		isr = model.WithoutNode(isr, id)
-	}
-	for _, id := range p.Adding {
-		if plantRemoveEarly {
-			continue
-		}
-		if !model.HasNode(p.ISR, id) || !im.Unfenced(id) || !p.mayLead(id) {
-			return nil, refusal.New(refusal.NotInSync, id.String(), fmt.Sprintf("node %d has not caught up with %s", id, p.ID), "wait")
-		}
-	}
-	if plantRemoveEarly && len(isr) == 0 {
-		isr = model.SortNodes(slices.Clone(p.Target))
-	}
-	whole := slices.DeleteFunc(slices.Clone(isr), func(id model.NodeID) bool { return !p.mayLead(id) })
-	if need := min(im.MinISR(p), len(p.Target)); len(whole) < need && !PlantSwitchWithoutMinISR {
-		return nil, refusal.New(refusal.MinISRAtRisk, p.ID.String(),
-			fmt.Sprintf("%d of the replicas that stay are in sync, %d are needed", len(whole), need), "wait until they have caught up")
-	}
-	np := p.clone()
-	np.Replicas, np.ISR = p.Target, isr
-	np.Retiring = p.Retiring
-	for _, id := range p.Removing {
-		if !model.HasNode(np.Retiring, id) {
-			np.Retiring = append(slices.Clone(np.Retiring), id)
-		}
-	}
-	np.Target, np.Adding, np.Removing, np.Operation = nil, nil, nil, 0
-	leader := m.Leader
-	if leader == model.NoNode {
-		leader = p.Leader
-	}
-	if !model.HasNode(isr, leader) || !im.Unfenced(leader) || !p.mayLead(leader) {
-		leader = im.ChooseLeader(np)
-	}
-	np.Leader = leader
-	// Always a new epoch, so that no removed replica can be taken into the ISR
-	// by a proposal made under the old one.
-	np.LeaderEpoch++
-	return im.tidy(np), nil
-}
-
-// revert undoes a move before its switch. The old replicas are back, except where that would
-// leave fewer than min ISR in sync: then new copies that are in sync stay in the place of old ones
-// that are not. So going back never takes a record below the copies it was acknowledged on, and a
-// cancel never has to wait for a dead node.
-func revert(im *Image, m *Move, p *Partition) (*Partition, error) {
-	if p.InSync() == 0 {
-		return nil, refusal.New(refusal.NotInSync, p.ID.String(),
-			"no replica is known to hold every record, so none can be given up", "wait until the partition has a leader: see `topics describe`")
-	}
-	np := p.clone()
-	np.Replicas = im.setAfterCancel(m, p)
-	np.ISR = slices.DeleteFunc(slices.Clone(p.ISR), func(id model.NodeID) bool { return !model.HasNode(np.Replicas, id) })
-	for _, id := range p.Replicas {
-		if !model.HasNode(np.Replicas, id) && !model.HasNode(np.Retiring, id) {
-			np.Retiring = append(slices.Clone(np.Retiring), id)
-		}
-	}
-	np.Target, np.Adding, np.Removing, np.Operation = nil, nil, nil, 0
-	if !model.HasNode(np.ISR, np.Leader) || !im.Unfenced(np.Leader) {
-		np.Leader = im.ChooseLeader(np)
-	}
-	np.LeaderEpoch++
-	return im.tidy(np), nil
-}
-
-// setAfterCancel is the replica set to which a move that has not switched goes back.
-func (im *Image) setAfterCancel(m *Move, p *Partition) []model.NodeID {
-	set, missing := slices.Clone(m.From), min(im.MinISR(p), len(m.From))
-	var spare []model.NodeID // new copies in sync, the leader's first
-	for _, id := range p.ISR {
-		switch {
-		case !p.inSync(id):
-		case !model.HasNode(p.Adding, id):
-			missing--
-		case id == p.Leader:
-			spare = append([]model.NodeID{id}, spare...)
-		default:
-			spare = append(spare, id)
-		}
-	}
-	for _, id := range spare[:max(0, min(missing, len(spare)))] {
-		set[im.leastUseful(p, set)] = id
-	}
-	return set
-}
-
-// leastUseful is the place of the replica in set that can be given up most easily: one outside the
-// ISR before one that holds every committed record, and a dead one before a live one.
-func (im *Image) leastUseful(p *Partition, set []model.NodeID) int {
-	use := func(id model.NodeID) int {
-		switch {
-		case model.HasNode(p.ISR, id) && p.inSync(id):
-			return 4
-		case model.HasNode(p.ISR, id):
-			return 3
-		case model.HasNode(p.Eligible, id):
-			return 2
-		case im.Unfenced(id):
-			return 1
-		}
-		return 0
-	}
-	least := 0
-	for i, id := range set {
-		if use(id) < use(set[least]) {
-			least = i
-		}
-	}
-	return least
-}
-
-func decideFinish(im *Image, c *FinishOperation, env Env) (Decision, error) {
+func (c *FinishOperation) decide(im *Image, env Env) (Decision, error) {
 	o := im.Operations[c.Operation]
 	if o == nil {
 		return Decision{}, operationNotFound(c.Operation)
@@ -451,7 +273,14 @@ func finished(o *Operation) error {
 	return refusal.New(refusal.OperationFinished, o.ID.String(), fmt.Sprintf("%s is %s already", o.ID, o.State), "")
 }
 
-func decideCancel(im *Image, c *CancelOperation, env Env) (Decision, error) {
+// CancelOperation asks a live operation to stop: planned moves are dropped,
+// adding ones reverted, switched ones finish. A new copy stays where min ISR needs it.
+type CancelOperation struct {
+	Operation model.OperationID `json:"operation"`
+	Actor     string            `json:"actor,omitempty"`
+}
+
+func (c *CancelOperation) decide(im *Image, env Env) (Decision, error) {
 	o := im.Operations[c.Operation]
 	switch {
 	case o == nil:
@@ -464,4 +293,78 @@ func decideCancel(im *Image, c *CancelOperation, env Env) (Decision, error) {
 	return Decision{Records: []Record{&OperationChanged{
 		ID: o.ID, State: OpCancelling, Message: "cancelled by " + c.Actor, UpdatedAt: env.Now,
 	}}}, nil
+}
+
+// OperationResult is the operation, attached to or new.
+type OperationResult struct {
+	ID       model.OperationID `json:"id"`
+	Attached bool              `json:"attached"`
+}
+
+// OperationStarted is a new operation with all its moves.
+type OperationStarted struct {
+	Operation *Operation `json:"operation"`
+}
+
+func (r *OperationStarted) apply(d *draft) {
+	im := d.image
+	own(&d.operations, &im.Operations)[r.Operation.ID] = r.Operation
+	d.operationOwned[r.Operation.ID] = false
+	im.NextOperation = max(im.NextOperation, r.Operation.ID+1)
+}
+
+// OperationChanged is an operation's new state.
+type OperationChanged struct {
+	ID        model.OperationID `json:"id"`
+	State     OperationState    `json:"state"`
+	Reason    string            `json:"reason,omitempty"`
+	Message   string            `json:"message,omitempty"`
+	UpdatedAt time.Time         `json:"updated_at"`
+	EndedAt   time.Time         `json:"ended_at,omitzero"`
+}
+
+func (r *OperationChanged) apply(d *draft) {
+	if o := d.ownOperation(r.ID); o != nil {
+		o.State, o.Reason, o.Message = r.State, r.Reason, r.Message
+		o.UpdatedAt, o.EndedAt = r.UpdatedAt, r.EndedAt
+	}
+}
+
+// MovesPlanned are further moves of an operation. One of a partition that it had a move
+// of takes the place of that.
+type MovesPlanned struct {
+	Operation model.OperationID `json:"operation"`
+	Moves     []*Move           `json:"moves"`
+	UpdatedAt time.Time         `json:"updated_at"`
+}
+
+func (r *MovesPlanned) apply(d *draft) {
+	if o := d.ownOperation(r.Operation); o != nil {
+		o.planMoves(r)
+	}
+}
+
+func (o *Operation) planMoves(r *MovesPlanned) {
+	at := make(map[model.Partition]int, len(o.Moves))
+	for i, m := range o.Moves {
+		at[m.Partition] = i
+	}
+	for _, m := range r.Moves {
+		if i, ok := at[m.Partition]; ok {
+			o.Moves[i] = m
+		} else {
+			o.Moves = append(o.Moves, m)
+		}
+	}
+	o.UpdatedAt = r.UpdatedAt
+}
+
+// OperationForgotten drops a finished operation from the image; it stays in
+// each node's log of events.
+type OperationForgotten struct {
+	ID model.OperationID `json:"id"`
+}
+
+func (r *OperationForgotten) apply(d *draft) {
+	delete(own(&d.operations, &d.image.Operations), r.ID)
 }

@@ -1,0 +1,125 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+func init() {
+	registerCommand(&ReplicaRetired{}, "replica_retired", Repeatable)
+	registerCommand(&ReportCopies{}, "report_copies", Repeatable)
+	registerResult(&ReportResult{}, "report")
+}
+
+// ReplicaRetired is a node's word that it gave up its copies: of partitions after a
+// switch, and of topics that were deleted.
+type ReplicaRetired struct {
+	Node       model.NodeID      `json:"node"`
+	Epoch      model.NodeEpoch   `json:"epoch"`
+	Partitions []model.Partition `json:"partitions"`
+	Topics     []model.TopicID   `json:"topics,omitempty"`
+}
+
+func (c *ReplicaRetired) decide(im *Image, _ Env) (Decision, error) {
+	n := im.Nodes[c.Node]
+	if n == nil {
+		return Decision{}, nodeNotFound(c.Node)
+	}
+	if n.Epoch != c.Epoch {
+		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.Node.String(),
+			fmt.Sprintf("node %d is at epoch %d, got %d", c.Node, n.Epoch, c.Epoch), "register again")
+	}
+	var d Decision
+	done := map[model.Partition]bool{}
+	for _, id := range c.Partitions {
+		p := im.Partition(id)
+		if p == nil || done[id] || !model.HasNode(p.Retiring, c.Node) || model.HasNode(p.Replicas, c.Node) {
+			continue
+		}
+		np := p.clone()
+		np.Retiring = model.WithoutNode(p.Retiring, c.Node)
+		d.Records = append(d.Records, &PartitionChanged{Partition: np})
+		done[id] = true
+	}
+	d.Records = append(d.Records, im.cleared(c.Node, c.Topics)...)
+	return d, nil
+}
+
+// CopyReport is the state of one copy and how far its log reaches.
+type CopyReport struct {
+	Partition model.Partition   `json:"partition"`
+	State     CopyState         `json:"state,omitempty"`
+	Epoch     model.LeaderEpoch `json:"epoch"` // of the last record
+	End       model.Offset      `json:"end"`   // log end offset
+}
+
+// ReportResult has one partition epoch per copy, in order: from it on, the
+// metadata takes the report into account.
+type ReportResult struct {
+	Decided []model.PartitionEpoch `json:"decided"`
+}
+
+// ReportCopies is a node's word on copies that may not lead like the others, or may do
+// so again. A node sends it for each copy that is not whole, before the copy leads or
+// follows. The controller elects others then, and the copy comes back by catching up.
+// Result: ReportResult.
+type ReportCopies struct {
+	Node   model.NodeID    `json:"node"`
+	Epoch  model.NodeEpoch `json:"epoch"`
+	Copies []CopyReport    `json:"copies"`
+}
+
+func (c *ReportCopies) decide(im *Image, _ Env) (Decision, error) {
+	n := im.Nodes[c.Node]
+	if n == nil {
+		return Decision{}, nodeNotFound(c.Node)
+	}
+	if n.Epoch != c.Epoch {
+		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.Node.String(),
+			fmt.Sprintf("node %d is at epoch %d, got %d", c.Node, n.Epoch, c.Epoch), "register again")
+	}
+	var d Decision
+	result := &ReportResult{Decided: make([]model.PartitionEpoch, len(c.Copies))}
+	done := map[model.Partition]*Partition{}
+	for i, report := range c.Copies {
+		p := done[report.Partition]
+		if p == nil {
+			p = im.Partition(report.Partition)
+		}
+		if p == nil {
+			continue
+		}
+		if np := im.afterReport(p, c.Node, report); np != nil && done[p.ID] == nil {
+			d.Records = append(d.Records, &PartitionChanged{Partition: np})
+			p = np
+		}
+		done[p.ID] = p
+		result.Decided[i] = p.PartitionEpoch
+	}
+	d.Result = result
+	return d, nil
+}
+
+// afterReport is the partition once a node told the state of its copy, or nil when
+// nothing changes.
+func (im *Image) afterReport(p *Partition, id model.NodeID, report CopyReport) *Partition {
+	now := Impairment{Node: id, State: report.State, Epoch: report.Epoch, End: report.End}
+	known := p.Impairment(id)
+	if known == nil && (now.State == CopyWhole || !p.remembers(now)) || known != nil && *known == now {
+		return nil
+	}
+	c := p.clone()
+	c.Impaired = slices.DeleteFunc(slices.Clone(p.Impaired), func(i Impairment) bool { return i.Node == id })
+	if now.State != CopyWhole {
+		c.Impaired = append(c.Impaired, now)
+		slices.SortFunc(c.Impaired, func(a, b Impairment) int { return int(a.Node) - int(b.Node) })
+	}
+	leader := c.Impairment(c.Leader)
+	if c.Leader == model.NoNode || c.Leader == id && leader != nil || leader != nil && leader.State == CopyStalled {
+		im.lead(c)
+	}
+	return im.tidy(c)
+}

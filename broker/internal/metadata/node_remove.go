@@ -1,0 +1,119 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+func init() {
+	registerCommand(&RemoveNode{}, "remove_node", Repeatable, ControllerOnly)
+	registerResult(&RemoveResult{}, "remove")
+	registerRecord(&NodeRemoved{}, "node_removed", Level1)
+}
+
+// RemoveNode tombstones a node. Refused, with each blocker named, while it
+// holds a replica, leads, is retiring a copy or has a live operation. To be repeated
+// while the result is a RemoveResult that says so.
+// PlacementRevision, when not zero, must be current.
+type RemoveNode struct {
+	ID                model.NodeID   `json:"id"`
+	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
+	Reason            string         `json:"reason,omitempty"`
+}
+
+// removalBlockers lists why the metadata forbids removing a node.
+func removalBlockers(im *Image, n *Node) []*refusal.Refusal {
+	var out []*refusal.Refusal
+	load := im.NodeLoad(n.ID)
+	drain := fmt.Sprintf("run `brokers unload --broker-id %d --wait` first", n.ID)
+	if load.Leaders > 0 {
+		out = append(out, refusal.New(refusal.NodeHoldsLeaders, n.ID.String(), fmt.Sprintf("node %d leads %d partitions", n.ID, load.Leaders), drain))
+	}
+	if load.Replicas > 0 {
+		out = append(out, refusal.New(refusal.NodeHoldsReplicas, n.ID.String(), fmt.Sprintf("node %d holds %d replicas", n.ID, load.Replicas), drain))
+	}
+	for _, o := range im.LiveOperations() {
+		for _, m := range o.Moves {
+			if !m.State.Done() && (model.HasNode(m.To, n.ID) || model.HasNode(m.From, n.ID)) {
+				out = append(out, refusal.New(refusal.NodeHasMoves, n.ID.String(),
+					fmt.Sprintf("node %d takes part in moves of %s", n.ID, o.ID), "wait for it, or cancel it"))
+				break
+			}
+		}
+	}
+	// A copy that a live node has still to give up is not kept by its removal:
+	// only a node that can answer is waited for.
+	if load.Retiring > 0 && !n.Fenced {
+		out = append(out, refusal.New(refusal.NodeHoldsReplicas, n.ID.String(),
+			fmt.Sprintf("node %d is still giving up %d copies", n.ID, load.Retiring), "wait a moment and repeat"))
+	}
+	return out
+}
+
+func (c *RemoveNode) decide(im *Image, env Env) (Decision, error) {
+	n := im.Nodes[c.ID]
+	if n == nil {
+		if im.Tombstones[c.ID] != nil {
+			return Decision{}, nil
+		}
+		return Decision{}, nodeNotFound(c.ID)
+	}
+	if err := im.CheckPlacement(c.PlacementRevision); err != nil {
+		return Decision{}, err
+	}
+	if len(im.Nodes) == 1 {
+		return Decision{}, refusal.New(refusal.LastVoter, c.ID.String(), "the last node cannot be removed", "stop it instead")
+	}
+	if blockers := removalBlockers(im, n); len(blockers) > 0 {
+		return Decision{}, joinRefusals(blockers)
+	}
+	d := Decision{Records: im.cleared(c.ID, im.DeletedOn(c.ID))}
+	for _, p := range im.SortedPartitions() {
+		if !model.HasNode(p.Retiring, c.ID) {
+			continue
+		}
+		if len(d.Records) >= PropagateMax {
+			d.Result = &RemoveResult{Unfinished: true}
+			return d, nil
+		}
+		np := p.clone()
+		np.Retiring = model.WithoutNode(p.Retiring, c.ID)
+		d.Records = append(d.Records, &PartitionChanged{Partition: np})
+	}
+	d.Records = append(d.Records, &NodeRemoved{Tombstone: &Tombstone{
+		ID: n.ID, Incarnation: n.Incarnation, RemovedAt: env.Now, Reason: c.Reason,
+		// An unfinished removal leaves at least one retiring replica to its last step, so the count still tells.
+		// A lost node may have replicas that the recovered metadata does not list.
+		Emptied: !n.Lost && im.NodeLoad(n.ID).Retiring == 0,
+	}})
+	return d, nil
+}
+
+// joinRefusals names every blocker in one refusal with the first one's reason.
+func joinRefusals(all []*refusal.Refusal) *refusal.Refusal {
+	blockers := make([]refusal.Finding, len(all))
+	for i, r := range all {
+		blockers[i] = refusal.Finding{Code: r.Reason, Severity: refusal.SeverityError, Object: "node " + r.Subject, Message: r.Message, Remedy: r.Advice}
+	}
+	return refusal.Blocked(all[0].Subject, "", blockers)
+}
+
+// RemoveResult: the node had more copies to be forgotten than fit one change, and
+// is not removed yet.
+type RemoveResult struct {
+	Unfinished bool `json:"unfinished"`
+}
+
+// NodeRemoved retires a node id for ever.
+type NodeRemoved struct {
+	Tombstone *Tombstone `json:"tombstone"`
+}
+
+func (r *NodeRemoved) apply(d *draft) {
+	im := d.image
+	delete(own(&d.nodes, &im.Nodes), r.Tombstone.ID)
+	own(&d.tombstones, &im.Tombstones)[r.Tombstone.ID] = r.Tombstone
+	d.placementChanged()
+}

@@ -1,0 +1,85 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+func init() {
+	registerCommand(&SetNodeState{}, "set_node_state", Repeatable)
+}
+
+// SetNodeState activates, cordons or marks a node. Refused where the present
+// state does not allow it.
+// PlacementRevision, when not zero, must be current.
+type SetNodeState struct {
+	ID                model.NodeID   `json:"id"`
+	State             NodeState      `json:"state"`
+	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
+	Reason            string         `json:"reason,omitempty"`
+}
+
+func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
+	n := im.Nodes[c.ID]
+	if n == nil {
+		if t := im.Tombstones[c.ID]; t != nil {
+			return Decision{}, removedRefusal(t)
+		}
+		return Decision{}, nodeNotFound(c.ID)
+	}
+	if n.State == c.State {
+		return Decision{}, nil
+	}
+	if err := im.CheckPlacement(c.PlacementRevision); err != nil {
+		return Decision{}, err
+	}
+	conflict := func(message, advice string) (Decision, error) {
+		return Decision{}, refusal.New(refusal.NodeStateConflict, c.ID.String(), message, advice)
+	}
+	if n.State == NodeLeaving && c.State != NodeLeaving {
+		return conflict(fmt.Sprintf("node %d is leaving", c.ID), "let the removal finish; then join as a new node")
+	}
+	if n.Goal == GoalLeave && c.State == NodeActive {
+		return conflict(fmt.Sprintf("node %d is being decommissioned", c.ID), fmt.Sprintf("run `cluster decommission %d --cancel`", c.ID))
+	}
+	switch c.State {
+	case NodeActive:
+		if n.Epoch == 0 {
+			return conflict(fmt.Sprintf("node %d has not registered yet", c.ID), "start it and wait until `cluster members` shows it alive")
+		}
+		if o := im.liveUnload(c.ID); o != nil {
+			return Decision{}, refusal.New(refusal.OperationConflict, c.ID.String(),
+				fmt.Sprintf("node %d is being unloaded by %s", c.ID, o.ID), fmt.Sprintf("cancel it first: `cluster operations cancel %s`", o.ID))
+		}
+	case NodeCordoned:
+		if n.State != NodeActive {
+			return conflict(fmt.Sprintf("node %d is %s; only an active node can be cordoned", c.ID, n.State),
+				fmt.Sprintf("nothing has to be done, since it takes no new replicas; `brokers activate --broker-id %d` changes that", c.ID))
+		}
+	case NodeDraining:
+		if n.State != NodeCordoned && n.State != NodeDrained {
+			return conflict(fmt.Sprintf("node %d is %s; only a cordoned node can be drained", c.ID, n.State), fmt.Sprintf("run `cluster scale-in start --node-id %d` first", c.ID))
+		}
+	case NodeLeaving:
+		if blockers := removalBlockers(im, n); len(blockers) > 0 {
+			return Decision{}, joinRefusals(blockers)
+		}
+	default:
+		return Decision{}, refusal.New(refusal.InvalidArgument, string(c.State),
+			fmt.Sprintf("state %q cannot be set by hand, expected active, cordoned, draining or leaving", c.State), "use `brokers unload` to drain")
+	}
+	changed := *n
+	changed.State, changed.Reason = c.State, c.Reason
+	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
+}
+
+func (im *Image) liveUnload(id model.NodeID) *Operation {
+	for _, o := range im.LiveOperations() {
+		if o.Kind == OpUnload && o.Node == id {
+			return o
+		}
+	}
+	return nil
+}

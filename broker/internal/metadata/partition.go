@@ -1,0 +1,97 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+func init() {
+	registerRecord(&PartitionChanged{}, "partition_changed", Level1)
+}
+
+// clone copies the partition for change, one partition epoch on. Its slices are
+// replaced, never written.
+func (p *Partition) clone() *Partition {
+	c := *p
+	c.PartitionEpoch++
+	return &c
+}
+
+// elected is the partition under this leader, one leader epoch on if it differs.
+func (im *Image) elected(p *Partition, leader model.NodeID) *Partition {
+	c := p.clone()
+	if c.Leader != leader {
+		c.Leader = leader
+		c.LeaderEpoch++
+	}
+	return c
+}
+
+// afterFence is the partition once a node is fenced, or nil when nothing changes. The
+// node leaves the ISR when asked, unless it is the last member.
+func (im *Image) afterFence(p *Partition, id model.NodeID, leave bool) *Partition {
+	shrink := leave && model.HasNode(p.ISR, id) && len(p.ISR) > 1
+	if !shrink && p.Leader != id {
+		return nil
+	}
+	c := p.clone()
+	if shrink {
+		im.leaveISR(c, model.WithoutNode(p.ISR, id))
+	}
+	if c.Leader == id {
+		im.resign(c)
+	}
+	return im.tidy(c)
+}
+
+// resign takes the leader of a changed partition off and gives it the best one there
+// is, always in a new leader epoch.
+func (im *Image) resign(p *Partition) {
+	p.Leader = model.NoNode
+	p.LeaderEpoch++
+	epoch := p.LeaderEpoch
+	im.lead(p)
+	p.LeaderEpoch = epoch
+}
+
+// afterLoss is the partition once a member may have lost records that it did not sync,
+// because its node stopped uncleanly, or nil when nothing changes. The last member of
+// the ISR keeps its place: it is not known whether another copy is better.
+func (im *Image) afterLoss(p *Partition, id model.NodeID) *Partition {
+	shrink := model.HasNode(p.ISR, id) && len(p.ISR) > 1
+	if !shrink && p.Leader != id && !model.HasNode(p.Eligible, id) {
+		return nil
+	}
+	c := p.clone()
+	if shrink {
+		c.ISR = model.WithoutNode(p.ISR, id)
+	}
+	if c.Leader == id {
+		im.resign(c)
+	}
+	c.Eligible = model.WithoutNode(c.Eligible, id)
+	return im.tidy(c)
+}
+
+// PartitionChanged is a partition's new placement or leadership.
+type PartitionChanged struct {
+	Partition *Partition `json:"partition"`
+}
+
+func (r *PartitionChanged) apply(d *draft) { d.partition(r.Partition) }
+
+func (d *draft) partition(p *Partition) {
+	t := d.image.Topics[p.ID.Topic]
+	if t == nil || int(p.ID.Index) >= len(t.Partitions) {
+		return
+	}
+	t = d.ownTopic(t.ID)
+	old := t.Partitions[p.ID.Index]
+	t.Partitions[p.ID.Index] = p
+	d.count([]*Partition{old}, -1)
+	d.count([]*Partition{p}, 1)
+	if !slices.Equal(old.Replicas, p.Replicas) || !slices.Equal(old.Target, p.Target) {
+		d.placementChanged()
+	}
+}

@@ -31,6 +31,8 @@ type Settings struct {
 	Session time.Duration
 	// Heartbeat is how often members are asked to send one.
 	Heartbeat time.Duration
+	// AssignInterval is the least time between two assignments. It may be zero, so nil stands for the default.
+	AssignInterval *time.Duration
 }
 
 // nowhere is the cluster before SetCluster.
@@ -87,6 +89,9 @@ func (s *State) settings(g *group) Settings {
 	}
 	if set.Heartbeat == 0 {
 		set.Heartbeat = s.limits.Heartbeat
+	}
+	if set.AssignInterval == nil {
+		set.AssignInterval = &s.limits.AssignInterval
 	}
 	return set
 }

@@ -350,7 +350,7 @@ func (s *State) maybeAssign(now time.Time, g *group) {
 			s.writeTarget(g, one)
 		}
 	}
-	m.target, m.assignAt = m.epoch, now.Add(s.limits.AssignInterval)
+	m.target, m.assignAt = m.epoch, now.Add(*s.settings(g).AssignInterval)
 	s.writeTargetEpoch(g)
 }
 

@@ -90,6 +90,7 @@ func (s *story) runModern(d *datadriven.TestData) string {
 		return s.tell(s.state.SetCluster(s.now, s.cluster()))
 	case "settings": // settings session=6s: what an operator has set for the group
 		s.set.Session = duration(d, "session", 0)
+		s.set.AssignInterval = new(duration(d, "assign-interval", s.limits.AssignInterval))
 		return s.tell(s.state.SetCluster(s.now, s.cluster()))
 	case "beat":
 		return s.beat(d)

@@ -84,12 +84,14 @@ func (v GroupView) Settings(id group.ID, kind group.Kind) group.Settings {
 	im := v.newest()
 	if kind == group.Share {
 		return group.Settings{
-			Session:   im.GroupDuration(string(id), metadata.KeyShareSession),
-			Heartbeat: im.GroupDuration(string(id), metadata.KeyShareHeartbeat),
+			Session:        im.GroupDuration(string(id), metadata.KeyShareSession),
+			Heartbeat:      im.GroupDuration(string(id), metadata.KeyShareHeartbeat),
+			AssignInterval: new(im.GroupDuration(string(id), metadata.KeyShareAssignment)),
 		}
 	}
 	return group.Settings{
-		Session:   im.GroupDuration(string(id), metadata.KeyConsumerSession),
-		Heartbeat: im.GroupDuration(string(id), metadata.KeyConsumerHeartbeat),
+		Session:        im.GroupDuration(string(id), metadata.KeyConsumerSession),
+		Heartbeat:      im.GroupDuration(string(id), metadata.KeyConsumerHeartbeat),
+		AssignInterval: new(im.GroupDuration(string(id), metadata.KeyConsumerAssignment)),
 	}
 }

@@ -1,13 +1,15 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -49,18 +51,22 @@ func (r *GroupConfigured) apply(d *draft) {
 
 // The keys of the settings of groups.
 const (
-	KeyConsumerSession   = "consumer.session.timeout.ms"
-	KeyConsumerHeartbeat = "consumer.heartbeat.interval.ms"
-	KeyShareSession      = "share.session.timeout.ms"
-	KeyShareHeartbeat    = "share.heartbeat.interval.ms"
-	KeyShareLock         = "share.record.lock.duration.ms"
-	KeyShareDeliveries   = "share.delivery.count.limit"
-	KeyShareLocksMax     = "share.partition.max.record.locks"
-	KeyShareReset        = "share.auto.offset.reset"
-	KeyShareIsolation    = "share.isolation.level"
-	KeyShareRenew        = "share.renew.acknowledge.enable"
-	KeyDeadLetterTopic   = "errors.deadletterqueue.topic.name"
-	KeyDeadLetterCopy    = "errors.deadletterqueue.copy.record.enable"
+	KeyConsumerSession    = "consumer.session.timeout.ms"
+	KeyConsumerHeartbeat  = "consumer.heartbeat.interval.ms"
+	KeyConsumerAssignment = "consumer.assignment.interval.ms"
+	KeyConsumerOffload    = "consumer.assignor.offload.enable"
+	KeyShareAssignment    = "share.assignment.interval.ms"
+	KeyShareOffload       = "share.assignor.offload.enable"
+	KeyShareSession       = "share.session.timeout.ms"
+	KeyShareHeartbeat     = "share.heartbeat.interval.ms"
+	KeyShareLock          = "share.record.lock.duration.ms"
+	KeyShareDeliveries    = "share.delivery.count.limit"
+	KeyShareLocksMax      = "share.partition.max.record.locks"
+	KeyShareReset         = "share.auto.offset.reset"
+	KeyShareIsolation     = "share.isolation.level"
+	KeyShareRenew         = "share.renew.acknowledge.enable"
+	KeyDeadLetterTopic    = "errors.deadletterqueue.topic.name"
+	KeyDeadLetterCopy     = "errors.deadletterqueue.copy.record.enable"
 )
 
 // The values of share.auto.offset.reset, beside by_duration:PT1H and the like.
@@ -75,16 +81,26 @@ const ReadCommitted = "read_committed"
 
 // GroupKeys lists every setting of groups, by name, as in Kafka.
 var GroupKeys = []ConfigKey{
+	{Name: KeyConsumerAssignment, Type: ConfigInt, Default: "500", Min: 0, Max: 15_000,
+		Doc: "Least milliseconds between two assignments of a group with group.protocol=consumer. " +
+			"Members that join meanwhile share the next one."},
+	{Name: KeyConsumerOffload, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
+		Doc: offloadDoc},
 	{Name: KeyConsumerHeartbeat, Type: ConfigInt, Default: "5000", Min: 500, Max: 60_000,
 		Doc: "Milliseconds between heartbeats of consumers with group.protocol=consumer. While the group changes they are asked for one every half second."},
 	{Name: KeyConsumerSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
-		Doc: "Milliseconds of silence after which such a consumer is taken for dead."},
+		Doc: "Milliseconds of silence after which such a consumer is taken for dead. More than the heartbeat interval."},
 	{Name: KeyDeadLetterCopy, Type: ConfigBoolean, Default: "true", Values: []string{"true", "false"},
 		Doc: "Whether records in the dead letter topic have their key, value and headers, or only say where they were."},
 	{Name: KeyDeadLetterTopic, Type: ConfigString, Default: "",
 		Doc: "Topic that gets the records which a share group rejects or has delivered too often. Empty: they are dropped."},
+	{Name: KeyShareAssignment, Type: ConfigInt, Default: "500", Min: 0, Max: 15_000,
+		Doc: "Least milliseconds between two assignments of a share group."},
+	{Name: KeyShareOffload, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
+		Doc: offloadDoc},
 	{Name: KeyShareReset, Type: ConfigString, Default: ResetLatest, Values: []string{ResetEarliest, ResetLatest, resetDuration + "PT1H"},
-		Doc: "Where a share group begins in a partition that it never read: earliest, latest, or by_duration:PT1H for what is younger than that."},
+		Doc: "Where a share group begins in a topic that it never read: earliest, latest, or by_duration: and an " +
+			"ISO 8601 duration for what is younger than that."},
 	{Name: KeyShareDeliveries, Type: ConfigInt, Default: "5", Min: 1, Max: 1000,
 		Doc: "How often a record is delivered to a share group before it is given up."},
 	{Name: KeyShareHeartbeat, Type: ConfigInt, Default: "5000", Min: 500, Max: 60_000,
@@ -98,7 +114,22 @@ var GroupKeys = []ConfigKey{
 	{Name: KeyShareRenew, Type: ConfigBoolean, Default: "true", Values: []string{"true", "false"},
 		Doc: "Whether consumers may prolong their locks."},
 	{Name: KeyShareSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
-		Doc: "Milliseconds of silence after which a share consumer is taken for dead."},
+		Doc: "Milliseconds of silence after which a share consumer is taken for dead. More than the heartbeat interval."},
+}
+
+const offloadDoc = "Has no effect: it chooses one of Kafka's thread pools, and the assignment is the same with either."
+
+// level2GroupKeys are the settings that builds of format level 2 know. Such a controller refuses every change to a
+// group that has another one.
+var level2GroupKeys = []string{
+	KeyConsumerSession, KeyConsumerHeartbeat, KeyShareSession, KeyShareHeartbeat, KeyShareLock, KeyShareDeliveries,
+	KeyShareLocksMax, KeyShareReset, KeyShareIsolation, KeyShareRenew, KeyDeadLetterTopic, KeyDeadLetterCopy,
+}
+
+// sessionKeys pairs each session timeout with the heartbeat interval that has to be shorter.
+var sessionKeys = []struct{ session, heartbeat string }{
+	{KeyConsumerSession, KeyConsumerHeartbeat},
+	{KeyShareSession, KeyShareHeartbeat},
 }
 
 const (
@@ -108,21 +139,38 @@ const (
 	groupNameMax = 1024
 )
 
-// duration reads a value as by_duration:P1DT2H3M4S.
-var duration = regexp.MustCompile(`^by_duration:P(?:(\d{1,5})D)?(?:T(?:(\d{1,6})H)?(?:(\d{1,8})M)?(?:(\d{1,9})S)?)?$`)
+// isoDuration matches what java.time.Duration parses: the sign, days, hours, minutes and seconds.
+var isoDuration = regexp.MustCompile(
+	`^by_duration:(?i)([-+]?)P(?:([-+]?\d+)D)?(?:T(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+(?:[.,]\d{0,9})?)S)?)?$`)
 
-// ResetAge is how far back a share group begins with by_duration; false for other values.
+// level2Duration matches the durations that builds of format level 2 read. They would take another one for latest.
+var level2Duration = regexp.MustCompile(
+	`^by_duration:P(?:\d{1,5}D)?(?:T(?:\d{1,6}H)?(?:\d{1,8}M)?(?:\d{1,9}S)?)?$`)
+
+// resetAgeMax stands for every longer age, which a time.Duration may not hold. No record is that old.
+const resetAgeMax = 200 * 365 * 24 * time.Hour
+
+// ResetAge is how far back a share group begins with by_duration; false for other values and negative durations.
 func ResetAge(value string) (time.Duration, bool) {
-	parts := duration.FindStringSubmatch(value)
-	if parts == nil || value == resetDuration+"P" || value == resetDuration+"PT" {
+	parts := isoDuration.FindStringSubmatch(value)
+	if parts == nil || strings.ContainsAny(value[len(value)-1:], "PpTt") {
 		return 0, false
 	}
-	var out time.Duration
+	var seconds float64
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
-		n, _ := strconv.Atoi("0" + parts[i+1])
-		out += time.Duration(n) * unit
+		n, err := strconv.ParseFloat(strings.Replace(cmp.Or(parts[i+2], "0"), ",", ".", 1), 64)
+		if err != nil {
+			return 0, false
+		}
+		seconds += n * unit.Seconds()
 	}
-	return out, true
+	if parts[1] == "-" {
+		seconds = -seconds
+	}
+	if seconds < 0 {
+		return 0, false
+	}
+	return time.Duration(min(seconds, resetAgeMax.Seconds()) * float64(time.Second)), true
 }
 
 // GroupKey finds a setting of groups by name.
@@ -156,25 +204,45 @@ func (im *Image) GroupDuration(group, name string) time.Duration {
 	return time.Duration(im.GroupNumber(group, name)) * time.Millisecond
 }
 
-func checkGroupConfig(config map[string]string) error {
-	for _, name := range sortedKeys(config) {
-		k, isKnown := GroupKey(name)
-		value := config[name]
-		if !isKnown {
-			return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("groups have no setting %q", name),
-				"see docs/reference/group-settings.md for those they have")
-		}
+// checkGroupSetting judges a value that is being set. Stored values are not judged again, so that none of them
+// blocks a change to another.
+func (im *Image) checkGroupSetting(name, value string) error {
+	k, isKnown := GroupKey(name)
+	_, isAge := ResetAge(value)
+	switch {
+	case !isKnown:
+		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("groups have no setting %q", name),
+			"see docs/reference/group-settings.md for those they have")
+	case name == KeyDeadLetterTopic && strings.HasPrefix(value, "__"):
 		// A dead letter has the key and value that a client wrote, which a coordinator would take for its own.
-		topic := model.TopicName{Namespace: model.DefaultNamespace, Topic: value}
-		if name == KeyDeadLetterTopic && topic.IsInternal() {
-			return refusal.New(refusal.InvalidConfig, name, "the cluster writes "+value+" for itself",
-				"choose another topic")
-		}
-		if _, isAge := ResetAge(value); name == KeyDeadLetterTopic || name == KeyShareReset && isAge {
+		return refusal.New(refusal.InvalidConfig, name,
+			fmt.Sprintf("%s is %q, but names that begin with __ are for internal topics", name, value),
+			"choose another topic")
+	case name == KeyShareReset && isAge && !level2Duration.MatchString(value):
+		return im.Needs(Level3, name+"="+value)
+	case name == KeyDeadLetterTopic, name == KeyShareReset && isAge:
+		return nil
+	}
+	if err := k.Check(value); err != nil || slices.Contains(level2GroupKeys, name) {
+		return err
+	}
+	return im.Needs(Level3, name)
+}
+
+// checkSessions refuses a change after which the members of a group would time out between two heartbeats.
+func (im *Image) checkSessions(group string, config map[string]string) error {
+	changed := *im
+	changed.Groups = map[string]map[string]string{group: config}
+	old := im.Groups[group]
+	for _, k := range sessionKeys {
+		if old[k.session] == config[k.session] && old[k.heartbeat] == config[k.heartbeat] {
 			continue
 		}
-		if err := k.Check(value); err != nil {
-			return err
+		session, heartbeat := changed.GroupNumber(group, k.session), changed.GroupNumber(group, k.heartbeat)
+		if session <= heartbeat {
+			return refusal.New(refusal.InvalidConfig, k.session,
+				fmt.Sprintf("%s is %d, expected more than %s, which is %d", k.session, session, k.heartbeat, heartbeat),
+				"change both in one request")
 		}
 	}
 	return nil
@@ -189,7 +257,8 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 	for _, name := range c.Delete {
 		delete(config, name)
 	}
-	maps.Copy(config, canonical(c.Set, GroupKey))
+	set := canonical(c.Set, GroupKey)
+	maps.Copy(config, set)
 	switch {
 	case c.Group == "" || len(c.Group) > groupNameMax:
 		return Decision{}, refusal.New(refusal.InvalidGroup, c.Group,
@@ -198,7 +267,12 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 		return Decision{}, refusal.New(refusal.InvalidConfig, c.Group,
 			fmt.Sprintf("%d groups have settings of their own, which is the most", len(im.Groups)), "take those of groups back that are not used")
 	}
-	if err := checkGroupConfig(config); err != nil {
+	for _, name := range sortedKeys(set) {
+		if err := im.checkGroupSetting(name, set[name]); err != nil {
+			return Decision{}, err
+		}
+	}
+	if err := im.checkSessions(c.Group, config); err != nil {
 		return Decision{}, err
 	}
 	d := Decision{Result: &GroupResult{Config: config}}

@@ -49,3 +49,46 @@ func TestGroupSettings(t *testing.T) {
 		t.Errorf("without settings of its own the group stays: %v, error %v", im.Groups, err)
 	}
 }
+
+func TestResetAgeReadsWhatJavaReads(t *testing.T) {
+	for value, want := range map[string]time.Duration{
+		"P1DT1.5S": 24*time.Hour + 1500*time.Millisecond, "pt1h": time.Hour, "+PT0,25S": 250 * time.Millisecond,
+		"PT1H-30M": 30 * time.Minute, "-PT-2S": 2 * time.Second, "PT3.S": 3 * time.Second, "PT0S": 0,
+		"P999999999D": resetAgeMax,
+	} {
+		if got, ok := ResetAge(resetDuration + value); !ok || got != want {
+			t.Errorf("%s is %v (%v), want %v", value, got, ok, want)
+		}
+	}
+	for _, value := range []string{"", "P", "PT", "P1DT", "-PT1H", "PT-1S", "P1W", "P1M", "PT1.5H", "1h"} {
+		if got, ok := ResetAge(resetDuration + value); ok {
+			t.Errorf("%q is taken as %v", value, got)
+		}
+	}
+}
+
+func TestGroupSettingsAreJudgedTogetherAndByLevel(t *testing.T) {
+	type set = map[string]string
+	for _, c := range []struct {
+		level       Level
+		stored, set set
+		want        refusal.Reason
+	}{
+		{Level3, nil, set{KeyConsumerSession: "5000"}, refusal.InvalidConfig},
+		{Level3, nil, set{KeyShareHeartbeat: "50000"}, refusal.InvalidConfig},
+		{Level3, nil, set{KeyShareSession: "4000", KeyShareHeartbeat: "1000"}, ""},
+		{Level3, nil, set{KeyDeadLetterTopic: "__a"}, refusal.InvalidConfig},
+		{Level3, set{KeyShareSession: "4000", KeyDeadLetterTopic: "__a"}, set{KeyShareDeliveries: "3"}, ""},
+		{Level3, nil, set{KeyConsumerAssignment: " 0", KeyShareOffload: "TRUE", KeyShareReset: "by_duration:pt1h"}, ""},
+		{Level2, nil, set{KeyConsumerAssignment: "0"}, refusal.LevelTooLow},
+		{Level2, nil, set{KeyShareReset: "by_duration:pt1h"}, refusal.LevelTooLow},
+		{Level2, nil, set{KeyShareReset: "by_duration:PT1H"}, ""},
+	} {
+		im := Empty()
+		im.Cluster, im.Level, im.Groups = "c", c.level, map[string]set{"g": c.stored}
+		_, err := Decide(im, &ConfigureGroup{Group: "g", Set: c.set}, Env{})
+		if c.want == "" && err != nil || c.want != "" && !refusal.Is(err, c.want) {
+			t.Errorf("%v beside %v at level %d: %v, want %q", c.set, c.stored, c.level, err, c.want)
+		}
+	}
+}

@@ -246,6 +246,7 @@ const (
 	Reason_INVALID_PATTERN              Reason_Code = 90
 	Reason_INVALID_RECORD_STATE         Reason_Code = 91
 	Reason_FENCED_SHARE_STATE           Reason_Code = 92
+	Reason_INVALID_TOPOLOGY             Reason_Code = 210
 	Reason_FORMAT_LEVEL_TOO_LOW         Reason_Code = 93
 	Reason_FORMAT_LEVEL_UNREADABLE      Reason_Code = 94
 	Reason_FORMAT_LEVEL_NOT_READ_BY_ALL Reason_Code = 95
@@ -375,6 +376,7 @@ var (
 		90:  "INVALID_PATTERN",
 		91:  "INVALID_RECORD_STATE",
 		92:  "FENCED_SHARE_STATE",
+		210: "INVALID_TOPOLOGY",
 		93:  "FORMAT_LEVEL_TOO_LOW",
 		94:  "FORMAT_LEVEL_UNREADABLE",
 		95:  "FORMAT_LEVEL_NOT_READ_BY_ALL",
@@ -501,6 +503,7 @@ var (
 		"INVALID_PATTERN":              90,
 		"INVALID_RECORD_STATE":         91,
 		"FENCED_SHARE_STATE":           92,
+		"INVALID_TOPOLOGY":             210,
 		"FORMAT_LEVEL_TOO_LOW":         93,
 		"FORMAT_LEVEL_UNREADABLE":      94,
 		"FORMAT_LEVEL_NOT_READ_BY_ALL": 95,
@@ -842,8 +845,8 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04INFO\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\t\n" +
-	"\x05ERROR\x10\x03\"\x83\x16\n" +
-	"\x06Reason\"\xf8\x15\n" +
+	"\x05ERROR\x10\x03\"\x9a\x16\n" +
+	"\x06Reason\"\x8f\x16\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10INVALID_ARGUMENT\x10\x01\x12\x10\n" +
@@ -942,7 +945,8 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x14UNSUPPORTED_ASSIGNOR\x10Y\x12\x13\n" +
 	"\x0fINVALID_PATTERN\x10Z\x12\x18\n" +
 	"\x14INVALID_RECORD_STATE\x10[\x12\x16\n" +
-	"\x12FENCED_SHARE_STATE\x10\\\x12\x18\n" +
+	"\x12FENCED_SHARE_STATE\x10\\\x12\x15\n" +
+	"\x10INVALID_TOPOLOGY\x10\xd2\x01\x12\x18\n" +
 	"\x14FORMAT_LEVEL_TOO_LOW\x10]\x12\x1b\n" +
 	"\x17FORMAT_LEVEL_UNREADABLE\x10^\x12 \n" +
 	"\x1cFORMAT_LEVEL_NOT_READ_BY_ALL\x10_\x12\x16\n" +

@@ -123,6 +123,7 @@ var codes = map[refusal.Reason]*kerr.Error{
 	refusal.FencedMember:           kerr.FencedMemberEpoch,
 	refusal.StaleMember:            kerr.StaleMemberEpoch,
 	refusal.UnreleasedInstance:     kerr.UnreleasedInstanceID,
+	refusal.InvalidTopology:        kerr.StreamsInvalidTopology,
 	refusal.UnsupportedAssignor:    kerr.UnsupportedAssignor,
 	refusal.InvalidPattern:         kerr.InvalidRegularExpression,
 	refusal.InvalidRecordState:     kerr.InvalidRecordState,

@@ -109,6 +109,7 @@ const (
 	UnreleasedInstance     Reason = "UNRELEASED_INSTANCE"
 	UnsupportedAssignor    Reason = "UNSUPPORTED_ASSIGNOR"
 	InvalidPattern         Reason = "INVALID_PATTERN"
+	InvalidTopology        Reason = "INVALID_TOPOLOGY"
 	InvalidRecordState     Reason = "INVALID_RECORD_STATE"
 	FencedShareState       Reason = "FENCED_SHARE_STATE"
 	NotCoordinator         Reason = "NOT_COORDINATOR"
@@ -145,7 +146,7 @@ var kinds = map[Reason]Kind{
 	InvalidPartition: Invalid, NameCollision: Invalid, CorruptBatch: Invalid, BatchTooLarge: Invalid,
 	UnsupportedFormat: Invalid, OffsetOutOfRange: Invalid, InvalidGroup: Invalid,
 	InvalidSession: Invalid, InconsistentProtocol: Invalid, CommitTooLarge: Invalid,
-	UnsupportedAssignor: Invalid, InvalidPattern: Invalid,
+	UnsupportedAssignor: Invalid, InvalidPattern: Invalid, InvalidTopology: Invalid,
 
 	TopicNotFound: NotFound, PartitionNotFound: NotFound, NamespaceNotFound: NotFound,
 	NodeNotFound: NotFound, OperationNotFound: NotFound, UnknownProducer: NotFound,

@@ -94,7 +94,7 @@ func (p *Plane) formAlone() error {
 		id = p.cfg.NodeID
 	}
 	self := p.newNode(id)
-	return p.adopt(seedIntent{Cluster: model.ClusterID(uuid.NewString()), Node: id, Members: []metadata.NewNode{self}})
+	return p.adopt(seedIntent{Cluster: newClusterID(), Node: id, Members: []metadata.NewNode{self}})
 }
 
 func (p *Plane) newNode(id model.NodeID) metadata.NewNode {
@@ -284,7 +284,7 @@ func (p *Plane) intent(seeds []string, answers map[string]seedAnswer) (seedInten
 		}
 		taken[id] = seed
 	}
-	out := seedIntent{Cluster: model.ClusterID(uuid.NewString())}
+	out := seedIntent{Cluster: newClusterID()}
 	next := model.NodeID(1)
 	for _, seed := range seeds {
 		id := wanted(seed)
@@ -404,4 +404,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+func newClusterID() model.ClusterID {
+	return model.NewClusterID(func() [16]byte { return uuid.New() })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
@@ -93,7 +94,8 @@ func (p *Plane) compact(l *local) {
 		return
 	}
 	started := time.Now()
-	pace := pace{rate: p.cfg.CompactionBytesPerSecond}
+	self, _ := p.control.Self()
+	pace := pace{rate: p.image.Load().BrokerNumber(self, metadata.BrokerCleanerRate, p.cfg.CompactionBytesPerSecond)}
 	report, err := log.Compact(segment.Compaction{
 		UpTo: upTo, LagMin: milliseconds(settings.LagMin), DeleteRetention: milliseconds(settings.DeleteRetention),
 		SpanMax: max(s.retention, 0) / spanPart, MapBytes: int(p.cfg.CompactionMemoryBytes),

@@ -46,6 +46,7 @@
 //	session.go        the leader's side of replication
 //	buffers.go        pooled read buffers
 //	throttle.go       the bound on copies outside the ISR
+//	replica_quota.go  Kafka's throttles of single replicas
 //	pace.go           that bound follows the waits of producers
 //	isr.go            ISR proposals
 //	copies.go         copies that cannot lead: what the controller is told of them

@@ -155,6 +155,7 @@ type Plane struct {
 	news      news
 	throttle  throttle
 	pace      movePace
+	quotas    atomic.Pointer[replicaQuotas]
 	disk      diskState
 	producers producerIDs
 	gone      atomic.Value                     // []model.NodeID; see gone.go

@@ -93,7 +93,8 @@ func (p *Plane) reconcile(old, im *metadata.Image) {
 		// Node epochs and fences decide who may enter an ISR.
 		partitions = p.withLed(partitions)
 	}
-	p.configure(im, change.Configured)
+	p.configure(im, self, change.Configured)
+	p.quotas.Store(p.quotas.Load().next(im, self, change.Configured))
 	p.openNew(im, self, partitions)
 	if p.ctx.Err() != nil {
 		return // the next start opens the rest
@@ -123,9 +124,9 @@ func (p *Plane) reconcile(old, im *metadata.Image) {
 }
 
 // configure gives the replicas of topics whose settings changed the new ones.
-func (p *Plane) configure(im *metadata.Image, topics []model.TopicID) {
+func (p *Plane) configure(im *metadata.Image, self model.NodeID, topics []model.TopicID) {
 	for _, id := range topics {
-		s := settingsOf(im.Topics[id])
+		s := settingsOf(im.Topics[id].On(self))
 		for _, state := range im.Topics[id].Partitions {
 			if l := p.local(state.ID); l != nil {
 				l.configure(s)
@@ -171,7 +172,7 @@ func (p *Plane) openNew(im *metadata.Image, self model.NodeID, ids []model.Parti
 			continue
 		}
 		l := &local{id: id, plane: p}
-		l.settings.Store(settingsOf(im.Topics[id.Topic]))
+		l.settings.Store(settingsOf(im.Topics[id.Topic].On(self)))
 		l.flushDone = l.leaderFlushed
 		if !p.ready.Load() {
 			l.atStart = p.startStateOf(state, self)

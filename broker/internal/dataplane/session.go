@@ -113,7 +113,7 @@ func (s *session) Fetch(ctx context.Context, request *peer.FetchRequest, respons
 		}
 		select {
 		case <-s.wake:
-		case <-s.plane.throttle.refill(&left):
+		case <-left.refill():
 		case <-parked.C:
 			s.addCalm(response)
 			return nil
@@ -182,10 +182,21 @@ func (s *session) unfollow(id model.Partition) {
 
 // budget bounds one response.
 type budget struct {
-	bytes     int // left for replicas in the ISR, then for the others
-	move      int // left for replicas outside the ISR
-	throttled bool
-	fresh     bool // what was allowed last is not of the throttle
+	bytes     int           // left for replicas in the ISR, then for the others
+	move      int           // left for replicas outside the ISR
+	throttled time.Duration // until the first of the buckets that held a partition back has room; 0: none did
+	fresh     bool          // what was allowed last is not of the throttle
+	quotas    quotaPair     // that count for what was allowed last
+}
+
+// refill is a channel that fires when a throttled response may be tried again;
+// nil, which never fires, when it was not throttled.
+func (b *budget) refill() <-chan time.Time {
+	wait := b.throttled
+	if b.throttled = 0; wait == 0 {
+		return nil
+	}
+	return time.After(wait)
 }
 
 // collect answers every partition with news: it notes the follower's progress,
@@ -209,6 +220,9 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		return
 	}
 	inSync := l.assigned != nil && model.HasNode(l.assigned.ISR, s.from.Node) && l.assigned.Impairment(s.from.Node) == nil
+	if !inSync {
+		left.quotas = s.plane.quotas.Load().of(l.id, s.from.Node)
+	}
 	want := int(f.position.MaxBytes)
 	if behind := f.position.Offset < l.replica.LogEnd(); behind {
 		f.fresh, f.seen = min(f.fresh+l.appended-f.seen, freshMost), l.appended
@@ -346,12 +360,19 @@ const freshLeast, freshMost = 64 << 10, 8 << 20
 func (p *Plane) allow(left *budget, want int, inSync bool, fresh *int64) int {
 	want = min(want, left.bytes)
 	if want > 0 && !inSync {
-		allowed := p.throttle.take(min(want, left.move), time.Now())
+		allowed, now, last := min(want, left.move), time.Now(), &p.throttle
+		for _, bucket := range [...]*throttle{&p.throttle, left.quotas[0], left.quotas[1]} {
+			if bucket != nil && allowed > 0 {
+				allowed, last = bucket.take(allowed, now), bucket
+			}
+		}
 		if left.fresh = allowed == 0 && left.move > 0 && *fresh >= freshLeast; left.fresh {
 			allowed = int(min(int64(want), int64(left.move), *fresh))
 		}
 		if allowed == 0 && left.move > 0 {
-			left.throttled = true
+			if wait := last.untilRefilled(); left.throttled == 0 || wait < left.throttled {
+				left.throttled = wait
+			}
 			p.metrics.ReplicateThrottled.Inc()
 		}
 		want = allowed
@@ -373,6 +394,11 @@ func (p *Plane) spend(left *budget, n int, inSync bool, fresh *int64) {
 		*fresh -= int64(n)
 	} else {
 		p.throttle.spend(n)
+		for _, bucket := range left.quotas {
+			if bucket != nil {
+				bucket.spend(n)
+			}
+		}
 	}
 	left.fresh = false
 	p.pace.gave(n)

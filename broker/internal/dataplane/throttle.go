@@ -50,15 +50,10 @@ func (t *throttle) spend(n int) {
 	t.mu.Unlock()
 }
 
-// refill is a channel that fires when a throttled response may be tried again;
-// nil, which never fires, when it was not throttled.
-func (t *throttle) refill(left *budget) <-chan time.Time {
-	if !left.throttled {
-		return nil
-	}
-	left.throttled = false
+// untilRefilled is how long the bucket stays empty.
+func (t *throttle) untilRefilled() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	wait := time.Duration(float64(max(1, 1-t.tokens)) / float64(max(1, t.rate.Load())) * float64(time.Second))
-	return time.After(max(wait, time.Millisecond))
+	seconds := float64(max(1, 1-t.tokens)) / float64(max(1, t.rate.Load()))
+	return max(time.Duration(min(seconds, time.Hour.Seconds())*float64(time.Second)), time.Millisecond)
 }

@@ -199,7 +199,7 @@ func (p *produceCall) refused(version int16) (*kerr.Error, string) {
 // on the reading goroutine, before any lock of the partition. An error ends the
 // connection.
 func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metadata.Topic, version int16) error {
-	b, rules := part.records, topic.Rules()
+	b, rules := part.records, topic.RulesOn(p.call.view.Self)
 	if topic.Follows != nil {
 		part.refuse(kerr.PolicyViolation, "the topic follows "+topic.Follows.String()+", and takes other records once it is promoted")
 		return nil

@@ -183,13 +183,21 @@ func DecodeImage(b []byte) (*Image, error) {
 	if im.Cluster != "" {
 		im.Level = max(im.Level, Level1)
 	}
+	for _, config := range im.BrokerConfig {
+		for name, value := range config {
+			if k, known := LookupBrokerKey(name); known && k.Check(value) != nil {
+				return nil, fmt.Errorf("metadata image: settings of brokers: %w", k.Check(value))
+			}
+		}
+	}
+	im.defaults = im.makeTopicDefaults()
 	for _, t := range im.Topics {
 		for name, value := range t.Config {
 			if k, known := LookupConfig(name); known && k.Check(value) != nil {
 				return nil, fmt.Errorf("metadata image: topic %s: %w", t.Name, k.Check(value))
 			}
 		}
-		t.rules = t.makeRules()
+		t.derive(im.defaults)
 		im.index(t)
 		im.partitions += len(t.Partitions)
 		count(im.loads, t.Partitions, 1)

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -41,6 +40,12 @@ type ConfigKey struct {
 	// Why says why no other value is allowed, where a user of Kafka would expect one.
 	Why string
 	Doc string
+	// Broker names the settings of brokers that give a topic setting its default, the one that counts first.
+	Broker []string
+	// Since is the format level that a topic with this setting needs; 0 for any.
+	Since Level
+	// IsHidden keeps a setting out of descriptions while it is not set.
+	IsHidden bool
 }
 
 // number returns the value of a setting that Check has accepted.
@@ -98,12 +103,13 @@ func (k ConfigKey) Check(value string) error {
 			expected = fmt.Sprintf("a whole number from %d to %d", k.Min, k.Max)
 		}
 	case ConfigDouble:
-		if n, err := strconv.ParseFloat(value, 64); err != nil || !(n >= float64(k.Min) && n <= float64(k.Max)) {
+		if n, err := strconv.ParseFloat(value, 64); err != nil || !(n >= float64(k.Min) && (n <= float64(k.Max) || k.Max == math.MaxInt64)) {
 			expected = fmt.Sprintf("a number from %d to %d", k.Min, k.Max)
 		}
 	case ConfigList:
 		elements := listed(value)
-		if k.Values != nil && (len(elements) == 0 || slices.ContainsFunc(elements, func(v string) bool { return !slices.Contains(k.Values, v) })) {
+		isUnknown := func(v string) bool { return !slices.Contains(k.Values, v) }
+		if k.Values != nil && (len(elements) == 0 && value != "" || slices.ContainsFunc(elements, isUnknown)) {
 			expected = "a list of " + strings.Join(k.Values, ", ")
 		}
 	default:
@@ -125,29 +131,44 @@ func (k ConfigKey) Check(value string) error {
 	return refusal.New(refusal.InvalidConfig, k.Name, fmt.Sprintf("%s is %q, expected %s", k.Name, value, expected), "correct the value")
 }
 
-// canonical returns settings as they are stored. As in Kafka, white space around a value and the case of a boolean
-// do not count: clients in Python send False.
-func canonical(config map[string]string, lookup func(string) (ConfigKey, bool)) map[string]string {
-	out := maps.Clone(config)
-	for name, value := range config {
-		value = strings.TrimSpace(value)
-		if k, _ := lookup(name); k.Type == ConfigBoolean {
-			value = strings.ToLower(value)
+// checkNew judges a value that is being set. It also refuses what Check has to let pass because topics and backups
+// may hold it.
+func (k ConfigKey) checkNew(value string) error {
+	expected := ""
+	switch k.Name {
+	case KeyGzipLevel:
+		if k.KafkaForm(value) == "0" {
+			expected = "a level from 1 to 9, or -1"
 		}
-		out[name] = value
+	case KeyLeaderThrottled, KeyFollowerThrottled:
+		if _, isValid := parseReplicaList(value); !isValid {
+			expected = "* or a list of PARTITION:BROKER"
+		}
+	case "log.retention.ms", "log.retention.minutes", "log.retention.hours":
+		if k.KafkaForm(value) == "0" {
+			expected = "1 or more, or -1 for ever"
+		}
 	}
-	return out
+	if expected == "" {
+		return k.Check(value)
+	}
+	return refusal.New(refusal.InvalidConfig, k.Name,
+		fmt.Sprintf("%s is %q, expected %s", k.Name, value, expected), "correct the value")
 }
 
-// listed splits the value of a list.
-func listed(value string) []string {
-	var out []string
-	for v := range strings.SplitSeq(value, ",") {
-		if v = strings.TrimSpace(v); v != "" {
-			out = append(out, v)
+// checkChanged judges all explicit settings of a topic, and by checkNew those that differ from what it had.
+func checkChanged(had, config map[string]string) error {
+	if err := CheckConfig(config); err != nil {
+		return err
+	}
+	for _, name := range sortedKeys(config) {
+		if k, _ := LookupConfig(name); had[name] != config[name] {
+			if err := k.checkNew(config[name]); err != nil {
+				return err
+			}
 		}
 	}
-	return out
+	return nil
 }
 
 // CheckConfig judges a whole set of explicit settings.
@@ -176,22 +197,34 @@ func errUnknownSetting(name string) error {
 	if instead, ok := formerSettings[name]; ok {
 		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q was removed from Kafka with version 4", name), instead)
 	}
-	advice, least := "use one of "+strings.Join(settingNames, ", "), typosMax+1
-	for _, known := range settingNames {
+	advice := "use one of " + strings.Join(settingNames, ", ")
+	if near := nearestName(name, settingNames); near != "" {
+		advice = "did you mean " + near + "?"
+	}
+	return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name), advice)
+}
+
+// nearestName returns the known name that a misspelt one stands for, or "".
+func nearestName(name string, names []string) string {
+	near, least := "", typosMax+1
+	for _, known := range names {
 		if len(name) > len(known)+typosMax {
 			continue // Clients choose the name, and a long one is costly to compare.
 		}
 		if typos := spelling.Distance(name, known); typos < least {
-			advice, least = "did you mean "+known+"?", typos
+			near, least = known, typos
 		}
 	}
-	return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name), advice)
+	return near
 }
 
 // Setting is the value in force and whether it was set explicitly.
 func (t *Topic) Setting(name string) (value string, explicit bool) {
 	if v, ok := t.Config[name]; ok {
 		return v, true
+	}
+	if v, ok := t.inherited(name); ok {
+		return v, false
 	}
 	k, _ := LookupConfig(name)
 	return k.DefaultFor(t.Dispatch), false
@@ -213,7 +246,12 @@ func (t *Topic) FlushInterval() int64 {
 }
 
 // SegmentBytes is the size at which a segment is closed.
-func (t *Topic) SegmentBytes() int64 { return max(t.number(KeySegmentBytes), minSegmentBytes) }
+func (t *Topic) SegmentBytes() int64 {
+	if _, isSet := t.Config[keyInternalSegment]; isSet {
+		return max(t.number(keyInternalSegment), minSegmentBytes)
+	}
+	return max(t.number(KeySegmentBytes), minSegmentBytes)
+}
 
 // minSegmentBytes is the size of the smallest segments: each takes a file.
 const minSegmentBytes = 16 << 10
@@ -254,7 +292,7 @@ func (t *Topic) RetentionBytes() int64 {
 	if !t.Deletes() {
 		return -1
 	}
-	return t.number(KeyRetentionBytes)
+	return max(-1, t.number(KeyRetentionBytes))
 }
 
 // MaxMessageBytes bounds one record batch.
@@ -279,6 +317,9 @@ func (t *Topic) makeRules() *record.Rules {
 		AfterMax:      t.number(KeyTimestampAfter),
 		Codec:         codecs[codec],
 		Restoring:     t.Restoring(),
+	}
+	if n := t.number(KeyMaxDecompressed); n < decompressedMax {
+		r.RecordBytesMax = int(n)
 	}
 	switch r.Codec {
 	case record.Gzip:
@@ -321,8 +362,15 @@ func (t *Topic) Compaction() *Compaction {
 	if err != nil {
 		ratio = math.NaN() // never cleans by ratio; Check lets no such value in
 	}
+	lagMin := t.number(KeyMinCompactionLag) // One of the two lags may be inherited, and contradict the other.
 	return &Compaction{
-		DirtyRatio: ratio, LagMin: t.number(KeyMinCompactionLag), LagMax: t.number(KeyMaxCompactionLag),
+		DirtyRatio: ratio, LagMin: lagMin, LagMax: max(lagMin, t.number(KeyMaxCompactionLag)),
 		DeleteRetention: t.number(KeyDeleteRetention),
 	}
+}
+
+// ThrottledReplicas reads KeyLeaderThrottled or KeyFollowerThrottled.
+func (t *Topic) ThrottledReplicas(name string) ReplicaList {
+	list, _ := parseReplicaList(t.Config[name])
+	return list
 }

@@ -4,30 +4,34 @@ import "math"
 
 // The keys of the topic settings that this code speaks of.
 const (
-	KeyCleanup          = "cleanup.policy"
-	KeyCompression      = "compression.type"
-	KeyGzipLevel        = "compression.gzip.level"
-	KeyLZ4Level         = "compression.lz4.level"
-	KeyZstdLevel        = "compression.zstd.level"
-	KeyDeleteRetention  = "delete.retention.ms"
-	KeyFlushMs          = "flush.ms"
-	KeyFlushPolicy      = "flush.policy"
-	KeyIndexInterval    = "index.interval.bytes"
-	KeyMaxCompactionLag = "max.compaction.lag.ms"
-	KeyMaxMessage       = "max.message.bytes"
-	KeyTimestampAfter   = "message.timestamp.after.max.ms"
-	KeyTimestampBefore  = "message.timestamp.before.max.ms"
-	KeyTimestampType    = "message.timestamp.type"
-	KeyDirtyRatio       = "min.cleanable.dirty.ratio"
-	KeyMinCompactionLag = "min.compaction.lag.ms"
-	KeyMinISR           = "min.insync.replicas"
-	KeyRetentionBytes   = "retention.bytes"
-	KeyRetentionMs      = "retention.ms"
-	KeyRestoreBackup    = "restore.backup"
-	KeyRestoring        = "restore.in.progress"
-	KeySegmentBytes     = "segment.bytes"
-	KeySegmentMs        = "segment.ms"
-	KeyUnclean          = "unclean.leader.election.enable"
+	KeyCleanup           = "cleanup.policy"
+	KeyCompression       = "compression.type"
+	KeyGzipLevel         = "compression.gzip.level"
+	KeyLZ4Level          = "compression.lz4.level"
+	KeyZstdLevel         = "compression.zstd.level"
+	KeyDeleteRetention   = "delete.retention.ms"
+	KeyFlushMs           = "flush.ms"
+	KeyFlushPolicy       = "flush.policy"
+	KeyFollowerThrottled = "follower.replication.throttled.replicas"
+	KeyLeaderThrottled   = "leader.replication.throttled.replicas"
+	KeyMaxDecompressed   = "max.decompressed.message.bytes"
+	keyInternalSegment   = "internal.segment.bytes"
+	KeyIndexInterval     = "index.interval.bytes"
+	KeyMaxCompactionLag  = "max.compaction.lag.ms"
+	KeyMaxMessage        = "max.message.bytes"
+	KeyTimestampAfter    = "message.timestamp.after.max.ms"
+	KeyTimestampBefore   = "message.timestamp.before.max.ms"
+	KeyTimestampType     = "message.timestamp.type"
+	KeyDirtyRatio        = "min.cleanable.dirty.ratio"
+	KeyMinCompactionLag  = "min.compaction.lag.ms"
+	KeyMinISR            = "min.insync.replicas"
+	KeyRetentionBytes    = "retention.bytes"
+	KeyRetentionMs       = "retention.ms"
+	KeyRestoreBackup     = "restore.backup"
+	KeyRestoring         = "restore.in.progress"
+	KeySegmentBytes      = "segment.bytes"
+	KeySegmentMs         = "segment.ms"
+	KeyUnclean           = "unclean.leader.election.enable"
 )
 
 // The values of flush.policy.
@@ -49,11 +53,16 @@ const (
 // unlimited is Kafka's value for "no bound".
 const unlimited = "9223372036854775807"
 
-// ConfigKeys lists every topic setting, by name: those of Kafka 4, which tools send when they
+// decompressedMax is the default of max.decompressed.message.bytes, which means no bound.
+const decompressedMax = math.MaxInt32 - 8
+
+var booleans = []string{"true", "false"}
+
+// ConfigKeys lists every topic setting, by name: those of Kafka 4.4, which tools send when they
 // create topics, and flush.policy. What has no effect here says so, and why nothing is missing.
-var ConfigKeys = []ConfigKey{
+var ConfigKeys = withBrokerNames([]ConfigKey{
 	{Name: KeyCleanup, Type: ConfigList, Default: CleanupDelete, Values: []string{CleanupDelete, CleanupCompact},
-		Doc: "What happens to old records: delete (segments go by retention.ms and retention.bytes), compact (of each key the last record stays, and no record without a key), or both."},
+		Doc: "What happens to old records: delete (segments go by retention.ms and retention.bytes), compact (of each key the last record stays, and no record without a key), or both. Empty keeps everything."},
 	{Name: KeyGzipLevel, Type: ConfigInt, Default: "-1", Min: -1, Max: 9,
 		Doc: "Level for compression.type=gzip, from 1 to 9; -1 is the codec's own."},
 	{Name: KeyLZ4Level, Type: ConfigInt, Default: "9", Min: 1, Max: 17,
@@ -65,6 +74,8 @@ var ConfigKeys = []ConfigKey{
 		Doc: "Level for compression.type=zstd."},
 	{Name: KeyDeleteRetention, Type: ConfigLong, Default: "86400000", Min: 0, Max: math.MaxInt64,
 		Doc: "Milliseconds that a record without a value (a tombstone) stays in a compacted log once everything before it is clean. It also stays while a replica is away. A reader that takes longer to read the log may miss deletions."},
+	{Name: "errors.deadletterqueue.group.enable", Type: ConfigBoolean, Default: "false", Values: booleans, Since: Level3,
+		Doc: "No effect: any topic can take the dead letters of a share group, and ACLs say who may choose it."},
 	{Name: "file.delete.delay.ms", Type: ConfigLong, Default: "60000", Min: 0, Max: math.MaxInt64,
 		Doc: "No effect: segments are deleted at once, and reads that are under way finish."},
 	{Name: "flush.messages", Type: ConfigLong, Default: unlimited, Min: 1, Max: math.MaxInt64,
@@ -74,18 +85,22 @@ var ConfigKeys = []ConfigKey{
 	{Name: KeyFlushPolicy, Type: ConfigString, Default: FlushSync, NonReliable: FlushOS,
 		Values: []string{FlushSync, FlushInterval, FlushOS},
 		Doc:    "When appended records are synced: sync (before an ack, on every replica that counts), interval (each flush.ms; a power loss of all replicas at once loses what is younger), os (never by the broker)."},
-	{Name: "follower.replication.throttled.replicas", Type: ConfigList, Default: "",
-		Doc: "No effect: replicas that catch up are throttled on each node, by --move-bytes-per-second."},
+	{Name: KeyFollowerThrottled, Type: ConfigList, Default: "",
+		Doc: "Replicas, as PARTITION:BROKER or * for all, that catch up within their broker's " +
+			"follower.replication.throttled.rate."},
 	{Name: KeyIndexInterval, Type: ConfigInt, Default: "16384", Min: 0, Max: math.MaxInt32,
 		Doc: "Bytes between two entries of a segment's index. In force when a log is opened."},
-	{Name: "leader.replication.throttled.replicas", Type: ConfigList, Default: "",
-		Doc: "No effect: see follower.replication.throttled.replicas."},
-	{Name: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: -2, Why: whyLocal,
-		Doc: "Always -2: all that retention.bytes keeps is on the brokers' disks."},
-	{Name: "local.retention.ms", Type: ConfigLong, Default: "-2", Min: -2, Max: -2, Why: whyLocal,
-		Doc: "Always -2: all that retention.ms keeps is on the brokers' disks."},
+	{Name: keyInternalSegment, Type: ConfigInt, Default: "268435456", Min: math.MinInt32, Max: math.MaxInt32,
+		Since: Level3, IsHidden: true, Doc: "Replaces segment.bytes while it is set. Tests written for Kafka use it."},
+	{Name: KeyLeaderThrottled, Type: ConfigList, Default: "",
+		Doc: "Replicas, as PARTITION:BROKER or * for all, that as leaders feed others within their broker's " +
+			"leader.replication.throttled.rate."},
+	{Name: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: math.MaxInt64, Doc: notTiered},
+	{Name: "local.retention.ms", Type: ConfigLong, Default: "-2", Min: -2, Max: math.MaxInt64, Doc: notTiered},
 	{Name: KeyMaxCompactionLag, Type: ConfigLong, Default: unlimited, Min: 1, Max: math.MaxInt64,
 		Doc: "Milliseconds after which a record is compacted, however little of the log is new."},
+	{Name: KeyMaxDecompressed, Type: ConfigInt, Default: "2147483639", Min: 1, Max: decompressedMax, Since: Level3,
+		Doc: "Largest record of a compressed batch, in bytes once it is decompressed."},
 	{Name: KeyMaxMessage, Type: ConfigInt, Default: "1048588", Min: 0, Max: math.MaxInt32,
 		Doc: "Largest record batch in bytes; at most 64 MiB are in force."},
 	{Name: KeyTimestampAfter, Type: ConfigLong, Default: unlimited, Min: 0, Max: math.MaxInt64,
@@ -98,10 +113,18 @@ var ConfigKeys = []ConfigKey{
 		Doc: "Share of a compacted log that must be new since it was last cleaned, before it is cleaned again."},
 	{Name: KeyMinCompactionLag, Type: ConfigLong, Default: "0", Min: 0, Max: math.MaxInt64,
 		Doc: "Milliseconds that a record stays in a compacted log, whatever follows it."},
-	{Name: KeyMinISR, Type: ConfigInt, Default: "2", NonReliable: "1", Min: 1, Max: 32,
+	{Name: KeyMinISR, Type: ConfigInt, Default: "2", NonReliable: "1", Min: 1, Max: math.MaxInt32,
 		Doc: "In-sync replicas needed to commit; lowered to the replication factor where that is smaller."},
 	{Name: "preallocate", Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
 		Doc: "No effect: the journal, which small appends are synced to, is preallocated for all topics."},
+	{Name: "remote.copy.lag.bytes", Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64, Since: Level3,
+		Doc: notTiered},
+	{Name: "remote.copy.lag.ms", Type: ConfigLong, Default: "0", Min: -1, Max: math.MaxInt64, Since: Level3,
+		Doc: notTiered},
+	{Name: "remote.log.copy.disable", Type: ConfigBoolean, Default: "false", Values: booleans, Since: Level3,
+		Doc: notTiered},
+	{Name: "remote.log.delete.on.disable", Type: ConfigBoolean, Default: "false", Values: booleans, Since: Level3,
+		Doc: notTiered},
 	{Name: "remote.storage.enable", Type: ConfigBoolean, Default: "false", Values: []string{"false"}, Why: whyLocal,
 		Doc: "Always false: there is no tiered storage."},
 	{Name: KeyRestoreBackup, Type: ConfigString, Default: "",
@@ -110,8 +133,8 @@ var ConfigKeys = []ConfigKey{
 	{Name: KeyRestoring, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
 		Doc: "While true, only `ister admin backup restore` writes and reads the topic. To other clients its partitions " +
 			"have no leader, so they wait."},
-	{Name: KeyRetentionBytes, Type: ConfigLong, Default: "-1", Min: -1, Max: math.MaxInt64,
-		Doc: "Bytes kept for each partition where cleanup.policy has delete; -1 for no bound."},
+	{Name: KeyRetentionBytes, Type: ConfigLong, Default: "-1", Min: math.MinInt64, Max: math.MaxInt64,
+		Doc: "Bytes kept for each partition where cleanup.policy has delete; below 0 for no bound."},
 	{Name: KeyRetentionMs, Type: ConfigLong, Default: "604800000", Min: -1, Max: math.MaxInt64,
 		Doc: "Milliseconds that a record is kept after its first append where cleanup.policy has delete; -1 for ever. " +
 			"A segment goes once its last record is that old, also the open one."},
@@ -127,9 +150,53 @@ var ConfigKeys = []ConfigKey{
 	{Name: KeyUnclean, Type: ConfigBoolean, Default: "false", Values: []string{"false"},
 		Why: "a replica that may lack committed records never leads by itself: bring back a node that has them",
 		Doc: "Always false: a replica outside the ISR never becomes leader by itself."},
-}
+})
 
-const whyLocal = "there is no tiered storage"
+const (
+	whyLocal  = "there is no tiered storage"
+	notTiered = "No effect, as in Kafka while remote.storage.enable is false."
+)
+
+// withBrokerNames fills in the names that Kafka has for the brokers' defaults of topic settings.
+func withBrokerNames(keys []ConfigKey) []ConfigKey {
+	names := map[string][]string{
+		KeyCleanup:              {BrokerCleanup},
+		KeyRetentionMs:          {"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
+		KeySegmentMs:            {"log.roll.ms", "log.roll.hours"},
+		KeyCompression:          {KeyCompression},
+		KeyGzipLevel:            {KeyGzipLevel},
+		KeyLZ4Level:             {KeyLZ4Level},
+		KeyZstdLevel:            {KeyZstdLevel},
+		KeyMaxDecompressed:      {KeyMaxDecompressed},
+		KeyMinISR:               {KeyMinISR},
+		KeyUnclean:              {KeyUnclean},
+		KeyDeleteRetention:      {"log.cleaner.delete.retention.ms"},
+		KeyDirtyRatio:           {"log.cleaner.min.cleanable.ratio"},
+		KeyFlushMs:              {"log.flush.interval.ms"},
+		KeyIndexInterval:        {"log.index.interval.bytes"},
+		KeyMaxCompactionLag:     {"log.cleaner.max.compaction.lag.ms"},
+		KeyMaxMessage:           {"message.max.bytes"},
+		KeyMinCompactionLag:     {"log.cleaner.min.compaction.lag.ms"},
+		KeyRetentionBytes:       {"log.retention.bytes"},
+		KeySegmentBytes:         {"log.segment.bytes"},
+		KeyTimestampAfter:       {"log.message.timestamp.after.max.ms"},
+		KeyTimestampBefore:      {"log.message.timestamp.before.max.ms"},
+		KeyTimestampType:        {"log.message.timestamp.type"},
+		"file.delete.delay.ms":  {"log.segment.delete.delay.ms"},
+		"flush.messages":        {"log.flush.interval.messages"},
+		"local.retention.bytes": {"log.local.retention.bytes"},
+		"local.retention.ms":    {"log.local.retention.ms"},
+		"preallocate":           {"log.preallocate"},
+		"remote.copy.lag.bytes": {"log.remote.copy.lag.bytes"},
+		"remote.copy.lag.ms":    {"log.remote.copy.lag.ms"},
+		"segment.index.bytes":   {"log.index.size.max.bytes"},
+		"segment.jitter.ms":     {"log.roll.jitter.ms"},
+	}
+	for i := range keys {
+		keys[i].Broker = names[keys[i].Name]
+	}
+	return keys
+}
 
 // formerSettings are what Kafka had before version 4, and what to do instead.
 var formerSettings = map[string]string{

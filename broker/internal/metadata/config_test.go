@@ -3,6 +3,7 @@ package metadata
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"sort"
 	"strings"
@@ -41,7 +42,7 @@ func TestSettingsOfWellKnownTools(t *testing.T) {
 
 func TestSettingsThatAreRefusedSayWhy(t *testing.T) {
 	for setting, want := range map[string]string{
-		"cleanup.policy=":                           "a list of delete, compact",
+		"cleanup.policy=,":                          "a list of delete, compact",
 		"cleanup.policy=compact,keep":               "a list of delete, compact",
 		"min.cleanable.dirty.ratio=1.5":             "a number from 0 to 1",
 		"min.cleanable.dirty.ratio=NaN":             "a number from 0 to 1",
@@ -126,6 +127,8 @@ func (k ConfigKey) allowed() string {
 		return "a list"
 	case k.Type == ConfigString:
 		return "any text"
+	case k.Min <= math.MinInt32:
+		return "any number"
 	case k.Min == k.Max:
 		return fmt.Sprint(k.Min)
 	case fmt.Sprint(k.Max) == unlimited:

@@ -19,13 +19,15 @@
 //
 // The cluster: cluster.go (forming), level.go (what its members may write for each other), voters.go,
 // security.go (how members and clients connect), recover.go (a cluster that lost its quorum for ever),
-// access.go (users, ACLs, tokens and quotas), producers.go (producer ids), group_config.go (settings of groups).
+// access.go (users, ACLs, tokens and quotas), producers.go (producer ids), group_config.go (settings of groups),
+// broker_config.go and broker_keys.go (settings of brokers).
 //
 // Nodes: node_add.go, join_token.go, node.go (registration and fencing), node_state.go, goal.go (joining and
 // leaving without a hand), node_remove.go, propagate.go (changes that concern very many partitions).
 //
-// Topics: namespace.go, topic.go (creation), topic_alter.go, topic_delete.go, config.go and config_keys.go (topic
-// settings), standby.go (topics that follow others), restore.go (topics that come back from a backup),
+// Topics: namespace.go, topic.go (creation), topic_alter.go, topic_delete.go, config.go, config_keys.go and
+// config_value.go (topic settings), topic_defaults.go (what topics inherit from brokers),
+// standby.go (topics that follow others), restore.go (topics that come back from a backup),
 // compaction.go (backups keep compaction away).
 //
 // Partitions: partition.go, isr.go, elect.go (who may lead), copies.go (what nodes report of their replicas),

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -187,6 +188,9 @@ func GroupKey(name string) (ConfigKey, bool) {
 func (im *Image) GroupSetting(group, name string) (value string, explicit bool) {
 	if v, ok := im.Groups[group][name]; ok {
 		return v, true
+	}
+	if v, ok := im.BrokerConfig[model.NoNode][GroupDefaultName(name)]; ok {
+		return v, false
 	}
 	k, _ := GroupKey(name)
 	return k.Default, false

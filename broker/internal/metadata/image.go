@@ -37,6 +37,9 @@ type Image struct {
 	Deleted map[model.TopicID][]model.NodeID `json:"deleted,omitempty"`
 	// Groups has the explicit settings of consumer and share groups, by group.
 	Groups map[string]map[string]string `json:"groups,omitempty"`
+	// BrokerConfig has the settings that were changed while brokers ran: by broker, and under model.NoNode the
+	// cluster's.
+	BrokerConfig map[model.NodeID]map[string]string `json:"broker_config,omitempty"`
 
 	// Security is how nodes and clients connect; nil: without TLS.
 	Security *Security `json:"security,omitempty"`
@@ -61,6 +64,8 @@ type Image struct {
 	topicByLooks map[string]model.TopicID
 	partitions   int
 	loads        map[model.NodeID]Load
+	// defaults is derived from BrokerConfig; nil: topics inherit nothing.
+	defaults *topicDefaults
 }
 
 // NodeState is a node's place in its life. It says nothing of liveness (Fenced)
@@ -174,7 +179,11 @@ type Topic struct {
 	// Follows is where the records of a standby topic come from; nil: clients write them.
 	Follows *Source `json:"follows,omitempty"`
 
-	rules *record.Rules // derived from Config; set once the topic is in an image
+	// These are derived from Config and the image's defaults, once the topic is in an image.
+	rules     *record.Rules
+	nodeRules map[model.NodeID]*record.Rules // of nodes with defaults of their own
+	defaults  *topicDefaults
+	node      model.NodeID // whose defaults count; see On
 }
 
 // Partition is the placement and leadership of one partition. Replicas[0] is the

@@ -51,6 +51,7 @@ var fieldLevels = []struct {
 		}
 		return false
 	}},
+	{Level3, "this topic setting or value", needsLevel3},
 	// An older build would give restored records new offsets.
 	{Level2, "restoring topics from a backup", func(r Record) bool {
 		switch r := r.(type) {

@@ -147,7 +147,7 @@ func (im *Image) MinISR(p *Partition) int {
 	if t == nil {
 		return 1
 	}
-	return max(1, min(t.MinISR(), len(p.Replicas)-len(p.Adding)))
+	return p.loweredMinISR(t.MinISR())
 }
 
 // Change is what differs between two images.
@@ -172,7 +172,7 @@ func (im *Image) ChangedSince(old *Image) Change {
 			continue
 		}
 		c.Topics = c.Topics || was == nil || len(was.Partitions) != len(t.Partitions)
-		if was != nil && !maps.Equal(was.Config, t.Config) {
+		if was != nil && (was.defaults != t.defaults || !maps.Equal(was.Config, t.Config)) {
 			c.Configured = append(c.Configured, id)
 		}
 		for i, p := range t.Partitions {

@@ -115,5 +115,8 @@ func (r *NodeRemoved) apply(d *draft) {
 	im := d.image
 	delete(own(&d.nodes, &im.Nodes), r.Tombstone.ID)
 	own(&d.tombstones, &im.Tombstones)[r.Tombstone.ID] = r.Tombstone
+	if im.BrokerConfig[r.Tombstone.ID] != nil {
+		(&BrokersConfigured{Node: r.Tombstone.ID}).apply(d)
+	}
 	d.placementChanged()
 }

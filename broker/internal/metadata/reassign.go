@@ -120,7 +120,7 @@ func (im *Image) reassign(
 	if was.move != nil && was.operation.State != OpCancelling && len(change.To) > 0 && slices.Equal(was.move.To, change.To) {
 		return nil, nil, nil // a repeated request
 	}
-	reverts := was.move != nil && was.move.State != MoveSwitched && was.move.ReplicasChange()
+	reverts := was.move != nil && was.move.State != MoveSwitched && was.operation.IsReassignment(was.move)
 	if len(change.To) == 0 && !reverts {
 		return nil, nil, refusal.New(refusal.OperationNotFound, p.ID.String(), "no reassignment of the partition is under way", "")
 	}
@@ -255,4 +255,10 @@ func (r *TopicResized) apply(d *draft) {
 		t.DesiredReplicas = r.DesiredReplicas
 		d.placementChanged()
 	}
+}
+
+// IsReassignment reports a move that Kafka's clients see, and may cancel: one that changes the replicas of a
+// partition, or their order where such a client asked for that.
+func (o *Operation) IsReassignment(m *Move) bool {
+	return m.ReplicasChange() || o.Kind == OpReassign
 }

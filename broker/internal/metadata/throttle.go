@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -60,3 +61,23 @@ type MovesThrottled struct {
 }
 
 func (r *MovesThrottled) apply(d *draft) { d.image.MoveThrottle = r.Throttle }
+
+// HasReplicationRate reports whether one of Kafka's replication throttles is set for any broker.
+func (im *Image) HasReplicationRate() bool {
+	for _, config := range im.BrokerConfig {
+		if config[BrokerLeaderRate] != "" || config[BrokerFollowerRate] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// IsThrottled reports whether one of Kafka's replication throttles counts for a replica that catches up.
+func (im *Image) IsThrottled(p *Partition, follower model.NodeID) bool {
+	t := im.Topics[p.ID.Topic]
+	has := func(node model.NodeID, rate, list string) bool {
+		_, isSet := im.BrokerSetting(node, rate)
+		return isSet && t.ThrottledReplicas(list).Has(p.ID.Index, node)
+	}
+	return has(p.Leader, BrokerLeaderRate, KeyLeaderThrottled) || has(follower, BrokerFollowerRate, KeyFollowerThrottled)
+}

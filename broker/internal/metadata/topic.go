@@ -104,11 +104,16 @@ func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "dispatch strategy",
 			fmt.Sprintf("dispatch strategy is %q, expected reliable or non_reliable", dispatch), "")
 	}
-	if err := CheckConfig(c.Config); err != nil {
+	// A backup or a source may hold values that are not taken any more, and has no policy where it had the built-in one.
+	config, had := c.Config, c.Config
+	if c.Follows == nil && !c.Name.IsInternal() && !(&Topic{Config: config}).Restoring() {
+		config, had = im.withDefaultCleanup(config), nil
+	}
+	if err := checkChanged(had, config); err != nil {
 		return Decision{}, err
 	}
 	t := &Topic{
-		ID: env.NewUUID(), Name: c.Name, Dispatch: dispatch, Config: c.Config, CreatedAt: env.Now, Follows: c.Follows,
+		ID: env.NewUUID(), Name: c.Name, Dispatch: dispatch, Config: config, CreatedAt: env.Now, Follows: c.Follows,
 	}
 	assignment, err := assignTopic(im, c, t)
 	if err != nil {
@@ -117,11 +122,11 @@ func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 	if err := judgeRoom(im, c.Name, assignment); err != nil {
 		return Decision{}, err
 	}
-	if err := judgeMinISR(t); err != nil {
-		return Decision{}, err
+	if err := im.checkLevel([]Record{&TopicCreated{Topic: t}}); err != nil {
+		return Decision{}, err // also with ValidateOnly
 	}
 	t.Partitions = im.newPartitions(t, assignment)
-	d := Decision{Result: &TopicResult{Topic: t}}
+	d := Decision{Result: &TopicResult{Topic: im.WithDefaults(t)}}
 	if !c.ValidateOnly {
 		d.Records = append(deleted.Records, &TopicCreated{Topic: t})
 	}
@@ -139,16 +144,6 @@ func (im *Image) newPartitions(t *Topic, assignment [][]model.NodeID) []*Partiti
 		out[i].Leader = im.ChooseLeader(out[i])
 	}
 	return out
-}
-
-// judgeMinISR refuses an explicit min ISR that the topic's replicas cannot meet.
-func judgeMinISR(t *Topic) error {
-	if _, explicit := t.Setting(KeyMinISR); !explicit || t.MinISR() <= t.DesiredReplicas {
-		return nil
-	}
-	return refusal.New(refusal.InvalidConfig, KeyMinISR,
-		fmt.Sprintf("min.insync.replicas is %d with %d replicas: nothing could ever be committed", t.MinISR(), t.DesiredReplicas),
-		"lower it, or raise the replication factor")
 }
 
 func liveMembers(im *Image, replicas []model.NodeID) []model.NodeID {
@@ -182,7 +177,7 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) 
 	}
 	partitions := c.Partitions
 	if partitions == 0 {
-		partitions = 1
+		partitions = im.BrokerInt(model.NoNode, BrokerPartitions, 1)
 	}
 	if partitions < 1 || partitions > TopicPartitionsMax {
 		return nil, refusal.New(refusal.InvalidPartition, c.Name.String(),
@@ -206,6 +201,9 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) 
 		t.DesiredReplicas = 1
 		if t.Dispatch == Reliable {
 			t.DesiredReplicas = reliableReplicas
+		}
+		if t.Dispatch == Reliable && !t.Name.IsInternal() {
+			t.DesiredReplicas = im.BrokerInt(model.NoNode, BrokerReplicas, reliableReplicas)
 		}
 		if c.DesiredReplicas != 0 {
 			t.DesiredReplicas = c.DesiredReplicas
@@ -326,7 +324,7 @@ type TopicCreated struct {
 
 func (r *TopicCreated) apply(d *draft) {
 	t := *r.Topic
-	t.rules = t.makeRules()
+	t.derive(d.image.defaults)
 	d.ownTopics()[t.ID] = &t
 	d.ownNames()
 	d.image.index(&t)

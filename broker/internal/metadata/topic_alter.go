@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -49,8 +48,16 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 	}
 	changed := *t
 	changed.Config = alteredConfig(t, c)
+	if _, had := t.Config[KeyCleanup]; had {
+		changed.Config = im.withDefaultCleanup(changed.Config)
+	}
 	if err := judgeAltered(t, &changed); err != nil {
 		return Decision{}, err
+	}
+	if c.ValidateOnly {
+		if err := im.checkLevel([]Record{&TopicConfigured{ID: t.ID, Config: changed.Config}}); err != nil {
+			return Decision{}, err
+		}
 	}
 	d := Decision{Result: &TopicResult{Topic: &changed}}
 	if c.ValidateOnly || maps.Equal(t.Config, changed.Config) {
@@ -76,21 +83,13 @@ func alteredConfig(t *Topic, c *AlterTopic) map[string]string {
 	maps.Copy(out, canonical(c.Set, LookupConfig))
 	for _, l := range c.Lists {
 		has, _ := (&Topic{Dispatch: t.Dispatch, Config: out}).Setting(l.Name)
-		elements := strings.FieldsFunc(has, func(r rune) bool { return r == ',' })
-		for _, one := range strings.Split(l.Value, ",") {
-			one = strings.TrimSpace(one)
-			elements = slices.DeleteFunc(elements, func(e string) bool { return strings.TrimSpace(e) == one })
-			if !l.Remove && one != "" {
-				elements = append(elements, one)
-			}
-		}
-		out[l.Name] = strings.Join(elements, ",")
+		out[l.Name] = changedList(has, l)
 	}
 	return out
 }
 
 func judgeAltered(t, changed *Topic) error {
-	if err := CheckConfig(changed.Config); err != nil {
+	if err := checkChanged(t.Config, changed.Config); err != nil {
 		return err
 	}
 	// After a crash the metadata decides by the flush policy whether a copy may lack records.
@@ -101,10 +100,7 @@ func judgeAltered(t, changed *Topic) error {
 			fmt.Sprintf("flush.policy is %s since the topic was created and cannot become %s", was, now),
 			fmt.Sprintf("leave it at %s, or create another topic", was))
 	}
-	if changed.MinISR() == t.MinISR() {
-		return nil
-	}
-	return judgeMinISR(changed)
+	return nil
 }
 
 // underMinISR are the partitions of a topic whose min ISR changes. Replicas that are eligible
@@ -202,7 +198,7 @@ type TopicConfigured struct {
 func (r *TopicConfigured) apply(d *draft) {
 	if t := d.ownTopic(r.ID); t != nil {
 		t.Config = r.Config
-		t.rules = t.makeRules()
+		t.derive(d.image.defaults)
 	}
 }
 

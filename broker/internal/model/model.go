@@ -21,7 +21,8 @@ const NoNode NodeID = 0
 // String prints the plain number.
 func (n NodeID) String() string { return strconv.FormatInt(int64(n), 10) }
 
-// ClusterID is the UUID of a cluster, in its canonical text form.
+// ClusterID names a cluster for ever. It is compared and never parsed: see NewClusterID for its form, which in older
+// clusters is that of a UUID.
 type ClusterID string
 
 // Incarnation is the UUID written when a data directory is formatted. A wiped

@@ -72,3 +72,29 @@ func TestAStalledCopyGoesElsewhere(t *testing.T) {
 		t.Errorf("%s %s %s: node %d copies nothing, and the replicas are %v\n%s", o.State, o.Reason, o.Message, target, replicas, w.describe())
 	}
 }
+
+// A low throttle may leave minutes between two batches. Whoever set it wants the move to be slow, not taken back.
+func TestAThrottledCopyIsNotTakenForStalled(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("a", [][]model.NodeID{{1, 2}})
+	w.serve()
+	w.must(&metadata.ConfigureBrokers{Set: map[string]string{metadata.BrokerFollowerRate: "10"}})
+	w.must(&metadata.AlterTopic{
+		ID: w.image.SortedTopics()[0].ID, Set: map[string]string{metadata.KeyFollowerThrottled: "*"},
+	})
+	p, err := placement.Unload(w.plan(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target := arriving(p.Moves[0])[0]
+	w.stuck = map[model.NodeID]bool{target: true}
+	id, err := w.begin(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.tick(120)
+	o, adding := w.image.Operations[id], w.image.SortedPartitions()[0].Adding
+	if o.State != metadata.OpRunning || !model.HasNode(adding, target) {
+		t.Errorf("the operation is %s and adds %v, want it to go on with node %d", o.State, adding, target)
+	}
+}

@@ -203,10 +203,11 @@ func (v *mover) switchOver(m *metadata.Move, p *metadata.Partition) step {
 	return v.advance(m, metadata.MoveSwitched, "")
 }
 
-// stalls reports that a replica has not got nearer to its leader for too long.
+// stalls reports that a replica has not got nearer to its leader for too long. One that somebody has
+// throttled may wait for any time between two batches.
 func (v *mover) stalls(p *metadata.Partition, id model.NodeID) bool {
 	c, known := v.obs.Copying[Copy{p.ID, id}]
-	return known && v.obs.Now.Sub(c.ProgressAt) >= v.slots.limits.StallAfter
+	return known && v.obs.Now.Sub(c.ProgressAt) >= v.slots.limits.StallAfter && !v.image.IsThrottled(p, id)
 }
 
 // switchable is metadata's condition of the switch, apart from fenced nodes.

@@ -16,6 +16,8 @@ const AnyCodec Codec = -1
 type Rules struct {
 	// BatchBytesMax is the size of the largest batch.
 	BatchBytesMax int
+	// RecordBytesMax is the size of the largest record in a compressed batch, once decompressed; 0: no bound.
+	RecordBytesMax int
 	// Keyed: a record without a key is refused.
 	Keyed bool
 	// AppendTime gives the records the broker's time. Otherwise they have their producer's, which
@@ -33,7 +35,8 @@ type Rules struct {
 
 // Complete makes the rules ready for use.
 func (r *Rules) Complete() {
-	r.plain = !r.Keyed && !r.AppendTime && r.BeforeMax == math.MaxInt64 && r.AfterMax == math.MaxInt64 && r.Codec == AnyCodec
+	r.plain = !r.Keyed && !r.AppendTime && r.BeforeMax == math.MaxInt64 && r.AfterMax == math.MaxInt64 && r.Codec == AnyCodec &&
+		r.RecordBytesMax == 0
 }
 
 // Plain reports that Conform has nothing to do. Nearly every topic has such rules.
@@ -93,14 +96,20 @@ func (r *Rules) judge(c Checked, now int64, unpackedMax int) error {
 			latest = now + r.AfterMax
 		}
 	}
-	if !r.Keyed && earliest == math.MinInt64 && c.header.MaxTimestamp <= latest {
+	isSized := r.RecordBytesMax > 0 && c.header.Compressed()
+	if !r.Keyed && !isSized && earliest == math.MinInt64 && c.header.MaxTimestamp <= latest {
 		return nil
 	}
 	unkeyed := &BadRecords{Message: "a compacted topic takes no record without a key"}
 	untimely := &BadRecords{Untimely: true, Message: fmt.Sprintf(
 		"the topic takes records of up to %d ms before and %d ms after the broker's time, which is %d",
 		r.BeforeMax, r.AfterMax, now)}
+	large := &BadRecords{Message: fmt.Sprintf(
+		"a record decompresses to more than max.decompressed.message.bytes, which is %d", r.RecordBytesMax)}
 	err := eachHead(c, unpackedMax, func(i int32, head recordHead) {
+		if isSized && head.size > int64(r.RecordBytesMax) {
+			large.add(i)
+		}
 		if r.Keyed && !head.keyed {
 			unkeyed.add(i)
 		}
@@ -111,6 +120,8 @@ func (r *Rules) judge(c Checked, now int64, unpackedMax int) error {
 	switch {
 	case err != nil:
 		return err
+	case len(large.Indexes) > 0:
+		return large
 	case len(unkeyed.Indexes) > 0:
 		return unkeyed
 	case len(untimely.Indexes) > 0:
@@ -187,6 +198,7 @@ func reseal(header []byte, codec Codec, level int, records []byte) ([]byte, erro
 // recordHead is the beginning of a record.
 type recordHead struct {
 	time, offset int64 // after those of the batch
+	size         int64
 	keyed        bool
 }
 
@@ -205,7 +217,7 @@ func nextHead(in *bufio.Reader) (recordHead, error) {
 	if err != nil {
 		return recordHead{}, err
 	}
-	head := recordHead{}
+	head := recordHead{size: size}
 	b = b[1:] // the attributes, unused in format 2
 	for _, field := range []*int64{&head.time, &head.offset} {
 		value, n := binary.Varint(b)

@@ -108,3 +108,15 @@ func TestRulesRefuseWhatUnpacksWithoutEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesBoundDecompressedRecords(t *testing.T) {
+	rules := Rules{RecordBytesMax: 100, BeforeMax: unbounded, AfterMax: unbounded, Codec: AnyCodec}
+	for codec := None; codec <= Zstd; codec++ {
+		batch := Build(BuildOptions{Codec: codec}, Rec{Value: make([]byte, 90)}, Rec{Value: make([]byte, 100)})
+		_, err := conform(t, rules, batch, 1)
+		bad, _ := errors.AsType[*BadRecords](err)
+		if codec == None && err != nil || codec != None && (bad == nil || !reflect.DeepEqual(bad.Indexes, []int32{1})) {
+			t.Errorf("codec %d: %v", codec, err)
+		}
+	}
+}

@@ -18,6 +18,7 @@ type Limits struct {
 	Lock       time.Duration // how long a delivered record is locked
 	Deliveries int           // after how many a record is given up
 	LocksMax   int           // from the start to the last record delivered
+	NoRenewal  bool          // members may not prolong their locks
 }
 
 // Answer is what a member says of a record, by Kafka's numbers.
@@ -128,6 +129,13 @@ func (p *Partition) Lock(now time.Time, member Member, batches []Range, most int
 		if isWhole {
 			want = int(b.Last - b.First + 1)
 		}
+		if suspect, portion, ok := p.suspect(b); ok {
+			out = append(out, p.lockIn(now, member, Range{b.First, suspect.First - 1}, want)...)
+			if len(out) == 0 {
+				out = p.lockIn(now, member, suspect, min(want, portion))
+			}
+			break
+		}
 		got := p.lockIn(now, member, b, want)
 		for _, l := range got {
 			most -= int(l.Last - l.First + 1)
@@ -136,6 +144,26 @@ func (p *Partition) Lock(now time.Time, member Member, batches []Range, most int
 	}
 	p.tidy()
 	return out
+}
+
+// suspect finds the first free run of a batch that has used up half of its deliveries. One of its records may end every
+// member that gets it, and must not take its neighbours along. So the portion, which is how many records a member may
+// get at once, is halved with each delivery, and the last delivery is of one record alone.
+func (p *Partition) suspect(batch Range) (found Range, portion int, ok bool) {
+	limit := p.limits.Deliveries
+	threshold := max(2, (limit+1)/2)
+	for _, r := range p.runs {
+		n := int(r.deliveries)
+		if r.last < batch.First || r.first > batch.Last || r.fate == Done || r.member != "" || n < threshold {
+			continue
+		}
+		found = Range{max(r.first, batch.First), min(r.last, batch.Last)}
+		if n >= limit-1 {
+			return found, 1, true
+		}
+		return found, max(1, int(batch.Last-batch.First+1)>>(n-threshold+1)), true
+	}
+	return Range{}, 0, false
 }
 
 // skipTo notes that the log holds nothing between the last known record and an offset.
@@ -178,7 +206,7 @@ func (p *Partition) nothing(r Range) {
 
 func (p *Partition) lockIn(now time.Time, member Member, within Range, most int) []Locked {
 	var out []Locked
-	for i := 0; i < len(p.runs) && most > 0; i++ {
+	for i := 0; i < len(p.runs) && most > 0 && within.First <= within.Last; i++ {
 		r := p.runs[i]
 		if r.last < within.First || r.fate == Done || r.member != "" {
 			continue
@@ -259,22 +287,29 @@ func (p *Partition) Acknowledge(now time.Time, member Member, all []Acknowledgem
 }
 
 func (p *Partition) judge(member Member, a Acknowledgement, before model.Offset) error {
-	switch n := a.Last - a.First + 1; {
-	case n < 1 || a.First < 0 || len(a.Answers) != 1 && model.Offset(len(a.Answers)) != n:
+	if n := a.Last - a.First + 1; n < 1 || a.First < 0 || len(a.Answers) != 1 && model.Offset(len(a.Answers)) != n {
 		return refusal.New(refusal.InvalidArgument, "acknowledgement",
 			fmt.Sprintf("%d answers for records %d to %d", len(a.Answers), a.First, a.Last), "give one for all, or one for each")
-	case a.Last < p.start:
-		return nil
-	case a.First < before && before > p.start:
-		return refusal.New(refusal.InvalidArgument, "acknowledgement", "a record is acknowledged twice in one request", "")
 	}
 	for _, answer := range a.Answers {
 		if answer < Gap || answer > Renew {
 			return refusal.New(refusal.InvalidArgument, "acknowledgement", fmt.Sprintf("the answer %d is not known", answer), "")
 		}
 	}
-	if a.Last >= p.end() {
+	switch {
+	case a.Last < p.start:
+		return nil
+	case a.First < before && before > p.start:
+		return refusal.New(refusal.InvalidArgument, "acknowledgement", "a record is acknowledged twice in one request", "")
+	case len(p.runs) == 0:
 		return errNotLocked(a)
+	case a.Last >= p.end():
+		return refusal.New(refusal.InvalidArgument, "acknowledgement",
+			fmt.Sprintf("record %d is acknowledged, the last that this leader delivered is %d", a.Last, p.end()-1),
+			"acknowledge only records that were acquired")
+	case p.limits.NoRenewal && slices.Contains(a.Answers, Renew):
+		return refusal.New(refusal.InvalidRecordState, "acknowledgement", "the group may not prolong locks",
+			"set share.renew.acknowledge.enable=true for it")
 	}
 	for _, r := range p.runs {
 		if r.last >= a.First && r.first <= a.Last && r.member != member {

@@ -62,6 +62,11 @@ func TestStories(t *testing.T) {
 					all = append(all, a)
 				}
 				out = told(p.Acknowledge(now, Member(d.CmdArgs[0].Key), all))
+			case "limits": // limits deliveries=5 [no-renewal]
+				limits := standard
+				d.ScanArgs(t, "deliveries", &limits.Deliveries)
+				limits.NoRenewal = d.HasArg("no-renewal")
+				p.Configure(limits)
 			case "leave":
 				p.Leave(Member(d.CmdArgs[0].Key))
 			case "nothing":

@@ -60,10 +60,13 @@ func (s *State) SetCluster(now time.Time, c Cluster) Output {
 				s.forgetShared(g, at)
 			}
 		}
+		s.resolveAll(g)
+		if g.modern.kind == Share {
+			s.trackTopics(now, g, earlier)
+		}
 		if len(g.modern.members) == 0 {
 			continue
 		}
-		s.resolveAll(g)
 		s.removeReaders(now, g, restored) // That may turn the group into a classic one.
 		if g.modern != nil && g.modern.hash != topicsHash(g.modern) {
 			s.bump(now, g)

@@ -307,8 +307,8 @@ func (g *group) heartbeatModern(now time.Time, c Caller) error {
 	return errRebalancing
 }
 
-// leaveModern takes members out by a request of the classic protocol. An operator names only their
-// instances.
+// leaveModern takes members out by a request of the classic protocol. An operator names their ids or
+// their instances, whichever protocol they speak.
 func (s *State) leaveModern(now time.Time, g *group, leaving []Leaving, errs []error) {
 	var gone []*subscriber
 	for i, l := range leaving {
@@ -316,7 +316,7 @@ func (s *State) leaveModern(now time.Time, g *group, leaving []Leaving, errs []e
 			l.Member = g.modern.instances[l.Instance]
 		}
 		m, err := g.modern.find(l.Member, l.Instance)
-		if err == nil && (m.classic == nil && l.Instance == "" || slices.Contains(gone, m)) {
+		if err == nil && (g.modern.kind == Share || slices.Contains(gone, m)) {
 			err = errUnknownMember
 		}
 		if errs[i] = err; err == nil {

@@ -29,7 +29,8 @@ type MemberDescription struct {
 	Member               MemberID
 	Instance             InstanceID
 	ClientID, ClientHost string
-	Metadata, Assignment []byte // of the present generation, while the group is stable
+	Metadata             []byte // while the group is stable
+	Assignment           []byte // of the present generation
 	Partitions           int    // how many it reads
 	// Of members whose partitions the coordinator assigns:
 	IsClassic     bool // speaks the classic protocol
@@ -60,15 +61,15 @@ func (g *group) listed() Listed {
 	if l.Kind != Classic {
 		l.ProtocolType = string(l.Kind)
 	}
+	if l.Kind == Share && l.Phase != Empty { // Its members never wait for each other, so Kafka has no other state.
+		l.Phase = Stable
+	}
 	return l
 }
 
 // Describe describes a group. One that does not exist is Dead, with an error for those
 // who want to know.
 func (s *State) Describe(id ID) (Description, error) {
-	if id == "" {
-		return Description{Listed: Listed{Phase: Dead}}, errInvalidGroup
-	}
 	g := s.groups[id]
 	if g == nil {
 		return Description{Listed: Listed{ID: id, Phase: Dead}}, errNotFound
@@ -83,8 +84,9 @@ func (s *State) Describe(id ID) (Description, error) {
 	for _, m := range g.sorted() {
 		one := MemberDescription{Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
 		if g.state == Stable {
-			one.Metadata, one.Assignment = m.metadata(g.protocol), m.assignment
+			one.Metadata = m.metadata(g.protocol)
 		}
+		one.Assignment = m.assignment
 		d.Members = append(d.Members, one)
 	}
 	return d, nil
@@ -95,10 +97,13 @@ func (s *State) describeModern(g *group) Description {
 		Listed: g.listed(), Generation: g.modern.epoch, Assigned: g.modern.target, Protocol: g.modern.assignor(),
 	}
 	for _, m := range g.modern.sorted() {
+		// A partition is the member's until it has said that it gave the partition up.
+		owned := partitionsOf(slices.Concat(m.owned, m.revoking))
+		slices.SortFunc(owned, comparePartitions)
 		d.Members = append(d.Members, MemberDescription{
 			Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost, IsClassic: m.classic != nil,
 			Epoch: m.epoch, Rack: m.rack, Topics: m.topics, Pattern: m.pattern,
-			Partitions: len(m.owned), Owned: s.owned(partitionsOf(m.owned)), Target: s.owned(m.aim),
+			Partitions: len(owned), Owned: s.owned(owned), Target: s.owned(m.aim),
 		})
 	}
 	return d

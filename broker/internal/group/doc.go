@@ -48,5 +48,6 @@
 //	reconcile.go     how members get there, one step at a time
 //	convert.go       from one protocol to the other, and both in one group
 //	share.go         what share groups know of partitions
+//	share_partitions.go  where they begin in partitions that are added
 //	modern_codec.go  the bytes of their records
 package group

@@ -60,6 +60,10 @@ var (
 	)
 )
 
+// ErrCommitVersion refuses a CommitRequest with IsClassicOnly from a member that does not speak the classic protocol.
+var ErrCommitVersion = refusal.New(refusal.InvalidArgument, "commit",
+	"a member with group.protocol=consumer commits with OffsetCommit before version 9", "use version 9 or later")
+
 func errFencedMember(got, want Generation) error {
 	return refusal.New(
 		refusal.FencedMember,
@@ -109,7 +113,7 @@ func errKind(id ID, kind Kind) error {
 	return refusal.New(
 		refusal.GroupNotFound,
 		string(id),
-		fmt.Sprintf("%s is a %s group, which this member cannot join", text.Show(string(id)), kind),
+		fmt.Sprintf("%s is a %s group, and the request is for another type", text.Show(string(id)), kind),
 		"use another group id, or delete the group first",
 	)
 }

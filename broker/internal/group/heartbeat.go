@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -107,11 +108,11 @@ func (b *Beat) reported() reported {
 func (b *Beat) check() error {
 	isStatic := b.Instance != ""
 	switch e := b.Generation; {
-	case b.Group == "":
-		return errInvalidGroup
+	case isBlank(b.Group):
+		return errBeat("the heartbeat names no group", "give the client a group id")
 	case max(len(b.Group), len(b.Member), len(b.Instance), len(b.ClientID), len(b.ClientHost)) > NameMax:
 		return errTooLong
-	case b.Member == "":
+	case isBlank(b.Member):
 		return errBeat("the heartbeat names no member", "send the member's id")
 	case e < awayEpoch:
 		return errBeat("the member's epoch is below -2", "send the epoch of the last answer")
@@ -121,7 +122,7 @@ func (b *Beat) check() error {
 		return errBeat("a member that joins gives no rebalance timeout", "send rebalance_timeout_ms")
 	case e == joinEpoch && len(b.Owned) > 0:
 		return errBeat("a member that joins has partitions", "give them up first")
-	case e == joinEpoch && b.Topics == nil && b.Pattern == nil:
+	case e == joinEpoch && (b.Topics == nil && b.Pattern == nil || b.Kind == Share && len(b.Topics) == 0):
 		return errBeat("a member that joins subscribes to nothing", "send topics or a regular expression")
 	case b.Assignor != "" && assignors[b.Assignor] == nil:
 		return errAssignor(b.Assignor)
@@ -132,6 +133,8 @@ func (b *Beat) check() error {
 	}
 	return nil
 }
+
+func isBlank[T ~string](id T) bool { return strings.TrimSpace(string(id)) == "" }
 
 // arrive finds the member that a heartbeat comes from, and makes one that joins.
 func (s *State) arrive(now time.Time, b *Beat) (*group, *subscriber, error) {
@@ -240,9 +243,12 @@ func (s *State) takeOver(g *group, former *subscriber, id MemberID) *subscriber 
 func (s *State) subscribe(now time.Time, g *group, m *subscriber, b *Beat) {
 	next := *m
 	next.clientID, next.clientHost, next.classic = b.ClientID, b.ClientHost, nil
-	next.rack = cmp.Or(b.Rack, m.rack)
+	if b.Generation == joinEpoch { // A member that joins says all, so nothing of a former life stays.
+		next.topics, next.pattern, next.rack, next.assignor = nil, "", "", ""
+	}
+	next.rack = cmp.Or(b.Rack, next.rack)
 	next.rebalance = cmp.Or(b.RebalanceTimeout, m.rebalance)
-	next.assignor = cmp.Or(b.Assignor, m.assignor)
+	next.assignor = cmp.Or(b.Assignor, next.assignor)
 	if b.Topics != nil {
 		next.topics = slices.Compact(slices.Sorted(slices.Values(b.Topics)))
 	}
@@ -277,7 +283,7 @@ func (s *State) describeAs(now time.Time, g *group, m *subscriber, next subscrib
 func (s *State) part(now time.Time, b *Beat) (Beaten, error) {
 	g := s.groups[b.Group]
 	if g == nil || g.modern == nil || g.modern.kind != b.Kind {
-		return Beaten{}, errUnknownMember
+		return Beaten{}, errNotFound
 	}
 	m, err := g.modern.find(b.Member, b.Instance)
 	if err != nil {
@@ -341,6 +347,7 @@ func (s *State) maybeAssign(now time.Time, g *group) {
 	members, assign := m.sorted(), assignors[m.assignor()]
 	if m.kind == Share {
 		assign = assignShared
+		s.trackTopics(now, g, s.cluster)
 	}
 	aims := assign(members)
 	for i, one := range members {

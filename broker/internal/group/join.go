@@ -26,7 +26,7 @@ func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	case r.isTooLong():
 		s.refuseJoin(t, "", errTooLong)
 		return
-	case r.ProtocolType == "" || len(protocols) == 0:
+	case g != nil && (r.ProtocolType == "" || len(protocols) == 0):
 		s.refuseJoin(t, r.Member, errProtocol)
 		return
 	case g == nil && r.Member != "":
@@ -166,6 +166,7 @@ func (s *State) admit(now time.Time, t Ticket, g *group, r *JoinRequest, id Memb
 	g.members[id] = m
 	if r.Instance != "" {
 		g.instances[r.Instance] = id
+		s.recordInstance(g, m)
 	}
 	s.update(g, m, r, protocols)
 	s.openJoin(g, m, t)
@@ -175,9 +176,9 @@ func (s *State) admit(now time.Time, t Ticket, g *group, r *JoinRequest, id Memb
 }
 
 // replace gives a static member that started again the place of its former life. A
-// stable group does not rebalance for it.
+// stable group does not rebalance for it, unless it subscribes to other topics.
 func (s *State) replace(now time.Time, t Ticket, g *group, m *member, r *JoinRequest, protocols []Protocol) {
-	formerLeader := g.leader
+	formerLeader, formerTopics := g.leader, g.topicsOf(m)
 	s.closeRequests(g, m, errFenced)
 	delete(g.members, m.id)
 	if g.leader == m.id {
@@ -188,7 +189,8 @@ func (s *State) replace(now time.Time, t Ticket, g *group, m *member, r *JoinReq
 	g.members[m.id], g.instances[m.instance] = m, m.id
 	s.update(g, m, r, protocols)
 	g.touch(now, m)
-	if g.state != Stable || g.choose() != g.protocol {
+	if g.state != Stable || g.choose() != g.protocol || !slices.Equal(formerTopics, g.topicsOf(m)) {
+		s.recordInstance(g, m)
 		s.openJoin(g, m, t)
 		s.rebalance(now, g)
 		return
@@ -205,6 +207,15 @@ func (s *State) replace(now time.Time, t Ticket, g *group, m *member, r *JoinReq
 		}
 	}
 	s.answer(Answer{Ticket: t, Joined: joined})
+}
+
+// topicsOf lists what a consumer subscribes to under the protocol of its group. It is nil for other kinds of members.
+func (g *group) topicsOf(m *member) []string {
+	said, isKnown := readSubscription(m.metadata(g.protocol))
+	if !isKnown || g.protocolType != consumerProtocol {
+		return nil
+	}
+	return said.topics
 }
 
 // update takes over what a member says of itself. The bytes are copied, since those of

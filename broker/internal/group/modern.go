@@ -166,7 +166,7 @@ func (g *modern) phase() Phase {
 		return Assigning
 	}
 	for _, m := range g.members {
-		if m.epoch != awayEpoch && !m.isSettled(g.target) {
+		if !m.isSettled(g.target) {
 			return Reconciling
 		}
 	}

@@ -51,8 +51,6 @@ func (s *State) committer(now time.Time, r *CommitRequest) (*group, error) {
 	g := s.groups[r.Group]
 	isMember := r.Generation >= 0 || r.Member != "" || r.Instance != ""
 	switch {
-	case r.Group == "":
-		return nil, errInvalidGroup
 	case len(r.Group) > NameMax:
 		return nil, errTooLong
 	case g == nil && r.Generation >= 0:
@@ -89,6 +87,8 @@ func (g *modern) mayCommit(r *CommitRequest) error {
 	switch {
 	case m == nil:
 		return errUnknownMember
+	case r.IsClassicOnly && m.classic == nil:
+		return ErrCommitVersion
 	case r.Generation == m.epoch:
 		return nil
 	case m.classic != nil:
@@ -112,7 +112,7 @@ func (g *modern) mayCommit(r *CommitRequest) error {
 // MayFetch judges a member that asks for offsets; those that do not say who they are may, too.
 func (s *State) MayFetch(c Caller) error {
 	g := s.groups[c.Group]
-	if c.Member == "" && c.Generation < 0 || g == nil || g.modern == nil {
+	if c.Member == "" && c.Generation < 0 || g == nil || g.modern == nil || g.modern.kind == Share {
 		return nil
 	}
 	m := g.modern.members[c.Member]
@@ -193,6 +193,8 @@ func (s *State) DeleteOffsets(id ID, positions []TopicPartition) ([]error, Outpu
 		return nil, Output{}, errInvalidGroup
 	case g == nil:
 		return nil, Output{}, errNotFound
+	case g.kind() == Share:
+		return nil, Output{}, errKind(id, Share)
 	case g.phase() != Empty && g.modern == nil && g.protocolType != consumerProtocol:
 		return nil, Output{}, errNotEmpty
 	}
@@ -233,8 +235,6 @@ func (g *group) subscribed() map[string]bool {
 func (s *State) Delete(id ID) (Output, error) {
 	g := s.groups[id]
 	switch {
-	case id == "":
-		return Output{}, errInvalidGroup
 	case g == nil:
 		return Output{}, errNotFound
 	case g.phase() != Empty:
@@ -243,12 +243,15 @@ func (s *State) Delete(id ID) (Output, error) {
 	for _, at := range append(g.positions(), s.pendingPositions(id)...) {
 		s.deleteOffset(g, at)
 	}
+	if g.modern != nil {
+		s.out.ResetShares = g.modern.sharedPartitions()
+	}
 	s.drop(g)
 	return s.take(), nil
 }
 
 // Expire forgets the offsets that nobody used for Limits.OffsetsRetention, and groups
-// of which nothing is left (KIP-211).
+// of which nothing is left (KIP-211). The positions of a share group never expire.
 func (s *State) Expire(now time.Time) Output {
 	for _, id := range s.IDs() {
 		g := s.groups[id]
@@ -275,7 +278,7 @@ func (s *State) Expire(now time.Time) Output {
 				s.forget(g, at)
 			}
 		}
-		if isEmpty && g.modern != nil && len(g.modern.shared) > 0 && now.Sub(since) < s.limits.OffsetsRetention {
+		if g.modern != nil && len(g.modern.shared) > 0 {
 			continue
 		}
 		if isEmpty && len(g.offsets) == 0 && len(g.pending) == 0 && !s.IsPending(id, nil) {

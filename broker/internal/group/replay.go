@@ -13,6 +13,26 @@ func (s *State) writeGroup(g *group) {
 	s.write(record.Rec{Timestamp: g.since.UnixMilli(), Key: groupKey(g.id), Value: g.record})
 }
 
+// recordInstance puts the new member id of a static member into the last recorded generation. A rebalance is not in
+// the log until it ends, and a coordinator that took over before that would fence the member with its own former id.
+func (s *State) recordInstance(g *group, m *member) {
+	scratch := New(s.limits)
+	last := scratch.create(g.id, g.since)
+	if g.record == nil || scratch.restore(last, g.record) != nil {
+		return
+	}
+	former := last.members[last.instances[m.instance]]
+	if former == nil {
+		return
+	}
+	if last.leader == former.id {
+		last.leader = m.id
+	}
+	former.id = m.id
+	s.setRecord(g, groupValue(last))
+	s.write(record.Rec{Timestamp: last.since.UnixMilli(), Key: groupKey(g.id), Value: g.record})
+}
+
 func (s *State) setRecord(g *group, value []byte) {
 	s.bytes += len(value) - len(g.record)
 	g.record = value
@@ -116,5 +136,5 @@ func (s *State) Snapshot(id ID) []record.Rec {
 	return out
 }
 
-// Marker is a record that changes nothing: it forgets a group that cannot be.
+// Marker is a record that changes nothing: it forgets the members of the group without a name, which never has any.
 func Marker() record.Rec { return record.Rec{Key: groupKey("")} }

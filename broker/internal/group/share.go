@@ -40,6 +40,9 @@ const (
 
 func (s *Shared) size() int { return sharedBytes + sharedRunBytes*len(s.Runs) }
 
+// isErased reports a record that only fences leaders, since an operator has left the group without a position here.
+func (s *Shared) isErased() bool { return s.Start == share.NoStart && s.Version > 0 }
+
 // Shared gives a leader what a group knows of a partition. From then on older leaders are refused,
 // also after a change of the coordinator. It writes each time, also when nothing changes: a coordinator
 // that has been replaced without knowing it cannot commit, and would answer with what it knew then.
@@ -53,7 +56,8 @@ func (s *State) Shared(now time.Time, r *ShareRequest) (Shared, Output, error) {
 	case kept == nil && s.bytes > s.limits.StateBytesMax:
 		return Shared{}, Output{}, errStateFull
 	case kept == nil:
-		kept = &Shared{State: share.State{Start: share.NoStart}, LeaderEpoch: model.NoEpoch}
+		s.trackPartition(now, g, r.Partition, 0)
+		kept = g.modern.shared[r.Partition]
 	case kept.LeaderEpoch > r.LeaderEpoch:
 		return Shared{}, Output{}, errShareLeader(r, kept)
 	}
@@ -146,10 +150,10 @@ func (s *State) ShareStarts(id ID) ([]ShareStart, error) {
 	var out []ShareStart
 	for _, at := range g.modern.sharedPartitions() {
 		t, ok := s.cluster.WithID(at.Topic)
-		if !ok {
+		kept := g.modern.shared[at]
+		if !ok || kept.isErased() {
 			continue
 		}
-		kept := g.modern.shared[at]
 		one := ShareStart{TopicPartition: TopicPartition{t.Name, at.Index}, ID: at, Start: kept.Start, Epoch: kept.LeaderEpoch}
 		for _, r := range kept.Runs {
 			if r.Fate == share.Done {
@@ -209,14 +213,51 @@ func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]
 		return Output{}, errNotEmpty
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {
-		next := Shared{State: share.State{Start: starts[at]}, LeaderEpoch: model.NoEpoch, Version: 1}
-		if was := g.modern.shared[at]; was != nil {
-			next.LeaderEpoch, next.Version = was.LeaderEpoch, was.Version+1
+		if g.modern.shared[at] == nil {
+			s.trackPartition(now, g, at, 1) // The other partitions of the topic stay without a position.
 		}
-		s.setShared(g, at, &next)
-		s.writeShared(now, g, at)
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {
+		s.resetShared(now, g, at, starts[at])
 	}
 	return s.take(), nil
+}
+
+// DeleteShareStarts has a share group without members begin anew in some topics, with one error for each.
+func (s *State) DeleteShareStarts(now time.Time, id ID, topics []model.TopicID) ([]error, Output, error) {
+	g, err := s.shareGroup(id)
+	if err != nil {
+		return nil, Output{}, err
+	}
+	if len(g.modern.members) > 0 {
+		return nil, Output{}, errNotEmpty
+	}
+	known := map[model.TopicID][]model.Partition{}
+	for _, at := range g.modern.sharedPartitions() {
+		if !g.modern.shared[at].isErased() {
+			known[at.Topic] = append(known[at.Topic], at)
+		}
+	}
+	errs := make([]error, len(topics))
+	for i, topic := range topics {
+		if len(known[topic]) == 0 {
+			errs[i] = refusal.New(refusal.TopicNotFound, string(id), "the group has no position in the topic",
+				"see `groups describe` for those that it has")
+		}
+		for _, at := range known[topic] {
+			s.resetShared(now, g, at, share.NoStart)
+		}
+		delete(known, topic)
+	}
+	return errs, s.take(), nil
+}
+
+// resetShared replaces a position on behalf of an operator. The new version fences what the leader holds.
+func (s *State) resetShared(now time.Time, g *group, at model.Partition, start model.Offset) {
+	was := g.modern.shared[at]
+	s.setShared(g, at, &Shared{State: share.State{Start: start}, LeaderEpoch: was.LeaderEpoch, Version: was.Version + 1})
+	s.writeShared(now, g, at)
+	s.out.ResetShares = append(s.out.ResetShares, at)
 }
 
 // sharedKeyVersion is that of the keys under which the state of share groups is kept. Kafka has it in a

@@ -99,11 +99,16 @@ func TestLeadersKeepWhatShareGroupsKnow(t *testing.T) {
 		t.Errorf("a leader that does not know of the reset: %v", err)
 	}
 	move()
-	if starts, err := s.ShareStarts("g"); err != nil || len(starts) != 1 || starts[0].Start != 0 {
+	if starts, err := s.ShareStarts("g"); err != nil || len(starts) != 2 || starts[0].Start != 0 {
 		t.Errorf("the group is at %v, error %v", starts, err)
 	}
-	s.Expire(now.Add(8 * 24 * time.Hour))
+	s.Expire(now.Add(800 * 24 * time.Hour))
+	if starts, err := s.ShareStarts("g"); err != nil || len(starts) != 2 || starts[0].Start != 0 {
+		t.Errorf("after years without members the group is at %v, error %v", starts, err)
+	}
+	s.SetCluster(now, topics{})
+	s.Expire(now)
 	if len(s.groups) > 0 || s.bytes != 0 {
-		t.Errorf("%d groups with %d bytes are left of an old one", len(s.groups), s.bytes)
+		t.Errorf("%d groups with %d bytes are left of one whose topics are gone", len(s.groups), s.bytes)
 	}
 }

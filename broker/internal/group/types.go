@@ -150,6 +150,9 @@ type CommitRequest struct {
 	// Restores says that the offsets come from a backup, for topics that no member can read yet. They are taken also
 	// while the group has members.
 	Restores bool
+	// IsClassicOnly says that the request is of a version without member epochs, which only members of the classic
+	// protocol may use.
+	IsClassicOnly bool `json:",omitempty"`
 }
 
 // Output is what a step asks of its caller.
@@ -162,6 +165,9 @@ type Output struct {
 	// Answers may be given once the records of this and all earlier steps are
 	// committed.
 	Answers []Answer
+	// ResetShares are the partitions in which an operator has changed or deleted the position of a share group. Their
+	// leaders have to drop what they hold of it before the operator is answered.
+	ResetShares []model.Partition
 }
 
 // Answer is for one open request. Err nil is success.

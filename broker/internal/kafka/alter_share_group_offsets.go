@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/share"
 )
 
 func init() {
@@ -27,16 +28,20 @@ func alterShareGroupOffsets(_ context.Context, k *call, req *kmsg.AlterShareGrou
 	for _, t := range req.Topics {
 		topic := im.TopicByKafkaName(t.Topic)
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
+		isKnown := topic != nil && k.mayCommitFor(topic)
+		if isKnown {
+			out.TopicID = topic.ID
+		}
 		for _, p := range t.Partitions {
 			one := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition}
-			switch {
-			case topic == nil || !k.mayCommitFor(topic) || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
+			start := model.Offset(p.StartOffset)
+			if start < share.NoStart { // Like every offset before the log start, it stands for the first record.
+				start = 0
+			}
+			if isKnown && p.Partition >= 0 && int(p.Partition) < len(topic.Partitions) {
+				starts[model.Partition{Topic: topic.ID, Index: p.Partition}] = start
+			} else {
 				one.ErrorCode = kerr.UnknownTopicOrPartition.Code
-			case p.StartOffset < 0:
-				one.ErrorCode = kerr.InvalidRequest.Code
-			default:
-				out.TopicID = topic.ID
-				starts[model.Partition{Topic: topic.ID, Index: p.Partition}] = model.Offset(p.StartOffset)
 			}
 			out.Partitions = append(out.Partitions, one)
 		}

@@ -54,7 +54,7 @@ func describedConsumer(m group.MemberDescription) kmsg.ConsumerGroupDescribeResp
 	out := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 	out.MemberID, out.InstanceID, out.RackID = string(m.Member), optional(m.Instance), optional(m.Rack)
 	out.MemberEpoch, out.ClientID, out.ClientHost = int32(m.Epoch), m.ClientID, m.ClientHost
-	out.SubscribedTopics, out.SubscribedTopicRegex = m.Topics, optional(m.Pattern)
+	out.SubscribedTopics, out.SubscribedTopicRegex = m.Topics, &m.Pattern
 	out.Assignment, out.TargetAssignment = assignmentOf(m.Owned), assignmentOf(m.Target)
 	if out.MemberType = memberConsumer; m.IsClassic {
 		out.MemberType = memberClassic

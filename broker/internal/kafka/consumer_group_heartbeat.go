@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 func init() {
@@ -21,6 +23,16 @@ func init() {
 // consumerGroupHeartbeat serves members of groups whose partitions the coordinator assigns (KIP-848).
 func consumerGroupHeartbeat(_ context.Context, k *call, req *kmsg.ConsumerGroupHeartbeatRequest,
 	resp *kmsg.ConsumerGroupHeartbeatResponse, answered func()) {
+	err := cmp.Or(checkNotBlank("instance id", req.InstanceID), checkNotBlank("rack", req.RackID))
+	if req.MemberEpoch == 0 && req.Topics == nil {
+		err = refusal.New(refusal.InvalidArgument, "heartbeat", "a member that joins sends null for its partitions",
+			"send an empty list")
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		answered()
+		return
+	}
 	b := &group.Beat{
 		Caller: callerOf(req.Group, req.MemberEpoch, req.MemberID, req.InstanceID), Kind: group.Consumer,
 		ClientID: k.clientID(), ClientHost: k.clientHost(),

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,9 +20,15 @@ func init() {
 
 func deleteGroups(_ context.Context, k *call, req *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse,
 	answered func()) {
-	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
-	all := newCountdown(len(req.Groups), answered)
-	for i, id := range req.Groups {
+	named := map[string]bool{}
+	ids := slices.DeleteFunc(slices.Clone(req.Groups), func(id string) bool {
+		isRepeated := named[id]
+		named[id] = true
+		return isRepeated
+	})
+	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))
+	all := newCountdown(len(ids), answered)
+	for i, id := range ids {
 		k.connection.backend.DeleteGroup(group.ID(id), func(err error) {
 			resp.Groups[i] = kmsg.DeleteGroupsResponseGroup{
 				Group:        id,

@@ -9,7 +9,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/share"
 )
 
 func init() {
@@ -24,22 +23,25 @@ func init() {
 func deleteShareGroupOffsets(_ context.Context, k *call, req *kmsg.DeleteShareGroupOffsetsRequest,
 	resp *kmsg.DeleteShareGroupOffsetsResponse, answered func()) {
 	im := k.connection.backend.View().Image
-	starts := map[model.Partition]model.Offset{}
-	for _, t := range req.Topics {
-		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
+	resp.Topics = make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))
+	var topics []model.TopicID
+	var targets []*kmsg.DeleteShareGroupOffsetsResponseTopic
+	for i, t := range req.Topics {
+		resp.Topics[i].Topic = t.Topic
 		if topic := im.TopicByKafkaName(t.Topic); topic == nil {
-			out.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			resp.Topics[i].ErrorCode = kerr.UnknownTopicOrPartition.Code
 		} else {
-			out.TopicID = topic.ID
-			for _, p := range topic.Partitions {
-				starts[p.ID] = share.NoStart
-			}
+			topics, targets = append(topics, topic.ID), append(targets, &resp.Topics[i])
 		}
-		resp.Topics = append(resp.Topics, out)
 	}
-	k.connection.backend.SetShareStarts(group.ID(req.GroupID), starts, func(err error) {
+	k.connection.backend.DeleteShareStarts(group.ID(req.GroupID), topics, func(errs []error, err error) {
 		if resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err); err != nil {
-			resp.Topics = nil
+			resp.Topics, targets = nil, nil
+		}
+		for i, t := range targets {
+			if t.ErrorCode, t.ErrorMessage = codeOf(errs[i]), messageOf(errs[i]); errs[i] == nil {
+				t.TopicID = topics[i]
+			}
 		}
 		answered()
 	})

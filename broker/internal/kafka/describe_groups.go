@@ -26,10 +26,12 @@ func describeGroups(_ context.Context, l *listener, req *kmsg.DescribeGroupsRequ
 	resp *kmsg.DescribeGroupsResponse) {
 	for _, id := range req.Groups {
 		d, err := l.backend.DescribeGroup(group.ID(id))
+		if d = d.AsClassic(); err == nil && d.Phase == group.Dead {
+			err = errNotOfKind(id, group.Classic)
+		}
 		if req.Version < describeMissing && refusal.Is(err, refusal.GroupNotFound) {
 			err = nil
 		}
-		d = d.AsClassic()
 		out := kmsg.NewDescribeGroupsResponseGroup()
 		out.Group, out.ErrorCode, out.ErrorMessage = id, codeOf(err), messageOf(err)
 		out.State, out.ProtocolType, out.Protocol = string(d.Phase), d.ProtocolType, d.Protocol

@@ -208,3 +208,9 @@ func (n *fakeNode) SetShareStarts(id group.ID, starts map[model.Partition]model.
 		return nil, out, err
 	})
 }
+
+func (n *fakeNode) DeleteShareStarts(id group.ID, topics []model.TopicID, done func([]error, error)) {
+	n.each(done, func(s *group.State, now time.Time) ([]error, group.Output, error) {
+		return s.DeleteShareStarts(now, id, topics)
+	})
+}

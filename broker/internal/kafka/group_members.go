@@ -2,12 +2,14 @@ package kafka
 
 import (
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // What the APIs of consumer groups share.
@@ -53,6 +55,14 @@ func instanceOf(s *string) group.InstanceID {
 		return ""
 	}
 	return group.InstanceID(*s)
+}
+
+// checkNotBlank refuses an optional field of a heartbeat that is sent and holds nothing.
+func checkNotBlank(field string, value *string) error {
+	if value == nil || strings.TrimSpace(*value) != "" {
+		return nil
+	}
+	return refusal.New(refusal.InvalidArgument, "heartbeat", "the "+field+" is empty", "send a name, or null")
 }
 
 // optional is null for "".

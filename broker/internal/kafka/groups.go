@@ -44,6 +44,8 @@ type Groups interface {
 	ShareStarts(ctx context.Context, id group.ID) ([]group.ShareStart, error)
 	SetShareStarts(id group.ID, starts map[model.Partition]model.Offset, done func(error))
 
+	// DeleteShareStarts has a share group without members begin anew in topics, with one error for each or one for all.
+	DeleteShareStarts(id group.ID, topics []model.TopicID, done func([]error, error))
 	// DescribeGroup describes one that does not exist as Dead, with GROUP_NOT_FOUND.
 	DescribeGroup(id group.ID) (group.Description, error)
 	// ListGroups lists the groups that this node coordinates.

@@ -95,7 +95,7 @@ func commitAndFetch(t *testing.T, c *rawClient, version int16, id, member string
 	if version >= 10 {
 		missing = kerr.UnknownTopicID.Code
 	}
-	if p := committed.Topics[0].Partitions; p[0].ErrorCode != 0 || p[1].ErrorCode != missing ||
+	if p := committed.Topics[0].Partitions; p[0].ErrorCode != 0 || p[1].ErrorCode != kerr.UnknownTopicOrPartition.Code ||
 		committed.Topics[1].Partitions[0].ErrorCode != missing {
 		t.Fatalf("commit: %+v", committed)
 	}

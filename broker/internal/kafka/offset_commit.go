@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,12 +25,15 @@ func init() {
 // id only.
 const topicsByID = 10
 
+// commitWithEpochs is the version of OffsetCommit from which members of the consumer protocol may use it (KIP-848).
+const commitWithEpochs = 9
+
 // offsetCommit commits for the partitions that exist.
 func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse,
 	answered func()) {
 	im := k.connection.backend.View().Image
 	r := &group.CommitRequest{Caller: callerOf(req.Group, req.Generation, req.MemberID, req.InstanceID)}
-	r.Restores = k.isRestore()
+	r.Restores, r.IsClassicOnly = k.isRestore(), req.Version < commitWithEpochs
 	var targets []*kmsg.OffsetCommitResponseTopicPartition
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -38,8 +42,12 @@ func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, res
 		resp.Topics[i] = kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: parts}
 		for j, p := range t.Partitions {
 			parts[j].Partition = p.Partition
-			if topic == nil || !k.mayCommitFor(topic) || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+			if topic == nil || !k.mayCommitFor(topic) {
 				parts[j].ErrorCode = missing.Code
+				continue
+			}
+			if p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+				parts[j].ErrorCode = kerr.UnknownTopicOrPartition.Code
 				continue
 			}
 			c := group.Commit{
@@ -56,7 +64,14 @@ func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, res
 			r.Offsets, targets = append(r.Offsets, c), append(targets, &parts[j])
 		}
 	}
+	if len(r.Offsets) == 0 { // A commit of nothing makes no group.
+		answered()
+		return
+	}
 	k.connection.backend.CommitOffsets(r, func(errs []error, err error) {
+		if errors.Is(err, group.ErrCommitVersion) {
+			err = kerr.UnsupportedVersion
+		}
 		for i, t := range targets {
 			if err != nil {
 				t.ErrorCode = codeOf(err)

@@ -53,16 +53,9 @@ func shareAcknowledge(ctx context.Context, k *call, req *kmsg.ShareAcknowledgeRe
 	var all []ShareAcknowledgement
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			one := ShareAcknowledgement{ID: model.Partition{Topic: t.TopicID, Index: p.Partition}}
+			one := ShareAcknowledgement{ID: model.Partition{Topic: t.TopicID, Index: p.Partition}, IsRenewal: req.IsRenewAck}
 			for _, b := range p.AcknowledgementBatches {
-				answers, isMeant := shareAnswers(b.AcknowledgeTypes, req.IsRenewAck)
-				if !isMeant {
-					refuse(kerr.InvalidRequest)
-					return
-				}
-				one.Answers = append(one.Answers, share.Acknowledgement{
-					First: model.Offset(b.FirstOffset), Last: model.Offset(b.LastOffset), Answers: answers,
-				})
+				one.Answers = append(one.Answers, acknowledgementOf(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes))
 			}
 			all = append(all, one)
 		}

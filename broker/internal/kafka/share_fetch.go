@@ -12,7 +12,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/share"
 )
 
 func init() {
@@ -26,8 +25,6 @@ func init() {
 const (
 	// shareFetchBytesMax bounds the records of one answer. They are copied once when it is written.
 	shareFetchBytesMax = 2 << 20
-	// shareRecordsMax stands for a client that does not say how many records it wants.
-	shareRecordsMax = 500
 )
 
 // The modes in which a client wants records (KIP-1206).
@@ -92,6 +89,10 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 	if !isNamed {
 		return kerr.InvalidRequest
 	}
+	// A request that prolongs locks fetches nothing, and has to say so (KIP-1222).
+	if r := f.req; r.IsRenewAck && (r.MaxBytes != 0 || r.MinBytes != 0 || r.MaxRecords != 0 || r.MaxWaitMillis != 0) {
+		return kerr.InvalidRequest
+	}
 	f.who = who
 	im := f.c.backend.View().Image
 	var add, forget []model.Partition
@@ -102,15 +103,9 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			one := ShareAcknowledgement{ID: id}
+			one := ShareAcknowledgement{ID: id, IsRenewal: f.req.IsRenewAck}
 			for _, b := range p.AcknowledgementBatches {
-				answers, isMeant := shareAnswers(b.AcknowledgeTypes, f.req.IsRenewAck)
-				if !isMeant {
-					return kerr.InvalidRequest
-				}
-				one.Answers = append(one.Answers, share.Acknowledgement{
-					First: model.Offset(b.FirstOffset), Last: model.Offset(b.LastOffset), Answers: answers,
-				})
+				one.Answers = append(one.Answers, acknowledgementOf(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes))
 			}
 			f.said = append(f.said, one)
 		}
@@ -161,9 +156,6 @@ func (f *shareFetchCall) resolve(ctx context.Context) *kerr.Error {
 		f.closed = append(f.closed, id)
 		return true
 	})
-	if f.fetch.RecordsMax <= 0 {
-		f.fetch.RecordsMax = shareRecordsMax
-	}
 	return nil
 }
 
@@ -197,7 +189,10 @@ func (f *shareFetchCall) run(ctx context.Context) {
 	if f.req.ShareSessionEpoch == shareSessionLast {
 		f.c.shares.end(f.who, f.session, backend)
 	} else if len(f.fetch.Partitions) > 0 {
-		got := backend.FetchShares(ctx, f.who, &f.fetch)
+		var got ShareFetched
+		if f.fetch.RecordsMax > 0 { // A member that asks for no records only acknowledges.
+			got = backend.FetchShares(ctx, f.who, &f.fetch)
+		}
 		f.free = got.Release
 		for i := range got.Partitions {
 			fillShared(at(got.Partitions[i].ID), &got.Partitions[i], &leaders)
@@ -209,6 +204,9 @@ func (f *shareFetchCall) run(ctx context.Context) {
 	f.resp.AcquisitionLockTimeoutMillis = int32(backend.View().Image.GroupNumber(string(f.who.Group), metadata.KeyShareLock))
 	byTopic := map[model.TopicID]int{}
 	for _, id := range order {
+		if p := answer[id]; p.ErrorCode == 0 && p.AcknowledgeErrorCode == 0 {
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = 0, 0 // Kafka's default; only errors have a hint.
+		}
 		i, isThere := byTopic[id.Topic]
 		if !isThere {
 			i = len(f.resp.Topics)

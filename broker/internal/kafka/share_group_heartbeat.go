@@ -20,6 +20,11 @@ func init() {
 // shareGroupHeartbeat serves members of share groups (KIP-932).
 func shareGroupHeartbeat(_ context.Context, k *call, req *kmsg.ShareGroupHeartbeatRequest,
 	resp *kmsg.ShareGroupHeartbeatResponse, answered func()) {
+	if err := checkNotBlank("rack", req.RackID); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		answered()
+		return
+	}
 	b := &group.Beat{
 		Caller: callerOf(req.GroupID, req.MemberEpoch, req.MemberID, nil), Kind: group.Share,
 		ClientID: k.clientID(), ClientHost: k.clientHost(), Topics: req.SubscribedTopicNames,

@@ -150,15 +150,12 @@ func (s *shareSessions) tell(one *shareSession) []model.Partition {
 	return out
 }
 
-// shareAnswers reads what a member says of records; false when a client cannot mean it. Locks are
-// prolonged only by requests for that (KIP-1222).
-func shareAnswers(types []int8, isRenewal bool) ([]share.Answer, bool) {
-	out := make([]share.Answer, len(types))
+// acknowledgementOf reads what a member says of some records. The partition's leader judges it.
+func acknowledgementOf(first, last int64, types []int8) share.Acknowledgement {
+	out := share.Acknowledgement{First: model.Offset(first), Last: model.Offset(last)}
+	out.Answers = make([]share.Answer, len(types))
 	for i, t := range types {
-		out[i] = share.Answer(t)
-		if out[i] < share.Gap || out[i] > share.Renew || out[i] == share.Renew && !isRenewal {
-			return nil, false
-		}
+		out.Answers[i] = share.Answer(t)
 	}
-	return out, len(out) > 0
+	return out
 }

@@ -36,6 +36,8 @@ type ShareMember struct {
 type ShareAcknowledgement struct {
 	ID      model.Partition
 	Answers []share.Acknowledgement
+	// IsRenewal says that the request is one for prolonging locks, which no other may do (KIP-1222).
+	IsRenewal bool
 }
 
 // ShareFetch asks for records of some partitions.

@@ -43,6 +43,7 @@ func (c *Coordinator) handle(peers Peers) {
 	on(c, peers, readShared)
 	on(c, peers, keepShared)
 	on(c, peers, startShared)
+	on(c, peers, dropShared)
 }
 
 func on[Request, Response any](c *Coordinator, peers Peers, q question[Request, Response]) {
@@ -124,7 +125,7 @@ func noGroup(id group.ID) error {
 
 // coordinatorOf is the node that coordinates a group that may exist.
 func (c *Coordinator) coordinatorOf(ctx context.Context, id group.ID) (model.NodeID, error) {
-	if id != "" && c.cfg.Control.Image().Topic(model.OffsetsTopic) == nil {
+	if c.cfg.Control.Image().Topic(model.OffsetsTopic) == nil {
 		return model.NoNode, noGroup(id)
 	}
 	return c.GroupCoordinator(ctx, id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
@@ -50,6 +51,10 @@ type Coordinator struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+	// resets are the goroutines that tell leaders of changed share positions. The host starts them, so they outlive it.
+	resets sync.WaitGroup
+	// dropShares is set once by OnShareReset.
+	dropShares atomic.Pointer[func(group.ID, []model.Partition)]
 }
 
 var _ kafka.Groups = (*Coordinator)(nil)
@@ -84,33 +89,22 @@ func (c *Coordinator) Close() {
 	c.cancel()
 	c.work.Wait()
 	c.host.Close()
+	c.resets.Wait()
 }
 
 var (
 	errNotCoordinator = statemachine.ErrNotCoordinator
 	errUnavailable    = statemachine.ErrUnavailable
 	errLongGroup      = refusal.New(refusal.InvalidGroup, "group", "the name of the group has more than 32767 bytes", "use a shorter group id")
-	errNoGroup        = refusal.New(
-		refusal.InvalidGroup,
-		"group",
-		"the group has no name",
-		"give the client a group id",
-	)
 )
 
 // GroupCoordinator implements kafka.Groups.
 func (c *Coordinator) GroupCoordinator(ctx context.Context, id group.ID) (model.NodeID, error) {
-	if id == "" {
-		return model.NoNode, errNoGroup
-	}
 	return c.host.Leader(ctx, string(id))
 }
 
 // coordinated finds the partition of a group, or says why this node does not answer for it.
 func (c *Coordinator) coordinated(id group.ID) (*machine, error) {
-	if id == "" {
-		return nil, errNoGroup
-	}
 	if len(id) > group.NameMax {
 		return nil, errLongGroup
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 )
 
@@ -98,6 +99,12 @@ func (c *Coordinator) LeaveGroup(id group.ID, leaving []group.Leaving, done func
 
 // CommitOffsets implements kafka.Groups.
 func (c *Coordinator) CommitOffsets(req *group.CommitRequest, done func([]error, error)) {
+	if req.Group == "" { // An older coordinator would list such a group and refuse its offsets, which fails backups.
+		if err := c.cfg.Control.Image().Needs(metadata.Level3, "offsets without a group id"); err != nil {
+			done(nil, refusal.New(refusal.InvalidGroup, "group", err.Error(), "give the client a group id"))
+			return
+		}
+	}
 	c.each(req.Group, done, func(s *group.State, now time.Time) ([]error, group.Output, error) {
 		return s.Commit(now, req)
 	})
@@ -133,7 +140,14 @@ func (c *Coordinator) each(id group.ID, done func([]error, error), take change) 
 				if refused != nil {
 					err = refused
 				}
-				done(errs, err)
+				if err != nil || len(out.ResetShares) == 0 {
+					done(errs, err)
+					return
+				}
+				c.resets.Go(func() {
+					c.tellLeaders(id, out.ResetShares)
+					done(errs, nil)
+				})
 			}
 		}
 	})

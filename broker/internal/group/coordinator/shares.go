@@ -2,6 +2,9 @@ package coordinator
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
@@ -17,7 +20,41 @@ var (
 	readShared  = question[*group.ShareRequest, group.Shared]{Name: "groups.shared", Answer: (*Coordinator).readShared}
 	startShared = question[shareReset, struct{}]{Name: "groups.start-shared", Answer: (*Coordinator).startShared}
 	keepShared  = question[*group.ShareRequest, struct{}]{Name: "groups.keep-shared", Answer: (*Coordinator).keepShared}
+	dropShared  = question[shareReset, struct{}]{Name: "groups.drop-shared", Answer: (*Coordinator).dropShared}
 )
+
+// dropTimeout bounds the wait for leaders to drop what an operator has changed. One that does not answer finds out by
+// itself, since it asks the coordinator before it delivers to a new member, and at least this often.
+const dropTimeout = 2 * time.Second
+
+// OnShareReset names the function that drops what this node holds of a share group as the leader of some partitions.
+func (c *Coordinator) OnShareReset(drop func(group.ID, []model.Partition)) { c.dropShares.Store(&drop) }
+
+func (c *Coordinator) dropShared(_ context.Context, r shareReset) (struct{}, error) {
+	if drop := c.dropShares.Load(); drop != nil {
+		(*drop)(r.Group, r.Partitions)
+	}
+	return struct{}{}, nil
+}
+
+// tellLeaders has the leaders of partitions drop what they hold of a share group. The change must be committed by
+// then, so that they load the new position, as does any leader that is elected later.
+func (c *Coordinator) tellLeaders(id group.ID, partitions []model.Partition) {
+	ctx, cancel := context.WithTimeout(c.ctx, dropTimeout)
+	defer cancel()
+	im := c.cfg.Control.Image()
+	byLeader := map[model.NodeID][]model.Partition{}
+	for _, at := range partitions {
+		if p := im.Partition(at); p != nil && p.Leader != model.NoNode {
+			byLeader[p.Leader] = append(byLeader[p.Leader], at)
+		}
+	}
+	var told sync.WaitGroup
+	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
+		told.Go(func() { _, _ = ask(ctx, c, leader, dropShared, shareReset{Group: id, Partitions: byLeader[leader]}) })
+	}
+	told.Wait()
+}
 
 // Shared gives the leader of a partition what a share group knows of it, once older leaders can no
 // longer change that.
@@ -122,5 +159,12 @@ func (c *Coordinator) SetShareStarts(id group.ID, starts map[model.Partition]mod
 	c.each(id, func(_ []error, err error) { done(err) }, func(s *group.State, now time.Time) ([]error, group.Output, error) {
 		out, err := s.SetShareStarts(now, id, starts)
 		return nil, out, err
+	})
+}
+
+// DeleteShareStarts implements kafka.Groups.
+func (c *Coordinator) DeleteShareStarts(id group.ID, topics []model.TopicID, done func([]error, error)) {
+	c.each(id, done, func(s *group.State, now time.Time) ([]error, group.Output, error) {
+		return s.DeleteShareStarts(now, id, topics)
 	})
 }

@@ -8,8 +8,8 @@
 //   - A member is told that its answer was taken when the coordinator has committed it.
 //   - A leader builds on what all leaders before it have kept, and these can change nothing afterwards:
 //     the coordinator knows the newest leader epoch.
-//   - While nobody reads a partition in a group, nothing is kept of it here. So whoever changes the
-//     position of a group without members is heard by the next.
+//   - When an operator changes the position of a group, its coordinator has the leader drop what it holds. In case
+//     that call is lost, a leader also asks the coordinator before it delivers to a member that is new to it.
 //
 // Files:
 //

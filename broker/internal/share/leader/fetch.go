@@ -3,6 +3,7 @@ package leader
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -41,6 +42,7 @@ func (s *Sharing) fetchOnce(
 	reads := &req.Reads
 	reads.Partitions = reads.Partitions[:0]
 	var from []*partition
+	isUnverified := false
 	for _, id := range req.Partitions {
 		p, err := s.open(who, id)
 		if err == nil {
@@ -52,7 +54,7 @@ func (s *Sharing) fetchOnce(
 		}
 		defer p.watch(w)()
 		if at, ok := p.next(); ok {
-			from = append(from, p)
+			from, isUnverified = append(from, p), isUnverified || p.isUnverified()
 			reads.Partitions = append(reads.Partitions, dataapi.FetchPartition{
 				ID: id, Offset: at, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: reads.MaxBytes,
 			})
@@ -60,7 +62,7 @@ func (s *Sharing) fetchOnce(
 	}
 	level, _ := s.cfg.Control.Image().GroupSetting(string(who.Group), metadata.KeyShareIsolation)
 	reads.MinBytes, reads.MaxWait, reads.Committed = 1, max(0, time.Until(until)), level == metadata.ReadCommitted
-	if len(out.Partitions) > 0 {
+	if len(out.Partitions) > 0 || isUnverified {
 		reads.MaxWait = 0
 	}
 	if len(from) == 0 {
@@ -86,6 +88,10 @@ func (s *Sharing) fetchOnce(
 			out.Partitions = append(out.Partitions, one)
 		}
 	}
+	// A state that became void meanwhile is loaded anew by the next attempt, of which the member need not know.
+	out.Partitions = slices.DeleteFunc(out.Partitions, func(p kafka.SharePartition) bool {
+		return errors.Is(p.Err, errMoved)
+	})
 	if len(out.Partitions) == 0 && isBeyondEnd(reads.Partitions, got.Partitions) {
 		pause(waiting, min(tickInterval, time.Until(until)))
 	}
@@ -106,9 +112,7 @@ func isBeyondEnd(asked []dataapi.FetchPartition, read []dataapi.FetchResult) boo
 func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResult) []error {
 	errs, writes := make([]error, len(from)), make([]*write, len(from))
 	for i, p := range from {
-		if len(read[i].Records) > 0 {
-			writes[i] = p.confirm()
-		}
+		writes[i] = p.confirm(len(read[i].Records) > 0)
 	}
 	for i, w := range writes {
 		if w == nil {
@@ -120,7 +124,10 @@ func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResu
 		case <-ctx.Done():
 			errs[i] = ctx.Err()
 		}
-		if errs[i] != nil && refusal.As(errs[i]) == nil {
+		switch {
+		case refusal.Is(errs[i], refusal.FencedShareState), refusal.Is(errs[i], refusal.FencedLeaderEpoch):
+			errs[i] = errMoved
+		case errs[i] != nil && refusal.As(errs[i]) == nil:
 			errs[i] = errUnsure
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -71,4 +72,42 @@ func TestGroupBeyondTheLogEndWaits(t *testing.T) {
 			t.Errorf("the member got %+v", got)
 		}
 	})
+}
+
+// resetCoordinator has a position that an operator changes without the leader being told.
+type resetCoordinator struct {
+	coordinator
+	kept group.Shared
+}
+
+func (c *resetCoordinator) Shared(context.Context, *group.ShareRequest) (group.Shared, error) {
+	return c.kept, nil
+}
+
+func (c *resetCoordinator) KeepShared(_ context.Context, r *group.ShareRequest) error {
+	if r.Version != c.kept.Version {
+		return refusal.New(refusal.FencedShareState, "", "", "")
+	}
+	return nil
+}
+
+func TestNewMemberBeginsAtAPositionThatItsLeaderWasNotToldOf(t *testing.T) {
+	for _, held := range []model.Offset{1, 100} { // Nothing is to be read at the second.
+		synctest.Test(t, func(t *testing.T) {
+			states := &resetCoordinator{kept: group.Shared{State: share.State{Start: held}}}
+			cfg := Config{Control: &control{}, States: states, Log: &sparseLog{t: t, offsets: []model.Offset{0, 1}}}
+			s := &Sharing{cfg: cfg, ctx: t.Context(), ticking: true, partitions: map[key]*partition{}}
+			defer s.work.Wait()
+			request := &kafka.ShareFetch{Partitions: []model.Partition{{}}, MaxWait: time.Second, RecordsMax: 10}
+			p, err := s.open(kafka.ShareMember{Group: "g", Member: "former"}, model.Partition{})
+			if err != nil || p.ready(t.Context()) != nil {
+				t.Fatalf("open: %v", err)
+			}
+			states.kept = group.Shared{Version: 1}
+			got := s.FetchShares(t.Context(), kafka.ShareMember{Group: "g", Member: "m"}, request).Partitions
+			if len(got) != 1 || len(got[0].Locked) != 1 || got[0].Locked[0].First != 0 {
+				t.Errorf("while the leader held %d the member got %+v, want the record 0", held, got)
+			}
+		})
+	}
 }

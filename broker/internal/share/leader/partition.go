@@ -37,7 +37,10 @@ type partition struct {
 	// confirmed is when the last question began that the group's coordinator answered: then no newer
 	// leader had asked it yet.
 	confirmed time.Time
-	gone      error // why the state is void: another leader, or an operator, has changed it
+	// arrivals counts the members that came after loading began, and verified is its value when the last question began
+	// that the coordinator answered. An operator may have changed the position before a member came.
+	arrivals, verified int
+	gone               error // why the state is void: another leader, or an operator, has changed it
 	// pending is the write that takes what happens from now on; writing: one is under way.
 	pending *write
 	writing bool
@@ -62,7 +65,9 @@ const keepTimeout = 5 * time.Second
 
 func (p *partition) limits() share.Limits {
 	im := p.owner.cfg.Control.Image()
+	renewal, _ := im.GroupSetting(string(p.group), metadata.KeyShareRenew)
 	return share.Limits{
+		NoRenewal:  renewal == "false",
 		Lock:       im.GroupDuration(string(p.group), metadata.KeyShareLock),
 		Deliveries: im.GroupNumber(string(p.group), metadata.KeyShareDeliveries),
 		LocksMax:   im.GroupNumber(string(p.group), metadata.KeyShareLocksMax),
@@ -179,10 +184,18 @@ func (p *partition) save() *write {
 	return p.pending
 }
 
-// confirm has the state kept again when the coordinator has not answered for long; nil when it has.
-func (p *partition) confirm() *write {
+// isUnverified reports that the coordinator was not asked since the last member came.
+func (p *partition) isUnverified() bool {
 	p.mu.Lock()
-	isOld := p.gone == nil && time.Since(p.confirmed) > confirmedMax
+	defer p.mu.Unlock()
+	return p.verified != p.arrivals
+}
+
+// confirm has the state kept again when a member has come since the coordinator last answered, or when there are records
+// to deliver and that was long ago. Otherwise it returns nil.
+func (p *partition) confirm(hasRecords bool) *write {
+	p.mu.Lock()
+	isOld := p.gone == nil && (p.verified != p.arrivals || hasRecords && time.Since(p.confirmed) > confirmedMax)
 	if isOld {
 		p.state.Unkept(nil)
 	}
@@ -204,7 +217,7 @@ func (p *partition) write() {
 			return
 		}
 		state, dead := p.state.State()
-		r := p.request()
+		r, arrivals := p.request(), p.arrivals
 		p.mu.Unlock()
 		r.State = &state
 		ctx, cancel := context.WithTimeout(p.owner.ctx, keepTimeout)
@@ -218,15 +231,15 @@ func (p *partition) write() {
 		if w.err != nil {
 			p.failed(w.err, dead)
 		} else {
-			p.succeeded(began)
+			p.succeeded(began, arrivals)
 		}
 		close(w.done)
 	}
 }
 
-func (p *partition) succeeded(began time.Time) {
+func (p *partition) succeeded(began time.Time, arrivals int) {
 	p.mu.Lock()
-	p.confirmed = began
+	p.confirmed, p.verified = began, arrivals
 	p.mu.Unlock()
 }
 

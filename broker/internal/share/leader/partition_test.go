@@ -24,6 +24,8 @@ func (c *coordinator) Shared(context.Context, *group.ShareRequest) (group.Shared
 }
 func (c *coordinator) KeepShared(context.Context, *group.ShareRequest) error { return c.err }
 
+func (*coordinator) OnShareReset(func(group.ID, []model.Partition)) {}
+
 // control is node 1, which leads the only partition.
 type control struct {
 	Control

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,6 +41,8 @@ type Log interface {
 type States interface {
 	Shared(ctx context.Context, r *group.ShareRequest) (group.Shared, error)
 	KeepShared(ctx context.Context, r *group.ShareRequest) error
+	// OnShareReset names the function that is called when an operator has changed the position of a group.
+	OnShareReset(drop func(group.ID, []model.Partition))
 }
 
 // Config of a Sharing.
@@ -73,7 +76,9 @@ var _ kafka.Shares = (*Sharing)(nil)
 var (
 	errNotLeader = refusal.New(refusal.NotLeader, "partition", "this node does not lead the partition", "look the leader up again")
 	errUnsure    = refusal.New(refusal.CoordinatorUnavailable, "partition", "the group's coordinator does not answer, so another node may lead the partition", "fetch again")
-	errMoved     = refusal.New(refusal.NotLeader, "partition", "the position of the group was changed elsewhere", "fetch again")
+	errNoRenewal = refusal.New(refusal.InvalidArgument, "acknowledgement",
+		"a lock is prolonged in a request that is not for that", "set is_renew_ack")
+	errMoved = refusal.New(refusal.NotLeader, "partition", "the position of the group was changed elsewhere", "fetch again")
 )
 
 // Start returns one that serves.
@@ -84,6 +89,7 @@ func Start(cfg Config) *Sharing {
 	s := &Sharing{cfg: cfg, partitions: map[key]*partition{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.answerPeers()
+	cfg.States.OnShareReset(s.drop)
 	return s
 }
 
@@ -123,6 +129,10 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 		}
 		s.partitions[k] = p
 		s.work.Go(p.load)
+	} else if !p.members[who.Member] {
+		p.mu.Lock()
+		p.arrivals++
+		p.mu.Unlock()
 	}
 	p.members[who.Member], p.latest = true, max(p.latest, state.LeaderEpoch)
 	if !s.ticking {
@@ -130,6 +140,18 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 		s.work.Go(s.tick)
 	}
 	return p, nil
+}
+
+// drop voids what is held of a group in some partitions. The next request loads it anew.
+func (s *Sharing) drop(id group.ID, partitions []model.Partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, at := range partitions {
+		if p := s.partitions[key{id, at}]; p != nil {
+			p.void()
+			delete(s.partitions, p.key)
+		}
+	}
 }
 
 // hasFailed reports a partition that could not be loaded, so that another attempt is due.
@@ -213,6 +235,9 @@ func (s *Sharing) AcknowledgeShares(ctx context.Context, who kafka.ShareMember, 
 		if err == nil {
 			err = p.ready(ctx)
 		}
+		if err == nil && !a.IsRenewal && slices.ContainsFunc(a.Answers, renews) {
+			err = errNoRenewal
+		}
 		if err == nil {
 			err = p.do(func(state *share.Partition) (bool, error) {
 				return true, state.Acknowledge(now, who.Member, a.Answers)
@@ -230,6 +255,8 @@ func (s *Sharing) AcknowledgeShares(ctx context.Context, who kafka.ShareMember, 
 	}
 	return errs
 }
+
+func renews(a share.Acknowledgement) bool { return slices.Contains(a.Answers, share.Renew) }
 
 // EndShares implements kafka.Shares. A partition that nobody has any more is forgotten by a tick, once its
 // state is kept.

@@ -1,0 +1,65 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/share"
+)
+
+// share.auto.offset.reset says where a group begins in records that were written before it subscribed. A partition that
+// appears later has no such records, so the group begins at its first: with latest it would skip whatever producers
+// write before a member fetches. To tell the two apart, a group gets a record for all partitions of a topic at once,
+// and a partition without one was added afterwards.
+
+// trackTopics gives a share group a record for each partition of the topics that it has read or subscribes to. A topic
+// that the earlier cluster did not have was created under the running group, unless it comes from a backup.
+func (s *State) trackTopics(now time.Time, g *group, earlier Cluster) {
+	topics := map[model.Partition]bool{} // by their first partitions, which sort as the topics do
+	for at := range g.modern.shared {
+		topics[model.Partition{Topic: at.Topic}] = true
+	}
+	for _, m := range g.modern.members {
+		for _, t := range m.reads {
+			topics[model.Partition{Topic: t.ID}] = true
+		}
+	}
+	restores, _ := s.cluster.(Restores)
+	for _, first := range slices.SortedFunc(maps.Keys(topics), comparePartitions) {
+		t, exists := s.cluster.WithID(first.Topic)
+		if !exists || s.bytes > s.limits.StateBytesMax {
+			continue
+		}
+		_, existed := earlier.WithID(t.ID)
+		isNew := !existed && g.modern.shared[first] == nil && (restores == nil || !restores.IsRestored(t.ID))
+		s.track(now, g, t, isNew, 0)
+	}
+}
+
+// trackPartition tracks the topic of a partition, of which the sender may have heard before the coordinator.
+func (s *State) trackPartition(now time.Time, g *group, at model.Partition, version int32) {
+	t, _ := s.cluster.WithID(at.Topic)
+	s.track(now, g, Topic{ID: at.Topic, Partitions: max(t.Partitions, at.Index+1)}, false, version)
+}
+
+// track writes the records that a group lacks for the partitions of a topic.
+func (s *State) track(now time.Time, g *group, t Topic, isNew bool, version int32) {
+	start := share.NoStart
+	var missing []model.Partition
+	for index := range t.Partitions {
+		at := model.Partition{Topic: t.ID, Index: index}
+		kept := g.modern.shared[at]
+		if kept == nil {
+			missing = append(missing, at)
+		}
+		if isNew || kept != nil && kept.Start != share.NoStart {
+			start = 0 // The leader moves it up to the log start offset.
+		}
+	}
+	for _, at := range missing {
+		s.setShared(g, at, &Shared{State: share.State{Start: start}, LeaderEpoch: model.NoEpoch, Version: version})
+		s.writeShared(now, g, at)
+	}
+}

@@ -22,6 +22,7 @@ func TestTheQuotasOfAUserCountAfterTheLogin(t *testing.T) {
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	share := kmsg.NewPtrShareFetchRequest()
 	share.GroupID, share.MemberID, share.MaxBytes = kmsg.StringPtr("g"), kmsg.StringPtr("m"), 1<<20
+	share.MaxRecords = 1
 	share.Topics = []kmsg.ShareFetchRequestTopic{
 		{TopicID: topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}},
 	}

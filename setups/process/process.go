@@ -77,6 +77,12 @@ func (Setup) New(ctx context.Context, options setups.Options) (setups.Cluster, e
 	return c, nil
 }
 
+// Flagged is a cluster of processes whose brokers take further flags of `ister broker`.
+// SetFlags is called before Form.
+type Flagged interface {
+	SetFlags(flags ...string)
+}
+
 // stopWait bounds the wait until every thread of a broker is frozen: the signal
 // reaches them one by one, and one that runs may still answer meanwhile.
 const stopWait = 5 * time.Second
@@ -96,6 +102,7 @@ type cluster struct {
 	seeds             string                                     // raft addresses of those that formed the cluster
 	ports             setups.Ports                               // of the brokers on this machine
 	racks             []string                                   // of the brokers in turn; none: no broker has one
+	flags             []string                                   // further arguments of every broker
 
 	mu      sync.Mutex
 	brokers []*broker // guarded by mu
@@ -126,6 +133,9 @@ func (c *cluster) Binary() (string, string) { return c.path, c.digest }
 
 // Front implements setups.Fronter.
 func (c *cluster) Front(front func(name, listens string) (string, error)) { c.front = front }
+
+// SetFlags implements Flagged.
+func (c *cluster) SetFlags(flags ...string) { c.flags = flags }
 
 // SetRacks implements setups.Racked.
 func (c *cluster) SetRacks(racks []string) { c.racks = racks }
@@ -307,7 +317,7 @@ func (c *cluster) prepare() (*broker, error) {
 		Broker: setups.Broker{Name: name, Kafka: place.Kafka, Admin: place.Admin, Raft: place.Raft, Metrics: place.Metrics, LogFile: filepath.Join(home, "log")}}
 	b.args = append([]string{"broker", "--data-dir", filepath.Join(c.dir, home, "data"), "--broker-addr", b.Kafka,
 		"--raft-addr", b.Raft, "--prom-exporter", b.Metrics, "--admin-addr"}, place.admin()...)
-	b.args = append(b.args, c.secure...)
+	b.args = slices.Concat(b.args, c.secure, c.flags)
 	if len(c.racks) > 0 {
 		b.args = append(b.args, "--rack", c.racks[len(c.brokers)%len(c.racks)])
 	}

@@ -8,7 +8,7 @@ import (
 
 // api is everything about one API: what is advertised, what is taken, and who
 // answers. Each API has a file of its own, which registers it in its init.
-// UNSUPPORTED.md has the reasons for what is not served.
+// docs/reference/kafka-apis.md has the reasons for what is not served.
 type api struct {
 	key  kmsg.Key
 	name string

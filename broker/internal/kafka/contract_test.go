@@ -59,59 +59,6 @@ func TestVersionTableAgreesWithTheCodec(t *testing.T) {
 	}
 }
 
-func TestUnsupportedPageAgreesWithTheTable(t *testing.T) {
-	page, err := os.ReadFile("UNSUPPORTED.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]bool{}
-	for line := range strings.Lines(string(page)) {
-		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
-		var key int16
-		if _, err := fmt.Sscanf(strings.TrimSpace(cells[0]), "%d", &key); err != nil || len(cells) < 3 {
-			continue
-		}
-		for i := range cells {
-			cells[i] = strings.TrimSpace(cells[i])
-		}
-		if cells[len(cells)-1] == "" {
-			t.Errorf("no reason: %s", line)
-		}
-		got[strings.Join(cells[:len(cells)-1], " | ")] = true
-	}
-	want := map[string]bool{}
-	for key := range int16(kmsg.MaxKey + 1) {
-		req := kmsg.RequestForKey(key)
-		if req == nil {
-			continue
-		}
-		row := fmt.Sprintf("%d | %s", key, kmsg.NameForKey(key))
-		if v := apiOf(key); v != nil {
-			var missing []string
-			for version := range req.MaxVersion() + 1 {
-				if !v.has(version) {
-					missing = append(missing, fmt.Sprint(version))
-				}
-			}
-			if missing == nil {
-				continue
-			}
-			row += " | " + strings.Join(missing, ", ")
-		}
-		want[row] = true
-	}
-	for row := range want {
-		if !got[row] {
-			t.Errorf("UNSUPPORTED.md lacks: %s", row)
-		}
-	}
-	for row := range got {
-		if !want[row] {
-			t.Errorf("UNSUPPORTED.md has what is served, or unknown: %s", row)
-		}
-	}
-}
-
 func TestEveryReasonHasAKafkaError(t *testing.T) {
 	for _, reason := range refusal.Reasons() {
 		e, ok := codes[reason]

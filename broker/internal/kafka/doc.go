@@ -19,8 +19,8 @@
 //
 // # Not here
 //
-// The rules of who may do what (package access), and certificates (package keyring). UNSUPPORTED.md has the APIs and
-// versions that are not served, and why.
+// The rules of who may do what (package access), and certificates (package keyring).
+// docs/reference/kafka-apis.md has the APIs and versions that are not served, and why.
 //
 // # Files
 //

@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,63 +12,54 @@ import (
 
 const referencePage = "../../../docs/reference/kafka-apis.md"
 
-// The reference of APIs is made of what is registered and of the reasons in
-// UNSUPPORTED.md: go test ./broker/internal/kafka -run Reference -rewrite
+// The reference of APIs has what is registered. Its last column is written by hand, and this keeps it:
+// go test ./broker/internal/kafka -run Reference -rewrite
 func TestGeneratedAPIReference(t *testing.T) {
-	raw, err := os.ReadFile("UNSUPPORTED.md")
+	page, err := os.ReadFile(referencePage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	reasons := reasonsByKey(string(raw))
-	_, less, found := strings.Cut(string(raw), "\n## Served with less than Kafka has\n")
-	if !found {
-		t.Fatal("UNSUPPORTED.md has no section on what is served with less than Kafka has")
-	}
-	var b strings.Builder
-	b.WriteString("# Kafka APIs\n\n" +
-		"Generated from the broker's table of APIs. Every API of Kafka, the versions that Ister serves, and what is missing.\n" +
-		"Clients agree on a version by themselves; this page is for those who write one, or wonder why a tool refuses.\n\n" +
-		"| Key | API | Versions served | What is missing, and why |\n|---|---|---|---|\n")
+	const rule = "|---|---|---|---|---|\n"
+	head, rows, _ := strings.Cut(string(page), rule)
+	reasons, want := reasonsByKey(rows), head+rule
 	for key := range int16(kmsg.MaxKey + 1) {
 		req := kmsg.RequestForKey(key)
 		if req == nil {
 			continue
 		}
-		served, name := "none", kmsg.NameForKey(key)
+		name, served, missing := kmsg.NameForKey(key), "none", []string{"all"}
 		if a := apiOf(key); a != nil {
-			served, name = fmt.Sprintf("%d to %d", a.min, a.max), a.name
+			name, served, missing = a.name, fmt.Sprintf("%d to %d", a.min, a.max), nil
+			for version := range req.MaxVersion() + 1 {
+				if !a.has(version) {
+					missing = append(missing, fmt.Sprint(version))
+				}
+			}
 		}
-		fmt.Fprintf(&b, "| %d | %s | %s | %s |\n", key, name, served, reasons[key])
+		if missing == nil {
+			delete(reasons, key)
+		} else if reasons[key] == "" {
+			t.Errorf("%s gives no reason for what %s lacks", referencePage, name)
+		}
+		want += fmt.Sprintf("| %d | %s | %s | %s | %s |\n", key, name, served, strings.Join(missing, ", "), reasons[key])
 	}
-	b.WriteString("\n## Served with less than Kafka has\n" + less)
 	if *rewrite {
-		if err := os.WriteFile(referencePage, []byte(b.String()), 0o644); err != nil {
+		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	}
-	page, err := os.ReadFile(referencePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(page) != b.String() {
+	} else if string(page) != want {
 		t.Errorf("%s is not what the table says; after a change that is meant, run this test with -rewrite", referencePage)
 	}
 }
 
-// reasonsByKey reads what UNSUPPORTED.md says of each API that is not served whole.
-func reasonsByKey(page string) map[int16]string {
+// reasonsByKey reads the last column of the rows.
+func reasonsByKey(rows string) map[int16]string {
 	reasons := map[int16]string{}
-	for line := range strings.Lines(page) {
+	for line := range strings.Lines(rows) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
-		var key int16
-		if _, err := fmt.Sscanf(strings.TrimSpace(cells[0]), "%d", &key); err != nil || len(cells) < 3 {
-			continue
+		if key, err := strconv.ParseInt(strings.TrimSpace(cells[0]), 10, 16); err == nil {
+			reasons[int16(key)] = strings.TrimSpace(cells[len(cells)-1])
 		}
-		reason := strings.TrimSpace(cells[len(cells)-1])
-		if len(cells) == 4 { // some versions are served
-			reason = "Not " + strings.TrimSpace(cells[2]) + ". " + reason
-		}
-		reasons[key] = reason
 	}
 	return reasons
 }

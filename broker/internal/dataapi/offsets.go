@@ -20,6 +20,8 @@ type OffsetQuery struct {
 	LeaderEpoch model.LeaderEpoch // as in FetchPartition
 	// Committed: nothing from the first open transaction on is there (read_committed).
 	Committed bool
+	// AfterWrites: the client has produced just before, and the answer should include that.
+	AfterWrites bool
 	// Ages asks for OffsetAnswer.Ages.
 	Ages bool
 }
@@ -55,6 +57,8 @@ type EpochAnswer struct {
 type Deletion struct {
 	ID     model.Partition
 	Before model.Offset // or BeforeHighWatermark
+	// AfterWrites is as in OffsetQuery.
+	AfterWrites bool
 	// Start is where the log starts then: at the batch that holds Before.
 	Start model.Offset
 	Err   error

@@ -32,8 +32,20 @@ type ProduceRequest struct {
 	// appended; in another they are refused at once. It is for those who decided on
 	// what the log of that epoch held.
 	Fence *model.LeaderEpoch
+	// Order, when not nil, decides about producers that a log does not know. Without it they are refused.
+	Order Order
 	// Results has the length of Partitions; the backend fills it.
 	Results []ProduceResult
+}
+
+// Order keeps the batches of an idempotent producer in order in a log that has no sequence to compare them with. Its
+// methods take an index into ProduceRequest.Partitions, do not wait, and are called in the order of the appends.
+type Order interface {
+	// Refused notes that a batch was not appended.
+	Refused(index int, err error)
+	// MayResume returns nil if the batch may be its producer's first in the log although its sequence is not 0, or else
+	// what the producer is to be told.
+	MayResume(index int) error
 }
 
 // ProducePartition is one batch for one partition.
@@ -58,6 +70,9 @@ type ProduceResult struct {
 	// the batch is a duplicate (KIP-98).
 	Base     model.Offset
 	LogStart model.Offset
+	// IsDuplicate: the log had the batch before. Timestamp is then the largest one that it is stored with.
+	IsDuplicate bool
+	Timestamp   int64
 	// Err nil is success. With AcksNone it tells only whether the batch was
 	// taken.
 	Err error

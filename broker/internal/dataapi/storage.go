@@ -24,10 +24,10 @@ type StoredReplica struct {
 
 // Producer is an idempotent producer.
 type Producer struct {
-	ID           model.ProducerID
-	Epoch        model.ProducerEpoch
-	LastSequence int32 // -1: none is remembered
-	LastSeen     int64 // in milliseconds since 1970
+	ID            model.ProducerID
+	Epoch         model.ProducerEpoch
+	LastSequence  int32 // -1: none is remembered
+	LastTimestamp int64 // of its latest batch, in milliseconds since 1970
 	// Open is where its transaction begins that has not ended; -1: none has.
 	Open model.Offset
 }

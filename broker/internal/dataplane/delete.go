@@ -17,6 +17,12 @@ const deletedInterval = 10 * time.Millisecond
 
 // DeleteRecords implements kafka.Backend.
 func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion) {
+	p.awaitEpochs(ctx, len(deletions), func(i int) (model.Partition, model.LeaderEpoch) {
+		return deletions[i].ID, model.NoEpoch
+	})
+	p.awaitWrites(ctx, len(deletions), func(i int) (model.Partition, bool) {
+		return deletions[i].ID, deletions[i].AfterWrites
+	})
 	epochs := make([]model.LeaderEpoch, len(deletions))
 	for i := range deletions {
 		d := &deletions[i]

@@ -34,6 +34,7 @@ func (p *Plane) Storage() dataapi.Storage {
 
 // Producers lists the idempotent producers that a partition led here remembers.
 func (p *Plane) Producers(id model.Partition) ([]dataapi.Producer, error) {
+	p.awaitImages(p.ctx, p.cfg.NewsWait, 1, func(int) bool { return p.isOpening(id) })
 	l := p.local(id)
 	if l == nil {
 		return nil, errNotLeading(id)
@@ -48,7 +49,7 @@ func (p *Plane) Producers(id model.Partition) ([]dataapi.Producer, error) {
 	known := l.log.Producers()
 	out := make([]dataapi.Producer, len(known))
 	for i, one := range known {
-		out[i] = dataapi.Producer{ID: one.ID, Epoch: one.Epoch, LastSequence: one.LastSequence, LastSeen: one.LastSeen.UnixMilli(), Open: one.Open}
+		out[i] = dataapi.Producer{ID: one.ID, Epoch: one.Epoch, LastSequence: one.LastSequence, LastTimestamp: one.LastTimestamp, Open: one.Open}
 	}
 	return out, nil
 }

@@ -109,6 +109,19 @@ func (e *early) expired(now time.Time) []model.Partition {
 	return out
 }
 
+// expireEarly answers the produces that have waited long enough. For a partition that is being opened they wait longer:
+// a refusal lets the producer's later batches overtake them.
+func (p *Plane) expireEarly(now time.Time) {
+	for _, id := range p.early.expired(now) {
+		if !p.isOpening(id) {
+			p.serveEarly(id)
+		}
+	}
+	for _, id := range p.early.expired(now.Add(-p.cfg.MetadataLagMax)) {
+		p.serveEarly(id)
+	}
+}
+
 // staleWait is how long after it stopped to lead a node takes produces for those of
 // clients that have not heard of it, and refuses them at once.
 const staleWait = 2 * time.Second

@@ -23,9 +23,7 @@ func (p *Plane) clockLoop() {
 		case now = <-tick.C:
 		}
 		p.expireWaiters(now)
-		for _, id := range p.early.expired(now) {
-			p.serveEarly(id)
-		}
+		p.expireEarly(now)
 		p.flushIntervals(now)
 		p.noteStalls(now, &stalled)
 		p.paceMoves(now)

@@ -237,7 +237,7 @@ func (l *local) advanced(finished []waiter) []waiter {
 		if !committed && err == nil {
 			break
 		}
-		w.err, w.committed = err, committed
+		w.err = err
 		finished = append(finished, w)
 		l.commits.pop()
 		l.waiting.Add(-1)
@@ -300,17 +300,29 @@ func (l *local) onFlushed(durable model.Offset, err error) {
 	if l.replica.Flushed(durable, time.Now()) {
 		finished = l.advanced(finished)
 	}
-	for {
-		w, ok := l.durables.front()
-		if !ok || w.last >= durable {
-			break
-		}
-		finished = append(finished, w)
-		l.durables.pop()
-		l.waiting.Add(-1)
-	}
+	finished = l.synced(durable, finished)
 	l.mu.Unlock()
 	l.plane.finish(finished)
+}
+
+// synced takes the waiters with acks=1 off their queue whose batches are durable. A leader whose lease is out confirms
+// only what is committed, so they then wait for that. Under mu.
+func (l *local) synced(durable model.Offset, finished []waiter) []waiter {
+	w, ok := l.durables.front()
+	lease := !ok || l.plane.control.LeaseValid()
+	for ; ok && w.last < durable; w, ok = l.durables.front() {
+		l.durables.pop()
+		if !lease {
+			l.commits.push(w)
+			continue
+		}
+		finished = append(finished, w)
+		l.waiting.Add(-1)
+	}
+	if !lease {
+		finished = l.advanced(finished)
+	}
+	return finished
 }
 
 // failWaiters empties both queues with err. Under mu.

@@ -74,7 +74,7 @@ func TestWaitQueueKeepsOrderAndExpires(t *testing.T) {
 	for i := range 300 {
 		q.push(waiter{call: call, last: model.Offset(i), deadline: at.Add(time.Duration(i%2) * time.Hour)})
 	}
-	expired := q.expire(at.Add(time.Minute), true, nil)
+	expired := q.expire(at.Add(time.Minute), true, false, nil)
 	if len(expired) != 150 {
 		t.Fatalf("%d expired", len(expired))
 	}

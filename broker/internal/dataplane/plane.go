@@ -59,6 +59,12 @@ type Config struct {
 	// NewsWait is how long a read is kept that names a newer leader epoch than this
 	// node has heard of. Default 100 ms.
 	NewsWait time.Duration
+	// MetadataLagMax is how long a request waits for this node to act on a change of metadata: to open a partition that
+	// it has been given, or to hear of a leader epoch in which the client has read. Default 2 s.
+	MetadataLagMax time.Duration
+	// StallGrace is how much longer than others a producer without idempotence is served by a leader that hears from
+	// neither the controller nor its followers. Default 9 s, the time after which Kafka would elect another leader.
+	StallGrace time.Duration
 	// EpochGrace is how long readers that name an older leader epoch are served when its
 	// leader stayed: the time in which every node hears of the new one. Default 1 s.
 	EpochGrace time.Duration
@@ -101,6 +107,8 @@ func (c Config) withDefaults() Config {
 	orDuration(&c.LagMax, 2*time.Second)
 	orDuration(&c.FetchWait, 500*time.Millisecond)
 	orDuration(&c.NewsWait, 100*time.Millisecond)
+	orDuration(&c.MetadataLagMax, 2*time.Second)
+	orDuration(&c.StallGrace, 9*time.Second)
 	orDuration(&c.EpochGrace, time.Second)
 	orDuration(&c.CheckpointInterval, 5*time.Second)
 	orDuration(&c.RetentionInterval, 30*time.Second)

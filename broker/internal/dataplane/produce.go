@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/replica"
 )
@@ -25,6 +26,15 @@ func (c *produceCall) answered() {
 	}
 }
 
+// refuse answers a partition whose batch was not appended. It returns true, for produceOne.
+func (c *produceCall) refuse(index int, err error) bool {
+	c.request.Results[index].Err = err
+	if c.request.Order != nil {
+		c.request.Order.Refused(index, err)
+	}
+	return true
+}
+
 // waiter is one partition of a produce request that waits for its batch to be
 // committed or durable.
 type waiter struct {
@@ -33,9 +43,9 @@ type waiter struct {
 	last     model.Offset
 	epoch    model.LeaderEpoch
 	deadline time.Time
-	// Set when finished: why it is not confirmed, or that all members of the ISR have it.
-	err       error
-	committed bool
+	// isPatient: the batch has no sequence, so its client would double it by sending it again.
+	isPatient bool
+	err       error // set when finished: why it is not confirmed
 }
 
 // waitQueue holds waiters in append order. A waiter whose call is nil timed out.
@@ -69,12 +79,14 @@ func (q *waitQueue) pop() {
 	q.head++
 }
 
-// expire takes off every waiter whose deadline is past, and all when the leader may not act.
-func (q *waitQueue) expire(now time.Time, mayAct bool, finished []waiter) []waiter {
+// expire takes off every waiter whose deadline is past, and all when the leader may not act. Patient waiters stay
+// while isStalled.
+func (q *waitQueue) expire(now time.Time, mayAct, isStalled bool, finished []waiter) []waiter {
 	for i := q.head; i < len(q.items); i++ {
-		if w := &q.items[i]; w.call != nil && (!mayAct || now.After(w.deadline)) {
+		w := &q.items[i]
+		if mayWait := mayAct || isStalled && w.isPatient; w.call != nil && (!mayWait || now.After(w.deadline)) {
 			w.err = errUnconfirmed
-			if mayAct {
+			if mayWait {
 				w.err = refusal.New(refusal.OutcomeUnknown, "", "the batch was appended but not confirmed within the request's timeout", "retry with an idempotent producer, or read back")
 			}
 			finished = append(finished, *w)
@@ -119,20 +131,17 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 			}
 			return false
 		}
-		result.Err = errNotLeading(part.ID)
-		return true
+		return call.refuse(index, errNotLeading(part.ID))
 	}
 	if p.disk.full.Load() {
-		result.Err = errDiskFull(part.ID.String())
-		return true
+		return call.refuse(index, errDiskFull(part.ID.String()))
 	}
 	size := part.Batch.Size() + len(part.Restored) // a marker has none, and counts as nothing
 	var buffer [16]waiter
 	finished := buffer[:0]
 
 	if err := l.ownForClient(); err != nil {
-		result.Err = err
-		return true
+		return call.refuse(index, err)
 	}
 	err := l.serving(fence)
 	if err == nil && p.ctx.Err() != nil {
@@ -140,11 +149,11 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 	}
 	if err != nil {
 		l.mu.Unlock()
-		result.Err = err
-		return true
+		return call.refuse(index, err)
 	}
 	before := l.replica.HighWatermark()
-	mayAct := lease || l.followed(call.started)
+	isPatient := request.Fence == nil && part.Batch.Size() > 0 && !part.Batch.Header().Idempotent()
+	mayAct := lease || l.followed(call.started) || isPatient && l.mayOutlastStall(call.started)
 	var out replica.ProduceResult
 	switch {
 	case part.Marker != nil:
@@ -155,17 +164,27 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 		err = errNotJoined(part.ID)
 	default:
 		out, err = l.replica.Produce(part.Batch, mayAct, call.started)
+		if err != nil && request.Order != nil && refusal.Is(err, refusal.UnknownProducer) {
+			if err = request.Order.MayResume(index); err == nil {
+				out, err = l.replica.Resume(part.Batch, call.started)
+			}
+		}
 	}
 	if err != nil {
 		l.mu.Unlock()
-		result.Err = l.appendError(err)
-		return true
+		return call.refuse(index, l.appendError(err))
 	}
 	result.Base, result.LogStart = out.First, out.LogStart
+	if out.Duplicate && part.Batch.Size() > 0 {
+		result.IsDuplicate, result.Timestamp = true, l.storedTimestamp(part.Batch.Header(), out.First)
+	}
 	if l.replica.HighWatermark() != before {
 		finished = l.advanced(finished)
 	}
-	answered := l.enqueue(waiter{call: call, index: index, last: out.Last, epoch: out.Epoch, deadline: call.started.Add(request.Timeout)}, lease)
+	answered := l.enqueue(waiter{
+		call: call, index: index, last: out.Last, epoch: out.Epoch, deadline: call.started.Add(request.Timeout),
+		isPatient: isPatient,
+	}, lease)
 	if !out.Duplicate {
 		l.dirty = true
 		l.appended += int64(size)
@@ -184,6 +203,19 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 	}
 	p.finish(finished)
 	return answered
+}
+
+// storedTimestamp is the largest timestamp of the batch at an offset, of which a duplicate has come. It differs from
+// the duplicate's only where the broker sets it. Under mu, so that the waiter is not answered before the read.
+func (l *local) storedTimestamp(duplicate record.Header, at model.Offset) int64 {
+	if duplicate.LogAppendTime() {
+		if b, err := l.log.Read(at, 1, l.log.LogEnd(), true); err == nil {
+			if h, _, err := record.Parse(b); err == nil {
+				return h.MaxTimestamp
+			}
+		}
+	}
+	return duplicate.MaxTimestamp
 }
 
 // enqueue puts the waiter where its acks level says, and reports whether there is
@@ -210,15 +242,10 @@ func (l *local) enqueue(w waiter, lease bool) (answered bool) {
 	return false
 }
 
-// finish answers waiters. Without any lock held, since done may do anything. A
-// leader whose lease is out confirms only what is committed.
+// finish answers waiters. Without any lock held, since done may do anything.
 func (p *Plane) finish(finished []waiter) {
-	lease := len(finished) == 0 || p.control.LeaseValid()
 	for i := range finished {
 		w := &finished[i]
-		if w.err == nil && !w.committed && !lease {
-			w.err = errUnconfirmed
-		}
 		w.call.request.Results[w.index].Err = w.err
 		p.countProduce(w.call, w.err)
 		w.call.answered()
@@ -255,7 +282,9 @@ func (p *Plane) expireWaiters(now time.Time) {
 		if l.waiting.Load() == 0 || !l.mu.TryLock() {
 			continue // a write that waits for the disk must not hold up other partitions
 		}
-		finished := l.durables.expire(now, lease, l.commits.expire(now, lease || l.followed(now), nil))
+		mayAct := lease || l.followed(now)
+		isStalled := !mayAct && l.mayOutlastStall(now)
+		finished := l.durables.expire(now, mayAct, isStalled, l.commits.expire(now, mayAct, isStalled, nil))
 		l.waiting.Add(-int32(len(finished)))
 		l.mu.Unlock()
 		p.finish(finished)

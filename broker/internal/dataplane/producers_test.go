@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // Retention has deleted what the producer wrote before its partition is moved. The client
@@ -47,5 +48,60 @@ func TestProducerWhoseRecordsAreDeletedIsKnownAfterAMove(t *testing.T) {
 	}
 	if base := send(7); base != 8 {
 		t.Fatalf("the next batch is at offset %d", base)
+	}
+}
+
+// sequenced is a batch of one record of an idempotent producer.
+func sequenced(sequence int32, timestamp int64) record.Checked {
+	options := record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: sequence}}
+	return checked(record.Build(options, record.Rec{Timestamp: timestamp}))
+}
+
+// secondTry is an Order that lets a producer resume once it has been refused.
+type secondTry struct{ refusals int }
+
+func (o *secondTry) Refused(int, error) { o.refusals++ }
+
+func (o *secondTry) MayResume(int) error {
+	if o.refusals == 0 {
+		return refusal.New(refusal.NodeNotReady, "", "not yet", "")
+	}
+	return nil
+}
+
+func TestUnknownProducerResumesWhenItsOrderAllows(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id, m, order := c.topic("orders", nil, 1), c.nodes[0], &secondTry{}
+	send := func(sequence int32) dataapi.ProduceResult {
+		request := &dataapi.ProduceRequest{
+			Order: order, Partitions: []dataapi.ProducePartition{{ID: id, Batch: sequenced(sequence, 1)}},
+			Results: make([]dataapi.ProduceResult, 1),
+		}
+		m.plane.Produce(request, func() {})
+		return request.Results[0]
+	}
+	wantRefusal(t, m.produce(id, dataapi.AcksAll, sequenced(5, 1)).Err, refusal.UnknownProducer)
+	wantRefusal(t, send(5).Err, refusal.NodeNotReady)
+	if first, again := send(5), send(5); first.Err != nil || first.IsDuplicate || !again.IsDuplicate {
+		t.Fatalf("got %+v, then %+v", first, again)
+	}
+	wantRefusal(t, send(4).Err, refusal.OutOfOrderSequence)
+	wantRefusal(t, send(7).Err, refusal.OutOfOrderSequence)
+}
+
+func TestDuplicateIsToldTheTimeOfItsOriginal(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id, rules := c.topic("orders", nil, 1), record.Rules{AppendTime: true, Codec: record.AnyCodec}
+	var got dataapi.ProduceResult
+	for _, now := range []int64{1000, 2000} {
+		stamped, err := rules.Conform(sequenced(0, 1), now, 1<<20)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = c.nodes[0].produce(id, dataapi.AcksAll, stamped)
+	}
+	producers, err := c.nodes[0].plane.Producers(id)
+	if err != nil || !got.IsDuplicate || got.Timestamp != 1000 || producers[0].LastTimestamp != 1000 {
+		t.Errorf("got %+v and %+v, %v", got, producers, err)
 	}
 }

@@ -58,6 +58,7 @@ type fetched struct {
 	results []dataapi.FetchResult
 	lent    []buffer
 	refused bool // a partition was
+	isAhead bool // the client has read a partition in a later leader epoch than its leader knows
 	short   int  // bytes that there was no memory for, though nothing else was read
 }
 
@@ -78,6 +79,10 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 			return request.Partitions[i].ID, request.Partitions[i].LeaderEpoch
 		})
 		enough = p.collect(request, out)
+		if out.isAhead {
+			p.judgeLastEpochs(ctx, request, out)
+			return
+		}
 	}
 	if enough || request.MaxWait <= 0 || len(request.Partitions) == 0 {
 		return
@@ -118,11 +123,28 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 	}
 }
 
+// judgeLastEpochs answers a fetch whose client has read in a later leader epoch than this leader knows.
+func (p *Plane) judgeLastEpochs(ctx context.Context, request *dataapi.FetchRequest, out *fetched) {
+	p.awaitImages(ctx, p.cfg.MetadataLagMax, len(request.Partitions), func(i int) bool {
+		return p.isUnknownEpoch(request.Partitions[i].ID, request.Partitions[i].LastFetchedEpoch)
+	})
+	p.collect(request, out)
+	for i, part := range request.Partitions {
+		result := &out.results[i]
+		isAhead := result.HighWatermark >= 0 && refusal.Is(result.Err, refusal.UnknownLeaderEpoch)
+		if isAhead && ctx.Err() == nil && p.ctx.Err() == nil && p.isUnknownEpoch(part.ID, part.LastFetchedEpoch) {
+			result.Err = refusal.New(refusal.OffsetOutOfRange, part.ID.String(),
+				fmt.Sprintf("the partition has never had leader epoch %d", part.LastFetchedEpoch),
+				"start from the earliest or latest offset")
+		}
+	}
+}
+
 // collect reads every partition and reports whether the answer should go out.
 func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough bool) {
 	out.release()
 	request.Drop()
-	out.refused, out.short = false, 0
+	out.refused, out.isAhead, out.short = false, false, 0
 	total := 0
 	for i := range request.Partitions {
 		part := &request.Partitions[i]
@@ -162,7 +184,7 @@ func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition
 	end, newest := log.LogEnd(), l.replica.LeaderEpoch()
 	if part.LastFetchedEpoch > newest {
 		l.mu.Unlock()
-		result.Err = errNewerEpoch(part.ID)
+		result.Err, out.isAhead = errNewerEpoch(part.ID), out.isAhead || leads
 		return result, buffer{}
 	}
 	if part.LastFetchedEpoch != model.NoEpoch {
@@ -290,9 +312,61 @@ func (p *Plane) leave(request *dataapi.FetchRequest, q *poll) {
 	}
 }
 
+// writesWait bounds how long a request waits for the batches that its client has sent before it.
+const writesWait = time.Second
+
+// awaitWrites returns when all that has been appended to the partitions is committed, for those of n queries that ask
+// for it. Kafka takes a connection's next request only after it has answered the one before, and clients rely on that.
+func (p *Plane) awaitWrites(ctx context.Context, n int, query func(i int) (id model.Partition, waits bool)) {
+	var request dataapi.FetchRequest
+	for i := range n {
+		id, waits := query(i)
+		if !waits {
+			continue
+		}
+		if high, end := p.leaderEnds(id); high < end {
+			request.Partitions = append(request.Partitions, dataapi.FetchPartition{ID: id, Offset: end})
+		}
+	}
+	if len(request.Partitions) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, writesWait)
+	defer cancel()
+	wait := &poll{wake: make(chan struct{}, 1)}
+	defer p.leave(&request, wait)
+	p.join(&request, wait)
+	for left := request.Partitions; len(left) > 0; {
+		if high, end := p.leaderEnds(left[0].ID); high >= min(end, left[0].Offset) {
+			left = left[1:]
+			continue
+		}
+		select {
+		case <-wait.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// leaderEnds returns the high watermark and the log end of a partition; zeros unless it is led here.
+func (p *Plane) leaderEnds(id model.Partition) (high, end model.Offset) {
+	l := p.local(id)
+	if l == nil {
+		return 0, 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.serving(model.NoEpoch) != nil {
+		return 0, 0
+	}
+	return l.replica.HighWatermark(), l.replica.LogEnd()
+}
+
 // ListOffsets implements kafka.Backend.
 func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].LeaderEpoch })
+	p.awaitWrites(ctx, len(queries), func(i int) (model.Partition, bool) { return queries[i].ID, queries[i].AfterWrites })
 	answers := make([]dataapi.OffsetAnswer, len(queries))
 	for i, q := range queries {
 		if ctx.Err() != nil || p.ctx.Err() != nil {
@@ -351,9 +425,6 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.O
 		for _, s := range log.Segments() {
 			wanted = max(wanted, s.MaxTimestamp)
 		}
-		if wanted < 0 {
-			return none
-		}
 	}
 	select {
 	case p.unpacking <- struct{}{}:
@@ -376,6 +447,11 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.O
 // OffsetForLeaderEpoch implements kafka.Backend.
 func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []dataapi.EpochQuery) []dataapi.EpochAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].CurrentEpoch })
+	p.awaitImages(ctx, p.cfg.MetadataLagMax, len(queries), func(i int) bool {
+		q := queries[i]
+		return q.CurrentEpoch <= p.heardEpoch(q.ID) && p.Leads(q.ID) && p.isUnknownEpoch(q.ID, q.Epoch)
+	})
+	hasWaited := ctx.Err() == nil && p.ctx.Err() == nil
 	answers := make([]dataapi.EpochAnswer, len(queries))
 	for i, q := range queries {
 		answers[i] = dataapi.EpochAnswer{Epoch: model.NoEpoch, End: -1}
@@ -389,7 +465,9 @@ func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []dataapi.Epoc
 		switch {
 		case answers[i].Err != nil:
 		case q.Epoch > l.replica.LeaderEpoch():
-			answers[i].Err = errNewerEpoch(q.ID)
+			if !hasWaited || !p.isUnknownEpoch(q.ID, q.Epoch) {
+				answers[i].Err = errNewerEpoch(q.ID)
+			}
 		default:
 			answers[i].Epoch, answers[i].End = l.log.EndOffsetFor(q.Epoch)
 		}

@@ -43,7 +43,10 @@ func (l *local) retain() {
 		return
 	}
 	var rollErr, err error
-	if keep.retention >= 0 {
+	switch {
+	case keep.retentionBytes == 0: // Only then is the active segment alone too much.
+		_, rollErr = l.log.Roll(0)
+	case keep.retention >= 0:
 		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
 		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
 		_, rollErr = l.log.Roll(keep.retention)

@@ -191,3 +191,11 @@ func TestRestoreThatFindsNoRoomHalfwayAppendsNothing(t *testing.T) {
 	eventually(t, "the restore goes on", func() bool { return m.restoreTwoSegments(id) == nil })
 	c.wantHours(m, id, 41, 3)
 }
+
+func TestRetentionOfNoBytesEmptiesTheActiveSegment(t *testing.T) {
+	c := newCluster(t, 1, quickRounds)
+	id := c.topic("orders", map[string]string{metadata.KeyRetentionBytes: "0"}, 1)
+	c.send(id, "a", "b")
+	earliest := []dataapi.OffsetQuery{{ID: id, Timestamp: dataapi.TimestampEarliest, LeaderEpoch: model.NoEpoch}}
+	eventually(t, "all is deleted", func() bool { return c.nodes[0].plane.ListOffsets(t.Context(), earliest)[0].Offset == 2 })
+}

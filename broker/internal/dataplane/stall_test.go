@@ -102,3 +102,35 @@ func TestLeaderWhoseDiskHangsHandsOver(t *testing.T) {
 		})
 	}
 }
+
+// The followers and the controller stand still, and the leader stays. A producer without idempotence would double or
+// reorder its records after any refusal.
+func TestProducersWithoutIdempotenceOutlastAStall(t *testing.T) {
+	var disks []*hungFS
+	c := newCluster(t, 3, hangable(&disks, func(cfg *Config) { cfg.LagMax, cfg.StallGrace = time.Hour, time.Hour }))
+	id, leader := c.topic("orders", nil, 1, 2, 3), c.nodes[0]
+	c.send(id, "a")
+	releases := []func(){disks[0].hang(t), disks[1].hang(t), disks[2].hang(t)}
+	waiting := []chan dataapi.ProduceResult{
+		leader.produceLater(id, dataapi.AcksAll, time.Hour, batch("b")),
+		leader.produceLater(id, dataapi.AcksLeader, time.Hour, batch("c")),
+	}
+	leader.lease.Store(false)
+	releases[0]()
+	eventually(t, "the followers are silent", func() bool { return !leader.plane.Leads(id) })
+	leader.plane.expireWaiters(time.Now())
+	waiting = append(waiting, leader.produceLater(id, dataapi.AcksAll, time.Hour, batch("d")))
+	wantRefusal(t, leader.produce(id, dataapi.AcksAll, sequenced(0, 1)).Err, refusal.LeaseExpired)
+	for i, w := range waiting {
+		if len(w) > 0 {
+			t.Fatalf("produce %d is answered during the stall: %+v", i, <-w)
+		}
+	}
+	releases[1]()
+	releases[2]()
+	for i, w := range waiting {
+		if got := <-w; got.Err != nil || int(got.Base) != i+1 {
+			t.Errorf("produce %d: %+v", i, got)
+		}
+	}
+}

@@ -23,23 +23,33 @@ func (c Config) followedFor() time.Duration { return c.FetchWait + time.Second }
 
 // followed reports whether every replica that could be elected has lately asked this leader in its present
 // epoch. Under mu.
-func (l *local) followed(now time.Time) bool {
+func (l *local) followed(now time.Time) bool { return l.followedWithin(now, l.plane.cfg.followedFor()) }
+
+// mayOutlastStall reports that the followers are silent, but have not left and may only be standing still. A producer
+// without idempotence is served and kept waiting meanwhile: each refusal makes it send a batch again, which doubles or
+// reorders records if this node stays the leader. Idempotent producers lose nothing by looking for another leader at
+// once. Under mu.
+func (l *local) mayOutlastStall(now time.Time) bool {
+	return l.followedWithin(now, l.plane.cfg.followedFor()+l.plane.cfg.StallGrace)
+}
+
+func (l *local) followedWithin(now time.Time, silenceMax time.Duration) bool {
 	p := l.assigned
 	if p == nil || l.dropped || l.offline != nil {
 		return false
 	}
 	for _, id := range p.Replicas {
-		if id != p.Leader && p.Member(id) && !l.followedBy(id, now) {
+		if id != p.Leader && p.Member(id) && !l.followedBy(id, now, silenceMax) {
 			return false
 		}
 	}
 	return true
 }
 
-func (l *local) followedBy(id model.NodeID, now time.Time) bool {
+func (l *local) followedBy(id model.NodeID, now time.Time, silenceMax time.Duration) bool {
 	for _, f := range l.follows {
 		silent := now.Sub(f.session.began) - time.Duration(f.session.asked.Load())
-		if f.session.from.Node == id && f.position.LeaderEpoch == l.replica.LeaderEpoch() && silent <= l.plane.cfg.followedFor() {
+		if f.session.from.Node == id && f.position.LeaderEpoch == l.replica.LeaderEpoch() && silent <= silenceMax {
 			return true
 		}
 	}

@@ -101,8 +101,8 @@ func TestPartitionIsReadOnceForEachRequest(t *testing.T) {
 	}
 	started := time.Now()
 	parts := c.request(fetch, 12).(*kmsg.FetchResponse).Topics[0].Partitions
-	if len(parts[0].RecordBatches) == 0 || parts[1].ErrorCode != kerr.InvalidRequest.Code || parts[9_000].ErrorCode != kerr.InvalidRequest.Code {
-		t.Errorf("first %d bytes, second %d, last %d", len(parts[0].RecordBatches), parts[1].ErrorCode, parts[9_000].ErrorCode)
+	if len(parts) != 1 || len(parts[0].RecordBatches) == 0 {
+		t.Errorf("%d answers, the first with %d bytes", len(parts), len(parts[0].RecordBatches))
 	}
 	if took := time.Since(started); took > 10*time.Second {
 		t.Errorf("took %v", took)
@@ -114,7 +114,7 @@ func TestPartitionIsReadOnceForEachRequest(t *testing.T) {
 	}
 	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "repeated", Partitions: []kmsg.ListOffsetsRequestTopicPartition{of(0), of(1), of(0)}}}
 	answers := c.request(offsets, 5).(*kmsg.ListOffsetsResponse).Topics[0].Partitions
-	if answers[0].ErrorCode != kerr.InvalidRequest.Code || answers[1].ErrorCode != 0 || answers[2].ErrorCode != kerr.InvalidRequest.Code {
+	if len(answers) != 2 || answers[0].ErrorCode != kerr.InvalidRequest.Code || answers[1].ErrorCode != 0 {
 		t.Errorf("got %+v", answers)
 	}
 }

@@ -26,8 +26,9 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 	im := k.connection.backend.View().Image
 	var partitions []model.TopicPartition
 	mayAdd := !k.isPartial // every partition may be added
-	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(req.Topics))
-	for i, t := range req.Topics {
+	topics := distinctPartitions(req.Topics)
+	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(topics))
+	for i, t := range topics {
 		topic := im.TopicByKafkaName(t.Topic)
 		parts := make([]kmsg.AddPartitionsToTxnResponseTopicPartition, len(t.Partitions))
 		resp.Topics[i] = kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic, Partitions: parts}
@@ -62,4 +63,25 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 		}
 		answered()
 	})
+}
+
+// distinctPartitions has each topic and each partition of a request once, in the order of their first entries.
+func distinctPartitions(topics []kmsg.AddPartitionsToTxnRequestTopic) []kmsg.AddPartitionsToTxnRequestTopic {
+	var out []kmsg.AddPartitionsToTxnRequestTopic
+	places, seen := map[string]int{}, map[model.TopicPartition]bool{}
+	for _, t := range topics {
+		for _, index := range t.Partitions {
+			at := model.TopicPartition{Topic: t.Topic, Partition: index}
+			if seen[at] {
+				continue
+			}
+			place, ok := places[t.Topic]
+			if !ok {
+				place, out = len(out), append(out, kmsg.AddPartitionsToTxnRequestTopic{Topic: t.Topic})
+			}
+			seen[at], places[t.Topic] = true, place
+			out[place].Partitions = append(out[place].Partitions, index)
+		}
+	}
+	return out
 }

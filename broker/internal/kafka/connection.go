@@ -64,6 +64,8 @@ type connection struct {
 	// exact: the client named itself as one that writes batches as they have to be, so
 	// that its compressed ones need not be unpacked. Owned by the reader.
 	exact bool
+	// hasProduced: the client has produced since it last asked for offsets. Owned by the reader.
+	hasProduced bool
 
 	// Owned by the reader, who the client is and what it may do:
 	login      login
@@ -216,15 +218,9 @@ func (c *connection) readRequest(ctx context.Context) (*buffer, error) {
 		return nil, fmt.Errorf("request of %d bytes; expected %d to %d", size, least, most)
 	}
 	c.in.discard(4)
-	c.memory.Await(budget.Sending, size)
-	defer c.memory.Done(budget.Sending)
 	buf, err := c.buffer(ctx, min(size, c.bodyStep))
 	for have := 0; err == nil; {
-		missing := len(buf.b) - have
-		if err = c.await(ctx, missing, c.patience(c.stallTimeout(missing))); err != nil {
-			break
-		}
-		if err = c.in.full(buf.b[have:]); err != nil {
+		if err = c.readBody(ctx, buf.b, have); err != nil {
 			break
 		}
 		if have = len(buf.b); have == size {
@@ -242,6 +238,18 @@ func (c *connection) readRequest(ctx context.Context) (*buffer, error) {
 		c.discard(buf)
 	}
 	return nil, err
+}
+
+// readBody fills a buffer of which have bytes have arrived. Only meanwhile can the client be the one that keeps others
+// from memory: while the connection waits for a buffer, the client waits for the node.
+func (c *connection) readBody(ctx context.Context, b []byte, have int) error {
+	missing := len(b) - have
+	if err := c.await(ctx, missing, c.patience(c.stallTimeout(missing))); err != nil {
+		return err
+	}
+	c.memory.Await(budget.Sending, len(b))
+	defer c.memory.Done(budget.Sending)
+	return c.in.full(b[have:])
 }
 
 // bodyPart is how much of a body there is memory for once have bytes have arrived. A

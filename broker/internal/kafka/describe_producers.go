@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -24,7 +26,11 @@ const producersMax = 100_000
 // describeProducers lists the idempotent producers of partitions that this node leads.
 func describeProducers(_ context.Context, l *listener, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
 	im := l.backend.View().Image
-	var named partitionSet
+	type described struct {
+		producers []dataapi.Producer
+		err       error
+	}
+	known := map[model.Partition]described{} // so that a partition that is named many times costs no more
 	left := producersMax
 	resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -34,26 +40,27 @@ func describeProducers(_ context.Context, l *listener, req *kmsg.DescribeProduce
 		for j, index := range t.Partitions {
 			answer := &out.Partitions[j]
 			answer.Partition = index
-			var refused *kerr.Error
-			switch {
-			case topic == nil || index < 0 || int(index) >= len(topic.Partitions):
-				refused = kerr.UnknownTopicOrPartition
-			case !named.add(topic, index):
-				refused = kerr.InvalidRequest
-			}
-			if refused != nil {
-				answer.ErrorCode, answer.ErrorMessage = refused.Code, &refused.Description
+			if topic == nil || index < 0 || int(index) >= len(topic.Partitions) {
+				unknown := kerr.UnknownTopicOrPartition
+				answer.ErrorCode, answer.ErrorMessage = unknown.Code, &unknown.Description
 				continue
 			}
-			producers, err := l.backend.Producers(model.Partition{Topic: topic.ID, Index: index})
-			answer.ErrorCode, answer.ErrorMessage = dataCodeOf(err), messageOf(err)
+			id := model.Partition{Topic: topic.ID, Index: index}
+			got, isRepeated := known[id]
+			if !isRepeated {
+				got.producers, got.err = l.backend.Producers(id)
+				got.producers = slices.Clone(got.producers[:min(len(got.producers), left)])
+				known[id] = got
+			}
+			producers := got.producers
+			answer.ErrorCode, answer.ErrorMessage = dataCodeOf(got.err), messageOf(got.err)
 			producers = producers[:min(len(producers), left)]
 			left -= len(producers)
 			answer.ActiveProducers = make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(producers))
 			for k, p := range producers {
 				one := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 				one.ProducerID, one.ProducerEpoch = int64(p.ID), int32(p.Epoch)
-				one.LastSequence, one.LastTimestamp = p.LastSequence, p.LastSeen
+				one.LastSequence, one.LastTimestamp = p.LastSequence, p.LastTimestamp
 				one.CoordinatorEpoch, one.CurrentTxnStartOffset = -1, int64(p.Open)
 				answer.ActiveProducers[k] = one
 			}

@@ -44,7 +44,7 @@ func TestDescribeProducers(t *testing.T) {
 			got = append(got, p.ErrorCode)
 		}
 	}
-	if want := []int16{0, kerr.InvalidRequest.Code, kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code}; !slices.Equal(got, want) {
+	if want := []int16{0, 0, kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code}; !slices.Equal(got, want) {
 		t.Errorf("errors %v, want %v", got, want)
 	}
 	if p := topics[0].Partitions[0].ActiveProducers; len(p) != 1 || p[0].ProducerID != 7 || p[0].LastSequence != 9 || p[0].CurrentTxnStartOffset != -1 {

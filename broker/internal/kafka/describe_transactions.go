@@ -24,8 +24,8 @@ func describeTransactions(_ context.Context, l *listener, req *kmsg.DescribeTran
 		one.TransactionalID, one.ErrorCode, one.State = id, codeOf(err), string(d.Phase)
 		one.ProducerID, one.ProducerEpoch = int64(d.Producer), int16(d.Epoch)
 		one.TimeoutMillis, one.StartTimestamp = int32(d.Timeout.Milliseconds()), -1
-		if !d.Started.IsZero() {
-			one.StartTimestamp = d.Started.UnixMilli()
+		if !d.LastStarted.IsZero() {
+			one.StartTimestamp = d.LastStarted.UnixMilli()
 		}
 		for _, at := range d.Partitions {
 			if n := len(one.Topics); n == 0 || one.Topics[n-1].Topic != at.Topic {

@@ -60,6 +60,7 @@
 //	create_partitions.go                CreatePartitions
 //	create_topics.go                    CreateTopics
 //	restore.go                          topics that are closed while they are restored
+//	produce_order.go                    producers that a log does not know
 //	produce_restored.go                 Produce: records of a backup, at the offsets that they had
 //	delete_acls.go                      DeleteACLs
 //	delete_groups.go                    DeleteGroups

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -126,7 +127,9 @@ func randomFetch(r *rand.Rand, version int16) (*fetchCall, *kmsg.FetchResponse) 
 			f.parts = append(f.parts, part)
 			topic.Partitions, wantTopic.Partitions = append(topic.Partitions, p), append(wantTopic.Partitions, wp)
 		}
-		f.wire.Topics, want.Topics = append(f.wire.Topics, topic), append(want.Topics, wantTopic)
+		if f.wire.Topics = append(f.wire.Topics, topic); len(topic.Partitions) > 0 {
+			want.Topics = append(want.Topics, wantTopic)
+		}
 	}
 	if hinted && version >= fetchNodeEndpoints {
 		want.Brokers = []kmsg.FetchResponseBroker{{NodeID: 2, Host: "::1", Port: 6651, Rack: kmsg.StringPtr("r")}}
@@ -177,6 +180,10 @@ func randomProduce(r *rand.Rand, version int16) *kmsg.ProduceRequest {
 	for range r.IntN(4) {
 		topic := kmsg.NewProduceRequestTopic()
 		topic.Topic = []string{"", "t", "a-longer-name"}[r.IntN(3)]
+		if version >= produceTopicIDs {
+			topic.TopicID[3] = byte(r.IntN(3))
+			topic.Topic = string(topic.TopicID[:])
+		}
 		for range r.IntN(4) {
 			p := kmsg.NewProduceRequestTopicPartition()
 			p.Partition = int32(r.IntN(100))
@@ -203,6 +210,7 @@ func TestProduceRequestAgainstReference(t *testing.T) {
 			if err := p.decode(body, version); err != nil {
 				t.Fatalf("version %d: %v", version, err)
 			}
+			want.Topics = slices.DeleteFunc(want.Topics, func(t kmsg.ProduceRequestTopic) bool { return len(t.Partitions) == 0 })
 			if int16(p.req.Acks) != want.Acks || p.req.Timeout.Milliseconds() != int64(want.TimeoutMillis) ||
 				p.transactional != (version >= 3 && want.TransactionID != nil) || len(p.topics) != len(want.Topics) {
 				t.Fatalf("version %d: got %+v, want %+v", version, p, want)
@@ -243,6 +251,9 @@ func TestProduceAnswerAgainstReference(t *testing.T) {
 				wantTopic := kmsg.NewProduceResponseTopic()
 				wantTopic.Topic = "t"
 				topic := produceTopic{name: "t", parts: r.IntN(4)}
+				if version >= produceTopicIDs {
+					topic.name, wantTopic.TopicID = string(id[:]), id
+				}
 				for range topic.parts {
 					wp := kmsg.NewProduceResponseTopicPartition()
 					wp.BaseOffset, wp.LogAppendTime, wp.LogStartOffset = -1, -1, -1

@@ -261,8 +261,12 @@ func (n *fakeNode) Produce(req *dataapi.ProduceRequest, done func()) {
 	n.count++
 	for i, part := range req.Partitions {
 		log, p, err := n.leading(part.ID, model.NoEpoch)
+		if h := part.Batch.Header(); err == nil && h.BaseSequence > 0 && log.produced[h.ProducerID] == nil {
+			err = req.Order.MayResume(i)
+		}
 		if err != nil {
 			req.Results[i].Err = err
+			req.Order.Refused(i, err)
 			continue
 		}
 		req.Results[i] = log.append(part.Batch.Bytes(), p.LeaderEpoch)
@@ -466,7 +470,7 @@ func (n *fakeNode) Producers(id model.Partition) ([]dataapi.Producer, error) {
 	if n.image().Partition(id).Leader != n.id {
 		return nil, refusal.New(refusal.NotLeader, id.String(), "this node does not lead the partition", "")
 	}
-	return []dataapi.Producer{{ID: 7, Epoch: 1, LastSequence: 9, LastSeen: 1000, Open: -1}}, nil
+	return []dataapi.Producer{{ID: 7, Epoch: 1, LastSequence: 9, LastTimestamp: 1000, Open: -1}}, nil
 }
 
 func (n *fakeNode) Recover(ctx context.Context, ids []model.Partition) []error {

@@ -17,7 +17,7 @@ import (
 
 func init() {
 	register(api{
-		key: kmsg.Fetch, name: "Fetch", min: 4, max: 17, flexible: 12, bytesMax: 2 << 20,
+		key: kmsg.Fetch, name: "Fetch", min: 4, max: 18, flexible: 12, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Read, access.Topic))},
 		start:  (*connection).startFetch,
 	})
@@ -51,6 +51,7 @@ type fetchCall struct {
 	view  View   // at its arrival
 	set   uint64 // stands for the partitions asked for; see member
 	named partitionSet
+	slots map[model.Partition]int // made only when a partition is named twice
 
 	session *fetchSession // nil: none
 	partial bool          // the answer leaves out what has no news
@@ -105,6 +106,10 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 		defer c.finish(k)
 		return c.refuse(k.header, fmt.Sprintf("%d partitions are named, many more than there are", n))
 	}
+	if level := f.wire.IsolationLevel; level != 0 && level != readCommitted {
+		f.refuse(kerr.UnknownServerError.Code) // Kafka's answer; a guess could show aborted records.
+		return c.pushAnswered(ctx, k)
+	}
 	if f.code = c.enterSession(f); f.code != 0 {
 		f.wire.Topics = nil
 		return c.pushAnswered(ctx, k)
@@ -133,6 +138,16 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 	return nil
 }
 
+// refuse answers the whole request with an error. Versions that name topics repeat it for each partition.
+func (f *fetchCall) refuse(code int16) {
+	if f.code = code; f.wire.Version >= fetchTopicIDs {
+		f.wire.Topics = nil
+	}
+	for range f.count() {
+		f.parts = append(f.parts, fetchPart{slot: -1, code: code})
+	}
+}
+
 // count is how many partitions the request names.
 func (f *fetchCall) count() int {
 	n := 0
@@ -150,13 +165,18 @@ func (f *fetchCall) resolve(cfg Config, g *guard, isRestore bool) {
 	f.req.MaxBytes = min(max(0, int(w.MaxBytes)), cfg.FetchBytesMax)
 	f.req.Committed = w.IsolationLevel == readCommitted
 	f.req.Rack = w.Rack
+	// Followers do not replicate by this protocol, so a request that names a replica is not from one.
+	isReplica := w.ReplicaID >= 0
+	if w.Version >= fetchReplicaState {
+		isReplica = w.ReplicaState.ID >= 0
+	}
 	for i := range w.Topics {
 		t := &w.Topics[i]
 		topic, code := f.topic(t)
 		if topic != nil && !g.mayUse(access.Read, topic.ID, topic.Name.Kafka()) {
 			topic, code = nil, kerr.TopicAuthorizationFailed.Code
 		}
-		if topic != nil && topic.IsClosed() && !isRestore {
+		if topic != nil && (isReplica || topic.IsClosed() && !isRestore) {
 			topic, code = nil, kerr.NotLeaderForPartition.Code
 		}
 		for j := range t.Partitions {
@@ -171,7 +191,11 @@ func (f *fetchCall) resolve(cfg Config, g *guard, isRestore bool) {
 // topic finds a requested topic, by id from version 13 on.
 func (f *fetchCall) topic(t *kmsg.FetchRequestTopic) (*metadata.Topic, int16) {
 	if f.wire.Version >= fetchTopicIDs {
-		return f.view.Image.Topics[t.TopicID], kerr.UnknownTopicID.Code
+		topic := f.view.Image.Topics[t.TopicID]
+		if topic == nil && f.session != nil {
+			return nil, f.session.codeOfDeleted(f.view.Image, t.TopicID)
+		}
+		return topic, kerr.UnknownTopicID.Code
 	}
 	return f.view.Image.TopicByKafkaName(t.Topic), kerr.UnknownTopicOrPartition.Code
 }
@@ -186,22 +210,39 @@ func (f *fetchCall) addPartition(topic *metadata.Topic, code int16, p *kmsg.Fetc
 	case p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
 		part.code = kerr.UnknownTopicOrPartition.Code
 	case !f.named.add(topic, p.Partition):
-		part.code = kerr.InvalidRequest.Code
+		f.replace(fetchPartition(topic, p))
+		f.parts = append(f.parts, fetchPart{slot: -1, silent: true})
+		return
 	default:
 		part.slot = len(f.req.Partitions)
 		f.set += member(topic.ID, p.Partition)
-		f.req.Partitions = append(f.req.Partitions, dataapi.FetchPartition{
-			ID:               model.Partition{Topic: topic.ID, Index: p.Partition},
-			Offset:           model.Offset(p.FetchOffset),
-			LeaderEpoch:      epoch(p.CurrentLeaderEpoch),
-			LastFetchedEpoch: epoch(p.LastFetchedEpoch),
-			MaxBytes:         min(max(0, int(p.PartitionMaxBytes)), fetchPartitionMax),
-		})
+		f.req.Partitions = append(f.req.Partitions, fetchPartition(topic, p))
 	}
 	if part.slot < 0 {
 		f.req.MinBytes = 0
 	}
 	f.parts = append(f.parts, part)
+}
+
+func fetchPartition(topic *metadata.Topic, p *kmsg.FetchRequestTopicPartition) dataapi.FetchPartition {
+	return dataapi.FetchPartition{
+		ID:               model.Partition{Topic: topic.ID, Index: p.Partition},
+		Offset:           model.Offset(p.FetchOffset),
+		LeaderEpoch:      epoch(p.CurrentLeaderEpoch),
+		LastFetchedEpoch: epoch(p.LastFetchedEpoch),
+		MaxBytes:         min(max(0, int(p.PartitionMaxBytes)), fetchPartitionMax),
+	}
+}
+
+// replace puts a partition in the place of its earlier entry: the last one counts, as in Kafka.
+func (f *fetchCall) replace(p dataapi.FetchPartition) {
+	if f.slots == nil {
+		f.slots = map[model.Partition]int{}
+	}
+	for slot := len(f.slots); slot < len(f.req.Partitions); slot++ {
+		f.slots[f.req.Partitions[slot].ID] = slot
+	}
+	f.req.Partitions[f.slots[p.ID]] = p
 }
 
 // epoch reads a leader epoch; any negative number is none.

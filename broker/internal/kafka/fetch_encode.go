@@ -14,6 +14,7 @@ const (
 	fetchReadReplica   = 11
 	fetchFlexible      = 12 // also diverging epoch and current leader
 	fetchTopicIDs      = 13
+	fetchReplicaState  = 15
 	fetchNodeEndpoints = 16
 )
 
@@ -37,7 +38,7 @@ func (f *fetchCall) encode(o *output, version int16, backend Backend, pauseMilli
 	for i := range f.wire.Topics {
 		t := &f.wire.Topics[i]
 		count := toSend(parts[:len(t.Partitions)])
-		if count == 0 && f.partial {
+		if count == 0 {
 			parts = parts[len(t.Partitions):]
 			continue
 		}
@@ -75,9 +76,6 @@ func (f *fetchCall) size() int {
 
 // topicsToSend counts the topics in the answer.
 func (f *fetchCall) topicsToSend() int {
-	if !f.partial {
-		return len(f.wire.Topics)
-	}
 	n, parts := 0, f.parts
 	for i := range f.wire.Topics {
 		of := len(f.wire.Topics[i].Partitions)
@@ -109,7 +107,10 @@ func (f *fetchCall) encodePartition(o *output, version int16, index int32, part 
 		r = f.resp.Partitions[part.slot]
 		code = dataCodeOf(r.Err)
 		if isStaleLeader(code) {
-			hint = hints.add(f.req.Partitions[part.slot].ID)
+			id := f.req.Partitions[part.slot].ID
+			if hint = hints.add(id); hints.view.Image.Partition(id) == nil { // It was deleted during the poll.
+				code = kerr.UnknownTopicOrPartition.Code
+			}
 		}
 		if code != 0 {
 			r.Records, r.Aborted = nil, nil

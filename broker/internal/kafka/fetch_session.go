@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
@@ -33,10 +34,11 @@ type fetchSession struct {
 	// client was last told of each partition.
 	topics []kmsg.FetchRequestTopic
 	sent   [][]sentPartition
-	size   int                 // of all topics, in partitions
-	places map[fetchTopic]int  // in topics
-	seats  map[fetchSeat]int32 // in a topic's partitions
-	next   int                 // where the next read begins, so that each partition has its turn
+	size   int                               // of all topics, in partitions
+	places map[fetchTopic]int                // in topics
+	seats  map[fetchSeat]int32               // in a topic's partitions
+	names  map[model.TopicID]model.TopicName // that topics had when they were added by id
+	next   int                               // where the next read begins, so that each partition has its turn
 }
 
 // fetchTopic is a topic as requests name it.
@@ -76,7 +78,7 @@ func (c *connection) enterSession(f *fetchCall) (code int16) {
 		return 0
 	case w.SessionEpoch == firstSessionEpoch:
 		c.leaveSession()
-		if s := c.newSession(w.Version >= fetchTopicIDs); s.update(w) && s.size > 0 {
+		if s := c.newSession(w.Version >= fetchTopicIDs); s.update(w, f.view.Image) {
 			c.session, f.session = s, s
 			w.Topics = s.topics
 		} else {
@@ -92,7 +94,7 @@ func (c *connection) enterSession(f *fetchCall) (code int16) {
 		return kerr.InvalidFetchSessionEpoch.Code
 	case s.byID != (w.Version >= fetchTopicIDs):
 		return kerr.FetchSessionTopicIDError.Code
-	case !s.update(w):
+	case !s.update(w, f.view.Image):
 		c.leaveSession()
 		return kerr.FetchSessionIDNotFound.Code // the client begins a new one
 	}
@@ -112,7 +114,7 @@ func (c *connection) newSession(byID bool) *fetchSession {
 	return &fetchSession{
 		id: c.nextSession(), epoch: 1, byID: byID,
 		memory: c.cfg.Memory.Open(func() { _ = c.nc.Close() }),
-		places: map[fetchTopic]int{}, seats: map[fetchSeat]int32{},
+		places: map[fetchTopic]int{}, seats: map[fetchSeat]int32{}, names: map[model.TopicID]model.TopicName{},
 	}
 }
 
@@ -135,7 +137,7 @@ func (l *listener) nextSession() int32 {
 
 // update takes over what a request changes. It reports false when there is no memory for it;
 // the session is then of no use.
-func (s *fetchSession) update(w *kmsg.FetchRequest) bool {
+func (s *fetchSession) update(w *kmsg.FetchRequest, im *metadata.Image) bool {
 	s.forget(w.ForgottenTopics)
 	for i := range w.Topics {
 		t := &w.Topics[i]
@@ -152,6 +154,9 @@ func (s *fetchSession) update(w *kmsg.FetchRequest) bool {
 			s.places[fetchTopic{name, t.TopicID}] = at
 			s.topics = append(s.topics, kmsg.FetchRequestTopic{Topic: name, TopicID: t.TopicID})
 			s.sent = append(s.sent, nil)
+			if topic := im.Topics[t.TopicID]; topic != nil {
+				s.names[topic.ID] = topic.Name
+			}
 		}
 		for _, p := range t.Partitions {
 			p.UnknownTags = kmsg.Tags{}
@@ -170,6 +175,14 @@ func (s *fetchSession) update(w *kmsg.FetchRequest) bool {
 		}
 	}
 	return true
+}
+
+// codeOfDeleted is the error for a topic id that does not exist. It tells the client when another topic has the name.
+func (s *fetchSession) codeOfDeleted(im *metadata.Image, id model.TopicID) int16 {
+	if name, ok := s.names[id]; ok && im.Topic(name) != nil {
+		return kerr.InconsistentTopicID.Code
+	}
+	return kerr.UnknownTopicID.Code
 }
 
 // forget drops partitions that the client no longer fetches, and gives their memory back.
@@ -207,6 +220,7 @@ func (s *fetchSession) compact() {
 			}
 		}
 		if len(kept) == 0 {
+			delete(s.names, topics[i].TopicID)
 			continue
 		}
 		t := topics[i]
@@ -261,7 +275,7 @@ func (s *fetchSession) note(f *fetchCall) {
 			part.silent = f.partial && !news
 		}
 	}
-	if last >= 0 {
+	if last >= 0 && f.partial { // Kafka keeps the order of the request that began the session.
 		s.next = (s.next + last + 1) % n
 	}
 }

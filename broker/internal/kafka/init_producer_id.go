@@ -25,6 +25,12 @@ func init() {
 // idempotent producer gets a new id, at epoch 0, also when it names its old one (KIP-360): its sequences start anew.
 func initProducerID(ctx context.Context, k *call, req *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse, answered func()) {
 	resp.ProducerID, resp.ProducerEpoch = int64(model.NoProducer), -1
+	known := txn.Producer{ID: model.ProducerID(req.ProducerID), Epoch: model.ProducerEpoch(req.ProducerEpoch)}
+	if known != txn.NoProducer && (known.ID < 0 || known.Epoch < 0) {
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		answered()
+		return
+	}
 	if req.TransactionalID == nil {
 		id, err := k.connection.backend.AllocateProducerID(ctx)
 		if err != nil {
@@ -37,12 +43,7 @@ func initProducerID(ctx context.Context, k *call, req *kmsg.InitProducerIDReques
 	}
 	r := txn.InitRequest{
 		ID: txn.ID(*req.TransactionalID), Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
-		Known: txn.Producer{ID: model.ProducerID(req.ProducerID), Epoch: model.ProducerEpoch(req.ProducerEpoch)},
-	}
-	if r.Known != txn.NoProducer && (r.Known.ID < 0 || r.Known.Epoch < 0) {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		answered()
-		return
+		Known: known,
 	}
 	k.connection.backend.InitProducer(r, func(p txn.Producer, err error) {
 		if resp.ErrorCode = coordinatorCode(err, req.Version, 4, 5); err == nil {

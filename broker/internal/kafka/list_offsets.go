@@ -15,47 +15,54 @@ import (
 
 func init() {
 	register(api{
-		key: kmsg.ListOffsets, name: "ListOffsets", min: 1, max: 10, flexible: 6, bytesMax: 2 << 20,
+		key: kmsg.ListOffsets, name: "ListOffsets", min: 1, max: 11, flexible: 6, bytesMax: 2 << 20,
 		rights: rights{each: all(may(access.Describe, access.Topic))},
-		start: byClient(func(isRestore bool) starter {
-			return small(func(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
-				resp *kmsg.ListOffsetsResponse) {
-				listOffsets(ctx, l, req, resp, isRestore)
-			})
-		}),
+		start:  withCall(listOffsets),
 	})
 }
 
-// Special timestamps for tiered storage (KIP-405, KIP-1005), which is not there.
+// Special timestamps for tiered storage (KIP-405, KIP-1005, KIP-1023), which is not there.
 const (
 	timestampEarliestLocal int64 = -4 // what is local is everything
 	timestampLatestTiered  int64 = -5 // nothing is tiered
+	timestampPendingUpload int64 = -6 // nothing is to be uploaded
 )
 
+// timestampsSince has the first version that may ask for each special timestamp.
+var timestampsSince = map[int64]int16{
+	dataapi.TimestampLatest: 1, dataapi.TimestampEarliest: 1, dataapi.TimestampMax: 7,
+	timestampEarliestLocal: 8, timestampLatestTiered: 9, timestampPendingUpload: 11,
+}
+
 // listOffsets answers ListOffsets.
-func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
-	isRestore bool) {
+func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+	l, isRestore, afterWrites := k.connection.listener, k.isRestore(), k.connection.takeProduced()
 	im := l.backend.View().Image
 	twice := repeated(im, req.Topics)
+	var answered partitionSet // of those named twice
 	var queries []dataapi.OffsetQuery
 	var targets []*kmsg.ListOffsetsResponseTopicPartition
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		topic := im.TopicByKafkaName(t.Topic)
 		resp.Topics[i].Topic = t.Topic
-		parts := make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
-		resp.Topics[i].Partitions = parts
-		for j, p := range t.Partitions {
-			parts[j] = kmsg.NewListOffsetsResponseTopicPartition()
-			out := &parts[j]
+		parts := make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(t.Partitions)) // Targets point into it.
+		for _, p := range t.Partitions {
+			if len(twice) > 0 && topic != nil && twice[model.Partition{Topic: topic.ID, Index: p.Partition}] &&
+				!answered.add(topic, p.Partition) {
+				continue
+			}
+			parts = append(parts, kmsg.NewListOffsetsResponseTopicPartition())
+			out := &parts[len(parts)-1]
 			out.Partition, out.Offset, out.Timestamp, out.LeaderEpoch = p.Partition, -1, -1, int32(model.NoEpoch)
 			q := dataapi.OffsetQuery{
-				Timestamp: p.Timestamp, LeaderEpoch: epoch(p.CurrentLeaderEpoch), Committed: req.IsolationLevel == readCommitted,
-				Ages: recordage.Asked(&p.UnknownTags),
+				Timestamp: p.Timestamp, LeaderEpoch: model.LeaderEpoch(p.CurrentLeaderEpoch), AfterWrites: afterWrites,
+				Committed: req.IsolationLevel == readCommitted, Ages: recordage.Asked(&p.UnknownTags),
 			}
 			if q.Timestamp == timestampEarliestLocal {
 				q.Timestamp = dataapi.TimestampEarliest
 			}
+			since, isSpecial := timestampsSince[p.Timestamp]
 			switch {
 			case topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
 				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
@@ -63,14 +70,15 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 				out.ErrorCode = kerr.InvalidRequest.Code
 			case topic.IsClosed() && !isRestore:
 				out.ErrorCode = kerr.NotLeaderForPartition.Code
-			case q.Timestamp == timestampLatestTiered:
-			case q.Timestamp < dataapi.TimestampMax:
+			case p.Timestamp < 0 && (!isSpecial || req.Version < since):
 				out.ErrorCode = kerr.UnsupportedVersion.Code
+			case q.Timestamp == timestampLatestTiered || q.Timestamp == timestampPendingUpload:
 			default:
 				q.ID = model.Partition{Topic: topic.ID, Index: p.Partition}
 				queries, targets = append(queries, q), append(targets, out)
 			}
 		}
+		resp.Topics[i].Partitions = parts
 	}
 	if len(queries) == 0 {
 		return
@@ -89,8 +97,15 @@ func listOffsets(ctx context.Context, l *listener, req *kmsg.ListOffsetsRequest,
 	}
 }
 
-// repeated lists the partitions that a request names more than once; all of their
-// entries are refused, as in Kafka.
+// takeProduced reports whether the client has produced since the last call.
+func (c *connection) takeProduced() bool {
+	had := c.hasProduced
+	c.hasProduced = false
+	return had
+}
+
+// repeated lists the partitions that a request names more than once. Each is refused
+// once, as in Kafka.
 func repeated(im *metadata.Image, topics []kmsg.ListOffsetsRequestTopic) map[model.Partition]bool {
 	var named partitionSet
 	var out map[model.Partition]bool

@@ -43,7 +43,8 @@ func listTransactions(_ context.Context, l *listener, req *kmsg.ListTransactions
 	}
 	now := time.Now()
 	for _, t := range all {
-		isOld := req.DurationFilterMillis < 0 || !t.Started.IsZero() && now.Sub(t.Started).Milliseconds() > req.DurationFilterMillis
+		// As in Kafka, the filter also lets ended transactions through, and ids that have begun none.
+		isOld := req.DurationFilterMillis < 0 || now.Sub(t.LastStarted).Milliseconds() > req.DurationFilterMillis
 		if !isOld || !pattern.MatchString(string(t.ID)) ||
 			len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, string(t.Phase)) ||
 			len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, int64(t.Producer)) {

@@ -24,7 +24,6 @@ func init() {
 // the log they read was truncated (KIP-320).
 func offsetForLeaderEpoch(ctx context.Context, l *listener, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) {
 	im := l.backend.View().Image
-	var named partitionSet
 	var queries []dataapi.EpochQuery
 	var targets []*kmsg.OffsetForLeaderEpochResponseTopicPartition
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
@@ -40,13 +39,9 @@ func offsetForLeaderEpoch(ctx context.Context, l *listener, req *kmsg.OffsetForL
 				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 				continue
 			}
-			if !named.add(topic, p.Partition) {
-				out.ErrorCode = kerr.InvalidRequest.Code
-				continue
-			}
 			queries = append(queries, dataapi.EpochQuery{
 				ID:           model.Partition{Topic: topic.ID, Index: p.Partition},
-				CurrentEpoch: epoch(p.CurrentLeaderEpoch),
+				CurrentEpoch: model.LeaderEpoch(p.CurrentLeaderEpoch),
 				Epoch:        epoch(p.LeaderEpoch),
 			})
 			targets = append(targets, out)

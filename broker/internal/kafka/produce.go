@@ -34,6 +34,7 @@ const (
 	produceLeaderHints  = 10 // KIP-951
 	produceErrorMessage = 8  // KIP-467
 	produceFlexible     = 9
+	produceTopicIDs     = 13 // KIP-516
 )
 
 // produceCall is a produce request with its answer. It is pooled apart from
@@ -43,6 +44,7 @@ type produceCall struct {
 	transactionalID string // aliases the request
 	topics          []produceTopic
 	parts           []producePart // of all topics, in order
+	slots           []int         // for each of req.Partitions, its place in parts
 	req             dataapi.ProduceRequest
 	done            func()
 	call            *call
@@ -54,13 +56,14 @@ type produceCall struct {
 // produceTopic is one topic of the request; its parts follow those of the topic
 // before. name aliases the request.
 type produceTopic struct {
-	name  string
+	name  string // or, from produceTopicIDs on, the bytes of its id
 	parts int
 }
 
 // producePart is one partition: handed to the backend as req.Partitions[slot],
 // or refused before (slot -1).
 type producePart struct {
+	topic   string // as in produceTopic
 	index   int32
 	slot    int
 	code    int16
@@ -81,7 +84,7 @@ func (p *produceCall) recycle() {
 	clear(p.req.Partitions)
 	clear(p.req.Results)
 	*p = produceCall{
-		topics: p.topics[:0], parts: p.parts[:0], done: p.done,
+		topics: p.topics[:0], parts: p.parts[:0], slots: p.slots[:0], done: p.done,
 		req: dataapi.ProduceRequest{Partitions: p.req.Partitions[:0], Results: p.req.Results[:0]},
 	}
 	produceCalls.Put(p)
@@ -108,6 +111,7 @@ func (c *connection) startProduce(ctx context.Context, k *call, body []byte) err
 	if err := c.push(ctx, k); err != nil {
 		return err
 	}
+	c.hasProduced, p.req.Order = true, p
 	c.backend.Produce(&p.req, p.done)
 	return nil
 }
@@ -122,17 +126,25 @@ func (p *produceCall) decode(body []byte, version int16) error {
 	p.req.Acks = dataapi.Acks(c.int16())
 	p.req.Timeout = time.Duration(max(0, c.int32())) * time.Millisecond
 	for topics := c.arrayLength(flexible, topicBytesMin); topics > 0 && !c.bad; topics-- {
-		t := produceTopic{name: c.string(flexible)}
+		var t produceTopic
+		if version >= produceTopicIDs {
+			t.name = aliasString(c.take(len(model.TopicID{})))
+		} else {
+			t.name = c.string(flexible)
+		}
 		t.parts = c.arrayLength(flexible, partitionBytesMin)
 		if len(p.topics)+len(p.parts)+t.parts > producePartsMax {
 			return errMalformed
 		}
 		for n := t.parts; n > 0 && !c.bad; n-- {
-			p.parts = append(p.parts, producePart{index: c.int32(), records: c.nullableBytes(flexible), slot: -1})
+			part := producePart{topic: t.name, index: c.int32(), records: c.nullableBytes(flexible), slot: -1}
+			p.parts = append(p.parts, part)
 			c.tags(flexible)
 		}
 		c.tags(flexible)
-		p.topics = append(p.topics, t)
+		if t.parts > 0 {
+			p.topics = append(p.topics, t)
+		}
 	}
 	c.tags(flexible)
 	if c.bad {
@@ -155,15 +167,17 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 	refused, message := p.refused(version)
 	parts := p.parts
 	for _, t := range p.topics {
-		topic := p.view.Image.TopicByKafkaName(t.name)
+		topic, name := p.topic(t, version)
 		for i := range parts[:t.parts] {
 			part := &parts[i]
 			switch {
 			case refused != nil:
 				part.refuse(refused, message)
+			case topic == nil && version >= produceTopicIDs:
+				part.refuse(kerr.UnknownTopicID, "")
 			case topic == nil || part.index < 0 || int(part.index) >= len(topic.Partitions):
 				part.refuse(kerr.UnknownTopicOrPartition, "")
-			case !p.call.connection.guard.mayUse(access.Write, topic.ID, t.name):
+			case !p.call.connection.guard.mayUse(access.Write, topic.ID, name):
 				part.refuse(kerr.TopicAuthorizationFailed, "")
 			case topic.Name.IsInternal():
 				part.refuse(kerr.InvalidTopicException, "the cluster writes this topic for itself")
@@ -178,8 +192,29 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 	if p.transactional {
 		p.join(ctx, version)
 	}
+	for i := range p.parts {
+		if part := &p.parts[i]; part.slot >= 0 {
+			p.slots = append(p.slots, i)
+		} else {
+			p.noteRefusal(part, part.code)
+		}
+	}
 	p.req.Results = append(p.req.Results, make([]dataapi.ProduceResult, len(p.req.Partitions))...)
 	return nil
+}
+
+// topic finds a topic of the request, or nil, and the name that its ACLs know it by.
+func (p *produceCall) topic(t produceTopic, version int16) (*metadata.Topic, string) {
+	if version < produceTopicIDs {
+		return p.view.Image.TopicByKafkaName(t.name), t.name
+	}
+	var id model.TopicID
+	copy(id[:], t.name)
+	topic := p.view.Image.Topics[id]
+	if topic == nil || p.call.connection.guard == nil { // To join a name to its namespace allocates.
+		return topic, ""
+	}
+	return topic, topic.Name.Kafka()
 }
 
 // refused is why no partition of the request can be taken, or nil.
@@ -216,7 +251,10 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 		part.refuse(kerr.InvalidRecord, "a produce needs exactly one record batch for each partition")
 		return nil
 	case len(b) > magicAt && b[magicAt] < 2:
-		part.refuse(kerr.UnsupportedForMessageFormat, "message formats 0 and 1 are not supported")
+		part.refuse(kerr.InvalidRecord, "message formats 0 and 1 are not supported")
+		return nil
+	case len(b) > magicAt && b[magicAt] > 2:
+		part.refuse(kerr.CorruptMessage, "the batch names a message format above 2, which does not exist")
 		return nil
 	case len(b) > rules.BatchBytesMax:
 		part.refuse(kerr.MessageTooLarge, "the record batch is larger than the topic's "+metadata.KeyMaxMessage)
@@ -227,6 +265,9 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 	case err != nil && refusal.As(err) == nil, err == nil && size != len(b):
 		part.refuse(kerr.InvalidRecord, "a produce needs exactly one whole record batch for each partition")
 		return nil
+	case err != nil && record.IsIntact(b): // Its counts are wrong as the client made them.
+		part.refuse(kerr.InvalidRecord, *messageOf(err))
+		return nil
 	case err != nil:
 		part.code, part.message = codeOf(err), *messageOf(err)
 		return nil
@@ -234,10 +275,10 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 		part.refuse(kerr.InvalidRecord, "clients may not write control records")
 		return nil
 	case h.IsTransactional() && !p.transactional:
-		part.refuse(kerr.InvalidTxnState, "a transactional batch needs a transactional id in its request")
+		part.refuse(kerr.TransactionalIDAuthorizationFailed, "a transactional batch needs a transactional id in its request")
 		return nil
-	case h.LogAppendTime():
-		part.refuse(kerr.InvalidTimestamp, "log append time is set by brokers only")
+	case h.BaseOffset != 0:
+		part.refuse(kerr.InvalidRecord, "the base offset of a produced batch must be 0")
 		return nil
 	case h.Codec() == record.Zstd && version < produceZstd:
 		part.refuse(kerr.UnsupportedCompressionType, "zstd needs Produce version 7 or later")
@@ -325,7 +366,11 @@ func (p *produceCall) appendResponse(b []byte, version int16, backend Backend, p
 	b = appendLength(b, len(p.topics), flexible)
 	parts := p.parts
 	for _, t := range p.topics {
-		b = appendString(b, t.name, flexible)
+		if version >= produceTopicIDs {
+			b = append(b, t.name...)
+		} else {
+			b = appendString(b, t.name, flexible)
+		}
 		b = appendLength(b, t.parts, flexible)
 		for i := range parts[:t.parts] {
 			b = p.appendPartition(b, &parts[i], version, &hints)
@@ -355,6 +400,9 @@ func (p *produceCall) appendPartition(b []byte, part *producePart, version int16
 			}
 		} else {
 			base, logStart, appended = r.Base, r.LogStart, p.req.Partitions[part.slot].Batch.AppendTime()
+			if r.IsDuplicate { // Kafka tells it whichever clock the topic goes by.
+				appended = r.Timestamp
+			}
 		}
 	}
 	b = appendInt32(b, part.index)

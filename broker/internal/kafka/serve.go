@@ -65,6 +65,7 @@ type listener struct {
 	metadataBytes atomic.Pointer[imageBytes]
 	connections   sync.WaitGroup
 	shares        shareSessions
+	refused       refusedRuns
 	strangers     atomic.Pointer[strangers] // what admitsStrangers found last
 }
 

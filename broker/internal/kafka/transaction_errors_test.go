@@ -43,6 +43,10 @@ func TestTxnOffsetCommitAnswersErrorsThatItsVersionsKnow(t *testing.T) {
 		refusal.ConcurrentTransactions: kerr.CoordinatorLoadInProgress,
 	} {
 		for version := a.min; version <= a.max; version++ {
+			want := want
+			if version >= txnOffsetCommitTopicIDs && want == kerr.IllegalGeneration {
+				want = codes[reason]
+			}
 			if got := txnOffsetCode(refusal.New(reason, "s", "m", ""), version); got != want.Code {
 				t.Errorf("version %d answers %s with %v, want %s", version, reason, kerr.ErrorForCode(got), want.Message)
 			}

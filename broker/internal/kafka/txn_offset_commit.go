@@ -15,7 +15,7 @@ import (
 
 func init() {
 	register(api{
-		key: kmsg.TxnOffsetCommit, name: "TxnOffsetCommit", min: 0, max: 5, flexible: 3, bytesMax: 2 << 20,
+		key: kmsg.TxnOffsetCommit, name: "TxnOffsetCommit", min: 0, max: 6, flexible: 3, bytesMax: 2 << 20,
 		rights: rights{
 			whole: all(may(access.Write, access.TransactionalID), may(access.Read, access.Group)), each: all(may(access.Read, access.Topic)),
 		},
@@ -26,6 +26,8 @@ func init() {
 const (
 	// txnOffsetCommitAdds is the version from which the group's partition need not be added before (KIP-890).
 	txnOffsetCommitAdds = 5
+	// txnOffsetCommitTopicIDs is the version from which topics are named by id (KIP-1319).
+	txnOffsetCommitTopicIDs = 6
 	// joinTimeout bounds the wait for the coordinator of a transaction that records or offsets are written in.
 	joinTimeout = 5 * time.Second
 )
@@ -41,10 +43,17 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		topic := im.TopicByKafkaName(t.Topic)
+		if req.Version >= txnOffsetCommitTopicIDs {
+			topic = im.Topics[t.TopicID]
+		}
 		parts := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		resp.Topics[i] = kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: parts}
+		resp.Topics[i] = kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: parts}
 		for j, p := range t.Partitions {
 			parts[j].Partition = p.Partition
+			if topic == nil && req.Version >= txnOffsetCommitTopicIDs {
+				parts[j].ErrorCode = kerr.UnknownTopicID.Code
+				continue
+			}
 			if topic == nil || topic.IsClosed() || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
 				parts[j].ErrorCode = kerr.UnknownTopicOrPartition.Code
 				continue
@@ -89,11 +98,14 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 	backend.CommitInTransaction(r, caller, number, finish)
 }
 
-// txnOffsetCode keeps to the errors that clients know in the versions served; they take any other as fatal.
+// txnOffsetCode keeps to the errors that clients know in their version; they take any other as fatal.
 // STALE_MEMBER_EPOCH and GROUP_ID_NOT_FOUND come with version 6 (KIP-1319).
 func txnOffsetCode(err error, version int16) int16 {
 	switch code := coordinatorCode(err, version, math.MaxInt16, 4); code {
 	case kerr.StaleMemberEpoch.Code, kerr.GroupIDNotFound.Code:
+		if version >= txnOffsetCommitTopicIDs {
+			return code
+		}
 		return kerr.IllegalGeneration.Code
 	case kerr.ConcurrentTransactions.Code:
 		return kerr.CoordinatorLoadInProgress.Code

@@ -172,6 +172,12 @@ func Check(b []byte) (Header, error) {
 	return h, nil
 }
 
+// IsIntact reports that b is one batch of format 2 as its checksum covers it, whatever its fields say.
+func IsIntact(b []byte) bool {
+	return len(b) >= HeaderSize && b[atMagic] == 2 &&
+		crc32.Checksum(b[atAttributes:], castagnoli) == binary.BigEndian.Uint32(b[atCRC:])
+}
+
 // Next splits the first batch off b, checking bounds but not the checksum. An empty
 // b gives an empty batch and no error, which ends a loop.
 func Next(b []byte) (batch, rest []byte, h Header, err error) {

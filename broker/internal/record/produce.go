@@ -85,6 +85,11 @@ func CheckProduce(b []byte) (Checked, error) {
 
 // checkClient judges what the checksum cannot.
 func checkClient(b []byte, h Header) (Header, error) {
+	if h.LogAppendTime() && len(b) == h.Size() { // The topic says whose time the records have, and not the client.
+		binary.BigEndian.PutUint16(b[atAttributes:], uint16(h.Attributes&^attrLogAppendTime))
+		Seal(b)
+		h = decodeHeader(b)
+	}
 	switch {
 	case len(b) != h.Size():
 		return h, invalid(fmt.Sprintf("%d bytes follow the first batch; a produce request holds one batch per partition", len(b)-h.Size()))
@@ -112,10 +117,13 @@ func checkClient(b []byte, h Header) (Header, error) {
 	return correctTime(b, h, h.FirstTimestamp+latest), nil
 }
 
+// noTimestamp stands for the time of a record that has none.
+const noTimestamp = -1
+
 // correctTime makes latest the batch's largest timestamp. Some clients write that of the
 // last record, and look-ups by time would then miss others.
 func correctTime(b []byte, h Header, latest int64) Header {
-	if h.MaxTimestamp != latest {
+	if latest = max(latest, noTimestamp); h.MaxTimestamp != latest {
 		binary.BigEndian.PutUint64(b[atMaxTimestamp:], uint64(latest))
 		Seal(b)
 		h.MaxTimestamp, h.CRC = latest, binary.BigEndian.Uint32(b[atCRC:])

@@ -113,7 +113,7 @@ func (r *Rules) judge(c Checked, now int64, unpackedMax int) error {
 		if r.Keyed && !head.keyed {
 			unkeyed.add(i)
 		}
-		if at := c.header.FirstTimestamp + head.time; at < earliest || at > latest {
+		if at := c.header.FirstTimestamp + head.time; at != noTimestamp && (at < earliest || at > latest) {
 			untimely.add(i)
 		}
 	})

@@ -45,9 +45,7 @@ func (r *Replica) Produce(batch record.Checked, leaseValid bool, now time.Time) 
 	if header.Idempotent() {
 		duplicate, first, err := r.log.CheckSequence(header)
 		if err != nil {
-			if err = r.stranger(header, err, now); err != nil {
-				return ProduceResult{}, err
-			}
+			return ProduceResult{}, err
 		}
 		if duplicate {
 			return ProduceResult{
@@ -59,68 +57,10 @@ func (r *Replica) Produce(batch record.Checked, leaseValid bool, now time.Time) 
 	return r.appendOwn(batch, now)
 }
 
-const (
-	// strangerWait is how long a producer that the log does not remember has to come with
-	// the same sequence until it may go on from there.
-	strangerWait = 3 * time.Second
-	// strangerPause is how much of that counts between two of its requests. In a longer pause it may have
-	// been refused for another reason, and the batch before have had no chance to come.
-	strangerPause = time.Second
-	// strangersMax bounds the producers that wait so.
-	strangersMax = 1000
-)
-
-// stranger is the lowest sequence that an unknown producer was refused with.
-type stranger struct {
-	sequence int32
-	waited   time.Duration // while the batch before could have come
-	last     time.Time     // when it was last refused
-}
-
-// stranger judges a batch that is out of sequence. Its producer may be new, and the batch
-// before this one still under way: it has to come first, since it would be refused for
-// ever after this one (KAFKA-15591). Or the log has forgotten the producer: its records
-// are gone by retention, or with the topic that had this name before, or are very old. Then nothing
-// comes before, and the producer goes on where it is. Only time tells the two apart. The
-// answer meanwhile is one that every client retries, where OUT_OF_ORDER_SEQUENCE makes
-// some give up. A log that never held a record has forgotten nobody.
-func (r *Replica) stranger(h record.Header, err error, now time.Time) error {
-	if r.log.LogEnd() == 0 || !r.unknown(h, err) {
-		return err
-	}
-	known, waits := r.strangers[h.ProducerID]
-	switch {
-	case !waits || h.BaseSequence < known.sequence:
-		if r.strangers == nil || len(r.strangers) >= strangersMax {
-			r.strangers = make(map[model.ProducerID]stranger)
-		}
-		r.strangers[h.ProducerID] = stranger{sequence: h.BaseSequence, last: now}
-	case h.BaseSequence == known.sequence:
-		known.waited += min(now.Sub(known.last), strangerPause)
-		known.last = now
-		if known.waited >= strangerWait {
-			delete(r.strangers, h.ProducerID)
-			return nil
-		}
-		r.strangers[h.ProducerID] = known
-	}
-	return refusal.New(refusal.NodeNotReady, fmt.Sprintf("producer %d", h.ProducerID),
-		fmt.Sprintf("the log does not know producer %d, which begins at sequence %d", h.ProducerID, h.BaseSequence),
-		"send the earlier batches first, or this one again")
-}
-
-// unknown reports that the log remembers nothing of the producer.
-func (r *Replica) unknown(h record.Header, err error) bool {
-	if refusal.Is(err, refusal.UnknownProducer) {
-		return true
-	}
-	if !refusal.Is(err, refusal.OutOfOrderSequence) {
-		return false
-	}
-	// Any producer that the log remembers has an epoch of at least 0.
-	h.ProducerEpoch, h.BaseSequence = -1, 0
-	_, _, known := r.log.CheckSequence(h)
-	return known == nil
+// Resume appends a batch that Produce has just refused with UNKNOWN_PRODUCER, and so lets its producer go on from that
+// sequence. The caller must know that no earlier batch is still to come: it would be refused for ever (KAFKA-15591).
+func (r *Replica) Resume(batch record.Checked, now time.Time) (ProduceResult, error) {
+	return r.appendOwn(batch, now)
 }
 
 func (r *Replica) judgeProduce(size int, leaseValid bool) error {

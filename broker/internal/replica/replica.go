@@ -68,8 +68,6 @@ type Replica struct {
 	watermark model.Offset        // while not leading; the leader has its own
 
 	leader *replication.Leader // while RoleLeader
-	// strangers are the producers that this leader does not know and had to refuse.
-	strangers map[model.ProducerID]stranger
 	// leadingSince is the first epoch of an unbroken run of epochs that this node
 	// led: what it appended in any of them is still where it was.
 	leadingSince model.LeaderEpoch
@@ -235,7 +233,6 @@ func (r *Replica) lead(before *metadata.Partition, epochs map[model.NodeID]model
 	if r.leader == nil || before.LeaderEpoch+1 != p.LeaderEpoch {
 		r.leadingSince = p.LeaderEpoch
 	}
-	r.strangers = nil
 	r.leader = replication.NewLeader(r.cfg.Self, r.cfg.LagMax, a, r.log.LogEnd(), r.counted(), r.HighWatermark(), now)
 	return nil
 }

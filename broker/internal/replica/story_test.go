@@ -168,7 +168,7 @@ func (c *cluster) assign(d *datadriven.TestData) string {
 	return out
 }
 
-// produce reads "produce node=1 records=2 [producer=7 sequence=0] [lease=0] [bytes=n]".
+// produce reads "produce node=1 records=2 [producer=7 sequence=0 [resume]] [lease=0] [bytes=n]".
 func (c *cluster) produce(r *Replica, d *datadriven.TestData) string {
 	var options record.BuildOptions
 	if id := number(d, "producer", -1); id >= 0 {
@@ -186,6 +186,9 @@ func (c *cluster) produce(r *Replica, d *datadriven.TestData) string {
 	checked, err := record.CheckProduce(batch)
 	if err == nil {
 		result, err = r.Produce(checked, number(d, "lease", 1) == 1, c.now)
+	}
+	if d.HasArg("resume") && refusal.Is(err, refusal.UnknownProducer) {
+		result, err = r.Resume(checked, c.now)
 	}
 	if err != nil {
 		return strings.TrimSpace(reason(err)) + "\n"

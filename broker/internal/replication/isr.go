@@ -41,10 +41,14 @@ func (l *Leader) Propose(now time.Time) (Proposal, bool) {
 	}
 	p := Proposal{LeaderEpoch: l.assigned.LeaderEpoch, PartitionEpoch: l.assigned.PartitionEpoch}
 	changed, awaited := false, false
+	isStalled := l.isStalled(now)
 	for _, id := range l.assigned.Replicas {
 		member := model.HasNode(l.assigned.ISR, id)
 		suspect := id != l.self && model.HasNode(l.assigned.Suspects, id)
 		epoch, wanted := l.wanted(id, member && !suspect, now)
+		if !wanted && isStalled && l.isPausing(id, now) {
+			epoch, wanted = max(l.assigned.Eligible[id], l.followers[id].epoch), true
+		}
 		if wanted {
 			p.ISR = append(p.ISR, Member{Node: id, Epoch: epoch})
 		}
@@ -68,6 +72,29 @@ func (l *Leader) Propose(now time.Time) (Proposal, bool) {
 	slices.SortFunc(p.ISR, func(a, b Member) int { return int(a.Node) - int(b.Node) })
 	l.proposed = &p
 	return p, true
+}
+
+// stallLags is how many times the longest lag a member may be behind where the ISR would fall below min ISR without it.
+const stallLags = 5
+
+// isStalled reports that the ISR has min ISR with the members that pause, and not without them. To drop them would
+// commit nothing sooner. It would turn the producers' waits into refusals, after which those without idempotence
+// reorder their records.
+func (l *Leader) isStalled(now time.Time) bool {
+	var pausing []model.NodeID
+	for _, id := range l.assigned.ISR {
+		if l.isPausing(id, now) {
+			pausing = append(pausing, id)
+		}
+	}
+	return !l.UnderMinISR() && l.inSync(pausing) < l.assigned.MinISR
+}
+
+// isPausing reports a member of the ISR that has fallen behind a short while ago, and has nothing else against it.
+func (l *Leader) isPausing(id model.NodeID, now time.Time) bool {
+	f, a := l.followers[id], &l.assigned
+	return f != nil && !l.keepsUp(f, now) && now.Sub(f.caughtUpAt) <= stallLags*l.lagMax && a.Eligible[id] != 0 &&
+		model.HasNode(a.ISR, id) && !model.HasNode(a.Suspects, id) && !model.HasNode(a.Broken, id)
 }
 
 // wanted reports whether a replica belongs in the ISR, and at which node epoch.

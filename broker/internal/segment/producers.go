@@ -38,6 +38,8 @@ type producer struct {
 	Epoch    model.ProducerEpoch
 	Expired  bool
 	LastSeen int64 // local milliseconds since the Unix epoch
+	// Timestamp is the largest in its latest batch; 0: unknown. Snapshots do not keep it.
+	Timestamp int64
 	// Batches may be empty without Expired: the transaction before ended with a new epoch, whose
 	// first batch is still to come.
 	Batches []producedBatch
@@ -141,7 +143,7 @@ func (p *producers) take(h record.Header, now time.Time) {
 	if h.ProducerEpoch != one.Epoch || one.Expired {
 		one.Epoch, one.Expired, one.Batches = h.ProducerEpoch, false, one.Batches[:0]
 	}
-	one.LastSeen = now.UnixMilli()
+	one.LastSeen, one.Timestamp = now.UnixMilli(), h.MaxTimestamp
 	if h.BaseSequence < 0 {
 		return // written by a coordinator, which has no sequence
 	}
@@ -190,6 +192,7 @@ func (p *producers) end(h record.Header, m *marker, now time.Time) {
 		one.Epoch, one.Expired, one.Batches = h.ProducerEpoch, false, one.Batches[:0]
 	}
 	one.Open, one.Marker, one.Decision, one.LastSeen = record.NoOffset, m.at, m.Decision, now.UnixMilli()
+	one.Timestamp = h.MaxTimestamp
 	p.listOf(one).add(one)
 }
 
@@ -255,9 +258,9 @@ func (p *producers) check(h record.Header, now time.Time, expiry time.Duration) 
 	one := p.byID[h.ProducerID]
 	if one == nil {
 		if h.BaseSequence != 0 {
-			// The batch before this one is still under way, or got lost: the client
-			// sends both again, in order (KAFKA-15591).
-			return false, 0, outOfOrder(h, 0)
+			return false, 0, refusal.New(refusal.UnknownProducer, fmt.Sprintf("producer %d", h.ProducerID),
+				fmt.Sprintf("the log does not know producer %d, which begins at sequence %d", h.ProducerID, h.BaseSequence),
+				"send the earlier batches first")
 		}
 		return false, 0, nil
 	}
@@ -527,6 +530,8 @@ type ProducerInfo struct {
 	LastSequence int32 // -1 when its batches have expired
 	LastOffset   model.Offset
 	LastSeen     time.Time
+	// LastTimestamp is that of its latest batch, or LastSeen if the log has not read that batch since it was opened.
+	LastTimestamp int64
 	// Open is where its transaction begins that has not ended here; record.NoOffset for none.
 	Open model.Offset
 }
@@ -537,6 +542,7 @@ func (l *Log) Producers() []ProducerInfo {
 	for _, id := range l.producers.ids() {
 		one := l.producers.byID[id]
 		info := ProducerInfo{ID: id, Epoch: one.Epoch, LastSequence: -1, LastOffset: -1, LastSeen: time.UnixMilli(one.LastSeen), Open: one.Open}
+		info.LastTimestamp = cmp.Or(one.Timestamp, one.LastSeen)
 		if n := len(one.Batches); n > 0 {
 			info.LastSequence, info.LastOffset = one.Batches[n-1].LastSequence, one.Batches[n-1].LastOffset
 		}
@@ -549,8 +555,8 @@ func (l *Log) Producers() []ProducerInfo {
 // (KIP-98), before it is appended. A duplicate of one of the producer's last five
 // batches gives true and the offset that its first record got. Refusals:
 // INVALID_PRODUCER_EPOCH for a fenced producer; OUT_OF_ORDER_SEQUENCE for a gap, and
-// for a first batch that does not begin at sequence 0 (retriable: KAFKA-15591);
-// UNKNOWN_PRODUCER when the producer's state has expired. For the log's owner only.
+// for a new epoch that does not begin at sequence 0; UNKNOWN_PRODUCER when a producer that the
+// log does not know, or whose state has expired, does not begin there. For the log's owner only.
 func (l *Log) CheckSequence(h record.Header) (duplicate bool, first model.Offset, err error) {
 	return l.producers.check(h, l.now(), l.cfg.ProducerExpiry)
 }

@@ -141,6 +141,17 @@ func (p *send) try() {
 	})
 }
 
+// isOldest reports that no earlier batch of its producer is still to come. The Kafka listener infers that from the
+// order of a client's retries.
+func (p *send) isOldest() bool {
+	for _, other := range p.producer.window {
+		if !other.done {
+			return other == p
+		}
+	}
+	return false
+}
+
 func (p *send) again() {
 	wait := p.producer.s.between(10*time.Millisecond, 100*time.Millisecond)
 	p.producer.s.after(wait, p.try)
@@ -152,7 +163,7 @@ func (p *send) refused(err error) {
 	c := p.producer
 	g := c.s.check.ledger(c.partition)
 	lost := refusal.Is(err, refusal.OutOfOrderSequence) && (g.lossy || g.start > 0) && p.attempts > 10
-	if lost || refusal.Is(err, refusal.UnknownProducer) {
+	if lost {
 		c.restart()
 		return
 	}

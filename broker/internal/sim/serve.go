@@ -75,6 +75,9 @@ func (l *local) produce(p *send, answer func(func())) {
 	if err == nil {
 		result, err = l.replica.Produce(batch, true, n.s.now)
 	}
+	if refusal.Is(err, refusal.UnknownProducer) && p.isOldest() {
+		result, err = l.replica.Resume(batch, n.s.now)
+	}
 	if err != nil {
 		if refusal.As(err) == nil {
 			n.s.fail("durable-survives", "node %d appends to %s: %v", n.id, short(l.id()), err)

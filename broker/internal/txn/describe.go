@@ -18,7 +18,11 @@ func (s *State) List() []Listed {
 }
 
 func (t *transaction) listed() Listed {
-	return Listed{ID: t.id, Producer: t.producer.ID, Phase: t.phase, Started: t.started}
+	l := Listed{ID: t.id, Producer: t.producer.ID, Phase: t.phase, LastStarted: t.started}
+	if !t.isIdle() {
+		l.Started = t.started
+	}
+	return l
 }
 
 // Open counts the transactions that have not ended, and says when the oldest began.

@@ -53,7 +53,7 @@ type transaction struct {
 	hasBumped  bool
 	timeout    time.Duration
 	partitions map[model.TopicPartition]bool
-	started    time.Time // of the open transaction
+	started    time.Time // of the latest transaction
 	updated    time.Time
 	number     int64 // of the latest transaction that ended, from 1
 	bytes      int

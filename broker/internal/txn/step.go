@@ -33,7 +33,7 @@ func (s *State) Add(now time.Time, c Caller, partitions []model.TopicPartition) 
 	if t.phase.isEnding() {
 		return 0, Output{}, errEnding
 	}
-	if t.phase == Ongoing && t.hasAll(partitions) || len(partitions) == 0 {
+	if t.phase == Ongoing && t.hasAll(partitions) {
 		return t.number + 1, Output{}, nil
 	}
 	if len(t.partitions)+len(partitions) > s.limits.PartitionsMax {
@@ -184,6 +184,9 @@ func (t *transaction) future() Producer {
 // end writes the decision down.
 func (s *State) end(now time.Time, t *transaction, commit bool) {
 	t.number++
+	if t.phase != Ongoing {
+		t.started = now // An abort of nothing is a transaction of its own.
+	}
 	t.phase = PrepareAbort
 	if commit {
 		t.phase = PrepareCommit
@@ -225,5 +228,4 @@ func (t *transaction) complete() {
 		t.previous, t.producer, t.next = t.producer.ID, Producer{t.next, 0}, model.NoProducer
 	}
 	clear(t.partitions)
-	t.started = time.Time{}
 }

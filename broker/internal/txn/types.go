@@ -90,6 +90,8 @@ type Listed struct {
 	Phase    Phase
 	// Started is when the open transaction began; zero: none is open.
 	Started time.Time
+	// LastStarted is when the latest transaction began, also if it has ended; zero: the producer has begun none.
+	LastStarted time.Time
 }
 
 // Description is all that is known of a transactional id.

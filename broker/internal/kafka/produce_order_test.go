@@ -1,0 +1,67 @@
+package kafka
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// Each step sends one batch of a producer that the log does not know.
+func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
+	type step struct {
+		sequence int32
+		records  int
+		trouble  string
+		want     *kerr.Error
+	}
+	retry := kerr.NotLeaderForPartition
+	for name, c := range map[string]struct {
+		nodes int
+		steps []step
+	}{
+		"one node":                  {1, []step{{5, 1, "", nil}}},
+		"another node may have led": {2, []step{{5, 1, "", retry}, {6, 1, "", retry}, {5, 1, "", nil}}},
+		"the first batch went to another node": {2, []step{
+			{1, 1, "", retry}, {2, 1, "", retry}, {0, 1, "min ISR", kerr.NotEnoughReplicas}, {1, 1, "", retry}, {0, 1, "", nil},
+		}},
+		"the first batch was refused": {1, []step{
+			{0, 2, "min ISR", kerr.NotEnoughReplicas}, {2, 1, "", retry}, {3, 1, "", retry}, {0, 2, "", nil},
+		}},
+		"the topic was not known yet": {1, []step{
+			{0, 1, "no topic", kerr.UnknownTopicOrPartition}, {1, 1, "", retry}, {0, 1, "", nil},
+		}},
+		"the client gave the first batch up": {2, []step{
+			{0, 1, "min ISR", kerr.NotEnoughReplicas}, {1, 1, "", retry}, {1, 1, "", retry}, {1, 1, "", nil},
+		}},
+		"the first batch will be split": {1, []step{{0, 2, "large", kerr.MessageTooLarge}, {2, 1, "", retry}}},
+		"the first batch is dropped":    {1, []step{{0, 1, "large", kerr.MessageTooLarge}, {1, 1, "", nil}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, addrs := startCluster(t, c.nodes, Config{})
+			client := dial(t, addrs[0])
+			for i, s := range c.steps {
+				if s.trouble != "no topic" && f.image().TopicByKafkaName("t") == nil {
+					f.topic(t, "t", 1, 1)
+				}
+				records := make([]record.Rec, s.records)
+				f.setRefusal(nil)
+				switch s.trouble {
+				case "min ISR":
+					f.setRefusal(refusal.New(refusal.NotEnoughReplicas, "t", "too few", ""))
+				case "large":
+					records[0].Value = []byte(strings.Repeat("x", 2<<20))
+				}
+				b := record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: s.sequence}}, records...)
+				got := client.request(produceRequest("t", b), 9).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+				if kerr.TypedErrorForCode(got) != s.want {
+					t.Fatalf("step %d: got %v, want %v", i, kerr.ErrorForCode(got), s.want)
+				}
+			}
+		})
+	}
+}

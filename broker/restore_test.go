@@ -168,7 +168,7 @@ func (c *testCluster) expectClosed(topic string) {
 	id, broker := described.Topics[topic].ID, cl.Broker(int(described.Brokers[0].NodeID))
 	produce, fetch, list := kmsg.NewPtrProduceRequest(), kmsg.NewPtrFetchRequest(), kmsg.NewPtrListOffsetsRequest()
 	produce.Acks, produce.Topics = -1, []kmsg.ProduceRequestTopic{
-		{TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: []byte("any")}}},
+		{Topic: topic, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: []byte("any")}}},
 	}
 	fetch.Topics = []kmsg.FetchRequestTopic{
 		{TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}},

@@ -188,7 +188,7 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "There is a rule now: %s.\n", ruleWords(r.GetAdded()[0])) })
 		}),
 	}
-	c.Flags().StringVar(&rule.Host, "from", "", "only for connections from this IP address")
+	c.Flags().StringVar(&rule.Host, "from", "", "only for connections from this IP address, or a range such as 10.0.0.0/8")
 	return c
 }
 
@@ -209,7 +209,7 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 }
 
 func withFrom(c *cobra.Command, rule *adminv1.Rule) *cobra.Command {
-	c.Flags().StringVar(&rule.Host, "from", "", "IP address of the rule, if it has one")
+	c.Flags().StringVar(&rule.Host, "from", "", "IP address or range of the rule, if it has one")
 	return c
 }
 

@@ -70,10 +70,10 @@ func (s *State) lookAt(at place, host string, a Action, found *Decision) bool {
 		switch {
 		case !r.counts(host) || !r.covers(a):
 		case r.Effect == Deny:
-			*found = Decision{Rule: r}
+			*found = Decision{Rule: &r.Rule}
 			return true
 		case found.Rule == nil:
-			*found = Decision{Allowed: true, Rule: r}
+			*found = Decision{Allowed: true, Rule: &r.Rule}
 		}
 	}
 	return false
@@ -103,7 +103,7 @@ func (s *State) AuthorizeAny(p Principal, host string, a Action, t ResourceType)
 				name.Name += "\x00"
 			}
 			if s.Judge(p, host, a, name).Allowed {
-				return Decision{Allowed: true, Rule: r}
+				return Decision{Allowed: true, Rule: &r.Rule}
 			}
 		}
 	}

@@ -9,7 +9,7 @@
 // It does not know requests, connections or how somebody proved who he is. It only has what proofs are
 // compared with: SCRAM credentials and hashes of tokens.
 //
-// Files: words.go (principals, actions, resources and their texts), rule.go (one row, filters),
+// Files: words.go (principals, actions, resources and their texts), rule.go (one row, filters), host.go (its addresses),
 // roles.go (the roles that exist always), state.go (all rows), authorize.go (the decision),
 // scram.go and token.go (what logins are checked against), quota.go (limits of clients),
 // permission.go (what a request needs, for tables).

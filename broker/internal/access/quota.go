@@ -62,6 +62,9 @@ func (c QuotaChange) Check() error {
 			return invalid("entity", "got %.80q, expected a name of 1 to %d bytes", name, resourceNameMax)
 		}
 	}
+	if name, named := e.IP.Name(); named && len(c.Set) > 0 && !parseNetwork(name).IsSingleIP() {
+		return invalid("entity", "got %.80q, expected an IP address", name)
+	}
 	for _, key := range append(slices.Clone(c.Delete), sortedKeys(c.Set)...) {
 		known := []string{ProducerByteRate, ConsumerByteRate, RequestPercentage, ControllerMutationRate}
 		if e.IP != "" {
@@ -125,6 +128,26 @@ func (s *State) Quota(user, client, key string) (limit float64, of Entity, ok bo
 		}
 	}
 	return 0, Entity{}, false
+}
+
+// ConnectionQuota finds the connection_creation_rate for an IP address, in whichever spelling it was set. Each address
+// has a bucket of its own.
+func (s *State) ConnectionQuota(host string) (limit float64, of Entity, ok bool) {
+	if len(s.Quotas) == 0 {
+		return 0, Entity{}, false
+	}
+	network := parseNetwork(host)
+	for e, values := range s.Quotas {
+		if name, named := e.IP.Name(); named && network.IsValid() && parseNetwork(name) == network {
+			if rate := values[ConnectionCreationRate]; !ok || rate < limit {
+				limit, ok = rate, true
+			}
+		}
+	}
+	if !ok {
+		limit, ok = s.Quotas[Entity{IP: DefaultName}][ConnectionCreationRate]
+	}
+	return limit, Entity{IP: Named(host)}, ok
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

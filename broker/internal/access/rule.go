@@ -15,7 +15,7 @@ import (
 // fields are the same row.
 type Rule struct {
 	Principal Principal
-	Host      string // the IP address that the principal connects from, or AnyHost
+	Host      string // the IP address or CIDR range that the principal connects from, or AnyHost
 	Resource  Resource
 	Pattern   Pattern
 	Action    Action
@@ -49,8 +49,8 @@ func CheckRule(r Rule) error {
 		return invalid("action", "the action %s cannot be in a rule", r.Action)
 	case !r.Effect.Valid():
 		return invalid("effect", "a rule allows or denies, not %s", r.Effect)
-	case r.Host != AnyHost && !isHost(r.Host):
-		return invalid("host", "got %.80q, expected an IP address, or * for any", r.Host)
+	case !r.HasPlainHost() && !parseNetwork(r.Host).IsValid():
+		return invalid("host", "got %.80q, expected an IP address, a range such as 10.0.0.0/8, or * for any", r.Host)
 	}
 	return r.Resource.check(r.Pattern)
 }
@@ -71,12 +71,6 @@ func (r *Rule) covers(a Action) bool {
 		return r.Action == AlterConfigs
 	}
 	return false
-}
-
-// counts reports whether the rule is about a host. Asked for AnyHost, a rule that denies counts if it
-// denies from anywhere.
-func (r *Rule) counts(host string) bool {
-	return r.Host == AnyHost || r.Host == host || host == AnyHost && r.Effect == Deny
 }
 
 func compareRules(a, b Rule) int {
@@ -169,12 +163,6 @@ func (r *Rule) UnmarshalJSON(b []byte) error {
 	}
 	*r = out
 	return CheckRule(out)
-}
-
-// isHost reports an IP address as it is written when a connection comes from there.
-func isHost(host string) bool {
-	address, err := netip.ParseAddr(host)
-	return err == nil && address.Unmap().String() == host
 }
 
 func invalid(subject, format string, args ...any) error {

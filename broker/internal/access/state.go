@@ -22,7 +22,7 @@ type State struct {
 	rules map[Rule]struct{} // without those of the built-in roles
 	// found has the rules by what they are compared with first. Its slices are replaced, never
 	// written.
-	found map[place][]*Rule
+	found map[place][]*indexedRule
 	// lengths are the lengths of the prefixes that rules of a type have, and how many do.
 	lengths [UserType + 1][]prefixLength
 }
@@ -48,7 +48,7 @@ type Account struct {
 func New() *State {
 	s := &State{
 		Users: map[string]*Account{}, Tokens: map[string]*Token{}, Quotas: map[Entity]map[string]float64{},
-		rules: map[Rule]struct{}{}, found: map[place][]*Rule{},
+		rules: map[Rule]struct{}{}, found: map[place][]*indexedRule{},
 	}
 	for _, b := range BuiltInRoles {
 		for _, r := range b.Rules {
@@ -86,7 +86,7 @@ func (s *State) Remove(r Rule) {
 	}
 	delete(s.rules, r)
 	at := place{r.Principal, r.Resource, r.Pattern}
-	left := slices.DeleteFunc(slices.Clone(s.found[at]), func(other *Rule) bool { return *other == r })
+	left := slices.DeleteFunc(slices.Clone(s.found[at]), func(other *indexedRule) bool { return other.Rule == r })
 	if s.found[at] = left; len(left) == 0 {
 		delete(s.found, at)
 	}
@@ -97,7 +97,7 @@ func (s *State) Remove(r Rule) {
 
 func (s *State) index(r Rule) {
 	at := place{r.Principal, r.Resource, r.Pattern}
-	s.found[at] = append(slices.Clip(s.found[at]), &r)
+	s.found[at] = append(slices.Clip(s.found[at]), &indexedRule{Rule: r, network: parseNetwork(r.Host)})
 	if r.Pattern == Prefixed {
 		s.count(r, 1)
 	}

@@ -28,6 +28,7 @@
 //
 //	types.go         what requests and answers carry
 //	state.go         State, Limits, Output; time that passes
+//	viewer.go        which topics a member's regular expression may match
 //	group.go         one group and its members
 //	join.go          joining and rejoining
 //	rebalance.go     the phases of a rebalance

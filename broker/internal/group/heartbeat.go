@@ -25,6 +25,7 @@ type Beat struct {
 	RebalanceTimeout     time.Duration // 0: not said
 	Topics               []string
 	Pattern              *string
+	Viewer               Viewer // nil: authorization is off
 	Assignor             string // "": any
 	Owned                []model.Partition
 }
@@ -243,6 +244,7 @@ func (s *State) takeOver(g *group, former *subscriber, id MemberID) *subscriber 
 func (s *State) subscribe(now time.Time, g *group, m *subscriber, b *Beat) {
 	next := *m
 	next.clientID, next.clientHost, next.classic = b.ClientID, b.ClientHost, nil
+	next.viewer = b.Viewer
 	if b.Generation == joinEpoch { // A member that joins says all, so nothing of a former life stays.
 		next.topics, next.pattern, next.rack, next.assignor = nil, "", "", ""
 	}
@@ -265,8 +267,9 @@ func (s *State) describeAs(now time.Time, g *group, m *subscriber, next subscrib
 	*m = next
 	m.isNew = false
 	resubscribes := !slices.Equal(m.topics, was.topics) || m.pattern != was.pattern
-	if resubscribes {
+	if resubscribes || m.pattern != "" && m.viewer != was.viewer {
 		s.resolve(m)
+		resubscribes = resubscribes || !slices.Equal(m.reads, was.reads)
 	}
 	isSame := !resubscribes && m.clientID == was.clientID && m.clientHost == was.clientHost && m.rack == was.rack &&
 		m.rebalance == was.rebalance && m.assignor == was.assignor && m.classic.equal(was.classic)

@@ -68,8 +68,9 @@ type subscriber struct {
 	// classic is what a member says that speaks the classic protocol; nil for the others.
 	classic *classicWords
 
-	isNew bool    // joins with the present request
-	reads []Topic // what topics and pattern come to now; sorted by name
+	viewer Viewer  // of its last heartbeat to this coordinator; nil: none
+	isNew  bool    // joins with the present request
+	reads  []Topic // what topics and pattern come to now; sorted by name
 
 	epoch    Generation // what the member was told last; awayEpoch for a static member that is away
 	previous Generation // what it may still believe, when the answer with epoch was lost
@@ -248,8 +249,9 @@ func (s *State) resolve(m *subscriber) {
 	}
 	if m.pattern != "" {
 		if matcher := s.matcher(m.pattern); matcher != nil {
+			sees := s.seenBy(m)
 			for t := range s.cluster.Topics() {
-				if !t.IsInternal && matcher.MatchString(t.Name) {
+				if !t.IsInternal && matcher.MatchString(t.Name) && sees(t) {
 					m.reads = append(m.reads, t)
 				}
 			}

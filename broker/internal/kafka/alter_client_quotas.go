@@ -2,12 +2,15 @@ package kafka
 
 import (
 	"context"
+	"fmt"
+	"math"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 func init() {
@@ -20,12 +23,24 @@ func init() {
 
 // alterClientQuotas changes the limits of each entity by itself.
 func alterClientQuotas(ctx context.Context, k *call, req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse) {
-	for _, entry := range req.Entries {
-		change, err := quotaChange(entry)
-		if err == nil {
-			err = k.change(ctx, &metadata.ChangeQuotas{Changes: []access.QuotaChange{change}, ValidateOnly: req.ValidateOnly})
+	changes, errs := make([]access.QuotaChange, len(req.Entries)), make([]error, len(req.Entries))
+	count := map[access.Entity]int{}
+	for i, entry := range req.Entries {
+		if changes[i], errs[i] = quotaChange(entry); errs[i] == nil {
+			count[changes[i].Entity]++
 		}
-		out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)}
+	}
+	for i, entry := range req.Entries {
+		switch entity := changes[i].Entity; {
+		case errs[i] != nil:
+		case count[entity] == 0: // answered already
+			continue
+		case count[entity] > 1:
+			errs[i], count[entity] = errQuota("the request names this entity more than once", "name it once"), 0
+		default:
+			errs[i] = k.change(ctx, &metadata.ChangeQuotas{Changes: changes[i : i+1], ValidateOnly: req.ValidateOnly})
+		}
+		out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: codeOf(errs[i]), ErrorMessage: messageOf(errs[i])}
 		for _, e := range entry.Entity {
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: e.Type, Name: e.Name})
 		}
@@ -38,18 +53,36 @@ func quotaChange(entry kmsg.AlterClientQuotasRequestEntry) (access.QuotaChange, 
 	for _, e := range entry.Entity {
 		part := entityPart(&change.Entity, e.Type)
 		if part == nil || *part != "" {
-			return change, kerr.InvalidRequest
+			return change, errQuota(fmt.Sprintf("got the entity type %.80q", e.Type), entityTypes)
 		}
 		if *part = access.DefaultName; e.Name != nil {
 			*part = access.Named(*e.Name)
 		}
 	}
 	for _, op := range entry.Ops {
-		if op.Remove {
+		_, isSet := change.Set[op.Key]
+		switch {
+		case isSet || slices.Contains(change.Delete, op.Key):
+			return change, errQuota(fmt.Sprintf("the request names %.80q more than once", op.Key), "name it once")
+		case op.Remove:
 			change.Delete = append(change.Delete, op.Key)
-		} else {
+		default:
 			change.Set[op.Key] = op.Value
+		}
+		most, isWhole := wholeQuotas[op.Key]
+		if isWhole && !op.Remove && (op.Value > most || op.Value != math.Trunc(op.Value)) {
+			return change, errQuota(fmt.Sprintf("%s is %v", op.Key, op.Value), fmt.Sprintf("give a whole number up to %.0f", most))
 		}
 	}
 	return change, change.Check()
+}
+
+// wholeQuotas are those that Kafka keeps as integers, with their largest values.
+var wholeQuotas = map[string]float64{
+	access.ProducerByteRate: math.MaxInt64, access.ConsumerByteRate: math.MaxInt64,
+	access.ConnectionCreationRate: math.MaxInt32,
+}
+
+func errQuota(what, advice string) error {
+	return refusal.New(refusal.InvalidArgument, "quota", what, advice)
 }

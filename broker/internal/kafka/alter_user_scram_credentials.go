@@ -31,6 +31,8 @@ func alterScramCredentials(
 		}
 		mechanism, isKnown := scramNumbers[number]
 		switch {
+		case name == "":
+			refused[name] = kerr.UnacceptableCredential
 		case !isKnown:
 			refused[name] = kerr.UnsupportedSaslMechanism
 		case named[name][mechanism]:

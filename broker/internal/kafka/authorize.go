@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,10 +57,12 @@ func (g *guard) authorize(r *rights, im *metadata.Image, req kmsg.Request, resp 
 			return q.refuse(*missing)
 		}
 	}
-	if g.has(r.instead) || len(r.each) == 0 && len(q.answers) == 0 {
-		return judged{}
+	each := r.each
+	if g.has(r.instead) {
+		each = nil
 	}
-	for _, p := range r.each {
+	q.isImplied = g.has(r.implying)
+	for _, p := range each {
 		q.strip(q.req, q.resp, p)
 	}
 	if r.emptyIsAll && len(q.answers) > 0 && q.left == 0 {
@@ -67,9 +70,13 @@ func (g *guard) authorize(r *rights, im *metadata.Image, req kmsg.Request, resp 
 		return judged{refused: true}
 	}
 	return judged{isPartial: len(q.answers) > 0, amend: func() {
-		for _, p := range r.each {
+		if r, is := req.(*kmsg.MetadataRequest); is && r.Version == 0 && len(r.Topics) == 0 && len(q.answers) > 0 {
+			resp.(*kmsg.MetadataResponse).Topics = nil // In version 0 the emptied request has asked for all topics.
+		}
+		for _, p := range each {
 			q.hide(q.resp, p)
 		}
+		q.conceal(resp)
 		q.answer()
 	}}
 }
@@ -80,8 +87,15 @@ type question struct {
 	im        *metadata.Image
 	asked     kmsg.Request
 	req, resp reflect.Value // what they point to
+	isImplied bool          // the client has rights.implying
 	left      int           // things that the request still names
 	answers   []func()      // add what was taken out to the response
+}
+
+// permits decides about one of the resources that a request or a response lists.
+func (q *question) permits(a access.Action, r access.Resource) bool {
+	d := q.state.Authorize(q.principal, q.host, a, r)
+	return d.Allowed || q.isImplied && d.Rule == nil
 }
 
 // answer adds to the response what was taken out of the request.
@@ -121,7 +135,7 @@ func (q *question) takeOut(req, resp reflect.Value, field string, p access.Permi
 	for i := range list.Len() {
 		one := list.Index(i)
 		resource, isKnown := q.resource(one, p)
-		if !isKnown || exempt != nil && exempt(resource) || q.allows(p.Action, resource) {
+		if !isKnown || exempt != nil && exempt(resource) || q.permits(p.Action, resource) {
 			list.Index(kept).Set(one)
 			kept++
 			continue
@@ -152,7 +166,7 @@ func (q *question) hide(resp reflect.Value, p access.Permission) {
 		kept := 0
 		for i := range list.Len() {
 			resource, isKnown := q.resource(list.Index(i), p)
-			if !isKnown || q.allows(p.Action, resource) || isTold(list.Index(i), denial(resource.Type)) {
+			if !isKnown || q.permits(p.Action, resource) || isTold(list.Index(i), denial(resource.Type)) {
 				list.Index(kept).Set(list.Index(i))
 				kept++
 			}
@@ -225,6 +239,12 @@ func (q *question) refuse(p access.Permission) judged {
 	resource := access.Resource{Type: p.Type, Name: p.Name}
 	code, message := denial(p.Type), q.why(p.Action, resource)
 	setError(q.resp, code, message)
+	// Kafka refuses a group once, where the response has a field for that.
+	_, isFetch := q.asked.(*kmsg.OffsetFetchRequest)
+	if p.Type == access.Group && q.resp.FieldByName("ErrorCode").IsValid() &&
+		(!isFetch || q.asked.GetVersion() >= offsetFetchError) {
+		return judged{refused: true}
+	}
 	for i := range q.req.NumField() {
 		asked, name := q.req.Field(i), q.req.Type().Field(i).Name
 		to := q.resp.FieldByName(answerOf(name))
@@ -305,4 +325,80 @@ func setError(out reflect.Value, code *kerr.Error, message string) {
 	if f := out.FieldByName("ErrorMessage"); f.IsValid() && f.Type() == reflect.TypeFor[*string]() {
 		f.Set(reflect.ValueOf(errorMessage(message)))
 	}
+}
+
+// conceal takes out of a response what it tells of topics in passing: in the description of something else, for which
+// the client has the right. Topics that a response lists as its subject are the job of question.hide.
+func (q *question) conceal(response kmsg.Response) {
+	switch r := response.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for i := range r.Topics {
+			if t := &r.Topics[i]; t.ErrorCode == 0 && q.denies(access.DescribeConfigs, t.Topic) {
+				t.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+				t.Configs, t.NumPartitions, t.ReplicationFactor = nil, -1, -1
+			}
+		}
+	case *kmsg.DescribeTopicPartitionsResponse:
+		if r.NextCursor != nil && q.hides(r.NextCursor.Topic) {
+			r.NextCursor = q.cursorAfter(r.NextCursor.Topic)
+		}
+	case *kmsg.DescribeTransactionsResponse:
+		for i := range r.TransactionStates {
+			topics := &r.TransactionStates[i].Topics
+			*topics = slices.DeleteFunc(*topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+				return q.hides(t.Topic)
+			})
+		}
+	case *kmsg.ConsumerGroupDescribeResponse:
+		for i, g := range r.Groups {
+			if slices.ContainsFunc(consumerTopics(g), q.hides) {
+				r.Groups[i] = kmsg.NewConsumerGroupDescribeResponseGroup()
+				r.Groups[i].Group = g.Group
+				r.Groups[i].ErrorCode, r.Groups[i].ErrorMessage = deniedGroupTopics()
+			}
+		}
+	case *kmsg.ShareGroupDescribeResponse:
+		for i, g := range r.Groups {
+			if slices.ContainsFunc(shareTopics(g), q.hides) {
+				r.Groups[i] = kmsg.NewShareGroupDescribeResponseGroup()
+				r.Groups[i].GroupID = g.GroupID
+				r.Groups[i].ErrorCode, r.Groups[i].ErrorMessage = deniedGroupTopics()
+			}
+		}
+	}
+}
+
+// hides reports whether the client may not know of a topic.
+func (g *guard) hides(topic string) bool { return g.denies(access.Describe, topic) }
+
+// cursorAfter points at the first topic after a name that the client may see. It is nil when there is none.
+func (q *question) cursorAfter(hidden string) (next *kmsg.DescribeTopicPartitionsResponseNextCursor) {
+	for _, t := range q.im.Topics {
+		if name := t.Name.Kafka(); name > hidden && (next == nil || name < next.Topic) && !q.hides(name) {
+			next = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
+		}
+	}
+	return next
+}
+
+func deniedGroupTopics() (int16, *string) {
+	return kerr.TopicAuthorizationFailed.Code, errorMessage("the group reads topics that the client may not describe")
+}
+
+func consumerTopics(g kmsg.ConsumerGroupDescribeResponseGroup) (topics []string) {
+	for _, m := range g.Members {
+		for _, t := range slices.Concat(m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions) {
+			topics = append(topics, t.Topic)
+		}
+	}
+	return topics
+}
+
+func shareTopics(g kmsg.ShareGroupDescribeResponseGroup) (topics []string) {
+	for _, m := range g.Members {
+		for _, t := range m.Assignment.TopicPartitions {
+			topics = append(topics, t.Topic)
+		}
+	}
+	return topics
 }

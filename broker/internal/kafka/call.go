@@ -100,6 +100,17 @@ func (k *call) encode(o *output) {
 	}
 }
 
+// thenAmend adds to what completes the response.
+func (k *call) thenAmend(next func()) {
+	first := k.amend
+	k.amend = func() {
+		if first != nil {
+			first()
+		}
+		next()
+	}
+}
+
 // starter takes over a call whose request body is given, and returns when the next
 // request may be read. An error ends the connection.
 type starter func(c *connection, ctx context.Context, k *call, body []byte) error
@@ -233,7 +244,14 @@ func (c *connection) decode(ctx context.Context, k *call, body []byte) (kmsg.Req
 	if c.guard != nil {
 		verdict = c.guard.authorize(&k.api.rights, k.view.Image, req, k.response)
 	}
-	if k.amend, k.isPartial = verdict.amend, verdict.isPartial; isAudited {
+	k.amend, k.isPartial = verdict.amend, verdict.isPartial
+	if g := c.guard; !verdict.refused && asksForOperations(req) {
+		k.thenAmend(func() { g.tellOperations(req, k.response) })
+	}
+	if !verdict.refused {
+		k.meterMutations(req)
+	}
+	if isAudited {
 		k.audit(names)
 	}
 	if verdict.refused {

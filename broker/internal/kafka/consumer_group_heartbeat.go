@@ -15,7 +15,7 @@ import (
 func init() {
 	register(api{
 		key: kmsg.ConsumerGroupHeartbeat, name: "ConsumerGroupHeartbeat", min: 0, max: 1, flexible: 0, bytesMax: 1 << 20,
-		rights: rights{whole: all(may(access.Read, access.Group)), check: maySubscribe, note: "and describe topic for each that is subscribed by name"},
+		rights: rights{whole: all(may(access.Read, access.Group)), check: maySubscribe, note: "and describe topic for each that is subscribed by name; a regular expression matches only those"},
 		start:  later(consumerGroupHeartbeat),
 	})
 }
@@ -36,7 +36,7 @@ func consumerGroupHeartbeat(_ context.Context, k *call, req *kmsg.ConsumerGroupH
 	b := &group.Beat{
 		Caller: callerOf(req.Group, req.MemberEpoch, req.MemberID, req.InstanceID), Kind: group.Consumer,
 		ClientID: k.clientID(), ClientHost: k.clientHost(),
-		Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex,
+		Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Viewer: k.connection.guard.viewer(),
 	}
 	if b.Member == "" && req.Version == 0 && req.MemberEpoch == 0 { // from version 1 on clients make their ids
 		b.Member = newMemberID(b.ClientID, b.Instance)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,13 +40,16 @@ func createACLs(ctx context.Context, k *call, req *kmsg.CreateACLsRequest, resp 
 }
 
 func ruleOf(c kmsg.CreateACLsRequestCreation) (access.Rule, error) {
-	principal, err := access.ParsePrincipal(c.Principal)
+	principal := principalOf(c.Principal)
 	rule := access.Rule{
 		Principal: principal, Host: c.Host, Resource: access.Resource{Type: access.ResourceType(c.ResourceType), Name: c.ResourceName},
 		Pattern: access.Pattern(c.ResourcePatternType), Action: access.Action(c.Operation), Effect: access.Effect(c.PermissionType),
 	}
-	if err == nil {
-		err = access.CheckRule(rule)
-	}
-	return rule, err
+	return rule, access.CheckRule(rule)
+}
+
+// principalOf reads TYPE:NAME. Unlike the admin API, Kafka's protocol has no short form for users.
+func principalOf(text string) access.Principal {
+	kind, name, _ := strings.Cut(text, ":")
+	return access.Principal{Type: kind, Name: name}
 }

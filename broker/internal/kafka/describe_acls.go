@@ -57,10 +57,7 @@ func ruleFilter(f kmsg.DeleteACLsRequestFilter) (access.Filter, error) {
 		Action: access.Action(f.Operation), Effect: access.Effect(f.PermissionType),
 	}
 	if f.Principal != nil {
-		p, err := access.ParsePrincipal(*f.Principal)
-		if err != nil {
-			return out, err
-		}
+		p := principalOf(*f.Principal) // One that no ACL can have matches none.
 		out.Principal = &p
 	}
 	isKnown := (out.Type == access.AnyType || out.Type.Valid()) && (out.Action == access.AnyAction || out.Action.Valid()) &&

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -24,6 +25,8 @@ const (
 	entityUser   = "user"
 	entityClient = "client-id"
 	entityIP     = "ip"
+
+	entityTypes = "name each of user, client-id and ip at most once"
 )
 
 // entityPart finds one part of an entity; nil for a name that is not known.
@@ -42,11 +45,9 @@ func entityPart(e *access.Entity, name string) *access.EntityName {
 func describeClientQuotas(
 	_ context.Context, l *listener, req *kmsg.DescribeClientQuotasRequest, resp *kmsg.DescribeClientQuotasResponse,
 ) {
-	for _, c := range req.Components {
-		if entityPart(&access.Entity{}, c.EntityType) == nil || c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny {
-			resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &kerr.InvalidRequest.Description
-			return
-		}
+	if err := checkQuotaFilter(req.Components); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		return
 	}
 	for _, limits := range l.backend.View().Image.Access.Limits() {
 		if !matchesQuota(limits.Entity, req) {
@@ -69,6 +70,28 @@ func describeClientQuotas(
 		}
 		resp.Entries = append(resp.Entries, entry)
 	}
+}
+
+func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) error {
+	var named access.Entity
+	for _, c := range components {
+		part := entityPart(&named, c.EntityType)
+		switch {
+		case part == nil && c.EntityType != "":
+			return kerr.UnsupportedVersion // To Kafka it is a type of a later release.
+		case part == nil || *part != "":
+			return errQuota(fmt.Sprintf("got the entity type %q", c.EntityType), entityTypes)
+		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
+			return errQuota(fmt.Sprintf("got the match type %d", c.MatchType), "match exactly, the default, or any")
+		case (c.MatchType == kmsg.QuotasMatchTypeExact) != (c.Match != nil):
+			return errQuota("the name does not fit the match type", "give a name with an exact match, and only there")
+		}
+		*part = access.DefaultName
+	}
+	if named.IP != "" && (named.User != "" || named.Client != "") {
+		return errQuota("no quota is for an IP address and a user or client id", "ask for them apart")
+	}
+	return nil
 }
 
 // matchesQuota reports whether an entity has every part that a request asks for, and, if it is strict, no other.

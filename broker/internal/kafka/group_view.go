@@ -43,6 +43,9 @@ func (v GroupView) newest() *metadata.Image {
 	return v.Image
 }
 
+// HidesTopics implements group.Authorizing.
+func (v GroupView) HidesTopics() bool { return v.newest().Access.Enabled }
+
 // IsBeingRestored implements group.Restores.
 func (v GroupView) IsBeingRestored(id model.TopicID) bool {
 	t := v.newest().Topics[id]

@@ -13,8 +13,10 @@ import (
 func init() {
 	register(api{
 		key: kmsg.ListGroups, name: "ListGroups", min: 0, max: 5, flexible: 3, bytesMax: 64 << 10,
-		rights: rights{each: all(may(access.Describe, access.Group))},
-		start:  small(listGroups),
+		rights: rights{
+			each: all(may(access.Describe, access.Group)), implying: mayCluster(access.Describe, access.ClusterResource),
+		},
+		start: small(listGroups),
 	})
 }
 

@@ -45,6 +45,9 @@ type login struct {
 // meet does the TLS handshake, where the client speaks TLS, and notes whose certificate it shows.
 func (c *connection) meet(ctx context.Context) error {
 	c.login.principal = access.Anonymous
+	if err := c.meterConnection(ctx); err != nil { // The quota is there to spare the handshake too.
+		return err
+	}
 	secure, isTLS := c.nc.(*tls.Conn)
 	if !isTLS {
 		return nil

@@ -2,12 +2,17 @@ package kafka
 
 import (
 	"context"
+	"errors"
+	"reflect"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
 const (
@@ -15,6 +20,8 @@ const (
 	quotaBurst = time.Second
 	// throttleMax bounds one pause. What is left of a debt is paid by the next.
 	throttleMax = 30 * time.Second
+	// connectionWaitMax is how long connections above their quota wait for each other, as in Kafka.
+	connectionWaitMax = time.Second
 	// metersMax is how many meters there are before those that are not in use are forgotten.
 	metersMax = 10_000
 )
@@ -36,6 +43,8 @@ type meterOf struct {
 
 // meter is one limit of one entity.
 type meter struct {
+	burst time.Duration // how much one that was quiet may use at once, in time at its limit
+
 	mu   sync.Mutex // guards what follows
 	rate float64    // units a second
 	// paid is when the use so far is paid for: in the future for one that is above its limit.
@@ -48,28 +57,51 @@ func (q *Quotas) find(rules *access.State, user, client, key string) *meter {
 	if !isLimited {
 		return nil
 	}
+	return q.meter(meterOf{entity, key}, rate)
+}
+
+// meter returns a meter, which runs at the given rate from now on.
+func (q *Quotas) meter(at meterOf, rate float64) *meter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	at := meterOf{entity, key}
 	m := q.meters[at]
 	if m == nil {
 		if len(q.meters) >= metersMax {
 			q.forget(time.Now())
 		}
-		m = &meter{}
+		m = &meter{burst: quotaBurst}
+		if at.key == access.ControllerMutationRate {
+			m.burst = mutationBurst
+		}
 		q.meters[at] = m
 	}
-	m.mu.Lock()
-	m.rate = rate
-	m.mu.Unlock()
+	m.setRate(rate, time.Now())
 	return m
+}
+
+// setRate changes the limit. What is owed is paid at the new rate if that is higher. A lower one does not make past
+// use dearer.
+func (m *meter) setRate(rate float64, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if owed := m.paid.Sub(now); owed > 0 && rate > m.rate {
+		m.paid = now.Add(time.Duration(float64(owed) * m.rate / rate))
+	}
+	m.rate = rate
+}
+
+// debt is how long it takes until the use so far is paid for.
+func (m *meter) debt(now time.Time) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return max(0, m.paid.Sub(now))
 }
 
 // forget drops the meters of those who owe nothing. Under mu.
 func (q *Quotas) forget(now time.Time) {
 	for at, m := range q.meters {
 		m.mu.Lock()
-		if m.paid.Before(now) {
+		if m.paid.Before(now.Add(quotaBurst - m.burst)) {
 			delete(q.meters, at)
 		}
 		m.mu.Unlock()
@@ -83,7 +115,7 @@ func (m *meter) use(units float64, now time.Time) time.Duration {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if earliest := now.Add(-quotaBurst); m.paid.Before(earliest) {
+	if earliest := now.Add(-m.burst); m.paid.Before(earliest) {
 		m.paid = earliest
 	}
 	m.paid = m.paid.Add(time.Duration(min(units/m.rate, float64(time.Hour/time.Second)) * float64(time.Second)))
@@ -92,8 +124,8 @@ func (m *meter) use(units float64, now time.Time) time.Duration {
 
 // limits are those of one client of a connection. The reader replaces them, and never changes them.
 type limits struct {
-	client                   string
-	produced, fetched, spent *meter // nil: no limit
+	client                            string
+	produced, fetched, spent, mutated *meter // nil: no limit
 }
 
 // limitsOf returns the limits for a request, or nil. Rules without any quota cost one comparison.
@@ -109,9 +141,25 @@ func (c *connection) limitsOf(k *call) *limits {
 		c.limits = &limits{
 			client:   client,
 			produced: find(access.ProducerByteRate), fetched: find(access.ConsumerByteRate), spent: find(access.RequestPercentage),
+			mutated: find(access.ControllerMutationRate),
 		}
 	}
 	return c.limits
+}
+
+// meterConnection applies connection_creation_rate (KIP-612). A connection above the quota waits for its turn, and
+// is closed when that is more than connectionWaitMax away.
+func (c *connection) meterConnection(ctx context.Context) error {
+	rate, entity, isLimited := c.backend.View().Image.Access.ConnectionQuota(hostOf(c.nc.RemoteAddr().String()))
+	if !isLimited {
+		return nil
+	}
+	m, now := c.cfg.Quotas.meter(meterOf{entity, access.ConnectionCreationRate}, rate), time.Now()
+	if m.debt(now) > connectionWaitMax {
+		return errors.New("the client's address is above its connection_creation_rate")
+	}
+	c.mutedUntil.Store(now.Add(m.use(1, now)).UnixNano())
+	return c.sitOut(ctx)
 }
 
 // meterRequest notes what a request has used by the time that it is answered or handed on.
@@ -156,4 +204,85 @@ func tellPause(resp kmsg.Response, millis int32) {
 	if r, has := resp.(kmsg.SetThrottleResponse); has && millis > 0 {
 		r.SetThrottle(millis)
 	}
+}
+
+// mutationBurst is how much of controller_mutation_rate a client that was quiet may use at once: Kafka's 11 windows
+// of a second.
+const mutationBurst = 11 * time.Second
+
+// mutationsMax bounds what one topic costs. A count far above it is a slip, which the controller refuses.
+const mutationsMax = 10_000
+
+// The versions from which a client knows THROTTLING_QUOTA_EXCEEDED. An older one is served, and then has to pause.
+const (
+	createTopicsThrottled     = 6
+	createPartitionsThrottled = 3
+	deleteTopicsThrottled     = 5
+)
+
+// meterMutations counts the partitions that a request creates or deletes (KIP-599). It takes those topics out of the
+// request whose turn comes while the client is above its quota; the response says when to ask for them again.
+func (k *call) meterMutations(request kmsg.Request) {
+	if k.limits == nil || k.limits.mutated == nil {
+		return
+	}
+	im := k.view.Image
+	switch r := request.(type) {
+	case *kmsg.CreateTopicsRequest:
+		admitMutations(k, &r.Topics, createTopicsThrottled, func(t kmsg.CreateTopicsRequestTopic) int {
+			switch {
+			case r.ValidateOnly || im.TopicByKafkaName(t.Topic) != nil:
+				return 0
+			case t.NumPartitions == -1 && len(t.ReplicaAssignment) == 0:
+				return k.connection.cfg.DefaultPartitions
+			}
+			return max(int(t.NumPartitions), len(t.ReplicaAssignment))
+		})
+	case *kmsg.CreatePartitionsRequest:
+		admitMutations(k, &r.Topics, createPartitionsThrottled, func(t kmsg.CreatePartitionsRequestTopic) int {
+			if topic := im.TopicByKafkaName(t.Topic); topic != nil && !r.ValidateOnly {
+				return int(t.Count) - len(topic.Partitions)
+			}
+			return 0
+		})
+	case *kmsg.DeleteTopicsRequest:
+		admitMutations(k, &r.TopicNames, deleteTopicsThrottled, func(name string) int {
+			return partitionCount(im.TopicByKafkaName(name))
+		})
+		admitMutations(k, &r.Topics, deleteTopicsThrottled, func(t kmsg.DeleteTopicsRequestTopic) int {
+			if t.Topic != nil {
+				return partitionCount(im.TopicByKafkaName(*t.Topic))
+			}
+			return partitionCount(im.Topics[t.TopicID])
+		})
+	}
+}
+
+func partitionCount(t *metadata.Topic) int {
+	if t == nil {
+		return 0
+	}
+	return len(t.Partitions)
+}
+
+func admitMutations[T any](k *call, topics *[]T, throttledSince int16, partitions func(T) int) {
+	m, now := k.limits.mutated, time.Now()
+	var refused []T
+	*topics = slices.DeleteFunc(*topics, func(t T) bool {
+		n := min(partitions(t), mutationsMax)
+		if debt := m.debt(now); n > 0 && debt > 0 && k.header.version >= throttledSince {
+			k.connection.throttle(k, max(time.Millisecond, min(debt, throttleMax)))
+			refused = append(refused, t)
+			return true
+		}
+		k.connection.throttle(k, m.use(float64(n), now))
+		return false
+	})
+	k.thenAmend(func() {
+		const why = "the client is above its controller_mutation_rate: ask again after the throttle time"
+		to := reflect.ValueOf(k.response).Elem().FieldByName("Topics")
+		for _, t := range refused {
+			to.Set(reflect.Append(to, answerTo(reflect.ValueOf(t), to.Type().Elem(), kerr.ThrottlingQuotaExceeded, why)))
+		}
+	})
 }

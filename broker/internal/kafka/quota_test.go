@@ -3,7 +3,9 @@ package kafka
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
@@ -48,4 +50,63 @@ func TestTheQuotasOfAUserCountAfterTheLogin(t *testing.T) {
 			t.Errorf("the %s is far above its %s, and was not told to pause", name, c.key)
 		}
 	}
+}
+
+func TestADebtIsPaidAtARaisedRate(t *testing.T) {
+	m, now := &meter{rate: 1000, burst: quotaBurst}, time.Unix(1000, 0)
+	m.use(1001_000, now)
+	if m.setRate(1_000_000, now); m.debt(now) != time.Second {
+		t.Errorf("a megabyte at a megabyte a second takes %s", m.debt(now))
+	}
+	if m.setRate(1, now); m.debt(now) != time.Second {
+		t.Errorf("a lower rate has made the debt %s", m.debt(now))
+	}
+}
+
+func TestTopicChangesAboveTheMutationRateAreRefused(t *testing.T) {
+	f, addrs := startCluster(t, 1, Config{})
+	f.topic(t, "old", 1)
+	f.must(t, &metadata.ChangeQuotas{Changes: []access.QuotaChange{{
+		Entity: access.Entity{Client: access.DefaultName}, Set: map[string]float64{access.ControllerMutationRate: 0.001},
+	}}})
+	create := func(version int16, names ...string) *kmsg.CreateTopicsResponse {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1})
+		}
+		return dial(t, addrs[0]).request(req, version).(*kmsg.CreateTopicsResponse)
+	}
+	exceeded := kerr.ThrottlingQuotaExceeded.Code
+	if got := create(7, "first", "second"); got.Topics[0].ErrorCode != 0 || got.Topics[1].ErrorCode != exceeded ||
+		got.ThrottleMillis == 0 || f.image().TopicByKafkaName("second") != nil {
+		t.Errorf("create: %+v", got)
+	}
+	if got := create(5, "third"); got.Topics[0].ErrorCode != 0 || got.ThrottleMillis == 0 {
+		t.Errorf("a client that does not know the error: %+v", got)
+	}
+	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "old", Count: 2}}}
+	if got := dial(t, addrs[0]).request(grow, 3).(*kmsg.CreatePartitionsResponse); got.Topics[0].ErrorCode != exceeded {
+		t.Errorf("grow: %+v", got)
+	}
+	remove := &kmsg.DeleteTopicsRequest{
+		TopicNames: []string{"old"}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("old")}},
+	}
+	for _, version := range []int16{5, 6} {
+		got := dial(t, addrs[0]).request(remove, version).(*kmsg.DeleteTopicsResponse)
+		if len(got.Topics) != 1 || got.Topics[0].ErrorCode != exceeded || *got.Topics[0].Topic != "old" {
+			t.Errorf("delete in version %d: %+v", version, got)
+		}
+	}
+}
+
+func TestConnectionsAboveTheirRateAreClosed(t *testing.T) {
+	quotas := NewQuotas()
+	f, addrs := startCluster(t, 1, Config{Quotas: quotas})
+	f.must(t, &metadata.ChangeQuotas{Changes: []access.QuotaChange{{
+		Entity: access.Entity{IP: access.Named("::ffff:127.0.0.1")}, Set: map[string]float64{access.ConnectionCreationRate: 1},
+	}}})
+	dial(t, addrs[0]).request(kmsg.NewPtrApiVersionsRequest(), 0)
+	// As if the address had made so many connections just now.
+	quotas.meter(meterOf{access.Entity{IP: access.Named("127.0.0.1")}, access.ConnectionCreationRate}, 1).use(600, time.Now())
+	dial(t, addrs[0]).closed()
 }

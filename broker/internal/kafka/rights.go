@@ -4,8 +4,10 @@ import (
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -23,6 +25,8 @@ type rights struct {
 	each []access.Permission
 	// emptyIsAll: a request that names nothing asks for everything, so it must not be left with nothing.
 	emptyIsAll bool
+	// implying is a permission with which each is needed only for the resources that an ACL denies.
+	implying access.Permission
 	// instead is a permission with which none of each is needed.
 	instead access.Permission
 	// check, when not nil, judges the request beside that, or instead of it. It returns a permission that is missing for the
@@ -40,6 +44,9 @@ func Permissions() []access.Entry {
 		note := a.rights.note
 		if a.rights.instead != (access.Permission{}) {
 			note = "or " + a.rights.instead.String()
+		}
+		if a.rights.implying != (access.Permission{}) {
+			note = "or " + a.rights.implying.String() + ", unless an ACL denies it"
 		}
 		out = append(out, access.Entry{Name: a.name, Needs: needs, Note: note})
 	}
@@ -94,6 +101,11 @@ func (g *guard) allows(a access.Action, r access.Resource) bool {
 	return g == nil || g.state.Authorize(g.principal, g.host, a, r).Allowed
 }
 
+// denies reports whether the client may not do something with a topic, which need not exist.
+func (g *guard) denies(a access.Action, topic string) bool {
+	return !g.allows(a, access.Resource{Type: access.Topic, Name: topic})
+}
+
 // has reports whether the client has a permission that names its resource.
 func (g *guard) has(p access.Permission) bool {
 	return p != access.Permission{} && g.allows(p.Action, access.Resource{Type: p.Type, Name: p.Name})
@@ -120,6 +132,25 @@ func (g *guard) seesAll(im *metadata.Image) bool {
 	return true
 }
 
+// viewer is a guard without its memory. It may be kept, and used on any goroutine.
+type viewer struct {
+	state     *access.State
+	principal access.Principal
+	host      string
+}
+
+func (g *guard) viewer() group.Viewer {
+	if g == nil {
+		return nil
+	}
+	return viewer{g.state, g.principal, g.host}
+}
+
+// Sees implements group.Viewer.
+func (v viewer) Sees(topic string) bool {
+	return v.state.Authorize(v.principal, v.host, access.Describe, access.Resource{Type: access.Topic, Name: topic}).Allowed
+}
+
 // denial is the error of a resource to which a client has no right.
 func denial(t access.ResourceType) *kerr.Error {
 	switch t {
@@ -140,4 +171,99 @@ func hostOf(remote string) string {
 		return remote
 	}
 	return at.Addr().Unmap().String()
+}
+
+// reportedActions are the operations that Kafka knows for each type of resource.
+var reportedActions = map[access.ResourceType][]access.Action{
+	access.Topic: {
+		access.Read, access.Write, access.Create, access.Delete, access.Alter, access.Describe,
+		access.DescribeConfigs, access.AlterConfigs,
+	},
+	access.Group: {access.Read, access.Delete, access.Describe, access.DescribeConfigs, access.AlterConfigs},
+	access.Cluster: {
+		access.Create, access.Alter, access.Describe, access.ClusterAction, access.DescribeConfigs,
+		access.AlterConfigs, access.IdempotentWrite,
+	},
+}
+
+// operations has a bit for each action that the client may take on a resource (KIP-430). Of a resource that it may
+// not describe it learns nothing.
+func (g *guard) operations(t access.ResourceType, name string) (bits int32) {
+	resource := access.Resource{Type: t, Name: name}
+	if !g.allows(access.Describe, resource) {
+		return 0
+	}
+	for _, a := range reportedActions[t] {
+		if g.allows(a, resource) {
+			bits |= 1 << a
+		}
+	}
+	return bits
+}
+
+// asksForOperations reports whether the response to a request has authorized operations.
+func asksForOperations(request kmsg.Request) bool {
+	switch r := request.(type) {
+	case *kmsg.MetadataRequest:
+		return r.IncludeTopicAuthorizedOperations || r.IncludeClusterAuthorizedOperations
+	case *kmsg.DescribeClusterRequest:
+		return r.IncludeClusterAuthorizedOperations
+	case *kmsg.DescribeGroupsRequest:
+		return r.IncludeAuthorizedOperations
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return r.IncludeAuthorizedOperations
+	case *kmsg.ShareGroupDescribeRequest:
+		return r.IncludeAuthorizedOperations
+	case *kmsg.StreamsGroupDescribeRequest:
+		return r.IncludeAuthorizedOperations
+	case *kmsg.DescribeTopicPartitionsRequest:
+		return true
+	}
+	return false
+}
+
+// tellOperations fills them into the finished response to such a request.
+func (g *guard) tellOperations(request kmsg.Request, response kmsg.Response) {
+	ofTopic := func(to *int32, code int16, name *string) {
+		if name != nil && code != kerr.TopicAuthorizationFailed.Code {
+			*to = g.operations(access.Topic, *name)
+		}
+	}
+	ofGroup := func(to *int32, code int16, id string) {
+		if code == 0 {
+			*to = g.operations(access.Group, id)
+		}
+	}
+	switch r := response.(type) {
+	case *kmsg.MetadataResponse:
+		asked := request.(*kmsg.MetadataRequest)
+		if asked.IncludeClusterAuthorizedOperations {
+			r.AuthorizedOperations = g.operations(access.Cluster, access.ClusterResource.Name)
+		}
+		for i := 0; asked.IncludeTopicAuthorizedOperations && i < len(r.Topics); i++ {
+			ofTopic(&r.Topics[i].AuthorizedOperations, r.Topics[i].ErrorCode, r.Topics[i].Topic)
+		}
+	case *kmsg.DescribeClusterResponse:
+		r.ClusterAuthorizedOperations = g.operations(access.Cluster, access.ClusterResource.Name)
+	case *kmsg.DescribeTopicPartitionsResponse:
+		for i, t := range r.Topics {
+			ofTopic(&r.Topics[i].AuthorizedOperations, t.ErrorCode, t.Topic)
+		}
+	case *kmsg.DescribeGroupsResponse:
+		for i, one := range r.Groups {
+			ofGroup(&r.Groups[i].AuthorizedOperations, one.ErrorCode, one.Group)
+		}
+	case *kmsg.ConsumerGroupDescribeResponse:
+		for i, one := range r.Groups {
+			ofGroup(&r.Groups[i].AuthorizedOperations, one.ErrorCode, one.Group)
+		}
+	case *kmsg.ShareGroupDescribeResponse:
+		for i, one := range r.Groups {
+			ofGroup(&r.Groups[i].AuthorizedOperations, one.ErrorCode, one.GroupID)
+		}
+	case *kmsg.StreamsGroupDescribeResponse:
+		for i, one := range r.Groups {
+			ofGroup(&r.Groups[i].AuthorizedOperations, one.ErrorCode, one.Group)
+		}
+	}
 }

@@ -22,6 +22,8 @@ type exchange interface {
 // errLogin is all that a client is told of a login that fails: not whether there is such a user.
 var errLogin = errors.New("the user or the password is wrong")
 
+var errNoHandshake = errors.New("a login begins with a handshake that names its mechanism")
+
 var errOther = errors.New("a user can act for itself only")
 
 // failurePause delays the answer to a login that failed, so that nobody tries many passwords.
@@ -53,7 +55,7 @@ func (c *connection) beginLogin(mechanism string) bool {
 // proceed gives the answer to one message of a login. An error ends the connection, once the client has been told.
 func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error) {
 	if c.login.exchange == nil {
-		return nil, errors.New("a login begins with a handshake that names its mechanism")
+		return nil, errNoHandshake
 	}
 	answer, user, err := c.login.exchange.next(ctx, message)
 	if err == nil && user == "" {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -27,6 +28,9 @@ func startAuthenticate(c *connection, ctx context.Context, k *call, body []byte)
 	if resp.SASLAuthBytes = answer; refused != nil {
 		message := refused.Error()
 		resp.ErrorCode, resp.ErrorMessage, resp.SASLAuthBytes = kerr.SaslAuthenticationFailed.Code, &message, []byte{}
+		if errors.Is(refused, errNoHandshake) {
+			resp.ErrorCode = kerr.IllegalSaslState.Code
+		}
 	} else if c.login.exchange == nil && !c.login.expires.IsZero() {
 		resp.SessionLifetimeMillis = max(1, time.Until(c.login.expires).Milliseconds())
 	}

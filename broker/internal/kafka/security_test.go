@@ -117,9 +117,9 @@ func name(v reflect.Value, id [16]byte, depth int) {
 		case of == "Version" || of == "UnknownTags" || of == "SupportedTokens":
 		case of == "TopicID":
 			field.Set(reflect.ValueOf(id))
-		case of == "ResourceType":
+		case of == "ResourceType" && field.CanInt():
 			field.SetInt(2)
-		case of == "MatchType" || of == "ResourcePatternType" || of == "Operation" || of == "PermissionType" || of == "Mechanism":
+		case field.CanInt() && slices.Contains([]string{"MatchType", "ResourcePatternType", "Operation", "PermissionType", "Mechanism"}, of):
 			field.SetInt(3)
 		case of == "AllowAutoTopicCreation":
 			field.SetBool(true)
@@ -659,7 +659,7 @@ func TestQuotas(t *testing.T) {
 }
 
 func TestAMeterAllowsItsRate(t *testing.T) {
-	m, now := &meter{rate: 100}, time.Unix(1000, 0)
+	m, now := &meter{rate: 100, burst: quotaBurst}, time.Unix(1000, 0)
 	if pause := m.use(100, now); pause != 0 {
 		t.Errorf("a second's worth at once: %s", pause)
 	}

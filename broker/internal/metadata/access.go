@@ -247,6 +247,11 @@ func (im *Image) changeRules(c *ChangeRules) ([]Record, error) {
 		if err := access.CheckRule(r); err != nil {
 			return nil, err
 		}
+		if !r.HasPlainHost() { // An older build could not read the record, and so would not deny.
+			if err := im.Needs(Level3, "an ACL whose host is a range, or an address not in its shortest form"); err != nil {
+				return nil, err
+			}
+		}
 		if !im.Access.Has(r) {
 			change.Add = append(change.Add, r)
 		}

@@ -161,3 +161,20 @@ func TestOneUserDoesNotFillTheTableOfTokens(t *testing.T) {
 		t.Errorf("there are %d tokens, expected that the expired ones made room", n)
 	}
 }
+
+// A build of level 2 cannot read such a rule.
+func TestHostRangesWaitForLevel3(t *testing.T) {
+	node := NewNode{ID: 1, Levels: Supported}
+	for host, needs := range map[string]Level{"*": Level2, "::1": Level2, "10.0.0.0/8": Level3, "0:0:0:0:0:0:0:1": Level3} {
+		change := &ChangeRules{Add: []access.Rule{{
+			Principal: access.User("anna"), Host: host, Resource: access.ClusterResource,
+			Pattern: access.Literal, Action: access.All, Effect: access.Deny,
+		}}}
+		for _, level := range []Level{Level2, Level3} {
+			_, err := Decide(formed(t, level, node), change, Env{})
+			if level >= needs && err != nil || level < needs && !refusal.Is(err, refusal.LevelTooLow) {
+				t.Errorf("%s at level %d: %v", host, level, err)
+			}
+		}
+	}
+}

@@ -71,6 +71,9 @@ func New(limits Limits) *State {
 	}
 }
 
+// SetLimits replaces the limits. They count for what is asked from then on: no member is put out by them.
+func (s *State) SetLimits(limits Limits) { s.limits = limits }
+
 // take ends a step.
 func (s *State) take() Output {
 	out := s.out

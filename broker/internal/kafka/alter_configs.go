@@ -47,7 +47,7 @@ type resource struct {
 	name string
 }
 
-// alterConfigs replaces all settings of each topic by those of the request.
+// alterConfigs replaces all settings of each resource by those of the request.
 func alterConfigs(ctx context.Context, l *listener, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {
 	count := make(map[resource]int, len(req.Resources))
 	for _, r := range req.Resources {
@@ -56,10 +56,6 @@ func alterConfigs(ctx context.Context, l *listener, req *kmsg.AlterConfigsReques
 	for _, r := range req.Resources {
 		this := resource{r.ResourceType, r.ResourceName}
 		n := count[this]
-		if n == 0 {
-			continue // answered already
-		}
-		count[this] = 0
 		cmd := &metadata.AlterTopic{Set: map[string]string{}, Replace: true, ValidateOnly: req.ValidateOnly}
 		err := judgeResource(this, n)
 		for _, c := range r.Configs {
@@ -76,7 +72,7 @@ func alterConfigs(ctx context.Context, l *listener, req *kmsg.AlterConfigsReques
 		}
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		out.ErrorCode, out.ErrorMessage = l.alterTopic(ctx, this, cmd, err)
+		out.ErrorCode, out.ErrorMessage = l.alterResource(ctx, this, cmd, err)
 		resp.Resources = append(resp.Resources, out)
 	}
 }
@@ -87,8 +83,10 @@ func judgeResource(r resource, times int) error {
 	switch {
 	case times > 1:
 		return refusal.New(refusal.InvalidArgument, r.name, "the request names this resource more than once", "name each once, with all its settings")
-	case r.kind != kmsg.ConfigResourceTypeTopic && r.kind != kmsg.ConfigResourceTypeGroupConfig:
-		return refusal.New(refusal.InvalidArgument, r.name, "only the settings of topics and groups can be changed", "start the broker with other flags")
+	case r.kind != kmsg.ConfigResourceTypeTopic && r.kind != kmsg.ConfigResourceTypeGroupConfig &&
+		r.kind != kmsg.ConfigResourceTypeBroker:
+		return refusal.New(refusal.InvalidArgument, r.name,
+			"only the settings of topics, groups and brokers can be changed", "")
 	}
 	return nil
 }
@@ -101,19 +99,32 @@ func errNoValue(name string) error {
 	return refusal.New(refusal.InvalidArgument, name, "setting "+name+" has no value", "give one, or delete the setting to have its default")
 }
 
-// alterTopic has a topic changed, unless err says already why not, and gives the answer.
-func (l *listener) alterTopic(ctx context.Context, r resource, cmd *metadata.AlterTopic, err error) (int16, *string) {
-	if err == nil && r.kind == kmsg.ConfigResourceTypeGroupConfig {
+// alterResource has settings changed, unless err says already why not, and gives the answer.
+func (l *listener) alterResource(
+	ctx context.Context, r resource, cmd *metadata.AlterTopic, err error,
+) (int16, *string) {
+	ctx, cancel := l.adminContext(ctx, 0)
+	defer cancel()
+	switch t := l.backend.View().Image.TopicByKafkaName(r.name); {
+	case err != nil:
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
 		err = l.alterGroup(ctx, r.name, cmd)
-	} else if err == nil {
-		t := l.backend.View().Image.TopicByKafkaName(r.name)
-		if t == nil {
-			return kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
-		}
+	case r.kind == kmsg.ConfigResourceTypeBroker:
+		err = l.alterBrokers(ctx, r.name, cmd)
+	case t == nil:
+		err = kerr.UnknownTopicOrPartition
+	default:
 		cmd.ID = t.ID
-		ctx, cancel := l.adminContext(ctx, 0)
-		defer cancel()
 		_, err = l.backend.Propose(ctx, cmd)
 	}
-	return codeOf(err), messageOf(err)
+	return configCode(err), messageOf(err)
+}
+
+// configCode is codeOf for a request with settings. At UNSUPPORTED_VERSION Kafka's tools would say that the API is
+// missing, and drop the message that says what to do.
+func configCode(err error) int16 {
+	if refusal.Is(err, refusal.LevelTooLow) {
+		return kerr.InvalidConfig.Code
+	}
+	return codeOf(err)
 }

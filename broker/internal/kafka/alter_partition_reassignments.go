@@ -23,7 +23,18 @@ func init() {
 // reassignments collects the changes of one request, and where their outcomes go.
 type reassignments struct {
 	changes []metadata.Reassignment
-	answers []*kmsg.AlterPartitionAssignmentsResponseTopicPartition
+	answers [][]*kmsg.AlterPartitionAssignmentsResponseTopicPartition // of each change
+	at      map[model.Partition]int                                   // in changes
+}
+
+// add notes a change. Of several for one partition the last one counts, as in Kafka.
+func (r *reassignments) add(c metadata.Reassignment, answer *kmsg.AlterPartitionAssignmentsResponseTopicPartition) {
+	i, isRepeated := r.at[c.Partition]
+	if !isRepeated {
+		i, r.at[c.Partition] = len(r.changes), len(r.changes)
+		r.changes, r.answers = append(r.changes, c), append(r.answers, nil)
+	}
+	r.changes[i], r.answers[i] = c, append(r.answers[i], answer)
 }
 
 // alterReassignments begins moves, which go on as operations do that `ister admin` starts, or takes
@@ -33,8 +44,7 @@ func alterReassignments(ctx context.Context, l *listener, req *kmsg.AlterPartiti
 	defer cancel()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	im := l.backend.View().Image
-	var r reassignments
-	var named partitionSet
+	r := reassignments{at: map[model.Partition]int{}}
 	resp.Topics = make([]kmsg.AlterPartitionAssignmentsResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		topic := im.TopicByKafkaName(t.Topic)
@@ -46,8 +56,6 @@ func alterReassignments(ctx context.Context, l *listener, req *kmsg.AlterPartiti
 			switch {
 			case topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
 				refuseReassignment(answer, kerr.UnknownTopicOrPartition, "")
-			case !named.add(topic, p.Partition):
-				refuseReassignment(answer, kerr.InvalidRequest, "the request names this partition more than once")
 			case p.Replicas != nil && len(p.Replicas) == 0:
 				refuseReassignment(answer, kerr.InvalidReplicaAssignment, "the list of replicas is empty; null takes a reassignment back")
 			default:
@@ -55,7 +63,7 @@ func alterReassignments(ctx context.Context, l *listener, req *kmsg.AlterPartiti
 				for _, id := range p.Replicas {
 					change.To = append(change.To, model.NodeID(id))
 				}
-				r.changes, r.answers = append(r.changes, change), append(r.answers, answer)
+				r.add(change, answer)
 			}
 		}
 	}
@@ -80,7 +88,9 @@ func (r *reassignments) propose(ctx context.Context, l *listener, keepFactor boo
 			if decided != nil && decided.Refusals[i] != nil {
 				outcome = decided.Refusals[i]
 			}
-			r.answers[at+i].ErrorCode, r.answers[at+i].ErrorMessage = reassignmentCode(outcome), messageOf(outcome)
+			for _, answer := range r.answers[at+i] {
+				answer.ErrorCode, answer.ErrorMessage = reassignmentCode(outcome), messageOf(outcome)
+			}
 		}
 	}
 }

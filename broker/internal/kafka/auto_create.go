@@ -24,10 +24,15 @@ const (
 	metadataFlagged = 4
 )
 
+// createsTopics reports whether this node creates topics that clients ask for.
+func (l *listener) createsTopics(v View) bool {
+	return v.Image.BrokerBool(v.Self, metadata.BrokerAutoCreate, l.cfg.AutoCreateTopics)
+}
+
 // createAsked creates the topics that a request names and that do not exist, where client and
 // settings allow it. It returns the errors for those that are still missing, by their names.
 func (l *listener) createAsked(ctx context.Context, v View, req *kmsg.MetadataRequest) map[string]int16 {
-	if !l.cfg.AutoCreateTopics || req.Version >= metadataFlagged && !req.AllowAutoTopicCreation {
+	if !l.createsTopics(v) || req.Version >= metadataFlagged && !req.AllowAutoTopicCreation {
 		return nil
 	}
 	var missing []string
@@ -47,7 +52,7 @@ func (l *listener) createAsked(ctx context.Context, v View, req *kmsg.MetadataRe
 	for i, name := range missing {
 		codes[name] = kerr.LeaderNotAvailable.Code // ask again
 		if i < autoCreateMax && ctx.Err() == nil && !v.Replaying && v.Controller != model.NoNode {
-			codes[name] = l.autoCreate(ctx, v.Image, name)
+			codes[name] = l.autoCreate(ctx, v, name)
 		}
 	}
 	return codes
@@ -55,11 +60,11 @@ func (l *listener) createAsked(ctx context.Context, v View, req *kmsg.MetadataRe
 
 // autoCreate is 0 once the topic exists. Names that could never be used get the error that ends
 // the client's questions; what may change gets one that has it ask again.
-func (l *listener) autoCreate(ctx context.Context, im *metadata.Image, name string) int16 {
+func (l *listener) autoCreate(ctx context.Context, v View, name string) int16 {
 	asked := kmsg.NewCreateTopicsRequestTopic()
 	asked.Topic, asked.NumPartitions, asked.ReplicationFactor = name, -1, -1
-	cmd, err := l.createTopicCommand(im, asked)
-	if err == errInternal {
+	cmd, err := l.createTopicCommand(v, asked)
+	if err == errInternal || err == errMetadataLog {
 		return kerr.UnknownTopicOrPartition.Code // there with the first group
 	}
 	if err == nil {
@@ -83,7 +88,11 @@ func (l *listener) autoCreate(ctx context.Context, im *metadata.Image, name stri
 // mayCreateAsked takes the topics out that the request would create, if the client has no right to.
 func mayCreateAsked(q *question) *access.Permission {
 	req := q.asked.(*kmsg.MetadataRequest)
-	if q.creates && (req.Version < metadataFlagged || req.AllowAutoTopicCreation) && !q.has(mayCluster(access.Create, access.ClusterResource)) {
+	creates := q.creates
+	for _, config := range q.im.BrokerConfig {
+		creates = creates || config[metadata.BrokerAutoCreate] == "true"
+	}
+	if creates && (req.Version < metadataFlagged || req.AllowAutoTopicCreation) && !q.has(mayCluster(access.Create, access.ClusterResource)) {
 		q.takeOut(q.req, q.resp, "Topics", may(access.Create, access.Topic), func(r access.Resource) bool {
 			return q.im.TopicByKafkaName(r.Name) != nil
 		})

@@ -1,85 +1,142 @@
 package kafka
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // aboutSelf refuses questions about another broker than the one that is asked, as Kafka does.
-func aboutSelf(v View, name string) (*kerr.Error, string) {
+func aboutSelf(v View, name string) error {
 	if id, err := strconv.ParseInt(name, 10, 32); err != nil || int32(id) != int32(v.Self) {
-		return kerr.InvalidRequest, fmt.Sprintf("broker %q was asked for at broker %s; ask that broker itself", name, v.Self)
+		return refusal.New(refusal.InvalidArgument, name,
+			fmt.Sprintf("broker %q was asked for at broker %s", name, v.Self), "ask that broker itself")
 	}
-	return nil, ""
+	return nil
 }
 
 // kafkaVersion is what tools take this node for. They use old forms of requests with brokers that say
 // nothing, and those forms are gone from new clients.
 const kafkaVersion = "3.9-IV0"
 
-// brokerConfig lists what tools look for in a broker, and the defaults that topics inherit, by their
-// broker names. An empty name asks for settings made for all brokers at once, of which there are none.
-func (l *listener) brokerConfig(v View, name string) ([]configEntry, *kerr.Error, string) {
+// brokerConfig lists the settings of this node. An empty name asks for those that are set for the cluster.
+func (l *listener) brokerConfig(v View, name string) ([]configEntry, error) {
 	if name == "" {
-		return nil, nil, ""
+		return clusterConfig(v.Image), nil
 	}
-	if refused, message := aboutSelf(v, name); refused != nil {
-		return nil, refused, message
+	if err := aboutSelf(v, name); err != nil {
+		return nil, err
 	}
-	fixed := func(name string, kind metadata.ConfigType, value, doc string) configEntry {
-		return configEntry{
-			name: name, value: value, readOnly: true, inherited: value, source: kmsg.ConfigSourceStaticBrokerConfig,
-			key: metadata.ConfigKey{Name: name, Type: kind, Doc: doc},
+	started := l.startValues(v)
+	out := make([]configEntry, 0, len(metadata.BrokerKeys))
+	for _, key := range metadata.BrokerKeys {
+		e := configEntry{key: key.ConfigKey, source: kmsg.ConfigSourceDefaultConfig}
+		synonyms := v.Image.BrokerValues(v.Self, started, key.Synonyms()...)
+		if len(synonyms) > 0 && synonyms[0].Name == key.Name {
+			e = newConfigEntry(key.ConfigKey, synonyms[0].Value, synonyms)
+		} else if key.Topic == "" && key.Scope != metadata.ReadOnly {
+			continue // Kafka lists a throttle only while it is set.
+		}
+		e.synonyms, e.readOnly = synonyms, key.Scope == metadata.ReadOnly
+		out = append(out, e)
+	}
+	return out, nil
+}
+
+func clusterConfig(im *metadata.Image) []configEntry {
+	var out []configEntry
+	for _, key := range metadata.BrokerKeys {
+		if value, isSet := im.BrokerSetting(model.NoNode, key.Name); isSet {
+			own := metadata.ConfigValue{Name: key.Name, Value: value, Source: metadata.SourceCluster}
+			out = append(out, newConfigEntry(key.ConfigKey, value, []metadata.ConfigValue{own}))
 		}
 	}
-	address, rack := "", ""
+	return out
+}
+
+// startValues returns what this node was started with, and the facts that it tells as settings.
+func (l *listener) startValues(v View) map[string]string {
+	out := map[string]string{
+		metadata.BrokerAutoCreate:       strconv.FormatBool(l.cfg.AutoCreateTopics),
+		metadata.BrokerPartitions:       strconv.Itoa(l.cfg.DefaultPartitions),
+		metadata.BrokerReplicas:         strconv.Itoa(l.cfg.DefaultReplicas),
+		"broker.id":                     v.Self.String(),
+		"connections.max.idle.ms":       fmt.Sprint(l.cfg.IdleTimeout.Milliseconds()),
+		"connections.max.reauth.ms":     fmt.Sprint(l.cfg.LoginMax.Milliseconds()),
+		"fetch.max.bytes":               strconv.Itoa(l.cfg.FetchBytesMax),
+		"inter.broker.protocol.version": kafkaVersion,
+		"log.dirs":                      l.backend.Storage().Dir,
+		"node.id":                       v.Self.String(),
+		"process.roles":                 "broker,controller",
+		"socket.request.max.bytes":      strconv.Itoa(l.cfg.RequestBytesMax),
+	}
 	if n := v.Image.Nodes[v.Self]; n != nil {
-		address, rack = n.Endpoints.Kafka, n.Rack
+		out["advertised.listeners"] = "PLAINTEXT://" + n.Endpoints.Kafka
+		if n.Rack != "" {
+			out["broker.rack"] = n.Rack
+		}
 	}
-	const text, number, boolean = metadata.ConfigString, metadata.ConfigInt, metadata.ConfigBoolean
-	out := []configEntry{
-		fixed("advertised.listeners", text, "PLAINTEXT://"+address, "The address that clients are given."),
-		fixed("auto.create.topics.enable", boolean, strconv.FormatBool(l.cfg.AutoCreateTopics), "Whether topics are created when clients ask for them."),
-		fixed("broker.id", number, v.Self.String(), "The permanent number of this node."),
-		fixed("broker.rack", text, rack, "The rack or zone of this node."),
-		fixed("default.replication.factor", number, strconv.Itoa(l.cfg.DefaultReplicas), "Replicas of topics for which no number is given."),
-		fixed("delete.topic.enable", boolean, "true", "Topics can be deleted."),
-		fixed("inter.broker.protocol.version", text, kafkaVersion, "The release of Kafka whose protocol this node speaks, for tools that go by it."),
-		fixed("log.dirs", text, l.backend.Storage().Dir, "The directory of this node's data."),
-		fixed("node.id", number, v.Self.String(), "The permanent number of this node."),
-		fixed("num.partitions", number, strconv.Itoa(l.cfg.DefaultPartitions), "Partitions of topics for which no number is given."),
-		fixed("transaction.max.timeout.ms", number, fmt.Sprint(l.backend.TransactionTimeoutMax().Milliseconds()),
-			"The longest timeout that a transactional producer may ask for."),
+	for prefix, name := range map[string]model.TopicName{
+		"offsets.topic": model.OffsetsTopic, "transaction.state.log": model.TransactionsTopic,
+	} {
+		replicas := min(defaultReplicas, len(v.Image.Nodes))
+		if t := v.Image.Topic(name); t != nil {
+			replicas = len(t.Partitions[0].Replicas) - len(t.Partitions[0].Adding)
+			out[prefix+".num.partitions"] = strconv.Itoa(len(t.Partitions))
+		}
+		out[prefix+".replication.factor"] = strconv.Itoa(replicas)
+		out[prefix+".min.isr"] = strconv.Itoa(min(replicas, new(metadata.Topic).MinISR()))
 	}
-	for _, key := range metadata.ConfigKeys {
-		out = append(out, configEntry{name: brokerName(key.Name), value: key.Default, readOnly: true, key: key, inherited: key.Default})
+	maps.Copy(out, l.cfg.Started)
+	return out
+}
+
+// alterBrokers has the settings of a broker changed as those of a topic would be. An empty name stands for the
+// cluster.
+func (l *listener) alterBrokers(ctx context.Context, name string, change *metadata.AlterTopic) error {
+	im := l.backend.View().Image
+	id, err := strconv.ParseInt(name, 10, 32)
+	if name != "" && (err != nil || im.Nodes[model.NodeID(id)] == nil) {
+		return refusal.New(refusal.InvalidArgument, name, fmt.Sprintf("there is no broker %q", name),
+			"give the id of a broker, or an empty name for the cluster")
 	}
-	return out, nil, ""
+	cmd := &metadata.ConfigureBrokers{
+		Node: model.NodeID(id), Set: change.Set, Delete: change.Delete, Lists: change.Lists, Replace: change.Replace,
+		ValidateOnly: change.ValidateOnly,
+	}
+	isNeeded, err := cmd.NeedsController(im)
+	if isNeeded {
+		_, err = l.backend.Propose(ctx, cmd)
+	}
+	if r := refusal.As(err); r != nil && r.Reason == refusal.InvalidConfig && r.Subject != metadata.KeyMinISR {
+		return refusal.New(refusal.InvalidArgument, r.Subject, r.Message, r.Advice) // Kafka's code for a broker
+	}
+	return err
 }
 
 // rootLogger is the one logger that a node has.
 const rootLogger = "root"
 
 // loggerConfig shows the level of what the node logs, which can be changed until it restarts.
-func (l *listener) loggerConfig(v View, name string) ([]configEntry, *kerr.Error, string) {
-	if refused, message := aboutSelf(v, name); refused != nil {
-		return nil, refused, message
-	}
-	if l.cfg.LogLevel == nil {
-		return nil, nil, ""
+func (l *listener) loggerConfig(v View, name string) ([]configEntry, error) {
+	if err := aboutSelf(v, name); err != nil || l.cfg.LogLevel == nil {
+		return nil, err
 	}
 	return []configEntry{{
-		name: rootLogger, value: l.cfg.LogLevel.Level().String(), inherited: slog.LevelInfo.String(), source: kmsg.ConfigSourceDynamicBrokerLoggerConfig,
-		key: metadata.ConfigKey{Name: rootLogger, Type: metadata.ConfigString, Doc: "What the node logs: DEBUG, INFO, WARN or ERROR and graver."},
-	}}, nil, ""
+		value: new(l.cfg.LogLevel.Level().String()), source: kmsg.ConfigSourceDynamicBrokerLoggerConfig,
+		key: metadata.ConfigKey{
+			Name: rootLogger, Type: metadata.ConfigString, Doc: "What the node logs: DEBUG, INFO, WARN or ERROR and graver.",
+		},
+	}}, nil
 }
 
 // logLevels are the levels by Kafka's names.
@@ -89,8 +146,8 @@ var logLevels = map[string]slog.Level{
 
 // alterLogger changes the level of what this node logs.
 func (l *listener) alterLogger(name string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) error {
-	if refused, message := aboutSelf(l.backend.View(), name); refused != nil {
-		return refusal.New(refusal.InvalidArgument, name, message, "")
+	if err := aboutSelf(l.backend.View(), name); err != nil {
+		return err
 	}
 	level := slog.LevelInfo
 	for _, c := range changes {

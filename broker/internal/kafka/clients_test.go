@@ -292,7 +292,7 @@ func TestDescribeConfigs(t *testing.T) {
 		t.Fatal(err)
 	}
 	topic, err := got.On("settings", nil)
-	if err != nil || topic.Err != nil || len(topic.Configs) != len(metadata.ConfigKeys) {
+	if err != nil || topic.Err != nil || len(topic.Configs) != len(metadata.ConfigKeys)-1 { // one is hidden
 		t.Fatalf("%+v, %v", topic, err)
 	}
 	if missing, _ := got.On("nowhere", nil); !errors.Is(missing.Err, kerr.UnknownTopicOrPartition) {
@@ -304,7 +304,7 @@ func TestDescribeConfigs(t *testing.T) {
 	}
 	values := map[string]string{}
 	for _, c := range brokers[0].Configs {
-		values[c.Key] = *c.Value
+		values[c.Key] = c.MaybeValue()
 	}
 	if values["auto.create.topics.enable"] != "false" || values["broker.id"] != "1" || values["message.max.bytes"] == "" {
 		t.Errorf("broker settings: %v", values)

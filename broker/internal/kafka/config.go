@@ -54,6 +54,9 @@ type Config struct {
 	// DefaultPartitions is how many partitions a topic gets for which no number is given, and
 	// DefaultReplicas how many replicas each, fewer while the cluster is smaller. Default 1 and 3.
 	DefaultPartitions, DefaultReplicas int
+	// Started has the settings that the node was started with and that no other field has, by Kafka's names. Clients
+	// are told of them.
+	Started map[string]string
 	// Quotas count what clients use of their limits. Listeners of the same node share them. Default: its own.
 	Quotas *Quotas
 	// OthersLogIn has clients on other machines log in also while authorization is off. Default false.

@@ -50,6 +50,13 @@ func (l *listener) addPartitions(ctx context.Context, t kmsg.CreatePartitionsReq
 	if topic == nil {
 		return kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 	}
+	switch {
+	case t.Count > metadata.TopicPartitionsMax:
+		err := errTooManyPartitions(t.Topic, t.Count)
+		return codeOf(err), messageOf(err)
+	case t.Assignment != nil && len(t.Assignment) == 0 && int(t.Count) > len(topic.Partitions):
+		return kerr.InvalidReplicaAssignment.Code, errorMessage("the assignment is empty; null lets the broker choose")
+	}
 	cmd := &metadata.AddPartitions{ID: topic.ID, Partitions: int(t.Count), ValidateOnly: validateOnly}
 	for _, a := range t.Assignment {
 		replicas := make([]model.NodeID, len(a.Replicas))

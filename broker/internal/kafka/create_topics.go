@@ -50,22 +50,22 @@ func createTopics(ctx context.Context, l *listener, req *kmsg.CreateTopicsReques
 }
 
 func (l *listener) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic) {
-	cmd, err := l.createTopicCommand(l.backend.View().Image, t)
+	cmd, err := l.createTopicCommand(l.backend.View(), t)
 	if err == nil {
 		cmd.ValidateOnly = validateOnly
 		var result any
 		if result, err = l.backend.Propose(ctx, cmd); err == nil {
-			describeCreated(out, result)
+			describeCreated(l.backend.View(), out, result)
 			return
 		}
 	}
-	out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
+	out.ErrorCode, out.ErrorMessage = configCode(err), messageOf(err)
 	if len(t.ReplicaAssignment) > 0 && (err == errAssignment || refusal.Is(err, refusal.InvalidReplicas) || refusal.Is(err, refusal.NodeNotFound)) {
 		out.ErrorCode = kerr.InvalidReplicaAssignment.Code
 	}
 }
 
-func describeCreated(out *kmsg.CreateTopicsResponseTopic, result any) {
+func describeCreated(v View, out *kmsg.CreateTopicsResponseTopic, result any) {
 	r, ok := result.(*metadata.TopicResult)
 	if !ok || r.Topic == nil {
 		panic(fmt.Sprintf("kafka: creating a topic gave %T, want *metadata.TopicResult", result))
@@ -76,10 +76,9 @@ func describeCreated(out *kmsg.CreateTopicsResponseTopic, result any) {
 	if len(t.Partitions) > 0 {
 		out.ReplicationFactor = int16(len(t.Partitions[0].Replicas))
 	}
-	for _, key := range metadata.ConfigKeys {
-		value, explicit := t.Setting(key.Name)
+	for _, e := range topicConfig(v, v.Image.WithDefaults(t)) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value, c.Source = key.Name, &value, int8(settingSource(explicit))
+		c.Name, c.Value, c.Source = e.key.Name, e.value, int8(e.source)
 		out.Configs = append(out.Configs, c)
 	}
 }
@@ -95,17 +94,40 @@ var errAssignmentAndCount = refusal.New(refusal.InvalidArgument, "replica assign
 // errInternal keeps clients from creating what the cluster creates in its own form.
 var errInternal = refusal.New(refusal.InvalidName, "topic", "the cluster creates this topic for itself, when it first needs it", "choose another name")
 
+// metadataLogTopic is the name that Kafka's tools have for the metadata log.
+const metadataLogTopic = "__cluster_metadata"
+
+var errMetadataLog = refusal.New(refusal.InvalidArgument, "topic", "this name stands for the metadata log",
+	"choose another name")
+
+// errTooManyPartitions is POLICY_VIOLATION, which Kafka answers above the same number.
+func errTooManyPartitions(topic string, count int32) error {
+	return refusal.New(refusal.TooManyPartitions, topic,
+		fmt.Sprintf("%d partitions were asked for, expected at most %d", count, metadata.TopicPartitionsMax),
+		"ask for fewer")
+}
+
 // createTopicCommand translates one topic. It checks what the protocol encodes;
 // the rest is judged where topics are decided.
-func (l *listener) createTopicCommand(im *metadata.Image, t kmsg.CreateTopicsRequestTopic) (*metadata.CreateTopic, error) {
+func (l *listener) createTopicCommand(v View, t kmsg.CreateTopicsRequestTopic) (*metadata.CreateTopic, error) {
+	im := v.Image
 	cmd := &metadata.CreateTopic{Name: topicName(im, t.Topic), Config: map[string]string{}}
-	if cmd.Name.IsInternal() {
+	switch {
+	case cmd.Name.IsInternal() && im.Topic(cmd.Name) != nil:
+		return nil, refusal.New(refusal.TopicExists, t.Topic, "the cluster has this topic for itself", "")
+	case cmd.Name.IsInternal():
 		return nil, errInternal
+	case t.Topic == metadataLogTopic && im.Topic(cmd.Name) == nil:
+		return nil, errMetadataLog
+	case t.NumPartitions > metadata.TopicPartitionsMax:
+		return nil, errTooManyPartitions(t.Topic, t.NumPartitions)
 	}
 	for _, c := range t.Configs {
-		if c.Value != nil { // null: the default
-			cmd.Config[c.Name] = *c.Value
+		if c.Value == nil {
+			return nil, refusal.New(refusal.InvalidConfig, c.Name, "setting "+c.Name+" has no value",
+				"give one, or leave the setting out to have its default")
 		}
+		cmd.Config[c.Name] = *c.Value
 	}
 	if len(t.ReplicaAssignment) > 0 {
 		if t.NumPartitions != -1 || t.ReplicationFactor != -1 {
@@ -133,10 +155,10 @@ func (l *listener) createTopicCommand(im *metadata.Image, t kmsg.CreateTopicsReq
 	}
 	cmd.Partitions, cmd.Replicas = int(t.NumPartitions), int(t.ReplicationFactor)
 	if cmd.Partitions < 0 {
-		cmd.Partitions = l.cfg.DefaultPartitions
+		cmd.Partitions = im.BrokerInt(v.Self, metadata.BrokerPartitions, l.cfg.DefaultPartitions)
 	}
 	if cmd.Replicas < 0 {
-		cmd.Replicas, cmd.DesiredReplicas = 0, l.cfg.DefaultReplicas
+		cmd.Replicas, cmd.DesiredReplicas = 0, im.BrokerInt(v.Self, metadata.BrokerReplicas, l.cfg.DefaultReplicas)
 	}
 	return cmd, nil
 }

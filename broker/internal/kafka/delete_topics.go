@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 func init() {
@@ -19,8 +20,12 @@ func init() {
 	})
 }
 
-// deleteTopicsByID is the version from which topics are named by id or name.
-const deleteTopicsByID = 6
+const (
+	// deleteTopicsDisabled is the version from which clients know TOPIC_DELETION_DISABLED.
+	deleteTopicsDisabled = 3
+	// deleteTopicsByID is the version from which topics are named by id or name.
+	deleteTopicsByID = 6
+)
 
 func deleteTopics(ctx context.Context, l *listener, req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) {
 	ctx, cancel := l.adminContext(ctx, req.TimeoutMillis)
@@ -32,48 +37,59 @@ func deleteTopics(ctx context.Context, l *listener, req *kmsg.DeleteTopicsReques
 			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: kmsg.StringPtr(name)})
 		}
 	}
-	type name struct {
-		name string
-		id   model.TopicID
+	v := l.backend.View()
+	isEnabled := v.Image.BrokerBool(v.Self, metadata.BrokerDeleteTopics, true)
+	targets, count := make([]deletedTopic, len(asked)), make(map[deletedTopic]int, len(asked))
+	for i, t := range asked {
+		targets[i] = findDeleted(v.Image, t)
+		count[targets[i]]++
 	}
-	seen := make(map[name]bool, len(asked))
-	for _, t := range asked {
-		this := name{id: t.TopicID}
-		if t.Topic != nil {
-			this.name = *t.Topic
-		}
-		if seen[this] {
+	for i, target := range targets {
+		var err error
+		switch n := count[target]; {
+		case n == 0: // answered already
 			continue
+		case !isEnabled && req.Version >= deleteTopicsDisabled:
+			err = kerr.TopicDeletionDisabled
+		case !isEnabled:
+			err = refusal.New(refusal.InvalidArgument, target.name, metadata.BrokerDeleteTopics+" is false", "")
+		case target.isMalformed:
+			err = refusal.New(refusal.InvalidArgument, target.name, "a topic is named by its name or by its id", "")
+		case n > 1:
+			err = refusal.New(refusal.InvalidArgument, target.name, "the request names this topic more than once", "")
+		case v.Image.Topics[target.id] != nil: // By id: a topic created anew under the name meanwhile is another one.
+			_, err = l.backend.Propose(ctx, &metadata.DeleteTopic{ID: target.id})
+		case asked[i].Topic != nil:
+			err = kerr.UnknownTopicOrPartition
+		default:
+			err = kerr.UnknownTopicID
 		}
-		seen[this] = true
+		count[target] = 0
 		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID = t.Topic, t.TopicID
-		l.deleteTopic(ctx, t, &out)
+		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = asked[i].Topic, target.id, codeOf(err), messageOf(err)
+		if target.name != "" {
+			out.Topic = &target.name
+		}
 		resp.Topics = append(resp.Topics, out)
 	}
 }
 
-func (l *listener) deleteTopic(ctx context.Context, t kmsg.DeleteTopicsRequestTopic, out *kmsg.DeleteTopicsResponseTopic) {
-	im := l.backend.View().Image
-	var topic *metadata.Topic
-	missing := kerr.UnknownTopicOrPartition
-	switch id := model.TopicID(t.TopicID); {
-	case t.Topic != nil && !id.IsZero():
-		message := "a topic is named by its name or by its id, not both"
-		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, &message
-		return
-	case t.Topic != nil:
-		topic = im.TopicByKafkaName(*t.Topic)
-	default:
-		topic, missing = im.Topics[id], kerr.UnknownTopicID
+// deletedTopic is a topic that a request names. It has both its name and its id when it exists.
+type deletedTopic struct {
+	name        string
+	id          model.TopicID
+	isMalformed bool // the request has both, or neither
+}
+
+func findDeleted(im *metadata.Image, asked kmsg.DeleteTopicsRequestTopic) deletedTopic {
+	out := deletedTopic{id: asked.TopicID}
+	out.isMalformed = (asked.Topic == nil) == out.id.IsZero()
+	topic := im.Topics[out.id]
+	if asked.Topic != nil {
+		out.name, topic = *asked.Topic, im.TopicByKafkaName(*asked.Topic)
 	}
-	if topic == nil {
-		out.ErrorCode, out.ErrorMessage = missing.Code, &missing.Description
-		return
+	if topic != nil && !out.isMalformed {
+		out.name, out.id = topic.Name.Kafka(), topic.ID
 	}
-	name := topic.Name.Kafka()
-	out.Topic, out.TopicID = &name, topic.ID
-	// By id: a topic created anew under the name meanwhile is another one.
-	_, err := l.backend.Propose(ctx, &metadata.DeleteTopic{ID: topic.ID})
-	out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
+	return out
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 func init() {
@@ -19,80 +19,38 @@ func init() {
 	})
 }
 
-// brokerNames are the names that Kafka gives the brokers' defaults of topic
-// settings, where they differ from the topic's.
-var brokerNames = map[string]string{
-	metadata.KeyCleanup:          "log.cleanup.policy",
-	metadata.KeyDeleteRetention:  "log.cleaner.delete.retention.ms",
-	metadata.KeyDirtyRatio:       "log.cleaner.min.cleanable.ratio",
-	metadata.KeyFlushMs:          "log.flush.interval.ms",
-	metadata.KeyIndexInterval:    "log.index.interval.bytes",
-	metadata.KeyMaxCompactionLag: "log.cleaner.max.compaction.lag.ms",
-	metadata.KeyMaxMessage:       "message.max.bytes",
-	metadata.KeyMinCompactionLag: "log.cleaner.min.compaction.lag.ms",
-	metadata.KeyRetentionBytes:   "log.retention.bytes",
-	metadata.KeyRetentionMs:      "log.retention.ms",
-	metadata.KeySegmentBytes:     "log.segment.bytes",
-	metadata.KeySegmentMs:        "log.roll.ms",
-	metadata.KeyTimestampAfter:   "log.message.timestamp.after.max.ms",
-	metadata.KeyTimestampBefore:  "log.message.timestamp.before.max.ms",
-	metadata.KeyTimestampType:    "log.message.timestamp.type",
-	"file.delete.delay.ms":       "log.segment.delete.delay.ms",
-	"flush.messages":             "log.flush.interval.messages",
-	"local.retention.bytes":      "log.local.retention.bytes",
-	"local.retention.ms":         "log.local.retention.ms",
-	"preallocate":                "log.preallocate",
-	"segment.index.bytes":        "log.index.size.max.bytes",
-	"segment.jitter.ms":          "log.roll.jitter.ms",
-}
+// What the settings of one topic or group, and of one broker, take in an answer, in bytes.
+const (
+	resourceAnswerBytes = 24 << 10
+	brokerAnswerBytes   = 64 << 10
+)
 
-func brokerName(key string) string {
-	if name, ok := brokerNames[key]; ok {
-		return name
-	}
-	return key
-}
-
-// resourceAnswerBytes is what the settings of one topic or broker take in an answer.
-const resourceAnswerBytes = 24 << 10
-
-func configBytes(_ *listener, req *kmsg.DescribeConfigsRequest) int {
-	return len(req.Resources) * resourceAnswerBytes
-}
-
-func describeConfigs(_ context.Context, l *listener, req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
-	v := l.backend.View()
-	described := make(map[resource]bool, len(req.Resources))
+func configBytes(l *listener, req *kmsg.DescribeConfigsRequest) int {
+	im, bytes := l.backend.View().Image, 0
 	for _, r := range req.Resources {
-		if described[resource{r.ResourceType, r.ResourceName}] {
-			continue // once is enough
+		if r.ResourceType == kmsg.ConfigResourceTypeBroker {
+			bytes += brokerAnswerBytes
+			continue
 		}
-		described[resource{r.ResourceType, r.ResourceName}] = true
+		bytes += resourceAnswerBytes
+		if t := im.TopicByKafkaName(r.ResourceName); t != nil { // Only lists can be long. A synonym repeats them.
+			bytes += 2 * (len(t.Config[metadata.KeyLeaderThrottled]) + len(t.Config[metadata.KeyFollowerThrottled]))
+		}
+	}
+	return bytes
+}
+
+func describeConfigs(
+	_ context.Context, l *listener, req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse,
+) {
+	v := l.backend.View()
+	for _, r := range req.Resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		var entries []configEntry
-		var refused *kerr.Error
-		message := ""
-		switch r.ResourceType {
-		case kmsg.ConfigResourceTypeTopic:
-			entries, refused = topicConfig(v.Image, r.ResourceName)
-		case kmsg.ConfigResourceTypeGroupConfig:
-			entries = groupConfig(v.Image, r.ResourceName)
-		case kmsg.ConfigResourceTypeBroker:
-			entries, refused, message = l.brokerConfig(v, r.ResourceName)
-		case kmsg.ConfigResourceTypeBrokerLogger:
-			entries, refused, message = l.loggerConfig(v, r.ResourceName)
-		default:
-			refused, message = kerr.InvalidRequest, "settings are kept for topics, groups and brokers only"
-		}
-		if refused != nil {
-			if message == "" {
-				message = refused.Description
-			}
-			out.ErrorCode, out.ErrorMessage = refused.Code, &message
-		}
+		entries, err := l.configOf(v, resource{r.ResourceType, r.ResourceName})
+		out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
 		for _, e := range entries {
-			if r.ConfigNames == nil || slices.Contains(r.ConfigNames, e.name) {
+			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, e.key.Name) {
 				out.Configs = append(out.Configs, e.encode(req))
 			}
 		}
@@ -100,50 +58,69 @@ func describeConfigs(_ context.Context, l *listener, req *kmsg.DescribeConfigsRe
 	}
 }
 
+func (l *listener) configOf(v View, r resource) ([]configEntry, error) {
+	switch {
+	case r.kind == kmsg.ConfigResourceTypeTopic:
+		t := v.Image.TopicByKafkaName(r.name)
+		if t == nil {
+			return nil, errNoTopic(r.name)
+		}
+		return topicConfig(v, t), nil
+	case r.kind == kmsg.ConfigResourceTypeBroker:
+		return l.brokerConfig(v, r.name)
+	case r.kind == kmsg.ConfigResourceTypeBrokerLogger:
+		return l.loggerConfig(v, r.name)
+	case r.kind != kmsg.ConfigResourceTypeGroupConfig && r.kind != kmsg.ConfigResourceTypeClientMetrics:
+		return nil, refusal.New(refusal.InvalidArgument, r.name, "only topics, groups and brokers have settings", "")
+	case r.name == "":
+		return nil, refusal.New(refusal.InvalidArgument, r.name, "the resource has no name", "name it")
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		return groupConfig(v.Image, r.name), nil
+	}
+	return nil, nil // There is no subscription to the metrics of clients.
+}
+
 // configEntry is one setting as clients see it.
 type configEntry struct {
-	name, value string
-	explicit    bool
-	readOnly    bool
-	ofGroup     bool
-	key         metadata.ConfigKey
-	inherited   string            // the default
-	source      kmsg.ConfigSource // 0: as the rest says
+	key      metadata.ConfigKey
+	value    *string // nil: it has none
+	source   kmsg.ConfigSource
+	readOnly bool
+	// synonyms are the values that it has in each place, the one that counts first.
+	synonyms []metadata.ConfigValue
 }
 
 func (e configEntry) encode(req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly = e.name, &e.value, e.readOnly
-	if out.Source = settingSource(e.explicit); e.explicit && e.ofGroup {
-		out.Source = kmsg.ConfigSourceGroupConfig
-	}
-	if e.source != 0 {
-		out.Source = e.source
-	}
+	out.Name, out.Value, out.ReadOnly, out.Source = e.key.Name, e.value, e.readOnly, e.source
 	out.ConfigType = configTypes[e.key.Type]
 	if req.IncludeDocumentation {
 		out.Documentation = &e.key.Doc
 	}
-	if req.IncludeSynonyms {
-		if e.explicit {
-			out.ConfigSynonyms = append(out.ConfigSynonyms, synonym(e.name, e.value, out.Source))
-		}
-		out.ConfigSynonyms = append(out.ConfigSynonyms, synonym(brokerName(e.key.Name), e.inherited, kmsg.ConfigSourceDefaultConfig))
+	for i := 0; req.IncludeSynonyms && i < len(e.synonyms); i++ {
+		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
+		s.Name, s.Value, s.Source = e.synonyms[i].Name, &e.synonyms[i].Value, configSources[e.synonyms[i].Source]
+		out.ConfigSynonyms = append(out.ConfigSynonyms, s)
 	}
 	return out
 }
 
-func synonym(name, value string, source kmsg.ConfigSource) kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
-	s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-	s.Name, s.Value, s.Source = name, &value, source
-	return s
+// newConfigEntry makes the entry of a setting whose value comes from the first of its synonyms, or is its default.
+func newConfigEntry(key metadata.ConfigKey, value string, synonyms []metadata.ConfigValue) configEntry {
+	e := configEntry{key: key, value: new(key.KafkaForm(value)), source: kmsg.ConfigSourceDefaultConfig, synonyms: synonyms}
+	if len(synonyms) > 0 {
+		e.source = configSources[synonyms[0].Source]
+	}
+	return e
 }
 
-func settingSource(explicit bool) kmsg.ConfigSource {
-	if explicit {
-		return kmsg.ConfigSourceDynamicTopicConfig
-	}
-	return kmsg.ConfigSourceDefaultConfig
+var configSources = map[metadata.ConfigSource]kmsg.ConfigSource{
+	metadata.SourceTopic:   kmsg.ConfigSourceDynamicTopicConfig,
+	metadata.SourceGroup:   kmsg.ConfigSourceGroupConfig,
+	metadata.SourceBroker:  kmsg.ConfigSourceDynamicBrokerConfig,
+	metadata.SourceCluster: kmsg.ConfigSourceDynamicDefaultBrokerConfig,
+	metadata.SourceStart:   kmsg.ConfigSourceStaticBrokerConfig,
+	metadata.SourceDefault: kmsg.ConfigSourceDefaultConfig,
 }
 
 var configTypes = map[metadata.ConfigType]kmsg.ConfigType{
@@ -155,16 +132,16 @@ var configTypes = map[metadata.ConfigType]kmsg.ConfigType{
 	metadata.ConfigString:  kmsg.ConfigTypeString,
 }
 
-func topicConfig(im *metadata.Image, name string) ([]configEntry, *kerr.Error) {
-	t := im.TopicByKafkaName(name)
-	if t == nil {
-		return nil, kerr.UnknownTopicOrPartition
-	}
-	var out []configEntry
-	listed := metadata.Topic{Dispatch: t.Dispatch, Config: t.ListedConfig()}
+// topicConfig lists the settings of a topic as they are in force on this node.
+func topicConfig(v View, t *metadata.Topic) []configEntry {
+	listed := *t.On(v.Self)
+	listed.Config = t.ListedConfig()
+	out := make([]configEntry, 0, len(metadata.ConfigKeys))
 	for _, key := range metadata.ConfigKeys {
-		value, explicit := listed.Setting(key.Name)
-		out = append(out, configEntry{name: key.Name, value: value, explicit: explicit, key: key, inherited: key.DefaultFor(t.Dispatch)})
+		if _, isSet := listed.Config[key.Name]; isSet || !key.IsHidden {
+			value, synonyms := v.Image.TopicValues(&listed, key)
+			out = append(out, newConfigEntry(key, value, synonyms))
+		}
 	}
-	return out, nil
+	return out
 }

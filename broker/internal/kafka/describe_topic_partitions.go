@@ -33,19 +33,24 @@ func topicPartitionsBytes(_ *listener, req *kmsg.DescribeTopicPartitionsRequest)
 func describeTopicPartitions(_ context.Context, l *listener, req *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
 	v := l.backend.View()
 	im := v.Image
-	left := answeredPartitionsMax
-	if req.ResponsePartitionLimit > 0 {
-		left = min(left, int(req.ResponsePartitionLimit))
+	if !hasValidCursor(req) {
+		for _, t := range req.Topics {
+			refused := kmsg.NewDescribeTopicPartitionsResponseTopic()
+			refused.Topic, refused.ErrorCode = &t.Topic, kerr.InvalidRequest.Code
+			resp.Topics = append(resp.Topics, refused)
+		}
+		return
 	}
+	left := min(answeredPartitionsMax, max(1, int(req.ResponsePartitionLimit)))
 	for _, name := range askedNames(im, req) {
 		first := 0
 		if req.Cursor != nil && req.Cursor.Topic == name {
-			first = max(0, int(req.Cursor.Partition))
+			first = int(req.Cursor.Partition)
 		}
 		t := im.TopicByKafkaName(name)
 		if t == nil {
 			missing := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			missing.Topic, missing.ErrorCode = &name, kerr.UnknownTopicOrPartition.Code
+			missing.Topic, missing.ErrorCode = &name, errNoTopic(name).Code
 			resp.Topics = append(resp.Topics, missing)
 			continue
 		}
@@ -61,6 +66,15 @@ func describeTopicPartitions(_ context.Context, l *listener, req *kmsg.DescribeT
 			return
 		}
 	}
+}
+
+// hasValidCursor reports false for a cursor before the first partition, or outside the topics that are named.
+func hasValidCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+	if req.Cursor == nil {
+		return true
+	}
+	isAt := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic }
+	return req.Cursor.Partition >= 0 && (len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, isAt))
 }
 
 // askedNames are the topics from the cursor on, by name, each once.

@@ -26,13 +26,15 @@ func electionBytes(l *listener, req *kmsg.ElectLeadersRequest) int {
 	if req.Topics != nil {
 		return 0
 	}
-	return l.backend.View().Image.PartitionCount() * electionAnswerBytes
+	im := l.backend.View().Image
+	return im.PartitionCount()*electionAnswerBytes + len(im.Topics)*topicAnswerBytes
 }
 
 const (
 	electionAnswerBytes = 64
 	// preferredElection is the election type that hands over to the first replica.
 	preferredElection = 0
+	uncleanElection   = 1
 )
 
 // elections collects the hand-overs of one request, and where their outcomes go.
@@ -52,7 +54,9 @@ func electLeaders(ctx context.Context, l *listener, req *kmsg.ElectLeadersReques
 	defer cancel()
 	im := l.backend.View().Image
 	asked := req.Topics
-	if asked == nil {
+	if req.Version > 0 && req.ElectionType != preferredElection && req.ElectionType != uncleanElection {
+		resp.ErrorCode = kerr.InvalidRequest.Code
+	} else if asked == nil {
 		asked = inNeed(im, func(p *metadata.Partition) bool {
 			if isUnclean(req) {
 				return p.Leader == model.NoNode
@@ -60,7 +64,8 @@ func electLeaders(ctx context.Context, l *listener, req *kmsg.ElectLeadersReques
 			return p.Leader != preferred(p)
 		})
 	}
-	var named partitionSet
+	first := map[*metadata.Partition]*kmsg.ElectLeadersResponseTopicPartition{}
+	repeats := map[*kmsg.ElectLeadersResponseTopicPartition]*metadata.Partition{}
 	var e elections
 	resp.Topics = make([]kmsg.ElectLeadersResponseTopic, len(asked))
 	for i, t := range asked {
@@ -72,11 +77,14 @@ func electLeaders(ctx context.Context, l *listener, req *kmsg.ElectLeadersReques
 			answer.Partition = index
 			var err *kerr.Error
 			switch {
+			case resp.ErrorCode != 0:
+				err = kerr.InvalidRequest
 			case topic == nil || index < 0 || int(index) >= len(topic.Partitions):
 				err = kerr.UnknownTopicOrPartition
-			case !named.add(topic, index):
-				err = kerr.InvalidRequest
+			case first[topic.Partitions[index]] != nil:
+				repeats[answer] = topic.Partitions[index]
 			default:
+				first[topic.Partitions[index]] = answer
 				err = e.add(im, topic.Partitions[index], req, answer)
 			}
 			if err != nil {
@@ -85,13 +93,16 @@ func electLeaders(ctx context.Context, l *listener, req *kmsg.ElectLeadersReques
 		}
 	}
 	e.hold(ctx, l)
+	for answer, p := range repeats {
+		*answer = *first[p]
+	}
 }
 
 func isUnclean(req *kmsg.ElectLeadersRequest) bool {
-	return req.Version > 0 && req.ElectionType != preferredElection
+	return req.Version > 0 && req.ElectionType == uncleanElection
 }
 
-// inNeed lists the partitions for which an election is wanted.
+// inNeed lists every topic, with the partitions for which an election is wanted.
 func inNeed(im *metadata.Image, wanted func(*metadata.Partition) bool) []kmsg.ElectLeadersRequestTopic {
 	var out []kmsg.ElectLeadersRequestTopic
 	for _, t := range im.SortedTopics() {
@@ -101,9 +112,7 @@ func inNeed(im *metadata.Image, wanted func(*metadata.Partition) bool) []kmsg.El
 				one.Partitions = append(one.Partitions, p.ID.Index)
 			}
 		}
-		if len(one.Partitions) > 0 {
-			out = append(out, one)
-		}
+		out = append(out, one)
 	}
 	return out
 }

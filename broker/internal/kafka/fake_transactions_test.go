@@ -107,8 +107,6 @@ func (n *fakeNode) ListTransactions() ([]txn.Listed, error) {
 	return n.transactions.state.List(), nil
 }
 
-func (n *fakeNode) TransactionTimeoutMax() time.Duration { return txn.DefaultLimits().TimeoutMax }
-
 func (n *fakeNode) AbortInPartition(_ context.Context, at model.TopicPartition, producer txn.Producer) error {
 	return n.turn(func(s *txn.State, now time.Time, _ model.ProducerID) (txn.Output, error) {
 		open, _ := s.Covering(producer.ID, at)

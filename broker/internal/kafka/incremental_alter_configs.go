@@ -17,7 +17,7 @@ func init() {
 	})
 }
 
-// incrementalAlterConfigs changes single settings of topics and leaves the others.
+// incrementalAlterConfigs changes single settings of each resource and leaves the others.
 func incrementalAlterConfigs(ctx context.Context, l *listener, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) {
 	count := make(map[resource]int, len(req.Resources))
 	for _, r := range req.Resources {
@@ -26,10 +26,6 @@ func incrementalAlterConfigs(ctx context.Context, l *listener, req *kmsg.Increme
 	for _, r := range req.Resources {
 		this := resource{r.ResourceType, r.ResourceName}
 		n := count[this]
-		if n == 0 {
-			continue // answered already
-		}
-		count[this] = 0
 		cmd := &metadata.AlterTopic{Set: map[string]string{}, ValidateOnly: req.ValidateOnly}
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
@@ -41,14 +37,16 @@ func incrementalAlterConfigs(ctx context.Context, l *listener, req *kmsg.Increme
 		}
 		err := judgeResource(this, n)
 		if err == nil {
-			err = readChanges(cmd, r.Configs)
+			err = readChanges(this.kind, cmd, r.Configs)
 		}
-		out.ErrorCode, out.ErrorMessage = l.alterTopic(ctx, this, cmd, err)
+		out.ErrorCode, out.ErrorMessage = l.alterResource(ctx, this, cmd, err)
 		resp.Resources = append(resp.Resources, out)
 	}
 }
 
-func readChanges(cmd *metadata.AlterTopic, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+func readChanges(
+	kind kmsg.ConfigResourceType, cmd *metadata.AlterTopic, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) error {
 	seen := make(map[string]bool, len(changes))
 	for _, c := range changes {
 		if seen[c.Name] {
@@ -64,11 +62,10 @@ func readChanges(cmd *metadata.AlterTopic, changes []kmsg.IncrementalAlterConfig
 			}
 			cmd.Set[c.Name] = *c.Value
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-			key, _ := metadata.LookupConfig(c.Name)
 			switch {
 			case c.Value == nil:
 				return errNoValue(c.Name)
-			case key.Type != metadata.ConfigList:
+			case !isList(kind, c.Name):
 				return refusal.New(refusal.InvalidConfig, c.Name, "setting "+c.Name+" is no list, so nothing can be added to it or taken off", "set its value")
 			}
 			cmd.Lists = append(cmd.Lists, metadata.ListChange{Name: c.Name, Value: *c.Value, Remove: c.Op == kmsg.IncrementalAlterConfigOpSubtract})
@@ -77,4 +74,16 @@ func readChanges(cmd *metadata.AlterTopic, changes []kmsg.IncrementalAlterConfig
 		}
 	}
 	return nil
+}
+
+func isList(kind kmsg.ConfigResourceType, name string) bool {
+	key, _ := metadata.LookupConfig(name)
+	switch kind {
+	case kmsg.ConfigResourceTypeBroker:
+		ofBrokers, _ := metadata.LookupBrokerKey(name)
+		key = ofBrokers.ConfigKey
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return false
+	}
+	return key.Type == metadata.ConfigList
 }

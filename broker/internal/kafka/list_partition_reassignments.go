@@ -32,7 +32,8 @@ func movesUnderWay(im *metadata.Image) map[model.Partition]*metadata.Move {
 	out := map[model.Partition]*metadata.Move{}
 	for _, o := range im.LiveOperations() {
 		for _, m := range o.Moves {
-			if (m.State == metadata.MovePlanned || m.State == metadata.MoveAdding) && m.ReplicasChange() && im.Partition(m.Partition) != nil {
+			if (m.State == metadata.MovePlanned || m.State == metadata.MoveAdding) && o.IsReassignment(m) &&
+				im.Partition(m.Partition) != nil {
 				out[m.Partition] = m
 			}
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -60,6 +61,7 @@ func asksForAll(version int16, body []byte) bool {
 
 const (
 	metadataFlexible    = 9
+	metadataByID        = 12
 	metadataVersionsMax = 16
 )
 
@@ -162,6 +164,16 @@ func (l *listener) partitions(im *metadata.Image) int { return l.measure(im).par
 // describeMetadata answers Metadata. It may create the topics that are asked for.
 func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse,
 	isRestore bool) {
+	if slices.ContainsFunc(req.Topics, hasTopicID) { // As in Kafka, one id makes it a request by ids.
+		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return !hasTopicID(t) })
+		if req.Version < metadataByID {
+			refuseTopicIDs(req, resp)
+			return
+		}
+		for i := range req.Topics {
+			req.Topics[i].Topic = nil
+		}
+	}
 	v := l.backend.View()
 	missing := l.createAsked(ctx, v, req)
 	if missing != nil {
@@ -205,6 +217,17 @@ func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataReques
 	}
 }
 
+func hasTopicID(t kmsg.MetadataRequestTopic) bool { return !model.TopicID(t.TopicID).IsZero() }
+
+// refuseTopicIDs answers a version that has a field for ids, but no way to tell of an id that is unknown.
+func refuseTopicIDs(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+	for _, t := range req.Topics {
+		out := kmsg.NewMetadataResponseTopic()
+		out.Topic, out.TopicID, out.ErrorCode = cmp.Or(t.Topic, new("")), t.TopicID, kerr.InvalidRequest.Code
+		resp.Topics = append(resp.Topics, out)
+	}
+}
+
 // kmsgTopic is a topic as asked for: by name, or by id where there is no name.
 type kmsgTopic struct {
 	name string
@@ -224,11 +247,16 @@ func describeAskedTopic(v View, asked kmsgTopic) kmsg.MetadataResponseTopic {
 	if t := im.TopicByKafkaName(asked.name); t != nil {
 		return describeTopic(v, t)
 	}
-	missing.Topic, missing.ErrorCode = &asked.name, kerr.UnknownTopicOrPartition.Code
-	if (model.TopicName{Namespace: model.DefaultNamespace, Topic: asked.name}).Check() != nil {
-		missing.ErrorCode = kerr.InvalidTopicException.Code
-	}
+	missing.Topic, missing.ErrorCode = &asked.name, errNoTopic(asked.name).Code
 	return missing
+}
+
+// errNoTopic is the error for a name that no topic has.
+func errNoTopic(name string) *kerr.Error {
+	if (model.TopicName{Namespace: model.DefaultNamespace, Topic: name}).Check() != nil {
+		return kerr.InvalidTopicException
+	}
+	return kerr.UnknownTopicOrPartition
 }
 
 func describeTopic(v View, t *metadata.Topic) kmsg.MetadataResponseTopic {

@@ -36,7 +36,7 @@ func TestPartitionsAreReassigned(t *testing.T) {
 		want []int16
 	}{
 		{"begun, unknown, and twice", ask(0, false, to(0, 4, 2, 3), to(7, 1), to(1, 1, 2, 3), to(1, 1, 2, 3)),
-			[]int16{0, kerr.UnknownTopicOrPartition.Code, 0, kerr.InvalidRequest.Code}},
+			[]int16{0, kerr.UnknownTopicOrPartition.Code, 0, 0}},
 		{"not possible", ask(0, false, to(1, 1, 1), to(2, 1, 9), to(0, []int32{}...)),
 			[]int16{kerr.InvalidReplicaAssignment.Code, kerr.InvalidReplicaAssignment.Code, kerr.InvalidReplicaAssignment.Code}},
 		{"begun again and replaced", ask(1, false, to(0, 4, 2, 3), to(1, 4, 2)), []int16{0, 0}},

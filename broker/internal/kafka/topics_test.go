@@ -56,7 +56,7 @@ func TestMetadataByIDAndAll(t *testing.T) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: a.ID}, {TopicID: [16]byte{7}}, {TopicID: a.ID}, {Topic: kmsg.StringPtr("no/slash")}}
 	resp := c.request(req, 13).(*kmsg.MetadataResponse)
-	if len(resp.Topics) != 3 || *resp.Topics[0].Topic != "a" || resp.Topics[1].ErrorCode != kerr.UnknownTopicID.Code || resp.Topics[2].ErrorCode != kerr.InvalidTopicException.Code {
+	if len(resp.Topics) != 2 || *resp.Topics[0].Topic != "a" || resp.Topics[1].ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("by id: %+v", resp.Topics)
 	}
 }
@@ -179,7 +179,7 @@ func TestAlterConfigsReplacesEverySetting(t *testing.T) {
 		resource(kmsg.ConfigResourceTypeBroker, "1", "log.retention.ms", "1000"),
 		resource(kmsg.ConfigResourceTypeTopic, "twice"), resource(kmsg.ConfigResourceTypeTopic, "twice"),
 	}
-	want := []int16{0, kerr.UnknownTopicOrPartition.Code, kerr.InvalidRequest.Code, kerr.InvalidRequest.Code}
+	want := []int16{0, kerr.UnknownTopicOrPartition.Code, 0, kerr.InvalidRequest.Code, kerr.InvalidRequest.Code}
 	for _, settings := range []string{"map[segment.bytes:65536]", "map[retention.ms:1000]"} {
 		resp := c.request(req, 2).(*kmsg.AlterConfigsResponse)
 		if len(resp.Resources) != len(want) {
@@ -258,7 +258,7 @@ func TestElectLeaders(t *testing.T) {
 			got = append(got, p.ErrorCode)
 		}
 	}
-	want := []int16{0, kerr.InvalidRequest.Code, kerr.UnknownTopicOrPartition.Code, kerr.ElectionNotNeeded.Code, kerr.UnknownTopicOrPartition.Code}
+	want := []int16{0, 0, kerr.UnknownTopicOrPartition.Code, kerr.ElectionNotNeeded.Code, kerr.UnknownTopicOrPartition.Code}
 	if !slices.Equal(got, want) {
 		t.Errorf("errors %v, want %v", got, want)
 	}
@@ -268,7 +268,8 @@ func TestElectLeaders(t *testing.T) {
 	handOver()
 	req.Topics = nil // all that need it
 	resp := c.request(req, 2).(*kmsg.ElectLeadersResponse)
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 2 || resp.Topics[0].Partitions[1].ErrorCode != 0 {
+	if len(resp.Topics) != 2 || len(resp.Topics[0].Partitions) != 2 || resp.Topics[0].Partitions[1].ErrorCode != 0 ||
+		len(resp.Topics[1].Partitions) != 0 {
 		t.Errorf("all: %+v", resp.Topics)
 	}
 	req.ElectionType = 1
@@ -288,7 +289,7 @@ func TestElectLeaders(t *testing.T) {
 	}
 	lost := dial(t, addrs[1])
 	req.Topics = nil
-	if resp := lost.request(req, 2).(*kmsg.ElectLeadersResponse); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	if resp := lost.request(req, 2).(*kmsg.ElectLeadersResponse); len(resp.Topics) != 2 || resp.Topics[1].Partitions[0].ErrorCode != 0 {
 		t.Errorf("unclean, all: %+v", resp.Topics)
 	}
 	if p := f.image().Partition(p.ID); p.Leader != 2 || len(p.ISR) != 1 {

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -34,8 +33,6 @@ type Transactions interface {
 	DescribeTransaction(id txn.ID) (txn.Description, error)
 	// ListTransactions lists the transactional ids that this node coordinates.
 	ListTransactions() ([]txn.Listed, error)
-	// TransactionTimeoutMax is the longest timeout that this node lets a producer ask for.
-	TransactionTimeoutMax() time.Duration
 
 	// AbortInPartition aborts, for an operator, the transaction that a producer has open in a partition which this node
 	// leads. If a coordinator knows the transaction, it is aborted in all of its partitions. It waits.

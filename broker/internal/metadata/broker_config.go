@@ -35,6 +35,16 @@ type BrokerConfigResult struct {
 	Config map[string]string `json:"config,omitempty"`
 }
 
+// NeedsController reports false below Level3, with the command's answer: the controller may run a build that does not
+// know the command. Nothing is set then, so deleting succeeds, and nothing else does.
+func (c *ConfigureBrokers) NeedsController(im *Image) (bool, error) {
+	if im.Level >= Level3 {
+		return true, nil
+	}
+	_, err := Decide(im, c, Env{})
+	return false, err
+}
+
 func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	if c.Node != model.NoNode && im.Nodes[c.Node] == nil {
 		return Decision{}, nodeNotFound(c.Node)
@@ -286,6 +296,7 @@ type ConfigSource string
 // The sources, in the order in which they count.
 const (
 	SourceTopic   ConfigSource = "topic"
+	SourceGroup   ConfigSource = "group"
 	SourceBroker  ConfigSource = "broker"
 	SourceCluster ConfigSource = "cluster"
 	SourceStart   ConfigSource = "start" // a flag of the broker, or a fact about it

@@ -130,6 +130,34 @@ func (t *Topic) InheritedConfig() map[string]string {
 	return out
 }
 
+// TopicValues returns the value that a setting has in a topic, and its values in each place, the one that counts first.
+func (im *Image) TopicValues(t *Topic, k ConfigKey) (value string, all []ConfigValue) {
+	value, isOwn := t.Setting(k.Name)
+	if isOwn {
+		all = append(all, ConfigValue{k.Name, value, SourceTopic})
+	}
+	standard := k.DefaultFor(t.Dispatch)
+	if k.Name == KeyMinISR { // Tools take a partition with fewer replicas in sync for one that refuses records.
+		least, _ := strconv.Atoi(standard)
+		for _, p := range t.Partitions {
+			least = p.loweredMinISR(least)
+		}
+		standard = strconv.Itoa(least)
+	}
+	_, isInherited := t.inherited(k.Name)
+	if !isOwn && !isInherited {
+		value = standard
+	}
+	for _, v := range im.BrokerValues(t.node, nil, k.Broker...) {
+		if v.Source == SourceDefault && v.Name == k.Broker[0] {
+			all = append(all, ConfigValue{v.Name, standard, SourceDefault})
+		} else if isInherited {
+			all = append(all, v)
+		}
+	}
+	return value, all
+}
+
 // bound reads a setting in which a negative number means no limit.
 func (t *Topic) bound(name string) int64 {
 	if n := t.number(name); n >= 0 {
@@ -140,7 +168,7 @@ func (t *Topic) bound(name string) int64 {
 
 // On returns the topic as one node serves it: with that node's own defaults, where it has any.
 func (t *Topic) On(node model.NodeID) *Topic {
-	if t.defaults == nil || t.defaults.byNode[node] == nil {
+	if t.defaults == nil {
 		return t
 	}
 	on := *t

@@ -45,12 +45,14 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interv
 type limitedListener struct {
 	net.Listener
 	name   string
-	limits limits
 	logger *slog.Logger
 	closed atomic.Int64 // for the limits: refused, or made to give way
+	// current, once it is set, gives the limits anew for each connection.
+	current atomic.Pointer[func() limits]
 
 	mu        sync.Mutex // guards what follows
-	secured   int        // of open
+	limits    limits
+	secured   int // of open
 	open      map[*limitedConn]struct{}
 	addresses map[netip.Addr]int
 	logged    time.Time
@@ -87,6 +89,12 @@ func (l *limitedListener) admit(tcp *net.TCPConn) *limitedConn {
 	c := &limitedConn{TCPConn: tcp, listener: l, address: address}
 	now := time.Now()
 	c.waiting.Store(now.UnixNano())
+	if current := l.current.Load(); current != nil {
+		bounds := (*current)()
+		l.mu.Lock()
+		l.limits = bounds
+		l.mu.Unlock()
+	}
 	l.mu.Lock()
 	var victim *limitedConn
 	admitted := true

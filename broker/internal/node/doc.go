@@ -12,6 +12,7 @@
 //	doc.go             this page
 //	settings.go        Config and the table of settings
 //	load.go            flags, environment and file into a Config
+//	broker_config.go   the flags that settings under Kafka's names can replace
 //	ports.go           binding the listeners
 //	closed.go          that authorization is on, remembered over restarts
 //	turnaway.go        clients that come while the node starts

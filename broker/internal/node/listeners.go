@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math"
 	"net"
 	"net/url"
 	"os"
@@ -114,13 +115,15 @@ func (n *Node) secureListener(l KafkaListener, port net.Listener) (net.Listener,
 func (n *Node) serveKafka() {
 	ctx, cancel := context.WithCancel(n.ctx)
 	n.kafkaStop = cancel
+	n.followConnectionLimits()
 	config := kafka.Config{
 		Logger:            n.logger,
 		Memory:            n.memory,
 		Quotas:            kafka.NewQuotas(),
 		OthersLogIn:       !n.cfg.Insecure,
 		LoginMax:          n.cfg.LoginLifetime,
-		ConnectionsMax:    n.cfg.ConnectionsMax,
+		ConnectionsMax:    math.MaxInt32, // The ports bound them, by settings that may change.
+		Started:           n.cfg.startValues(),
 		AutoCreateTopics:  n.cfg.AutoCreateTopics,
 		DefaultPartitions: n.cfg.DefaultPartitions,
 		DefaultReplicas:   n.cfg.DefaultReplicas,

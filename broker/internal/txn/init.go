@@ -100,3 +100,6 @@ func (s *State) fence(now time.Time, t *transaction, last model.ProducerEpoch) {
 	t.producer.Epoch, t.last, t.hasBumped = t.producer.Epoch+1, last, false
 	s.end(now, t, false)
 }
+
+// SetLimits replaces the limits. A producer keeps the timeout that it was given until it begins anew.
+func (s *State) SetLimits(limits Limits) { s.limits = limits }

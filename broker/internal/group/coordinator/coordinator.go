@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
@@ -72,7 +73,7 @@ func Start(cfg Config) *Coordinator {
 	c.host = statemachine.Start(statemachine.Config[*partition]{
 		Control: cfg.Control, Log: cfg.Log, Logger: cfg.Logger, Name: "consumer groups", ClockAhead: cfg.ClockAhead,
 		Topic:  statemachine.InternalTopic(model.OffsetsTopic, cfg.Partitions),
-		New:    func(*machine) *partition { return newPartition(cfg.Limits, cfg.Control.Image) },
+		New:    func(*machine) *partition { return newPartition(c.limits, cfg.Control.Image) },
 		Marker: group.Marker(), SnapshotBytes: cfg.SnapshotBytes,
 	})
 	if cfg.OnLag != nil {
@@ -119,4 +120,20 @@ func read(m *machine, look func(s *group.State) error) error {
 		return err
 	}
 	return out
+}
+
+// limits returns those of Config as the settings of this broker replace them.
+func (c *Coordinator) limits() group.Limits {
+	l, im := c.cfg.Limits, c.cfg.Control.Image()
+	if len(im.BrokerConfig) == 0 {
+		return l
+	}
+	self, _ := c.cfg.Control.Self()
+	l.SessionMin = im.BrokerDuration(self, metadata.BrokerSessionMin, l.SessionMin)
+	l.SessionMax = im.BrokerDuration(self, metadata.BrokerSessionMax, l.SessionMax)
+	l.InitialDelay = im.BrokerDuration(self, metadata.BrokerInitialDelay, l.InitialDelay)
+	l.OffsetsRetention = im.BrokerDuration(self, metadata.BrokerOffsetsRetention, l.OffsetsRetention)
+	l.MembersMax = im.BrokerInt(self, metadata.BrokerMembersMax, l.MembersMax)
+	l.CommitTextMax = im.BrokerInt(self, metadata.BrokerCommitTextMax, l.CommitTextMax)
+	return l
 }

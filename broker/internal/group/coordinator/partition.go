@@ -19,6 +19,7 @@ type partition struct {
 	open   map[group.Ticket]func(group.Answer)
 	last   group.Ticket
 	newest func() *metadata.Image
+	limits func() group.Limits // those in force
 	// isBehind: the log takes no appends for now. It is set for each step.
 	isBehind bool
 }
@@ -26,8 +27,10 @@ type partition struct {
 // machine is a partition in the hands of its host.
 type machine = statemachine.Partition[*partition]
 
-func newPartition(limits group.Limits, newest func() *metadata.Image) *partition {
-	return &partition{state: group.New(limits), newest: newest, open: map[group.Ticket]func(group.Answer){}}
+func newPartition(limits func() group.Limits, newest func() *metadata.Image) *partition {
+	return &partition{
+		state: group.New(limits()), newest: newest, limits: limits, open: map[group.Ticket]func(group.Answer){},
+	}
 }
 
 // step asks the groups for something. The caller is told by the second result, if it has
@@ -70,6 +73,7 @@ func (p *partition) Loaded(now time.Time, _ statemachine.Writer) {
 
 // Tick implements statemachine.Machine.
 func (p *partition) Tick(now time.Time, isExpiry bool, w statemachine.Writer) {
+	p.state.SetLimits(p.limits())
 	p.carryOut(p.state.Tick(now), w)
 	if isExpiry {
 		p.carryOut(p.state.Expire(now), w)

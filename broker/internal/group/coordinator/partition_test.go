@@ -20,7 +20,7 @@ func TestSnapshotHoldsAGroupThatAMarkerCreatesMeanwhile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := newPartition(group.DefaultLimits(), nil)
+	p := newPartition(group.DefaultLimits, nil)
 	if err := p.Replay(record.BuildChecked(inTransaction(in), out.Records...).Header(), out.Records[0]); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestOldMarkerEndsNothingAfterASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	in, records := before.TransactionSnapshot(1)
-	p := newPartition(group.DefaultLimits(), nil)
+	p := newPartition(group.DefaultLimits, nil)
 	if err := p.Replay(record.BuildChecked(inTransaction(in), records...).Header(), records[0]); err != nil {
 		t.Fatal(err)
 	}

@@ -42,6 +42,7 @@ func (c *Coordinator) do(id group.ID, take func(*partition) step) error {
 	}
 	return m.Do(func(p *partition, now time.Time, w statemachine.Writer) {
 		p.isBehind = w.IsBehind()
+		p.state.SetLimits(p.limits())
 		out, done := take(p)(p.state, now)
 		p.carryOut(out, w)
 		if done != nil {

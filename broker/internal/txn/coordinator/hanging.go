@@ -21,7 +21,7 @@ const (
 
 // endHanging ends the hanging transactions of the partitions led here.
 func (c *Coordinator) endHanging(ctx context.Context) {
-	silence := c.cfg.Limits.TimeoutMax + hangingSlack
+	silence := c.limits().TimeoutMax + hangingSlack
 	silent := c.cfg.Log.SilentTransactions(silence)
 	if len(silent) == 0 {
 		return

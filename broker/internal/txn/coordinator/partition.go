@@ -120,6 +120,7 @@ func (p *partition) Tick(now time.Time, isExpiry bool, w statemachine.Writer) {
 	}
 	p.carryOut(late, w)
 	if isExpiry {
+		p.state.SetLimits(p.owner.limits())
 		p.carryOut(p.state.Expire(now), w)
 	}
 	for id := range p.waiting {

@@ -32,7 +32,11 @@ func (c *Coordinator) do(r request) { c.attempt(r, model.NoProducer) }
 func (c *Coordinator) attempt(r request, fresh model.ProducerID) {
 	m, err := c.host.Find(string(r.id))
 	if err == nil {
-		err = m.Do(func(p *partition, now time.Time, w statemachine.Writer) { p.attempt(r, fresh, now, w) })
+		limits := c.limits()
+		err = m.Do(func(p *partition, now time.Time, w statemachine.Writer) {
+			p.state.SetLimits(limits)
+			p.attempt(r, fresh, now, w)
+		})
 	}
 	if err != nil {
 		r.done(err)

@@ -130,8 +130,14 @@ func (c *Coordinator) TransactionCoordinator(ctx context.Context, id txn.ID) (mo
 	return c.host.Leader(ctx, string(id))
 }
 
-// TransactionTimeoutMax implements kafka.Transactions.
-func (c *Coordinator) TransactionTimeoutMax() time.Duration { return c.cfg.Limits.TimeoutMax }
+// limits returns those of Config as the settings of this broker replace them.
+func (c *Coordinator) limits() txn.Limits {
+	l, im := c.cfg.Limits, c.cfg.Control.Image()
+	self, _ := c.cfg.Control.Self()
+	l.TimeoutMax = im.BrokerDuration(self, metadata.BrokerTransactionTimeout, l.TimeoutMax)
+	l.Expiry = im.BrokerDuration(self, metadata.BrokerTransactionExpiry, l.Expiry)
+	return l
+}
 
 const (
 	gaugeInterval = 10 * time.Second

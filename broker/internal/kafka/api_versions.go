@@ -10,13 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
-	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 func init() {
 	answerVersions = small(apiVersions)
 	register(api{
-		key: kmsg.ApiVersions, name: "ApiVersions", min: 0, max: 4, flexible: 3, bytesMax: 4 << 10,
+		key: kmsg.ApiVersions, name: "ApiVersions", min: 0, max: 5, flexible: 3, bytesMax: 4 << 10,
 		rights: rights{note: "clients ask before they log in"},
 		start:  startApiVersions,
 	})
@@ -46,12 +45,27 @@ func apiVersions(_ context.Context, l *listener, req *kmsg.ApiVersionsRequest, r
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return
 	}
+	if err := checkIntendedNode(l.backend.View(), req); err != nil {
+		resp.ErrorCode = err.Code
+		return
+	}
 	for _, v := range apis {
 		resp.ApiKeys = append(resp.ApiKeys, apiKey(v))
 	}
-	if im := l.backend.View().Image; im.Needs(metadata.Level2, "features") == nil {
-		addFeatures(resp, im.Revision)
+	addFeatures(resp, l.backend.View().Image)
+}
+
+// checkIntendedNode has a client start anew that came to another cluster or node than it meant to (KIP-1242).
+func checkIntendedNode(v View, req *kmsg.ApiVersionsRequest) *kerr.Error {
+	switch hasCluster, hasNode := req.ClusterID != nil, req.NodeID != -1; {
+	case req.Version < 5 || !hasCluster && !hasNode:
+		return nil
+	case hasCluster != hasNode:
+		return kerr.InvalidRequest
+	case v.Image.Cluster != "" && (*req.ClusterID != string(v.Image.Cluster) || req.NodeID != int32(v.Self)):
+		return kerr.RebootstrapRequired
 	}
+	return nil
 }
 
 // features are Kafka's names for what clients do only once the whole cluster can (KIP-584), with the level that is in force.
@@ -59,11 +73,18 @@ var features = []struct {
 	name  string
 	level int16
 }{
-	{"transaction.version", 2}, // each end of a transaction gives the producer a new epoch (KIP-890)
+	{"eligible.leader.replicas.version", 1}, // replicas that left the ISR may lead (KIP-966)
+	{"group.version", 1},                    // the consumer protocol (KIP-848)
+	{"metadata.version", 33},                // tools take it for the release of Kafka: 4.4
+	{"share.version", 2},                    // share groups with dead letters
+	{"transaction.version", 2},              // each end of a transaction gives the producer a new epoch (KIP-890)
 }
 
-func addFeatures(resp *kmsg.ApiVersionsResponse, revision model.Revision) {
-	resp.FinalizedFeaturesEpoch = int64(revision)
+func addFeatures(resp *kmsg.ApiVersionsResponse, im *metadata.Image) {
+	if im.Level < metadata.Level2 {
+		return
+	}
+	resp.FinalizedFeaturesEpoch = int64(im.Revision)
 	for _, f := range features {
 		supported := kmsg.NewApiVersionsResponseSupportedFeature()
 		supported.Name, supported.MinVersion, supported.MaxVersion = f.name, 1, f.level // 0 is an error to clients before version 4

@@ -88,10 +88,7 @@ func (l *listener) autoCreate(ctx context.Context, v View, name string) int16 {
 // mayCreateAsked takes the topics out that the request would create, if the client has no right to.
 func mayCreateAsked(q *question) *access.Permission {
 	req := q.asked.(*kmsg.MetadataRequest)
-	creates := q.creates
-	for _, config := range q.im.BrokerConfig {
-		creates = creates || config[metadata.BrokerAutoCreate] == "true"
-	}
+	creates := q.im.BrokerBool(q.self, metadata.BrokerAutoCreate, q.creates)
 	if creates && (req.Version < metadataFlagged || req.AllowAutoTopicCreation) && !q.has(mayCluster(access.Create, access.ClusterResource)) {
 		q.takeOut(q.req, q.resp, "Topics", may(access.Create, access.Topic), func(r access.Resource) bool {
 			return q.im.TopicByKafkaName(r.Name) != nil

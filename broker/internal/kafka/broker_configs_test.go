@@ -126,3 +126,21 @@ func TestThrottlesAreClearedBelowLevel3(t *testing.T) {
 		t.Errorf("a throttle was answered %v", err)
 	}
 }
+
+func TestClientThatMeantAnotherNodeStartsAnew(t *testing.T) {
+	f, addrs := startCluster(t, 2, Config{})
+	own := string(f.image().Cluster)
+	for _, c := range []struct {
+		cluster *string
+		node    int32
+		want    error
+	}{
+		{nil, -1, nil}, {&own, 1, nil}, {&own, 2, kerr.RebootstrapRequired}, {new("other"), 1, kerr.RebootstrapRequired},
+		{&own, -1, kerr.InvalidRequest}, {nil, 1, kerr.InvalidRequest},
+	} {
+		req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "t", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node}
+		if got := kerr.ErrorForCode(dial(t, addrs[0]).request(req, 5).(*kmsg.ApiVersionsResponse).ErrorCode); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}

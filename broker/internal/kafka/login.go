@@ -77,6 +77,7 @@ func (c *connection) follow(rules *access.State) {
 	if rules.Enabled {
 		c.guard = &guard{
 			state: rules, principal: c.login.principal, host: hostOf(c.nc.RemoteAddr().String()), creates: c.cfg.AutoCreateTopics,
+			self: c.backend.View().Self,
 		}
 	}
 	c.isStranger = c.login.principal == access.Anonymous && c.needsLogin(rules)

@@ -68,7 +68,8 @@ type guard struct {
 	state     *access.State
 	principal access.Principal
 	host      string
-	creates   bool                // topics are created when clients ask for them
+	self      model.NodeID
+	creates   bool                // the node was started to create topics when clients ask for them
 	topics    map[topicRight]bool // what was decided before, for produces and fetches
 }
 

@@ -152,7 +152,7 @@ func fetchRequest(topic string, offset int64, waitMillis int32) *kmsg.FetchReque
 
 func TestUnknownApiVersionsIsAnsweredInVersion0(t *testing.T) {
 	_, addrs := startCluster(t, 1, Config{})
-	for _, version := range []int16{5, 99, 32767, -1} {
+	for _, version := range []int16{6, 99, 32767, -1} {
 		c := dial(t, addrs[0])
 		c.correlation++
 		b := make([]byte, 4)
@@ -166,7 +166,7 @@ func TestUnknownApiVersionsIsAnsweredInVersion0(t *testing.T) {
 		if err := resp.ReadFrom(c.body(false)); err != nil {
 			t.Fatal(err)
 		}
-		if resp.ErrorCode != 35 || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MinVersion != 0 || resp.ApiKeys[0].MaxVersion != 4 {
+		if resp.ErrorCode != 35 || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MinVersion != 0 || resp.ApiKeys[0].MaxVersion != 5 {
 			t.Errorf("version %d: %+v", version, resp)
 		}
 		// The connection goes on.

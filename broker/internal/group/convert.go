@@ -316,10 +316,10 @@ func (s *State) leaveModern(now time.Time, g *group, leaving []Leaving, errs []e
 			l.Member = g.modern.instances[l.Instance]
 		}
 		m, err := g.modern.find(l.Member, l.Instance)
-		if err == nil && (g.modern.kind == Share || slices.Contains(gone, m)) {
+		if err == nil && g.modern.kind != Consumer {
 			err = errUnknownMember
 		}
-		if errs[i] = err; err == nil {
+		if errs[i] = err; err == nil && !slices.Contains(gone, m) {
 			gone = append(gone, m)
 		}
 	}

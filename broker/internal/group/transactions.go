@@ -98,6 +98,9 @@ func (s *State) commitTime(now time.Time, id ID, at TopicPartition) int64 {
 // transactionCommitter judges who commits in a transaction. Older clients do not say which member they are; what fences them is
 // their producer epoch.
 func (s *State) transactionCommitter(now time.Time, r *CommitRequest) (*group, error) {
+	if r.Group == "" { // Only commits outside of transactions may do without a group id.
+		return nil, errInvalidGroup
+	}
 	if g := s.groups[r.Group]; g != nil && g.phase() != Empty && r.Generation < 0 && r.Member == "" && r.Instance == "" {
 		return g, nil
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
@@ -29,10 +30,7 @@ const (
 func consumerGroupDescribe(_ context.Context, l *listener, req *kmsg.ConsumerGroupDescribeRequest,
 	resp *kmsg.ConsumerGroupDescribeResponse) {
 	for _, id := range req.Groups {
-		d, err := l.backend.DescribeGroup(group.ID(id))
-		if err == nil && d.Kind != group.Consumer {
-			err = errNotOfKind(id, group.Consumer)
-		}
+		d, err := l.describeOfKind(id, group.Consumer)
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group, out.ErrorCode, out.ErrorMessage = id, codeOf(err), messageOf(err)
 		if err == nil {
@@ -44,6 +42,18 @@ func consumerGroupDescribe(_ context.Context, l *listener, req *kmsg.ConsumerGro
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
+}
+
+// describeOfKind describes a group for the API of one of the newer types of groups, none of which is without a name.
+func (l *listener) describeOfKind(id string, kind group.Kind) (group.Description, error) {
+	if id == "" {
+		return group.Description{}, kerr.InvalidGroupID
+	}
+	d, err := l.backend.DescribeGroup(group.ID(id))
+	if err == nil && d.Kind != kind {
+		err = errNotOfKind(id, kind)
+	}
+	return d, err
 }
 
 func errNotOfKind(id string, kind group.Kind) error {

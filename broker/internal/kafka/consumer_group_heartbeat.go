@@ -42,7 +42,7 @@ func consumerGroupHeartbeat(_ context.Context, k *call, req *kmsg.ConsumerGroupH
 		b.Member = newMemberID(b.ClientID, b.Instance)
 	}
 	if req.RebalanceTimeoutMillis >= 0 {
-		b.RebalanceTimeout = milliseconds(req.RebalanceTimeoutMillis)
+		b.RebalanceTimeout = milliseconds(max(1, req.RebalanceTimeoutMillis)) // Zero would mean that it was not sent.
 	}
 	if req.RackID != nil {
 		b.Rack = *req.RackID

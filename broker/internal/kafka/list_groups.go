@@ -41,5 +41,7 @@ func listGroups(_ context.Context, l *listener, req *kmsg.ListGroupsRequest, res
 
 // isWanted reports whether a filter, which is empty for all, has a value.
 func isWanted(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool {
+		return strings.EqualFold(strings.TrimSpace(f), value)
+	})
 }

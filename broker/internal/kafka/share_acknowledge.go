@@ -21,9 +21,12 @@ func init() {
 	})
 }
 
+// shareMemberIDMax is the length of a UUID as text, and what Kafka allows.
+const shareMemberIDMax = 36
+
 // shareMemberOf names who asks; false without a group or a member.
 func shareMemberOf(id, member *string) (ShareMember, bool) {
-	if id == nil || member == nil || *id == "" || *member == "" {
+	if id == nil || member == nil || *id == "" || *member == "" || len(*member) > shareMemberIDMax {
 		return ShareMember{}, false
 	}
 	return ShareMember{Group: group.ID(*id), Member: share.Member(*member)}, true

@@ -195,7 +195,7 @@ func (f *shareFetchCall) run(ctx context.Context) {
 		}
 		f.free = got.Release
 		for i := range got.Partitions {
-			fillShared(at(got.Partitions[i].ID), &got.Partitions[i], &leaders)
+			fillShared(at(got.Partitions[i].ID), &got.Partitions[i], int64(f.req.BatchSize), &leaders)
 		}
 		for _, id := range f.c.shares.tell(f.session) {
 			at(id)
@@ -237,7 +237,9 @@ func shareCodeOf(err error) int16 {
 	}
 }
 
-func fillShared(out *kmsg.ShareFetchResponseTopicPartition, p *SharePartition, leaders *hints) {
+// fillShared answers for one partition. Neighbouring records that were delivered equally often are one range, which ends
+// with the batch in which it reaches rangeSize.
+func fillShared(out *kmsg.ShareFetchResponseTopicPartition, p *SharePartition, rangeSize int64, leaders *hints) {
 	out.ErrorCode, out.ErrorMessage, out.Records = shareCodeOf(p.Err), messageOf(p.Err), p.Records
 	if out.ErrorCode == kerr.NotLeaderForPartition.Code {
 		if hint := leaders.add(p.ID); hint != nil {
@@ -245,6 +247,14 @@ func fillShared(out *kmsg.ShareFetchResponseTopicPartition, p *SharePartition, l
 		}
 	}
 	for _, l := range p.Locked {
+		if n := len(out.AcquiredRecords); n > 0 {
+			last := &out.AcquiredRecords[n-1]
+			first := int64(l.First)
+			if last.LastOffset+1 == first && last.DeliveryCount == l.Deliveries && first-last.FirstOffset < rangeSize {
+				last.LastOffset = int64(l.Last)
+				continue
+			}
+		}
 		out.AcquiredRecords = append(out.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
 			FirstOffset: int64(l.First), LastOffset: int64(l.Last), DeliveryCount: l.Deliveries,
 		})

@@ -21,10 +21,7 @@ func init() {
 func shareGroupDescribe(_ context.Context, l *listener, req *kmsg.ShareGroupDescribeRequest,
 	resp *kmsg.ShareGroupDescribeResponse) {
 	for _, id := range req.GroupIDs {
-		d, err := l.backend.DescribeGroup(group.ID(id))
-		if err == nil && d.Kind != group.Share {
-			err = errNotOfKind(id, group.Share)
-		}
+		d, err := l.describeOfKind(id, group.Share)
 		out := kmsg.NewShareGroupDescribeResponseGroup()
 		out.GroupID, out.ErrorCode, out.ErrorMessage = id, codeOf(err), messageOf(err)
 		if err == nil {

@@ -93,6 +93,9 @@ func (s *State) settings(g *group) Settings {
 	if set.Heartbeat == 0 {
 		set.Heartbeat = s.limits.Heartbeat
 	}
+	if set.Heartbeat >= set.Session { // Members would time out between two heartbeats.
+		set.Heartbeat = set.Session / 3
+	}
 	if set.AssignInterval == nil {
 		set.AssignInterval = &s.limits.AssignInterval
 	}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,8 +46,6 @@ func shareOffsets(
 	}
 	if asked.Topics != nil {
 		starts = askedShareStarts(backend.View().Image, asked.Topics, starts)
-	} else {
-		starts = slices.DeleteFunc(starts, func(s group.ShareStart) bool { return s.Start == share.NoStart })
 	}
 	for _, s := range starts { // those of one topic are neighbours
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != s.Topic {

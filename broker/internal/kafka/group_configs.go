@@ -27,7 +27,7 @@ func groupConfig(im *metadata.Image, name string) []configEntry {
 // alterGroup has the settings of a group changed as those of a topic would be.
 func (l *listener) alterGroup(ctx context.Context, name string, cmd *metadata.AlterTopic) error {
 	_, err := l.backend.Propose(ctx, &metadata.ConfigureGroup{
-		Group: name, Set: cmd.Set, Delete: cmd.Delete, Replace: cmd.Replace, ValidateOnly: cmd.ValidateOnly,
+		Group: name, Set: cmd.Set, Delete: cmd.Delete, Replace: cmd.Replace, ValidateOnly: cmd.ValidateOnly, AsKafka: true,
 	})
 	return err
 }

@@ -174,6 +174,7 @@ var BrokerKeys = func() []BrokerKey {
 		}
 	}
 	for _, k := range GroupKeys {
+		keys = append(keys, groupBoundKeys(k)...)
 		if hasBrokerDefault(k) {
 			k.Doc, k.Name = "Default of the group setting "+k.Name+".", GroupDefaultName(k.Name)
 			keys = append(keys, BrokerKey{ConfigKey: k, Scope: ClusterWide})

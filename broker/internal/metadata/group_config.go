@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 
 func init() {
 	registerCommand(&ConfigureGroup{}, "configure_group")
+	brokerBounds = append(brokerBounds, groupBoundPairs()...)
 	registerResult(&GroupResult{}, "group")
 	registerRecord(&GroupConfigured{}, "group_configured", Level2)
 }
@@ -29,6 +31,9 @@ type ConfigureGroup struct {
 	Replace bool              `json:"replace,omitempty"`
 	// ValidateOnly decides and writes nothing.
 	ValidateOnly bool `json:"validate_only,omitempty"`
+	// AsKafka also refuses what Kafka does: a session that is not longer than the heartbeat interval, and any dead letter
+	// topic that begins with two underscores. The admin API takes both, since backups may hold them.
+	AsKafka bool `json:"as_kafka,omitempty"`
 }
 
 // GroupResult is the explicit settings of a group after a change.
@@ -90,7 +95,7 @@ var GroupKeys = []ConfigKey{
 	{Name: KeyConsumerHeartbeat, Type: ConfigInt, Default: "5000", Min: 500, Max: 60_000,
 		Doc: "Milliseconds between heartbeats of consumers with group.protocol=consumer. While the group changes they are asked for one every half second."},
 	{Name: KeyConsumerSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
-		Doc: "Milliseconds of silence after which such a consumer is taken for dead. More than the heartbeat interval."},
+		Doc: "Milliseconds of silence after which such a consumer is taken for dead. " + sessionDoc},
 	{Name: KeyDeadLetterCopy, Type: ConfigBoolean, Default: "true", Values: []string{"true", "false"},
 		Doc: "Whether records in the dead letter topic have their key, value and headers, or only say where they were."},
 	{Name: KeyDeadLetterTopic, Type: ConfigString, Default: "",
@@ -115,8 +120,10 @@ var GroupKeys = []ConfigKey{
 	{Name: KeyShareRenew, Type: ConfigBoolean, Default: "true", Values: []string{"true", "false"},
 		Doc: "Whether consumers may prolong their locks."},
 	{Name: KeyShareSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
-		Doc: "Milliseconds of silence after which a share consumer is taken for dead. More than the heartbeat interval."},
+		Doc: "Milliseconds of silence after which a share consumer is taken for dead. " + sessionDoc},
 }
+
+const sessionDoc = "Unless the heartbeat interval is shorter than this, a third of this is used for it."
 
 const offloadDoc = "Has no effect: it chooses one of Kafka's thread pools, and the assignment is the same with either."
 
@@ -184,16 +191,80 @@ func GroupKey(name string) (ConfigKey, bool) {
 	return ConfigKey{}, false
 }
 
+// boundedSuffixes are the settings that brokers bound for each type of groups, without the type.
+var boundedSuffixes = []string{
+	"assignment.interval.ms", "delivery.count.limit", "heartbeat.interval.ms", "partition.max.record.locks",
+	"record.lock.duration.ms", "session.timeout.ms",
+}
+
+// groupBoundNames names the settings of brokers that bound a group setting, such as group.share.min.session.timeout.ms.
+func groupBoundNames(name string) (least, most string, isBounded bool) {
+	kind, rest, _ := strings.Cut(name, ".")
+	if !slices.Contains(boundedSuffixes, rest) {
+		return "", "", false
+	}
+	return "group." + kind + ".min." + rest, "group." + kind + ".max." + rest, true
+}
+
+// groupBoundKeys makes those settings of brokers. Times may be bounded anywhere, counts only within their range.
+func groupBoundKeys(k ConfigKey) []BrokerKey {
+	least, most, isBounded := groupBoundNames(k.Name)
+	if !isBounded {
+		return nil
+	}
+	bound := func(name string, standard int64, word string) BrokerKey {
+		key := ConfigKey{Name: name, Type: k.Type, Default: strconv.FormatInt(standard, 10), Min: k.Min, Max: k.Max}
+		if strings.HasSuffix(name, ".ms") {
+			key.Min, key.Max = min(k.Min, 1), math.MaxInt32
+		}
+		key.Doc = word + " " + k.Name + " of a group. One that is set beyond it counts as this."
+		return BrokerKey{ConfigKey: key, Scope: ClusterWide}
+	}
+	return []BrokerKey{bound(least, k.Min, "Least"), bound(most, k.Max, "Greatest")}
+}
+
+// groupBoundPairs lists the names of all such bounds, each lower one with its upper one.
+func groupBoundPairs() [][2]string {
+	var out [][2]string
+	for _, k := range GroupKeys {
+		if least, most, isBounded := groupBoundNames(k.Name); isBounded {
+			out = append(out, [2]string{least, most})
+		}
+	}
+	return out
+}
+
+// boundedGroupKey is GroupKey with the range that the cluster allows.
+func (im *Image) boundedGroupKey(name string) (ConfigKey, bool) {
+	k, isKnown := GroupKey(name)
+	if least, most, isBounded := groupBoundNames(name); isBounded {
+		k.Min, k.Max = im.BrokerNumber(model.NoNode, least, k.Min), im.BrokerNumber(model.NoNode, most, k.Max)
+		k.Why = least + " and " + most + " say so"
+	}
+	return k, isKnown
+}
+
 // GroupSetting is the value in force for a group, and whether it was set explicitly.
 func (im *Image) GroupSetting(group, name string) (value string, explicit bool) {
-	if v, ok := im.Groups[group][name]; ok {
-		return v, true
+	value, explicit = im.Groups[group][name]
+	isSet := explicit
+	if !isSet {
+		value, isSet = im.BrokerConfig[model.NoNode][GroupDefaultName(name)]
 	}
-	if v, ok := im.BrokerConfig[model.NoNode][GroupDefaultName(name)]; ok {
-		return v, false
+	if !isSet {
+		k, _ := GroupKey(name)
+		value = k.Default
+		if len(im.BrokerConfig[model.NoNode]) == 0 {
+			return value, false
+		}
 	}
-	k, _ := GroupKey(name)
-	return k.Default, false
+	// The bounds may have changed since the value was set.
+	if k, _ := im.boundedGroupKey(name); k.Type == ConfigInt {
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil && (n < k.Min || n > k.Max) {
+			value = strconv.FormatInt(min(max(n, k.Min), k.Max), 10)
+		}
+	}
+	return value, explicit
 }
 
 // GroupNumber is GroupSetting for numbers.
@@ -210,14 +281,15 @@ func (im *Image) GroupDuration(group, name string) time.Duration {
 
 // checkGroupSetting judges a value that is being set. Stored values are not judged again, so that none of them
 // blocks a change to another.
-func (im *Image) checkGroupSetting(name, value string) error {
-	k, isKnown := GroupKey(name)
+func (im *Image) checkGroupSetting(name, value string, asKafka bool) error {
+	k, isKnown := im.boundedGroupKey(name)
+	isInternal := model.TopicName{Namespace: model.DefaultNamespace, Topic: value}.IsInternal()
 	_, isAge := ResetAge(value)
 	switch {
 	case !isKnown:
 		return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("groups have no setting %q", name),
 			"see docs/reference/group-settings.md for those they have")
-	case name == KeyDeadLetterTopic && strings.HasPrefix(value, "__"):
+	case name == KeyDeadLetterTopic && (isInternal || asKafka && strings.HasPrefix(value, "__")):
 		// A dead letter has the key and value that a client wrote, which a coordinator would take for its own.
 		return refusal.New(refusal.InvalidConfig, name,
 			fmt.Sprintf("%s is %q, but names that begin with __ are for internal topics", name, value),
@@ -272,11 +344,11 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 			fmt.Sprintf("%d groups have settings of their own, which is the most", len(im.Groups)), "take those of groups back that are not used")
 	}
 	for _, name := range sortedKeys(set) {
-		if err := im.checkGroupSetting(name, set[name]); err != nil {
+		if err := im.checkGroupSetting(name, set[name], c.AsKafka); err != nil {
 			return Decision{}, err
 		}
 	}
-	if err := im.checkSessions(c.Group, config); err != nil {
+	if err := im.checkSessions(c.Group, config); err != nil && c.AsKafka {
 		return Decision{}, err
 	}
 	d := Decision{Result: &GroupResult{Config: config}}

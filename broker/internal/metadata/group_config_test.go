@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -86,9 +87,45 @@ func TestGroupSettingsAreJudgedTogetherAndByLevel(t *testing.T) {
 	} {
 		im := Empty()
 		im.Cluster, im.Level, im.Groups = "c", c.level, map[string]set{"g": c.stored}
-		_, err := Decide(im, &ConfigureGroup{Group: "g", Set: c.set}, Env{})
+		_, err := Decide(im, &ConfigureGroup{Group: "g", Set: c.set, AsKafka: true}, Env{})
 		if c.want == "" && err != nil || c.want != "" && !refusal.Is(err, c.want) {
 			t.Errorf("%v beside %v at level %d: %v, want %q", c.set, c.stored, c.level, err, c.want)
+		}
+	}
+}
+
+// Backups may hold such settings, and a restore sets them through the admin API.
+func TestAdminAPITakesGroupSettingsThatKafkaRefuses(t *testing.T) {
+	im := Empty()
+	im.Cluster, im.Level = "c", LevelNewest
+	set := map[string]string{KeyShareSession: "4000", KeyDeadLetterTopic: "__a"}
+	if _, err := Decide(im, &ConfigureGroup{Group: "g", Set: set}, Env{}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestBrokersBoundGroupSettings(t *testing.T) {
+	im := Empty()
+	im.Cluster, im.Level = "c", LevelNewest
+	im.Groups = map[string]map[string]string{"g": {KeyConsumerSession: "9000"}}
+	im.BrokerConfig = map[model.NodeID]map[string]string{model.NoNode: {
+		"group.consumer.min.session.timeout.ms": "20000", "group.consumer.min.heartbeat.interval.ms": "100",
+		"group.share.max.delivery.count.limit": "3",
+	}}
+	if err := checkBrokerConfig(model.NoNode, im.BrokerConfig[model.NoNode]); err != nil {
+		t.Fatal(err)
+	}
+	session, limit := im.GroupNumber("g", KeyConsumerSession), im.GroupNumber("g", KeyShareDeliveries)
+	if session != 20000 || limit != 3 {
+		t.Errorf("the session is %d and the delivery limit %d, want the bounds", session, limit)
+	}
+	for _, c := range []struct {
+		name, value string
+		isTaken     bool
+	}{{KeyConsumerSession, "19999", false}, {KeyConsumerHeartbeat, "100", true}, {KeyShareDeliveries, "4", false}} {
+		_, err := Decide(im, &ConfigureGroup{Group: "g", Set: map[string]string{c.name: c.value}}, Env{})
+		if (err == nil) != c.isTaken {
+			t.Errorf("%s=%s: %v", c.name, c.value, err)
 		}
 	}
 }

@@ -100,12 +100,6 @@ func (c *Coordinator) LeaveGroup(id group.ID, leaving []group.Leaving, done func
 
 // CommitOffsets implements kafka.Groups.
 func (c *Coordinator) CommitOffsets(req *group.CommitRequest, done func([]error, error)) {
-	if req.Group == "" { // An older coordinator would list such a group and refuse its offsets, which fails backups.
-		if err := c.cfg.Control.Image().Needs(metadata.Level3, "offsets without a group id"); err != nil {
-			done(nil, refusal.New(refusal.InvalidGroup, "group", err.Error(), "give the client a group id"))
-			return
-		}
-	}
 	c.each(req.Group, done, func(s *group.State, now time.Time) ([]error, group.Output, error) {
 		return s.Commit(now, req)
 	})
@@ -130,6 +124,12 @@ func (c *Coordinator) DeleteGroup(id group.ID, done func(error)) {
 // each takes such a step. While the log takes no appends nothing is changed, so that the
 // backlog stays short.
 func (c *Coordinator) each(id group.ID, done func([]error, error), take change) {
+	if id == "" { // An older coordinator would list such a group and refuse its offsets, which fails backups.
+		if err := c.cfg.Control.Image().Needs(metadata.Level3, "offsets without a group id"); err != nil {
+			done(nil, refusal.New(refusal.InvalidGroup, "group", err.Error(), "give the client a group id"))
+			return
+		}
+	}
 	err := c.do(id, func(p *partition) step {
 		return func(s *group.State, now time.Time) (group.Output, func(error)) {
 			if p.isBehind {

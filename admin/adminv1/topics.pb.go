@@ -103,7 +103,10 @@ type Topic struct {
 	Follows *Source `protobuf:"bytes,15,opt,name=follows,proto3" json:"follows,omitempty"`
 	// restored_from names the backup, and the topic in it, that this topic came back from.
 	// It is absent for other topics, and until the restore has ended.
-	RestoredFrom  *string `protobuf:"bytes,16,opt,name=restored_from,json=restoredFrom,proto3,oneof" json:"restored_from,omitempty"`
+	RestoredFrom *string `protobuf:"bytes,16,opt,name=restored_from,json=restoredFrom,proto3,oneof" json:"restored_from,omitempty"`
+	// inherited has the settings that the topic takes from those of the brokers. It is absent
+	// while there are none.
+	Inherited     *InheritedConfig `protobuf:"bytes,17,opt,name=inherited,proto3,oneof" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -250,6 +253,59 @@ func (x *Topic) GetRestoredFrom() string {
 	return ""
 }
 
+func (x *Topic) GetInherited() *InheritedConfig {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+// InheritedConfig has defaults by the names of topic settings. Where brokers differ in
+// retention, it has the longest.
+type InheritedConfig struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Config        map[string]string      `protobuf:"bytes,1,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InheritedConfig) Reset() {
+	*x = InheritedConfig{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InheritedConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InheritedConfig) ProtoMessage() {}
+
+func (x *InheritedConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InheritedConfig.ProtoReflect.Descriptor instead.
+func (*InheritedConfig) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *InheritedConfig) GetConfig() map[string]string {
+	if x != nil {
+		return x.Config
+	}
+	return nil
+}
+
 // Source is the topic that a standby follows.
 type Source struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -268,7 +324,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[1]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +336,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[1]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +349,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{1}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Source) GetTopic() string {
@@ -340,7 +396,7 @@ type FollowTopicRequest struct {
 
 func (x *FollowTopicRequest) Reset() {
 	*x = FollowTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[2]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -352,7 +408,7 @@ func (x *FollowTopicRequest) String() string {
 func (*FollowTopicRequest) ProtoMessage() {}
 
 func (x *FollowTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[2]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -365,7 +421,7 @@ func (x *FollowTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowTopicRequest.ProtoReflect.Descriptor instead.
 func (*FollowTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{2}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FollowTopicRequest) GetName() string {
@@ -413,7 +469,7 @@ type FollowTopicResponse struct {
 
 func (x *FollowTopicResponse) Reset() {
 	*x = FollowTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[3]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +481,7 @@ func (x *FollowTopicResponse) String() string {
 func (*FollowTopicResponse) ProtoMessage() {}
 
 func (x *FollowTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[3]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +494,7 @@ func (x *FollowTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowTopicResponse.ProtoReflect.Descriptor instead.
 func (*FollowTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{3}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FollowTopicResponse) GetTopic() *Topic {
@@ -464,7 +520,7 @@ type GetStandbyRequest struct {
 
 func (x *GetStandbyRequest) Reset() {
 	*x = GetStandbyRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[4]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +532,7 @@ func (x *GetStandbyRequest) String() string {
 func (*GetStandbyRequest) ProtoMessage() {}
 
 func (x *GetStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[4]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +545,7 @@ func (x *GetStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStandbyRequest.ProtoReflect.Descriptor instead.
 func (*GetStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{4}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetStandbyRequest) GetName() string {
@@ -508,7 +564,7 @@ type GetStandbyResponse struct {
 
 func (x *GetStandbyResponse) Reset() {
 	*x = GetStandbyResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[5]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +576,7 @@ func (x *GetStandbyResponse) String() string {
 func (*GetStandbyResponse) ProtoMessage() {}
 
 func (x *GetStandbyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[5]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +589,7 @@ func (x *GetStandbyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStandbyResponse.ProtoReflect.Descriptor instead.
 func (*GetStandbyResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{5}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetStandbyResponse) GetStandby() *Standby {
@@ -558,7 +614,7 @@ type Standby struct {
 
 func (x *Standby) Reset() {
 	*x = Standby{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[6]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +626,7 @@ func (x *Standby) String() string {
 func (*Standby) ProtoMessage() {}
 
 func (x *Standby) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[6]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +639,7 @@ func (x *Standby) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standby.ProtoReflect.Descriptor instead.
 func (*Standby) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{6}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Standby) GetName() string {
@@ -649,7 +705,7 @@ type StandbyPartition struct {
 
 func (x *StandbyPartition) Reset() {
 	*x = StandbyPartition{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[7]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +717,7 @@ func (x *StandbyPartition) String() string {
 func (*StandbyPartition) ProtoMessage() {}
 
 func (x *StandbyPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[7]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +730,7 @@ func (x *StandbyPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPartition.ProtoReflect.Descriptor instead.
 func (*StandbyPartition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{7}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StandbyPartition) GetPartition() int32 {
@@ -777,7 +833,7 @@ type PromoteTopicRequest struct {
 
 func (x *PromoteTopicRequest) Reset() {
 	*x = PromoteTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[8]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +845,7 @@ func (x *PromoteTopicRequest) String() string {
 func (*PromoteTopicRequest) ProtoMessage() {}
 
 func (x *PromoteTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[8]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +858,7 @@ func (x *PromoteTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteTopicRequest.ProtoReflect.Descriptor instead.
 func (*PromoteTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{8}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PromoteTopicRequest) GetName() string {
@@ -844,7 +900,7 @@ type PromoteTopicResponse struct {
 
 func (x *PromoteTopicResponse) Reset() {
 	*x = PromoteTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[9]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +912,7 @@ func (x *PromoteTopicResponse) String() string {
 func (*PromoteTopicResponse) ProtoMessage() {}
 
 func (x *PromoteTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[9]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +925,7 @@ func (x *PromoteTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteTopicResponse.ProtoReflect.Descriptor instead.
 func (*PromoteTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{9}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PromoteTopicResponse) GetStandby() *Standby {
@@ -914,7 +970,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[10]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +982,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[10]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +995,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{10}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Partition) GetIndex() int32 {
@@ -1045,7 +1101,7 @@ type CreateTopicRequest struct {
 
 func (x *CreateTopicRequest) Reset() {
 	*x = CreateTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[11]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1113,7 @@ func (x *CreateTopicRequest) String() string {
 func (*CreateTopicRequest) ProtoMessage() {}
 
 func (x *CreateTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[11]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1126,7 @@ func (x *CreateTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicRequest.ProtoReflect.Descriptor instead.
 func (*CreateTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{11}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreateTopicRequest) GetName() string {
@@ -1125,7 +1181,7 @@ type CreateTopicResponse struct {
 
 func (x *CreateTopicResponse) Reset() {
 	*x = CreateTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1193,7 @@ func (x *CreateTopicResponse) String() string {
 func (*CreateTopicResponse) ProtoMessage() {}
 
 func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1206,7 @@ func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicResponse.ProtoReflect.Descriptor instead.
 func (*CreateTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateTopicResponse) GetTopic() *Topic {
@@ -1179,7 +1235,7 @@ type ListTopicsRequest struct {
 
 func (x *ListTopicsRequest) Reset() {
 	*x = ListTopicsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1247,7 @@ func (x *ListTopicsRequest) String() string {
 func (*ListTopicsRequest) ProtoMessage() {}
 
 func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1260,7 @@ func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsRequest.ProtoReflect.Descriptor instead.
 func (*ListTopicsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTopicsRequest) GetNamespace() string {
@@ -1232,7 +1288,7 @@ type ListTopicsResponse struct {
 
 func (x *ListTopicsResponse) Reset() {
 	*x = ListTopicsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1300,7 @@ func (x *ListTopicsResponse) String() string {
 func (*ListTopicsResponse) ProtoMessage() {}
 
 func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1313,7 @@ func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsResponse.ProtoReflect.Descriptor instead.
 func (*ListTopicsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTopicsResponse) GetTopics() []*Topic {
@@ -1283,7 +1339,7 @@ type DescribeTopicRequest struct {
 
 func (x *DescribeTopicRequest) Reset() {
 	*x = DescribeTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1351,7 @@ func (x *DescribeTopicRequest) String() string {
 func (*DescribeTopicRequest) ProtoMessage() {}
 
 func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1364,7 @@ func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopicRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeTopicRequest) GetName() string {
@@ -1327,7 +1383,7 @@ type DescribeTopicResponse struct {
 
 func (x *DescribeTopicResponse) Reset() {
 	*x = DescribeTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1395,7 @@ func (x *DescribeTopicResponse) String() string {
 func (*DescribeTopicResponse) ProtoMessage() {}
 
 func (x *DescribeTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1408,7 @@ func (x *DescribeTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopicResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeTopicResponse) GetTopic() *Topic {
@@ -1374,7 +1430,7 @@ type DeleteTopicRequest struct {
 
 func (x *DeleteTopicRequest) Reset() {
 	*x = DeleteTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1442,7 @@ func (x *DeleteTopicRequest) String() string {
 func (*DeleteTopicRequest) ProtoMessage() {}
 
 func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1455,7 @@ func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteTopicRequest) GetName() string {
@@ -1434,7 +1490,7 @@ type DeleteTopicResponse struct {
 
 func (x *DeleteTopicResponse) Reset() {
 	*x = DeleteTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1502,7 @@ func (x *DeleteTopicResponse) String() string {
 func (*DeleteTopicResponse) ProtoMessage() {}
 
 func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1515,7 @@ func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{18}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteTopicResponse) GetName() string {
@@ -1497,7 +1553,7 @@ type AlterTopicRequest struct {
 
 func (x *AlterTopicRequest) Reset() {
 	*x = AlterTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1565,7 @@ func (x *AlterTopicRequest) String() string {
 func (*AlterTopicRequest) ProtoMessage() {}
 
 func (x *AlterTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1578,7 @@ func (x *AlterTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicRequest.ProtoReflect.Descriptor instead.
 func (*AlterTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{19}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AlterTopicRequest) GetName() string {
@@ -1563,7 +1619,7 @@ type AlterTopicResponse struct {
 
 func (x *AlterTopicResponse) Reset() {
 	*x = AlterTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1631,7 @@ func (x *AlterTopicResponse) String() string {
 func (*AlterTopicResponse) ProtoMessage() {}
 
 func (x *AlterTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1644,7 @@ func (x *AlterTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicResponse.ProtoReflect.Descriptor instead.
 func (*AlterTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{20}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AlterTopicResponse) GetTopic() *Topic {
@@ -1617,7 +1673,7 @@ type AddPartitionsRequest struct {
 
 func (x *AddPartitionsRequest) Reset() {
 	*x = AddPartitionsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1685,7 @@ func (x *AddPartitionsRequest) String() string {
 func (*AddPartitionsRequest) ProtoMessage() {}
 
 func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1698,7 @@ func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsRequest.ProtoReflect.Descriptor instead.
 func (*AddPartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{21}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddPartitionsRequest) GetName() string {
@@ -1676,7 +1732,7 @@ type AddPartitionsResponse struct {
 
 func (x *AddPartitionsResponse) Reset() {
 	*x = AddPartitionsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1744,7 @@ func (x *AddPartitionsResponse) String() string {
 func (*AddPartitionsResponse) ProtoMessage() {}
 
 func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1757,7 @@ func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsResponse.ProtoReflect.Descriptor instead.
 func (*AddPartitionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{22}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddPartitionsResponse) GetTopic() *Topic {
@@ -1734,7 +1790,7 @@ type MoveTopicRequest struct {
 
 func (x *MoveTopicRequest) Reset() {
 	*x = MoveTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1746,7 +1802,7 @@ func (x *MoveTopicRequest) String() string {
 func (*MoveTopicRequest) ProtoMessage() {}
 
 func (x *MoveTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1759,7 +1815,7 @@ func (x *MoveTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveTopicRequest.ProtoReflect.Descriptor instead.
 func (*MoveTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{23}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MoveTopicRequest) GetName() string {
@@ -1810,7 +1866,7 @@ type MoveTopicResponse struct {
 
 func (x *MoveTopicResponse) Reset() {
 	*x = MoveTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1878,7 @@ func (x *MoveTopicResponse) String() string {
 func (*MoveTopicResponse) ProtoMessage() {}
 
 func (x *MoveTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1891,7 @@ func (x *MoveTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveTopicResponse.ProtoReflect.Descriptor instead.
 func (*MoveTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{24}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveTopicResponse) GetPlan() *Plan {
@@ -1881,7 +1937,7 @@ type SetReplicationRequest struct {
 
 func (x *SetReplicationRequest) Reset() {
 	*x = SetReplicationRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1949,7 @@ func (x *SetReplicationRequest) String() string {
 func (*SetReplicationRequest) ProtoMessage() {}
 
 func (x *SetReplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1962,7 @@ func (x *SetReplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicationRequest.ProtoReflect.Descriptor instead.
 func (*SetReplicationRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{25}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetReplicationRequest) GetName() string {
@@ -1950,7 +2006,7 @@ type SetReplicationResponse struct {
 
 func (x *SetReplicationResponse) Reset() {
 	*x = SetReplicationResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2018,7 @@ func (x *SetReplicationResponse) String() string {
 func (*SetReplicationResponse) ProtoMessage() {}
 
 func (x *SetReplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2031,7 @@ func (x *SetReplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicationResponse.ProtoReflect.Descriptor instead.
 func (*SetReplicationResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{26}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetReplicationResponse) GetPlan() *Plan {
@@ -2027,7 +2083,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2095,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2108,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{27}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRecordsRequest) GetName() string {
@@ -2142,7 +2198,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2154,7 +2210,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2167,7 +2223,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{28}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsResponse) GetPartitions() []*DeletedRecords {
@@ -2201,7 +2257,7 @@ type DeletedRecords struct {
 
 func (x *DeletedRecords) Reset() {
 	*x = DeletedRecords{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2269,7 @@ func (x *DeletedRecords) String() string {
 func (*DeletedRecords) ProtoMessage() {}
 
 func (x *DeletedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2282,7 @@ func (x *DeletedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedRecords.ProtoReflect.Descriptor instead.
 func (*DeletedRecords) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{29}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeletedRecords) GetPartition() int32 {
@@ -2271,7 +2327,7 @@ type RecoverTopicRequest struct {
 
 func (x *RecoverTopicRequest) Reset() {
 	*x = RecoverTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2339,7 @@ func (x *RecoverTopicRequest) String() string {
 func (*RecoverTopicRequest) ProtoMessage() {}
 
 func (x *RecoverTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2352,7 @@ func (x *RecoverTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopicRequest.ProtoReflect.Descriptor instead.
 func (*RecoverTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{30}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RecoverTopicRequest) GetName() string {
@@ -2337,7 +2393,7 @@ type RecoverTopicResponse struct {
 
 func (x *RecoverTopicResponse) Reset() {
 	*x = RecoverTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2405,7 @@ func (x *RecoverTopicResponse) String() string {
 func (*RecoverTopicResponse) ProtoMessage() {}
 
 func (x *RecoverTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2418,7 @@ func (x *RecoverTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopicResponse.ProtoReflect.Descriptor instead.
 func (*RecoverTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{31}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RecoverTopicResponse) GetPartitions() []*RecoveredPartition {
@@ -2397,7 +2453,7 @@ type RecoveredPartition struct {
 
 func (x *RecoveredPartition) Reset() {
 	*x = RecoveredPartition{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2465,7 @@ func (x *RecoveredPartition) String() string {
 func (*RecoveredPartition) ProtoMessage() {}
 
 func (x *RecoveredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2478,7 @@ func (x *RecoveredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredPartition.ProtoReflect.Descriptor instead.
 func (*RecoveredPartition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{32}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RecoveredPartition) GetPartition() int32 {
@@ -2471,7 +2527,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2539,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2552,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{33}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Namespace) GetName() string {
@@ -2530,7 +2586,7 @@ type CreateNamespaceRequest struct {
 
 func (x *CreateNamespaceRequest) Reset() {
 	*x = CreateNamespaceRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2598,7 @@ func (x *CreateNamespaceRequest) String() string {
 func (*CreateNamespaceRequest) ProtoMessage() {}
 
 func (x *CreateNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2611,7 @@ func (x *CreateNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{34}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CreateNamespaceRequest) GetName() string {
@@ -2582,7 +2638,7 @@ type CreateNamespaceResponse struct {
 
 func (x *CreateNamespaceResponse) Reset() {
 	*x = CreateNamespaceResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2650,7 @@ func (x *CreateNamespaceResponse) String() string {
 func (*CreateNamespaceResponse) ProtoMessage() {}
 
 func (x *CreateNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2663,7 @@ func (x *CreateNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{35}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreateNamespaceResponse) GetName() string {
@@ -2632,7 +2688,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2700,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2713,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{36}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{37}
 }
 
 type ListNamespacesResponse struct {
@@ -2669,7 +2725,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2737,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2750,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{37}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListNamespacesResponse) GetNamespaces() []*Namespace {
@@ -2716,7 +2772,7 @@ type DeleteNamespaceRequest struct {
 
 func (x *DeleteNamespaceRequest) Reset() {
 	*x = DeleteNamespaceRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2728,7 +2784,7 @@ func (x *DeleteNamespaceRequest) String() string {
 func (*DeleteNamespaceRequest) ProtoMessage() {}
 
 func (x *DeleteNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2741,7 +2797,7 @@ func (x *DeleteNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{38}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteNamespaceRequest) GetName() string {
@@ -2775,7 +2831,7 @@ type DeleteNamespaceResponse struct {
 
 func (x *DeleteNamespaceResponse) Reset() {
 	*x = DeleteNamespaceResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2843,7 @@ func (x *DeleteNamespaceResponse) String() string {
 func (*DeleteNamespaceResponse) ProtoMessage() {}
 
 func (x *DeleteNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2856,7 @@ func (x *DeleteNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{39}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DeleteNamespaceResponse) GetName() string {
@@ -2828,7 +2884,7 @@ type HoldCompactionRequest struct {
 
 func (x *HoldCompactionRequest) Reset() {
 	*x = HoldCompactionRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2896,7 @@ func (x *HoldCompactionRequest) String() string {
 func (*HoldCompactionRequest) ProtoMessage() {}
 
 func (x *HoldCompactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +2909,7 @@ func (x *HoldCompactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldCompactionRequest.ProtoReflect.Descriptor instead.
 func (*HoldCompactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{40}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HoldCompactionRequest) GetTopicIds() []string {
@@ -2880,7 +2936,7 @@ type HoldCompactionResponse struct {
 
 func (x *HoldCompactionResponse) Reset() {
 	*x = HoldCompactionResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +2948,7 @@ func (x *HoldCompactionResponse) String() string {
 func (*HoldCompactionResponse) ProtoMessage() {}
 
 func (x *HoldCompactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +2961,7 @@ func (x *HoldCompactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldCompactionResponse.ProtoReflect.Descriptor instead.
 func (*HoldCompactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{41}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HoldCompactionResponse) GetHoldId() string {
@@ -2924,7 +2980,7 @@ type ReleaseCompactionRequest struct {
 
 func (x *ReleaseCompactionRequest) Reset() {
 	*x = ReleaseCompactionRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +2992,7 @@ func (x *ReleaseCompactionRequest) String() string {
 func (*ReleaseCompactionRequest) ProtoMessage() {}
 
 func (x *ReleaseCompactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3005,7 @@ func (x *ReleaseCompactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseCompactionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseCompactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{42}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReleaseCompactionRequest) GetHoldId() string {
@@ -2967,7 +3023,7 @@ type ReleaseCompactionResponse struct {
 
 func (x *ReleaseCompactionResponse) Reset() {
 	*x = ReleaseCompactionResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3035,7 @@ func (x *ReleaseCompactionResponse) String() string {
 func (*ReleaseCompactionResponse) ProtoMessage() {}
 
 func (x *ReleaseCompactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,14 +3048,14 @@ func (x *ReleaseCompactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseCompactionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseCompactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{43}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{44}
 }
 
 var File_admin_adminv1_topics_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\n" +
-	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xab\x06\n" +
+	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xfd\x06\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
@@ -3021,11 +3077,19 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"partitions\x123\n" +
 	"\x15undersized_partitions\x18\x0e \x01(\x05R\x14undersizedPartitions\x120\n" +
 	"\afollows\x18\x0f \x01(\v2\x16.ister.admin.v1.SourceR\afollows\x12(\n" +
-	"\rrestored_from\x18\x10 \x01(\tH\x00R\frestoredFrom\x88\x01\x01\x1a9\n" +
+	"\rrestored_from\x18\x10 \x01(\tH\x00R\frestoredFrom\x88\x01\x01\x12B\n" +
+	"\tinherited\x18\x11 \x01(\v2\x1f.ister.admin.v1.InheritedConfigH\x01R\tinherited\x88\x01\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
-	"\x0e_restored_from\"}\n" +
+	"\x0e_restored_fromB\f\n" +
+	"\n" +
+	"_inherited\"\x91\x01\n" +
+	"\x0fInheritedConfig\x12C\n" +
+	"\x06config\x18\x01 \x03(\v2+.ister.admin.v1.InheritedConfig.ConfigEntryR\x06config\x1a9\n" +
+	"\vConfigEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
 	"\x06Source\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12/\n" +
@@ -3280,149 +3344,153 @@ func file_admin_adminv1_topics_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_topics_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_admin_adminv1_topics_proto_goTypes = []any{
 	(Dispatch)(0),                     // 0: ister.admin.v1.Dispatch
 	(*Topic)(nil),                     // 1: ister.admin.v1.Topic
-	(*Source)(nil),                    // 2: ister.admin.v1.Source
-	(*FollowTopicRequest)(nil),        // 3: ister.admin.v1.FollowTopicRequest
-	(*FollowTopicResponse)(nil),       // 4: ister.admin.v1.FollowTopicResponse
-	(*GetStandbyRequest)(nil),         // 5: ister.admin.v1.GetStandbyRequest
-	(*GetStandbyResponse)(nil),        // 6: ister.admin.v1.GetStandbyResponse
-	(*Standby)(nil),                   // 7: ister.admin.v1.Standby
-	(*StandbyPartition)(nil),          // 8: ister.admin.v1.StandbyPartition
-	(*PromoteTopicRequest)(nil),       // 9: ister.admin.v1.PromoteTopicRequest
-	(*PromoteTopicResponse)(nil),      // 10: ister.admin.v1.PromoteTopicResponse
-	(*Partition)(nil),                 // 11: ister.admin.v1.Partition
-	(*CreateTopicRequest)(nil),        // 12: ister.admin.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),       // 13: ister.admin.v1.CreateTopicResponse
-	(*ListTopicsRequest)(nil),         // 14: ister.admin.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),        // 15: ister.admin.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),      // 16: ister.admin.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),     // 17: ister.admin.v1.DescribeTopicResponse
-	(*DeleteTopicRequest)(nil),        // 18: ister.admin.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),       // 19: ister.admin.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),         // 20: ister.admin.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),        // 21: ister.admin.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),      // 22: ister.admin.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),     // 23: ister.admin.v1.AddPartitionsResponse
-	(*MoveTopicRequest)(nil),          // 24: ister.admin.v1.MoveTopicRequest
-	(*MoveTopicResponse)(nil),         // 25: ister.admin.v1.MoveTopicResponse
-	(*SetReplicationRequest)(nil),     // 26: ister.admin.v1.SetReplicationRequest
-	(*SetReplicationResponse)(nil),    // 27: ister.admin.v1.SetReplicationResponse
-	(*DeleteRecordsRequest)(nil),      // 28: ister.admin.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),     // 29: ister.admin.v1.DeleteRecordsResponse
-	(*DeletedRecords)(nil),            // 30: ister.admin.v1.DeletedRecords
-	(*RecoverTopicRequest)(nil),       // 31: ister.admin.v1.RecoverTopicRequest
-	(*RecoverTopicResponse)(nil),      // 32: ister.admin.v1.RecoverTopicResponse
-	(*RecoveredPartition)(nil),        // 33: ister.admin.v1.RecoveredPartition
-	(*Namespace)(nil),                 // 34: ister.admin.v1.Namespace
-	(*CreateNamespaceRequest)(nil),    // 35: ister.admin.v1.CreateNamespaceRequest
-	(*CreateNamespaceResponse)(nil),   // 36: ister.admin.v1.CreateNamespaceResponse
-	(*ListNamespacesRequest)(nil),     // 37: ister.admin.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),    // 38: ister.admin.v1.ListNamespacesResponse
-	(*DeleteNamespaceRequest)(nil),    // 39: ister.admin.v1.DeleteNamespaceRequest
-	(*DeleteNamespaceResponse)(nil),   // 40: ister.admin.v1.DeleteNamespaceResponse
-	(*HoldCompactionRequest)(nil),     // 41: ister.admin.v1.HoldCompactionRequest
-	(*HoldCompactionResponse)(nil),    // 42: ister.admin.v1.HoldCompactionResponse
-	(*ReleaseCompactionRequest)(nil),  // 43: ister.admin.v1.ReleaseCompactionRequest
-	(*ReleaseCompactionResponse)(nil), // 44: ister.admin.v1.ReleaseCompactionResponse
-	nil,                               // 45: ister.admin.v1.Topic.ConfigEntry
-	nil,                               // 46: ister.admin.v1.FollowTopicRequest.ConfigEntry
-	nil,                               // 47: ister.admin.v1.CreateTopicRequest.ConfigEntry
-	nil,                               // 48: ister.admin.v1.AlterTopicRequest.ConfigEntry
-	(*timestamppb.Timestamp)(nil),     // 49: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 50: google.protobuf.Duration
-	(*wrapperspb.Int64Value)(nil),     // 51: google.protobuf.Int64Value
-	(*Plan)(nil),                      // 52: ister.admin.v1.Plan
-	(*Operation)(nil),                 // 53: ister.admin.v1.Operation
+	(*InheritedConfig)(nil),           // 2: ister.admin.v1.InheritedConfig
+	(*Source)(nil),                    // 3: ister.admin.v1.Source
+	(*FollowTopicRequest)(nil),        // 4: ister.admin.v1.FollowTopicRequest
+	(*FollowTopicResponse)(nil),       // 5: ister.admin.v1.FollowTopicResponse
+	(*GetStandbyRequest)(nil),         // 6: ister.admin.v1.GetStandbyRequest
+	(*GetStandbyResponse)(nil),        // 7: ister.admin.v1.GetStandbyResponse
+	(*Standby)(nil),                   // 8: ister.admin.v1.Standby
+	(*StandbyPartition)(nil),          // 9: ister.admin.v1.StandbyPartition
+	(*PromoteTopicRequest)(nil),       // 10: ister.admin.v1.PromoteTopicRequest
+	(*PromoteTopicResponse)(nil),      // 11: ister.admin.v1.PromoteTopicResponse
+	(*Partition)(nil),                 // 12: ister.admin.v1.Partition
+	(*CreateTopicRequest)(nil),        // 13: ister.admin.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),       // 14: ister.admin.v1.CreateTopicResponse
+	(*ListTopicsRequest)(nil),         // 15: ister.admin.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),        // 16: ister.admin.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),      // 17: ister.admin.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),     // 18: ister.admin.v1.DescribeTopicResponse
+	(*DeleteTopicRequest)(nil),        // 19: ister.admin.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),       // 20: ister.admin.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),         // 21: ister.admin.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),        // 22: ister.admin.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),      // 23: ister.admin.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),     // 24: ister.admin.v1.AddPartitionsResponse
+	(*MoveTopicRequest)(nil),          // 25: ister.admin.v1.MoveTopicRequest
+	(*MoveTopicResponse)(nil),         // 26: ister.admin.v1.MoveTopicResponse
+	(*SetReplicationRequest)(nil),     // 27: ister.admin.v1.SetReplicationRequest
+	(*SetReplicationResponse)(nil),    // 28: ister.admin.v1.SetReplicationResponse
+	(*DeleteRecordsRequest)(nil),      // 29: ister.admin.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),     // 30: ister.admin.v1.DeleteRecordsResponse
+	(*DeletedRecords)(nil),            // 31: ister.admin.v1.DeletedRecords
+	(*RecoverTopicRequest)(nil),       // 32: ister.admin.v1.RecoverTopicRequest
+	(*RecoverTopicResponse)(nil),      // 33: ister.admin.v1.RecoverTopicResponse
+	(*RecoveredPartition)(nil),        // 34: ister.admin.v1.RecoveredPartition
+	(*Namespace)(nil),                 // 35: ister.admin.v1.Namespace
+	(*CreateNamespaceRequest)(nil),    // 36: ister.admin.v1.CreateNamespaceRequest
+	(*CreateNamespaceResponse)(nil),   // 37: ister.admin.v1.CreateNamespaceResponse
+	(*ListNamespacesRequest)(nil),     // 38: ister.admin.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),    // 39: ister.admin.v1.ListNamespacesResponse
+	(*DeleteNamespaceRequest)(nil),    // 40: ister.admin.v1.DeleteNamespaceRequest
+	(*DeleteNamespaceResponse)(nil),   // 41: ister.admin.v1.DeleteNamespaceResponse
+	(*HoldCompactionRequest)(nil),     // 42: ister.admin.v1.HoldCompactionRequest
+	(*HoldCompactionResponse)(nil),    // 43: ister.admin.v1.HoldCompactionResponse
+	(*ReleaseCompactionRequest)(nil),  // 44: ister.admin.v1.ReleaseCompactionRequest
+	(*ReleaseCompactionResponse)(nil), // 45: ister.admin.v1.ReleaseCompactionResponse
+	nil,                               // 46: ister.admin.v1.Topic.ConfigEntry
+	nil,                               // 47: ister.admin.v1.InheritedConfig.ConfigEntry
+	nil,                               // 48: ister.admin.v1.FollowTopicRequest.ConfigEntry
+	nil,                               // 49: ister.admin.v1.CreateTopicRequest.ConfigEntry
+	nil,                               // 50: ister.admin.v1.AlterTopicRequest.ConfigEntry
+	(*timestamppb.Timestamp)(nil),     // 51: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 52: google.protobuf.Duration
+	(*wrapperspb.Int64Value)(nil),     // 53: google.protobuf.Int64Value
+	(*Plan)(nil),                      // 54: ister.admin.v1.Plan
+	(*Operation)(nil),                 // 55: ister.admin.v1.Operation
 }
 var file_admin_adminv1_topics_proto_depIdxs = []int32{
 	0,  // 0: ister.admin.v1.Topic.dispatch:type_name -> ister.admin.v1.Dispatch
-	45, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
-	49, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
-	11, // 3: ister.admin.v1.Topic.partitions:type_name -> ister.admin.v1.Partition
-	2,  // 4: ister.admin.v1.Topic.follows:type_name -> ister.admin.v1.Source
-	50, // 5: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
-	2,  // 6: ister.admin.v1.FollowTopicRequest.source:type_name -> ister.admin.v1.Source
-	46, // 7: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
-	1,  // 8: ister.admin.v1.FollowTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	7,  // 9: ister.admin.v1.GetStandbyResponse.standby:type_name -> ister.admin.v1.Standby
-	2,  // 10: ister.admin.v1.Standby.source:type_name -> ister.admin.v1.Source
-	8,  // 11: ister.admin.v1.Standby.partitions:type_name -> ister.admin.v1.StandbyPartition
-	51, // 12: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
-	51, // 13: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
-	49, // 14: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
-	50, // 15: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
-	51, // 16: ister.admin.v1.StandbyPartition.lacks:type_name -> google.protobuf.Int64Value
-	51, // 17: ister.admin.v1.StandbyPartition.last_source_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 18: ister.admin.v1.StandbyPartition.open_transaction_offset:type_name -> google.protobuf.Int64Value
-	51, // 19: ister.admin.v1.StandbyPartition.start_offset:type_name -> google.protobuf.Int64Value
-	7,  // 20: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
-	51, // 21: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 22: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
-	0,  // 23: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
-	47, // 24: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
-	1,  // 25: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 26: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
-	1,  // 27: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	48, // 28: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
-	1,  // 29: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 30: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
-	52, // 31: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
-	53, // 32: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
-	52, // 33: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
-	53, // 34: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
-	49, // 35: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
-	30, // 36: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
-	51, // 37: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
-	51, // 38: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
-	33, // 39: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
-	51, // 40: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 41: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
-	49, // 42: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
-	34, // 43: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
-	12, // 44: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
-	14, // 45: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
-	16, // 46: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
-	18, // 47: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
-	20, // 48: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
-	22, // 49: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
-	24, // 50: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
-	26, // 51: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
-	28, // 52: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
-	31, // 53: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
-	3,  // 54: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
-	5,  // 55: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
-	9,  // 56: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
-	41, // 57: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
-	43, // 58: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
-	35, // 59: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
-	37, // 60: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
-	39, // 61: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
-	13, // 62: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
-	15, // 63: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
-	17, // 64: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
-	19, // 65: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
-	21, // 66: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
-	23, // 67: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
-	25, // 68: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
-	27, // 69: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
-	29, // 70: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
-	32, // 71: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
-	4,  // 72: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
-	6,  // 73: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
-	10, // 74: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
-	42, // 75: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
-	44, // 76: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
-	36, // 77: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
-	38, // 78: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
-	40, // 79: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
-	62, // [62:80] is the sub-list for method output_type
-	44, // [44:62] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	46, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
+	51, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
+	12, // 3: ister.admin.v1.Topic.partitions:type_name -> ister.admin.v1.Partition
+	3,  // 4: ister.admin.v1.Topic.follows:type_name -> ister.admin.v1.Source
+	2,  // 5: ister.admin.v1.Topic.inherited:type_name -> ister.admin.v1.InheritedConfig
+	47, // 6: ister.admin.v1.InheritedConfig.config:type_name -> ister.admin.v1.InheritedConfig.ConfigEntry
+	52, // 7: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
+	3,  // 8: ister.admin.v1.FollowTopicRequest.source:type_name -> ister.admin.v1.Source
+	48, // 9: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
+	1,  // 10: ister.admin.v1.FollowTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	8,  // 11: ister.admin.v1.GetStandbyResponse.standby:type_name -> ister.admin.v1.Standby
+	3,  // 12: ister.admin.v1.Standby.source:type_name -> ister.admin.v1.Source
+	9,  // 13: ister.admin.v1.Standby.partitions:type_name -> ister.admin.v1.StandbyPartition
+	53, // 14: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
+	53, // 15: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 16: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
+	52, // 17: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
+	53, // 18: ister.admin.v1.StandbyPartition.lacks:type_name -> google.protobuf.Int64Value
+	53, // 19: ister.admin.v1.StandbyPartition.last_source_end_offset:type_name -> google.protobuf.Int64Value
+	53, // 20: ister.admin.v1.StandbyPartition.open_transaction_offset:type_name -> google.protobuf.Int64Value
+	53, // 21: ister.admin.v1.StandbyPartition.start_offset:type_name -> google.protobuf.Int64Value
+	8,  // 22: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
+	53, // 23: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
+	53, // 24: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
+	0,  // 25: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
+	49, // 26: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
+	1,  // 27: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 28: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
+	1,  // 29: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	50, // 30: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
+	1,  // 31: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 32: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
+	54, // 33: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
+	55, // 34: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
+	54, // 35: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
+	55, // 36: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
+	51, // 37: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
+	31, // 38: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
+	53, // 39: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
+	53, // 40: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
+	34, // 41: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
+	53, // 42: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
+	53, // 43: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
+	51, // 44: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
+	35, // 45: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
+	13, // 46: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
+	15, // 47: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
+	17, // 48: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
+	19, // 49: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
+	21, // 50: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
+	23, // 51: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
+	25, // 52: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
+	27, // 53: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
+	29, // 54: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
+	32, // 55: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
+	4,  // 56: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
+	6,  // 57: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
+	10, // 58: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
+	42, // 59: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
+	44, // 60: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
+	36, // 61: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
+	38, // 62: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
+	40, // 63: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
+	14, // 64: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
+	16, // 65: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
+	18, // 66: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
+	20, // 67: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
+	22, // 68: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
+	24, // 69: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
+	26, // 70: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
+	28, // 71: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
+	30, // 72: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
+	33, // 73: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
+	5,  // 74: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
+	7,  // 75: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
+	11, // 76: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
+	43, // 77: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
+	45, // 78: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
+	37, // 79: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
+	39, // 80: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
+	41, // 81: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
+	64, // [64:82] is the sub-list for method output_type
+	46, // [46:64] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_topics_proto_init() }
@@ -3432,8 +3500,8 @@ func file_admin_adminv1_topics_proto_init() {
 	}
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_topics_proto_msgTypes[0].OneofWrappers = []any{}
-	file_admin_adminv1_topics_proto_msgTypes[14].OneofWrappers = []any{}
-	file_admin_adminv1_topics_proto_msgTypes[27].OneofWrappers = []any{
+	file_admin_adminv1_topics_proto_msgTypes[15].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[28].OneofWrappers = []any{
 		(*DeleteRecordsRequest_Offset)(nil),
 		(*DeleteRecordsRequest_Time)(nil),
 		(*DeleteRecordsRequest_Everything)(nil),
@@ -3444,7 +3512,7 @@ func file_admin_adminv1_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_topics_proto_rawDesc), len(file_admin_adminv1_topics_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   48,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -48,6 +48,7 @@
 //	restore.go    Restore: which topics, and in which steps
 //	target.go     what the cluster has under a topic's name; creating, closing and opening it
 //	replace.go    replacing a topic that applications created before the restore
+//	broker_config.go  the settings of brokers, and what topics inherit from them
 //	settings.go   namespaces, and the settings of groups
 //	ages.go       how old records are
 //	access.go     users, rules and quotas

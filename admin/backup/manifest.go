@@ -53,6 +53,8 @@ type Manifest struct {
 	Groups []Group `json:"groups,omitempty"`
 	// GroupSettings are those that are not at their defaults, by group.
 	GroupSettings map[string]map[string]string `json:"group_settings,omitempty"`
+	// BrokerConfig has the settings that were set for all brokers, in a backup of a whole cluster.
+	BrokerConfig map[string]string `json:"broker_config,omitempty"`
 	// Namespaces are those without topics.
 	Namespaces []string `json:"namespaces,omitempty"`
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
@@ -76,6 +78,9 @@ type Topic struct {
 	ReplicationFactor int32             `json:"replication_factor"`
 	Config            map[string]string `json:"config,omitempty"`
 	Partitions        []Partition       `json:"partitions"` // in order
+	// Inherited names the settings in Config that the topic took from its cluster's defaults. A program that does not
+	// know this field gives them to the topic as its own, so that it keeps the same records.
+	Inherited []string `json:"inherited,omitempty"`
 
 	kafkaID [16]byte // is ID as fetches need it; it is known only while the backup is made
 }

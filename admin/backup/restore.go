@@ -44,6 +44,8 @@ type Restored struct {
 	Occupied []string        `json:"occupied_topics,omitempty"`
 	Access   *AccessRestored `json:"access,omitempty"`
 	DryRun   bool            `json:"dry_run,omitempty"`
+	// ConfigLeftOut names the settings of brokers that were not set, because the cluster has topics of its own.
+	ConfigLeftOut []string `json:"broker_config_left_out,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -117,6 +119,8 @@ type restore struct {
 	targets []*target
 	access  *AccessRestored
 	busy    []string
+	// configLeftOut becomes Restored.ConfigLeftOut.
+	configLeftOut []string
 }
 
 // plan looks at what the cluster has of each topic. It changes nothing.
@@ -270,7 +274,7 @@ func (r *restore) openTopics(ctx context.Context) error {
 
 func (r *restore) result() Restored {
 	out := Restored{Backup: r.manifest.ID, Groups: len(r.groups()), Access: r.access, DryRun: r.what.DryRun}
-	out.Topics = []RestoredTopic{}
+	out.Topics, out.ConfigLeftOut = []RestoredTopic{}, r.configLeftOut
 	for _, t := range r.targets {
 		if t.found == occupied {
 			out.Occupied = append(out.Occupied, t.Name)

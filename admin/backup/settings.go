@@ -18,16 +18,20 @@ import (
 // groupsPerRequest bounds how many groups one request asks for their settings.
 const groupsPerRequest = 100
 
-// saveSettings fills in what belongs to no topic: the settings of groups, and for the whole cluster its namespaces.
+// saveSettings fills in what belongs to no topic: the settings of groups, and for the whole cluster its namespaces
+// and the settings of brokers.
 func (o Options) saveSettings(ctx context.Context, c *cluster, m *Manifest) (err error) {
 	if m.GroupSettings, err = c.groupSettings(ctx); isDenied(err) {
-		m.LeftOut = append(m.LeftOut, "the settings of groups, which its maker may not see")
+		m.LeftOut = append(m.LeftOut, "the settings of groups and brokers, which its maker may not see")
 	} else if err != nil {
 		return err
 	}
 	if len(m.Only) > 0 {
 		m.GroupSettings = settingsOf(m.GroupSettings, m.Groups)
 		return nil
+	}
+	if err := o.saveClusterConfig(ctx, m); err != nil {
+		return err
 	}
 	listed, err := o.Admin.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
 	if client.IsReason(err, "NOT_AUTHORIZED") {
@@ -96,7 +100,7 @@ func (c *cluster) groupSettings(ctx context.Context) (map[string]map[string]stri
 	return out, nil
 }
 
-// restoreSettings brings back what is there before the topics: quotas, namespaces and the settings of groups.
+// restoreSettings brings back what is there before the topics: quotas, namespaces, settings of brokers and groups.
 func (r *restore) restoreSettings(ctx context.Context) error {
 	if r.what.Access {
 		if err := r.cluster.setQuotas(ctx, r.manifest.Access.Quotas); err != nil {
@@ -108,6 +112,9 @@ func (r *restore) restoreSettings(ctx context.Context) error {
 	}
 	if len(r.what.Topics) > 0 {
 		return r.setGroupSettings(ctx, settingsOf(r.manifest.GroupSettings, r.groups()))
+	}
+	if err := r.restoreClusterConfig(ctx); err != nil {
+		return err
 	}
 	for _, name := range r.manifest.Namespaces {
 		if err := r.createNamespace(ctx, name); err != nil {

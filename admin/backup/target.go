@@ -172,8 +172,7 @@ func (r *restore) prepare(ctx context.Context, t *target) (err error) {
 
 // create makes a closed topic. Where it has more replicas than there are brokers, it gets them when the cluster grows.
 func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
-	config := map[string]string{}
-	maps.Copy(config, t.Config)
+	config := r.ownConfig(ctx, t)
 	config[settingRestoring], config[settingBackup] = "true", r.manifest.origin(t)
 	request := &adminv1.CreateTopicRequest{
 		Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor,
@@ -224,6 +223,10 @@ func topicOf(t *adminv1.Topic) Topic {
 		Name: t.GetName(), KafkaName: t.GetKafkaName(), ID: t.GetTopicId(), Config: maps.Clone(t.GetConfig()),
 		Reliable: t.GetDispatch() == adminv1.Dispatch_RELIABLE, ReplicationFactor: t.GetReplicationFactor(),
 		Partitions: make([]Partition, t.GetPartitionCount()),
+	}
+	if inherited := t.GetInherited().GetConfig(); len(inherited) > 0 {
+		out.Config, out.Inherited = maps.Clone(inherited), slices.Sorted(maps.Keys(inherited))
+		maps.Copy(out.Config, t.GetConfig())
 	}
 	delete(out.Config, settingRestoring)
 	delete(out.Config, settingBackup)

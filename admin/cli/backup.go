@@ -370,6 +370,10 @@ func printRestored(w io.Writer, r backup.Restored) {
 		t.row(one.Name, fmt.Sprint(one.Partitions), fmt.Sprint(one.Offsets), note)
 	}
 	t.print(w)
+	if len(r.ConfigLeftOut) > 0 {
+		fmt.Fprintf(w, "The cluster has other topics, so these settings of brokers were not set: %s. See config set.\n",
+			strings.Join(r.ConfigLeftOut, ", "))
+	}
 	if a := r.Access; a != nil {
 		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural(a.Users, "user", "users"), plural(a.Rules, "rule", "rules"),
 			plural(a.Quotas, "quota", "quotas"))

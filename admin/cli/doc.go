@@ -35,6 +35,7 @@
 //	scaling.go        brokers add, replace and remove
 //	advice.go         commands in texts, so that they can be typed
 //	watch.go          --watch
+//	broker_config.go  config set and unset
 //	settings.go       log-level, config list, and questions to each broker
 //	top.go            top
 //	recover.go        cluster recover

@@ -175,8 +175,9 @@ type brokerSetting struct {
 }
 
 func (a *app) configCommand() *cobra.Command {
-	return newGroup("config", "Settings that the brokers were started with",
-		`Settings that the brokers were started with. Those of topics are under topics settings.`, a.configListCommand())
+	return newGroup("config", "See and change the settings of brokers",
+		`See and change the settings of brokers. Those of topics are under topics settings.`,
+		a.configListCommand(), a.configSetCommand(), a.configUnsetCommand())
 }
 
 func (a *app) configListCommand() *cobra.Command {
@@ -187,8 +188,8 @@ func (a *app) configListCommand() *cobra.Command {
 		Long: `List the settings of running brokers: value, where it comes from, and meaning.
 
 NAME is a setting or a part of its name. A setting with different values has one line for
-each. To change one, give it to ister broker as a flag, in the environment or in the file of
-settings, and restart the broker. What it logs changes without a restart: see log-level.`,
+each. Names with dots are Kafka's: config set changes them while the brokers run. The others
+are flags of ister broker, and change with a restart. For what it logs, see log-level.`,
 		Example: `  ister admin config list --changed
   ister admin config list connections --broker-id 2`,
 		Args: cobra.MaximumNArgs(1),

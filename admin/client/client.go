@@ -76,6 +76,8 @@ type Client struct {
 	// Transactions are those of producers.
 	Transactions adminv1connect.TransactionsServiceClient
 	Access       adminv1connect.AccessServiceClient
+	// BrokerConfig has the settings that change while brokers run.
+	BrokerConfig adminv1connect.BrokerConfigServiceClient
 	// Salvage is about the node that is asked. Use it with a client of one endpoint: see At.
 	Salvage adminv1connect.SalvageServiceClient
 
@@ -123,6 +125,7 @@ func New(options Options) (*Client, error) {
 	c.Scaling = adminv1connect.NewScalingServiceClient(c.plain, base, retry)
 	c.Groups = adminv1connect.NewGroupsServiceClient(c.plain, base, retry)
 	c.Transactions = adminv1connect.NewTransactionsServiceClient(c.plain, base, retry)
+	c.BrokerConfig = adminv1connect.NewBrokerConfigServiceClient(c.plain, base, retry)
 	c.Access = adminv1connect.NewAccessServiceClient(c.plain, base, retry)
 	options.ReadTimeout = max(options.ReadTimeout, verifyTimeout)
 	patient := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))

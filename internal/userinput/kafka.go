@@ -26,7 +26,7 @@ func KafkaSettings(settings map[string]string) (map[string]string, error) {
 }
 
 func kafkaValue(key, value string) (string, error) {
-	if strings.HasSuffix(key, ".enable") || key == "preallocate" {
+	if strings.HasSuffix(key, ".enable") || strings.HasSuffix(key, "preallocate") {
 		if b, err := Bool(value); err == nil {
 			return strconv.FormatBool(b), nil
 		}
@@ -49,6 +49,12 @@ func kafkaValue(key, value string) (string, error) {
 		return strconv.FormatInt(d.Milliseconds(), 10), err
 	case "bytes":
 		n, err := Size(value)
+		return strconv.FormatInt(n, 10), err
+	case "rate", "second":
+		if _, err := strconv.ParseFloat(value, 64); err == nil {
+			return value, nil
+		}
+		n, err := Rate(value)
 		return strconv.FormatInt(n, 10), err
 	case "ratio":
 		_, err := Float(value)

@@ -115,6 +115,7 @@ func TestKafkaSettings(t *testing.T) {
 		"segment.bytes=1GiB": "1073741824", "retention.bytes=-1": "-1", "remote.storage.enable=False": "false",
 		"cleanup.policy=compact,delete": "compact,delete", "errors.deadletterqueue.topic.name=7d": "7d",
 		"retention.ms=1us": "whole milliseconds", "retention.ms=1.5": "whole number", "retention.ms=1y": "vary",
+		"leader.replication.throttled.rate=10MB/s": "10000000", "log.cleaner.io.max.bytes.per.second=1e6": "1e6",
 		"retention.bytes=1,5GB": "comma", "min.cleanable.dirty.ratio=0,5": "comma",
 	} {
 		key, value, _ := strings.Cut(pair, "=")

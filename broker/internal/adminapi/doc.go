@@ -40,6 +40,7 @@
 //	decommission.go   nodes on their way out
 //	tls.go            TLS and certificates of ClusterService
 //	upgrade.go        format levels of ClusterService
+//	broker_config.go  settings that change while brokers run
 //	settings.go       settings of this node, and what it logs
 //	scaling.go        ScalingService
 //	brokers.go        BrokersService

@@ -357,6 +357,7 @@ var idempotencyLevels = readIdempotencyLevels(
 	adminv1.File_admin_adminv1_cluster_proto, adminv1.File_admin_adminv1_brokers_proto,
 	adminv1.File_admin_adminv1_topics_proto, adminv1.File_admin_adminv1_operations_proto,
 	adminv1.File_admin_adminv1_groups_proto, adminv1.File_admin_adminv1_transactions_proto,
+	adminv1.File_admin_adminv1_broker_config_proto,
 	adminv1.File_admin_adminv1_access_proto, adminv1.File_admin_adminv1_scaling_proto, adminv1.File_admin_adminv1_salvage_proto)
 
 func readIdempotencyLevels(files ...protoreflect.FileDescriptor) map[string]descriptorpb.MethodOptions_IdempotencyLevel {

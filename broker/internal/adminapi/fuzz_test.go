@@ -16,6 +16,7 @@ import (
 func FuzzRequestJSON(f *testing.F) {
 	var inputs []protoreflect.MessageDescriptor
 	for _, file := range []protoreflect.FileDescriptor{adminv1.File_admin_adminv1_cluster_proto, adminv1.File_admin_adminv1_brokers_proto,
+		adminv1.File_admin_adminv1_broker_config_proto,
 		adminv1.File_admin_adminv1_topics_proto, adminv1.File_admin_adminv1_operations_proto, adminv1.File_admin_adminv1_access_proto} {
 		for s := range file.Services().Len() {
 			methods := file.Services().Get(s).Methods()

@@ -80,6 +80,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	services := http.NewServeMux()
 	services.Handle(adminv1connect.NewClusterServiceHandler(clusterService{s}, options...))
 	services.Handle(adminv1connect.NewBrokersServiceHandler(brokersService{s}, options...))
+	services.Handle(adminv1connect.NewBrokerConfigServiceHandler(brokerConfigService{s}, options...))
 	services.Handle(adminv1connect.NewTopicsServiceHandler(topicsService{s}, options...))
 	services.Handle(adminv1connect.NewNamespacesServiceHandler(namespacesService{s}, options...))
 	services.Handle(adminv1connect.NewOperationsServiceHandler(operationsService{s}, options...))

@@ -110,6 +110,9 @@ var permissions = map[string]permission{
 	adminv1connect.ClusterServiceSetBalancingProcedure:       on(access.Alter, access.PlacementPart),
 	adminv1connect.ClusterServiceTransferLeadershipProcedure: on(access.Alter, access.ControllerPart),
 
+	adminv1connect.BrokerConfigServiceGetBrokerConfigProcedure:   on(access.DescribeConfigs, access.ClusterResource),
+	adminv1connect.BrokerConfigServiceAlterBrokerConfigProcedure: on(access.AlterConfigs, access.ClusterResource),
+
 	adminv1connect.BrokersServiceListBrokersProcedure:         on(access.Describe, access.NodePart),
 	adminv1connect.BrokersServiceGetLeaderBrokerProcedure:     on(access.Describe, access.NodePart),
 	adminv1connect.BrokersServiceGetBalanceProcedure:          on(access.Describe, access.PlacementPart),

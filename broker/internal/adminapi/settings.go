@@ -88,7 +88,7 @@ func (l *logLevel) answer() *adminv1.LogLevel {
 // levelWord is a level as the setting log-level has it.
 func levelWord(l slog.Level) string { return strings.ToLower(l.String()) }
 
-// GetSettings tells with which settings this node was started.
+// GetSettings tells with which settings this node was started, and those that change while it runs.
 func (s clusterService) GetSettings(context.Context, *adminv1.GetSettingsRequest) (*adminv1.GetSettingsResponse, error) {
 	self, _ := s.backend.Self()
 	out := &adminv1.GetSettingsResponse{NodeId: int32(self), LogLevel: s.level.answer()}
@@ -97,6 +97,7 @@ func (s clusterService) GetSettings(context.Context, *adminv1.GetSettingsRequest
 			Name: one.Name, Value: one.Value, Default: one.Default, Source: one.Source, Meaning: one.Meaning,
 		})
 	}
+	out.Settings = append(out.Settings, s.changeableSettings(self)...)
 	return out, nil
 }
 

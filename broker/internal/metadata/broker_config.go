@@ -105,7 +105,7 @@ func checkBrokerConfig(node model.NodeID, config map[string]string) error {
 		k, isKnown := LookupBrokerKey(name)
 		switch {
 		case !isKnown:
-			return errUnknownBrokerSetting(name)
+			return ErrUnknownBrokerSetting(name)
 		case k.Scope == ReadOnly:
 			return refusal.New(refusal.InvalidConfig, name, name+" cannot be changed while the broker runs",
 				"see docs/reference/broker-config.md for where it comes from")
@@ -120,10 +120,16 @@ func checkBrokerConfig(node model.NodeID, config map[string]string) error {
 	return nil
 }
 
-func errUnknownBrokerSetting(name string) error {
+// ErrUnknownBrokerSetting refuses a name that BrokerKeys lacks, and says which one may be meant.
+func ErrUnknownBrokerSetting(name string) error {
 	advice := "see `ister admin config list` for those they have"
 	if near := nearestName(name, brokerNames); near != "" {
 		advice = "did you mean " + near + "?"
+	}
+	for _, k := range BrokerKeys {
+		if k.Flag == name && k.Scope != ReadOnly {
+			advice = "that is a flag; while the broker runs, set " + k.Name
+		}
 	}
 	if k, isOfTopics := LookupConfig(name); isOfTopics && len(k.Broker) > 0 {
 		advice = "the default of this topic setting is called " + k.Broker[0]

@@ -20,10 +20,10 @@ type topicDefaults struct {
 
 // makeTopicDefaults returns nil when no default is set, and the image's own pointer when nothing has changed.
 func (im *Image) makeTopicDefaults() *topicDefaults {
-	cluster := im.topicDefaultsOn(model.NoNode)
+	cluster := im.TopicDefaultsOn(model.NoNode)
 	byNode := map[model.NodeID]map[string]string{model.NoNode: cluster}
 	for node := range im.BrokerConfig {
-		if own := im.topicDefaultsOn(node); !maps.Equal(own, cluster) {
+		if own := im.TopicDefaultsOn(node); !maps.Equal(own, cluster) {
 			byNode[node] = own
 		}
 	}
@@ -36,7 +36,8 @@ func (im *Image) makeTopicDefaults() *topicDefaults {
 	return &topicDefaults{byNode: byNode}
 }
 
-func (im *Image) topicDefaultsOn(node model.NodeID) map[string]string {
+// TopicDefaultsOn returns the defaults that are set for a node, or for the cluster, by the names of topic settings.
+func (im *Image) TopicDefaultsOn(node model.NodeID) map[string]string {
 	out := map[string]string{}
 	for _, k := range ConfigKeys {
 		for _, name := range k.Broker { // The first name wins, wherever the others are set.

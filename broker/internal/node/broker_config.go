@@ -50,3 +50,6 @@ func (n *Node) followConnectionLimits() {
 		}
 	}
 }
+
+// StartValues implements adminapi.Started.
+func (b *backend) StartValues() map[string]string { return b.n.cfg.startValues() }

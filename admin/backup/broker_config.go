@@ -1,0 +1,86 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// levelOfBrokerConfig is the format level from which a cluster has settings of brokers.
+const levelOfBrokerConfig = 3
+
+// clusterConfig returns the settings that are set for all brokers. It is empty below levelOfBrokerConfig, where the
+// controller may not know the call.
+func (o Options) clusterConfig(ctx context.Context) (*adminv1.GetBrokerConfigResponse, error) {
+	upgrade, err := o.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
+	if err != nil || upgrade.GetLevel() < levelOfBrokerConfig {
+		return nil, err
+	}
+	return o.Admin.BrokerConfig.GetBrokerConfig(ctx, &adminv1.GetBrokerConfigRequest{})
+}
+
+// saveClusterConfig leaves out the settings of single brokers: their ids mean nothing in another cluster.
+func (o Options) saveClusterConfig(ctx context.Context, m *Manifest) error {
+	config, err := o.clusterConfig(ctx)
+	if client.IsReason(err, "NOT_AUTHORIZED") {
+		return nil // The settings of groups need the same permission, and LeftOut names both.
+	}
+	m.BrokerConfig = config.GetConfig()
+	return err
+}
+
+// restoreClusterConfig gives a cluster the settings that it lacks, unless it has topics of its own: a short default
+// retention would delete their records.
+func (r *restore) restoreClusterConfig(ctx context.Context) error {
+	lacking := maps.Clone(r.manifest.BrokerConfig)
+	if len(lacking) == 0 {
+		return nil
+	}
+	present, err := r.clusterConfig(ctx)
+	if err != nil {
+		return fmt.Errorf("look up the settings of brokers: %w", err)
+	}
+	for name := range present.GetConfig() {
+		delete(lacking, name)
+	}
+	listed, err := r.Admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	if err != nil || len(lacking) == 0 {
+		return err
+	}
+	if slices.ContainsFunc(listed.GetTopics(), func(t *adminv1.Topic) bool { return !topicOf(t).isInternal() }) {
+		r.configLeftOut = slices.Sorted(maps.Keys(lacking))
+		return nil
+	}
+	if _, err := r.Admin.BrokerConfig.AlterBrokerConfig(ctx, &adminv1.AlterBrokerConfigRequest{Config: lacking}); err != nil {
+		return fmt.Errorf("restore the settings of brokers: %w", err)
+	}
+	return nil
+}
+
+// ownConfig returns the settings that a restored topic is created with. What it inherited becomes its own, so that it
+// keeps what it kept before, unless this cluster gives it the same. Where that cannot be known, all becomes its own.
+func (r *restore) ownConfig(ctx context.Context, t Topic) map[string]string {
+	config := map[string]string{}
+	maps.Copy(config, t.Config)
+	if len(t.Inherited) == 0 {
+		return config
+	}
+	here, err := r.clusterConfig(ctx)
+	if err != nil {
+		return config
+	}
+	for _, name := range t.Inherited {
+		if value, isSet := here.GetTopicDefaults()[name]; isSet && value == config[name] {
+			delete(config, name)
+		}
+	}
+	// A topic with a retention.ms of its own inherits no retention.bytes.
+	if bytes := t.Config["retention.bytes"]; bytes != "" && config["retention.ms"] != "" {
+		config["retention.bytes"] = bytes
+	}
+	return config
+}

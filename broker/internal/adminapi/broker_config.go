@@ -1,0 +1,109 @@
+package adminapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// Started is a Backend that knows what its node was started with, by the names of metadata.BrokerKeys.
+type Started interface {
+	StartValues() map[string]string
+}
+
+type brokerConfigService struct{ *service }
+
+// configuredNode reads the id of a broker that exists, or 0 for the cluster.
+func configuredNode(im *metadata.Image, id int32) (model.NodeID, error) {
+	if id == 0 {
+		return model.NoNode, nil
+	}
+	node, err := nodeID("broker_id", id)
+	if err == nil {
+		_, err = registered(im, node)
+	}
+	return node, err
+}
+
+// GetBrokerConfig gives what is set for the cluster or for one broker.
+func (s brokerConfigService) GetBrokerConfig(
+	_ context.Context, request *adminv1.GetBrokerConfigRequest,
+) (*adminv1.GetBrokerConfigResponse, error) {
+	im := s.backend.Image()
+	node, err := configuredNode(im, request.GetBrokerId())
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.GetBrokerConfigResponse{Config: im.BrokerConfig[node], TopicDefaults: im.TopicDefaultsOn(node)}, nil
+}
+
+// AlterBrokerConfig changes single settings.
+func (s brokerConfigService) AlterBrokerConfig(
+	ctx context.Context, request *adminv1.AlterBrokerConfigRequest,
+) (*adminv1.AlterBrokerConfigResponse, error) {
+	im := s.backend.Image()
+	node, err := configuredNode(im, request.GetBrokerId())
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range request.GetDeleteConfig() {
+		if _, isKnown := metadata.LookupBrokerKey(name); !isKnown {
+			return nil, metadata.ErrUnknownBrokerSetting(name)
+		}
+		if _, isSet := request.GetConfig()[name]; isSet {
+			return nil, refusal.New(refusal.InvalidConfig, name,
+				fmt.Sprintf("setting %q is to be set and deleted", name), "ask for one of the two")
+		}
+	}
+	cmd := &metadata.ConfigureBrokers{
+		Node: node, Set: request.GetConfig(), Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
+	}
+	var result any
+	isNeeded, err := cmd.NeedsController(im)
+	if isNeeded {
+		result, err = s.backend.Propose(ctx, cmd)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &adminv1.AlterBrokerConfigResponse{DryRun: request.GetDryRun()}
+	if r, isResult := result.(*metadata.BrokerConfigResult); isResult {
+		out.Config = r.Config
+	}
+	return out, nil
+}
+
+// changeableSettings lists the settings that change while this node runs, as they are in force on it.
+func (s *service) changeableSettings(self model.NodeID) []*adminv1.NodeSetting {
+	backend, knowsFlags := s.backend.(Started)
+	if !knowsFlags {
+		return nil
+	}
+	im, started := s.backend.Image(), backend.StartValues()
+	var out []*adminv1.NodeSetting
+	for _, key := range metadata.BrokerKeys {
+		if key.Scope == metadata.ReadOnly {
+			continue
+		}
+		one := &adminv1.NodeSetting{Name: key.Name, Source: string(metadata.SourceDefault), Meaning: key.Doc}
+		if !key.HasNoDefault {
+			one.Default = key.Default
+		}
+		if values := im.BrokerValues(self, started, key.Name); len(values) > 0 {
+			one.Value, one.Source = values[0].Value, string(values[0].Source)
+		}
+		if at := slices.IndexFunc(s.settings, func(n NodeSetting) bool { return n.Name == key.Flag }); at >= 0 {
+			one.Meaning += " While it is not set, --" + key.Flag + " counts."
+			if one.Source == string(metadata.SourceStart) {
+				one.Source = s.settings[at].Source
+			}
+		}
+		out = append(out, one)
+	}
+	return out
+}

@@ -1,11 +1,13 @@
 package mcp
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 // A run is contained: it changes brokers of its own. Not so where a parameter comes
@@ -22,8 +24,8 @@ func withCommands(start tool) tool {
 }
 
 // commandsOf are the given parameters of a shipped scenario that a shell would run.
-func (s *Server) commandsOf(ctx context.Context, scenario string, params map[string]string) (map[string]string, error) {
-	shown, err := s.shown(ctx, scenario)
+func (s *Server) commandsOf(scenario string, params map[string]string) (map[string]string, error) {
+	shown, err := s.shown(scenario)
 	if err != nil {
 		return nil, err
 	}
@@ -38,8 +40,8 @@ func (s *Server) commandsOf(ctx context.Context, scenario string, params map[str
 
 // commandsHold refuses to start a run that has a shell run something, unless it is
 // allowed and planned.
-func (s *Server) commandsHold(ctx context.Context, found *listedScenario, in input) error {
-	commands, err := s.commandsOf(ctx, found.ID, in.pairs("params"))
+func (s *Server) commandsHold(found *scenarios.Listed, in input) error {
+	commands, err := s.commandsOf(found.ID, in.pairs("params"))
 	if err != nil || len(commands) == 0 {
 		return err
 	}
@@ -81,7 +83,7 @@ func (s *Server) commandsRefused(message, got string) *failure {
 
 // contained refuses to go on with a run whose steps reach beyond its own brokers: on
 // a cluster that others use, and one that a person gave a command.
-func (s *Server) contained(ctx context.Context, r *runRecord) error {
+func (s *Server) contained(r *runfile.Run) error {
 	byPerson := "a person goes on with it: scenario step " + r.ID
 	if shared(r.Setup) {
 		return &failure{Code: codeRunNotContained, Message: "this run works on a cluster that others use", Got: r.ID + " on the setup " + r.Setup, Expected: "a run with brokers of its own", Advice: byPerson}
@@ -89,7 +91,7 @@ func (s *Server) contained(ctx context.Context, r *runRecord) error {
 	if s.config.Filter.commands() || s.stepTable[r.Scenario] == nil { // what does not ship was started by a person
 		return nil
 	}
-	commands, err := s.commandsOf(ctx, r.Scenario, r.Params)
+	commands, err := s.commandsOf(r.Scenario, r.Params)
 	if err != nil || len(commands) == 0 {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // ofACommand is a start whose run would have a shell run what the client says.
@@ -82,8 +84,8 @@ func TestARunWithACommandIsGoneOnWithByItsPerson(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, text := range map[string]string{
-			runFile:   `{"schema_version":1,"run_id":"theirs","scenario":"delivery-check","setup":"process","verdict":"running","params":{"during":"touch x"},"runner":{"pid":4194999,"started":"1"}}`,
-			stateFile: `{"schema_version":1,"state":"paused","pause":{"number":1,"step":"changed"},"steps_left":["changed"]}`,
+			runfile.RunFile:   `{"schema_version":1,"run_id":"theirs","scenario":"delivery-check","setup":"process","verdict":"running","params":{"during":"touch x"},"runner":{"pid":4194999,"started":"1"}}`,
+			runfile.StateFile: `{"schema_version":1,"state":"paused","pause":{"number":1,"step":"changed"},"steps_left":["changed"]}`,
 		} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 				t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/scenarios"
+	"github.com/ister-mq/ister/setups"
 )
 
 // diagnosed is the report of `ister admin cluster health`, with calls that lead on.
@@ -56,7 +58,7 @@ func diagnoseTools() []tool {
 			name: "diagnose_machine", title: "What this machine lacks", toolset: toolsetDiagnose, risk: ReadOnly, list: "findings",
 			doc: "Say what is missing on this machine to run scenarios, and how to get it.",
 			result: typeSchema[struct {
-				Findings []machineFinding `json:"findings"`
+				Findings []setups.Finding `json:"findings"`
 			}](), run: diagnoseMachine,
 		},
 	}
@@ -245,18 +247,10 @@ func diagnoseRemoval(ctx context.Context, s *Server, in input) (*answer, error) 
 	return a, nil
 }
 
-type machineFinding struct {
-	Code    string `json:"code"`
-	OK      bool   `json:"ok"`
-	Fatal   bool   `json:"fatal"`
-	Message string `json:"message"`
-	Remedy  string `json:"remedy,omitempty"`
-}
-
 func diagnoseMachine(ctx context.Context, s *Server, _ input) (*answer, error) {
-	findings := []machineFinding{}
-	if err := s.command(ctx, &findings, "doctor"); err != nil {
-		return nil, err
+	findings, err := scenarios.Doctor(ctx, s.config.RunsDir)
+	if err != nil {
+		return nil, runnerFailure(err)
 	}
 	missing := 0
 	for _, f := range findings {

@@ -12,7 +12,7 @@
 // depend on the client nor on this process. Standard output carries JSON-RPC and
 // nothing else.
 //
-// It reaches a cluster through admin/client, and scenarios through their command
+// It reaches a cluster through admin/client, and scenarios through their runner
 // and the files that a run leaves, so that an agent sees what a person sees. It
 // does not: keep state of a client, send progress, produce or consume records.
 //
@@ -39,7 +39,7 @@
 //	commands.go       runs in which a shell runs what a client says
 //	steps.go          step tools, scenario_step, scenario_resume
 //	standing.go       where a run stands: paused, under way, ended; what comes next
-//	runner.go         the runner as a process of its own; a run's files
+//	runner.go         finding runs; the runner as a process of its own
 //	cluster.go        cluster and operations tools
 //	brokers.go        broker tools
 //	topics.go         topic and namespace tools

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // foreign is a client that has nothing in common with the server: the official
@@ -157,7 +159,7 @@ func (d drive) run(t *testing.T) {
 	f = d.http()
 	done := map[string]any{}
 	for range 20 {
-		if done = f.ok("scenario_step", map[string]any{"run_id": id, "step": d.cutAt}); done["step_status"] == stepOK {
+		if done = f.ok("scenario_step", map[string]any{"run_id": id, "step": d.cutAt}); done["step_status"] == string(runfile.StepOK) {
 			break
 		}
 	}
@@ -192,7 +194,7 @@ func (d drive) steps(t *testing.T, f *foreign, id string, next map[string]any, t
 			d.refusedWithoutPlan(t, f, id, name, args)
 		}
 		body := map[string]any{}
-		for body["step_status"] != stepOK {
+		for body["step_status"] != string(runfile.StepOK) {
 			var isError bool
 			if body, isError = f.call(name, args); isError {
 				if body["code"] != codePlanRequired {
@@ -212,7 +214,7 @@ func (d drive) refusedWithoutPlan(t *testing.T, f *foreign, id, name string, arg
 	t.Helper()
 	body := f.fails(name, args, codePlanRequired)
 	late := body["fix"].(map[string]any)["args"].(map[string]any)
-	state, err := loadState(d.runsDir + "/" + id)
+	state, err := runfile.LoadState(d.runsDir + "/" + id)
 	if err != nil {
 		t.Fatal(err)
 	}

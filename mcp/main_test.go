@@ -17,6 +17,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/scenariotest"
 	"github.com/ister-mq/ister/setups/process"
 )
@@ -92,7 +93,7 @@ func fakeRunner(args []string) int {
 			os.Exit(4)
 		}
 	}
-	file, err := os.Create(filepath.Join(dir, eventsFile))
+	file, err := os.Create(filepath.Join(dir, runfile.EventsFile))
 	if err != nil {
 		return 4
 	}
@@ -113,7 +114,7 @@ func fakeRunner(args []string) int {
 	_ = os.MkdirAll(filepath.Join(dir, "brokers", "b1"), 0o755)
 	_ = os.WriteFile(filepath.Join(dir, "brokers", "b1", "log"), []byte(strings.Repeat("a line of the broker\n", 500)+"the last line\n"), 0o644)
 	fmt.Println("the runner has begun")
-	save(runFile, record)
+	save(runfile.RunFile, record)
 	until := time.Now().Add(fakeMax)
 	verdict := ""
 	for verdict == "" {
@@ -140,7 +141,7 @@ func fakeRunner(args []string) int {
 	record["steps"] = []any{map[string]any{"id": "cluster", "stage": "setup", "use": "cluster.start", "title": "Start", "status": "ok"}}
 	record["failures"] = []any{map[string]any{"message": "lost is 1, want 0", "evidence": []string{dir}, "repro": "scenario run"}}
 	_ = os.WriteFile(filepath.Join(dir, "summary.md"), []byte("# fake: FAIL\n"), 0o644)
-	save(runFile, record)
+	save(runfile.RunFile, record)
 	return 1
 }
 
@@ -162,7 +163,7 @@ func detachFake(dir string, args []string) int {
 	if runner.Start() != nil {
 		return 4
 	}
-	if !await(fakeMax, func() bool { _, err := loadRun(dir); return err == nil }) {
+	if !await(fakeMax, func() bool { _, err := runfile.LoadRun(dir); return err == nil }) {
 		return 4
 	}
 	return 0
@@ -214,16 +215,16 @@ func newTestServer(t *testing.T, change func(*Config)) *Server {
 // endRuns ends fake runners and waits for them, so that nothing is left behind.
 func endRuns(t *testing.T, runsDir string) {
 	t.Cleanup(func() {
-		entries, _ := filepath.Glob(filepath.Join(runsDir, "*", runFile))
+		entries, _ := filepath.Glob(filepath.Join(runsDir, "*", runfile.RunFile))
 		for _, path := range entries {
-			r, err := loadRun(filepath.Dir(path))
-			if err != nil || r.Verdict != verdictRunning {
+			r, err := runfile.LoadRun(filepath.Dir(path))
+			if err != nil || r.Verdict != runfile.Running {
 				continue
 			}
 			_ = syscall.Kill(r.Runner.PID, syscall.SIGTERM)
 			within(t, "the runner ends", func() bool {
-				r, err := loadRun(filepath.Dir(path))
-				return err == nil && r.Verdict != verdictRunning
+				r, err := runfile.LoadRun(filepath.Dir(path))
+				return err == nil && r.Verdict != runfile.Running
 			})
 		}
 	})

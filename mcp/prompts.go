@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
+
+	"github.com/ister-mq/ister/scenarios"
 )
 
 const promptPrefix = "run-"
@@ -25,7 +27,7 @@ func (s *Server) addPrompts() error {
 	if !s.offers("scenario_start") {
 		return nil
 	}
-	all, err := s.scenarioList(context.Background())
+	all, err := scenarios.List()
 	if err != nil {
 		return err
 	}
@@ -43,8 +45,8 @@ func (s *Server) addPrompts() error {
 
 // prompt is the decision flow of a scenario: what is settled by arguments is not
 // asked again.
-func (s *Server) prompt(ctx context.Context, l listedScenario, args map[string]string) (*protocol.GetPromptResult, error) {
-	shown, err := s.shown(ctx, l.ID)
+func (s *Server) prompt(ctx context.Context, l scenarios.Listed, args map[string]string) (*protocol.GetPromptResult, error) {
+	shown, err := s.shown(l.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +120,7 @@ func complete(known []string, given string) *protocol.Completion {
 
 // CompletePromptArgument completes aspects and setups.
 func (c completer) CompletePromptArgument(ctx context.Context, prompt string, argument protocol.CompleteArgument, _ protocol.CompleteContext) (*protocol.Completion, error) {
-	all, err := c.s.scenarioList(ctx)
+	all, err := scenarios.List()
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +137,7 @@ func (c completer) CompletePromptArgument(ctx context.Context, prompt string, ar
 func (c completer) CompleteResourceArgument(ctx context.Context, uri string, argument protocol.CompleteArgument, given protocol.CompleteContext) (*protocol.Completion, error) {
 	switch uri {
 	case templateScenario:
-		all, err := c.s.scenarioList(ctx)
+		all, err := scenarios.List()
 		ids := []string{}
 		for _, l := range all {
 			ids = append(ids, l.ID)

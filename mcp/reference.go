@@ -5,15 +5,18 @@ import (
 	"strings"
 )
 
-// reference is the offered tools as a page: docs/reference/tools.md when all are.
+// reference is the offered tools as a page: docs/reference/tools.md when all but the step tools are.
 func (s *Server) reference() string {
 	var b strings.Builder
 	b.WriteString(`# Tools of the MCP server
 
-Made by ` + "`ister mcp --list-tools --format markdown --toolsets all`" + ` from the table of tools and the scenario files. Arguments with a star
+Made by ` + "`ister mcp --list-tools --format markdown`" + ` from the table of tools. Arguments with a star
 are required. Risk read-only, contained (only brokers of a run) and additive act at once; disruptive and destructive tools
 show a plan first and act with its ` + "`plan_id`" + `; of step tools only destructive ones need one. Where the toolsets are not chosen
 with ` + "`--toolsets`" + `, ` + "`toolsets_enable`" + ` lists them and switches one on while the server runs. Errors carry code, got, expected and fix.
+
+Each scenario is a toolset too, with a tool for each step: ` + "`broker-scaling` has `broker_scaling_<step>`" + `. The scenario's
+SKILL.md names them, and ` + "`--toolsets broker-scaling`" + ` adds them to this page.
 `)
 	s.mu.RLock()
 	defer s.mu.RUnlock()

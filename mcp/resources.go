@@ -16,6 +16,8 @@ import (
 	"github.com/mark3labs/mcp-go/server"
 
 	ister "github.com/ister-mq/ister"
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 const (
@@ -91,7 +93,7 @@ func (k skill) files() []string {
 
 // addResources adds what is fixed as resources, and everything as templates.
 func (s *Server) addResources() error {
-	all, err := s.scenarioList(context.Background())
+	all, err := scenarios.List()
 	if err != nil {
 		return err
 	}
@@ -131,11 +133,7 @@ func (s *Server) readResource(ctx context.Context, request protocol.ReadResource
 func (s *Server) resource(ctx context.Context, scheme, name, file string) (text, mime string, err error) {
 	switch {
 	case scheme == "scenario" && file == "":
-		if _, err := s.scenario(ctx, name); err != nil {
-			return "", "", err
-		}
-		whole := map[string]any{}
-		err := s.command(ctx, &whole, "show", name)
+		whole, err := s.shown(name)
 		return string(mustJSON(whole)), mimeJSON, err
 	case scheme == "skill" && file != "":
 		one, isThere := s.skills[name]
@@ -152,7 +150,7 @@ func (s *Server) resource(ctx context.Context, scheme, name, file string) (text,
 		if err != nil {
 			return "", "", err
 		}
-		from := runFile
+		from := runfile.RunFile
 		if file == "/summary.md" {
 			from = "summary.md"
 		}

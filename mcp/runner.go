@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,34 +17,11 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
-// The part of run.json and events.ndjson that is read here. Both are published
-// formats; run.json says its version.
-type runRecord struct {
-	SchemaVersion int               `json:"schema_version"`
-	ID            string            `json:"run_id"`
-	Scenario      string            `json:"scenario"`
-	Aspects       []string          `json:"aspects"`
-	Setup         string            `json:"setup"`
-	Verdict       string            `json:"verdict"`
-	ExitCode      int               `json:"exit_code"`
-	Seed          int64             `json:"seed"`
-	Params        map[string]string `json:"params"`
-	StartedAt     time.Time         `json:"started_at"`
-	TookMS        int64             `json:"took_ms"`
-	Criteria      []runCheck        `json:"criteria"`
-	Guards        []runCheck        `json:"guards"`
-	Steps         []runStep         `json:"steps"`
-	Failures      []runFailure      `json:"failures"`
-	Leftovers     []string          `json:"leftovers"`
-	Kept          bool              `json:"kept"`
-	Runner        struct {
-		PID int `json:"pid"`
-	} `json:"runner"`
-	Repro string `json:"repro"`
-}
-
+// runCheck and runStep are what agents are shown of a check and a step.
 type runCheck struct {
 	Aspect   string `json:"aspect"`
 	ID       string `json:"id"`
@@ -72,67 +48,19 @@ type runStep struct {
 	Outputs  map[string]any `json:"outputs,omitempty"`
 }
 
-type runFailure struct {
-	Message  string   `json:"message"`
-	Expected string   `json:"expected,omitempty"`
-	Observed string   `json:"observed,omitempty"`
-	Evidence []string `json:"evidence"`
-	Repro    string   `json:"repro"`
+func checkOf(c runfile.Check) runCheck {
+	return runCheck{c.Aspect, c.ID, c.Title, c.Guard, c.Op, c.Expected, c.Observed, c.Detail, string(c.Status), c.Evidence}
 }
 
-type runEvent struct {
-	Seq   int64     `json:"seq"`
-	MS    int64     `json:"ms"`
-	Event string    `json:"event"`
-	Stage string    `json:"stage"`
-	Step  *runStep  `json:"step"`
-	Check *runCheck `json:"check"`
-	Text  string    `json:"text"`
-}
-
-// runInfo is a run in the list of the scenario command.
-type runInfo struct {
-	Run       runRecord `json:"run"`
-	Live      bool      `json:"live"`
-	Paused    bool      `json:"paused"`
-	Processes int       `json:"processes"`
-}
-
-// runState is the part of state.json that is read here.
-type runState struct {
-	SchemaVersion int       `json:"schema_version"`
-	State         string    `json:"state"`
-	Pause         *runPause `json:"pause"`
-	StepsLeft     []string  `json:"steps_left"`
-}
-
-// runPause is why a run waits. Step is the one that comes next, or that failed;
-// it is empty where a check failed.
-type runPause struct {
-	Number    int      `json:"number"`
-	Failed    bool     `json:"failed"`
-	Stage     string   `json:"stage"`
-	Step      string   `json:"step"`
-	Message   string   `json:"message"`
-	Use       string   `json:"use"`
-	Risk      string   `json:"risk"`
-	Command   string   `json:"command"`
-	Bootstrap []string `json:"bootstrap"`
-	Admin     []string `json:"admin"`
+func stepOf(s runfile.Step) runStep {
+	return runStep{s.ID, s.Stage, s.Use, s.Title, s.Command, string(s.Status), s.TookMS, s.Attempts, s.Error, s.Outputs}
 }
 
 const (
-	recordVersion    = 1
-	statePaused      = "paused"
-	stateFile        = "state.json"
 	stageOnFailure   = "on_failure"
 	stageAlways      = "always"
-	stepOK           = "ok"
-	verdictRunning   = "running"
 	verdictAbandoned = "abandoned" // not in the record: its runner is gone
 	latest           = "last"      // the newest run
-	runFile          = "run.json"
-	eventsFile       = "events.ndjson"
 	// runnerLogs is the folder of the runs directory with what runners printed. It
 	// is not in a run's directory, whose files are covered by checksums that are
 	// written before the runner prints its last line.
@@ -141,44 +69,7 @@ const (
 	startMax = 10 * time.Second
 	// scenarioInID is how much of a scenario's name is in the id of a run.
 	scenarioInID = 40
-	// recordMax bounds files that are read whole.
-	recordMax = 16 << 20
 )
-
-// loadRun reads the record of a run.
-func loadRun(dir string) (*runRecord, error) {
-	raw, err := readBounded(filepath.Join(dir, runFile), recordMax)
-	if err != nil {
-		return nil, err
-	}
-	var r runRecord
-	if err := json.Unmarshal(raw, &r); err != nil {
-		return nil, fmt.Errorf("read %s: %w", filepath.Join(dir, runFile), err)
-	}
-	if r.SchemaVersion != recordVersion {
-		return nil, fmt.Errorf("%s has schema version %d: this build reads %d", filepath.Join(dir, runFile), r.SchemaVersion, recordVersion)
-	}
-	return &r, nil
-}
-
-// loadState reads where a run stands; one of an older build has no state.
-func loadState(dir string) (*runState, error) {
-	raw, err := readBounded(filepath.Join(dir, stateFile), recordMax)
-	if errors.Is(err, fs.ErrNotExist) {
-		return &runState{}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var state runState
-	if err := json.Unmarshal(raw, &state); err != nil {
-		return nil, fmt.Errorf("read %s: %w", filepath.Join(dir, stateFile), err)
-	}
-	if state.SchemaVersion != recordVersion {
-		return nil, fmt.Errorf("%s has schema version %d: this build reads %d", filepath.Join(dir, stateFile), state.SchemaVersion, recordVersion)
-	}
-	return &state, nil
-}
 
 func readBounded(path string, most int64) ([]byte, error) {
 	file, err := os.Open(path)
@@ -195,7 +86,7 @@ func readBounded(path string, most int64) ([]byte, error) {
 
 // findRun returns the directory and the record of a run by its id, or of the
 // newest for "last".
-func (s *Server) findRun(id string) (string, *runRecord, error) {
+func (s *Server) findRun(id string) (string, *runfile.Run, error) {
 	if id == latest {
 		ids, err := s.runIDs()
 		if err != nil {
@@ -206,8 +97,8 @@ func (s *Server) findRun(id string) (string, *runRecord, error) {
 		}
 	}
 	dir := filepath.Join(s.config.RunsDir, id)
-	r, err := loadRun(dir)
-	if errors.Is(err, fs.ErrNotExist) {
+	r, err := runfile.LoadRun(dir)
+	if errors.Is(err, runfile.ErrNoRun) {
 		ids, _ := s.runIDs()
 		return "", nil, &failure{Code: codeRunUnknown, Message: fmt.Sprintf("no run is called %s in %s%s", id, s.config.RunsDir, didYouMean(id, ids)), Got: id, Expected: "the run_id that scenario_start returned", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
@@ -229,8 +120,8 @@ func (s *Server) runIDs() ([]string, error) {
 		if strings.HasPrefix(entry.Name(), ".") || !entry.IsDir() {
 			continue
 		}
-		r, err := loadRun(filepath.Join(s.config.RunsDir, entry.Name()))
-		if errors.Is(err, fs.ErrNotExist) {
+		r, err := runfile.LoadRun(filepath.Join(s.config.RunsDir, entry.Name()))
+		if errors.Is(err, runfile.ErrNoRun) {
 			continue
 		}
 		if ids = append(ids, entry.Name()); err == nil { // else it is told to who asks for it
@@ -241,28 +132,24 @@ func (s *Server) runIDs() ([]string, error) {
 	return ids, nil
 }
 
-// runs asks the scenario command, which also knows what still runs.
-func (s *Server) runs(ctx context.Context) ([]runInfo, error) {
-	infos := []runInfo{}
-	if err := s.command(ctx, &infos, "runs"); err != nil {
-		return nil, err
-	}
+// runs lists the runs with what of them still runs, the newest first.
+func (s *Server) runs() ([]scenarios.RunInfo, error) {
+	infos, err := scenarios.Runs(s.config.RunsDir)
 	slices.Reverse(infos)
-	return infos, nil
+	return infos, runnerFailure(err)
 }
 
-// runInfoOf is what the scenario command knows of one run.
-func (s *Server) runInfoOf(ctx context.Context, id string) (runInfo, error) {
-	infos, err := s.runs(ctx)
-	if err != nil {
-		return runInfo{}, err
+// runInfoOf is what the runner knows of one run.
+func (s *Server) runInfoOf(id string) (scenarios.RunInfo, error) {
+	return scenarios.Inspect(filepath.Join(s.config.RunsDir, id))
+}
+
+// runnerFailure is an error of the runner as that of a tool.
+func runnerFailure(err error) error {
+	if err == nil {
+		return nil
 	}
-	for _, info := range infos {
-		if info.Run.ID == id {
-			return info, nil
-		}
-	}
-	return runInfo{}, fmt.Errorf("run %s is not in the list any more", id)
+	return &failure{Code: codeScenario, Message: err.Error(), Got: "an error of the scenario runner", Expected: "none"}
 }
 
 // newRunID names a run: by its time and scenario, so that a list is easy to read,
@@ -301,34 +188,5 @@ func (s *Server) startRun(ctx context.Context, id string, args []string) error {
 		return &failure{Code: codeTimeout, Message: "the runner has been started, but has not made its run yet", Got: "no run " + id, Expected: "a run within " + startMax.String(), Advice: "do not start another one: look for it", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// events reads a run's events from an offset of the file on. It returns whole
-// lines only, since the last one may still be being written.
-func events(dir string, offset int64) ([]runEvent, int64, error) {
-	file, err := os.Open(filepath.Join(dir, eventsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, offset, nil
-	}
-	if err != nil {
-		return nil, offset, fmt.Errorf("read events: %w", err)
-	}
-	defer file.Close()
-	raw, err := io.ReadAll(io.LimitReader(io.NewSectionReader(file, offset, recordMax), recordMax))
-	if err != nil {
-		return nil, offset, fmt.Errorf("read events: %w", err)
-	}
-	var found []runEvent
-	for {
-		line, rest, whole := bytes.Cut(raw, []byte("\n"))
-		if !whole {
-			return found, offset, nil
-		}
-		var e runEvent
-		if err := json.Unmarshal(line, &e); err != nil {
-			return nil, offset, fmt.Errorf("read event at byte %d: %w", offset, err)
-		}
-		found, raw, offset = append(found, e), rest, offset+int64(len(line))+1
 	}
 }

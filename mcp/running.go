@@ -14,6 +14,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 const (
@@ -53,10 +56,10 @@ type runSummary struct {
 func listOf[T any](list []T) []T { return append([]T{}, list...) }
 
 // summaryOf: a run whose runner is gone without a word is abandoned, not running.
-func summaryOf(info runInfo) runSummary {
+func summaryOf(info scenarios.RunInfo) runSummary {
 	r := info.Run
-	out := runSummary{r.ID, r.Scenario, listOf(r.Aspects), r.Setup, r.Verdict, r.Verdict != verdictRunning, info.Live, info.Paused, info.Processes, r.Kept, r.StartedAt, r.TookMS, r.Seed}
-	if r.Verdict == verdictRunning && !info.Live {
+	out := runSummary{r.ID, r.Scenario, listOf(r.Aspects), r.Setup, string(r.Verdict), r.Verdict != runfile.Running, info.Live, info.Paused, info.Processes, r.Kept, r.StartedAt, r.TookMS, r.Seed}
+	if r.Verdict == runfile.Running && !info.Live {
 		out.Verdict, out.Ended = verdictAbandoned, true
 	}
 	return out
@@ -90,22 +93,22 @@ type waited struct {
 }
 
 type reported struct {
-	RunID    string       `json:"run_id"`
-	Scenario string       `json:"scenario"`
-	Aspects  []string     `json:"aspects"`
-	Setup    string       `json:"setup"`
-	Seed     int64        `json:"seed"`
-	Verdict  string       `json:"verdict"`
-	ExitCode int          `json:"exit_code" doc:"0 pass, 1 criteria failed, 3 inconclusive, 4 environment, 5 leftovers, 6 step failed, 130 interrupted"`
-	TookMS   int64        `json:"took_ms"`
-	Passed   int          `json:"criteria_passed"`
-	Failed   int          `json:"criteria_failed"`
-	Unmet    int          `json:"guards_unmet"`
-	Failures []runFailure `json:"failures"`
-	Left     []string     `json:"leftovers"`
-	Rows     any          `json:"rows" doc:"what section asked for: checks (failed ones first) or steps"`
-	Repro    string       `json:"repro" doc:"the command that runs the same again"`
-	Dir      string       `json:"directory" doc:"the evidence"`
+	RunID    string            `json:"run_id"`
+	Scenario string            `json:"scenario"`
+	Aspects  []string          `json:"aspects"`
+	Setup    string            `json:"setup"`
+	Seed     int64             `json:"seed"`
+	Verdict  string            `json:"verdict"`
+	ExitCode int               `json:"exit_code" doc:"0 pass, 1 criteria failed, 3 inconclusive, 4 environment, 5 leftovers, 6 step failed, 130 interrupted"`
+	TookMS   int64             `json:"took_ms"`
+	Passed   int               `json:"criteria_passed"`
+	Failed   int               `json:"criteria_failed"`
+	Unmet    int               `json:"guards_unmet"`
+	Failures []runfile.Failure `json:"failures"`
+	Left     []string          `json:"leftovers"`
+	Rows     any               `json:"rows" doc:"what section asked for: checks (failed ones first) or steps"`
+	Repro    string            `json:"repro" doc:"the command that runs the same again"`
+	Dir      string            `json:"directory" doc:"the evidence"`
 }
 
 type logged struct {
@@ -175,28 +178,28 @@ type waiting struct {
 }
 
 // take adds an event, unless the result is full.
-func (w *waiting) take(e runEvent) bool {
-	if e.Event == "sampled" { // twice a second; the report shows them
+func (w *waiting) take(e runfile.Event) bool {
+	if e.Kind == "sampled" { // twice a second; the report shows them
 		w.out.LastSeq = e.Seq
 		return true
 	}
-	if e.Event == "step_started" {
+	if e.Kind == "step_started" {
 		if e.Step != nil {
 			w.out.Doing = e.Step.Stage + "/" + e.Step.ID + ": " + e.Step.Title
 		}
 		w.out.LastSeq = e.Seq
 		return true
 	}
-	if w.until == "end" && (e.Event == "step_ended" && e.Step != nil && e.Step.Status == stepOK || e.Event == "check_judged" && e.Check != nil && e.Check.Status == "pass") {
+	if w.until == "end" && (e.Kind == "step_ended" && e.Step != nil && e.Step.Status == runfile.StepOK || e.Kind == "check_judged" && e.Check != nil && e.Check.Status == "pass") {
 		w.out.LastSeq = e.Seq
 		return true
 	}
-	row := waitedEvent{Seq: e.Seq, MS: e.MS, Event: e.Event, Stage: e.Stage, Text: abridge(e.Text)}
+	row := waitedEvent{Seq: e.Seq, MS: e.MS, Event: string(e.Kind), Stage: e.Stage, Text: abridge(e.Text)}
 	if e.Step != nil {
-		row.Step, row.Title, row.Status, row.TookMS, row.Text = e.Step.ID, e.Step.Title, e.Step.Status, e.Step.TookMS, abridge(e.Step.Error)
+		row.Step, row.Title, row.Status, row.TookMS, row.Text = e.Step.ID, e.Step.Title, string(e.Step.Status), e.Step.TookMS, abridge(e.Step.Error)
 	}
 	if e.Check != nil {
-		row.Check, row.Title, row.Status, row.Observed, row.Expected = e.Check.ID, e.Check.Title, e.Check.Status, abridge(e.Check.Observed), abridge(e.Check.Op+" "+e.Check.Expected)
+		row.Check, row.Title, row.Status, row.Observed, row.Expected = e.Check.ID, e.Check.Title, string(e.Check.Status), abridge(e.Check.Observed), abridge(e.Check.Op+" "+e.Check.Expected)
 	}
 	size := len(mustJSON(row))
 	if len(w.out.Events) > 0 && w.bytes+size > eventBytes {
@@ -206,13 +209,13 @@ func (w *waiting) take(e runEvent) bool {
 	w.bytes += size
 	w.out.Events, w.out.LastSeq = append(w.out.Events, row), e.Seq
 	switch {
-	case e.Event == "step_ended":
+	case e.Kind == "step_ended":
 		w.out.Doing = ""
-	case e.Event == "run_ended":
+	case e.Kind == "run_ended":
 		w.reason = true
 	}
 	failed := row.Status == "failed" || row.Status == "fail"
-	w.reason = w.reason || failed || w.until == "event" || w.until == "stage" && e.Event == "stage_started" && e.Stage != "setup"
+	w.reason = w.reason || failed || w.until == "event" || w.until == "stage" && e.Kind == "stage_started" && e.Stage != "setup"
 	return true
 }
 
@@ -241,7 +244,7 @@ func waitScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 			return nil, err
 		}
 		record = at.record
-		w.out.Verdict, w.out.Ended = record.Verdict, record.Verdict != verdictRunning
+		w.out.Verdict, w.out.Ended = string(record.Verdict), record.Verdict != runfile.Running
 		if !w.out.Ended && final != nil {
 			w.out.Verdict, w.out.Ended = final.Verdict, true
 		}
@@ -251,7 +254,7 @@ func waitScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 			}
 		}
 		if !w.out.Ended && !w.out.More && time.Since(asked) > liveEvery {
-			info, err := s.runInfoOf(ctx, record.ID)
+			info, err := s.runInfoOf(record.ID)
 			if err != nil {
 				return nil, err
 			}
@@ -340,7 +343,7 @@ func statusScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 		}
 		only = record.ID
 	}
-	infos, err := s.runs(ctx)
+	infos, err := s.runs()
 	if err != nil {
 		return nil, err
 	}
@@ -383,7 +386,7 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	out := reported{
-		RunID: r.ID, Scenario: r.Scenario, Aspects: listOf(r.Aspects), Setup: r.Setup, Seed: r.Seed, Verdict: r.Verdict, ExitCode: r.ExitCode, TookMS: r.TookMS,
+		RunID: r.ID, Scenario: r.Scenario, Aspects: listOf(r.Aspects), Setup: r.Setup, Seed: r.Seed, Verdict: string(r.Verdict), ExitCode: r.ExitCode, TookMS: r.TookMS,
 		Failures: listOf(r.Failures[:min(len(r.Failures), 3)]), Left: listOf(r.Leftovers), Repro: r.Repro, Dir: dir,
 	}
 	checks := []runCheck{}
@@ -397,16 +400,20 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		default:
 			out.Failed++
 		}
-		checks = append(checks, c)
+		checks = append(checks, checkOf(c))
 	}
 	slices.SortStableFunc(checks, func(a, b runCheck) int { return order(a) - order(b) })
 	out.Rows = checks
 	if in.text("section") == "steps" {
-		out.Rows = append([]runStep{}, r.Steps...)
+		steps := []runStep{}
+		for _, one := range r.Steps {
+			steps = append(steps, stepOf(one))
+		}
+		out.Rows = steps
 	}
-	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(r.Verdict), out.Passed, out.Failed, out.Unmet)}
+	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
 	switch {
-	case r.Verdict == verdictRunning:
+	case r.Verdict == runfile.Running:
 		a.next = []step{{"scenario_wait", map[string]any{"run_id": r.ID}, "it has not ended"}}
 	case r.Verdict != "pass":
 		a.next = []step{{"scenario_report", map[string]any{"run_id": r.ID, "section": "steps"}, "what the steps did"}, {"scenario_logs", map[string]any{"run_id": r.ID, "source": "b1"}, "what a broker said"}}
@@ -422,7 +429,7 @@ func logsScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	paths := map[string]string{"runner": filepath.Join(s.config.RunsDir, runnerLogs, r.ID+".log"), "events": filepath.Join(dir, eventsFile)}
+	paths := map[string]string{"runner": filepath.Join(s.config.RunsDir, runnerLogs, r.ID+".log"), "events": filepath.Join(dir, runfile.EventsFile)}
 	found, err := filepath.Glob(filepath.Join(dir, "brokers", "*", "log"))
 	if err != nil {
 		return nil, fmt.Errorf("find logs: %w", err)
@@ -510,15 +517,15 @@ func (l *logged) read(path, cursor string, most int) error {
 }
 
 func stopScenario(ctx context.Context, s *Server, in input) (*answer, error) {
-	_, record, err := s.findRun(in.text("run_id"))
+	dir, record, err := s.findRun(in.text("run_id"))
 	if err != nil {
 		return nil, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
-	err = s.command(waiting, nil, "stop", record.ID)
+	err = runnerFailure(scenarios.Stop(waiting, dir))
 	if ctx.Err() == nil && waiting.Err() != nil {
-		info, infoErr := s.runInfoOf(ctx, record.ID)
+		info, infoErr := s.runInfoOf(record.ID)
 		if infoErr != nil {
 			return nil, infoErr
 		}
@@ -527,9 +534,9 @@ func stopScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, err := s.runInfoOf(ctx, record.ID)
+	info, err := s.runInfoOf(record.ID)
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: summaryOf(info), summary: "The run has ended: " + info.Run.Verdict, next: nextOfRun(summaryOf(info))}, nil
+	return &answer{body: summaryOf(info), summary: "The run has ended: " + string(info.Run.Verdict), next: nextOfRun(summaryOf(info))}, nil
 }

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
+
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 // finish waits for a run from a seq on, as an agent does, and returns every seq.
@@ -153,7 +156,7 @@ func TestAbandonedRunIsNotRunning(t *testing.T) {
 		t.Fatal(err)
 	}
 	record := `{"schema_version":1,"run_id":"20260101-000000-kill-and-recover","scenario":"kill-and-recover","verdict":"running","runner":{"pid":4194999,"started":"1"}}`
-	if err := os.WriteFile(filepath.Join(dir, runFile), []byte(record), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, runfile.RunFile), []byte(record), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	c, _ := overPipes(t, s, revisions[1])
@@ -161,7 +164,7 @@ func TestAbandonedRunIsNotRunning(t *testing.T) {
 		t.Errorf("waited %v", waited)
 	}
 	newer := strings.Replace(record, `"schema_version":1`, `"schema_version":2`, 1)
-	if err := os.WriteFile(filepath.Join(dir, runFile), []byte(newer), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, runfile.RunFile), []byte(newer), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if body := c.fails("scenario_report", map[string]any{"run_id": "last"}, codeInternal); !strings.Contains(body["message"].(string), "schema version 2") {
@@ -287,7 +290,7 @@ func TestResourcesPromptsAndCompletions(t *testing.T) {
 		return result.Completion.Values
 	}
 	// Scenarios and setups that come later are covered by themselves.
-	all, err := s.scenarioList(t.Context())
+	all, err := scenarios.List()
 	if err != nil || len(all) != len(prompts.Prompts) {
 		t.Fatalf("%d scenarios, %d prompts, %v", len(all), len(prompts.Prompts), err)
 	}

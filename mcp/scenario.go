@@ -1,7 +1,6 @@
 package mcp
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,16 +10,7 @@ import (
 	"github.com/ister-mq/ister/scenarios"
 )
 
-// listedScenario, shownScenario and plannedStep are what the scenario command
-// prints as JSON.
-type listedScenario struct {
-	ID      string   `json:"id"`
-	Title   string   `json:"title"`
-	Risk    string   `json:"risk"`
-	Setups  []string `json:"setups"`
-	Aspects []string `json:"aspects"`
-}
-
+// scenarioCheck, scenarioParam and shownScenario are what agents are shown of a scenario.
 type scenarioCheck struct {
 	Aspect string `json:"aspect"`
 	ID     string `json:"id"`
@@ -43,23 +33,11 @@ type scenarioParam struct {
 	Shell   bool   `json:"shell,omitempty" doc:"a shell of this machine runs its value: only where the server was started with --allow-commands"`
 }
 
-type plannedStep struct {
-	Stage   string `json:"stage"`
-	ID      string `json:"id"`
-	Title   string `json:"title"`
-	Use     string `json:"use"`
-	Risk    string `json:"risk"`
-	Command string `json:"command" doc:"what a person would type"`
-	Until   string `json:"until,omitempty"`
-	Judged  bool   `json:"judged"`
-}
-
 type shownScenario struct {
-	listedScenario
+	scenarios.Listed
 	Description string          `json:"description"`
 	Params      []scenarioParam `json:"params"`
 	Criteria    []scenarioCheck `json:"criteria"`
-	Guards      []scenarioCheck `json:"guards"`
 }
 
 var (
@@ -74,7 +52,7 @@ func scenarioTools() []tool {
 			doc:       "List the scenarios that can be run, with their aspects (parts that run alone). With about, those that prove it, the best first.",
 			arguments: []argument{{name: "about", kind: kindString, doc: "what is to be proven, in a few words"}},
 			result: typeSchema[struct {
-				Scenarios []listedScenario `json:"scenarios"`
+				Scenarios []scenarios.Listed `json:"scenarios"`
 			}](),
 			run: listScenarios,
 		},
@@ -82,58 +60,26 @@ func scenarioTools() []tool {
 			name: "scenario_show", title: "Show a scenario", toolset: toolsetScenario, risk: ReadOnly, list: "criteria",
 			doc:       "Show what a scenario does, its parameters, and the criteria and guards by which a run of it is judged.",
 			arguments: []argument{scenarioArgument},
-			result: typeSchema[struct {
-				listedScenario
-				Description string          `json:"description"`
-				Params      []scenarioParam `json:"params"`
-				Criteria    []scenarioCheck `json:"criteria"`
-			}](),
-			run: showScenario,
+			result:    typeSchema[shownScenario](),
+			run:       showScenario,
 		},
 		{
 			name: "scenario_plan", title: "Plan a scenario", toolset: toolsetScenario, risk: ReadOnly, list: "steps",
 			doc:       "Show the steps that a run would take, each with the command that a person would type. Changes nothing.",
 			arguments: []argument{scenarioArgument, aspectsArgument},
 			result: typeSchema[struct {
-				Scenario string        `json:"scenario"`
-				Steps    []plannedStep `json:"steps"`
-				Command  string        `json:"command" doc:"the command that runs it"`
+				Scenario string                  `json:"scenario"`
+				Steps    []scenarios.PlannedStep `json:"steps"`
+				Command  string                  `json:"command" doc:"the command that runs it"`
 			}](),
 			run: planScenario,
 		},
 	}
 }
 
-// command runs the scenario command inside this process and reads its JSON.
-func (s *Server) command(ctx context.Context, into any, args ...string) error {
-	var out, errOut bytes.Buffer
-	args = append(args, "--output", "json", "--no-color", "--runs-dir", s.config.RunsDir)
-	code := scenarios.Main(ctx, args, &out, &errOut, scenarios.Mounted{})
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	// doctor prints what it found also when something is missing.
-	if code != 0 && (args[0] != "doctor" || out.Len() == 0) {
-		said := strings.TrimPrefix(strings.TrimSpace(errOut.String()), "Error: ")
-		return &failure{Code: codeScenario, Message: said, Got: fmt.Sprintf("exit code %d of: scenario %s", code, strings.Join(args[:len(args)-5], " ")), Expected: "exit code 0"}
-	}
-	if into == nil {
-		return nil
-	}
-	if err := json.Unmarshal(out.Bytes(), into); err != nil {
-		return fmt.Errorf("read the answer of scenario %s: %w", args[0], err)
-	}
-	return nil
-}
-
-func (s *Server) scenarioList(ctx context.Context) ([]listedScenario, error) {
-	var all []listedScenario
-	return all, s.command(ctx, &all, "list")
-}
-
 // scenario finds a shipped scenario; a path is never one.
-func (s *Server) scenario(ctx context.Context, id string) (*listedScenario, error) {
-	all, err := s.scenarioList(ctx)
+func (s *Server) scenario(id string) (*scenarios.Listed, error) {
+	all, err := scenarios.List()
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +106,7 @@ func oneOf(name, value string, known []string) error {
 }
 
 // aspectWords choose aspects on a command line.
-func (l *listedScenario) aspectWords(aspects []string) ([]string, error) {
+func aspectWords(l *scenarios.Listed, aspects []string) ([]string, error) {
 	var words []string
 	for _, aspect := range aspects {
 		if err := oneOf("aspects", aspect, l.Aspects); err != nil {
@@ -172,7 +118,7 @@ func (l *listedScenario) aspectWords(aspects []string) ([]string, error) {
 }
 
 func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
-	all, err := s.scenarioList(ctx)
+	all, err := scenarios.List()
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +141,7 @@ const aboutMax = 3
 
 // about finds scenarios by words, the best first, with those aspects that fit best. Words are compared by their
 // beginnings, so that "moving topics" finds "topic-move".
-func about(all []listedScenario, text string) []listedScenario {
+func about(all []scenarios.Listed, text string) []scenarios.Listed {
 	const beginning = 3
 	var words []string
 	for _, word := range strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r < 'a' || r > 'z' }) {
@@ -213,7 +159,7 @@ func about(all []listedScenario, text string) []listedScenario {
 		return n
 	}
 	type match struct {
-		scenario listedScenario
+		scenario scenarios.Listed
 		score    int
 	}
 	var found []match
@@ -231,39 +177,32 @@ func about(all []listedScenario, text string) []listedScenario {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b match) int { return b.score - a.score })
-	out := []listedScenario{}
+	out := []scenarios.Listed{}
 	for _, m := range found[:min(len(found), aboutMax)] {
 		out = append(out, m.scenario)
 	}
 	return out
 }
 
-func (s *Server) shown(ctx context.Context, id string) (*shownScenario, error) {
-	if _, err := s.scenario(ctx, id); err != nil {
+func (s *Server) shown(id string) (*scenarios.Shown, error) {
+	if _, err := s.scenario(id); err != nil {
 		return nil, err
 	}
-	var shown shownScenario
-	if err := s.command(ctx, &shown, "show", id); err != nil {
-		return nil, err
-	}
-	return &shown, nil
+	return scenarios.Show(id)
 }
 
-func showScenario(ctx context.Context, s *Server, in input) (*answer, error) {
-	shown, err := s.shown(ctx, in.text("scenario"))
+func showScenario(_ context.Context, s *Server, in input) (*answer, error) {
+	shown, err := s.shown(in.text("scenario"))
 	if err != nil {
 		return nil, err
 	}
-	for i := range shown.Guards {
-		shown.Guards[i].Guard = true
-	}
-	shown.Criteria = append(shown.Criteria, shown.Guards...)
-	shown.Guards = nil
-	out, err := object(shown)
-	if err != nil {
+	out := shownScenario{Listed: shown.Listed, Description: shown.Description, Params: []scenarioParam{}, Criteria: []scenarioCheck{}}
+	if err := json.Unmarshal(mustJSON(listOf(shown.Params)), &out.Params); err != nil {
 		return nil, err
 	}
-	delete(out, "guards")
+	for i, c := range slices.Concat(shown.Criteria, shown.Guards) {
+		out.Criteria = append(out.Criteria, scenarioCheck{c.Aspect, c.ID, c.Title, c.Metric, c.Op, c.Value, i >= len(shown.Criteria)})
+	}
 	return &answer{
 		body: out, summary: fmt.Sprintf("%s: %s; aspects: %s; setups: %s", shown.ID, shown.Title, strings.Join(shown.Aspects, ", "), strings.Join(shown.Setups, ", ")),
 		next: []step{{"scenario_plan", map[string]any{"scenario": shown.ID}, "see the steps"}, {"scenario_start", map[string]any{"scenario": shown.ID}, "run all of it"}},
@@ -272,17 +211,17 @@ func showScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 
 func planScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	id, aspects := in.text("scenario"), in.texts("aspects")
-	found, err := s.scenario(ctx, id)
+	found, err := s.scenario(id)
 	if err != nil {
 		return nil, err
 	}
-	words, err := found.aspectWords(aspects)
+	words, err := aspectWords(found, aspects)
 	if err != nil {
 		return nil, err
 	}
-	steps := []plannedStep{}
-	if err := s.command(ctx, &steps, append([]string{"plan", id}, words...)...); err != nil {
-		return nil, err
+	steps, err := scenarios.Plan(id, aspects)
+	if err != nil {
+		return nil, runnerFailure(err)
 	}
 	return &answer{
 		body:    map[string]any{"scenario": id, "steps": steps, "command": "scenario " + strings.Join(append([]string{"run", id}, words...), " ")},

@@ -4,35 +4,33 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
-	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // standing is where a run stands at one moment.
 type standing struct {
-	state   *runState
-	record  *runRecord
-	events  []runEvent // since the look before
-	doing   string     // the step under way; "": none
-	ordered bool       // the pause has been told how to go on
+	state   *runfile.State
+	record  *runfile.Run
+	events  []runfile.Event // since the look before
+	doing   string          // the step under way; "": none
+	ordered bool            // the pause has been told how to go on
 }
 
-func (at *standing) ended() bool { return at.record.Verdict != verdictRunning }
+func (at *standing) ended() bool { return at.record.Verdict != runfile.Running }
 
 // paused reports that the run waits for an order and has not been given one.
 func (at *standing) paused() bool {
-	return !at.ended() && at.state.State == statePaused && at.state.Pause != nil && !at.ordered
+	return !at.ended() && at.state.Paused() && !at.ordered
 }
 
 // stepsOf are the records of a step, of which there are several when it was done
 // again. Steps after the verdict are not meant.
-func (at *standing) stepsOf(name string) []runStep {
-	var found []runStep
+func (at *standing) stepsOf(name string) []runfile.Step {
+	var found []runfile.Step
 	for _, one := range at.record.Steps {
 		if one.ID == name && one.Stage != stageOnFailure && one.Stage != stageAlways {
 			found = append(found, one)
@@ -41,7 +39,7 @@ func (at *standing) stepsOf(name string) []runStep {
 	return found
 }
 
-func lastOf(steps []runStep) *runStep {
+func lastOf(steps []runfile.Step) *runfile.Step {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -59,33 +57,33 @@ type watcher struct {
 // writes them in the opposite order, so that what is called paused or ended has
 // all that led to it.
 func (w *watcher) look() (*standing, error) {
-	state, err := loadState(w.dir)
+	state, err := runfile.LoadState(w.dir)
+	if errors.Is(err, fs.ErrNotExist) { // a run of an older build
+		state, err = &runfile.State{}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	record, err := loadRun(w.dir)
+	record, err := runfile.LoadRun(w.dir)
 	if err != nil {
 		return nil, err
 	}
-	news, next, err := events(w.dir, w.offset)
-	if err != nil {
-		return nil, err
-	}
-	w.offset = next
-	for _, e := range news {
+	at := &standing{state: state, record: record}
+	w.offset, err = runfile.ReadEvents(w.dir, w.offset, func(e runfile.Event) bool {
 		switch {
-		case e.Event == "step_started" && e.Step != nil:
+		case e.Kind == runfile.StepStarted && e.Step != nil:
 			w.doing = e.Step.ID
-		case e.Event == "step_ended":
+		case e.Kind == runfile.StepEnded:
 			w.doing = ""
 		}
+		e.Sample = nil // Most events of a long run are samples, which no tool shows.
+		at.events = append(at.events, e)
+		return true
+	})
+	if at.doing = w.doing; err == nil && state.Pause != nil {
+		_, at.ordered, err = runfile.OrderOf(w.dir, state.Pause.Number)
 	}
-	at := &standing{state: state, record: record, events: news, doing: w.doing}
-	if state.Pause != nil {
-		_, err := os.Stat(filepath.Join(w.dir, "orders", strconv.Itoa(state.Pause.Number)+".json"))
-		at.ordered = !errors.Is(err, fs.ErrNotExist)
-	}
-	return at, nil
+	return at, err
 }
 
 // nextStep describes a step of a scenario. One of a file that does not ship has

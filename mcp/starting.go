@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 type startedRun struct {
@@ -42,11 +45,11 @@ func startTool() tool {
 }
 
 func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
-	found, err := s.scenario(ctx, in.text("scenario"))
+	found, err := s.scenario(in.text("scenario"))
 	if err != nil {
 		return nil, err
 	}
-	words, err := s.runWords(ctx, found, in)
+	words, err := s.runWords(found, in)
 	if err != nil {
 		return nil, err
 	}
@@ -61,10 +64,10 @@ func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	} else {
 		id = s.newRunID(found.ID)
 	}
-	if err := s.commandsHold(ctx, found, in); err != nil {
+	if err := s.commandsHold(found, in); err != nil {
 		return nil, err
 	}
-	if err := s.roomForARun(ctx); err != nil {
+	if err := s.roomForARun(); err != nil {
 		return nil, err
 	}
 	if err := s.startRun(ctx, id, words); err != nil {
@@ -76,7 +79,7 @@ func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	out := startedRun{RunID: id, Command: "scenario " + strings.Join(words, " "), Dir: filepath.Join(s.config.RunsDir, id)}
 	a := &answer{summary: "Started run " + id, next: []step{{"scenario_wait", map[string]any{"run_id": id, "until": "end"}, "wait for its end"}}}
-	if first := s.firstPause(ctx, found, in); first != nil {
+	if first := s.firstPause(found, in); first != nil {
 		out.First = first
 		a.summary += fmt.Sprintf("; it pauses before the step %s", first.Step)
 		a.next = append(s.callsOf(id, first), a.next...)
@@ -86,8 +89,8 @@ func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 }
 
 // runWords are the words of the command that starts the run.
-func (s *Server) runWords(ctx context.Context, found *listedScenario, in input) ([]string, error) {
-	aspects, err := found.aspectWords(in.texts("aspects"))
+func (s *Server) runWords(found *scenarios.Listed, in input) ([]string, error) {
+	aspects, err := aspectWords(found, in.texts("aspects"))
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +101,7 @@ func (s *Server) runWords(ctx context.Context, found *listedScenario, in input) 
 		}
 		words = append(words, "--setup", setup)
 	}
-	params, err := s.paramWords(ctx, found.ID, in.pairs("params"))
+	params, err := s.paramWords(found.ID, in.pairs("params"))
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +117,7 @@ func (s *Server) runWords(ctx context.Context, found *listedScenario, in input) 
 	}
 	for _, flag := range []string{"from", "until"} {
 		if name := in.text(flag); name != "" {
-			known, err := s.stepsOf(ctx, found.ID, aspects)
+			known, err := stepsOf(found.ID, in.texts("aspects"))
 			if err != nil {
 				return nil, err
 			}
@@ -129,11 +132,11 @@ func (s *Server) runWords(ctx context.Context, found *listedScenario, in input) 
 
 // paramWords are the words of parameters. Only names that the scenario has become
 // words: in a name with = the rest of it would be the value of another one.
-func (s *Server) paramWords(ctx context.Context, scenario string, params map[string]string) ([]string, error) {
+func (s *Server) paramWords(scenario string, params map[string]string) ([]string, error) {
 	if len(params) == 0 {
 		return nil, nil
 	}
-	shown, err := s.shown(ctx, scenario)
+	shown, err := s.shown(scenario)
 	if err != nil {
 		return nil, err
 	}
@@ -151,11 +154,11 @@ func (s *Server) paramWords(ctx context.Context, scenario string, params map[str
 	return words, nil
 }
 
-// stepsOf lists the steps of a run of the aspects that the words choose.
-func (s *Server) stepsOf(ctx context.Context, id string, aspects []string) ([]string, error) {
-	steps := []plannedStep{}
-	if err := s.command(ctx, &steps, append([]string{"plan", id}, aspects...)...); err != nil {
-		return nil, err
+// stepsOf lists the steps of a run of some aspects.
+func stepsOf(id string, aspects []string) ([]string, error) {
+	steps, err := scenarios.Plan(id, aspects)
+	if err != nil {
+		return nil, runnerFailure(err)
 	}
 	names := []string{}
 	for _, one := range steps {
@@ -167,18 +170,14 @@ func (s *Server) stepsOf(ctx context.Context, id string, aspects []string) ([]st
 }
 
 // firstPause is the step before which a new run pauses, or nil.
-func (s *Server) firstPause(ctx context.Context, found *listedScenario, in input) *nextStep {
+func (s *Server) firstPause(found *scenarios.Listed, in input) *nextStep {
 	if from := in.text("from"); in.text("pause") != "each" && from != "" {
 		return s.nextStep(found.ID, from)
 	}
 	if in.text("pause") != "each" {
 		return nil
 	}
-	aspects, err := found.aspectWords(in.texts("aspects"))
-	if err != nil {
-		return nil
-	}
-	if steps, err := s.stepsOf(ctx, found.ID, aspects); err == nil && len(steps) > 0 {
+	if steps, err := stepsOf(found.ID, in.texts("aspects")); err == nil && len(steps) > 0 {
 		return s.nextStep(found.ID, steps[0])
 	}
 	return nil
@@ -186,7 +185,7 @@ func (s *Server) firstPause(ctx context.Context, found *listedScenario, in input
 
 // startedBefore answers a start whose run is there already, such as one that is
 // repeated since its answer was lost.
-func (s *Server) startedBefore(found *listedScenario, r *runRecord) (*answer, error) {
+func (s *Server) startedBefore(found *scenarios.Listed, r *runfile.Run) (*answer, error) {
 	if r.Scenario != found.ID {
 		return nil, &failure{Code: codeRunExists, Message: fmt.Sprintf("run %s is of the scenario %s", r.ID, r.Scenario), Got: r.ID, Expected: "a run_id that is free", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
@@ -199,8 +198,8 @@ func (s *Server) startedBefore(found *listedScenario, r *runRecord) (*answer, er
 
 // roomForARun refuses more runs at the same time than would leave each other in
 // peace.
-func (s *Server) roomForARun(ctx context.Context) error {
-	infos, err := s.runs(ctx)
+func (s *Server) roomForARun() error {
+	infos, err := s.runs()
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -184,7 +185,7 @@ func (s *Server) doStep(ctx context.Context, in input, scenario, name string) (*
 	id := in.text("run_id")
 	if id == "" {
 		var err error
-		if id, err = s.onlyRunOf(ctx, scenario); err != nil {
+		if id, err = s.onlyRunOf(scenario); err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +196,7 @@ func (s *Server) doStep(ctx context.Context, in input, scenario, name string) (*
 	if scenario != "" && record.Scenario != scenario {
 		return nil, &failure{Code: codeStepUnknown, Message: fmt.Sprintf("run %s is of the scenario %s", record.ID, record.Scenario), Got: record.ID, Expected: "a run of " + scenario, Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
-	if err := s.contained(ctx, record); err != nil {
+	if err := s.contained(record); err != nil {
 		return nil, err
 	}
 	o := &orderedStep{server: s, in: in, watch: &watcher{dir: dir}, run: record.ID, step: name, deadline: time.Now().Add(time.Duration(in.number("max_wait_s")) * time.Second)}
@@ -223,12 +224,12 @@ func (o *orderedStep) look(ctx context.Context, at *standing) (*answer, error) {
 	over := time.Now().After(o.deadline)
 	settled := at.ended() || at.paused() && at.state.Pause.Number > o.ordered
 	switch last := lastOf(done); {
-	case last != nil && len(done) > o.before && last.Status == stepOK && (settled || over):
+	case last != nil && len(done) > o.before && last.Status == runfile.StepOK && (settled || over):
 		return o.answer(at, last), nil
-	case last != nil && len(done) > o.before && last.Status != stepOK && settled && !o.again(at):
+	case last != nil && len(done) > o.before && last.Status != runfile.StepOK && settled && !o.again(at):
 		return nil, o.failed(at, last)
 	case at.ended():
-		return nil, &failure{Code: codeRunEnded, Message: fmt.Sprintf("run %s has ended without the step %s", o.run, o.step), Got: at.record.Verdict, Expected: "a paused run", Fix: &fix{Tool: "scenario_report", Args: map[string]any{"run_id": o.run}, Why: "see how it ended"}}
+		return nil, &failure{Code: codeRunEnded, Message: fmt.Sprintf("run %s has ended without the step %s", o.run, o.step), Got: string(at.record.Verdict), Expected: "a paused run", Fix: &fix{Tool: "scenario_report", Args: map[string]any{"run_id": o.run}, Why: "see how it ended"}}
 	case at.paused() && o.ordered == 0:
 		return nil, o.order(ctx, at)
 	case !o.known(at):
@@ -238,7 +239,7 @@ func (o *orderedStep) look(ctx context.Context, at *standing) (*answer, error) {
 	case over:
 		return o.answer(at, nil), nil
 	}
-	return nil, o.alive(ctx)
+	return nil, o.alive()
 }
 
 // again reports that the call asks for a failed step once more, at its pause.
@@ -247,17 +248,21 @@ func (o *orderedStep) again(at *standing) bool {
 }
 
 // alive finds out, now and then, that the runner is gone.
-func (o *orderedStep) alive(ctx context.Context) error {
+func (o *orderedStep) alive() error {
 	if time.Since(o.asked) < liveEvery {
 		return nil
 	}
 	o.asked = time.Now()
-	info, err := o.server.runInfoOf(ctx, o.run)
+	return o.server.notAbandoned(o.run)
+}
+
+func (s *Server) notAbandoned(run string) error {
+	info, err := s.runInfoOf(run)
 	if err != nil {
 		return err
 	}
 	if seen := summaryOf(info); seen.Ended && seen.Verdict == verdictAbandoned {
-		return &failure{Code: codeRunAbandoned, Message: "the runner of " + o.run + " is gone", Got: seen.Verdict, Expected: "a live run", Fix: &fix{Tool: "scenario_stop", Args: map[string]any{"run_id": o.run}, Why: "ends what it left; then start a new run"}}
+		return &failure{Code: codeRunAbandoned, Message: "the runner of " + run + " is gone", Got: seen.Verdict, Expected: "a live run", Fix: &fix{Tool: "scenario_stop", Args: map[string]any{"run_id": run}, Why: "ends what it left; then start a new run"}}
 	}
 	return nil
 }
@@ -281,7 +286,7 @@ func (o *orderedStep) unknown(at *standing) error {
 // order gives a paused run the order to do the step, when it is its turn and, for
 // a destructive one, when its plan holds.
 func (o *orderedStep) order(ctx context.Context, at *standing) error {
-	if err := o.alive(ctx); err != nil {
+	if err := o.alive(); err != nil {
 		return err
 	}
 	next := o.server.nextOf(at)
@@ -298,22 +303,7 @@ func (o *orderedStep) order(ctx context.Context, at *standing) error {
 		}
 	}
 	o.ordered, o.before = at.state.Pause.Number, len(at.stepsOf(o.step))
-	waiting, cancel := context.WithDeadline(ctx, o.deadline)
-	defer cancel()
-	err := o.server.command(waiting, nil, "step", o.run, o.step)
-	if err == nil || ctx.Err() != nil || waiting.Err() != nil {
-		return ctx.Err()
-	}
-	// The command also fails as the step does. It has given no order when the run
-	// still waits at the same pause.
-	now, lookErr := o.watch.look()
-	if lookErr != nil {
-		return lookErr
-	}
-	if now.paused() && now.state.Pause.Number == o.ordered {
-		return err
-	}
-	return nil
+	return runnerFailure(runfile.Give(o.watch.dir, o.ordered, runfile.StepOrder(o.step)))
 }
 
 // planHolds refuses a destructive step without a plan_id, or with one whose plan
@@ -324,7 +314,7 @@ func (o *orderedStep) planHolds(ctx context.Context, at *standing, next *nextSte
 }
 
 // failed is the refusal that a failed step answers with.
-func (o *orderedStep) failed(at *standing, last *runStep) error {
+func (o *orderedStep) failed(at *standing, last *runfile.Step) error {
 	f := &failure{Code: codeStepFailed, Message: fmt.Sprintf("step %s failed: %s", o.step, abridgeTo(last.Error, 600)), Got: abridgeTo(last.Error, 300), Expected: "the step to succeed"}
 	if t, ok := o.server.stepTable[at.record.Scenario][o.step]; ok {
 		f.Advice = t.Otherwise
@@ -344,9 +334,9 @@ func (o *orderedStep) failed(at *standing, last *runStep) error {
 
 // answer is the result of the step, which last is the record of; nil: it is not
 // over yet.
-func (o *orderedStep) answer(at *standing, last *runStep) *answer {
+func (o *orderedStep) answer(at *standing, last *runfile.Step) *answer {
 	r := at.record
-	out := stepped{RunID: r.ID, Scenario: r.Scenario, Step: o.step, Status: "running", Outputs: map[string]any{}, Judged: judgedOf(r), Ended: at.ended(), Verdict: r.Verdict}
+	out := stepped{RunID: r.ID, Scenario: r.Scenario, Step: o.step, Status: "running", Outputs: map[string]any{}, Judged: judgedOf(r), Ended: at.ended(), Verdict: string(r.Verdict)}
 	if t, ok := o.server.stepTable[r.Scenario][o.step]; ok {
 		out.Stage, out.Title = t.Stage, t.Title
 	}
@@ -357,14 +347,14 @@ func (o *orderedStep) answer(at *standing, last *runStep) *answer {
 		a.body = out
 		return a
 	}
-	out.Stage, out.Title, out.Status, out.Command, out.TookMS, out.Attempts, out.Recorded = last.Stage, last.Title, last.Status, last.Command, last.TookMS, last.Attempts, o.ordered == 0
+	out.Stage, out.Title, out.Status, out.Command, out.TookMS, out.Attempts, out.Recorded = last.Stage, last.Title, string(last.Status), last.Command, last.TookMS, last.Attempts, o.ordered == 0
 	if last.Outputs != nil {
 		out.Outputs = last.Outputs
 	}
 	a.summary = fmt.Sprintf("%s/%s is done: %s", out.Stage, o.step, out.Title)
 	switch next := o.server.nextOf(at); {
 	case out.Ended:
-		a.summary += ". The run has ended: " + r.Verdict
+		a.summary += ". The run has ended: " + string(r.Verdict)
 		a.next = []step{{"scenario_report", map[string]any{"run_id": r.ID}, "see the verdict"}}
 	case next != nil:
 		out.Next = next
@@ -379,7 +369,7 @@ func (o *orderedStep) answer(at *standing, last *runStep) *answer {
 	return a
 }
 
-func judgedOf(r *runRecord) judgedSoFar {
+func judgedOf(r *runfile.Run) judgedSoFar {
 	out := judgedSoFar{Failing: []runCheck{}}
 	for _, c := range slices.Concat(r.Criteria, r.Guards) {
 		switch {
@@ -392,15 +382,15 @@ func judgedOf(r *runRecord) judgedSoFar {
 			out.Failed++
 		}
 		if c.Status != "pass" && len(out.Failing) < failingMax {
-			out.Failing = append(out.Failing, c)
+			out.Failing = append(out.Failing, checkOf(c))
 		}
 	}
 	return out
 }
 
 // onlyRunOf finds the run that a call means which names none.
-func (s *Server) onlyRunOf(ctx context.Context, scenario string) (string, error) {
-	infos, err := s.runs(ctx)
+func (s *Server) onlyRunOf(scenario string) (string, error) {
+	infos, err := s.runs()
 	if err != nil {
 		return "", err
 	}
@@ -426,15 +416,12 @@ type resumed struct {
 	Ended   bool   `json:"ended"`
 }
 
-// resumeMax is how long a resume is followed: an order is given at once.
-const resumeMax = 2 * time.Second
-
 func resumeScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	dir, record, err := s.findRun(in.text("run_id"))
 	if err != nil {
 		return nil, err
 	}
-	if err := s.contained(ctx, record); err != nil {
+	if err := s.contained(record); err != nil {
 		return nil, err
 	}
 	watch := &watcher{dir: dir}
@@ -444,30 +431,21 @@ func resumeScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	out := resumed{RunID: record.ID, Already: !at.paused()}
 	if at.paused() {
-		words := []string{"resume", record.ID}
+		order := runfile.ResumeOrder()
 		if until := in.text("until"); until != "" {
 			if err := oneOf("until", until, at.state.StepsLeft); err != nil {
 				return nil, err
 			}
-			words = []string{"step", record.ID, until}
+			order = runfile.StepOrder(until)
 		}
-		number := at.state.Pause.Number
-		following, cancel := context.WithTimeout(ctx, resumeMax)
-		defer cancel()
-		err := s.command(following, nil, words...)
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		now, lookErr := watch.look()
-		if lookErr != nil {
-			return nil, lookErr
-		}
-		if err != nil && following.Err() == nil && now.paused() && now.state.Pause.Number == number {
+		if err := s.notAbandoned(record.ID); err != nil {
 			return nil, err
 		}
-		at = now
+		if err := runfile.Give(dir, at.state.Pause.Number, order); err != nil {
+			return nil, runnerFailure(err)
+		}
 	}
-	out.Verdict, out.Ended = at.record.Verdict, at.ended()
+	out.Verdict, out.Ended = string(at.record.Verdict), at.ended()
 	a := &answer{body: out, summary: "The run goes on", next: []step{{"scenario_wait", map[string]any{"run_id": record.ID}, "follow it"}}}
 	if out.Ended {
 		a.summary, a.next = "The run has ended: "+out.Verdict, []step{{"scenario_report", map[string]any{"run_id": record.ID}, "see the verdict"}}

@@ -11,6 +11,7 @@ import (
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -56,7 +57,7 @@ func (c *connected) step(tool string, args map[string]any) map[string]any {
 			tool, args = again["tool"].(string), again["args"].(map[string]any)
 		case out.isError:
 			c.t.Fatalf("%s %v: %v", tool, args, out.body)
-		case out.body["step_status"] == stepOK:
+		case out.body["step_status"] == string(runfile.StepOK):
 			return out.body
 		}
 	}
@@ -183,7 +184,7 @@ func checkPlanOfStep(c *connected, s *Server) {
 		}
 	}
 	// Somebody changes the cluster: the plan is stale, and says so with its fix.
-	state, err := loadState(dir)
+	state, err := runfile.LoadState(dir)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -331,17 +332,17 @@ func TestStepsOfAForeignClusterAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	record := `{"schema_version":1,"run_id":"theirs","scenario":"broker-scaling","setup":"attach","verdict":"running","runner":{"pid":4194999,"started":"1"}}`
-	if err := os.WriteFile(filepath.Join(dir, runFile), []byte(record), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, runfile.RunFile), []byte(record), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	c, _ := overPipes(t, s, revisions[1])
 	c.fails("scenario_step", map[string]any{"run_id": "theirs", "step": "cluster"}, codeRunNotContained)
 	c.fails("scenario_resume", map[string]any{"run_id": "theirs"}, codeRunNotContained)
-	if err := os.WriteFile(filepath.Join(dir, runFile), []byte(strings.Replace(record, "attach", "process", 1)), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, runfile.RunFile), []byte(strings.Replace(record, "attach", "process", 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	state := `{"schema_version":1,"state":"paused","pause":{"number":1,"step":"cluster"},"steps_left":["cluster"]}`
-	if err := os.WriteFile(filepath.Join(dir, stateFile), []byte(state), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, runfile.StateFile), []byte(state), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	c.fails("scenario_step", map[string]any{"run_id": "theirs", "step": "cluster"}, codeRunAbandoned)

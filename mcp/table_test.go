@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -82,16 +83,22 @@ func TestToolsAreWellFormed(t *testing.T) {
 func TestToolSchemas(t *testing.T) {
 	checkSchemas(t, filepath.Join("testdata", "tools.json"), nil)
 	checkSchemas(t, filepath.Join("testdata", "optional.json"), optional)
-	toolsets, err := filepath.Glob("../scenarios/*/scenario.yaml")
-	if err != nil || len(toolsets) < 2 {
-		t.Fatal(toolsets, err)
-	}
-	for _, file := range toolsets {
-		name := filepath.Base(filepath.Dir(file))
-		checkSchemas(t, filepath.Join("testdata", "steps", name+".json"), []string{name})
-	}
+	fixed := newTestServer(t, func(c *Config) { c.Filter.Toolsets = Toolsets })
+	checkGolden(t, filepath.Join("..", "docs", "reference", "tools.md"), []byte(fixed.reference()))
+
+	// Step tools are generated, so one for each verb shows all that a change of the generator or of a verb does.
 	all := newTestServer(t, func(c *Config) { c.Filter.Toolsets = []string{toolsetAll} })
-	checkGolden(t, filepath.Join("..", "docs", "reference", "tools.md"), []byte(all.reference()))
+	steps, err := scenarios.StepTools()
+	if err != nil {
+		t.Fatal(err)
+	}
+	byVerb := map[string]string{}
+	for _, one := range steps {
+		if byVerb[one.Use] == "" {
+			byVerb[one.Use] = string(mustJSON(all.tools[one.Name].definition())) + "\n"
+		}
+	}
+	checkGolden(t, filepath.Join("testdata", "steps.ndjson"), []byte(strings.Join(slices.Sorted(maps.Values(byVerb)), "")))
 }
 
 // checkSchemas holds the tools of toolsets to a golden.

@@ -26,6 +26,8 @@ var layers = [][]string{
 	// words
 	{"internal/userinput", "internal/userinput/saved"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
+	{"internal/atomicfile", "internal/sleep"},
+	{"internal/runfile"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record"},
@@ -55,8 +57,10 @@ var layers = [][]string{
 	{"setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
-	{"scenarios/internal/run"},
-	{"scenarios", "scenarios/internal/fakecluster"},
+	{"scenarios/internal/run", "scenarios/internal/catalog"},
+	{"scenarios/internal/skills"},
+	{"scenarios/internal/command", "scenarios/internal/fakecluster"},
+	{"scenarios"},
 	{"scenarios/scenariotest"},
 	{"mcp"},
 	{"cmd/ister", "cmd/scenario", "clients/go"},

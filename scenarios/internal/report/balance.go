@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The bounds of what is drawn of samples.
@@ -81,7 +83,7 @@ func vectorOf(text string) map[string]int64 {
 
 // balances compares the last sample before the first disturbance, or else the
 // first, with the last of all, and what steps have told of before and after.
-func balances(r *Run, samples []Event, all []*disturbed) []*balanced {
+func balances(r *runfile.Run, samples []runfile.Event, all []*disturbed) []*balanced {
 	undisturbed := int64(math.MaxInt64)
 	if len(all) > 0 {
 		undisturbed = r.PreparedMS + all[0].from/1e6
@@ -90,9 +92,9 @@ func balances(r *Run, samples []Event, all []*disturbed) []*balanced {
 }
 
 // ofSamples compares samples; those until undisturbed, in ms, are of before.
-func ofSamples(samples []Event, undisturbed int64) []*balanced {
+func ofSamples(samples []runfile.Event, undisturbed int64) []*balanced {
 	var all []*balanced
-	var first, last *Sample
+	var first, last *runfile.Sample
 	for i := range samples {
 		if s := samples[i].Sample; leadersOf(s) > 0 {
 			if first == nil || samples[i].MS <= undisturbed && undisturbed < math.MaxInt64 {
@@ -102,8 +104,8 @@ func ofSamples(samples []Event, undisturbed int64) []*balanced {
 		}
 	}
 	if first != nil {
-		leaders := func(b BrokerSample) int64 { return b.Leaders }
-		replicas := func(b BrokerSample) int64 { return b.Replicas }
+		leaders := func(b runfile.BrokerSample) int64 { return b.Leaders }
+		replicas := func(b runfile.BrokerSample) int64 { return b.Replicas }
 		all = append(all, compare("Leaders, undisturbed and at the end", countsOf(first, leaders), countsOf(last, leaders)),
 			compare("Replicas, undisturbed and at the end", countsOf(first, replicas), countsOf(last, replicas)))
 	}
@@ -111,7 +113,7 @@ func ofSamples(samples []Event, undisturbed int64) []*balanced {
 }
 
 // ofSteps compares what steps have told of before and after.
-func ofSteps(r *Run) []*balanced {
+func ofSteps(r *runfile.Run) []*balanced {
 	var all []*balanced
 	for i := range r.Steps {
 		s := &r.Steps[i]
@@ -127,7 +129,7 @@ func ofSteps(r *Run) []*balanced {
 	return all
 }
 
-func leadersOf(s *Sample) int64 {
+func leadersOf(s *runfile.Sample) int64 {
 	total := int64(0)
 	for _, b := range s.Brokers {
 		total += b.Leaders
@@ -135,7 +137,7 @@ func leadersOf(s *Sample) int64 {
 	return total
 }
 
-func countsOf(s *Sample, count func(BrokerSample) int64) map[string]int64 {
+func countsOf(s *runfile.Sample, count func(runfile.BrokerSample) int64) map[string]int64 {
 	counts := map[string]int64{}
 	for _, b := range s.Brokers {
 		counts[b.Name] = count(b)
@@ -145,13 +147,13 @@ func countsOf(s *Sample, count func(BrokerSample) int64) map[string]int64 {
 
 // overTime draws leaders, replicas and moves as the samples have them. The
 // samples' clock began with the run, that of the history once it was prepared.
-func overTime(r *Run, samples []Event, marks []mark) (leaders, replicas, moves template.HTML) {
+func overTime(r *runfile.Run, samples []runfile.Event, marks []mark) (leaders, replicas, moves template.HTML) {
 	if len(samples) == 0 {
 		return "", "", ""
 	}
 	every := (len(samples) + samplesDrawn - 1) / samplesDrawn
 	seen := map[string]bool{}
-	var drawn []Event
+	var drawn []runfile.Event
 	for i := 0; i < len(samples); i += every {
 		drawn = append(drawn, samples[i])
 		for _, b := range samples[i].Sample.Brokers {
@@ -160,7 +162,7 @@ func overTime(r *Run, samples []Event, marks []mark) (leaders, replicas, moves t
 	}
 	names := slices.Collect(maps.Keys(seen))
 	slices.SortFunc(names, byName)
-	seconds := func(e Event) float64 { return float64(e.MS-r.PreparedMS) / 1000 }
+	seconds := func(e runfile.Event) float64 { return float64(e.MS-r.PreparedMS) / 1000 }
 	end := seconds(drawn[len(drawn)-1])
 	if len(names) == 0 || end <= 0 {
 		return "", "", ""
@@ -170,7 +172,7 @@ func overTime(r *Run, samples []Event, marks []mark) (leaders, replicas, moves t
 		inFlight, under = append(inFlight, instant{seconds(e), orNaN(e.Sample.Moves)}), append(under, instant{seconds(e), orNaN(e.Sample.UnderReplicated)})
 	}
 	p := plot{from: 0, to: end, marks: marks, whole: true}
-	draw := func(id, what string, count func(BrokerSample) int64) template.HTML {
+	draw := func(id, what string, count func(runfile.BrokerSample) int64) template.HTML {
 		p := p
 		p.id, p.title, p.unit, p.stacked = id, what+" per broker over the run", what+", stacked", true
 		p.summary = fmt.Sprintf("%s of %s, as the controller told.", what, strings.Join(names, ", "))
@@ -195,7 +197,7 @@ func overTime(r *Run, samples []Event, marks []mark) (leaders, replicas, moves t
 		}
 		return p.render()
 	}
-	leaders, replicas = draw("leaders", "Leaders", func(b BrokerSample) int64 { return b.Leaders }), draw("replicas", "Replicas", func(b BrokerSample) int64 { return b.Replicas })
+	leaders, replicas = draw("leaders", "Leaders", func(b runfile.BrokerSample) int64 { return b.Leaders }), draw("replicas", "Replicas", func(b runfile.BrokerSample) int64 { return b.Replicas })
 	p.id, p.title, p.unit = "moves", "Moves under way over the run", "count"
 	p.summary = "How many replica moves and hand-overs were under way, and how many partitions were under-replicated."
 	p.series = []series{{name: "moves under way", class: "s1", points: inFlight, steps: true, area: true}, {name: "under-replicated partitions", class: "s3", points: under, steps: true}}

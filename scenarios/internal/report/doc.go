@@ -1,14 +1,10 @@
-// Package report holds what a run leaves for people and machines: the record of
-// the run (run.json), its events, and their renderings for a terminal, Markdown,
+// Package report renders the record and the events of a run (package runfile) for a terminal, Markdown,
 // JUnit and HTML. Renderings are functions of the record alone, so they can be made
 // again from a run's directory.
 //
 // File map:
 //
 //	doc.go       this page
-//	run.go       Run, Step, Check, Verdict, exit codes
-//	event.go     Event, and the file of events
-//	sample.go    Sample: a look at the cluster and its clients
 //	terminal.go  progress and tables on a terminal
 //	view.go      View: what the live view shows, as lines
 //	live.go      Live: the view on a terminal

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/text"
 )
 
@@ -52,7 +53,7 @@ type junitProblem struct {
 // JUnit renders a run: the suite is scenario and setup, a test case is a
 // criterion. What is inconclusive is an error, never skipped, since many
 // readers show a skipped case as good.
-func JUnit(r *Run) ([]byte, error) {
+func JUnit(r *runfile.Run) ([]byte, error) {
 	suite := junitSuite{
 		Name: r.Scenario + "/" + r.Setup, Time: seconds(r.TookMS), Timestamp: r.StartedAt.UTC().Format(time.RFC3339),
 		Properties: []junitProperty{{"run_id", r.ID}, {"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"repro", r.Repro}},
@@ -63,17 +64,17 @@ func JUnit(r *Run) ([]byte, error) {
 			tc.Out += "\n" + c.Detail
 		}
 		switch c.Status {
-		case CheckFail:
+		case runfile.CheckFail:
 			tc.Failure = &junitProblem{"criterion", fmt.Sprintf("%s is %s, want %s %s", c.Metric, c.Observed, c.Op, c.Expected), "evidence: " + c.Evidence + "\nrepro: " + r.Repro}
 			suite.Failures++
-		case NotEvaluated:
+		case runfile.NotEvaluated:
 			tc.Error = &junitProblem{"not evaluated", "a value that this criterion needs was never computed", "evidence: " + c.Evidence + "\nrepro: " + r.Repro}
 			suite.Errors++
 		}
 		suite.Cases = append(suite.Cases, tc)
 	}
 	for _, g := range r.Guards {
-		if g.Status == CheckPass {
+		if g.Status == runfile.CheckPass {
 			continue
 		}
 		suite.broken(r, g.Aspect, "guard "+g.ID+": "+g.Title, 0, junitProblem{
@@ -81,19 +82,19 @@ func JUnit(r *Run) ([]byte, error) {
 		})
 	}
 	for _, s := range r.Steps {
-		if s.Status == StepFailed {
+		if s.Status == runfile.StepFailed {
 			suite.broken(r, s.Stage, "step "+s.ID, s.TookMS, junitProblem{"step", firstLine(s.Error), s.Error + "\nevidence: " + strings.Join(evidenceOf(r, s), ", ") + "\nrepro: " + r.Repro})
 		}
 	}
 	// What did not pass must not look as if it had: a machine that could not run it,
 	// an interrupt, and what the cleanup left are no criteria.
-	if r.Exit() != ExitPass && suite.Failures+suite.Errors == 0 {
+	if r.Exit() != runfile.ExitPass && suite.Failures+suite.Errors == 0 {
 		problem := junitProblem{string(r.Verdict), fmt.Sprintf("exit code %d", r.Exit()), "repro: " + r.Repro}
 		if len(r.Leftovers) > 0 {
 			problem.Message = "left behind: " + strings.Join(r.Leftovers, ", ")
 		}
 		if len(r.Failures) > 0 {
-			problem.Message, problem.Text = r.Failures[0].Message, strings.Join(r.Failures[0].Lines(), "\n")
+			problem.Message, problem.Text = r.Failures[0].Message, strings.Join(failureLines(r.Failures[0]), "\n")
 		}
 		suite.broken(r, "run", "run", r.TookMS, problem)
 	}
@@ -107,13 +108,13 @@ func JUnit(r *Run) ([]byte, error) {
 }
 
 // broken adds a case that is an error.
-func (s *junitSuite) broken(r *Run, class, name string, tookMS int64, problem junitProblem) {
+func (s *junitSuite) broken(r *runfile.Run, class, name string, tookMS int64, problem junitProblem) {
 	s.Cases = append(s.Cases, junitCase{Class: r.Scenario + "." + class, Name: name, Time: seconds(tookMS), Error: &problem})
 	s.Errors++
 }
 
 // evidenceOf is where to look after a step that failed.
-func evidenceOf(r *Run, s Step) []string {
+func evidenceOf(r *runfile.Run, s runfile.Step) []string {
 	for _, f := range r.Failures {
 		if strings.HasPrefix(f.Message, "step "+s.ID+" ") {
 			return f.Evidence
@@ -130,14 +131,14 @@ func firstLine(text string) string {
 }
 
 // Markdown renders a run as a page.
-func Markdown(r *Run) string {
+func Markdown(r *runfile.Run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s: %s\n\n", r.Scenario, strings.ToUpper(string(r.Verdict)))
 	fmt.Fprintf(&b, "%s\n\n", r.Title)
-	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, r.took(),
+	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, runTook(r),
 		r.StartedAt.UTC().Format(time.RFC3339))
 	for _, f := range r.Failures {
-		lines, fence := text.Lines(strings.Join(f.Lines(), "\n")), "```"
+		lines, fence := text.Lines(strings.Join(failureLines(f), "\n")), "```"
 		for strings.Contains(lines, fence) {
 			fence += "`"
 		}
@@ -145,7 +146,7 @@ func Markdown(r *Run) string {
 	}
 	for _, aspect := range aspectsOf(r) {
 		fmt.Fprintf(&b, "\n## %s\n\n| | criterion | observed | want |\n|---|---|---|---|\n", aspect)
-		for _, c := range append(append([]Check(nil), r.Criteria...), r.Guards...) {
+		for _, c := range append(append([]runfile.Check(nil), r.Criteria...), r.Guards...) {
 			if c.Aspect != aspect {
 				continue
 			}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -29,7 +30,7 @@ var pageTemplate = template.Must(template.New("report").Parse(pageText))
 
 // page is what the HTML report shows.
 type page struct {
-	Run  *Run
+	Run  *runfile.Run
 	Good bool
 	// Contradicted: the record says pass, and the history holds violations.
 	Contradicted bool
@@ -37,7 +38,7 @@ type page struct {
 	Started  string
 	Took     string
 	Tiles    []tile
-	Failures []Failure
+	Failures []runfile.Failure
 	Aspects  []pageAspect
 	More     map[string]int // left out, by what
 
@@ -65,7 +66,7 @@ type pageAspect struct {
 	ID     string
 	Passed int
 	Total  int
-	Checks []Check
+	Checks []runfile.Check
 }
 
 type pageStage struct {
@@ -75,13 +76,13 @@ type pageStage struct {
 }
 
 type pageStep struct {
-	Step
+	runfile.Step
 	At, Lasted string
 	Bar        template.HTML
 }
 
 type pageMove struct {
-	Step
+	runfile.Step
 	At, Lasted string
 	Bar        template.HTML
 }
@@ -89,18 +90,18 @@ type pageMove struct {
 // HTML renders a run, what its clients saw and the samples among its events as
 // one page. It refers to nothing outside of itself and has no script. h may be
 // nil: then there is nothing about the traffic.
-func HTML(r *Run, h *history.History, events []Event) ([]byte, error) {
+func HTML(r *runfile.Run, h *history.History, events []runfile.Event) ([]byte, error) {
 	p := page{
-		Run: r, Good: r.Verdict == Pass, Took: r.took(), Started: r.StartedAt.UTC().Format("2 January 2006, 15:04:05 UTC"), More: map[string]int{},
+		Run: r, Good: r.Verdict == runfile.Pass, Took: runTook(r), Started: r.StartedAt.UTC().Format("2 January 2006, 15:04:05 UTC"), More: map[string]int{},
 		Params: pairs(r.Params), Versions: pairs(r.Versions),
 	}
 	p.Failures = bounded(r.Failures, failuresMax, p.More, "failures")
 	for _, id := range aspectsOf(r) {
 		p.Aspects = append(p.Aspects, aspectOf(r, id))
 	}
-	var samples []Event
+	var samples []runfile.Event
 	for _, e := range events {
-		if e.Kind == Sampled && e.Sample != nil {
+		if e.Kind == runfile.Sampled && e.Sample != nil {
 			samples = append(samples, e)
 		}
 	}
@@ -136,9 +137,9 @@ func bounded[T any](list []T, most int, more map[string]int, what string) []T {
 	return list[:most]
 }
 
-func aspectOf(r *Run, id string) pageAspect {
+func aspectOf(r *runfile.Run, id string) pageAspect {
 	a := pageAspect{ID: id}
-	for _, c := range append(append([]Check(nil), r.Criteria...), r.Guards...) {
+	for _, c := range append(append([]runfile.Check(nil), r.Criteria...), r.Guards...) {
 		if c.Aspect != id {
 			continue
 		}
@@ -146,7 +147,7 @@ func aspectOf(r *Run, id string) pageAspect {
 		a.Checks = append(a.Checks, c)
 		if !c.Guard {
 			a.Total++
-			if c.Status == CheckPass {
+			if c.Status == runfile.CheckPass {
 				a.Passed++
 			}
 		}
@@ -155,7 +156,7 @@ func aspectOf(r *Run, id string) pageAspect {
 }
 
 // within is a file of the run's directory, told from there.
-func within(r *Run, path string) string {
+func within(r *runfile.Run, path string) string {
 	if relative, err := filepath.Rel(r.Directory, path); err == nil && !strings.HasPrefix(relative, "..") {
 		return relative
 	}
@@ -191,7 +192,7 @@ func (p *page) traffic(h *history.History) error {
 }
 
 // whyUnsampled is why the charts of balance are not there.
-func whyUnsampled(samples []Event) string {
+func whyUnsampled(samples []runfile.Event) string {
 	for i := len(samples) - 1; i >= 0; i-- {
 		if reason := samples[i].Sample.Unread["brokers"]; reason != "" {
 			return "The cluster's balance was never read: " + reason + "."
@@ -202,7 +203,7 @@ func whyUnsampled(samples []Event) string {
 
 // steps fills in the tables of steps, and the timeline of what moved or
 // disturbed.
-func (p *page) steps(r *Run) {
+func (p *page) steps(r *runfile.Run) {
 	end := int64(1)
 	for i := range r.Steps {
 		end = max(end, r.Steps[i].StartMS+r.Steps[i].TookMS)
@@ -217,7 +218,7 @@ func (p *page) steps(r *Run) {
 			return min(1, max(0, float64(ms-begin)/float64(end-begin)))
 		}
 		class := "s1"
-		if s.Status == StepFailed {
+		if s.Status == runfile.StepFailed {
 			class = "bad"
 		}
 		row := pageStep{Step: s, At: seconds1(float64(s.StartMS-r.PreparedMS)/1000, 60), Lasted: duration(float64(s.TookMS))}
@@ -242,7 +243,7 @@ func (p *page) steps(r *Run) {
 }
 
 // tiles are the figures at the top.
-func tiles(r *Run, h *history.History, p *page) []tile {
+func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 	passed, judged := r.Passed()
 	all := []tile{{"criteria passed", fmt.Sprintf("%d of %d", passed, judged), "", classOf(passed == judged && passed > 0)}}
 	if len(h.Sends) > 0 {
@@ -319,14 +320,14 @@ func (p *page) Leftovers() []string {
 func (p *page) Evidence(path string) string { return within(p.Run, path) }
 
 // meanings say in one sentence what a verdict tells.
-var meanings = map[Verdict]string{
-	Running:      "The run has not ended yet.",
-	Pass:         "Every criterion was met.",
-	Fail:         "At least one criterion was not met. The reasons are below.",
-	Inconclusive: "The run proves nothing, neither good nor bad: something that had to happen for a fair test did not.",
-	Environment:  "The run could not be done on this machine. This says nothing about the brokers.",
-	StepError:    "A step failed, so the run ended before everything was judged.",
-	Interrupted:  "The run was stopped before its end.",
+var meanings = map[runfile.Verdict]string{
+	runfile.Running:      "The run has not ended yet.",
+	runfile.Pass:         "Every criterion was met.",
+	runfile.Fail:         "At least one criterion was not met. The reasons are below.",
+	runfile.Inconclusive: "The run proves nothing, neither good nor bad: something that had to happen for a fair test did not.",
+	runfile.Environment:  "The run could not be done on this machine. This says nothing about the brokers.",
+	runfile.StepError:    "A step failed, so the run ended before everything was judged.",
+	runfile.Interrupted:  "The run was stopped before its end.",
 }
 
 // Meaning is the verdict in a sentence.

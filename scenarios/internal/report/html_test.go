@@ -13,14 +13,15 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
 // recorded is a run that was recorded, of testdata.
-func recorded(t *testing.T, name string) (*Run, *history.History, []Event) {
+func recorded(t *testing.T, name string) (*runfile.Run, *history.History, []runfile.Event) {
 	t.Helper()
 	dir := filepath.Join("testdata", name)
-	r, err := LoadRun(dir)
+	r, err := runfile.LoadRun(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,9 +33,9 @@ func recorded(t *testing.T, name string) (*Run, *history.History, []Event) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var events []Event
+	var events []runfile.Event
 	for _, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
-		var e Event
+		var e runfile.Event
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +166,7 @@ func TestHTMLWithoutHistoryOrSamples(t *testing.T) {
 
 // A soak of hours leaves a page that opens: everything that grows is bounded.
 func TestHTMLOfALongRunStaysSmall(t *testing.T) {
-	r, h, events := sample(), &history.History{}, []Event{}
+	r, h, events := sample(), &history.History{}, []runfile.Event{}
 	for i := range 200_000 {
 		at := int64(i) * 200e6 // 11 hours
 		outcome := history.OK
@@ -177,15 +178,15 @@ func TestHTMLOfALongRunStaysSmall(t *testing.T) {
 	}
 	for i := range 1000 {
 		h.Disturbances = append(h.Disturbances, history.Disturbance{Step: fmt.Sprintf("kill-%d", i), Kind: "broker.kill", Start: int64(i) * 40e9, End: int64(i)*40e9 + 1e9})
-		r.Steps = append(r.Steps, Step{ID: fmt.Sprintf("kill-%d", i), Stage: "one", Use: "broker.kill", Status: StepOK, StartMS: int64(i) * 40_000, TookMS: 1000, Note: strings.Repeat("x", 100)})
+		r.Steps = append(r.Steps, runfile.Step{ID: fmt.Sprintf("kill-%d", i), Stage: "one", Use: "broker.kill", Status: runfile.StepOK, StartMS: int64(i) * 40_000, TookMS: 1000, Note: strings.Repeat("x", 100)})
 		r.Failures = append(r.Failures, r.Failures[0])
 	}
 	for i := range 20_000 {
-		s := &Sample{}
+		s := &runfile.Sample{}
 		for b := range 12 {
-			s.Brokers = append(s.Brokers, BrokerSample{Name: fmt.Sprintf("b%d", b+1), Leaders: int64(i+b) % 5})
+			s.Brokers = append(s.Brokers, runfile.BrokerSample{Name: fmt.Sprintf("b%d", b+1), Leaders: int64(i+b) % 5})
 		}
-		events = append(events, Event{Kind: Sampled, MS: int64(i) * 2000, Sample: s})
+		events = append(events, runfile.Event{Kind: runfile.Sampled, MS: int64(i) * 2000, Sample: s})
 	}
 	began := time.Now()
 	data, err := HTML(r, h, events)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The pace of drawing.
@@ -72,11 +73,11 @@ func sizeOf(out io.Writer) (width, height int) {
 }
 
 // Event implements Sink.
-func (l *Live) Event(e Event) {
+func (l *Live) Event(e runfile.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.view.Take(e)
-	if e.Kind != StepSays { // it showed while it mattered
+	if e.Kind != runfile.StepSays { // it showed while it mattered
 		l.lines.Event(e)
 	}
 	if l.shown == nil {
@@ -90,7 +91,7 @@ func (l *Live) Event(e Event) {
 }
 
 // Summary closes the view and writes the result of the run.
-func (l *Live) Summary(r *Run) {
+func (l *Live) Summary(r *runfile.Run) {
 	l.Close()
 	NewTerminal(l.out, false, l.color, false).Summary(r)
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // terminal is a pseudo-terminal, and what has been written to it.
@@ -126,7 +128,7 @@ func TestLiveIsClosedWithoutASummary(t *testing.T) {
 	p := newTerminal(t, 80, 24)
 	live := NewLive(p.theirs, false)
 	live.Close()
-	live.Event(Event{Kind: RunStarted, At: time.Now(), Text: "a run"})
+	live.Event(runfile.Event{Kind: runfile.RunStarted, At: time.Now(), Text: "a run"})
 	p.await(t, enterScreen)
 	live.Close()
 	live.Close()

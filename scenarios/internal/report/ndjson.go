@@ -3,12 +3,14 @@ package report
 import (
 	"encoding/json"
 	"io"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // Display shows a run as it goes, and its result.
 type Display interface {
-	Sink
-	Summary(*Run)
+	runfile.Sink
+	Summary(*runfile.Run)
 	// Close ends the display where no summary does. It may be called again.
 	Close()
 }
@@ -17,14 +19,14 @@ type Display interface {
 type NDJSON struct{ Out io.Writer }
 
 // Event implements Sink. An output that went away does not end the run.
-func (n NDJSON) Event(e Event) {
+func (n NDJSON) Event(e runfile.Event) {
 	encoder := json.NewEncoder(n.Out)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(e)
 }
 
 // Summary implements Display: the last event has the verdict.
-func (NDJSON) Summary(*Run) {}
+func (NDJSON) Summary(*runfile.Run) {}
 
 // Close implements Display.
 func (NDJSON) Close() {}

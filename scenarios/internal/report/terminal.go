@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/text"
 )
 
@@ -68,37 +69,37 @@ func (t *Terminal) replaceable(text string) {
 }
 
 // Event implements Sink.
-func (t *Terminal) Event(e Event) {
-	if t.quiet && e.Kind != RunPaused && !(e.Kind == StepEnded && e.Step.Status == StepFailed) {
+func (t *Terminal) Event(e runfile.Event) {
+	if t.quiet && e.Kind != runfile.RunPaused && !(e.Kind == runfile.StepEnded && e.Step.Status == runfile.StepFailed) {
 		return
 	}
 	switch e.Kind {
-	case RunStarted, CleanupBegun:
+	case runfile.RunStarted, runfile.CleanupBegun:
 		t.line("%s", e.Text)
-	case StageStarted:
+	case runfile.StageStarted:
 		note := ""
 		if !e.Judged {
 			note = t.paint(dim, "  (needed; not judged)")
 		}
 		t.line("%s%s", t.paint(bold, e.Stage), note)
-	case StepStarted:
+	case runfile.StepStarted:
 		t.replaceable("  ..    " + e.Step.Title)
-	case StepSays:
+	case runfile.StepSays:
 		if t.live {
 			t.replaceable("  ..    " + e.Text)
 		} else {
 			t.line("        %s", clip(e.Text, t.width-8))
 		}
-	case RunPaused:
-		t.line("%s", strings.Join(e.Pause.Lines(), "\n"))
-	case StepEnded:
+	case runfile.RunPaused:
+		t.line("%s", strings.Join(PauseLines(*e.Pause), "\n"))
+	case runfile.StepEnded:
 		t.stepEnded(e.Step)
 	}
 }
 
-func (t *Terminal) stepEnded(s *Step) {
+func (t *Terminal) stepEnded(s *runfile.Step) {
 	took := fmt.Sprintf("%6.1fs", float64(s.TookMS)/1000)
-	if s.Status == StepFailed {
+	if s.Status == runfile.StepFailed {
 		t.line("  %s %s  %s", t.paint(red, "FAIL"), took, clip(s.Title, t.width-16))
 		for _, l := range wrap(s.Error, t.width-10) {
 			t.line("          %s", l)
@@ -150,12 +151,12 @@ func wrap(words string, width int) []string {
 func (t *Terminal) Close() {}
 
 // Summary writes the tables of a finished run and its last lines.
-func (t *Terminal) Summary(r *Run) {
+func (t *Terminal) Summary(r *runfile.Run) {
 	t.line("")
 	for _, aspect := range aspectsOf(r) {
 		t.line("%s", t.paint(bold, aspect))
 		for _, c := range r.Guards {
-			if c.Aspect == aspect && c.Status != CheckPass {
+			if c.Aspect == aspect && c.Status != runfile.CheckPass {
 				t.check(c)
 			}
 		}
@@ -169,10 +170,10 @@ func (t *Terminal) Summary(r *Run) {
 	t.verdict(r)
 }
 
-func aspectsOf(r *Run) []string {
+func aspectsOf(r *runfile.Run) []string {
 	var aspects []string
 	seen := map[string]bool{}
-	for _, c := range append(append([]Check(nil), r.Guards...), r.Criteria...) {
+	for _, c := range append(append([]runfile.Check(nil), r.Guards...), r.Criteria...) {
 		if !seen[c.Aspect] {
 			seen[c.Aspect] = true
 			aspects = append(aspects, c.Aspect)
@@ -187,8 +188,8 @@ func aspectsOf(r *Run) []string {
 }
 
 // check writes one row: mark, title, observed, expected; detail below.
-func (t *Terminal) check(c Check) {
-	mark := map[CheckStatus]string{CheckPass: t.paint(green, "PASS "), CheckFail: t.paint(red, "FAIL "), NotEvaluated: t.paint(yellow, "NONE ")}[c.Status]
+func (t *Terminal) check(c runfile.Check) {
+	mark := map[runfile.CheckStatus]string{runfile.CheckPass: t.paint(green, "PASS "), runfile.CheckFail: t.paint(red, "FAIL "), runfile.NotEvaluated: t.paint(yellow, "NONE ")}[c.Status]
 	title := c.Title
 	if c.Guard {
 		mark, title = t.paint(yellow, "UNMET"), "guard: "+title
@@ -198,7 +199,7 @@ func (t *Terminal) check(c Check) {
 		value, room = 14, t.width-38
 	}
 	t.line("  %s %s %s %s", mark, pad(clip(title, room), room), pad(clip(c.Observed, value), value), clip("want "+c.Op+" "+c.Expected, value))
-	if c.Status == NotEvaluated {
+	if c.Status == runfile.NotEvaluated {
 		return // the failed step tells why
 	}
 	for _, l := range wrap(c.Detail, t.width-8) {
@@ -212,28 +213,28 @@ func pad(text string, width int) string {
 	return text + strings.Repeat(" ", max(0, width-utf8.RuneCountInString(text)))
 }
 
-func (t *Terminal) verdict(r *Run) {
-	code := map[Verdict]string{Pass: green, Inconclusive: yellow, Interrupted: yellow}[r.Verdict]
+func (t *Terminal) verdict(r *runfile.Run) {
+	code := map[runfile.Verdict]string{runfile.Pass: green, runfile.Inconclusive: yellow, runfile.Interrupted: yellow}[r.Verdict]
 	if code == "" {
 		code = red
 	}
 	passed, judged := r.Passed()
 	for _, f := range r.Failures {
-		t.line("%s", strings.Join(f.Lines(), "\n"))
+		t.line("%s", strings.Join(failureLines(f), "\n"))
 	}
 	for _, l := range r.Leftovers {
 		t.line("left behind: %s", l)
 	}
-	t.line("%s  %s: %d of %d criteria, %s, seed %d", t.paint(code, strings.ToUpper(string(r.Verdict))), r.Scenario, passed, judged, r.took(), r.Seed)
+	t.line("%s  %s: %d of %d criteria, %s, seed %d", t.paint(code, strings.ToUpper(string(r.Verdict))), r.Scenario, passed, judged, runTook(r), r.Seed)
 	t.line("evidence: %s", r.Directory)
 	if r.Kept {
 		t.line("the cluster was left running: addresses in %s/brokers/*/config; end it with: scenario stop %s", r.Directory, r.Name())
 	}
 }
 
-// took is how long the run took, with what came before it apart where that is
+// runTook is how long the run took, with what came before it apart where that is
 // worth a word.
-func (r *Run) took() string {
+func runTook(r *runfile.Run) string {
 	round := func(ms int64) time.Duration {
 		return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 	}
@@ -243,8 +244,8 @@ func (r *Run) took() string {
 	return fmt.Sprintf("%s (and %s to prepare)", round(r.TookMS-r.PreparedMS), round(r.PreparedMS))
 }
 
-// Lines is the failure as text: what, evidence, and how to do it again.
-func (f Failure) Lines() []string {
+// failureLines is a failure as text: what, evidence, and how to do it again.
+func failureLines(f runfile.Failure) []string {
 	lines := wrap("FAIL "+f.Message, Width)
 	if f.Expected != "" {
 		lines = append(append(lines, labelled("expected", f.Expected)...), labelled("observed", f.Observed)...)
@@ -263,6 +264,28 @@ func labelled(label, text string) []string {
 			label = ""
 		}
 		lines = append(lines, "     "+pad(label, 8)+" "+l)
+	}
+	return lines
+}
+
+// PauseLines is a pause as text: what happened, how to reach the cluster, how to go
+// on.
+func PauseLines(p runfile.Pause) []string {
+	lines := wrap("PAUSED "+p.Message, Width)
+	if p.Command != "" {
+		lines = append(lines, "       does      "+p.Command)
+	}
+	if len(p.Bootstrap) > 0 {
+		lines = append(lines, "       bootstrap "+strings.Join(p.Bootstrap, ","), "       admin     "+strings.Join(p.Admin, ","))
+	}
+	for _, file := range p.Evidence {
+		lines = append(lines, "       evidence  "+file)
+	}
+	if p.Repro != "" {
+		lines = append(lines, "       repro     "+p.Repro)
+	}
+	for _, way := range p.Next {
+		lines = append(lines, fmt.Sprintf("       %s  # %s", way.Command, way.Why))
 	}
 	return lines
 }

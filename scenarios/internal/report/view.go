@@ -8,6 +8,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // The bounds of what a view keeps and draws.
@@ -28,50 +30,50 @@ type View struct {
 	title   string
 	started time.Time
 	stages  []viewStage
-	checks  []Check
+	checks  []runfile.Check
 	said    []string
-	sample  *Sample
+	sample  *runfile.Sample
 	produce []float64 // rates, NaN where unknown
 	consume []float64
 	gaps    []float64
 	note    string // what the run is about besides its steps
-	pause   *Pause
+	pause   *runfile.Pause
 }
 
 type viewStage struct {
 	id    string
 	tried bool // needed and not judged
-	steps []Step
+	steps []runfile.Step
 }
 
 // Take adds an event. A new run begins anew.
-func (v *View) Take(e Event) {
+func (v *View) Take(e runfile.Event) {
 	switch e.Kind {
-	case RunStarted:
+	case runfile.RunStarted:
 		*v = View{title: plainText(e.Text), started: e.At.Add(-time.Duration(e.MS) * time.Millisecond)}
-	case StageStarted:
+	case runfile.StageStarted:
 		v.stages = append(v.stages, viewStage{id: plainText(e.Stage), tried: !e.Judged})
-	case StepStarted:
+	case runfile.StepStarted:
 		s := cleanStep(*e.Step)
 		s.Status = running // the event tells it as it will be when nothing goes wrong
 		v.stage().steps = append(v.stage().steps, s)
-	case StepEnded:
+	case runfile.StepEnded:
 		v.ended(cleanStep(*e.Step))
-	case StepSays:
+	case runfile.StepSays:
 		v.say(e.Text)
-	case CheckJudged:
+	case runfile.CheckJudged:
 		c := *e.Check
 		c.Title, c.Observed, c.Expected = plainText(c.Title), plainText(c.Observed), plainText(c.Expected)
 		v.checks = append(v.checks, c)
-	case Sampled:
+	case runfile.Sampled:
 		v.sampled(e.Sample)
-	case RunPaused:
+	case runfile.RunPaused:
 		v.pause = e.Pause
-	case RunResumed:
+	case runfile.RunResumed:
 		v.pause = nil
-	case CleanupBegun:
+	case runfile.CleanupBegun:
 		v.note = plainText(e.Text)
-	case RunEnded:
+	case runfile.RunEnded:
 		v.note = "ended: " + plainText(e.Text)
 	}
 }
@@ -85,14 +87,14 @@ func (v *View) stage() *viewStage {
 }
 
 // ended puts what became of a step in place of the step as it began.
-func (v *View) ended(s Step) {
+func (v *View) ended(s runfile.Step) {
 	steps := v.stage().steps
 	if n := len(steps); n > 0 && steps[n-1].ID == s.ID {
 		steps[n-1] = s
 	} else {
 		v.stage().steps = append(steps, s)
 	}
-	if s.Status == StepFailed {
+	if s.Status == runfile.StepFailed {
 		v.say(s.ID + ": " + s.Error)
 	}
 }
@@ -104,9 +106,9 @@ func (v *View) say(text string) {
 	}
 }
 
-func (v *View) sampled(s *Sample) {
+func (v *View) sampled(s *runfile.Sample) {
 	v.sample = s
-	slices.SortStableFunc(s.Brokers, func(a, b BrokerSample) int { return byName(a.Name, b.Name) })
+	slices.SortStableFunc(s.Brokers, func(a, b runfile.BrokerSample) int { return byName(a.Name, b.Name) })
 	keep := func(rates []float64, rate *float64) []float64 {
 		value := math.NaN()
 		if rate != nil {
@@ -119,10 +121,10 @@ func (v *View) sampled(s *Sample) {
 }
 
 // running is a step that has begun and not ended.
-const running StepStatus = "running"
+const running runfile.StepStatus = "running"
 
 // cleanStep is a step whose texts may be shown.
-func cleanStep(s Step) Step {
+func cleanStep(s runfile.Step) runfile.Step {
 	s.ID, s.Title, s.Note, s.Error = plainText(s.ID), plainText(s.Title), plainText(s.Note), plainText(s.Error)
 	return s
 }
@@ -302,7 +304,7 @@ func (v *View) stepsBlock(now time.Time) block {
 		case running:
 			took := max(0, now.Sub(v.started)-time.Duration(s.StartMS)*time.Millisecond)
 			steps = append(steps, line{{yellow, ">>   "}, {"", fmt.Sprintf("%6.1fs  ", took.Seconds())}, {bold, s.Title}})
-		case StepFailed:
+		case runfile.StepFailed:
 			steps = append(steps, line{{red, "FAIL "}, {"", fmt.Sprintf("%6.1fs  %s", float64(s.TookMS)/1000, s.Title)}})
 		default:
 			l := line{{green, "ok   "}, {"", fmt.Sprintf("%6.1fs  %s", float64(s.TookMS)/1000, s.Title)}}
@@ -313,7 +315,7 @@ func (v *View) stepsBlock(now time.Time) block {
 		}
 	}
 	if v.pause != nil {
-		for _, text := range v.pause.Lines() {
+		for _, text := range PauseLines(*v.pause) {
 			steps = append(steps, line{{yellow, plainText(text)}})
 		}
 	}
@@ -342,7 +344,7 @@ func (v *View) checksBlock() block {
 	}
 	passed := 0
 	for _, c := range v.checks {
-		if c.Status == CheckPass {
+		if c.Status == runfile.CheckPass {
 			passed++
 		}
 	}
@@ -351,9 +353,9 @@ func (v *View) checksBlock() block {
 			return nil
 		}
 		room := height - 1
-		var bad, good []Check
+		var bad, good []runfile.Check
 		for _, c := range v.checks {
-			if c.Status == CheckPass {
+			if c.Status == runfile.CheckPass {
 				good = append(good, c)
 			} else {
 				bad = append(bad, c)
@@ -371,8 +373,8 @@ func (v *View) checksBlock() block {
 	}}
 }
 
-func checkLine(c Check, width int) line {
-	mark := map[CheckStatus]piece{CheckPass: {green, "PASS "}, CheckFail: {red, "FAIL "}, NotEvaluated: {yellow, "NONE "}}[c.Status]
+func checkLine(c runfile.Check, width int) line {
+	mark := map[runfile.CheckStatus]piece{runfile.CheckPass: {green, "PASS "}, runfile.CheckFail: {red, "FAIL "}, runfile.NotEvaluated: {yellow, "NONE "}}[c.Status]
 	title := c.Title
 	if c.Guard {
 		title = "guard: " + title
@@ -403,7 +405,7 @@ func (v *View) brokersBlock() block {
 	}}
 }
 
-func brokerBars(brokers []BrokerSample, width, height int) []line {
+func brokerBars(brokers []runfile.BrokerSample, width, height int) []line {
 	leaders, replicas, name := int64(1), int64(1), 2
 	for _, b := range brokers {
 		leaders, replicas, name = max(leaders, b.Leaders), max(replicas, b.Replicas), max(name, utf8.RuneCountInString(b.Name))

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 var escapes = regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]")
 
 // viewAt is the view of a recorded run as it was at an event.
-func viewAt(t *testing.T, name string, until func(Event) bool) (*View, time.Time) {
+func viewAt(t *testing.T, name string, until func(runfile.Event) bool) (*View, time.Time) {
 	t.Helper()
 	_, _, events := recorded(t, name)
 	v := &View{}
@@ -28,18 +30,18 @@ func viewAt(t *testing.T, name string, until func(Event) bool) (*View, time.Time
 
 // Screens of a recorded run, as a person would see them.
 func TestViewGoldens(t *testing.T) {
-	began := func(id string) func(Event) bool {
-		return func(e Event) bool { return e.Kind == StepStarted && e.Step.ID == id }
+	began := func(id string) func(runfile.Event) bool {
+		return func(e runfile.Event) bool { return e.Kind == runfile.StepStarted && e.Step.ID == id }
 	}
-	failed := func(e Event) bool { return e.Kind == StepEnded && e.Step.Status == StepFailed }
-	ended := func(e Event) bool { return e.Kind == RunEnded }
+	failed := func(e runfile.Event) bool { return e.Kind == runfile.StepEnded && e.Step.Status == runfile.StepFailed }
+	ended := func(e runfile.Event) bool { return e.Kind == runfile.RunEnded }
 	var all strings.Builder
 	for _, c := range []struct {
 		title, name   string
-		until         func(Event) bool
+		until         func(runfile.Event) bool
 		width, height int
 	}{
-		{"the start", "recorded", func(e Event) bool { return e.Kind == StageStarted }, 100, 24},
+		{"the start", "recorded", func(e runfile.Event) bool { return e.Kind == runfile.StageStarted }, 100, 24},
 		{"a rebalance", "recorded", began("balance_up"), 100, 40},
 		{"a removal, wide", "recorded", began("removed_five"), 160, 30},
 		{"a removal, small", "recorded", began("removed_five"), 80, 14},
@@ -62,7 +64,7 @@ func TestViewFitsEveryScreen(t *testing.T) {
 	v := &View{}
 	for _, e := range events {
 		v.Take(e)
-		if e.Kind != StepStarted && e.Kind != Sampled && e.Kind != RunEnded {
+		if e.Kind != runfile.StepStarted && e.Kind != runfile.Sampled && e.Kind != runfile.RunEnded {
 			continue
 		}
 		for _, size := range [][2]int{{40, 6}, {80, 24}, {109, 10}, {110, 12}, {137, 33}, {200, 60}, {400, 100}} {
@@ -80,7 +82,7 @@ func TestViewFitsEveryScreen(t *testing.T) {
 			if want := strings.Join(lines, "\n"); trimmed != want {
 				t.Fatalf("event %d: with colours\n%s\nwithout\n%s", e.Seq, trimmed, want)
 			}
-			if e.Kind == StepStarted && !strings.Contains(strings.Join(lines, "\n"), ">>") {
+			if e.Kind == runfile.StepStarted && !strings.Contains(strings.Join(lines, "\n"), ">>") {
 				t.Fatalf("event %d, %v: the running step does not show:\n%s", e.Seq, size, strings.Join(lines, "\n"))
 			}
 		}
@@ -89,9 +91,9 @@ func TestViewFitsEveryScreen(t *testing.T) {
 
 func TestViewObeysNothingThatAStepSays(t *testing.T) {
 	v := &View{}
-	v.Take(Event{Kind: RunStarted, Text: "t\x1b[2J"})
-	v.Take(Event{Kind: StepStarted, Step: &Step{ID: "a", Title: "one\r\x1b[31mtwo\nthree"}})
-	v.Take(Event{Kind: StepSays, Text: "\x1b]0;title\x07\tsaid"})
+	v.Take(runfile.Event{Kind: runfile.RunStarted, Text: "t\x1b[2J"})
+	v.Take(runfile.Event{Kind: runfile.StepStarted, Step: &runfile.Step{ID: "a", Title: "one\r\x1b[31mtwo\nthree"}})
+	v.Take(runfile.Event{Kind: runfile.StepSays, Text: "\x1b]0;title\x07\tsaid"})
 	text := strings.Join(v.Lines(80, 24, time.Now(), false), "")
 	if strings.ContainsAny(text, "\x1b\r\x07\t") || !strings.Contains(text, "said") || !strings.Contains(text, "two three") {
 		t.Errorf("%q", text)
@@ -100,10 +102,10 @@ func TestViewObeysNothingThatAStepSays(t *testing.T) {
 
 func TestSparkLeavesUnknownBlank(t *testing.T) {
 	nan := (&View{})
-	nan.sampled(&Sample{})
-	nan.sampled(&Sample{ProduceRate: ptr(0.0)})
-	nan.sampled(&Sample{ProduceRate: ptr(50.0)})
-	nan.sampled(&Sample{ProduceRate: ptr(100.0)})
+	nan.sampled(&runfile.Sample{})
+	nan.sampled(&runfile.Sample{ProduceRate: ptr(0.0)})
+	nan.sampled(&runfile.Sample{ProduceRate: ptr(50.0)})
+	nan.sampled(&runfile.Sample{ProduceRate: ptr(100.0)})
 	if got := spark(nan.produce, 10); got != " _+#" {
 		t.Errorf("%q", got)
 	}

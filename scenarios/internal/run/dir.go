@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -105,7 +105,7 @@ const sumsName = "SHA256SUMS"
 
 // conclude writes the checksums and then the record with its verdict. The record comes last, so whoever reads a
 // verdict may copy, check or remove the directory at once.
-func conclude(dir string, r *report.Run) error {
+func conclude(dir string, r *runfile.Run) error {
 	record, err := r.JSON()
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func conclude(dir string, r *report.Run) error {
 // writeSums lists the SHA-256 of every file of the evidence. record is the content of run.json, which need not be
 // written yet. Brokers' data is no evidence: it goes with the cluster.
 func writeSums(dir string, record []byte) error {
-	lines := []string{fmt.Sprintf("%x  %s\n", sha256.Sum256(record), report.RunFile)}
+	lines := []string{fmt.Sprintf("%x  %s\n", sha256.Sum256(record), runfile.RunFile)}
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -138,7 +138,7 @@ func writeSums(dir string, record []byte) error {
 			}
 			return nil
 		}
-		if !entry.Type().IsRegular() || relative == sumsName || strings.HasPrefix(relative, report.RunFile) {
+		if !entry.Type().IsRegular() || relative == sumsName || strings.HasPrefix(relative, runfile.RunFile) {
 			return nil
 		}
 		sum, err := sumOf(path)

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
-	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -51,7 +51,7 @@ type Options struct {
 	RunID         string // the caller's choice, see CheckID; "": one is made
 	Keep          Keep
 	Deadline      time.Duration // 0: the scenario's
-	Show          report.Sink   // progress; nil: none
+	Show          runfile.Sink  // progress; nil: none
 	Pause         Pause
 	PauseMax      time.Duration // 0: the constant
 	From          string        // a step: the run pauses before it and each after; "": none
@@ -74,10 +74,10 @@ const (
 // engine is one run under way.
 type engine struct {
 	options Options
-	record  *report.Run
+	record  *runfile.Run
 	dir     string
 	start   time.Time
-	log     *report.EventLog
+	log     *runfile.EventLog
 	env     *verb.Env
 	journal *history.Journal
 	sampler *sampler // nil until the cluster is prepared
@@ -102,7 +102,7 @@ type engine struct {
 
 // Execute runs a scenario. The error is for runs that could not even begin; from
 // then on everything is told by the record.
-func Execute(ctx context.Context, options Options) (*report.Run, error) {
+func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 	e, closeLog, err := begin(options)
 	if err != nil {
 		return nil, err
@@ -124,11 +124,11 @@ func Execute(ctx context.Context, options Options) (*report.Run, error) {
 	judged := e.record.Judge(e.failed)
 	switch {
 	case ctx.Err() != nil || e.ended != nil:
-		judged = report.Interrupted
-	case e.envErr && judged == report.StepError:
-		judged = report.Environment
-	case judged == report.Pass && (e.retried || e.cut), judged == report.StepError && e.late:
-		judged = report.Inconclusive
+		judged = runfile.Interrupted
+	case e.envErr && judged == runfile.StepError:
+		judged = runfile.Environment
+	case judged == runfile.Pass && (e.retried || e.cut), judged == runfile.StepError && e.late:
+		judged = runfile.Inconclusive
 	}
 	e.aftermath(ctx, judged)
 	e.finish(ctx, judged)
@@ -166,11 +166,11 @@ func begin(options Options) (*engine, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(dir, EventsFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(filepath.Join(dir, runfile.EventsFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, nil, fmt.Errorf("make the list of events: %w", err)
 	}
-	e := &engine{options: options, dir: dir, start: now, log: report.NewEventLog(file, now, options.Show), mode: options.Pause, left: left}
+	e := &engine{options: options, dir: dir, start: now, log: runfile.NewEventLog(file, now, options.Show), mode: options.Pause, left: left}
 	if e.mode == "" {
 		e.mode = PauseNever
 	}
@@ -178,15 +178,15 @@ func begin(options Options) (*engine, func(), error) {
 		e.mode = PauseOnFailure
 	}
 	e.values = spec.Values{"params": params, "run": map[string]any{"id": id, "seed": options.Seed}}
-	e.record = &report.Run{
-		SchemaVersion: report.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: options.Scenario.Title, Aspects: judgedAspects(options),
-		Setup: options.Setup.Name(), Verdict: report.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
-		Versions: versions(), Runner: report.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}, Criteria: []report.Check{}, Guards: []report.Check{}, Steps: []report.Step{},
+	e.record = &runfile.Run{
+		SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: options.Scenario.Title, Aspects: judgedAspects(options),
+		Setup: options.Setup.Name(), Verdict: runfile.Running, Seed: options.Seed, Params: texts(params), StartedAt: now.UTC(), Directory: dir,
+		Versions: versions(), Runner: runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}, Criteria: []runfile.Check{}, Guards: []runfile.Check{}, Steps: []runfile.Step{},
 	}
 	e.record.Repro = repro(options)
 	err = e.record.Save(dir)
 	if err == nil {
-		err = e.saveState(stateRunning, nil)
+		err = e.saveState(runfile.StateRunning, nil)
 	}
 	if err != nil {
 		file.Close()
@@ -298,14 +298,14 @@ func (e *engine) plannedTopics() []string {
 // prepare makes the cluster ready to be started.
 func (e *engine) prepare(ctx context.Context) bool {
 	s := e.options.Scenario
-	e.log.Add(report.Event{Kind: report.RunStarted, Text: fmt.Sprintf("%s: run %s, seed %d, setup %s", s.ID, e.record.ID, e.options.Seed, e.options.Setup.Name())})
+	e.log.Add(runfile.Event{Kind: runfile.RunStarted, Text: fmt.Sprintf("%s: run %s, seed %d, setup %s", s.ID, e.record.ID, e.options.Seed, e.options.Setup.Name())})
 	authority, secure, err := e.authority()
 	if err != nil {
 		return e.unfit(err)
 	}
 	cluster, err := e.options.Setup.New(ctx, setups.Options{
 		Dir: e.dir, CAFile: authority, CacheDir: filepath.Join(e.options.RunsDir, cacheName), Binary: e.options.Binary,
-		Say: func(text string) { e.log.Add(report.Event{Kind: report.StepSays, Text: text}) },
+		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },
 	})
 	if err != nil {
 		return e.unfit(fmt.Errorf("setup %s: %w", e.options.Setup.Name(), err))
@@ -326,7 +326,7 @@ func (e *engine) prepare(ctx context.Context) bool {
 	e.env = &verb.Env{
 		RunID: e.record.ID, Seed: e.options.Seed, Dir: e.dir, Brokers: s.Brokers, Topics: e.plannedTopics(), Cluster: cluster, Recorder: recorder, TLS: secure, Token: token,
 		UpgradeBinary: e.options.UpgradeBinary, Versions: e.record.Versions,
-		Say: func(text string) { e.log.Add(report.Event{Kind: report.StepSays, Text: text}) },
+		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },
 	}
 	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{tls: secure, token: token, nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
 	e.sampler.see(cluster.Brokers())
@@ -378,9 +378,9 @@ func (e *engine) authority() (string, *tls.Config, error) {
 // unfit notes that the environment cannot run this.
 func (e *engine) unfit(err error) bool {
 	e.failed, e.envErr = true, true
-	e.record.Failures = append(e.record.Failures, report.Failure{
+	e.record.Failures = append(e.record.Failures, runfile.Failure{
 		Message: err.Error(), Expected: "a machine on which setup " + e.options.Setup.Name() + " works: see scenario doctor --setup " + e.options.Setup.Name(), Observed: err.Error(),
-		Evidence: []string{filepath.Join(e.dir, EventsFile)}, Repro: e.record.Repro,
+		Evidence: []string{filepath.Join(e.dir, runfile.EventsFile)}, Repro: e.record.Repro,
 	})
 	return false
 }
@@ -389,12 +389,12 @@ func (e *engine) unfit(err error) bool {
 func (e *engine) steps(ctx context.Context) {
 	s := e.options.Scenario
 	e.record.PreparedMS = time.Since(e.start).Milliseconds()
-	e.log.Add(report.Event{Kind: report.StageStarted, Stage: "setup", Judged: true})
+	e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: "setup", Judged: true})
 	if !e.stepList(ctx, "setup", s.Setup) {
 		return
 	}
 	for _, stage := range s.Stages(e.options.Aspects) {
-		e.log.Add(report.Event{Kind: report.StageStarted, Stage: stage.Aspect.ID, Judged: stage.Judged})
+		e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: stage.Aspect.ID, Judged: stage.Judged})
 		began := time.Now()
 		ok := e.stepList(ctx, stage.Aspect.ID, stage.Aspect.Steps)
 		failures := len(e.record.Failures)
@@ -406,7 +406,7 @@ func (e *engine) steps(ctx context.Context) {
 		}
 		if told := e.record.Failures[failures:]; len(told) > 0 && e.mode != PauseNever && ctx.Err() == nil {
 			message := fmt.Sprintf("%s: expected %s, observed %s", told[0].Message, told[0].Expected, told[0].Observed)
-			if _, e.ended = e.pause(ctx, report.Pause{Failed: true, Stage: stage.Aspect.ID, Message: message}); e.ended != nil {
+			if _, e.ended = e.pause(ctx, runfile.Pause{Failed: true, Stage: stage.Aspect.ID, Message: message}); e.ended != nil {
 				return
 			}
 		}
@@ -417,7 +417,7 @@ func (e *engine) steps(ctx context.Context) {
 func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step) bool {
 	for _, step := range steps {
 		if e.pausesBefore(step) {
-			if _, e.ended = e.pauseAt(ctx, step, report.Pause{Stage: stage, Message: "paused before step " + step.ID + ": " + titleOf(step)}); e.ended != nil {
+			if _, e.ended = e.pauseAt(ctx, step, runfile.Pause{Stage: stage, Message: "paused before step " + step.ID + ": " + titleOf(step)}); e.ended != nil {
 				return false
 			}
 		}
@@ -433,7 +433,7 @@ func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step)
 		}
 		if e.options.Until == step.ID {
 			e.cut = true
-			e.record.Failures = append(e.record.Failures, report.Failure{
+			e.record.Failures = append(e.record.Failures, runfile.Failure{
 				Message: "the run ended after step " + step.ID + ", as --until asked", Expected: "every step of the run", Observed: fmt.Sprintf("%d steps left", len(e.left)),
 				Evidence: e.evidence(), Repro: e.record.Repro,
 			})
@@ -463,8 +463,8 @@ func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok
 		e.record.Failures = append(e.record.Failures, f)
 	}
 	if e.mode != PauseNever && ctx.Err() == nil {
-		order, pauseErr := e.pauseAt(ctx, step, report.Pause{Failed: true, Stage: stage, Message: fmt.Sprintf("step %s failed: %v", step.ID, err)})
-		if pauseErr == nil && order.Do == doStep {
+		order, pauseErr := e.pauseAt(ctx, step, runfile.Pause{Failed: true, Stage: stage, Message: fmt.Sprintf("step %s failed: %v", step.ID, err)})
+		if pauseErr == nil && order.Do == runfile.DoStep {
 			e.retried = true
 			return false, true
 		}
@@ -477,7 +477,7 @@ func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok
 
 // evidence is where to look after a failed step.
 func (e *engine) evidence() []string {
-	files := []string{filepath.Join(e.dir, EventsFile)}
+	files := []string{filepath.Join(e.dir, runfile.EventsFile)}
 	// What brokers wrote, and what commands did that a run called, where there are.
 	for _, name := range []string{"brokers", "broker-command", "hand"} {
 		path := filepath.Join(e.dir, name)
@@ -490,7 +490,7 @@ func (e *engine) evidence() []string {
 
 // aftermath runs on_failure and always, saves the history, and ends the cluster.
 // The run's context may be over; this has bounds of its own.
-func (e *engine) aftermath(ctx context.Context, judged report.Verdict) {
+func (e *engine) aftermath(ctx context.Context, judged runfile.Verdict) {
 	s := e.options.Scenario
 	if e.env == nil {
 		return
@@ -501,7 +501,7 @@ func (e *engine) aftermath(ctx context.Context, judged report.Verdict) {
 		stop := onClosed(e.options.Hurry, enough)
 		defer stop()
 	}
-	if judged != report.Pass && judged != report.Interrupted && len(s.OnFailure) > 0 {
+	if judged != runfile.Pass && judged != runfile.Interrupted && len(s.OnFailure) > 0 {
 		e.after(detached, "on_failure", s.OnFailure)
 	}
 	if len(s.Always) > 0 {
@@ -511,8 +511,8 @@ func (e *engine) aftermath(ctx context.Context, judged report.Verdict) {
 	e.sampler.stop() // before the cleanup, which would look like an outage
 	e.env.Close()
 	e.unwritten = e.journal.Close()
-	keep := e.options.Keep == KeepAlways || (e.options.Keep == KeepOnFailure || e.keepsLate()) && judged != report.Pass
-	if keep && judged != report.Interrupted {
+	keep := e.options.Keep == KeepAlways || (e.options.Keep == KeepOnFailure || e.keepsLate()) && judged != runfile.Pass
+	if keep && judged != runfile.Interrupted {
 		e.record.Kept = true
 		return
 	}
@@ -520,11 +520,11 @@ func (e *engine) aftermath(ctx context.Context, judged report.Verdict) {
 	if _, ok := e.env.Cluster.(setups.Borrowed); ok {
 		bound, doing = returnMax, "taking back what the run made on the cluster"
 	}
-	e.log.Add(report.Event{Kind: report.CleanupBegun, Text: doing})
+	e.log.Add(runfile.Event{Kind: runfile.CleanupBegun, Text: doing})
 	closing, cancel := context.WithTimeout(detached, bound)
 	defer cancel()
 	e.record.Leftovers = append(e.record.Leftovers, e.env.Cluster.Close(closing)...)
-	if judged == report.Pass || judged == report.Interrupted {
+	if judged == runfile.Pass || judged == runfile.Interrupted {
 		if err := removeData(e.dir); err != nil {
 			e.record.Leftovers = append(e.record.Leftovers, err.Error())
 		}
@@ -555,7 +555,7 @@ func onClosed(done <-chan struct{}, f func()) (stop func()) {
 func (e *engine) after(ctx context.Context, stage string, steps []*spec.Step) {
 	ctx, cancel := context.WithTimeout(ctx, aftermathMax)
 	defer cancel()
-	e.log.Add(report.Event{Kind: report.StageStarted, Stage: stage, Judged: true})
+	e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: stage, Judged: true})
 	for _, step := range steps {
 		_ = e.step(ctx, stage, step) // recorded with the step
 	}
@@ -563,10 +563,10 @@ func (e *engine) after(ctx context.Context, stage string, steps []*spec.Step) {
 
 // finish writes what is left of the evidence. A run whose evidence is not whole is
 // a fault of the environment, unless a violation was seen: it is no pass.
-func (e *engine) finish(ctx context.Context, judged report.Verdict) {
+func (e *engine) finish(ctx context.Context, judged runfile.Verdict) {
 	r := e.record
 	r.Verdict, r.EndedAt, r.TookMS = judged, time.Now().UTC(), time.Since(e.start).Milliseconds()
-	if judged == report.Interrupted {
+	if judged == runfile.Interrupted {
 		message := "interrupted"
 		switch cause := context.Cause(ctx); {
 		case errors.Is(e.ended, errExpired):
@@ -574,11 +574,11 @@ func (e *engine) finish(ctx context.Context, judged report.Verdict) {
 		case cause != nil && !errors.Is(cause, context.Canceled):
 			message = cause.Error()
 		}
-		r.Failures = []report.Failure{{Message: message, Expected: "the run at its end", Observed: fmt.Sprintf("ended with %d steps left", len(e.left)), Evidence: e.evidence(), Repro: r.Repro}}
+		r.Failures = []runfile.Failure{{Message: message, Expected: "the run at its end", Observed: fmt.Sprintf("ended with %d steps left", len(e.left)), Evidence: e.evidence(), Repro: r.Repro}}
 	}
 	e.evidenceLost(e.unwritten)
 	r.ExitCode = r.Exit()
-	e.log.Add(report.Event{Kind: report.RunEnded, Text: string(r.Verdict)})
+	e.log.Add(runfile.Event{Kind: runfile.RunEnded, Text: string(r.Verdict)})
 	var err error
 	var seen *history.History
 	if e.env != nil {
@@ -590,7 +590,7 @@ func (e *engine) finish(ctx context.Context, judged report.Verdict) {
 	if err == nil {
 		err = e.log.Err()
 	}
-	if stateErr := e.saveState(stateEnded, nil); err == nil {
+	if stateErr := e.saveState(runfile.StateEnded, nil); err == nil {
 		err = stateErr
 	}
 	if err != nil {
@@ -609,16 +609,16 @@ func (e *engine) evidenceLost(err error) {
 	if err == nil {
 		return
 	}
-	if r.Verdict != report.Fail && r.Verdict != report.Interrupted {
-		r.Verdict = report.Environment
+	if r.Verdict != runfile.Fail && r.Verdict != runfile.Interrupted {
+		r.Verdict = runfile.Environment
 	}
 	r.ExitCode = r.Exit()
 	r.Failures = append(r.Failures, e.unwritable(err))
 }
 
 // unwritable is the failure of what could not be written.
-func (e *engine) unwritable(err error) report.Failure {
-	return report.Failure{
+func (e *engine) unwritable(err error) runfile.Failure {
+	return runfile.Failure{
 		Message: "write the evidence: " + short(err.Error()), Expected: "room and leave to write in " + e.options.RunsDir + ", or another directory with --runs-dir", Observed: short(err.Error()),
 		Evidence: e.evidence(), Repro: e.record.Repro,
 	}

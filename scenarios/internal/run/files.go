@@ -1,16 +1,13 @@
 package run
 
 import (
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 )
@@ -19,11 +16,11 @@ import (
 var Formats = []string{"json", "junit", "md", "html"}
 
 // fileOf names the file of each report in a run's directory.
-var fileOf = map[string]string{"json": report.RunFile, "junit": "junit.xml", "md": "summary.md", "html": "report.html"}
+var fileOf = map[string]string{"json": runfile.RunFile, "junit": "junit.xml", "md": "summary.md", "html": "report.html"}
 
 // writeReports writes the wanted reports of a run, nil being all, and the script
 // that runs it again. run.json is its caller's.
-func writeReports(dir string, r *report.Run, h *history.History, formats []string) error {
+func writeReports(dir string, r *runfile.Run, h *history.History, formats []string) error {
 	script := "#!/bin/sh\n# Runs the same scenario again, in Ister's source tree or with an installed binary named scenario.\nset -e\nif [ -d cmd/scenario ]; then exec go run ./cmd/" + r.Repro + "; fi\nexec " + r.Repro + "\n"
 	if err := os.WriteFile(filepath.Join(dir, "repro.sh"), []byte(script), 0o700); err != nil {
 		return err
@@ -45,7 +42,7 @@ func writeReports(dir string, r *report.Run, h *history.History, formats []strin
 
 // render makes a report from the record, the events in dir, and the history,
 // which may be nil.
-func render(format string, r *report.Run, dir string, h *history.History) ([]byte, error) {
+func render(format string, r *runfile.Run, dir string, h *history.History) ([]byte, error) {
 	switch format {
 	case "json":
 		return r.JSON()
@@ -66,7 +63,7 @@ func render(format string, r *report.Run, dir string, h *history.History) ([]byt
 // Render makes a report of the run in dir again, from its evidence alone. A run
 // that ended before there was a history has a page without one.
 func Render(format, dir string) ([]byte, error) {
-	r, err := report.LoadRun(dir)
+	r, err := runfile.LoadRun(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +95,7 @@ func Rewrite(formats []string, dir string) ([]string, error) {
 		}
 		files = append(files, path)
 	}
-	record, err := os.ReadFile(filepath.Join(dir, report.RunFile))
+	record, err := os.ReadFile(filepath.Join(dir, runfile.RunFile))
 	if err != nil {
 		return files, fmt.Errorf("checksum the record: %w", err)
 	}
@@ -107,31 +104,13 @@ func Rewrite(formats []string, dir string) ([]string, error) {
 
 // samplesOf reads the samples among a run's events. A line that is cut off, as
 // after a crash of the runner, ends them.
-func samplesOf(dir string) ([]report.Event, error) {
-	file, err := os.Open(filepath.Join(dir, EventsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // the runner was killed before there was one
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the samples: %w", err)
-	}
-	defer file.Close()
-	var samples []report.Event
-	lines := bufio.NewReader(file)
-	for {
-		line, err := lines.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return samples, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the samples: %w", err)
-		}
-		var e report.Event
-		if err := json.Unmarshal(line, &e); err != nil {
-			return nil, fmt.Errorf("event in %s: %w", file.Name(), err)
-		}
-		if e.Kind == report.Sampled {
+func samplesOf(dir string) ([]runfile.Event, error) {
+	var samples []runfile.Event
+	_, err := runfile.ReadEvents(dir, 0, func(e runfile.Event) bool {
+		if e.Kind == runfile.Sampled {
 			samples = append(samples, e)
 		}
-	}
+		return true
+	})
+	return samples, err
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -56,9 +56,9 @@ func ranOutOfTime(err error) bool {
 	return errors.As(err, &condition) || errors.As(err, &deadline) || errors.As(err, &large) || errors.Is(err, context.DeadlineExceeded)
 }
 
-func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered string) report.Check {
-	out := report.Check{
-		Aspect: a.ID, ID: c.ID, Title: c.Title, Guard: guard, Metric: c.Metric.String(), Op: c.Op, Status: report.NotEvaluated, Observed: "no value",
+func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered string) runfile.Check {
+	out := runfile.Check{
+		Aspect: a.ID, ID: c.ID, Title: c.Title, Guard: guard, Metric: c.Metric.String(), Op: c.Op, Status: runfile.NotEvaluated, Observed: "no value",
 		Expected: c.Value.String(), Evidence: filepath.Join(e.dir, "events.ndjson"), AtMS: time.Since(e.start).Milliseconds(),
 	}
 	expected, err := c.Value.Eval(e.values)
@@ -73,10 +73,10 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	if err != nil {
 		out.Detail = err.Error()
 	} else if metric := e.lowerBound(c); metric != "" && !provenByLowerBound(c.Op, out.Status) {
-		out.Status = report.NotEvaluated
+		out.Status = runfile.NotEvaluated
 		out.Detail = "this proves nothing: " + metric + " is only a lower bound, since a wait had not ended or none was seen"
-	} else if out.Status == report.CheckFail && hindered != "" && boundsTime(c) {
-		out.Status, out.Detail = report.NotEvaluated, "this proves nothing: "+hindered
+	} else if out.Status == runfile.CheckFail && hindered != "" && boundsTime(c) {
+		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+hindered
 	} else if c.Detail != nil {
 		if detail, err := c.Detail.Eval(e.values); err == nil {
 			out.Detail = spec.Format(detail)
@@ -86,7 +86,7 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 		out.Value = d.String()
 	}
 	shown := out
-	e.log.Add(report.Event{Kind: report.CheckJudged, Stage: a.ID, Check: &shown})
+	e.log.Add(runfile.Event{Kind: runfile.CheckJudged, Stage: a.ID, Check: &shown})
 	e.blame(out)
 	return out
 }
@@ -106,32 +106,32 @@ func (e *engine) lowerBound(c *spec.Check) string {
 }
 
 // provenByLowerBound reports whether a check would end the same with any greater value.
-func provenByLowerBound(op string, status report.CheckStatus) bool {
-	if status == report.CheckPass {
+func provenByLowerBound(op string, status runfile.CheckStatus) bool {
+	if status == runfile.CheckPass {
 		return op == ">" || op == ">="
 	}
 	return op == "<" || op == "<="
 }
 
-func compare(op string, observed, expected any) (report.CheckStatus, error) {
+func compare(op string, observed, expected any) (runfile.CheckStatus, error) {
 	ok, err := spec.Compare(op, observed, expected)
 	switch {
 	case err != nil:
-		return report.NotEvaluated, err
+		return runfile.NotEvaluated, err
 	case ok:
-		return report.CheckPass, nil
+		return runfile.CheckPass, nil
 	default:
-		return report.CheckFail, nil
+		return runfile.CheckFail, nil
 	}
 }
 
 // blame adds a check that did not hold to the failures of the run.
-func (e *engine) blame(c report.Check) {
+func (e *engine) blame(c runfile.Check) {
 	what := "criterion"
 	if c.Guard {
 		what = "guard"
 	}
-	f := report.Failure{
+	f := runfile.Failure{
 		Message: fmt.Sprintf("%s %s/%s: %s", what, c.Aspect, c.ID, c.Title), Expected: c.Metric + " " + c.Op + " " + c.Expected, Observed: c.Observed,
 		Evidence: []string{c.Evidence, filepath.Join(e.dir, HistoryFile)}, Repro: e.record.Repro,
 	}
@@ -139,8 +139,8 @@ func (e *engine) blame(c report.Check) {
 		f.Observed += " (" + c.Detail + ")"
 	}
 	switch {
-	case c.Status == report.CheckFail:
-	case c.Status == report.NotEvaluated && !e.failed && !e.cut && e.ended == nil: // with a failed step that is the reason, and is told
+	case c.Status == runfile.CheckFail:
+	case c.Status == runfile.NotEvaluated && !e.failed && !e.cut && e.ended == nil: // with a failed step that is the reason, and is told
 	default:
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -86,11 +86,11 @@ aspects:
 	if err != nil {
 		t.Fatal(err)
 	}
-	for hindered, want := range map[string]report.CheckStatus{"": report.CheckFail, "the machine was busy": report.NotEvaluated} {
-		e := &engine{record: &report.Run{}, log: report.NewEventLog(&strings.Builder{}, time.Now(), nil), values: spec.Values{"status": map[string]any{"took_ms": 9.0, "active_count": int64(0)}}}
+	for hindered, want := range map[string]runfile.CheckStatus{"": runfile.CheckFail, "the machine was busy": runfile.NotEvaluated} {
+		e := &engine{record: &runfile.Run{}, log: runfile.NewEventLog(&strings.Builder{}, time.Now(), nil), values: spec.Values{"status": map[string]any{"took_ms": 9.0, "active_count": int64(0)}}}
 		e.judge(scenario.Aspects[0], hindered)
 		c := e.record.Criteria
-		if c[0].Status != want || !strings.Contains(c[0].Detail, hindered) || c[1].Status != report.CheckFail {
+		if c[0].Status != want || !strings.Contains(c[0].Detail, hindered) || c[1].Status != runfile.CheckFail {
 			t.Errorf("hindered %q: %+v", hindered, c)
 		}
 	}

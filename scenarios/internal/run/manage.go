@@ -13,15 +13,15 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
-	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
 )
 
 // Info is one run of a runs directory.
 type Info struct {
-	Run *report.Run `json:"run"`
+	Run *runfile.Run `json:"run"`
 	// State is one of States.
 	State string `json:"state"`
 	// Live: its runner is running. Processes counts what it started and still
@@ -36,8 +36,8 @@ type Info struct {
 
 // States are what a run can be, in words: its verdict, once it has one.
 var States = []string{
-	string(report.Pass), string(report.Fail), string(report.Inconclusive), string(report.Environment), string(report.StepError), string(report.Interrupted),
-	string(report.Running), statePaused, Abandoned, stateUnreadable,
+	string(runfile.Pass), string(runfile.Fail), string(runfile.Inconclusive), string(runfile.Environment), string(runfile.StepError), string(runfile.Interrupted),
+	string(runfile.Running), runfile.StatePaused, Abandoned, stateUnreadable,
 }
 
 // Abandoned is the state of a run whose runner is gone without a verdict.
@@ -71,7 +71,7 @@ func ListAll(runsDir string) ([]Info, error) {
 		dir := filepath.Join(runsDir, entry.Name())
 		info, err := Inspect(dir)
 		if err != nil {
-			info = Info{Run: &report.Run{ID: entry.Name(), Directory: dir}, State: stateUnreadable, Problem: err.Error()}
+			info = Info{Run: &runfile.Run{ID: entry.Name(), Directory: dir}, State: stateUnreadable, Problem: err.Error()}
 			if folder, err := entry.Info(); err == nil {
 				info.Run.StartedAt = folder.ModTime().UTC()
 			}
@@ -95,14 +95,14 @@ func Inspect(dir string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	info := Info{Run: r, State: string(r.Verdict), Live: alive && r.Verdict == report.Running, Processes: len(ledger.Alive())}
-	if state, err := LoadState(dir); err == nil { // runs of older builds have none
+	info := Info{Run: r, State: string(r.Verdict), Live: alive && r.Verdict == runfile.Running, Processes: len(ledger.Alive())}
+	if state, err := runfile.LoadState(dir); err == nil { // runs of older builds have none
 		info.Paused = info.Live && state.Paused()
 	}
 	switch {
 	case info.Paused:
-		info.State = statePaused
-	case r.Verdict == report.Running && !info.Live:
+		info.State = runfile.StatePaused
+	case r.Verdict == runfile.Running && !info.Live:
 		info.State = Abandoned
 	}
 	return info, nil
@@ -114,7 +114,7 @@ func Find(runsDir, name string) (string, error) {
 	if name == "" {
 		return "", errors.New("the name of the run is empty; `scenario runs` lists them, last is the newest")
 	}
-	if _, err := os.Stat(filepath.Join(name, report.RunFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(name, runfile.RunFile)); err == nil {
 		return filepath.Clean(name), nil
 	}
 	infos, err := ListAll(runsDir)
@@ -177,7 +177,7 @@ func Stop(ctx context.Context, dir string, cleaner setups.Cleaner, say func(stri
 			return nil, err
 		}
 	}
-	if r := info.Run; r.Verdict != report.Running && !r.Kept && len(r.Leftovers) == 0 && info.Processes == 0 {
+	if r := info.Run; r.Verdict != runfile.Running && !r.Kept && len(r.Leftovers) == 0 && info.Processes == 0 {
 		return nil, nil // it has cleaned up
 	}
 	if left, err := end(ctx, dir, cleaner, say); err != nil || len(left) > 0 {
@@ -211,7 +211,7 @@ func end(ctx context.Context, dir string, cleaner setups.Cleaner, say func(strin
 }
 
 // awaitRunner waits for a runner, which is no child of ours, to end.
-func awaitRunner(ctx context.Context, runner report.Process) error {
+func awaitRunner(ctx context.Context, runner runfile.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
 	ticker := time.NewTicker(50 * time.Millisecond)
@@ -230,20 +230,20 @@ func awaitRunner(ctx context.Context, runner report.Process) error {
 // one whose cluster was kept or not wholly ended, and writes what the runner did
 // not.
 func settle(dir string) error {
-	r, err := report.LoadRun(dir)
+	r, err := runfile.LoadRun(dir)
 	if err != nil {
 		return err
 	}
-	abandoned := r.Verdict == report.Running
+	abandoned := r.Verdict == runfile.Running
 	if !abandoned && !r.Kept && len(r.Leftovers) == 0 {
 		return nil
 	}
 	r.Kept, r.Leftovers = false, nil
 	if abandoned {
-		r.Verdict, r.EndedAt = report.Interrupted, lastWord(dir, r.StartedAt)
+		r.Verdict, r.EndedAt = runfile.Interrupted, lastWord(dir, r.StartedAt)
 		r.TookMS = r.EndedAt.Sub(r.StartedAt).Milliseconds()
-		r.Failures = append(r.Failures, report.Failure{
-			Message: "the runner ended without finishing the run", Expected: "a verdict", Observed: "a runner that is gone", Evidence: []string{filepath.Join(dir, EventsFile)}, Repro: r.Repro,
+		r.Failures = append(r.Failures, runfile.Failure{
+			Message: "the runner ended without finishing the run", Expected: "a verdict", Observed: "a runner that is gone", Evidence: []string{filepath.Join(dir, runfile.EventsFile)}, Repro: r.Repro,
 		})
 	}
 	r.ExitCode = r.Exit()
@@ -255,7 +255,7 @@ func settle(dir string) error {
 		if err := writeReports(dir, r, seen, nil); err != nil {
 			return err
 		}
-		if err := (&engine{record: r, dir: dir}).saveState(stateEnded, nil); err != nil {
+		if err := runfile.SaveState(dir, r.ID, runfile.StateEnded, nil, nil); err != nil {
 			return err
 		}
 	}
@@ -268,8 +268,8 @@ const quietAfter = 2 * time.Minute
 
 // elsewhere is the error of a run whose runner is on another machine, as far as
 // one can tell, and was at work just now: its directory is shared.
-func elsewhere(dir string, r *report.Run) error {
-	if r.Verdict != report.Running || !process.Elsewhere(r.Runner.Started) || time.Since(lastWord(dir, r.StartedAt)) > quietAfter {
+func elsewhere(dir string, r *runfile.Run) error {
+	if r.Verdict != runfile.Running || !process.Elsewhere(r.Runner.Started) || time.Since(lastWord(dir, r.StartedAt)) > quietAfter {
 		return nil
 	}
 	return fmt.Errorf("run %s was begun on another machine, or before this one's last start, and wrote something within the last %s: stop it there, or wait, or remove it all with: scenario clean %s --purge", r.ID, quietAfter, r.Name())
@@ -277,7 +277,7 @@ func elsewhere(dir string, r *report.Run) error {
 
 // lastWord is when a run wrote its last event.
 func lastWord(dir string, otherwise time.Time) time.Time {
-	info, err := os.Stat(filepath.Join(dir, EventsFile))
+	info, err := os.Stat(filepath.Join(dir, runfile.EventsFile))
 	if err != nil || info.ModTime().Before(otherwise) {
 		return otherwise
 	}

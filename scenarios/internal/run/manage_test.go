@@ -11,20 +11,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
 )
 
 // abandoned makes the directory of a run whose runner is gone, with one process
 // that it started and that still runs.
-func abandoned(t *testing.T, runner report.Process) (dir string, gone <-chan struct{}) {
+func abandoned(t *testing.T, runner runfile.Process) (dir string, gone <-chan struct{}) {
 	t.Helper()
 	id, dir, err := newDir(t.TempDir(), "", "sample", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &report.Run{SchemaVersion: report.SchemaVersion, ID: id, Scenario: "sample", Verdict: report.Running, Runner: runner}
+	r := &runfile.Run{SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: "sample", Verdict: runfile.Running, Runner: runner}
 	if err := r.Save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func abandoned(t *testing.T, runner report.Process) (dir string, gone <-chan str
 func silent(string) {}
 
 func TestCleanEndsWhatAnAbandonedRunLeft(t *testing.T) {
-	dir, gone := abandoned(t, report.Process{PID: 999999999, Started: "1"})
+	dir, gone := abandoned(t, runfile.Process{PID: 999999999, Started: "1"})
 	infos, err := List(filepath.Dir(dir))
 	if err != nil || len(infos) != 1 || infos[0].Live || infos[0].Processes != 1 {
 		t.Fatalf("%+v, %v", infos, err)
@@ -70,7 +70,7 @@ func TestCleanEndsWhatAnAbandonedRunLeft(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "brokers", "b1", "log")); err != nil {
 		t.Errorf("evidence is gone: %v", err)
 	}
-	if r, err := report.LoadRun(dir); err != nil || r.Verdict != report.Interrupted || len(r.Failures) != 1 {
+	if r, err := runfile.LoadRun(dir); err != nil || r.Verdict != runfile.Interrupted || len(r.Failures) != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if left, err := Clean(t.Context(), dir, nil, true, silent); err != nil || len(left) > 0 {
@@ -82,7 +82,7 @@ func TestCleanEndsWhatAnAbandonedRunLeft(t *testing.T) {
 }
 
 func TestCleanRefusesALiveRun(t *testing.T) {
-	self := report.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}
+	self := runfile.Process{PID: os.Getpid(), Started: process.StartTime(os.Getpid())}
 	dir, gone := abandoned(t, self)
 	if _, err := Clean(t.Context(), dir, nil, true, silent); err == nil || !strings.Contains(err.Error(), "scenario stop") {
 		t.Fatalf("%v", err)
@@ -95,7 +95,7 @@ func TestCleanRefusesALiveRun(t *testing.T) {
 }
 
 func TestStopEndsTheProcessesWhenTheRunnerIsGone(t *testing.T) {
-	dir, gone := abandoned(t, report.Process{PID: os.Getpid(), Started: "another process had this id"})
+	dir, gone := abandoned(t, runfile.Process{PID: os.Getpid(), Started: "another process had this id"})
 	var said []string
 	left, err := Stop(t.Context(), dir, nil, func(text string) { said = append(said, text) })
 	if err != nil || len(left) > 0 {
@@ -114,7 +114,7 @@ func TestFind(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&report.Run{SchemaVersion: 1, ID: id, Scenario: scenario}).Save(dir); err != nil {
+		if err := (&runfile.Run{SchemaVersion: 1, ID: id, Scenario: scenario}).Save(dir); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -149,7 +149,7 @@ func TestTheSetupCleansAfterTheProcessesEnded(t *testing.T) {
 		"stop":  func(dir string, c setups.Cleaner) ([]string, error) { return Stop(t.Context(), dir, c, silent) },
 		"clean": func(dir string, c setups.Cleaner) ([]string, error) { return Clean(t.Context(), dir, c, false, silent) },
 	} {
-		dir, gone := abandoned(t, report.Process{PID: 999999999, Started: "1"})
+		dir, gone := abandoned(t, runfile.Process{PID: 999999999, Started: "1"})
 		called := 0
 		left, err := act(dir, cleanerFunc(func(_ context.Context, at string) ([]string, error) {
 			<-gone
@@ -161,13 +161,13 @@ func TestTheSetupCleansAfterTheProcessesEnded(t *testing.T) {
 		if err != nil || called != 1 || len(left) != 1 {
 			t.Fatalf("%s: %v, %v, called %d times", name, left, err, called)
 		}
-		if r, err := report.LoadRun(dir); err != nil || r.Verdict != report.Running {
+		if r, err := runfile.LoadRun(dir); err != nil || r.Verdict != runfile.Running {
 			t.Errorf("%s: settled as %s with something left behind, %v", name, r.Verdict, err)
 		}
 		if left, err := act(dir, cleanerFunc(func(context.Context, string) ([]string, error) { return nil, nil })); err != nil || len(left) > 0 {
 			t.Errorf("%s again: %v, %v", name, left, err)
 		}
-		if r, err := report.LoadRun(dir); err != nil || r.Verdict != report.Interrupted || r.ExitCode != report.ExitInterrupted {
+		if r, err := runfile.LoadRun(dir); err != nil || r.Verdict != runfile.Interrupted || r.ExitCode != runfile.ExitInterrupted {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 		for _, file := range []string{"summary.md", "junit.xml", "report.html", "repro.sh", "state.json", sumsName} {
@@ -179,12 +179,12 @@ func TestTheSetupCleansAfterTheProcessesEnded(t *testing.T) {
 }
 
 func TestAKeptClusterIsEndedByStop(t *testing.T) {
-	dir, gone := abandoned(t, report.Process{PID: 999999999, Started: "1"})
-	r, err := report.LoadRun(dir)
+	dir, gone := abandoned(t, runfile.Process{PID: 999999999, Started: "1"})
+	r, err := runfile.LoadRun(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Verdict, r.Kept = report.Pass, true
+	r.Verdict, r.Kept = runfile.Pass, true
 	if err := r.Save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -193,14 +193,14 @@ func TestAKeptClusterIsEndedByStop(t *testing.T) {
 		t.Fatalf("%v, %v, called %v", left, err, called)
 	}
 	<-gone
-	if r, err := report.LoadRun(dir); err != nil || r.Verdict != report.Pass || r.Kept || r.ExitCode != report.ExitPass {
+	if r, err := runfile.LoadRun(dir); err != nil || r.Verdict != runfile.Pass || r.Kept || r.ExitCode != runfile.ExitPass {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
 
 func TestARunAtWorkOnAnotherMachineIsNotTouched(t *testing.T) {
-	dir, _ := abandoned(t, report.Process{PID: os.Getpid(), Started: "1 on another machine"})
-	r, err := report.LoadRun(dir)
+	dir, _ := abandoned(t, runfile.Process{PID: os.Getpid(), Started: "1 on another machine"})
+	r, err := runfile.LoadRun(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,18 +230,18 @@ func TestARunAtWorkOnAnotherMachineIsNotTouched(t *testing.T) {
 // between the two looks of who follows it.
 func TestARecordIsReadAgainWhenItsRunnerIsGone(t *testing.T) {
 	dir := t.TempDir()
-	r := &report.Run{SchemaVersion: report.SchemaVersion, ID: "x", Verdict: report.Running}
+	r := &runfile.Run{SchemaVersion: runfile.SchemaVersion, ID: "x", Verdict: runfile.Running}
 	if err := r.Save(dir); err != nil {
 		t.Fatal(err)
 	}
-	got, alive, err := look(dir, func(report.Process) bool {
-		r.Verdict = report.Pass
+	got, alive, err := look(dir, func(runfile.Process) bool {
+		r.Verdict = runfile.Pass
 		if err := r.Save(dir); err != nil {
 			t.Error(err)
 		}
 		return false
 	})
-	if err != nil || alive || got.Verdict != report.Pass {
+	if err != nil || alive || got.Verdict != runfile.Pass {
 		t.Errorf("%+v, alive %v, %v", got, alive, err)
 	}
 }
@@ -249,21 +249,21 @@ func TestARecordIsReadAgainWhenItsRunnerIsGone(t *testing.T) {
 // Method: the checksums cannot be written at first, which shows what a reader sees before they are.
 func TestAVerdictIsSeenOnlyAfterTheChecksums(t *testing.T) {
 	dir := t.TempDir()
-	r := &report.Run{SchemaVersion: report.SchemaVersion, ID: "x", Verdict: report.Running}
+	r := &runfile.Run{SchemaVersion: runfile.SchemaVersion, ID: "x", Verdict: runfile.Running}
 	if err := errors.Join(r.Save(dir), os.MkdirAll(filepath.Join(dir, sumsName, "in the way"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	r.Verdict = report.Pass
+	r.Verdict = runfile.Pass
 	if conclude(dir, r) == nil {
 		t.Fatal("checksums were written over a directory")
 	}
-	if seen, err := report.LoadRun(dir); err != nil || seen.Verdict != report.Running {
+	if seen, err := runfile.LoadRun(dir); err != nil || seen.Verdict != runfile.Running {
 		t.Errorf("before the checksums a reader sees %+v, %v", seen, err)
 	}
 	if err := errors.Join(os.RemoveAll(filepath.Join(dir, sumsName)), conclude(dir, r)); err != nil {
 		t.Fatal(err)
 	}
-	if err := CheckSum(dir, report.RunFile); err != nil {
+	if err := CheckSum(dir, runfile.RunFile); err != nil {
 		t.Error(err)
 	}
 }
@@ -290,7 +290,7 @@ func TestCleanRemovesOnlyWhatARunMade(t *testing.T) {
 		t.Helper()
 		_, dir, err := newDir(t.TempDir(), "", "sample", time.Now())
 		if err == nil {
-			err = (&report.Run{SchemaVersion: report.SchemaVersion, ID: "x", Verdict: report.Pass}).Save(dir)
+			err = (&runfile.Run{SchemaVersion: runfile.SchemaVersion, ID: "x", Verdict: runfile.Pass}).Save(dir)
 		}
 		if err == nil {
 			err = prepare(dir)
@@ -317,7 +317,7 @@ func TestCleanRemovesOnlyWhatARunMade(t *testing.T) {
 			survives(name + " is a link")
 		}
 	}
-	if err := (&report.Run{SchemaVersion: report.SchemaVersion, ID: "x", Verdict: report.Pass}).Save(elsewhere); err != nil {
+	if err := (&runfile.Run{SchemaVersion: runfile.SchemaVersion, ID: "x", Verdict: runfile.Pass}).Save(elsewhere); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Clean(t.Context(), elsewhere, nil, true, silent); err == nil || !strings.Contains(err.Error(), "by hand") {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // markName is the file by which a directory that a run made is told from every other one.
@@ -49,20 +49,20 @@ func isOwn(dir string) error {
 // isUnmarkedRun recognises a run of a release that wrote no mark. Its directory has the name of the run, and both its
 // record and the first line of its events give that name. A record among a person's own files has not all of this.
 func isUnmarkedRun(dir string) bool {
-	record, err := report.LoadRun(dir)
+	record, err := runfile.LoadRun(dir)
 	if err != nil {
 		return false
 	}
 	if abs, err := filepath.Abs(dir); err != nil || filepath.Base(abs) != record.ID {
 		return false
 	}
-	events, err := os.Open(filepath.Join(dir, EventsFile))
+	events, err := os.Open(filepath.Join(dir, runfile.EventsFile))
 	if err != nil {
 		return false
 	}
 	defer events.Close()
-	var first report.Event
-	return json.NewDecoder(events).Decode(&first) == nil && first.Kind == report.RunStarted &&
+	var first runfile.Event
+	return json.NewDecoder(events).Decode(&first) == nil && first.Kind == runfile.RunStarted &&
 		strings.Contains(first.Text, ": run "+record.ID+", ")
 }
 

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 // Format level 1 wrote no mark. Its directories are known by their content, and nothing less will do.
@@ -18,10 +20,10 @@ func TestUnmarkedDirectoriesAreKnownByTheirContent(t *testing.T) {
 		files     map[string]string
 		own       bool
 	}{
-		{"a run", "old", map[string]string{"run.json": record, EventsFile: started}, true},
-		{"copies in a person's folder", "notes", map[string]string{"run.json": record, EventsFile: started}, false},
+		{"a run", "old", map[string]string{"run.json": record, runfile.EventsFile: started}, true},
+		{"copies in a person's folder", "notes", map[string]string{"run.json": record, runfile.EventsFile: started}, false},
 		{"a record alone", "old", map[string]string{"run.json": record}, false},
-		{"another run's events", "old", map[string]string{"run.json": record, EventsFile: another}, false},
+		{"another run's events", "old", map[string]string{"run.json": record, runfile.EventsFile: another}, false},
 		{"a cache", cacheName, map[string]string{"ister-0123456789ab": ""}, true},
 		{"a cache that others use too", cacheName, map[string]string{"ister-0123456789ab": "", "pip": ""}, false},
 		{"builds in a person's folder", "bin", map[string]string{"ister-0123456789ab": ""}, false},

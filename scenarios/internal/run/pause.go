@@ -2,15 +2,11 @@ package run
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -30,121 +26,15 @@ const (
 // and load must not stay for ever.
 const PauseMax = time.Hour
 
-// StateFile is the name of the state in a run's directory.
-const StateFile = "state.json"
-
-// State is where a run stands, for those who want to go on with it.
-type State struct {
-	SchemaVersion int           `json:"schema_version"`
-	RunID         string        `json:"run_id"`
-	State         string        `json:"state"` // running, paused or ended
-	Since         time.Time     `json:"since"`
-	Pause         *report.Pause `json:"pause,omitempty"` // the present one
-	StepsLeft     []string      `json:"steps_left"`      // in their order
-}
-
-// The states of a run.
-const (
-	stateRunning = "running"
-	statePaused  = "paused"
-	stateEnded   = "ended"
-)
-
-// Paused reports that the run waits for an order.
-func (s *State) Paused() bool { return s.State == statePaused && s.Pause != nil }
-
-// LoadState reads the state of the run in dir.
-func LoadState(dir string) (*State, error) {
-	var s State
-	data, err := os.ReadFile(filepath.Join(dir, StateFile))
-	if err == nil {
-		err = json.Unmarshal(data, &s)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the state of the run: %w", err)
-	}
-	if s.SchemaVersion != 1 {
-		return nil, fmt.Errorf("%s has schema version %d: this build reads 1", filepath.Join(dir, StateFile), s.SchemaVersion)
-	}
-	return &s, nil
-}
-
-func (e *engine) saveState(state string, pause *report.Pause) error {
-	s := State{SchemaVersion: 1, RunID: e.record.ID, State: state, Since: time.Now().UTC(), Pause: pause, StepsLeft: append([]string{}, e.left...)}
-	data, err := json.MarshalIndent(s, "", "  ")
-	path := filepath.Join(e.dir, StateFile)
-	if err == nil {
-		err = os.WriteFile(path+".new", append(data, '\n'), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err != nil {
-		_ = os.Remove(path + ".new") // half of it
-		return fmt.Errorf("write the state of the run: %w", err)
-	}
-	return nil
-}
-
-// Order is what a paused run is told.
-type Order struct {
-	// Do is "step": do the next step, or the failed one again; or "resume": go on,
-	// and pause on failure only.
-	Do string `json:"do"`
-	// Until, with "step", is the last step before the next pause; "" the next one.
-	Until string `json:"until,omitempty"`
-}
-
-// The orders.
-const (
-	doStep   = "step"
-	doResume = "resume"
-)
-
-// StepOrder asks for the next step, or for all up to a step.
-func StepOrder(until string) Order { return Order{Do: doStep, Until: until} }
-
-// ResumeOrder asks to go on.
-func ResumeOrder() Order { return Order{Do: doResume} }
-
-func orderFile(dir string, pause int) string {
-	return filepath.Join(dir, "orders", fmt.Sprintf("%d.json", pause))
-}
-
-// Give gives a paused run its order, for the pause of the given number. Each
-// pause takes one order: a second is refused, whoever gives it.
-func Give(dir string, pause int, order Order) error {
-	path := orderFile(dir, pause)
-	err := os.MkdirAll(filepath.Dir(path), 0o700)
-	if err != nil {
-		return fmt.Errorf("give an order: %w", err)
-	}
-	draft, err := os.CreateTemp(filepath.Dir(path), "draft-*")
-	if err != nil {
-		return fmt.Errorf("give an order: %w", err)
-	}
-	defer os.Remove(draft.Name())
-	err = json.NewEncoder(draft).Encode(order)
-	if closeErr := draft.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Link(draft.Name(), path) // whole, and only if there is none
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("pause %d has been told already how to go on", pause)
-	}
-	if err != nil {
-		return fmt.Errorf("give an order: %w", err)
-	}
-	return nil
+func (e *engine) saveState(state string, pause *runfile.Pause) error {
+	return runfile.SaveState(e.dir, e.record.ID, state, pause, e.left)
 }
 
 // errExpired: nobody gave an order in time.
 var errExpired = errors.New("nobody went on with a pause")
 
 // pauseAt pauses at a step, and says what the step would do.
-func (e *engine) pauseAt(ctx context.Context, s *spec.Step, p report.Pause) (Order, error) {
+func (e *engine) pauseAt(ctx context.Context, s *spec.Step, p runfile.Pause) (runfile.Order, error) {
 	p.Step, p.Use, p.Risk = s.ID, s.Use, string(s.Verb.Risk)
 	if v, ok := verb.Lookup(s.Use); ok {
 		if with, err := e.inputs(s); err == nil { // else the step itself says what is wrong
@@ -155,7 +45,7 @@ func (e *engine) pauseAt(ctx context.Context, s *spec.Step, p report.Pause) (Ord
 }
 
 // pause stops the run until it is told how to go on. An error ends the run.
-func (e *engine) pause(ctx context.Context, p report.Pause) (Order, error) {
+func (e *engine) pause(ctx context.Context, p runfile.Pause) (runfile.Order, error) {
 	e.clock.hold()
 	defer e.clock.release()
 	e.pauses++
@@ -175,7 +65,7 @@ func (e *engine) pause(ctx context.Context, p report.Pause) (Order, error) {
 	if p.Failed && p.Step != "" {
 		again = "do the failed step again"
 	}
-	p.Next = []report.Way{
+	p.Next = []runfile.Way{
 		{Command: "scenario step " + id, Why: again}, {Command: "scenario resume " + id, Why: "go on to the end"},
 		{Command: "scenario stop " + id, Why: "end the run and its cluster"},
 	}
@@ -184,23 +74,23 @@ func (e *engine) pause(ctx context.Context, p report.Pause) (Order, error) {
 	}
 	// The record has what was judged since the last step.
 	if err := e.record.Save(e.dir); err != nil {
-		return Order{}, err
+		return runfile.Order{}, err
 	}
 	// The state comes before the event: who sees the event may give an order at once.
-	if err := e.saveState(statePaused, &p); err != nil {
-		return Order{}, err
+	if err := e.saveState(runfile.StatePaused, &p); err != nil {
+		return runfile.Order{}, err
 	}
-	e.log.Add(report.Event{Kind: report.RunPaused, Stage: p.Stage, Text: p.Message, Pause: &p})
+	e.log.Add(runfile.Event{Kind: runfile.RunPaused, Stage: p.Stage, Text: p.Message, Pause: &p})
 	order, err := e.awaitOrder(ctx, p.Number)
 	if err != nil {
-		return Order{}, err
+		return runfile.Order{}, err
 	}
-	if err := e.saveState(stateRunning, nil); err != nil {
-		return Order{}, err
+	if err := e.saveState(runfile.StateRunning, nil); err != nil {
+		return runfile.Order{}, err
 	}
-	e.log.Add(report.Event{Kind: report.RunResumed, Text: "going on: " + order.Do})
+	e.log.Add(runfile.Event{Kind: runfile.RunResumed, Text: "going on: " + order.Do})
 	switch order.Do {
-	case doStep:
+	case runfile.DoStep:
 		e.mode, e.goTo = PauseEach, order.Until
 	default:
 		e.mode, e.goTo = PauseOnFailure, ""
@@ -210,7 +100,7 @@ func (e *engine) pause(ctx context.Context, p report.Pause) (Order, error) {
 
 const orderEvery = 50 * time.Millisecond
 
-func (e *engine) awaitOrder(ctx context.Context, pause int) (Order, error) {
+func (e *engine) awaitOrder(ctx context.Context, pause int) (runfile.Order, error) {
 	limit := e.options.PauseMax
 	if limit == 0 {
 		limit = PauseMax
@@ -220,23 +110,15 @@ func (e *engine) awaitOrder(ctx context.Context, pause int) (Order, error) {
 	ticker := time.NewTicker(orderEvery)
 	defer ticker.Stop()
 	for {
-		data, err := os.ReadFile(orderFile(e.dir, pause))
-		if err == nil {
-			var order Order
-			if err := json.Unmarshal(data, &order); err != nil {
-				return Order{}, fmt.Errorf("order for pause %d: %w", pause, err)
-			}
-			return order, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return Order{}, fmt.Errorf("look for an order: %w", err)
+		if order, given, err := runfile.OrderOf(e.dir, pause); given || err != nil {
+			return order, err
 		}
 		select {
 		case <-ticker.C:
 		case <-deadline.C:
-			return Order{}, fmt.Errorf("%w for %s", errExpired, limit)
+			return runfile.Order{}, fmt.Errorf("%w for %s", errExpired, limit)
 		case <-ctx.Done():
-			return Order{}, ctx.Err()
+			return runfile.Order{}, ctx.Err()
 		}
 	}
 }

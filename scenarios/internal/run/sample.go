@@ -13,8 +13,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
-	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -41,7 +41,7 @@ type sampler struct {
 	token    string      // by which it logs in
 	nameOf   func(int64) (string, bool)
 	progress func() history.Progress
-	add      func(report.Event)
+	add      func(runfile.Event)
 	actor    string
 	cancel   context.CancelFunc
 	done     chan struct{}
@@ -98,7 +98,7 @@ func (s *sampler) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		out := report.Sample{Unread: map[string]string{}}
+		out := runfile.Sample{Unread: map[string]string{}}
 		s.cluster(ctx, &ask, &out)
 		now := s.progress()
 		clients(before, now, &out)
@@ -106,7 +106,7 @@ func (s *sampler) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return // what was cut short says nothing
 		}
-		s.add(report.Event{Kind: report.Sampled, Sample: &out})
+		s.add(runfile.Event{Kind: runfile.Sampled, Sample: &out})
 		if next := samplePace(time.Since(began)); next != every {
 			every = next
 			ticker.Reset(every)
@@ -126,7 +126,7 @@ func samplePace(age time.Duration) time.Duration {
 }
 
 // clients fills in what the clients saw between two looks.
-func clients(before, now history.Progress, out *report.Sample) {
+func clients(before, now history.Progress, out *runfile.Sample) {
 	if now.Sent == 0 {
 		for _, member := range []string{"produce_rate", "consume_rate", "ack_ms", "gap_ms"} {
 			out.Unread[member] = "no load has begun"
@@ -178,7 +178,7 @@ func (a *asker) at(endpoints []string, actor string) (*client.Client, error) {
 }
 
 // cluster fills in what the controller says, within sampleMax.
-func (s *sampler) cluster(ctx context.Context, ask *asker, out *report.Sample) {
+func (s *sampler) cluster(ctx context.Context, ask *asker, out *runfile.Sample) {
 	ctx, cancel := context.WithTimeoutCause(ctx, sampleMax, fmt.Errorf("no answer within %s", sampleMax))
 	defer cancel()
 	brokers, endpoints := s.reach()
@@ -202,7 +202,7 @@ func (s *sampler) cluster(ctx context.Context, ask *asker, out *report.Sample) {
 	}
 }
 
-func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *report.Sample) {
+func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *runfile.Sample) {
 	failed := func(err error, members ...string) {
 		reason := err.Error()
 		if cause := context.Cause(ctx); cause != nil {
@@ -238,15 +238,15 @@ func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *re
 	}
 }
 
-func (s *sampler) shares(balance *adminv1.Balance) []report.BrokerSample {
-	shares := []report.BrokerSample{}
+func (s *sampler) shares(balance *adminv1.Balance) []runfile.BrokerSample {
+	shares := []runfile.BrokerSample{}
 	for _, l := range balance.GetBrokers() {
 		id := int64(l.GetBrokerId())
 		name, known := s.nameOf(id)
 		if !known {
 			name = fmt.Sprintf("node %d", id)
 		}
-		shares = append(shares, report.BrokerSample{Name: name, NodeID: id, Leaders: int64(l.GetLeaders()), Replicas: int64(l.GetReplicas()), Fenced: l.GetFenced()})
+		shares = append(shares, runfile.BrokerSample{Name: name, NodeID: id, Leaders: int64(l.GetLeaders()), Replicas: int64(l.GetReplicas()), Fenced: l.GetFenced()})
 	}
 	sort.Slice(shares, func(i, j int) bool { // b10 after b9
 		a, b := shares[i].Name, shares[j].Name

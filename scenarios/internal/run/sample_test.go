@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
-	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -26,14 +26,14 @@ func TestSamplerTellsWhatItCouldNotRead(t *testing.T) {
 	defer stuck.Close()
 	defer close(hang)
 	recorder := history.NewRecorder()
-	events := make(chan report.Event, 100)
+	events := make(chan runfile.Event, 100)
 	s := startSampler(context.Background(), &sampler{
-		nameOf: func(int64) (string, bool) { return "", false }, progress: recorder.Progress, add: func(e report.Event) { events <- e }, actor: "test",
+		nameOf: func(int64) (string, bool) { return "", false }, progress: recorder.Progress, add: func(e runfile.Event) { events <- e }, actor: "test",
 	})
 	first := (<-events).Sample
 	s.see([]setups.Broker{{Name: "b1", Admin: strings.TrimPrefix(stuck.URL, "http://"), Running: true}})
 	recorder.EndSend(recorder.BeginSend(history.Send{Load: "l"}), history.OK, 0, 0, -1, 1, nil)
-	var hung *report.Sample
+	var hung *runfile.Sample
 	for hung == nil || hung.Unread["brokers"] == first.Unread["brokers"] {
 		hung = (<-events).Sample
 	}
@@ -47,12 +47,12 @@ func TestSamplerTellsWhatItCouldNotRead(t *testing.T) {
 }
 
 func TestClientsTellsRatesBetweenTwoLooks(t *testing.T) {
-	out := report.Sample{Unread: map[string]string{}}
+	out := runfile.Sample{Unread: map[string]string{}}
 	clients(history.Progress{At: 1e9, Sent: 10, Acked: 5, Delivered: 1, AckNS: 5e6}, history.Progress{At: 3e9, Sent: 30, Acked: 25, Delivered: 2, AckNS: 45e6, GapNS: 7e6}, &out)
 	if *out.ProduceRate != 10 || *out.ConsumeRate != 0.5 || *out.AckMS != 2 || *out.GapMS != 7 || len(out.Unread) != 0 {
 		t.Errorf("%+v", out)
 	}
-	stalled := report.Sample{Unread: map[string]string{}}
+	stalled := runfile.Sample{Unread: map[string]string{}}
 	clients(history.Progress{At: 1e9, Sent: 10, Acked: 5}, history.Progress{At: 2e9, Sent: 10, Acked: 5, GapNS: 1e9}, &stalled)
 	if *stalled.ProduceRate != 0 || stalled.AckMS != nil || stalled.Unread["ack_ms"] == "" || *stalled.GapMS != 1000 {
 		t.Errorf("stalled: %+v", stalled)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/report"
+	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -14,7 +14,7 @@ import (
 // step runs one step and records it.
 func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	began := time.Now()
-	record := report.Step{ID: s.ID, Stage: stage, Use: s.Use, Title: titleOf(s), StartMS: began.Sub(e.start).Milliseconds(), Status: report.StepOK, Attempts: 1}
+	record := runfile.Step{ID: s.ID, Stage: stage, Use: s.Use, Title: titleOf(s), StartMS: began.Sub(e.start).Milliseconds(), Status: runfile.StepOK, Attempts: 1}
 	v, ok := verb.Lookup(s.Use)
 	if !ok {
 		return fmt.Errorf("no verb %s", s.Use) // the parser has looked it up
@@ -24,7 +24,7 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 		record.Inputs, record.Command = plain(with), commandOf(s, v, with)
 	}
 	shown := record
-	e.log.Add(report.Event{Kind: report.StepStarted, Stage: stage, Step: &shown})
+	e.log.Add(runfile.Event{Kind: runfile.StepStarted, Stage: stage, Step: &shown})
 	var out map[string]any
 	if err == nil {
 		out, err = e.perform(ctx, s, v, with, &record.Attempts)
@@ -36,12 +36,12 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 		}
 	}
 	if err != nil {
-		record.Status, record.Error = report.StepFailed, err.Error()
+		record.Status, record.Error = runfile.StepFailed, err.Error()
 	}
 	e.sampler.see(e.env.Cluster.Brokers())
 	record.TookMS = time.Since(began).Milliseconds()
 	e.record.Steps = append(e.record.Steps, record)
-	e.log.Add(report.Event{Kind: report.StepEnded, Stage: stage, Step: &record})
+	e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: stage, Step: &record})
 	// The record on disk stays near the truth for `runs` and `stop`.
 	if saveErr := e.record.Save(e.dir); err == nil && saveErr != nil {
 		return &evidenceError{saveErr}
@@ -155,8 +155,8 @@ func (u *unmet) Error() string {
 func (u *unmet) Unwrap() error { return u.cause }
 
 // failureOf tells a step that failed as what was expected and what was observed.
-func (e *engine) failureOf(s *spec.Step, err error) report.Failure {
-	f := report.Failure{
+func (e *engine) failureOf(s *spec.Step, err error) runfile.Failure {
+	f := runfile.Failure{
 		Message: fmt.Sprintf("step %s (%s): %v", s.ID, s.Use, err), Expected: fmt.Sprintf("the step done within %s", s.Timeout), Observed: short(err.Error()),
 		Evidence: e.evidence(), Repro: e.record.Repro,
 	}

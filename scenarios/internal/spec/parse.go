@@ -18,6 +18,9 @@ import (
 	"github.com/ister-mq/ister/setups"
 )
 
+// File is the name of a scenario's file in its directory.
+const File = "scenario.yaml"
+
 // SourceBytesMax bounds a scenario file: a larger one is not parsed.
 const SourceBytesMax = userinput.FileBytesMax
 

@@ -1,0 +1,52 @@
+// Package catalog has the scenarios that ship with Ister.
+package catalog
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/ister-mq/ister"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
+)
+
+// directory is where they lie, in the source tree and among the files that the binaries hold.
+const directory = "scenarios"
+
+// Names lists the shipped scenarios, sorted.
+func Names() []string {
+	files, err := fs.Glob(ister.Skills(), path.Join(directory, "*", spec.File))
+	if err != nil {
+		panic(err) // the pattern is constant
+	}
+	names := make([]string, len(files))
+	for i, f := range files {
+		names[i] = path.Base(path.Dir(f))
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Source is the file of a shipped scenario.
+func Source(name string) ([]byte, error) {
+	// A path that leads out of the directory and back, such as ../scenarios/soak, is a user's file.
+	return fs.ReadFile(ister.Skills(), directory+"/"+path.Join(name, spec.File))
+}
+
+// parsed has the shipped scenarios by name, each a function that parses it once. An MCP server asks for all of them
+// several times. Nobody changes a scenario after it was parsed.
+var parsed sync.Map
+
+// Shipped is the scenario of this name. The error of a name that none has is fs.ErrNotExist or fs.ErrInvalid.
+func Shipped(name string) (*spec.Scenario, error) {
+	source, err := Source(name)
+	if err != nil {
+		return nil, err
+	}
+	parse, _ := parsed.LoadOrStore(name, sync.OnceValues(func() (*spec.Scenario, error) {
+		return spec.Parse(directory+"/"+name+"/"+spec.File, source, verb.Registry{})
+	}))
+	return parse.(func() (*spec.Scenario, error))()
+}

@@ -1,0 +1,56 @@
+package command
+
+import (
+	"context"
+
+	"github.com/ister-mq/ister/scenarios/internal/catalog"
+	"github.com/ister-mq/ister/scenarios/internal/run"
+	"github.com/ister-mq/ister/setups"
+)
+
+// List lists the shipped scenarios.
+func List() ([]Listed, error) {
+	var all []Listed
+	for _, name := range catalog.Names() {
+		s, err := load(name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, listedOf(s))
+	}
+	return all, nil
+}
+
+// Show describes a scenario.
+func Show(name string) (*Shown, error) {
+	s, err := load(name)
+	if err != nil {
+		return nil, err
+	}
+	return shownOf(s), nil
+}
+
+// Plan lists the steps of a run.
+func Plan(name string, aspects []string) ([]PlannedStep, error) {
+	s, err := load(name)
+	if err != nil {
+		return nil, err
+	}
+	return checkedPlan(s, aspects)
+}
+
+// Stop ends the run in dir, or the cluster that it kept.
+func Stop(ctx context.Context, dir string) error {
+	c := &common{setups: knownSetups}
+	return endError(run.Stop(ctx, dir, c.cleanerOf(dir), func(string) {}))
+}
+
+// Doctor looks at what runs need of this machine.
+func Doctor(ctx context.Context, runsDir string) ([]setups.Finding, error) {
+	c := &common{setups: knownSetups, runsDir: runsDir}
+	chosen, err := c.toCheck(ctx, "", &setupFlags{})
+	if err != nil {
+		return nil, err
+	}
+	return c.examine(ctx, chosen, func(string, []setups.Finding) {}), nil
+}

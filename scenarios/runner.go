@@ -1,0 +1,50 @@
+package scenarios
+
+import (
+	"context"
+
+	"github.com/ister-mq/ister/scenarios/internal/command"
+	"github.com/ister-mq/ister/scenarios/internal/run"
+	"github.com/ister-mq/ister/scenarios/internal/skills"
+	"github.com/ister-mq/ister/setups"
+)
+
+// What the runner tells. As JSON each is what the command prints with --output json.
+type (
+	// Listed is a scenario in a list.
+	Listed = command.Listed
+	// Shown is a scenario with its parameters, criteria, guards and steps.
+	Shown = command.Shown
+	// PlannedStep is a step as it would run.
+	PlannedStep = command.PlannedStep
+	// StepTool is a step of a scenario as a tool of an agent.
+	StepTool = skills.StepTool
+	// RunInfo is the record of a run, and what of it still runs.
+	RunInfo = run.Info
+)
+
+// List lists the shipped scenarios.
+func List() ([]Listed, error) { return command.List() }
+
+// Show describes a scenario: a shipped one by its name, a file, or a directory with a scenario.yaml.
+func Show(name string) (*Shown, error) { return command.Show(name) }
+
+// Plan lists the steps of a run of some aspects of a scenario; without aspects, of all.
+func Plan(name string, aspects []string) ([]PlannedStep, error) { return command.Plan(name, aspects) }
+
+// StepTools are the steps of the shipped scenarios in their order, but for those after the verdict.
+func StepTools() ([]StepTool, error) { return skills.StepTools() }
+
+// Runs lists the runs of a directory, the oldest first, with those that cannot be read.
+func Runs(runsDir string) ([]RunInfo, error) { return run.ListAll(runsDir) }
+
+// Inspect looks at the run in dir.
+func Inspect(dir string) (RunInfo, error) { return run.Inspect(dir) }
+
+// Stop ends the run in dir, or the cluster that it kept, and waits for the cleanup.
+func Stop(ctx context.Context, dir string) error { return command.Stop(ctx, dir) }
+
+// Doctor says what runs need of this machine, and whether it is there.
+func Doctor(ctx context.Context, runsDir string) ([]setups.Finding, error) {
+	return command.Doctor(ctx, runsDir)
+}

@@ -241,13 +241,20 @@ func (e *evidence) comparePositions(target *cluster, m *backup.Manifest) error {
 		}
 		return ""
 	})
-	ends := map[string][]backup.Partition{}
+	topics := map[string]backup.Topic{}
 	for _, t := range m.Topics {
-		ends[t.KafkaName] = t.Partitions
+		topics[t.KafkaName] = t
 	}
 	for at, was := range e.before.positions {
+		t, then := topics[at.topic], e.before.image.TopicByKafkaName(at.topic)
+		if then == nil || then.ID.String() != t.ID || was.TopicID != (kadm.TopicID{}) && was.TopicID != kadm.TopicID(then.ID) {
+			continue // The topic was deleted meanwhile, with its positions. One that is missing fails compareMetadata.
+		}
+		if int(at.partition) >= len(t.Partitions) {
+			return fmt.Errorf("%#v is in no partition of the backup", at)
+		}
 		// No group comes back beyond the end of its log.
-		least := min(was.At, ends[at.topic][at.partition].End)
+		least := min(was.At, t.Partitions[at.partition].End)
 		is, exists := got[at]
 		later, isBound := e.after.positions[at]
 		if !exists || is.At < least || isBound && (is.At > later.At || later == was && is.Metadata != was.Metadata) {

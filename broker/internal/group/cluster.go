@@ -33,6 +33,8 @@ type Settings struct {
 	Heartbeat time.Duration
 	// AssignInterval is the least time between two assignments. It may be zero, so nil stands for the default.
 	AssignInterval *time.Duration
+	// Streams has no defaults: its zero values count.
+	Streams StreamsSettings
 }
 
 // nowhere is the cluster before SetCluster.
@@ -78,6 +80,7 @@ func (s *State) SetCluster(now time.Time, c Cluster) Output {
 
 // resolveAll finds the topics of every member anew.
 func (s *State) resolveAll(g *group) {
+	s.planTasks(g)
 	for _, m := range g.modern.members {
 		s.resolve(m)
 		s.weigh(g, m)

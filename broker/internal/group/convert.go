@@ -12,7 +12,7 @@ import (
 // canUpgrade reports whether a group of the classic protocol can become one whose partitions the
 // coordinator assigns. With members, only consumers can go on in it.
 func (s *State) canUpgrade(g *group, kind Kind) error {
-	if len(g.members) == 0 && (kind == Consumer || len(g.offsets) == 0) {
+	if len(g.members) == 0 && (kind != Share || len(g.offsets) == 0) {
 		return nil
 	}
 	if kind != Consumer || g.protocolType != consumerProtocol {

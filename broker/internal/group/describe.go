@@ -106,6 +106,7 @@ func (s *State) describeModern(g *group) Description {
 			Partitions: len(owned), Owned: s.owned(owned), Target: s.owned(m.aim),
 		})
 	}
+	s.describeTasks(g, &d)
 	return d
 }
 
@@ -123,7 +124,7 @@ func (s *State) owned(list []model.Partition) []Owned {
 // Owners lists what the members of a consumer group read now, by its owner.
 func (d Description) Owners() map[TopicPartition]MemberID {
 	out := map[TopicPartition]MemberID{}
-	if d.ProtocolType != consumerProtocol {
+	if d.ProtocolType != consumerProtocol && d.Kind != Streams {
 		return out
 	}
 	for _, m := range d.Members {

@@ -51,4 +51,14 @@
 //	share.go         what share groups know of partitions
 //	share_partitions.go  where they begin in partitions that are added
 //	modern_codec.go  the bytes of their records
+//	streams_group.go      groups of Kafka Streams (KIP-1071): their topology, plan and targets
+//	streams_heartbeat.go  their heartbeats and status codes
+//	streams_reconcile.go  how their members give up and get tasks
+//	streams_topology.go   what an application reads and writes, and its validation
+//	streams_plan.go       the partitions of its internal topics, and its tasks
+//	streams_tasks.go      tasks and their sets
+//	streams_assignor.go   the sticky assignor: active tasks
+//	streams_standby.go    the sticky assignor: standby tasks
+//	streams_describe.go   what tools are shown of them
+//	streams_codec.go      the bytes of their records
 package group

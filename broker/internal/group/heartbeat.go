@@ -318,6 +318,7 @@ func (s *State) expel(now time.Time, g *group, members ...*subscriber) {
 
 // erase forgets a member, here and in the log. What it read is free.
 func (s *State) erase(g *group, m *subscriber) {
+	g.modern.streams.removeStreamsMember(m)
 	g.modern.release(m, m.owned)
 	g.modern.release(m, m.revoking)
 	delete(g.modern.members, m.id)
@@ -344,6 +345,10 @@ func (s *State) bump(now time.Time, g *group) {
 // once, they share one assignment.
 func (s *State) maybeAssign(now time.Time, g *group) {
 	m := g.modern
+	if m.kind == Streams {
+		s.maybeAssignTasks(now, g)
+		return
+	}
 	if m.target == m.epoch || len(m.members) == 0 || now.Before(m.assignAt) {
 		return
 	}

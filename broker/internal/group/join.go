@@ -32,7 +32,7 @@ func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	case g == nil && r.Member != "":
 		s.refuseJoin(t, r.Member, errUnknownMember)
 		return
-	case g != nil && g.modern != nil && (len(g.modern.members) > 0 || g.modern.kind != Consumer):
+	case g != nil && g.modern != nil && (len(g.modern.members) > 0 || g.modern.kind == Share):
 		s.joinModern(now, t, g, r, protocols)
 		return
 	case s.bytes > s.limits.StateBytesMax:

@@ -46,12 +46,14 @@ type modern struct {
 	owners map[model.Partition]MemberID
 	// shared is what a share group knows of partitions. Its members own nothing.
 	shared map[model.Partition]*Shared
+	// streams is nil unless it is a streams group. Its members own tasks instead of partitions.
+	streams *streamsGroup
 }
 
 func newModern(kind Kind) *modern {
 	return &modern{
 		kind: kind, members: map[MemberID]*subscriber{}, instances: map[InstanceID]MemberID{},
-		owners: map[model.Partition]MemberID{}, shared: map[model.Partition]*Shared{},
+		owners: map[model.Partition]MemberID{}, shared: map[model.Partition]*Shared{}, streams: newStreamsGroup(kind),
 	}
 }
 
@@ -67,6 +69,8 @@ type subscriber struct {
 	rebalance            time.Duration
 	// classic is what a member says that speaks the classic protocol; nil for the others.
 	classic *classicWords
+	// streams is nil outside streams groups.
+	streams *streamsMember
 
 	viewer Viewer  // of its last heartbeat to this coordinator; nil: none
 	isNew  bool    // joins with the present request
@@ -163,6 +167,8 @@ func (g *modern) phase() Phase {
 	switch {
 	case len(g.members) == 0:
 		return Empty
+	case g.streams != nil && !g.streams.plan.IsReady():
+		return NotReady
 	case g.target < g.epoch:
 		return Assigning
 	}
@@ -204,7 +210,7 @@ const (
 
 func (m *subscriber) size() int {
 	n := memberBytes + len(m.id) + len(m.instance) + len(m.rack) + len(m.clientID) + len(m.clientHost) + len(m.pattern) +
-		partitionBytes*(len(m.owned)+len(m.revoking)+len(m.aim)+len(m.reads))
+		partitionBytes*(len(m.owned)+len(m.revoking)+len(m.aim)+len(m.reads)) + m.streams.size()
 	for _, t := range m.topics {
 		n += 16 + len(t)
 	}
@@ -277,6 +283,9 @@ func (s *State) matcher(pattern string) *regexp.Regexp {
 // topicsHash tells whether the topics that members read have changed. It is kept in the log, so
 // that a new coordinator notices what happened meanwhile, and nothing else.
 func topicsHash(g *modern) int64 {
+	if g.streams != nil {
+		return g.streams.hash
+	}
 	partitions := map[model.TopicID]int32{}
 	for _, m := range g.members {
 		for _, t := range m.reads {

@@ -20,12 +20,14 @@ const (
 	aimPart                  // a member's target
 	progressPart             // what a member has, and its epoch
 	sharedPart               // what a share group knows of a partition
+	topologyPart             // of a streams group
 )
 
 // keyVersions are the versions of record keys by what they are about, as in Kafka.
 var keyVersions = map[Kind]map[part]int16{
 	Consumer: {epochPart: 3, memberPart: 5, targetPart: 6, aimPart: 7, progressPart: 8},
 	Share:    {memberPart: 10, epochPart: 11, targetPart: 12, aimPart: 13, progressPart: 14},
+	Streams:  {epochPart: 17, memberPart: 19, targetPart: 20, aimPart: 21, progressPart: 22, topologyPart: 23},
 }
 
 // partOf finds what a key of a version is about.
@@ -74,6 +76,9 @@ func appendTag(b []byte, tag int, value []byte) []byte {
 }
 
 func epochValue(m *modern) []byte {
+	if m.kind == Streams {
+		return streamsEpochValue(m)
+	}
 	b := appendInt32(appendInt16(nil, valueVersion), int32(m.epoch))
 	if m.kind == Share {
 		return append(appendInt64(b, m.hash), 0)
@@ -89,6 +94,9 @@ func targetValue(m *modern) []byte {
 }
 
 func memberValue(m *subscriber, kind Kind) []byte {
+	if kind == Streams {
+		return streamsMemberValue(m)
+	}
 	b := appendInt16(nil, valueVersion)
 	if kind != Share {
 		b = appendCompactOptional(b, m.instance)
@@ -156,6 +164,9 @@ func appendHeld(b []byte, list []held, hasEpochs bool) []byte {
 }
 
 func aimValue(m *subscriber) []byte {
+	if m.streams != nil {
+		return streamsTargetValue(m)
+	}
 	list := make([]held, len(m.aim))
 	for i, p := range m.aim {
 		list[i].Partition = p
@@ -164,6 +175,9 @@ func aimValue(m *subscriber) []byte {
 }
 
 func progressValue(m *subscriber, kind Kind) []byte {
+	if kind == Streams {
+		return streamsProgressValue(m)
+	}
 	b := appendInt32(appendInt16(nil, valueVersion), int32(m.epoch))
 	b = append(appendInt32(b, int32(m.previous)), byte(m.progress))
 	if kind == Share {
@@ -196,6 +210,7 @@ func (s *State) writeNoMember(g *group, id MemberID) {
 }
 
 func (s *State) writeNoModern(g *group) {
+	s.forgetTopology(g)
 	s.writePart(g, targetPart, "", nil)
 	s.writePart(g, epochPart, "", nil)
 }
@@ -204,6 +219,7 @@ func (s *State) writeNoModern(g *group) {
 func (s *State) snapshotModern(g *group) []record.Rec {
 	before := s.out.Records
 	s.out.Records = nil
+	s.writeTopology(g)
 	s.writeEpoch(g)
 	s.writeTargetEpoch(g)
 	for _, m := range g.modern.sorted() {
@@ -278,6 +294,9 @@ func (s *State) replayModern(g *group, kind Kind, k logKey, r record.Rec) error 
 			return nil
 		}
 		g.modern = newModern(kind)
+	}
+	if kind == Streams {
+		return s.replayStreams(g, k, r)
 	}
 	if k.part == sharedPart {
 		return s.replayShared(g, k, r)
@@ -418,5 +437,6 @@ func (s *State) loadedModern(now time.Time, g *group) {
 		m.deadline = now.Add(session)
 		s.watch(now, g, m)
 	}
+	s.loadedStreams(g)
 	g.atModern()
 }

@@ -108,8 +108,7 @@ func (s *story) runModern(d *datadriven.TestData) string {
 		}
 		return out
 	}
-	s.t.Fatalf("%s: no such command", d.Pos)
-	return ""
+	return s.runStreams(d)
 }
 
 // beat reads "beat member=a epoch=1 [topics=(t)] [pattern=t.*] [owned=(t/0)] [instance=i]

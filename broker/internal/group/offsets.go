@@ -102,7 +102,7 @@ func (g *modern) mayCommit(r *CommitRequest) error {
 		if !ok {
 			h, ok = holds(m.revoking, at)
 		}
-		if !ok || h.since > r.Generation {
+		if (!ok || h.since > r.Generation) && !g.streams.hasHeldSince(m, c.TopicPartition, r.Generation) {
 			return errStaleMember(r.Generation, m.epoch)
 		}
 	}

@@ -111,6 +111,11 @@
 //	share_group_describe.go             ShareGroupDescribe
 //	share_group_heartbeat.go            ShareGroupHeartbeat
 //	share_session.go                    the sessions of members of share groups
+//	streams_group_describe.go           StreamsGroupDescribe
+//	streams_group_heartbeat.go          StreamsGroupHeartbeat
+//	streams_group_topology_description_update.go  StreamsGroupTopologyDescriptionUpdate
+//	streams_groups.go                   what the APIs of streams groups share
+//	streams_topics.go                   the creation of their repartition and changelog topics
 //	sync_group.go                       SyncGroup
 //	txn_offset_commit.go                TxnOffsetCommit
 //	write_txn_markers.go                WriteTxnMarkers

@@ -85,6 +85,9 @@ func (v GroupView) Topics() iter.Seq[group.Topic] {
 // Settings implements group.Cluster.
 func (v GroupView) Settings(id group.ID, kind group.Kind) group.Settings {
 	im := v.newest()
+	if kind == group.Streams {
+		return streamsSettings(im, string(id))
+	}
 	if kind == group.Share {
 		return group.Settings{
 			Session:        im.GroupDuration(string(id), metadata.KeyShareSession),

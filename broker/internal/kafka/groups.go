@@ -13,6 +13,8 @@ import (
 // moment for a coordinator that is loading: what takes time is answered by done, which is called
 // exactly once, from any goroutine, possibly before the method returns. Requests and their bytes are not used after done.
 type Groups interface {
+	StreamsGroups
+
 	// GroupCoordinator is the node that coordinates a group. It is the only method that
 	// waits: the first call of a cluster creates the internal topic.
 	GroupCoordinator(ctx context.Context, id group.ID) (model.NodeID, error)

@@ -23,6 +23,8 @@ func replaceNulls(response kmsg.Response) {
 				emptyIfNil(&t.Partitions[i].LastKnownELR)
 			}
 		}
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		emptyIfNil(&r.Status)
 	case *kmsg.ShareFetchResponse:
 		for _, t := range r.Topics {
 			for i := range t.Partitions {

@@ -86,7 +86,7 @@ const (
 const ReadCommitted = "read_committed"
 
 // GroupKeys lists every setting of groups, by name, as in Kafka.
-var GroupKeys = []ConfigKey{
+var GroupKeys = append([]ConfigKey{
 	{Name: KeyConsumerAssignment, Type: ConfigInt, Default: "500", Min: 0, Max: 15_000,
 		Doc: "Least milliseconds between two assignments of a group with group.protocol=consumer. " +
 			"Members that join meanwhile share the next one."},
@@ -121,7 +121,7 @@ var GroupKeys = []ConfigKey{
 		Doc: "Whether consumers may prolong their locks."},
 	{Name: KeyShareSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
 		Doc: "Milliseconds of silence after which a share consumer is taken for dead. " + sessionDoc},
-}
+}, streamsKeys...)
 
 const sessionDoc = "Unless the heartbeat interval is shorter than this, a third of this is used for it."
 
@@ -138,6 +138,7 @@ var level2GroupKeys = []string{
 var sessionKeys = []struct{ session, heartbeat string }{
 	{KeyConsumerSession, KeyConsumerHeartbeat},
 	{KeyShareSession, KeyShareHeartbeat},
+	{KeyStreamsSession, KeyStreamsHeartbeat},
 }
 
 const (
@@ -356,4 +357,48 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 		d.Records = []Record{&GroupConfigured{Group: c.Group, Config: config}}
 	}
 	return d, nil
+}
+
+// The keys of the settings of streams groups.
+const (
+	KeyStreamsAssignment   = "streams.assignment.interval.ms"
+	KeyStreamsHeartbeat    = "streams.heartbeat.interval.ms"
+	KeyStreamsInitialDelay = "streams.initial.rebalance.delay.ms"
+	KeyStreamsRecoveryLag  = "streams.acceptable.recovery.lag"
+	KeyStreamsSession      = "streams.session.timeout.ms"
+	KeyStreamsStandbys     = "streams.num.standby.replicas"
+	KeyStreamsTags         = "streams.rack.aware.assignment.tags"
+	KeyStreamsTaskOffsets  = "streams.task.offset.interval.ms"
+)
+
+// streamsKeys are the part of GroupKeys that is for streams groups, by name.
+var streamsKeys = []ConfigKey{
+	{Name: KeyStreamsRecoveryLag, Type: ConfigLong, Default: "10000", Min: 0, Max: math.MaxInt64,
+		Doc: "Passed on to Kafka Streams, which applies it to warm-up tasks. As in Kafka 4.4, none are assigned."},
+	{Name: KeyStreamsAssignment, Type: ConfigInt, Default: "1000", Min: 0, Max: 15_000,
+		Doc: "Least milliseconds between two assignments of a group with group.protocol=streams."},
+	{Name: "streams.assignor.name", Type: ConfigString, Default: "sticky", Values: []string{"sticky"},
+		Why: "other assignors are Java plugins", Doc: "The assignor of tasks."},
+	{Name: "streams.assignor.offload.enable", Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
+		Doc: offloadDoc},
+	{Name: KeyStreamsHeartbeat, Type: ConfigInt, Default: "5000", Min: 500, Max: 60_000,
+		Doc: "Milliseconds between heartbeats of stream threads; half a second while the group changes."},
+	{Name: KeyStreamsInitialDelay, Type: ConfigInt, Default: "3000", Min: 0, Max: math.MaxInt32,
+		Doc: "Milliseconds for which the first assignment waits for more members after one has joined an empty group."},
+	{Name: KeyStreamsStandbys, Type: ConfigInt, Default: "0", Min: 0, Max: 10,
+		Doc: "Standby tasks for each stateful task, each in another instance of the application."},
+	{Name: "streams.num.warmup.replicas", Type: ConfigInt, Default: "2", Min: 0, Max: 20,
+		Doc: "Has no effect: as in Kafka 4.4, no warm-up tasks are assigned."},
+	{Name: KeyStreamsTags, Type: ConfigList, Default: "",
+		Doc: "Keys of client tags, such as zone, in which a task and its standby tasks should differ."},
+	{Name: KeyStreamsSession, Type: ConfigInt, Default: "45000", Min: 1000, Max: 1_800_000,
+		Doc: "Milliseconds of silence after which a stream thread loses its tasks. " + sessionDoc},
+	{Name: KeyStreamsTaskOffsets, Type: ConfigInt, Default: "60000", Min: 1000, Max: math.MaxInt32,
+		Doc: "Milliseconds between a member's reports of the state that it has on disk, which the assignor prefers."},
+}
+
+// StreamsTags lists the keys of the client tags by which a streams group places its standby tasks.
+func (im *Image) StreamsTags(group string) []string {
+	value, _ := im.GroupSetting(group, KeyStreamsTags)
+	return listed(value)
 }

@@ -76,7 +76,7 @@ var Table = []Metric{
 	{Name: "ister_compaction_read_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes read by compaction"},
 	{Name: "ister_retention_deleted_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes deleted by retention"},
 
-	{Name: "ister_group_count", Kind: Gauge, Unit: "groups", Label: "type", Values: []string{"classic", "consumer", "share"}, Help: "groups coordinated here, by type"},
+	{Name: "ister_group_count", Kind: Gauge, Unit: "groups", Label: "type", Values: []string{"classic", "consumer", "share", "streams"}, Help: "groups coordinated here, by type"},
 	{Name: "ister_share_given_up_total", Kind: Counter, Unit: "records", Label: "reason", Values: []string{"rejected", "delivered"}, Help: "records that share groups gave up at the leaders here: rejected by a consumer, or delivered as often as the group allows"},
 	{Name: "ister_transaction_open_count", Kind: Gauge, Unit: "count", Help: "transactions coordinated here that have not ended"},
 	{Name: "ister_transaction_oldest_seconds", Kind: Gauge, Unit: "seconds", Help: "how long the oldest of them has been open; readers of committed records wait for it"},

@@ -19,6 +19,7 @@
 //	partition.go     partition: the groups as a state machine, and who waits for them
 //	requests.go      kafka.Groups
 //	shares.go        what share groups know, for the leaders of partitions
+//	streams.go       kafka.StreamsGroups
 //	transactions.go  offsets committed in transactions
 //	cluster.go       groups of other nodes, for people: lists, lag, resets
 //	standby.go       the positions of all groups in one topic, read and written for standby topics

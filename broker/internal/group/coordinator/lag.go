@@ -35,7 +35,7 @@ func (c *Coordinator) count() {
 	if c.cfg.OnCount == nil || err != nil {
 		return
 	}
-	counts := map[group.Kind]int{group.Classic: 0, group.Consumer: 0, group.Share: 0}
+	counts := map[group.Kind]int{group.Classic: 0, group.Consumer: 0, group.Share: 0, group.Streams: 0}
 	for _, g := range groups {
 		counts[g.Kind]++
 	}

@@ -15,8 +15,10 @@ import (
 func init() {
 	register(api{
 		key: kmsg.DeleteTopics, name: "DeleteTopics", min: 1, max: 6, flexible: 4, bytesMax: 2 << 20,
-		rights: rights{each: all(may(access.Delete, access.Topic))},
-		start:  small(deleteTopics), isChange: true,
+		rights: rights{
+			each: all(may(access.Delete, access.Topic)), implying: mayCluster(access.Delete, access.ClusterResource),
+		},
+		start: small(deleteTopics), isChange: true,
 	})
 }
 

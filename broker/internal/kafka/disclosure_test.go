@@ -161,6 +161,42 @@ func TestNoAPIShowsADeniedTopic(t *testing.T) {
 	}
 }
 
+// Every request that names a topic is sent for a denied one that exists, and for a denied one that does not.
+func TestNoAPITellsWhetherADeniedTopicExists(t *testing.T) {
+	address, _ := deniedTopic(t)
+	topicFields := []string{"Topic", "TopicNames", "SubscribedTopicNames", "ResourceName"}
+	for _, partition := range []int64{0, 7} {
+		eachVersion(func(a api, req kmsg.Request) {
+			var answers [2][]byte
+			for i, topic := range []string{"secret", "absent"} {
+				isNamed := false
+				name(reflect.ValueOf(req).Elem(), [16]byte{}, 0)
+				rewriteFields(reflect.ValueOf(req), func(field string, v reflect.Value) {
+					switch {
+					case v.Kind() == reflect.String && slices.Contains(topicFields, field):
+						v.SetString(topic)
+						isNamed = true
+					case v.Kind() == reflect.String:
+						v.SetString("other")
+					case v.Kind() == reflect.Int32 && (field == "Partition" || field == "Partitions"):
+						v.SetInt(partition)
+					}
+				})
+				if !isNamed {
+					return
+				}
+				c := dial(t, address)
+				got := c.request(req, req.GetVersion())
+				answers[i] = bytes.ReplaceAll(got.AppendTo(nil), []byte(topic), []byte("??????"))
+				_ = c.nc.Close()
+			}
+			if !bytes.Equal(answers[0], answers[1]) {
+				t.Errorf("%s version %d, partition %d:\n%q\n%q", a.name, req.GetVersion(), partition, answers[0], answers[1])
+			}
+		})
+	}
+}
+
 func TestCreatingATopicShowsNoSettingsWithoutThatRight(t *testing.T) {
 	f, addrs := startCluster(t, 1, Config{})
 	secure(t, f, allow(access.Anonymous, access.Create, access.ClusterResource.Type, access.ClusterResource.Name),
@@ -177,6 +213,57 @@ func TestCreatingATopicShowsNoSettingsWithoutThatRight(t *testing.T) {
 	if hidden.ErrorCode != 0 || hidden.ConfigErrorCode != kerr.TopicAuthorizationFailed.Code ||
 		len(hidden.Configs) > 0 || hidden.NumPartitions != -1 {
 		t.Errorf("without the right: %+v", hidden)
+	}
+}
+
+func TestARightToTheClusterCoversWhatIsNotDenied(t *testing.T) {
+	f, addrs := startCluster(t, 1, Config{})
+	f.topic(t, "plain", 1)
+	f.topic(t, "kept", 1)
+	secure(t, f, allow(access.Anonymous, access.Delete, access.ClusterResource.Type, access.ClusterResource.Name),
+		deny(access.Anonymous, access.Delete, access.Topic, "kept"))
+	codes, req := map[string]int16{}, &kmsg.DeleteTopicsRequest{TopicNames: []string{"plain", "kept"}}
+	for _, topic := range dial(t, addrs[0]).request(req, 5).(*kmsg.DeleteTopicsResponse).Topics {
+		codes[*topic.Topic] = topic.ErrorCode
+	}
+	if len(codes) != 2 || codes["plain"] != 0 || codes["kept"] != kerr.TopicAuthorizationFailed.Code {
+		t.Errorf("error codes: %v", codes)
+	}
+}
+
+func TestClientsAreToldWhatTheyMayDo(t *testing.T) {
+	f, addrs := startCluster(t, 1, Config{})
+	f.topic(t, "orders", 1)
+	c := dial(t, addrs[0])
+	c.request(&kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "g", MemberID: "m", RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"orders"},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}, 1)
+	ask := func(include bool) []int32 {
+		all := c.request(&kmsg.MetadataRequest{
+			IncludeClusterAuthorizedOperations: include, IncludeTopicAuthorizedOperations: include,
+		}, 10).(*kmsg.MetadataResponse)
+		cluster := c.request(&kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: include}, 0)
+		groups := c.request(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}, IncludeAuthorizedOperations: include}, 1)
+		return []int32{
+			all.Topics[0].AuthorizedOperations, all.AuthorizedOperations,
+			cluster.(*kmsg.DescribeClusterResponse).ClusterAuthorizedOperations,
+			groups.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].AuthorizedOperations,
+		}
+	}
+	const unasked = -1 << 31
+	if got := ask(false); !slices.Equal(got, []int32{unasked, unasked, unasked, unasked}) {
+		t.Errorf("unasked: %d", got)
+	}
+	if got := ask(true); !slices.Equal(got, []int32{3576, 8096, 8096, 3400}) { // As Kafka without an authorizer.
+		t.Errorf("without authorization: %d", got)
+	}
+	secure(t, f, allow(access.Anonymous, access.Write, access.Topic, "orders"),
+		allow(access.Anonymous, access.Read, access.Group, "g"),
+		allow(access.Anonymous, access.Create, access.ClusterResource.Type, access.ClusterResource.Name))
+	const read, write, describe = 1 << 3, 1 << 4, 1 << 8
+	if got := ask(true); !slices.Equal(got, []int32{write | describe, 0, 0, read | describe}) {
+		t.Errorf("with authorization: %d", got)
 	}
 }
 

@@ -173,7 +173,7 @@ func (f *fetchCall) resolve(cfg Config, g *guard, isRestore bool) {
 	for i := range w.Topics {
 		t := &w.Topics[i]
 		topic, code := f.topic(t)
-		if topic != nil && !g.mayUse(access.Read, topic.ID, topic.Name.Kafka()) {
+		if (topic != nil || w.Version < fetchTopicIDs) && !g.mayName(access.Read, topic, t.Topic) {
 			topic, code = nil, kerr.TopicAuthorizationFailed.Code
 		}
 		if topic != nil && (isReplica || topic.IsClosed() && !isRestore) {

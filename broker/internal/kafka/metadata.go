@@ -48,15 +48,19 @@ var describeNamed = byClient(func(isRestore bool) starter {
 })
 
 // asksForAll looks at the list of topics, which comes first in every version: null asks
-// for all, in version 0 an empty one does.
+// for all, in version 0 an empty one does. A request for authorized operations does not count, since
+// its answer depends on who asks.
 func asksForAll(version int16, body []byte) bool {
 	c := cursor{b: body}
+	var isAll bool
 	if version >= metadataFlexible {
-		n := c.uvarint()
-		return !c.bad && n == 0
+		isAll = c.uvarint() == 0
+	} else {
+		n := c.int32()
+		isAll = n == -1 || version == 0 && n == 0
 	}
-	n := c.int32()
-	return !c.bad && (n == -1 || version == 0 && n == 0)
+	// After the flag that allows creating topics come those that ask for operations, and tags.
+	return isAll && !c.bad && !slices.ContainsFunc(c.b[min(1, len(c.b)):], func(b byte) bool { return b != 0 })
 }
 
 const (
@@ -98,6 +102,7 @@ func (c *connection) wholeAnswer(ctx context.Context, version int16) (*wholeMeta
 		req := kmsg.NewPtrMetadataRequest()
 		req.SetVersion(version)
 		answer = &wholeMetadata{image: v.Image, controller: controllerID(v), stale: v.Stale, gone: v.Gone}
+		answer.Default()
 		answer.SetVersion(version)
 		describeMetadata(ctx, c.listener, req, &answer.MetadataResponse, false)
 		answer.body = answer.MetadataResponse.AppendTo(nil)

@@ -15,8 +15,11 @@ func init() {
 	// librdkafka sends exactly version 2.
 	register(api{
 		key: kmsg.OffsetForLeaderEpoch, name: "OffsetForLeaderEpoch", min: 2, max: 4, flexible: 4, bytesMax: 2 << 20,
-		rights: rights{each: all(may(access.Describe, access.Topic))},
-		start:  small(offsetForLeaderEpoch),
+		rights: rights{
+			each:     all(may(access.Describe, access.Topic)),
+			implying: mayCluster(access.ClusterAction, access.ClusterResource),
+		},
+		start: small(offsetForLeaderEpoch),
 	})
 }
 

@@ -167,7 +167,7 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 	refused, message := p.refused(version)
 	parts := p.parts
 	for _, t := range p.topics {
-		topic, name := p.topic(t, version)
+		topic := p.topic(t, version)
 		for i := range parts[:t.parts] {
 			part := &parts[i]
 			switch {
@@ -175,10 +175,10 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 				part.refuse(refused, message)
 			case topic == nil && version >= produceTopicIDs:
 				part.refuse(kerr.UnknownTopicID, "")
+			case !p.call.connection.guard.mayName(access.Write, topic, t.name):
+				part.refuse(kerr.TopicAuthorizationFailed, "")
 			case topic == nil || part.index < 0 || int(part.index) >= len(topic.Partitions):
 				part.refuse(kerr.UnknownTopicOrPartition, "")
-			case !p.call.connection.guard.mayUse(access.Write, topic.ID, name):
-				part.refuse(kerr.TopicAuthorizationFailed, "")
 			case topic.Name.IsInternal():
 				part.refuse(kerr.InvalidTopicException, "the cluster writes this topic for itself")
 			default:
@@ -203,18 +203,14 @@ func (p *produceCall) resolve(ctx context.Context, version int16) error {
 	return nil
 }
 
-// topic finds a topic of the request, or nil, and the name that its ACLs know it by.
-func (p *produceCall) topic(t produceTopic, version int16) (*metadata.Topic, string) {
+// topic finds a topic of the request, or nil.
+func (p *produceCall) topic(t produceTopic, version int16) *metadata.Topic {
 	if version < produceTopicIDs {
-		return p.view.Image.TopicByKafkaName(t.name), t.name
+		return p.view.Image.TopicByKafkaName(t.name)
 	}
 	var id model.TopicID
 	copy(id[:], t.name)
-	topic := p.view.Image.Topics[id]
-	if topic == nil || p.call.connection.guard == nil { // To join a name to its namespace allocates.
-		return topic, ""
-	}
-	return topic, topic.Name.Kafka()
+	return p.view.Image.Topics[id]
 }
 
 // refused is why no partition of the request can be taken, or nil.

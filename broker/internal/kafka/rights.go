@@ -98,6 +98,21 @@ func (g *guard) mayUse(a access.Action, id model.TopicID, name string) bool {
 	return allowed
 }
 
+// mayName decides about a topic that a request names, which is nil if it does not exist. The right is checked also
+// then, since another error would tell a client without it which topics there are.
+func (g *guard) mayName(a access.Action, topic *metadata.Topic, name string) bool {
+	switch {
+	case g == nil:
+		return true
+	case topic == nil:
+		return !g.denies(a, name)
+	}
+	if allowed, known := g.topics[topicRight{topic.ID, a}]; known {
+		return allowed // To join a name to its namespace allocates.
+	}
+	return g.mayUse(a, topic.ID, topic.Name.Kafka())
+}
+
 func (g *guard) allows(a access.Action, r access.Resource) bool {
 	return g == nil || g.state.Authorize(g.principal, g.host, a, r).Allowed
 }

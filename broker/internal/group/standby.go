@@ -80,15 +80,18 @@ func (s *State) takesOver(now time.Time, id ID, c Carried) bool {
 type TopicOffsets struct {
 	Group   ID
 	Offsets []Commit
+	// HasPending reports that a transaction has yet to commit or abort offsets of the group in the topic.
+	HasPending bool `json:",omitempty"`
 }
 
-// OffsetsIn lists the groups that have committed offsets in a topic, by id.
+// OffsetsIn lists the groups that have committed or pending offsets in a topic, by id.
 func (s *State) OffsetsIn(topic string) []TopicOffsets {
 	var out []TopicOffsets
 	for _, id := range s.IDs() {
 		offsets := slices.DeleteFunc(s.Offsets(id), func(c Commit) bool { return c.Topic != topic })
-		if len(offsets) > 0 {
-			out = append(out, TopicOffsets{id, offsets})
+		hasPending := slices.ContainsFunc(s.pendingPositions(id), func(at TopicPartition) bool { return at.Topic == topic })
+		if len(offsets) > 0 || hasPending {
+			out = append(out, TopicOffsets{id, offsets, hasPending})
 		}
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 )
 
 func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
@@ -70,5 +71,17 @@ func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
 			t.Fatalf("on day %d the group has %+v", day, got)
 		}
 		carry(s, later, 50, false)
+	}
+}
+
+func TestOffsetsInTellsOfOpenTransactions(t *testing.T) {
+	now, s := time.Unix(1000, 0), New(DefaultLimits())
+	commitAt(t, s, now, 10, Transaction{Producer: 1, Number: 1})
+	if got := s.OffsetsIn("t"); len(got) != 1 || !got[0].HasPending || len(s.OffsetsIn("other")) != 0 {
+		t.Errorf("during the transaction: %+v", got)
+	}
+	s.EndTransaction(now, record.Marker{Producer: 1, Decision: 1, Commit: true})
+	if got := s.OffsetsIn("t"); len(got) != 1 || got[0].HasPending || len(got[0].Offsets) != 1 {
+		t.Errorf("after it: %+v", got)
 	}
 }

@@ -29,6 +29,9 @@ const (
 type carrier struct {
 	*Standbys
 	from source
+	// isFinal marks the copy before a promotion. The records of a transaction can be committed before its offsets are,
+	// and a group that kept the older offsets would process its input twice.
+	isFinal bool
 	// sent is what each group's coordinator has confirmed. A group whose last request failed is not in it.
 	sent map[group.ID]sent
 }
@@ -69,7 +72,7 @@ func (s *Standbys) CarryGroups(ctx context.Context, t *metadata.Topic) error {
 		return err
 	}
 	defer from.close()
-	isWhole, err := (&carrier{Standbys: s, from: from}).carry(ctx, t)
+	isWhole, err := (&carrier{Standbys: s, from: from, isFinal: true}).carry(ctx, t)
 	if err == nil && !isWhole {
 		err = fmt.Errorf("a partition of %s does not tell how far it is", t.Name)
 	}
@@ -78,7 +81,7 @@ func (s *Standbys) CarryGroups(ctx context.Context, t *metadata.Topic) error {
 
 // carry looks at the source once. isWhole is false when a position had to wait for its partition.
 func (c *carrier) carry(ctx context.Context, t *metadata.Topic) (isWhole bool, err error) {
-	found, failed := c.from.groups(ctx)
+	found, failed := c.from.groups(ctx, c.isFinal)
 	if len(found) == 0 {
 		return true, failed
 	}

@@ -333,7 +333,7 @@ func (r *remote) settings(ctx context.Context) (map[string]string, error) {
 	return out, nil
 }
 
-func (r *remote) groups(ctx context.Context) ([]group.TopicOffsets, error) {
+func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error) {
 	listing, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	listed, failed := r.admin.ListGroups(listing) // With an error it has the groups of the brokers that answered.
@@ -342,6 +342,9 @@ func (r *remote) groups(ctx context.Context) ([]group.TopicOffsets, error) {
 	}
 	ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	if isFinal {
+		ctx = kadm.RequireStable(ctx)
+	}
 	var out []group.TopicOffsets
 	for name, answer := range r.admin.FetchManyOffsets(ctx, listed.Groups()...) {
 		found, err := group.TopicOffsets{Group: group.ID(name)}, answer.Err

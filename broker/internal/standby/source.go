@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
+	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -34,8 +35,9 @@ type source interface {
 	ages(ctx context.Context, id model.TopicID, leader model.NodeID, partitions []int32) partitionAges
 	// settings gives the values that are in force for carriedSettings.
 	settings(ctx context.Context) (map[string]string, error)
-	// groups tells how far consumer groups have read the topic. With an error it lacks some.
-	groups(ctx context.Context) ([]group.TopicOffsets, error)
+	// groups tells how far consumer groups have read the topic. With an error it lacks some. With isFinal, an offset
+	// that a transaction has yet to commit or abort is an error.
+	groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error)
 	// isCurrent reports that connecting anew would change nothing.
 	isCurrent() bool
 	close()
@@ -275,6 +277,12 @@ func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error
 	return out, nil
 }
 
-func (n near) groups(ctx context.Context) ([]group.TopicOffsets, error) {
-	return n.cfg.Groups.OffsetsIn(ctx, n.topic)
+func (n near) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, error) {
+	found, err := n.cfg.Groups.OffsetsIn(ctx, n.topic)
+	for _, g := range found {
+		if err == nil && isFinal && g.HasPending {
+			err = fmt.Errorf("a transaction has yet to commit or abort offsets of group %s", text.Show(string(g.Group)))
+		}
+	}
+	return found, err
 }

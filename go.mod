@@ -2,6 +2,9 @@ module github.com/ister-mq/ister
 
 go 1.26.0
 
+// A package of npm has Go source.
+ignore ./clients/node/node_modules
+
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/cockroachdb/datadriven v1.0.3

@@ -36,3 +36,23 @@ need_golangci_lint() {
     GOBIN=$tools/bin go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$version"
   fi
 }
+
+need_rust_example() {
+  command -v cargo >/dev/null || { echo 'clients/rust needs Cargo, with clippy: install them with rustup' >&2; return 1; }
+  need gcc gcc libc6-dev
+  pkg-config --exists rdkafka 2>/dev/null || missing+=(pkg-config librdkafka-dev)
+  install_needed
+}
+
+# The Node.js of Debian is too old for the client library, so conda-forge's is put first on the PATH.
+need_node_example() {
+  local recent='const [a, b] = process.versions.node.split(".").map(Number), v = 100 * a + b
+    process.exit(v >= 2406 || (a == 22 && b >= 22) ? 0 : 1)'
+  if ! node -e "$recent" 2>/dev/null; then
+    [ -x "$tools/node/bin/node" ] || micromamba create -q -y -p "$tools/node" -c conda-forge nodejs=24 ||
+      { echo 'clients/node needs Node.js 22.22, or 24.6 or newer: install it, or micromamba' >&2; return 1; }
+    PATH=$tools/node/bin:$PATH
+  fi
+  [ clients/node/node_modules/.package-lock.json -nt clients/node/package-lock.json ] ||
+    npm --prefix clients/node ci --ignore-scripts --loglevel=error
+}

@@ -219,7 +219,7 @@ func (c *Cluster) addNode() (*Node, error) {
 		return nil, fmt.Errorf("start Kafka: %w", err)
 	}
 	node := &Node{ID: len(c.nodes) + 1, Address: addresses[0], controller: addresses[1], Extra: addresses[2]}
-	node.dir = filepath.Join(c.config.Dir, fmt.Sprintf("node-%d", node.ID))
+	node.dir = filepath.Join(c.config.Dir, fmt.Sprintf("kafka-%d", node.ID))
 	node.LogFile = filepath.Join(node.dir, "server.log")
 	c.nodes = append(c.nodes, node)
 	return node, nil

@@ -131,7 +131,7 @@ func TestStartQuotesANodeThatEnds(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "bad property") {
 		t.Errorf("got %v, want the node's last words", err)
 	}
-	properties, _ := os.ReadFile(filepath.Join(home, "node-3", "server.properties"))
+	properties, _ := os.ReadFile(filepath.Join(home, "kafka-3", "server.properties"))
 	if want := `a=\u00e9\u005c`; !strings.Contains(string(properties), want) {
 		t.Errorf("want %s in:\n%s", want, properties)
 	}

@@ -13,6 +13,7 @@
 //	group.go        consumer groups that read a load
 //	group_share.go  the same for share groups
 //	transfers.go    processors that read a load and write in transactions
+//	move.go         stopping all of these, and going on in another cluster
 //	payload.go      what a record holds
 //	stream.go       records that a scenario writes step by step
 //	stream_read.go  reading them, at once or bit by bit

@@ -44,7 +44,8 @@ type Group struct {
 	kind     GroupKind
 	load     *Load
 	recorder *history.Recorder
-	members  []*kgo.Client
+	size     int
+	members  []*kgo.Client // nil once closed
 	polling  sync.WaitGroup
 	stop     context.CancelFunc // of the look at commits
 
@@ -60,39 +61,47 @@ type Group struct {
 // StartGroup has members join a group that reads the load.
 func StartGroup(l *Load, id string, kind GroupKind, members int, recorder *history.Recorder) (*Group, error) {
 	g := &Group{
-		id: id, kind: kind, load: l, recorder: recorder, given: map[history.Slot]int64{}, acked: map[history.Slot]int64{},
+		id: id, kind: kind, size: members, load: l, recorder: recorder,
+		given: map[history.Slot]int64{}, acked: map[history.Slot]int64{},
 		assigned: map[string]map[history.Slot]struct{}{}, shared: map[history.Slot]map[int64]bool{},
 	}
-	if kind == Share {
+	if err := g.join(); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+func (g *Group) join() error {
+	if g.kind == Share {
 		if err := g.fromTheStart(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	watching, stop := context.WithCancel(context.Background())
 	g.stop = stop
-	if kind != Share {
+	if g.kind != Share {
 		g.polling.Go(func() { g.watchCommits(watching) })
 	}
-	for i := range members {
-		name := fmt.Sprintf("%s-%d", id, i+1)
+	for i := range g.size {
+		name := fmt.Sprintf("%s-%d", g.id, i+1)
 		refused := &refusals{slots: map[history.Slot]bool{}}
 		options := g.shareOptions(name, refused)
-		if kind != Share {
-			options = g.options(name, kind)
+		if g.kind != Share {
+			options = g.options(name, g.kind)
 		}
-		client, err := kgo.NewClient(append(clientOptions(l.config.Bootstrap), options...)...)
+		client, err := kgo.NewClient(append(clientOptions(g.load.config.Bootstrap), options...)...)
 		if err != nil {
 			g.Close()
-			return nil, fmt.Errorf("make member %s: %w", name, err)
+			return fmt.Errorf("make member %s: %w", name, err)
 		}
 		g.members = append(g.members, client)
-		if kind == Share {
+		if g.kind == Share {
 			g.polling.Go(func() { g.pollShared(client, name, refused) })
 		} else {
 			g.polling.Go(func() { g.poll(client, name) })
 		}
 	}
-	return g, nil
+	return nil
 }
 
 func (g *Group) options(name string, kind GroupKind) []kgo.Opt {
@@ -246,7 +255,7 @@ func (g *Group) Settled(ctx context.Context, partitions int, quiet time.Duration
 	}
 	return g.await(ctx, func() string {
 		count := 0
-		for i := range g.members {
+		for i := range g.size {
 			n := len(g.assigned[fmt.Sprintf("%s-%d", g.id, i+1)])
 			if n == 0 {
 				return fmt.Sprintf("member %d reads nothing", i+1)
@@ -331,11 +340,12 @@ func (g *Group) Changes(from, to int64) int {
 	return n
 }
 
-// Close has every member leave.
+// Close has every member leave. It may be called again.
 func (g *Group) Close() {
 	g.stop()
 	for _, client := range g.members {
 		client.Close()
 	}
 	g.polling.Wait()
+	g.members = nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +94,9 @@ type Load struct {
 	resumed chan struct{} // one token for each hold that was passed, once the next record is under way
 	// early asks the sender for its next record ahead of time. The sender closes the channel that it gets as its answer.
 	early chan chan struct{}
+	// suspend has the sender wait until the channel that it gets is closed. That is resume, which is nil while it sends.
+	suspend chan chan struct{}
+	resume  chan struct{}
 
 	released atomic.Int64 // how often Release was called; at most once for each hold
 	pending  atomic.Int64
@@ -113,18 +117,11 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		release:  make(chan struct{}, len(config.Holds)),
 		resumed:  make(chan struct{}, len(config.Holds)),
 		early:    make(chan chan struct{}),
+		suspend:  make(chan chan struct{}),
 	}
-	bootstrap := config.Bootstrap
-	if config.Only != "" {
-		bootstrap.Addresses = []string{config.Only}
-	}
-	producer, err := kgo.NewClient(append(append(clientOptions(bootstrap), producerOptions(l.acker)...), onlyOptions(config.Only, bootstrap.TLS)...)...)
+	producer, err := l.connect(ctx, config.Bootstrap)
 	if err != nil {
-		return nil, fmt.Errorf("make a producer: %w", err)
-	}
-	if err := producer.Ping(ctx); err != nil {
-		producer.Close()
-		return nil, fmt.Errorf("reach the cluster at %v: %w", bootstrap.Addresses, err)
+		return nil, err
 	}
 	if l.keys, err = keysOf(ctx, producer, config); err != nil {
 		producer.Close()
@@ -141,6 +138,23 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 	l.stop = cancel
 	go l.send(running)
 	return l, nil
+}
+
+// connect makes the load's producer.
+func (l *Load) connect(ctx context.Context, bootstrap Bootstrap) (*kgo.Client, error) {
+	if l.config.Only != "" {
+		bootstrap.Addresses = []string{l.config.Only}
+	}
+	producer, err := kgo.NewClient(slices.Concat(
+		clientOptions(bootstrap), producerOptions(l.acker), onlyOptions(l.config.Only, bootstrap.TLS))...)
+	if err != nil {
+		return nil, fmt.Errorf("make a producer: %w", err)
+	}
+	if err := producer.Ping(ctx); err != nil {
+		producer.Close()
+		return nil, fmt.Errorf("reach the cluster at %v: %w", bootstrap.Addresses, err)
+	}
+	return producer, nil
 }
 
 // ID is the load's name in the history.
@@ -223,6 +237,10 @@ func (l *Load) send(ctx context.Context) {
 				n++
 			}
 			close(done)
+		case resume := <-l.suspend:
+			at := time.Now()
+			l.await(ctx, resume)
+			held += time.Since(at)
 		case <-ticker.C:
 		}
 		due := int64((time.Since(start) - held) / interval)
@@ -234,7 +252,7 @@ func (l *Load) send(ctx context.Context) {
 			if holding {
 				holds = holds[1:]
 				at := time.Now()
-				l.awaitRelease(ctx)
+				l.await(ctx, l.release)
 				held += time.Since(at)
 				due = int64((time.Since(start) - held) / interval)
 			}
@@ -249,13 +267,13 @@ func (l *Load) send(ctx context.Context) {
 	}
 }
 
-// awaitRelease waits at a hold until Release is called or ctx ends.
-func (l *Load) awaitRelease(ctx context.Context) {
+// await sends nothing until it is told to go on or ctx ends.
+func (l *Load) await(ctx context.Context, goOn <-chan struct{}) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.release:
+		case <-goOn:
 			return
 		case done := <-l.early:
 			close(done)

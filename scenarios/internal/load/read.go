@@ -34,6 +34,7 @@ type follower struct {
 	// committed: it reads committed records alone.
 	committed bool
 	done      chan struct{}
+	resets    int // of its position; only run uses it
 
 	mu    sync.Mutex
 	next  map[history.Slot]int64 // guarded by mu: the offset after the last one received
@@ -44,13 +45,17 @@ type follower struct {
 // transactions too, by which it knows how far it has come.
 var committedOptions = []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()}
 
-func follow(config Config, recorder *history.Recorder, committed bool) (*follower, error) {
-	var options []kgo.Opt
+func readerOptions(bootstrap Bootstrap, committed bool) []kgo.Opt {
+	options := append(clientOptions(bootstrap), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if committed {
-		options = committedOptions
+		return append(options, committedOptions...)
 	}
-	client, err := kgo.NewClient(append(append(clientOptions(config.Bootstrap), kgo.ConsumeTopics(config.Topics...),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), options...)...)
+	return options
+}
+
+func follow(config Config, recorder *history.Recorder, committed bool) (*follower, error) {
+	options := append(readerOptions(config.Bootstrap, committed), kgo.ConsumeTopics(config.Topics...))
+	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return nil, fmt.Errorf("make a reader: %w", err)
 	}
@@ -61,7 +66,6 @@ func follow(config Config, recorder *history.Recorder, committed bool) (*followe
 
 func (f *follower) run() {
 	defer close(f.done)
-	session := 1
 	for {
 		fetches := f.client.PollFetches(context.Background())
 		if fetches.IsClientClosed() {
@@ -73,11 +77,11 @@ func (f *follower) run() {
 		fetches.EachError(func(_ string, _ int32, err error) {
 			var loss *kgo.ErrDataLoss
 			if errors.As(err, &loss) {
-				session++
+				f.resets++
 			}
 		})
 		f.mu.Lock()
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) { f.receive(p, session) })
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) { f.receive(p, 1+f.resets) })
 		close(f.moved)
 		f.moved = make(chan struct{})
 		f.mu.Unlock()

@@ -40,8 +40,12 @@ type Transfers struct {
 	reader   *follower
 	reads    int
 
-	stop    context.CancelFunc
-	working sync.WaitGroup
+	processors []*processor
+	stop       context.CancelFunc
+	working    sync.WaitGroup
+	suspended  bool
+	// abandon asks for the next transaction to be left open. The processor that does so resets it.
+	abandon atomic.Bool
 
 	committed, aborted, failed atomic.Int64 // transactions
 }
@@ -53,22 +57,35 @@ func StartTransfers(id string, source *Load, into string, processors int, record
 	if err != nil {
 		return nil, err
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	t := &Transfers{id: id, source: source, into: into, recorder: recorder, reader: reader, stop: stop}
+	t := &Transfers{id: id, source: source, into: into, recorder: recorder, reader: reader}
 	for i := range processors {
+		t.processors = append(t.processors, &processor{Transfers: t, name: t.Processor(i)})
+	}
+	t.work()
+	return t, nil
+}
+
+func (t *Transfers) work() {
+	ctx, stop := context.WithCancel(context.Background())
+	t.stop = stop
+	for _, p := range t.processors {
 		t.working.Go(func() {
-			p := &processor{Transfers: t, name: t.Processor(i)}
 			for ctx.Err() == nil {
 				// A client that cannot go on is replaced; the new one ends what it left open.
-				if err := p.session(ctx); err != nil && ctx.Err() == nil {
+				err := p.session(ctx)
+				if errors.Is(err, errAbandoned) {
+					return
+				}
+				if err != nil && ctx.Err() == nil {
 					t.failed.Add(1)
 					_ = pause(ctx, 5)
 				}
 			}
 		})
 	}
-	return t, nil
 }
+
+var errAbandoned = errors.New("the transaction was left open on purpose")
 
 // ID is the name of the entries in the history.
 func (t *Transfers) ID() string { return t.id }
@@ -172,10 +189,14 @@ func (p *processor) transact(session *kgo.GroupTransactSession, records []*kgo.R
 		}
 	}
 	mu.Unlock()
-	isCommitted, endErr := session.End(ctx, kgo.TransactionEndTry(err == nil && p.count%abortEvery != 0))
+	isAbandoned := err == nil && p.abandon.CompareAndSwap(true, false)
+	isCommitted, endErr := false, errAbandoned
+	if !isAbandoned {
+		isCommitted, endErr = session.End(ctx, kgo.TransactionEndTry(err == nil && p.count%abortEvery != 0))
+	}
 	outcome := history.Unknown
 	switch {
-	case endErr != nil:
+	case endErr != nil && !isAbandoned: // Nobody asks to commit an abandoned transaction, so it can only be aborted.
 	case isCommitted:
 		outcome = history.OK
 		p.committed.Add(1)
@@ -269,8 +290,9 @@ func (t *Transfers) Stop() {
 // have stopped.
 func (t *Transfers) Read(ctx context.Context, bootstrap Bootstrap) (string, error) {
 	t.reads++
-	read := history.Read{ID: fmt.Sprintf("%s-read-%d", t.id, t.reads), Load: t.id, Begin: t.recorder.Now(), Drained: true, Committed: true}
-	client, err := kgo.NewClient(append(clientOptions(bootstrap), committedOptions...)...)
+	read := history.Read{ID: fmt.Sprintf("%s-read-%d", t.id, t.reads), Load: t.id, Begin: t.recorder.Now(), Committed: true}
+	read.Drained = !t.suspended
+	client, err := kgo.NewClient(readerOptions(bootstrap, true)...)
 	if err != nil {
 		return "", fmt.Errorf("make a reader: %w", err)
 	}

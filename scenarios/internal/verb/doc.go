@@ -23,6 +23,8 @@
 //	recovery.go      cluster.recover, cluster.roll
 //	topic.go         topic.*
 //	standby.go       standby.*: a topic that follows another one, and takes its place
+//	apachekafka.go   kafka.*: a real Apache Kafka beside the cluster
+//	switchover.go    clients.*: applications that stop in Apache Kafka and go on in the cluster
 //	mirror.go        topics that are like those of the cluster's owner, and get such traffic
 //	kafka.go         topics and brokers of a cluster without the admin API
 //	hand.go          hand.run: a command of the cluster's own tools

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/apachekafka"
 )
 
 // Env is what the verbs of one run work on.
@@ -39,6 +40,9 @@ type Env struct {
 	step   string // of the call that runs now
 	faults faults
 	epochs *epochWatch // nil: not watched
+
+	apache  *apachekafka.Cluster      // nil until kafka.start
+	inKafka map[string]load.Bootstrap // of the loads whose clients use apache, by id
 
 	mu        sync.Mutex
 	loads     []*load.Load            // guarded by mu, in order of their start
@@ -86,7 +90,7 @@ func (e *EnvironmentError) Error() string { return e.Err.Error() }
 // Unwrap gives the cause.
 func (e *EnvironmentError) Unwrap() error { return e.Err }
 
-// Close ends the faults and the loads.
+// Close ends the faults, the loads and Apache Kafka.
 func (e *Env) Close() {
 	if e.epochs != nil {
 		e.epochs.close()
@@ -108,6 +112,9 @@ func (e *Env) Close() {
 	}
 	if admin != nil {
 		admin.Close()
+	}
+	if e.apache != nil {
+		e.apache.Close()
 	}
 }
 

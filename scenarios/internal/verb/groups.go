@@ -143,7 +143,7 @@ func groupsWait(ctx context.Context, env *Env, in groupsWaitInputs) (groupsWaitO
 			if in.Partitions > 0 {
 				errs[i] = g.Settled(ctx, int(in.Partitions), quietFor)
 			} else {
-				errs[i] = g.Drained(ctx, env.bootstrap())
+				errs[i] = g.Drained(ctx, env.bootstrapFor(in.Load))
 			}
 		})
 	}

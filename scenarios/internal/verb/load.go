@@ -22,6 +22,8 @@ type loadStartInputs struct {
 	HoldAt   []int64  `json:"hold_at" doc:"counts of records after which the producer waits for a load.release"`
 	Consume  bool     `json:"consume" default:"true" doc:"a reader follows the load"`
 	Only     string   `json:"only" doc:"name of a broker: the clients of this load reach it alone, as clients on its side of a partition do, and give up on a record after 3s; default: all"`
+
+	InKafka bool `json:"in_kafka" doc:"its clients, groups and processors use the Apache Kafka of kafka.start"`
 }
 
 type loadOutputs struct {
@@ -150,9 +152,22 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		}
 		only = b.Kafka
 	}
+	if in.InKafka {
+		bootstrap, err := env.kafkaBootstrap()
+		if err != nil {
+			return loadOutputs{}, err
+		}
+		if only != "" {
+			return loadOutputs{}, fmt.Errorf("only names %s, which is no node of Kafka: leave out only or in_kafka", in.Only)
+		}
+		if env.inKafka == nil {
+			env.inKafka = map[string]load.Bootstrap{}
+		}
+		env.inKafka[in.ID] = bootstrap
+	}
 	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
 	l, err := load.Start(ctx, load.Config{
-		ID: in.ID, Only: only, Bootstrap: env.bootstrap(), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
+		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
 		Holds: in.HoldAt, Consume: in.Consume,
 	}, env.Recorder)
 	if err != nil {
@@ -212,7 +227,7 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	if err != nil {
 		return verifyOutputs{}, err
 	}
-	read, err := l.ReadRestored(ctx, env.bootstrap(), in.Moment)
+	read, err := l.ReadRestored(ctx, env.bootstrapFor(in.Load), in.Moment)
 	if err != nil {
 		return verifyOutputs{}, err
 	}

@@ -35,11 +35,13 @@ type followInputs struct {
 	Name   string `json:"name" required:"true" doc:"name of the standby"`
 	Source string `json:"source" required:"true" doc:"topic to follow, as Kafka clients name it"`
 	Remote bool   `json:"remote" doc:"read the source by Kafka's protocol, as one in another cluster is"`
+
+	Cluster string `json:"source_cluster" doc:"brokers of another cluster that has the source, comma-separated"`
 }
 
 type followOutputs struct {
 	Topic      string `json:"topic" doc:"what Kafka clients call the standby"`
-	Partitions int64  `json:"partitions" doc:"its partitions"`
+	Partitions int64  `json:"partitions" doc:"its partitions; of a source in another cluster 1, until it has seen that"`
 	Together   int64  `json:"together" doc:"brokers that have copies of both topics"`
 }
 
@@ -92,7 +94,8 @@ func init() {
 	}, standbySource, nil)
 	define(meta{
 		name: "standby.follow", needs: needs, risk: spec.Additive, doc: "Create a topic that follows another one.",
-		command: "ister admin topics create {name} --follow {source}[ --source-cluster <brokers>?remote]", note: "partitions {partitions}",
+		command: "ister admin topics create {name} --follow {source}[ --source-cluster <brokers>?remote][ --source-cluster {source_cluster}]",
+		note:    "{topic}",
 	}, standbyFollow, nil)
 	define(meta{
 		name: "standby.status", needs: needs, risk: spec.ReadOnly, doc: "How far a standby is, and where a group of its source is in it.",
@@ -148,7 +151,7 @@ func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutput
 		return followOutputs{}, err
 	}
 	request := &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
-	if in.Remote {
+	if request.Source.Cluster = in.Cluster; in.Remote && in.Cluster == "" {
 		bootstrap, err := env.bootstrapOf("")
 		if err != nil {
 			return followOutputs{}, err
@@ -158,6 +161,10 @@ func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutput
 	made, err := admin.Topics.FollowTopic(ctx, request)
 	if err != nil {
 		return followOutputs{}, fmt.Errorf("follow %s: %w", in.Source, err)
+	}
+	out := followOutputs{Topic: made.GetTopic().GetKafkaName(), Partitions: int64(made.GetTopic().GetPartitionCount())}
+	if in.Cluster != "" {
+		return out, nil
 	}
 	source, err := admin.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: in.Source})
 	if err != nil {
@@ -169,7 +176,6 @@ func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutput
 			has[id] = true
 		}
 	}
-	out := followOutputs{Topic: made.GetTopic().GetKafkaName(), Partitions: int64(made.GetTopic().GetPartitionCount())}
 	for _, p := range made.GetTopic().GetPartitions() {
 		for _, id := range p.GetReplicas() {
 			if has[id] {

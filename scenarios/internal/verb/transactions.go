@@ -109,7 +109,7 @@ func transactionsWait(ctx context.Context, env *Env, in transactionsWaitInputs) 
 	if in.More > 0 {
 		err = t.WaitCommitted(ctx, in.More)
 	} else {
-		err = t.WaitProcessed(ctx, env.bootstrap())
+		err = t.WaitProcessed(ctx, env.bootstrapFor(t.Source().ID()))
 	}
 	out := transactionsCounts{TookMS: since(start)}
 	out.Committed, out.Aborted, out.Failed = t.Counts()
@@ -155,7 +155,7 @@ func transactionsVerify(ctx context.Context, env *Env, in transactionsInputs) (t
 		return transactionsVerifyOutputs{}, err
 	}
 	t.Stop()
-	read, err := t.Read(ctx, env.bootstrap())
+	read, err := t.Read(ctx, env.bootstrapFor(t.Source().ID()))
 	if err != nil {
 		return transactionsVerifyOutputs{}, err
 	}

@@ -50,7 +50,15 @@ func (a *app) alterBrokersCommand(
 	command *cobra.Command, fill func(*call, *adminv1.AlterBrokerConfigRequest) error,
 ) *cobra.Command {
 	var request adminv1.AlterBrokerConfigRequest
-	command.Args = cobra.MinimumNArgs(1)
+	command.Args = func(command *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return nil
+		}
+		return &usageError{
+			message: "no setting was given", advice: "see `ister admin config list` for their names",
+			command: command.CommandPath(),
+		}
+	}
 	command.RunE = a.run(func(c *call) error {
 		if err := fill(c, &request); err != nil {
 			return err

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 const (
@@ -141,6 +143,52 @@ func TestClientThatMeantAnotherNodeStartsAnew(t *testing.T) {
 		req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "t", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node}
 		if got := kerr.ErrorForCode(dial(t, addrs[0]).request(req, 5).(*kmsg.ApiVersionsResponse).ErrorCode); got != c.want {
 			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestReplicasStayInTheOneLogDirectory(t *testing.T) {
+	f, addrs := startCluster(t, 2, Config{})
+	f.topic(t, "here", 1, 1)
+	f.topic(t, "there", 1, model.NodeID(2))
+	c := dial(t, addrs[0])
+	own := c.request(kmsg.NewPtrDescribeLogDirsRequest(), 4).(*kmsg.DescribeLogDirsResponse).Dirs[0].Dir
+	topics := []kmsg.AlterReplicaLogDirsRequestDirTopic{
+		{Topic: "here", Partitions: []int32{0, 1}}, {Topic: "there", Partitions: []int32{0}},
+	}
+	req := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+		{Dir: own, Topics: topics}, {Dir: "/other", Topics: topics[1:]},
+	}}
+	var got []error
+	for _, topic := range c.request(req, 2).(*kmsg.AlterReplicaLogDirsResponse).Topics {
+		for _, p := range topic.Partitions {
+			got = append(got, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	if want := []error{nil, kerr.UnknownTopicOrPartition, kerr.ReplicaNotAvailable, kerr.LogDirNotFound}; !slices.Equal(got, want) {
+		t.Errorf("errors %v, want %v", got, want)
+	}
+}
+
+func TestFeaturesAreConfirmedAndNeverChanged(t *testing.T) {
+	_, addrs := startCluster(t, 1, Config{})
+	c := dial(t, addrs[0])
+	for level, want := range map[int16]error{2: nil, 1: kerr.InvalidUpdateVersion, 3: kerr.InvalidUpdateVersion} {
+		req := &kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: "transaction.version", MaxVersionLevel: level, UpgradeType: 2},
+		}}
+		if got := kerr.ErrorForCode(c.request(req, 2).(*kmsg.UpdateFeaturesResponse).ErrorCode); got != want {
+			t.Errorf("level %d: %v, want %v", level, got, want)
+		}
+	}
+}
+
+func TestNoBrokerIsUnregistered(t *testing.T) {
+	_, addrs := startCluster(t, 2, Config{})
+	for id, want := range map[int32]error{2: kerr.PolicyViolation, 9: kerr.BrokerIDNotRegistered} {
+		resp := dial(t, addrs[0]).request(&kmsg.UnregisterBrokerRequest{BrokerID: id}, 0).(*kmsg.UnregisterBrokerResponse)
+		if got := kerr.ErrorForCode(resp.ErrorCode); got != want {
+			t.Errorf("broker %d: %v, want %v", id, got, want)
 		}
 	}
 }

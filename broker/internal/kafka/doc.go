@@ -50,6 +50,7 @@
 //	add_partitions_to_txn.go            AddPartitionsToTxn
 //	alter_configs.go                    AlterConfigs
 //	alter_partition_reassignments.go    AlterPartitionReassignments
+//	alter_replica_log_dirs.go           AlterReplicaLogDirs
 //	alter_share_group_offsets.go        AlterShareGroupOffsets
 //	api_versions.go                     ApiVersions
 //	consumer_group_describe.go          ConsumerGroupDescribe
@@ -118,6 +119,8 @@
 //	streams_topics.go                   the creation of their repartition and changelog topics
 //	sync_group.go                       SyncGroup
 //	txn_offset_commit.go                TxnOffsetCommit
+//	unregister_broker.go                UnregisterBroker
+//	update_features.go                  UpdateFeatures
 //	write_txn_markers.go                WriteTxnMarkers
 //	alter_client_quotas.go              AlterClientQuotas
 //	alter_user_scram_credentials.go     AlterUserScramCredentials

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the reference of commands anew")
+// isRewrite reports the flag -rewrite, which package datadriven declares.
+func isRewrite() bool { return flag.Lookup("rewrite").Value.String() == "true" }
 
 const (
 	referenceFile    = "../../docs/reference/commands.md"
@@ -25,7 +26,7 @@ const (
 func TestReferenceHasEveryCommand(t *testing.T) {
 	t.Setenv(configFileVariable, "") // It is the default of a flag.
 	page := referenceHead + reference(newCommand())
-	if *rewrite {
+	if isRewrite() {
 		if err := os.WriteFile(referenceFile, []byte(page), 0o644); err != nil {
 			t.Fatal(err)
 		}

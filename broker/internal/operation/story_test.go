@@ -125,7 +125,7 @@ func (w *world) line(fields []string) string {
 		return w.describe()
 	case "certificate":
 		return fmt.Sprintf("%+v\n", CertificateOf(w.image, node()))
-	case "remove?", "promote?", "preflight":
+	case "remove?", "promote?", "decommission?", "scale-in?", "preflight":
 		return w.judge(fields[0], words, args)
 	default:
 		w.t.Fatalf("command %q is not known", fields[0])
@@ -174,6 +174,14 @@ func (w *world) judge(what string, words []string, args map[string]string) strin
 	case "promote?":
 		safe, findings = SafeToPromote(w.image, nodeIDs(words[0])[0], q)
 		out = fmt.Sprintf("safe %v\n", safe)
+	case "decommission?":
+		findings = Obstacles(w.image, nodeIDs(words[0]), q)
+		out = fmt.Sprintf("safe %v\n", len(findings) == 0)
+	case "scale-in?":
+		e := w.evidence()
+		e.Quorum = q
+		findings = JudgeScaleIn(e, nodeIDs(words[0])[0], 1).Blockers
+		out = fmt.Sprintf("safe %v\n", len(findings) == 0)
 	default:
 		req := Request{Kind: metadata.OperationKind(words[0]), Replicas: args["replicas"] == "true"}
 		if v := nodeIDs(args["node"]); len(v) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -18,7 +19,7 @@ import (
 // NOT_CONTROLLER, having changed nothing.
 type Backend interface {
 	// Info is the node's identity; it answers also before admission.
-	Info() NodeInfo
+	Info() membership.NodeInfo
 	// Self is the node's id and epoch, zero before admission.
 	Self() (model.NodeID, model.NodeEpoch)
 	// Image is the newest metadata applied on this node, never nil.
@@ -33,34 +34,36 @@ type Backend interface {
 	// Ready reports whether the node serves, and what it waits for when not.
 	Ready() (bool, []string)
 	// Status is the metadata quorum as this node sees it.
-	Status(ctx context.Context) QuorumStatus
+	Status(ctx context.Context) membership.QuorumStatus
 
 	// Propose has a command decided. The result is the one the command documents.
 	Propose(ctx context.Context, cmd metadata.Command) (any, error)
 	// AddNode admits the node whose admin address (host:port) is given, as a
 	// learner. On a dry run everything is checked and the id stays zero unless
 	// the node is a member.
-	AddNode(ctx context.Context, adminAddress string, dryRun bool) (NodeInfo, error)
+	AddNode(ctx context.Context, adminAddress string, dryRun bool) (membership.NodeInfo, error)
 	// PromoteNode and ActivateNode refuse a node that does not pass its gates.
 	PromoteNode(ctx context.Context, node model.NodeID) error
 	ActivateNode(ctx context.Context, node model.NodeID, reason string) error
 	DemoteNode(ctx context.Context, node model.NodeID) error
 	// RemoveNode checks again what a dry run showed.
-	RemoveNode(ctx context.Context, node model.NodeID, options RemoveOptions) error
+	RemoveNode(ctx context.Context, node model.NodeID, options membership.RemoveOptions) error
 	// Decommission has nodes drained and removed, or taken back. The findings are what keeps them
 	// from leaving.
-	Decommission(ctx context.Context, request DecommissionRequest) ([]operation.Finding, error)
+	Decommission(ctx context.Context, request membership.DecommissionRequest) ([]refusal.Finding, error)
 	// Check tells what stands in the way of a change of members.
-	Check(ctx context.Context, question operation.Question) (operation.Check, error)
+	Check(ctx context.Context, question membership.Question) (membership.Check, error)
+	// Standing is what is known of the members without asking them. Complete on the controller only.
+	Standing() membership.Evidence
 	// Onboard and ScaleIn take a step that a person asks for, and return where the node stands.
-	Onboard(ctx context.Context, step operation.StageRequest) (operation.Onboarding, error)
-	ScaleIn(ctx context.Context, step operation.StageRequest) (operation.ScaleIn, error)
+	Onboard(ctx context.Context, step membership.StageRequest) (membership.Onboarding, error)
+	ScaleIn(ctx context.Context, step membership.StageRequest) (membership.ScaleIn, error)
 	// TransferLeadership makes a voter the controller (NoNode: any other) and
 	// returns the new one, NoNode when it is not known yet.
-	TransferLeadership(ctx context.Context, t Transfer) (model.NodeID, error)
+	TransferLeadership(ctx context.Context, t membership.Transfer) (model.NodeID, error)
 
 	// StartOperation plans and, unless on a dry run, starts.
-	StartOperation(ctx context.Context, request OperationRequest) (OperationStarted, error)
+	StartOperation(ctx context.Context, request operation.Request) (operation.Started, error)
 	// DeleteRecords asks the leader of each partition, and fills the answers in.
 	DeleteRecords(ctx context.Context, deletions []Deletion)
 	// Recover finds the copy that reaches farthest of each partition without a leader, and has it lead
@@ -100,84 +103,6 @@ const (
 	RulesPresent
 )
 
-// NodeInfo is a node's identity as GET /ister/node answers it: what the
-// controller reads of a node that is to be added.
-type NodeInfo struct {
-	Cluster model.ClusterID `json:"cluster,omitempty"`
-	Node    model.NodeID    `json:"node_id,omitempty"` // 0: not admitted
-	// Wanted is the id asked for at the start of a node not yet admitted.
-	Wanted      model.NodeID      `json:"wanted_node_id,omitempty"`
-	Incarnation model.Incarnation `json:"incarnation"`
-	// State is fresh, forming, member or removed.
-	State     string             `json:"state"`
-	Endpoints metadata.Endpoints `json:"endpoints"`
-	Rack      string             `json:"rack,omitempty"`
-	Version   string             `json:"version,omitempty"`
-	// Levels are the format levels that its build reads.
-	Levels metadata.Levels `json:"levels,omitzero"`
-	// Key is the public key for which the node wants certificates, and Certificate the one that
-	// it has, in DER.
-	Key         []byte `json:"key,omitempty"`
-	Certificate []byte `json:"certificate,omitempty"`
-}
-
-// QuorumStatus is the metadata quorum as one node sees it. Absent pointers are
-// unknown, never zero.
-type QuorumStatus struct {
-	Controller model.NodeID // NoNode: none known
-	Term       *model.Term
-	LastIndex  *model.Index
-	Applied    *model.Index
-	Members    []Member // sorted by node
-	Pending    bool     // a membership change is not committed yet
-	MinVoters  int      // explicit floor; 0: none
-	// Waiting are the nodes that wait to be added. Known on the controller only.
-	Waiting []NodeInfo
-}
-
-// Member is one member of the quorum.
-type Member struct {
-	Node        model.NodeID
-	Incarnation model.Incarnation
-	Address     string
-	Voter       bool
-	// Lag is how many entries it is behind the controller; Alive whether it
-	// answers. Known on the controller only.
-	Lag   *uint64
-	Alive *bool
-}
-
-// RemoveOptions of RemoveNode.
-type RemoveOptions struct {
-	// PlacementRevision, when not 0, must still be current.
-	PlacementRevision model.Revision
-	Reason            string
-}
-
-// DecommissionRequest names nodes that are to leave, or with Cancel to stay.
-type DecommissionRequest struct {
-	Nodes          []model.NodeID
-	Cancel, DryRun bool
-	Reason         string
-	// PlacementRevision, when not 0, must still be current.
-	PlacementRevision model.Revision
-}
-
-// OperationRequest asks for a plan, and for an operation unless DryRun.
-type OperationRequest struct {
-	Kind     metadata.OperationKind // rebalance, unload, move_topic or resize
-	Node     model.NodeID           // of an unload
-	Topic    model.TopicName        // of a move or a resize
-	To       model.NodeID           // of a move; NoNode: any other
-	Replicas bool                   // of a move: relocate a copy, not only leadership
-	MaxMoves int                    // of a rebalance; 0: no bound
-	Factor   int                    // of a resize: replicas of each partition
-	Actor    string
-	DryRun   bool
-	// PlacementRevision, when not 0, must still be current.
-	PlacementRevision model.Revision
-}
-
 // Deletion is which records of a partition are to be deleted, and what became of it.
 type Deletion struct {
 	Partition model.Partition `json:"partition"`
@@ -203,18 +128,4 @@ type Recovery struct {
 	// KnownEnd is how far the lost leader's log reached when it last reported; nil: unknown.
 	KnownEnd *model.Offset
 	Refusal  *refusal.Refusal // nil: it leads, or could
-}
-
-// Transfer of the controller role.
-type Transfer struct {
-	To   model.NodeID // NoNode: any other voter
-	From model.NodeID // when not NoNode, must still be the controller
-}
-
-// OperationStarted is a plan and what became of it. Operation is nil on a dry run
-// and when there is nothing to do.
-type OperationStarted struct {
-	Plan      placement.Plan
-	Operation *metadata.Operation
-	Attached  bool // it was running before
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -23,7 +24,7 @@ func (s brokersService) ListBrokers(ctx context.Context, _ *adminv1.ListBrokersR
 
 func (s *service) brokers(ctx context.Context) []*adminv1.Broker {
 	im, quorum, sizes := s.backend.Image(), s.backend.Status(ctx), s.backend.World().Bytes
-	roles := make(map[model.NodeID]Member, len(quorum.Members))
+	roles := make(map[model.NodeID]membership.Member, len(quorum.Members))
 	for _, m := range quorum.Members {
 		roles[m.Node] = m
 	}
@@ -87,7 +88,7 @@ func (s brokersService) Rebalance(ctx context.Context, request *adminv1.Rebalanc
 	if n := request.GetMaxMoves(); n < 0 || n > maxMovesLimit {
 		return nil, invalid("max_moves", fmt.Sprint(n), fmt.Sprintf("0 (no bound) to %d", maxMovesLimit))
 	}
-	started, err := s.backend.StartOperation(ctx, OperationRequest{
+	started, err := s.backend.StartOperation(ctx, operation.Request{
 		Kind: metadata.OpRebalance, MaxMoves: int(request.GetMaxMoves()), Actor: actor(ctx), DryRun: request.GetDryRun(),
 		PlacementRevision: model.Revision(request.GetPlacementRevision()),
 	})
@@ -99,14 +100,11 @@ func (s brokersService) Rebalance(ctx context.Context, request *adminv1.Rebalanc
 
 // Unload plans the drain of a broker, and starts it unless on a dry run.
 func (s brokersService) Unload(ctx context.Context, request *adminv1.UnloadRequest) (*adminv1.UnloadResponse, error) {
-	id, err := nodeID("broker_id", request.GetBrokerId())
+	id, err := s.member("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
 	}
-	if _, err := registered(s.backend.Image(), id); err != nil {
-		return nil, err
-	}
-	started, err := s.backend.StartOperation(ctx, OperationRequest{
+	started, err := s.backend.StartOperation(ctx, operation.Request{
 		Kind: metadata.OpUnload, Node: id, Actor: actor(ctx), DryRun: request.GetDryRun(), PlacementRevision: model.Revision(request.GetPlacementRevision()),
 	})
 	if err != nil {
@@ -115,21 +113,18 @@ func (s brokersService) Unload(ctx context.Context, request *adminv1.UnloadReque
 	im := s.backend.Image()
 	return &adminv1.UnloadResponse{
 		Plan: s.explained(started.Plan, request.GetDryRun()), Operation: s.operation(started.Operation, true), Attached: started.Attached, DryRun: request.GetDryRun(),
-		Certificate: certificate(operation.CertificateOf(im, id), im),
+		Certificate: certificate(membership.CertificateOf(im, id), im),
 	}, nil
 }
 
 // GetDrainCertificate says what a broker still holds.
 func (s brokersService) GetDrainCertificate(_ context.Context, request *adminv1.GetDrainCertificateRequest) (*adminv1.GetDrainCertificateResponse, error) {
-	id, err := nodeID("broker_id", request.GetBrokerId())
+	id, err := s.member("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
 	}
 	im := s.backend.Image()
-	if _, err := registered(im, id); err != nil {
-		return nil, err
-	}
-	return &adminv1.GetDrainCertificateResponse{Certificate: certificate(operation.CertificateOf(im, id), im)}, nil
+	return &adminv1.GetDrainCertificateResponse{Certificate: certificate(membership.CertificateOf(im, id), im)}, nil
 }
 
 // stateChange is a wanted change of a node's state.
@@ -161,7 +156,7 @@ func (s *service) setState(ctx context.Context, c stateChange) (broker *adminv1.
 		return s.broker(ctx, id), true, nil
 	}
 	if c.from != "" && node.State != c.from {
-		return nil, false, refusal.New(refusal.NodeStateConflict, fmt.Sprintf("node %d", id),
+		return nil, false, refusal.New(refusal.NodeStateConflict, refusal.OfNode(id),
 			fmt.Sprintf("broker %d is %s, not %s", id, node.State, c.from), fmt.Sprintf("to let it take replicas, run `brokers activate --broker-id %d`", id))
 	}
 	command := &metadata.SetNodeState{ID: id, State: c.to, Reason: c.reason}
@@ -180,12 +175,12 @@ func (s *service) tryState(ctx context.Context, n *metadata.Node, c *metadata.Se
 	if _, err := s.decide(c); err != nil || c.State != metadata.NodeActive || n.State != metadata.NodeJoining {
 		return err
 	}
-	check, err := s.backend.Check(ctx, operation.Question{Change: operation.ChangeJoin, Nodes: []model.NodeID{n.ID}})
+	check, err := s.backend.Check(ctx, membership.ChangeJoin.Of(n.ID))
 	if err != nil {
 		return err
 	}
-	if shut := operation.Shut(n.ID, check.Gates); len(shut) > 0 {
-		return refusal.Blocked(fmt.Sprintf("node %d", n.ID), fmt.Sprintf("activate node %d", n.ID), shut)
+	if shut := membership.Shut(n.ID, check.Gates); len(shut) > 0 {
+		return refusal.Blocked(refusal.OfNode(n.ID), fmt.Sprintf("activate node %d", n.ID), shut)
 	}
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -103,7 +103,7 @@ func known[T ~uint64](v *T) uint64 {
 	return uint64(*v)
 }
 
-func votersAndLearners(q QuorumStatus) (voters, learners []int32) {
+func votersAndLearners(q membership.QuorumStatus) (voters, learners []int32) {
 	for _, m := range q.Members {
 		if m.Voter {
 			voters = append(voters, int32(m.Node))
@@ -122,7 +122,7 @@ func (s *service) voters(ctx context.Context) []int32 {
 // ListMembers lists the quorum's members, and registered nodes that are in none.
 func (s clusterService) ListMembers(ctx context.Context, _ *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
 	im, quorum := s.backend.Image(), s.backend.Status(ctx)
-	roles := make(map[model.NodeID]Member, len(quorum.Members))
+	roles := make(map[model.NodeID]membership.Member, len(quorum.Members))
 	var order []model.NodeID
 	for _, m := range quorum.Members {
 		roles[m.Node] = m
@@ -143,7 +143,7 @@ func (s clusterService) ListMembers(ctx context.Context, _ *adminv1.ListMembersR
 	return out, nil
 }
 
-func member(id model.NodeID, roles map[model.NodeID]Member, im *metadata.Image, quorum QuorumStatus) *adminv1.Member {
+func member(id model.NodeID, roles map[model.NodeID]membership.Member, im *metadata.Image, quorum membership.QuorumStatus) *adminv1.Member {
 	out := &adminv1.Member{NodeId: int32(id), Role: role(id, roles), Controller: quorum.Controller == id}
 	if m, ok := roles[id]; ok {
 		out.Incarnation, out.RaftAddress = string(m.Incarnation), m.Address
@@ -155,7 +155,7 @@ func member(id model.NodeID, roles map[model.NodeID]Member, im *metadata.Image, 
 	return out
 }
 
-func role(id model.NodeID, roles map[model.NodeID]Member) adminv1.Member_Role {
+func role(id model.NodeID, roles map[model.NodeID]membership.Member) adminv1.Member_Role {
 	m, ok := roles[id]
 	switch {
 	case !ok:
@@ -179,7 +179,7 @@ func (s clusterService) AddNode(ctx context.Context, request *adminv1.AddNodeReq
 	}
 	quorum := s.backend.Status(ctx)
 	if request.GetServe() && !request.GetDryRun() {
-		if _, err := s.backend.Propose(ctx, &metadata.Serve{Nodes: []model.NodeID{info.Node}, Voters: metadata.VotersKept(quorum.voters())}); err != nil {
+		if _, err := s.backend.Propose(ctx, &metadata.Serve{Nodes: []model.NodeID{info.Node}, Voters: metadata.VotersKept(len(s.voters(ctx)))}); err != nil {
 			return nil, err
 		}
 	}
@@ -213,64 +213,51 @@ func hostPort(field, text string) (string, error) {
 
 // PromoteNode makes a learner a voter.
 func (s clusterService) PromoteNode(ctx context.Context, request *adminv1.PromoteNodeRequest) (*adminv1.PromoteNodeResponse, error) {
-	id, err := nodeID("node_id", request.GetNodeId())
-	if err != nil {
-		return nil, err
-	}
-	im, quorum := s.backend.Image(), s.backend.Status(ctx)
-	if _, err := registered(im, id); err != nil {
-		return nil, err
-	}
-	out := &adminv1.PromoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
-	switch {
-	case quorum.has(id, true):
-		out.Already = true
-	case request.GetDryRun():
-		check, err := s.backend.Check(ctx, operation.Question{Change: operation.ChangeJoin, Nodes: []model.NodeID{id}})
-		if err != nil {
-			return nil, err
-		}
-		if blockers := check.Blockers(); len(blockers) > 0 {
-			return nil, refusal.Blocked(fmt.Sprintf("node %d", id), fmt.Sprintf("promote node %d", id), blockers)
-		}
-	default:
-		if err := s.backend.PromoteNode(ctx, id); err != nil {
-			return nil, err
-		}
-	}
-	out.Voters = s.voters(ctx)
-	return out, nil
-}
-
-// DemoteNode makes a voter a learner.
-func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
-	id, err := nodeID("node_id", request.GetNodeId())
+	id, err := s.member("node_id", request.GetNodeId())
 	if err != nil {
 		return nil, err
 	}
 	quorum := s.backend.Status(ctx)
-	if _, err := registered(s.backend.Image(), id); err != nil {
-		return nil, err
-	}
-	out := &adminv1.DemoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
-	voters, _ := votersAndLearners(quorum)
+	out := &adminv1.PromoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
 	switch {
-	case quorum.has(id, false):
+	case quorum.Has(id, true):
 		out.Already = true
 	case request.GetDryRun():
-		if len(voters) == 1 {
-			return nil, refusal.New(refusal.LastVoter, fmt.Sprintf("node %d", id), fmt.Sprintf("node %d is the only voter", id), "promote another node first")
-		}
-		if quorum.Pending {
-			return nil, refusal.New(refusal.MembershipPending, fmt.Sprintf("node %d", id), "another change of members is under way", "repeat it when that is done; see `cluster status`")
-		}
+		err = s.try(ctx, membership.ChangeJoin, "promote", id)
 	default:
-		if err := s.backend.DemoteNode(ctx, id); err != nil {
-			return nil, err
-		}
+		err = s.backend.PromoteNode(ctx, id)
 	}
 	out.Voters = s.voters(ctx)
-	return out, nil
+	return out, err
+}
+
+// try is the dry run of a change of one member.
+func (s *service) try(ctx context.Context, change membership.Change, verb string, id model.NodeID) error {
+	check, err := s.backend.Check(ctx, change.Of(id))
+	if blockers := check.Blockers(); len(blockers) > 0 {
+		return refusal.Blocked(refusal.OfNode(id), fmt.Sprintf("%s node %d", verb, id), blockers)
+	}
+	return err
+}
+
+// DemoteNode makes a voter a learner.
+func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
+	id, err := s.member("node_id", request.GetNodeId())
+	if err != nil {
+		return nil, err
+	}
+	quorum := s.backend.Status(ctx)
+	out := &adminv1.DemoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
+	switch {
+	case quorum.Has(id, false):
+		out.Already = true
+	case request.GetDryRun():
+		err = s.try(ctx, membership.ChangeDemote, "demote", id)
+	default:
+		err = s.backend.DemoteNode(ctx, id)
+	}
+	out.Voters = s.voters(ctx)
+	return out, err
 }
 
 // RemoveNode removes an empty node for ever.
@@ -281,7 +268,7 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 	}
 	im, quorum := s.backend.Image(), s.backend.Status(ctx)
 	out := &adminv1.RemoveNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
-	if im.Tombstones[id] != nil && !quorum.has(id, true) && !quorum.has(id, false) {
+	if im.Tombstones[id] != nil && !quorum.Has(id, true) && !quorum.Has(id, false) {
 		out.Already, out.Removed, out.SafeToRemove, out.Voters = true, true, true, s.voters(ctx)
 		return out, nil
 	}
@@ -291,19 +278,16 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 		}
 	}
 	if request.GetDryRun() {
-		safe, blockers, err := s.safety(ctx, func(im *metadata.Image, q operation.QuorumView) (bool, []operation.Blocker) {
-			if im.Tombstones[id] != nil { // the quorum still has to let go of it
-				return true, nil
+		var check membership.Check
+		if im.Tombstones[id] == nil { // else only the quorum still has to let go of it
+			if check, err = s.backend.Check(ctx, membership.ChangeRemove.Of(id)); err != nil {
+				return nil, err
 			}
-			return operation.SafeToRemove(im, id, q)
-		})
-		if err != nil {
-			return nil, err
 		}
-		out.SafeToRemove, out.Blockers, out.Voters = safe, findings(blockers), s.voters(ctx)
+		out.SafeToRemove, out.Blockers, out.Voters = len(check.Blockers()) == 0, findings(check.Blockers()), s.voters(ctx)
 		return out, nil
 	}
-	options := RemoveOptions{PlacementRevision: model.Revision(request.GetPlacementRevision()), Reason: request.GetReason()}
+	options := membership.RemoveOptions{PlacementRevision: model.Revision(request.GetPlacementRevision()), Reason: request.GetReason()}
 	if err := s.backend.RemoveNode(ctx, id, options); err != nil {
 		return nil, err
 	}
@@ -311,78 +295,18 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 	return out, nil
 }
 
-// healthWait bounds how long a dry run waits for a new controller to hear from
-// everybody.
-const healthWait = 2 * time.Second
-
-func (s clusterService) safety(ctx context.Context, judge func(*metadata.Image, operation.QuorumView) (bool, []operation.Blocker)) (bool, []operation.Blocker, error) {
-	for started := time.Now(); ; {
-		safe, blockers := judge(s.backend.Image(), quorumView(s.backend.Status(ctx)))
-		if safe || time.Since(started) > healthWait || !onlyUnknown(blockers) {
-			return safe, blockers, nil
-		}
-		if err := look(ctx); err != nil {
-			return false, nil, err
-		}
-	}
-}
-
-func onlyUnknown(blockers []operation.Blocker) bool {
-	return !slices.ContainsFunc(blockers, func(b operation.Blocker) bool { return b.Code != refusal.UnknownHealth })
-}
-
 // TransferLeadership hands the controller role over.
 func (s clusterService) TransferLeadership(ctx context.Context, request *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) {
 	to := model.NodeID(request.GetToNodeId())
 	if to != model.NoNode {
-		if _, err := nodeID("to_node_id", request.GetToNodeId()); err != nil {
-			return nil, err
-		}
-		if _, err := registered(s.backend.Image(), to); err != nil {
+		if _, err := s.member("to_node_id", request.GetToNodeId()); err != nil {
 			return nil, err
 		}
 	}
 	self, _ := s.backend.Self()
-	controller, err := s.backend.TransferLeadership(ctx, Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
+	controller, err := s.backend.TransferLeadership(ctx, membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
 	if err != nil {
 		return nil, err
 	}
 	return &adminv1.TransferLeadershipResponse{FromNodeId: int32(self), ControllerId: int32(controller)}, nil
-}
-
-// has reports whether the node is a voter (or a learner).
-func (q QuorumStatus) has(id model.NodeID, voter bool) bool {
-	for _, m := range q.Members {
-		if m.Node == id && m.Voter == voter {
-			return true
-		}
-	}
-	return false
-}
-
-func (q QuorumStatus) voters() int {
-	voters, _ := votersAndLearners(q)
-	return len(voters)
-}
-
-// quorumView is the status as the decisions read it: what is absent is unknown.
-func quorumView(q QuorumStatus) operation.QuorumView {
-	view := operation.QuorumView{Controller: q.Controller, Pending: q.Pending, MinVoters: q.MinVoters}
-	for _, m := range q.Members {
-		out := operation.Member{Node: m.Node, Known: m.Alive != nil}
-		if m.Alive != nil {
-			out.Alive = *m.Alive
-		}
-		if m.Lag != nil {
-			out.AppliedLag = *m.Lag
-		} else if m.Node != q.Controller {
-			out.Known = false
-		}
-		if m.Voter {
-			view.Voters = append(view.Voters, out)
-		} else {
-			view.Learners = append(view.Learners, out)
-		}
-	}
-	return view
 }

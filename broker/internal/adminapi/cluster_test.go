@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -232,8 +233,8 @@ func (c *cluster) admin(node model.NodeID, line string) (stdout, stderr string, 
 
 // The backend.
 
-func (n *fakeNode) Info() adminapi.NodeInfo {
-	info := adminapi.NodeInfo{Node: n.id, Incarnation: incarnation(n.id), State: "member", Endpoints: n.endpoints(), Version: "0.1.0", Cluster: n.c.now().Cluster}
+func (n *fakeNode) Info() membership.NodeInfo {
+	info := membership.NodeInfo{Node: n.id, Incarnation: incarnation(n.id), State: "member", Endpoints: n.endpoints(), Version: "0.1.0", Cluster: n.c.now().Cluster}
 	if n.id == 0 {
 		info.State, info.Cluster, info.Incarnation = "fresh", "", "inc-new"
 	}
@@ -273,17 +274,17 @@ func (n *fakeNode) Ready() (bool, []string) {
 	return true, nil
 }
 
-func (n *fakeNode) Status(context.Context) adminapi.QuorumStatus {
+func (n *fakeNode) Status(context.Context) membership.QuorumStatus {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	if n.id == 0 {
-		return adminapi.QuorumStatus{}
+		return membership.QuorumStatus{}
 	}
 	term, index, applied := model.Term(3), model.Index(1<<60), model.Index(1<<60-1)
-	out := adminapi.QuorumStatus{Controller: n.c.controller, Term: &term, LastIndex: &index, Applied: &applied}
+	out := membership.QuorumStatus{Controller: n.c.controller, Term: &term, LastIndex: &index, Applied: &applied}
 	member := func(id model.NodeID, voter bool) {
 		lag, alive := uint64(0), true
-		out.Members = append(out.Members, adminapi.Member{Node: id, Incarnation: incarnation(id), Address: fmt.Sprintf("10.0.0.%d:7650", id), Voter: voter, Lag: &lag, Alive: &alive})
+		out.Members = append(out.Members, membership.Member{Node: id, Incarnation: incarnation(id), Address: fmt.Sprintf("10.0.0.%d:7650", id), Voter: voter, Lag: &lag, Alive: &alive})
 	}
 	for _, id := range n.c.voters {
 		member(id, true)
@@ -317,16 +318,16 @@ func (n *fakeNode) Propose(_ context.Context, cmd metadata.Command) (any, error)
 	return n.c.propose(cmd)
 }
 
-func (n *fakeNode) AddNode(_ context.Context, address string, dryRun bool) (adminapi.NodeInfo, error) {
+func (n *fakeNode) AddNode(_ context.Context, address string, dryRun bool) (membership.NodeInfo, error) {
 	if err := n.onController(); err != nil {
-		return adminapi.NodeInfo{}, err
+		return membership.NodeInfo{}, err
 	}
 	for _, known := range n.c.nodes {
 		if known.address == address {
 			return known.Info(), nil
 		}
 	}
-	info := adminapi.NodeInfo{Incarnation: "inc-4", Endpoints: metadata.Endpoints{Kafka: "10.0.0.4:6650", Admin: address, Raft: "10.0.0.4:7650"}}
+	info := membership.NodeInfo{Incarnation: "inc-4", Endpoints: metadata.Endpoints{Kafka: "10.0.0.4:6650", Admin: address, Raft: "10.0.0.4:7650"}}
 	if dryRun {
 		return info, nil
 	}
@@ -357,27 +358,29 @@ func (n *fakeNode) ActivateNode(_ context.Context, id model.NodeID, reason strin
 }
 
 // evidence is that of a cluster in which every node that is not fenced has just told how it is.
-func (n *fakeNode) evidence(ctx context.Context) operation.Evidence {
-	e := operation.Evidence{World: n.World(), Quorum: n.view(ctx), Nodes: map[model.NodeID]operation.NodeReport{}, ReachedFrom: map[model.NodeID]bool{}}
+func (n *fakeNode) evidence(ctx context.Context) membership.Evidence {
+	e := membership.Evidence{World: n.World(), Quorum: n.view(ctx), Nodes: map[model.NodeID]membership.NodeReport{}, ReachedFrom: map[model.NodeID]bool{}}
 	for id, one := range e.Image.Nodes {
 		if !one.Fenced {
-			e.Nodes[id] = operation.NodeReport{Answered: true, Revision: e.Image.Revision, Storage: true, Disk: e.Disk[id], Replicas: e.Image.NodeLoad(id).Replicas, ClockAhead: new(time.Duration)}
+			e.Nodes[id] = membership.NodeReport{Answered: true, Revision: e.Image.Revision, Storage: true, Disk: e.Disk[id], Replicas: e.Image.NodeLoad(id).Replicas, ClockAhead: new(time.Duration)}
 			e.ReachedFrom[id] = true
 		}
 	}
 	return e
 }
 
-func (n *fakeNode) Check(ctx context.Context, q operation.Question) (operation.Check, error) {
-	return operation.Judge(n.evidence(ctx), q)
+func (n *fakeNode) Check(ctx context.Context, q membership.Question) (membership.Check, error) {
+	return membership.Judge(n.evidence(ctx), q)
 }
 
-func (n *fakeNode) Onboard(ctx context.Context, r operation.StageRequest) (operation.Onboarding, error) {
-	return operation.JudgeOnboarding(n.evidence(ctx), r.Node, r.MaxMoves)
+func (n *fakeNode) Standing() membership.Evidence { return n.evidence(context.Background()) }
+
+func (n *fakeNode) Onboard(ctx context.Context, r membership.StageRequest) (membership.Onboarding, error) {
+	return membership.JudgeOnboarding(n.evidence(ctx), r.Node, r.MaxMoves)
 }
 
-func (n *fakeNode) ScaleIn(ctx context.Context, r operation.StageRequest) (operation.ScaleIn, error) {
-	return operation.JudgeScaleIn(n.evidence(ctx), r.Node, r.MaxMoves, r.Skip...), nil
+func (n *fakeNode) ScaleIn(ctx context.Context, r membership.StageRequest) (membership.ScaleIn, error) {
+	return membership.JudgeScaleIn(n.evidence(ctx), r.Node, r.MaxMoves, r.Skip...), nil
 }
 
 func (n *fakeNode) DemoteNode(_ context.Context, id model.NodeID) error {
@@ -394,12 +397,12 @@ func (n *fakeNode) Security(context.Context, metadata.SecurityRequest) (metadata
 	return metadata.SecurityStatus{Security: n.Image().Security}, nil
 }
 
-func (n *fakeNode) Decommission(_ context.Context, r adminapi.DecommissionRequest) ([]operation.Finding, error) {
+func (n *fakeNode) Decommission(_ context.Context, r membership.DecommissionRequest) ([]refusal.Finding, error) {
 	_, err := n.c.propose(&metadata.Decommission{Nodes: r.Nodes, Cancel: r.Cancel, Reason: r.Reason})
 	return nil, err
 }
 
-func (n *fakeNode) RemoveNode(ctx context.Context, id model.NodeID, o adminapi.RemoveOptions) error {
+func (n *fakeNode) RemoveNode(ctx context.Context, id model.NodeID, o membership.RemoveOptions) error {
 	if err := n.onController(); err != nil {
 		return err
 	}
@@ -413,8 +416,8 @@ func (n *fakeNode) RemoveNode(ctx context.Context, id model.NodeID, o adminapi.R
 	if im := n.c.now(); o.PlacementRevision != 0 && o.PlacementRevision != im.PlacementRevision {
 		return refusal.New(refusal.StaleRevision, "node "+id.String(), "the placement changed", "look again")
 	}
-	if safe, blockers := operation.SafeToRemove(n.c.now(), id, n.view(ctx)); !safe {
-		return refusal.Blocked("node "+id.String(), "", blockers)
+	if err := membership.Allow(n.evidence(ctx), membership.ChangeRemove.Of(id)); err != nil {
+		return err
 	}
 	if _, err := n.c.propose(&metadata.RemoveNode{ID: id, PlacementRevision: o.PlacementRevision, Reason: o.Reason}); err != nil {
 		return err
@@ -425,11 +428,11 @@ func (n *fakeNode) RemoveNode(ctx context.Context, id model.NodeID, o adminapi.R
 	return nil
 }
 
-func (n *fakeNode) view(ctx context.Context) operation.QuorumView {
+func (n *fakeNode) view(ctx context.Context) membership.QuorumView {
 	status := n.Status(ctx)
-	view := operation.QuorumView{Controller: status.Controller}
+	view := membership.QuorumView{Controller: status.Controller}
 	for _, m := range status.Members {
-		member := operation.Member{Node: m.Node, Known: true, Alive: true}
+		member := membership.MemberView{Node: m.Node, Known: true, Alive: true}
 		if m.Voter {
 			view.Voters = append(view.Voters, member)
 		} else {
@@ -439,7 +442,7 @@ func (n *fakeNode) view(ctx context.Context) operation.QuorumView {
 	return view
 }
 
-func (n *fakeNode) TransferLeadership(_ context.Context, t adminapi.Transfer) (model.NodeID, error) {
+func (n *fakeNode) TransferLeadership(_ context.Context, t membership.Transfer) (model.NodeID, error) {
 	to := t.To
 	if err := n.onController(); err != nil {
 		return 0, err
@@ -453,15 +456,15 @@ func (n *fakeNode) TransferLeadership(_ context.Context, t adminapi.Transfer) (m
 	return to, nil
 }
 
-func (n *fakeNode) StartOperation(_ context.Context, r adminapi.OperationRequest) (adminapi.OperationStarted, error) {
-	var started adminapi.OperationStarted
+func (n *fakeNode) StartOperation(_ context.Context, r operation.Request) (operation.Started, error) {
+	var started operation.Started
 	if err := n.onController(); err != nil {
 		return started, err
 	}
 	key := fmt.Sprint(r.Kind, r.Topic, r.Node, r.To, r.Replicas, r.MaxMoves)
 	for _, op := range n.c.now().LiveOperations() {
 		if op.Key == key && !r.DryRun {
-			return adminapi.OperationStarted{Plan: placement.Plan{Moves: op.Moves}, Operation: op, Attached: true}, nil
+			return operation.Started{Plan: placement.Plan{Moves: op.Moves}, Operation: op, Attached: true}, nil
 		}
 	}
 	var err error

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -123,7 +123,7 @@ func balance(b placement.Balance) *adminv1.Balance {
 	return out
 }
 
-func certificate(c operation.Certificate, im *metadata.Image) *adminv1.DrainCertificate {
+func certificate(c membership.Certificate, im *metadata.Image) *adminv1.DrainCertificate {
 	out := &adminv1.DrainCertificate{
 		BrokerId: int32(c.Node), Leaders: int32(c.Leaders), Replicas: int32(c.Replicas), Movable: int32(c.Movable),
 		Moves: int32(c.Moves), Retiring: int32(c.Retiring), Drained: c.Drained, Empty: c.Empty, Revision: uint64(c.Revision),
@@ -142,12 +142,21 @@ func nodeID(field string, id int32) (model.NodeID, error) {
 	return model.NodeID(id), nil
 }
 
+// member checks an id that a caller gave, of a node that has to be there.
+func (s *service) member(field string, given int32) (model.NodeID, error) {
+	id, err := nodeID(field, given)
+	if err == nil {
+		_, err = registered(s.backend.Image(), id)
+	}
+	return id, err
+}
+
 // registered finds a node, or says why it is not there.
 func registered(im *metadata.Image, id model.NodeID) (*metadata.Node, error) {
 	if n := im.Nodes[id]; n != nil {
 		return n, nil
 	}
-	subject := fmt.Sprintf("node %d", id)
+	subject := refusal.OfNode(id)
 	if t := im.Tombstones[id]; t != nil {
 		return nil, refusal.New(refusal.NodeRemoved, subject, fmt.Sprintf("node %d was removed at %s; its id is never used again", id, t.RemovedAt.UTC().Format(time.RFC3339)),
 			"see `cluster members` for the nodes there are")

@@ -5,11 +5,8 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
-	"github.com/ister-mq/ister/broker/internal/placement"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // departuresMax bounds the nodes that one request names.
@@ -39,18 +36,18 @@ func (s clusterService) Decommission(ctx context.Context, request *adminv1.Decom
 	if err != nil {
 		return nil, err
 	}
-	obstacles, err := s.backend.Decommission(ctx, DecommissionRequest{
+	obstacles, err := s.backend.Decommission(ctx, membership.DecommissionRequest{
 		Nodes: nodes, Cancel: request.GetCancel(), DryRun: request.GetDryRun(), Reason: request.GetReason(),
 		PlacementRevision: model.Revision(request.GetPlacementRevision()),
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.DecommissionResponse{Departures: s.departures(ctx, nodes), Obstacles: findings(obstacles), DryRun: request.GetDryRun()}, nil
+	return &adminv1.DecommissionResponse{Departures: s.departures(nodes), Obstacles: findings(obstacles), DryRun: request.GetDryRun()}, nil
 }
 
 // GetDecommission tells how far nodes are on their way out.
-func (s clusterService) GetDecommission(ctx context.Context, request *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
+func (s clusterService) GetDecommission(_ context.Context, request *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
 	nodes, err := s.named(request.GetNodeIds())
 	if err != nil {
 		return nil, err
@@ -66,61 +63,19 @@ func (s clusterService) GetDecommission(ctx context.Context, request *adminv1.Ge
 			}
 		}
 	}
-	return &adminv1.GetDecommissionResponse{Departures: s.departures(ctx, nodes)}, nil
+	return &adminv1.GetDecommissionResponse{Departures: s.departures(nodes)}, nil
 }
 
-func (s clusterService) departures(ctx context.Context, nodes []model.NodeID) []*adminv1.Departure {
-	im, quorum := s.backend.Image(), quorumView(s.backend.Status(ctx))
+func (s clusterService) departures(nodes []model.NodeID) []*adminv1.Departure {
+	e := s.backend.Standing()
 	var out []*adminv1.Departure
 	for _, id := range nodes {
-		out = append(out, departure(im, quorum, id))
-	}
-	return out
-}
-
-func departure(im *metadata.Image, quorum operation.QuorumView, id model.NodeID) *adminv1.Departure {
-	out := &adminv1.Departure{NodeId: int32(id)}
-	n := im.Nodes[id]
-	if n == nil {
-		out.Removed = im.Tombstones[id] != nil
-		out.Emptied = out.Removed && im.Tombstones[id].Emptied
-		return out
-	}
-	c := operation.CertificateOf(im, id)
-	out.State, out.Leaving = nodeStates[n.State], n.Goal == metadata.GoalLeave || n.State == metadata.NodeLeaving
-	out.Leaders, out.Replicas, out.Moves = int32(c.Leaders), int32(c.Replicas), int32(c.Moves)
-	var unload *metadata.Operation
-	for _, o := range im.LiveOperations() {
-		if o.Kind == metadata.OpUnload && o.Node == id {
-			unload = o
-		}
-	}
-	switch {
-	case !out.Leaving:
-	case unload != nil:
-		out.OperationId = uint64(unload.ID)
-		if unload.State == metadata.OpBlocked {
-			out.Blockers = findings([]placement.Finding{{
-				Code: refusal.Reason(unload.Reason), Severity: placement.SeverityError, Object: unload.ID.String(), Message: unload.Message,
-				Remedy: "it goes on by itself as soon as that has changed",
-			}})
-		}
-	case c.Empty:
-		_, blockers := operation.SafeToRemove(im, id, quorum)
-		out.Blockers = findings(blockers)
-	case n.Fenced && c.LastCopy > 0:
-		// No unload is under way that could say so.
-		out.Blockers = findings([]placement.Finding{{
-			Code: refusal.NotEnoughReplicas, Severity: placement.SeverityError, Object: fmt.Sprintf("node %d", id),
-			Message: fmt.Sprintf("node %d holds the only in-sync copy of a partition and does not answer", id),
-			Remedy:  "start it again; if it is lost for ever, `cluster health` names the topics and what helps",
-		}})
-	case n.State == metadata.NodeDrained:
-		out.Blockers = findings([]placement.Finding{{
-			Code: refusal.NoPlacement, Severity: placement.SeverityError, Object: fmt.Sprintf("node %d", id),
-			Message: fmt.Sprintf("node %d holds %d replicas that no other broker can take: they would be on fewer racks, or a disk is full", id, c.Replicas),
-			Remedy:  "add a broker, in a rack of its own where there are racks, or free disk space on the others",
-		}})
+		d := membership.DepartureOf(e, id)
+		out = append(out, &adminv1.Departure{
+			NodeId: int32(id), State: nodeStates[d.State], Leaving: d.Leaving, Removed: d.Removed, Emptied: d.Emptied,
+			Leaders: int32(d.Certificate.Leaders), Replicas: int32(d.Certificate.Replicas),
+			Moves: int32(d.Certificate.Moves), OperationId: uint64(d.Operation), Blockers: findings(d.Blockers),
+		})
 	}
 	return out
 }

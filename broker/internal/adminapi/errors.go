@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/text"
@@ -93,9 +94,9 @@ func controllerUnreached(waited fmt.Stringer, cause error) *refusal.Refusal {
 }
 
 // notMember refuses what only a member can have answered.
-func notMember(info NodeInfo) *refusal.Refusal {
+func notMember(info membership.NodeInfo) *refusal.Refusal {
 	advice := "ask a member of the cluster"
-	if info.State == "removed" {
+	if info.State == membership.StateRemoved {
 		return refusal.New(refusal.NodeNotReady, info.Endpoints.Admin, "this node was removed from its cluster and answers for none; nothing was done", advice)
 	}
 	return refusal.New(refusal.NodeNotReady, info.Endpoints.Admin, "this node is not a member of a cluster yet, so it knows no controller; nothing was done",

@@ -7,38 +7,38 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 type scalingService struct{ *service }
 
-var changes = map[adminv1.PreflightRequest_Change]operation.Change{
-	adminv1.PreflightRequest_JOIN:         operation.ChangeJoin,
-	adminv1.PreflightRequest_DECOMMISSION: operation.ChangeDecommission,
-	adminv1.PreflightRequest_REMOVE:       operation.ChangeRemove,
-	adminv1.PreflightRequest_UPGRADE:      operation.ChangeUpgrade,
+var changes = map[adminv1.PreflightRequest_Change]membership.Change{
+	adminv1.PreflightRequest_JOIN:         membership.ChangeJoin,
+	adminv1.PreflightRequest_DECOMMISSION: membership.ChangeDecommission,
+	adminv1.PreflightRequest_REMOVE:       membership.ChangeScaleIn,
+	adminv1.PreflightRequest_UPGRADE:      membership.ChangeUpgrade,
 }
 
-var onboardingSteps = map[adminv1.OnboardRequest_Step]operation.StepKind{
-	adminv1.OnboardRequest_START:   operation.StepStart,
-	adminv1.OnboardRequest_ADVANCE: operation.StepAdvance,
-	adminv1.OnboardRequest_CANCEL:  operation.StepCancel,
+var onboardingSteps = map[adminv1.OnboardRequest_Step]membership.StepKind{
+	adminv1.OnboardRequest_START:   membership.StepStart,
+	adminv1.OnboardRequest_ADVANCE: membership.StepAdvance,
+	adminv1.OnboardRequest_CANCEL:  membership.StepCancel,
 }
 
-var scaleInSteps = map[adminv1.TakeScaleInStepRequest_Step]operation.StepKind{
-	adminv1.TakeScaleInStepRequest_START:   operation.StepStart,
-	adminv1.TakeScaleInStepRequest_DRAIN:   operation.StepDrain,
-	adminv1.TakeScaleInStepRequest_ADVANCE: operation.StepAdvance,
-	adminv1.TakeScaleInStepRequest_CANCEL:  operation.StepCancel,
-	adminv1.TakeScaleInStepRequest_REMOVE:  operation.StepRemove,
+var scaleInSteps = map[adminv1.TakeScaleInStepRequest_Step]membership.StepKind{
+	adminv1.TakeScaleInStepRequest_START:   membership.StepStart,
+	adminv1.TakeScaleInStepRequest_DRAIN:   membership.StepDrain,
+	adminv1.TakeScaleInStepRequest_ADVANCE: membership.StepAdvance,
+	adminv1.TakeScaleInStepRequest_CANCEL:  membership.StepCancel,
+	adminv1.TakeScaleInStepRequest_REMOVE:  membership.StepRemove,
 }
 
-var verdicts = map[operation.Verdict]adminv1.Gate_Verdict{
-	operation.Passed:  adminv1.Gate_PASSED,
-	operation.Failed:  adminv1.Gate_FAILED,
-	operation.Unknown: adminv1.Gate_UNKNOWN,
+var verdicts = map[membership.Verdict]adminv1.Gate_Verdict{
+	membership.Passed:  adminv1.Gate_PASSED,
+	membership.Failed:  adminv1.Gate_FAILED,
+	membership.Unknown: adminv1.Gate_UNKNOWN,
 }
 
 // codesOf reads codes of findings. What is no code is refused.
@@ -47,7 +47,7 @@ func codesOf(words []string) ([]refusal.Reason, error) {
 	for i, w := range words {
 		out[i] = refusal.Reason(w)
 	}
-	return out, operation.CheckSkip(out)
+	return out, membership.CheckSkip(out)
 }
 
 // Preflight tells what stands in the way of a change.
@@ -63,7 +63,7 @@ func (s scalingService) Preflight(ctx context.Context, request *adminv1.Prefligh
 	if err != nil {
 		return nil, err
 	}
-	check, err := s.backend.Check(ctx, operation.Question{Change: changes[request.GetChange()], Nodes: nodes, Skip: skip})
+	check, err := s.backend.Check(ctx, membership.Question{Change: changes[request.GetChange()], Nodes: nodes, Skip: skip})
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (s scalingService) preflightCandidate(ctx context.Context, request *adminv1
 	case r == nil || r.Kind == refusal.Redirect || r.Kind == refusal.Unavailable:
 		return nil, err
 	}
-	found := operation.Skip([]refusal.Finding{{
+	found := membership.Skip([]refusal.Finding{{
 		Code: r.Reason, Severity: refusal.SeverityError, Object: "broker at " + address, Message: r.Message, Remedy: r.Advice,
 	}}, skip)
 	out.Findings, out.Ready = findings(found), found[0].Severity != refusal.SeverityError
@@ -104,26 +104,26 @@ func (s scalingService) preflightCandidate(ctx context.Context, request *adminv1
 }
 
 // step checks what the steps have in common.
-func (s scalingService) step(ctx context.Context, kind operation.StepKind, node, maxMoves int32, revision uint64) (operation.StageRequest, error) {
+func (s scalingService) step(ctx context.Context, kind membership.StepKind, node, maxMoves int32, revision uint64) (membership.StageRequest, error) {
 	id, err := nodeID("node_id", node)
 	if err != nil {
-		return operation.StageRequest{}, err
+		return membership.StageRequest{}, err
 	}
 	if maxMoves == 0 {
 		maxMoves = 1
 	}
-	if maxMoves < 1 || maxMoves > operation.BatchMovesMax {
-		return operation.StageRequest{}, invalid("max_moves", fmt.Sprint(maxMoves), fmt.Sprintf("1 to %d", operation.BatchMovesMax))
+	if maxMoves < 1 || maxMoves > membership.BatchMovesMax {
+		return membership.StageRequest{}, invalid("max_moves", fmt.Sprint(maxMoves), fmt.Sprintf("1 to %d", membership.BatchMovesMax))
 	}
 	if kind == "" {
-		return operation.StageRequest{}, invalid("step", "none", "the step to take")
+		return membership.StageRequest{}, invalid("step", "none", "the step to take")
 	}
-	return operation.StageRequest{Step: kind, Node: id, MaxMoves: int(maxMoves), Revision: model.Revision(revision), Actor: actor(ctx)}, nil
+	return membership.StageRequest{Step: kind, Node: id, MaxMoves: int(maxMoves), Revision: model.Revision(revision), Actor: actor(ctx)}, nil
 }
 
 // GetOnboarding tells how far a broker has got its share.
 func (s scalingService) GetOnboarding(ctx context.Context, request *adminv1.GetOnboardingRequest) (*adminv1.Onboarding, error) {
-	step, err := s.step(ctx, operation.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
+	step, err := s.step(ctx, membership.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (s scalingService) Onboard(ctx context.Context, request *adminv1.OnboardReq
 	return s.onboard(ctx, step)
 }
 
-func (s scalingService) onboard(ctx context.Context, step operation.StageRequest) (*adminv1.Onboarding, error) {
+func (s scalingService) onboard(ctx context.Context, step membership.StageRequest) (*adminv1.Onboarding, error) {
 	o, err := s.backend.Onboard(ctx, step)
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func (s scalingService) onboard(ctx context.Context, step operation.StageRequest
 
 // GetScaleIn tells whether a broker is safe to remove.
 func (s scalingService) GetScaleIn(ctx context.Context, request *adminv1.GetScaleInRequest) (*adminv1.ScaleIn, error) {
-	step, err := s.step(ctx, operation.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
+	step, err := s.step(ctx, membership.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (s scalingService) TakeScaleInStep(ctx context.Context, request *adminv1.Ta
 	return s.scaleIn(ctx, step)
 }
 
-func (s scalingService) scaleIn(ctx context.Context, step operation.StageRequest) (*adminv1.ScaleIn, error) {
+func (s scalingService) scaleIn(ctx context.Context, step membership.StageRequest) (*adminv1.ScaleIn, error) {
 	in, err := s.backend.ScaleIn(ctx, step)
 	if err != nil {
 		return nil, err

@@ -221,7 +221,7 @@ func (s topicsService) MoveTopic(ctx context.Context, request *adminv1.MoveTopic
 			return nil, err
 		}
 	}
-	started, err := s.backend.StartOperation(ctx, OperationRequest{
+	started, err := s.backend.StartOperation(ctx, operation.Request{
 		Kind: metadata.OpMoveTopic, Topic: t.Name, To: to, Replicas: request.GetReplicas(), Actor: actor(ctx), DryRun: request.GetDryRun(),
 		PlacementRevision: model.Revision(request.GetPlacementRevision()),
 	})

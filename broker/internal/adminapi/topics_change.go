@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -19,7 +20,7 @@ func (s topicsService) SetReplication(ctx context.Context, request *adminv1.SetR
 	if err != nil {
 		return nil, err
 	}
-	started, err := s.backend.StartOperation(ctx, OperationRequest{
+	started, err := s.backend.StartOperation(ctx, operation.Request{
 		Kind:              metadata.OpResize,
 		Topic:             t.Name,
 		Factor:            int(request.GetReplicationFactor()),

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -55,23 +56,21 @@ type addNode struct {
 	DryRun bool   `json:"dry_run"`
 }
 
-var verbAddNode = verb[addNode, NodeInfo]{
+var verbAddNode = verb[addNode, membership.NodeInfo]{
 	name:       "add-node",
 	repeatable: always[addNode],
-	run: func(term *controllerTerm, ctx context.Context, r addNode) (NodeInfo, error) {
-		return term.addNode(ctx, r)
-	},
+	run:        (*controllerTerm).addNode,
 }
 
 // AddNode admits the node whose admin endpoint (host:port or a URL) is given, as
 // a learner. Repeating it completes an admission that was cut short. On a dry
 // run everything is checked and nothing written. The result has the node's id
 // when it has one.
-func (p *Plane) AddNode(ctx context.Context, adminAddress string, dryRun bool) (NodeInfo, error) {
+func (p *Plane) AddNode(ctx context.Context, adminAddress string, dryRun bool) (membership.NodeInfo, error) {
 	return ask(p, ctx, verbAddNode, addNode{Admin: adminAddress, DryRun: dryRun})
 }
 
-func (term *controllerTerm) addNode(ctx context.Context, r addNode) (NodeInfo, error) {
+func (term *controllerTerm) addNode(ctx context.Context, r addNode) (membership.NodeInfo, error) {
 	info, err := term.readInfo(ctx, r.Admin)
 	if err != nil {
 		return info, err
@@ -83,23 +82,15 @@ func (term *controllerTerm) addNode(ctx context.Context, r addNode) (NodeInfo, e
 		if err := term.judgeCandidate(ctx, info); err != nil {
 			return info, err
 		}
-		_, err := metadata.Decide(term.plane.Image(), &metadata.AddNode{Node: newNode(info)}, metadata.Env{Now: term.plane.now().UTC()})
+		_, err := metadata.Decide(term.plane.Image(), &metadata.AddNode{Node: info.NewNode()}, metadata.Env{Now: term.plane.now().UTC()})
 		return info, err
 	}
 	return term.admitCandidate(ctx, info, nil)
 }
 
-func newNode(info NodeInfo) metadata.NewNode {
-	node := metadata.NewNode{ID: info.Node, Incarnation: info.Incarnation, Endpoints: info.Endpoints, Rack: info.Rack, Version: info.Version, Levels: info.Levels, Key: info.Key, Replaces: info.Replaces}
-	if node.ID == 0 {
-		node.ID = info.Wanted
-	}
-	return node
-}
-
 // admitCandidate gives a node its place. One that joins by itself shows a proof.
-func (term *controllerTerm) admitCandidate(ctx context.Context, info NodeInfo, proof *metadata.JoinProof) (NodeInfo, error) {
-	cmd := &metadata.AddNode{Node: newNode(info), Token: proof}
+func (term *controllerTerm) admitCandidate(ctx context.Context, info membership.NodeInfo, proof *metadata.JoinProof) (membership.NodeInfo, error) {
+	cmd := &metadata.AddNode{Node: info.NewNode(), Token: proof}
 	if proof != nil {
 		// Nobody without a token has this node connect anywhere.
 		if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
@@ -140,8 +131,8 @@ func (term *controllerTerm) admitCandidate(ctx context.Context, info NodeInfo, p
 }
 
 // readInfo asks the candidate's admin endpoint who it is.
-func (term *controllerTerm) readInfo(ctx context.Context, admin string) (NodeInfo, error) {
-	var info NodeInfo
+func (term *controllerTerm) readInfo(ctx context.Context, admin string) (membership.NodeInfo, error) {
+	var info membership.NodeInfo
 	unreachable := func(err error) error {
 		return refusal.New(refusal.NodeUnreachable, admin, fmt.Sprintf("the node at %s does not tell who it is: %v", admin, err),
 			"check that it runs with --join and that its --admin-addr can be reached from the controller")
@@ -183,23 +174,10 @@ func (term *controllerTerm) readInfo(ctx context.Context, admin string) (NodeInf
 
 // judgeCandidate refuses a node of another cluster, a removed one, and one whose
 // raft address does not lead to it from here.
-func (term *controllerTerm) judgeCandidate(ctx context.Context, info NodeInfo) error {
-	cluster := term.plane.Image().Cluster
-	switch {
-	case info.State == StateRemoved:
-		return refusal.New(refusal.NodeRemoved, info.Node.String(), fmt.Sprintf("the node was node %v of cluster %s and was removed", info.Node, info.Cluster),
-			"start it with an empty data directory and --join")
-	case info.Cluster != "" && info.Cluster != cluster:
-		return refusal.New(refusal.NodeInOtherCluster, info.Endpoints.Admin, fmt.Sprintf("the node is in cluster %s, this is %s", info.Cluster, cluster),
-			"check the address; a broker that is to join is started with a new, empty data directory and --join")
-	}
-	for _, n := range term.plane.Image().SortedNodes() {
-		// A node that is admitted twice is fresh for a moment only, and at its own address.
-		if info.State == StateFresh && n.Incarnation == info.Incarnation && n.Endpoints.Raft != info.Endpoints.Raft {
-			return refusal.New(refusal.NodeExists, info.Endpoints.Admin,
-				fmt.Sprintf("the node's data directory is a copy of that of node %v, from before that joined", n.ID),
-				"start it with an empty data directory and --join")
-		}
+func (term *controllerTerm) judgeCandidate(ctx context.Context, info membership.NodeInfo) error {
+	add := membership.Question{Change: membership.ChangeAdd, Candidate: info}
+	if err := membership.Allow(term.standing(), add); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()

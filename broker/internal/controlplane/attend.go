@@ -3,9 +3,9 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -22,11 +22,11 @@ const (
 
 // heartbeat is a node's sign of life.
 type heartbeat struct {
-	Node     model.NodeID    `json:"node"`
-	Epoch    model.NodeEpoch `json:"epoch"`
-	Revision model.Revision  `json:"revision"` // of its image
-	Applied  model.Index     `json:"applied"`
-	Report   *Report         `json:"report,omitempty"` // absent: as before
+	Node     model.NodeID       `json:"node"`
+	Epoch    model.NodeEpoch    `json:"epoch"`
+	Revision model.Revision     `json:"revision"` // of its image
+	Applied  model.Index        `json:"applied"`
+	Report   *membership.Report `json:"report,omitempty"` // absent: as before
 	// Levels are given while the metadata has others: a controller of a release before wrote
 	// the registration.
 	Levels metadata.Levels `json:"levels,omitzero"`
@@ -255,9 +255,9 @@ func (p *Plane) beatOnce(ctx context.Context, h heartbeat, bound time.Duration) 
 
 // told is what the controller was last told. The zero value: nothing.
 type told struct {
-	report Report    // as the controller has it by now
-	at     time.Time // when it was taken
-	looked time.Time // when there was last a look for news
+	report membership.Report // as the controller has it by now
+	at     time.Time         // when it was taken
+	looked time.Time         // when there was last a look for news
 }
 
 const (
@@ -274,7 +274,7 @@ const (
 
 // next is the report to send now, or nil: it is not yet time to look, or there is
 // no news. With thousands of replicas a report is the most that an idle node says.
-func (t *told) next(now time.Time, every, usual time.Duration, report func() Report) *Report {
+func (t *told) next(now time.Time, every, usual time.Duration, report func() membership.Report) *membership.Report {
 	if len(t.report.Bytes) >= manyReplicas {
 		every = max(every, usual)
 	}
@@ -288,7 +288,7 @@ func (t *told) next(now time.Time, every, usual time.Duration, report func() Rep
 	r.Bytes = t.news(sizes)
 	r.Progress = r.Progress[:min(len(r.Progress), reportReplicasMax)]
 	r.Retired = r.Retired[:min(len(r.Retired), reportReplicasMax)]
-	if now.Sub(t.at) < reportRefresh && len(r.Bytes) == 0 && t.report.same(r) {
+	if now.Sub(t.at) < reportRefresh && len(r.Bytes) == 0 && t.report.Same(r) {
 		return nil
 	}
 	return &r
@@ -319,36 +319,10 @@ func (t *told) news(sizes map[model.Partition]int64) map[model.Partition]int64 {
 }
 
 // took notes that the controller has a report.
-func (t *told) took(r Report, now time.Time) { t.report, t.at = t.report.merge(r), now }
+func (t *told) took(r membership.Report, now time.Time) { t.report, t.at = t.report.Merge(r), now }
 
 // forget has the next heartbeat carry a report.
 func (t *told) forget() { *t = told{} }
-
-// merge is what is known after another report. It keeps no map of next.
-func (r Report) merge(next Report) Report {
-	sizes := r.Bytes
-	if !next.Partial || sizes == nil {
-		sizes = make(map[model.Partition]int64, len(next.Bytes))
-	}
-	for id, size := range next.Bytes {
-		if size < 0 {
-			delete(sizes, id)
-		} else {
-			sizes[id] = size
-		}
-	}
-	next.Bytes, next.Partial = sizes, false
-	return next
-}
-
-// same reports that b says nothing that r did not, apart from the sizes of replicas.
-// What is retired is told until it has been noted, and free space is allowed to drift
-// by a thousandth.
-func (r Report) same(b Report) bool {
-	drift := r.Disk.FreeBytes - b.Disk.FreeBytes
-	return r.Known == b.Known && r.Disk.Known == b.Disk.Known && r.Disk.Full == b.Disk.Full && r.Disk.TotalBytes == b.Disk.TotalBytes &&
-		max(drift, -drift) <= r.Disk.TotalBytes/1000 && len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
-}
 
 // reportEvery is the pace of reports: each heartbeat while operations live.
 func (p *Plane) reportEvery() time.Duration {
@@ -361,9 +335,9 @@ func (p *Plane) reportEvery() time.Duration {
 // retiring reports whether this node has copies to give up.
 func (p *Plane) retiring() bool { return p.Image().NodeLoad(p.store.get().Node).Retiring > 0 }
 
-func (p *Plane) report() Report {
+func (p *Plane) report() membership.Report {
 	if p.cfg.Report == nil {
-		return Report{}
+		return membership.Report{}
 	}
 	return p.cfg.Report()
 }

@@ -15,7 +15,7 @@ func (term *controllerTerm) balance(ctx context.Context) {
 			continue
 		}
 		// Without a plan beyond the dead band nothing is begun. The revision has it refused if something else came first.
-		out, err := term.start(ctx, OperationRequest{
+		out, err := term.start(ctx, operation.Request{
 			Kind: metadata.OpRebalance, MaxMoves: operation.BalancingMoves, Actor: operation.System, PlacementRevision: im.PlacementRevision,
 		})
 		switch {

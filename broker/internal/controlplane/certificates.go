@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/keyring"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -90,7 +91,7 @@ func (p *Plane) callStranger() *tls.Config {
 
 // vouched refuses a node that a person adds by its address, unless a CA of the cluster has signed
 // that the key is the node's: whoever is asked at an address may be somebody else.
-func (term *controllerTerm) vouched(info NodeInfo) error {
+func (term *controllerTerm) vouched(info membership.NodeInfo) error {
 	s := term.plane.Image().Security
 	if s == nil || s.Mode != metadata.SecurityRequired {
 		return nil
@@ -103,7 +104,7 @@ func (term *controllerTerm) vouched(info NodeInfo) error {
 		"start it with the CA's certificate and key in --ca-file; or let it join by itself, with --auto-join and a token of `cluster join-tokens create`")
 }
 
-func checkVoucher(info NodeInfo, authorities [][]byte, now time.Time) error {
+func checkVoucher(info membership.NodeInfo, authorities [][]byte, now time.Time) error {
 	if len(info.Certificate) == 0 {
 		return errors.New("it has shown none")
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -50,7 +51,7 @@ type controllerTerm struct {
 	// this node.
 	compared time.Time
 	// batches are the moves that people have been shown; see stages.go.
-	batches map[string]*operation.ShownBatch
+	batches map[string]*membership.ShownBatch
 
 	// changing is held over a membership change, so that calls and the reconcile loop do
 	// not work on the same one.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -34,7 +35,7 @@ func TestAdmissionIsFinishedAfterACrash(t *testing.T) {
 		t.Errorf("node id %v, want 4", id(n))
 	}
 	eventually(t, "it is a learner", func() bool {
-		return slices.ContainsFunc(controllerOf(t, nodes...).Status(t.Context()).Members, func(m Member) bool { return m.Node == 4 && !m.Voter })
+		return slices.ContainsFunc(controllerOf(t, nodes...).Status(t.Context()).Members, func(m membership.Member) bool { return m.Node == 4 && !m.Voter })
 	})
 }
 
@@ -169,7 +170,7 @@ func TestNodeWhoseDiskIsLostIsReplacedUnderItsAddress(t *testing.T) {
 	if _, err := c.Propose(t.Context(), &metadata.SetNodeState{ID: 4, State: metadata.NodeActive}); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.RemoveNode(t.Context(), old, RemoveOptions{Reason: "its disk was lost"}); err != nil {
+	if err := c.RemoveNode(t.Context(), old, membership.RemoveOptions{Reason: "its disk was lost"}); err != nil {
 		t.Fatalf("remove the node that is gone: %v", err)
 	}
 	if err := c.PromoteNode(t.Context(), 4); err != nil {
@@ -204,7 +205,7 @@ func TestControllerOfTwoIsRemovedAndSaysSo(t *testing.T) {
 	nodes := cluster(t, 2)
 	c := controllerOf(t, nodes...)
 	left := others(nodes, c)[0]
-	if err := c.RemoveNode(t.Context(), id(c), RemoveOptions{Reason: "smaller"}); err != nil {
+	if err := c.RemoveNode(t.Context(), id(c), membership.RemoveOptions{Reason: "smaller"}); err != nil {
 		t.Error(err)
 	}
 	if got := voters(left); len(got) != 1 || got[0] != id(left) {
@@ -249,7 +250,7 @@ func TestClusterGrowsAndShrinksAnyway(t *testing.T) {
 	}
 	for i := 2; i > 0; i-- {
 		who := id(nodes[i])
-		if err := nodes[0].RemoveNode(t.Context(), who, RemoveOptions{}); err != nil {
+		if err := nodes[0].RemoveNode(t.Context(), who, membership.RemoveOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		<-nodes[i].removed
@@ -257,7 +258,7 @@ func TestClusterGrowsAndShrinksAnyway(t *testing.T) {
 	if got := voters(nodes[0]); len(got) != 1 {
 		t.Errorf("voters %v", got)
 	}
-	if err := nodes[0].RemoveNode(t.Context(), 1, RemoveOptions{}); err == nil {
+	if err := nodes[0].RemoveNode(t.Context(), 1, membership.RemoveOptions{}); err == nil {
 		t.Error("the last node was removed")
 	}
 }

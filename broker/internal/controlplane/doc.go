@@ -22,12 +22,12 @@
 //     asked for, and to keep the number of voters that was asked for.
 //
 // What it does not do: it holds no records and serves no client; it decides
-// nothing itself (metadata, placement and operation do); it opens no port.
+// nothing itself (metadata, membership, placement and operation do); it opens no port.
 //
 // Files:
 //
 //	plane.go            Plane: Config, Start, Close, the view of the node
-//	types.go            reports, status, errors with exit statuses
+//	types.go            timing, and errors with exit statuses
 //	identity.go         the identity file and the lock of the data directory
 //	forming.go          a new cluster from its seed nodes, or of one
 //	founding.go         a wiped node that would found a second cluster at a member's address

@@ -5,13 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // Before the members of the cluster change, the controller gathers what is known of the nodes, and the
-// decisions in package operation judge it. What nodes say comes with their heartbeats, so a frozen node
+// decisions in package membership judge it. What nodes say comes with their heartbeats, so a frozen node
 // costs no more than the wait for word that does not come.
 
 const (
@@ -23,12 +24,12 @@ const (
 )
 
 // evidence is what is known now. Word from before the question was asked does not count as an answer.
-func (term *controllerTerm) evidence(asked time.Time) (operation.Evidence, error) {
+func (term *controllerTerm) evidence(asked time.Time) (membership.Evidence, error) {
 	v, err := term.view()
 	if err != nil {
-		return operation.Evidence{}, err
+		return membership.Evidence{}, err
 	}
-	e := operation.Evidence{World: term.world(), Quorum: v, Nodes: map[model.NodeID]operation.NodeReport{}}
+	e := membership.Evidence{World: term.world(), Quorum: v, Nodes: map[model.NodeID]membership.NodeReport{}}
 	now := time.Now()
 	term.mu.Lock()
 	defer term.mu.Unlock()
@@ -36,7 +37,7 @@ func (term *controllerTerm) evidence(asked time.Time) (operation.Evidence, error
 		if n := e.Image.Nodes[id]; n == nil || c.heard.IsZero() || c.epoch != n.Epoch {
 			continue
 		}
-		e.Nodes[id] = operation.NodeReport{
+		e.Nodes[id] = membership.NodeReport{
 			Age: now.Sub(c.heard), Answered: c.heard.After(asked), Revision: c.revision, ClockAhead: c.clockAhead,
 			Storage: c.reported && c.report.Known, Disk: e.Disk[id], Full: c.report.Disk.Full, Replicas: len(c.report.Bytes),
 		}
@@ -47,10 +48,10 @@ func (term *controllerTerm) evidence(asked time.Time) (operation.Evidence, error
 // gather waits, for a bounded time, until every node has said that it knows the latest placement.
 // Once the term has ended nodes report elsewhere, and the request goes to the next controller. One that has acted
 // already must not be sent again, and gets the evidence that there is.
-func (term *controllerTerm) gather(ctx context.Context, hasActed bool) (operation.Evidence, error) {
+func (term *controllerTerm) gather(ctx context.Context, hasActed bool) (membership.Evidence, error) {
 	for began := time.Now(); ; {
 		if !hasActed && term.plane.term.Load() != term {
-			return operation.Evidence{}, term.plane.notController()
+			return membership.Evidence{}, term.plane.notController()
 		}
 		e, err := term.evidence(began)
 		if err != nil || e.Complete() || time.Since(began) > evidenceWait || !pause(ctx, term.plane.timing.Heartbeat/lookEvery) {
@@ -91,28 +92,47 @@ func (term *controllerTerm) reachedFrom(ctx context.Context, node model.NodeID) 
 }
 
 // check answers what stands in the way of a change.
-func (term *controllerTerm) check(ctx context.Context, q operation.Question) (operation.Check, error) {
+func (term *controllerTerm) check(ctx context.Context, q membership.Question) (membership.Check, error) {
 	e, err := term.gather(ctx, false)
 	if err != nil {
-		return operation.Check{}, err
+		return membership.Check{}, err
 	}
-	if q.Change == operation.ChangeJoin && len(q.Nodes) == 1 {
+	if q.Change == membership.ChangeJoin && len(q.Nodes) == 1 {
 		e.ReachedFrom = term.reachedFrom(ctx, q.Nodes[0])
 	}
-	return operation.Judge(e, q)
+	return membership.Judge(e, q)
 }
 
-var verbCheck = verb[operation.Question, operation.Check]{
+var verbCheck = verb[membership.Question, membership.Check]{
 	name:       "check-change",
-	repeatable: always[operation.Question],
-	run: func(term *controllerTerm, ctx context.Context, q operation.Question) (operation.Check, error) {
-		return term.check(ctx, q)
-	},
+	repeatable: always[membership.Question],
+	run:        (*controllerTerm).check,
 }
 
 // Check tells what stands in the way of a change of members, by the code that the change runs.
-func (p *Plane) Check(ctx context.Context, q operation.Question) (operation.Check, error) {
-	return ask(p, ctx, verbCheck, q)
+func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Check, error) {
+	if q.Change.IsPreflight() {
+		return ask(p, ctx, verbCheck, q)
+	}
+	// An older controller would not know the question. The admin API sends its request on instead.
+	term := p.term.Load()
+	if term == nil {
+		return membership.Check{}, p.notController()
+	}
+	term.awaitLiveness(ctx)
+	v, err := term.view()
+	if err != nil {
+		return membership.Check{}, err
+	}
+	return membership.Judge(membership.Standing(p.Image(), v), q)
+}
+
+// Standing is what is known without asking the nodes. Only the controller knows the quorum.
+func (p *Plane) Standing() membership.Evidence {
+	if term := p.term.Load(); term != nil {
+		return term.standing()
+	}
+	return membership.Standing(p.Image(), membership.QuorumView{})
 }
 
 // passGates refuses a node that does not pass its gates, and names those that it does not.
@@ -123,12 +143,12 @@ func (term *controllerTerm) passGates(ctx context.Context, node model.NodeID) er
 			return err
 		}
 		e.ReachedFrom = term.reachedFrom(ctx, node)
-		shut := operation.Shut(node, operation.Gates(e, node))
+		shut := membership.Shut(node, membership.Gates(e, node))
 		switch {
 		case len(shut) == 0:
 			return nil
 		case time.Since(began) > gatesWait || !pause(ctx, term.plane.timing.Heartbeat):
-			return blocked(node, shut)
+			return refusal.Blocked(node, "", shut)
 		}
 	}
 }

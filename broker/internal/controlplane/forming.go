@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -47,9 +48,9 @@ type seedHello struct {
 
 // seedAnswer says who is asked, and whether its cluster expects the asker.
 type seedAnswer struct {
-	Info    NodeInfo `json:"info"`
-	Seeds   []string `json:"seeds"`
-	Expects bool     `json:"expects"`
+	Info    membership.NodeInfo `json:"info"`
+	Seeds   []string            `json:"seeds"`
+	Expects bool                `json:"expects"`
 }
 
 // seedIntent is the agreed first membership, meant for one seed.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -71,7 +72,7 @@ func demoteLast(t *testing.T, nodes []*node) {
 	last := id(nodes[len(nodes)-1])
 	c := controllerOf(t, nodes...)
 	if id(c) == last {
-		_, err := c.TransferLeadership(t.Context(), Transfer{To: 1})
+		_, err := c.TransferLeadership(t.Context(), membership.Transfer{To: 1})
 		check(t, err)
 		c = controllerOf(t, nodes[0])
 	}
@@ -333,7 +334,7 @@ func TestForeignClusterAtOneSeedAddressKeepsNoMemberOut(t *testing.T) {
 
 func TestCopyOfADirectoryFromBeforeItJoinedIsNotAdded(t *testing.T) {
 	inVirtualTime(t, 1, func(t *testing.T, _ *wires, nodes []*node) {
-		info := NodeInfo{State: StateFresh, Incarnation: nodes[0].Info().Incarnation}
+		info := membership.NodeInfo{State: StateFresh, Incarnation: nodes[0].Info().Incarnation}
 		info.Endpoints.Raft = "10.0.0.9:7650"
 		err := nodes[0].term.Load().judgeCandidate(t.Context(), info)
 		if !refusal.Is(err, refusal.NodeExists) {

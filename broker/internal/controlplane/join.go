@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
@@ -34,13 +35,13 @@ const (
 type joinRequest struct {
 	Token string              `json:"token,omitempty"`
 	Proof *metadata.JoinProof `json:"proof,omitempty"`
-	Info  NodeInfo            `json:"info"`
+	Info  membership.NodeInfo `json:"info"`
 }
 
-var verbJoin = verb[joinRequest, NodeInfo]{
+var verbJoin = verb[joinRequest, membership.NodeInfo]{
 	name:       "join-node",
 	repeatable: always[joinRequest],
-	run: func(term *controllerTerm, ctx context.Context, r joinRequest) (NodeInfo, error) {
+	run: func(term *controllerTerm, ctx context.Context, r joinRequest) (membership.NodeInfo, error) {
 		return term.admitCandidate(ctx, r.Info, r.Proof)
 	},
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/setups/porttest"
@@ -17,7 +18,7 @@ func TestBrokerLeavesWhileItIsBeingAdded(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 3)
 	n := joined(t, nodes)
-	if _, err := nodes[0].Decommission(t.Context(), DecommissionRequest{Nodes: []model.NodeID{4}}); err != nil {
+	if _, err := nodes[0].Decommission(t.Context(), membership.DecommissionRequest{Nodes: []model.NodeID{4}}); err != nil {
 		t.Fatal(err)
 	}
 	if e := <-n.removed; e.ExitStatus != ExitRemoved {
@@ -40,7 +41,7 @@ func TestRemovedVoterStaysAwayAfterARestartOfAll(t *testing.T) {
 	nodes := cluster(t, 3, func(c *Config) { c.Voters = 3 })
 	gone := others(nodes, controllerOf(t, nodes...))[0]
 	who, left := id(gone), others(nodes, gone)
-	if err := left[0].RemoveNode(t.Context(), who, RemoveOptions{}); err != nil {
+	if err := left[0].RemoveNode(t.Context(), who, membership.RemoveOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-gone.removed
@@ -83,7 +84,7 @@ func TestNodeThatWasTakenBackIsNotRemoved(t *testing.T) {
 	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
 		c := controllerOf(t, nodes...)
 		leaving, term := others(nodes, c)[0], c.term.Load()
-		request := DecommissionRequest{Nodes: []model.NodeID{id(leaving)}}
+		request := membership.DecommissionRequest{Nodes: []model.NodeID{id(leaving)}}
 		if err := term.claim(t.Context()); err != nil { // another membership change
 			t.Fatal(err)
 		}
@@ -128,12 +129,12 @@ func TestTopicIsHealedWhenADiskHasRoomAgain(t *testing.T) {
 		if c.Endpoints.Raft != "10.0.0.3:7650" {
 			return
 		}
-		c.Report = func() Report {
-			disk := Disk{TotalBytes: 1 << 30, FreeBytes: 1 << 29, Known: true, Full: full.Load()}
+		c.Report = func() membership.Report {
+			disk := membership.Disk{TotalBytes: 1 << 30, FreeBytes: 1 << 29, Known: true, Full: full.Load()}
 			if disk.Full {
 				disk.FreeBytes = 0
 			}
-			return Report{Known: true, Disk: disk}
+			return membership.Report{Known: true, Disk: disk}
 		}
 	})
 }

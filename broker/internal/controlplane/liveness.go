@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -36,7 +37,7 @@ type contact struct {
 	epoch    model.NodeEpoch
 	revision model.Revision
 	applied  model.Index
-	report   Report
+	report   membership.Report
 	reported bool            // there is a report
 	traffic  traffic         // of what it leads
 	gone     bool            // its process was found dead after the latest heartbeat
@@ -90,7 +91,7 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 			p := im.Partition(id)
 			return p != nil && p.Leader == h.Node
 		}, now)
-		c.report, c.reported = c.report.merge(*h.Report), true
+		c.report, c.reported = c.report.Merge(*h.Report), true
 	}
 	lease := term.plane.timing.Lease
 	a = heartbeatAnswer{

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -184,7 +186,7 @@ func TestProposalsSurviveControllerChanges(t *testing.T) {
 		}
 		for range 4 {
 			c := controllerOf(t, nodes...)
-			if _, err := c.TransferLeadership(t.Context(), Transfer{}); err != nil {
+			if _, err := c.TransferLeadership(t.Context(), membership.Transfer{}); err != nil {
 				t.Errorf("transfer: %v", err)
 			}
 		}
@@ -227,8 +229,8 @@ func TestOperationGoesOnAfterAControllerChange(t *testing.T) {
 		// The unload of a node of three with RF 3 moves leaderships only. The controller role
 		// changes before and while it runs.
 		c := controllerOf(t, nodes...)
-		r := OperationRequest{Kind: metadata.OpUnload, Node: first, Actor: "test"}
-		plan, err := nodes[0].StartOperation(t.Context(), OperationRequest{Kind: metadata.OpUnload, Node: first, DryRun: true})
+		r := operation.Request{Kind: metadata.OpUnload, Node: first, Actor: "test"}
+		plan, err := nodes[0].StartOperation(t.Context(), operation.Request{Kind: metadata.OpUnload, Node: first, DryRun: true})
 		if err != nil || plan.Operation != nil || plan.Plan.Empty() {
 			t.Fatalf("dry run: %+v, %v", plan, err)
 		}
@@ -238,7 +240,7 @@ func TestOperationGoesOnAfterAControllerChange(t *testing.T) {
 			t.Fatalf("a plan of another placement was carried out: %v", err)
 		}
 		r.PlacementRevision = plan.Plan.PlacementRevision
-		if _, err := c.TransferLeadership(t.Context(), Transfer{}); err != nil {
+		if _, err := c.TransferLeadership(t.Context(), membership.Transfer{}); err != nil {
 			t.Fatal(err)
 		}
 		started, err := owner.StartOperation(t.Context(), r)

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -35,8 +35,8 @@ type nodeRequest struct {
 }
 
 type removeRequest struct {
-	Node    model.NodeID  `json:"node"`
-	Options RemoveOptions `json:"options"`
+	Node    model.NodeID             `json:"node"`
+	Options membership.RemoveOptions `json:"options"`
 }
 
 type nothing struct{}
@@ -65,11 +65,11 @@ var verbRemove = verb[removeRequest, nothing]{
 	},
 }
 
-var verbTransfer = verb[Transfer, nodeRequest]{
+var verbTransfer = verb[membership.Transfer, nodeRequest]{
 	name: "transfer-leadership",
 	// Repeated, it would move the controller role once more.
-	repeatable: func(r *Transfer) bool { return r.To != model.NoNode },
-	run: func(term *controllerTerm, ctx context.Context, r Transfer) (nodeRequest, error) {
+	repeatable: func(r *membership.Transfer) bool { return r.To != model.NoNode },
+	run: func(term *controllerTerm, ctx context.Context, r membership.Transfer) (nodeRequest, error) {
 		if r.From != model.NoNode && r.From != term.self && r.To != term.self {
 			return nodeRequest{}, refusal.New(refusal.StaleRevision, "controller", fmt.Sprintf("node %d is not the controller any more: node %d is", r.From, term.self), "look again who is")
 		}
@@ -95,7 +95,7 @@ func (p *Plane) DemoteNode(ctx context.Context, node model.NodeID) error {
 // RemoveNode takes an empty node out of the quorum and the cluster for ever, from
 // any node, also when it is the controller. Every blocker is named. Repeating it
 // finishes a removal that was cut short; removing a removed node succeeds.
-func (p *Plane) RemoveNode(ctx context.Context, node model.NodeID, opts RemoveOptions) error {
+func (p *Plane) RemoveNode(ctx context.Context, node model.NodeID, opts membership.RemoveOptions) error {
 	_, err := ask(p, ctx, verbRemove, removeRequest{Node: node, Options: opts})
 	if refusal.Is(err, refusal.NodeRemoved) && node == p.store.get().Node {
 		return nil // the next controller removed this node, and knows it no longer
@@ -103,14 +103,8 @@ func (p *Plane) RemoveNode(ctx context.Context, node model.NodeID, opts RemoveOp
 	return err
 }
 
-// Transfer says to whom the controller role goes.
-type Transfer struct {
-	To   model.NodeID `json:"node"`           // NoNode: the live voter that is least behind
-	From model.NodeID `json:"from,omitempty"` // when not NoNode, must have it; fine also when To has it already
-}
-
 // TransferLeadership makes a voter the controller and returns it.
-func (p *Plane) TransferLeadership(ctx context.Context, t Transfer) (model.NodeID, error) {
+func (p *Plane) TransferLeadership(ctx context.Context, t membership.Transfer) (model.NodeID, error) {
 	r, err := ask(p, ctx, verbTransfer, t)
 	if err != nil {
 		return model.NoNode, err
@@ -155,16 +149,31 @@ func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 	}
 }
 
+// standing is what is known without asking the nodes. Once the term has ended it knows no quorum, and nothing is safe.
+func (term *controllerTerm) standing() membership.Evidence {
+	v, _ := term.view()
+	return membership.Standing(term.plane.Image(), v)
+}
+
+// allow refuses a change of one member that something stands in the way of.
+func (term *controllerTerm) allow(im *metadata.Image, change membership.Change, node model.NodeID) error {
+	v, err := term.view()
+	if err != nil {
+		return err
+	}
+	return membership.Allow(membership.Standing(im, v), change.Of(node))
+}
+
 // view is the quorum as the safety rules want it.
-func (term *controllerTerm) view() (operation.QuorumView, error) {
+func (term *controllerTerm) view() (membership.QuorumView, error) {
 	m, err := term.members()
 	if err != nil {
-		return operation.QuorumView{}, err
+		return membership.QuorumView{}, err
 	}
-	v := operation.QuorumView{Controller: term.self, Pending: m.Pending}
+	v := membership.QuorumView{Controller: term.self, Pending: m.Pending}
 	at, now := term.quorum.Status(), time.Now()
 	for _, one := range m.All {
-		var e operation.Member
+		var e membership.MemberView
 		e.Node = one.Node
 		e.Known, e.Alive, e.LastContact, e.AppliedLag = term.judgeMember(one.Node, at, now)
 		if one.Voter {
@@ -174,11 +183,6 @@ func (term *controllerTerm) view() (operation.QuorumView, error) {
 		}
 	}
 	return v, nil
-}
-
-// blocked turns blockers into one refusal that names each.
-func blocked(subject model.NodeID, blockers []operation.Blocker) error {
-	return refusal.Blocked(subject.String(), "", blockers)
 }
 
 // change makes one membership change, fenced on the members that decide saw; it
@@ -230,12 +234,8 @@ func (term *controllerTerm) promote(ctx context.Context, node model.NodeID) erro
 		}
 	}
 	err = term.change(ctx, func(m quorum.Members) (func() error, error) {
-		v, err := term.view()
-		if err != nil {
+		if err := term.allow(term.plane.Image(), membership.ChangePromote, node); err != nil {
 			return nil, err
-		}
-		if safe, blockers := operation.SafeToPromote(term.plane.Image(), node, v); !safe {
-			return nil, blocked(node, blockers)
 		}
 		member, ok := m.Get(node)
 		if !ok || member.Voter {
@@ -247,28 +247,6 @@ func (term *controllerTerm) promote(ctx context.Context, node model.NodeID) erro
 		term.plane.log.Info("node was promoted to voter", "node", node)
 	}
 	return err
-}
-
-// safeToDemote is the quorum's part of the rules of a removal.
-func (term *controllerTerm) safeToDemote(node model.NodeID) error {
-	v, err := term.view()
-	if err != nil {
-		return err
-	}
-	_, blockers := operation.SafeToRemove(term.plane.Image(), node, v)
-	var left []operation.Blocker
-	for _, b := range blockers {
-		switch b.Code {
-		case refusal.NodeHoldsReplicas, refusal.NodeHoldsLeaders, refusal.NodeHasMoves, refusal.NodeNotDrained, refusal.InvalidReplicas:
-			// A learner may hold all of this.
-		default:
-			left = append(left, b)
-		}
-	}
-	if len(left) > 0 {
-		return blocked(node, left)
-	}
-	return nil
 }
 
 func (term *controllerTerm) demote(ctx context.Context, node model.NodeID) error {
@@ -284,7 +262,7 @@ func (term *controllerTerm) demote(ctx context.Context, node model.NodeID) error
 	if one, ok := m.Get(node); ok && !one.Voter {
 		return nil
 	}
-	if err := term.safeToDemote(node); err != nil {
+	if err := term.allow(term.plane.Image(), membership.ChangeDemote, node); err != nil {
 		return err
 	}
 	if node == term.self {
@@ -353,12 +331,8 @@ func (term *controllerTerm) beginRemoval(ctx context.Context, r removeRequest) (
 			return nil, err
 		}
 	}
-	v, err := term.view()
-	if err != nil {
+	if err := term.allow(im, membership.ChangeRemove, r.Node); err != nil {
 		return nil, err
-	}
-	if safe, blockers := operation.SafeToRemove(im, r.Node, v); !safe {
-		return nil, blocked(r.Node, blockers)
 	}
 	if resumed {
 		return n, nil

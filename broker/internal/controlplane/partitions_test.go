@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -19,12 +20,12 @@ func BenchmarkManyPartitions(b *testing.B) {
 	const perTopic = 10_000
 	report := func(c *Config) {
 		sizes := map[model.Partition]int64{}
-		c.Report = func() Report {
+		c.Report = func() membership.Report {
 			// As many replicas as the data plane would name.
 			for i := len(sizes); i < *partitionsFlag; i++ {
 				sizes[model.Partition{Index: int32(i)}] = 1 << 20
 			}
-			return Report{Known: true, Disk: Disk{TotalBytes: 1 << 40, FreeBytes: 1 << 39, Known: true}, Bytes: sizes}
+			return membership.Report{Known: true, Disk: membership.Disk{TotalBytes: 1 << 40, FreeBytes: 1 << 39, Known: true}, Bytes: sizes}
 		}
 	}
 	nodes := cluster(b, 3, report)

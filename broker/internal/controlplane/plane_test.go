@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
@@ -69,8 +70,8 @@ func start(t testing.TB, raft string, opts ...option) (*node, error) {
 	t.Cleanup(n.admin.Close)
 	n.cfg = Config{
 		Endpoints: metadata.Endpoints{Raft: raft, Admin: n.admin.Listener.Addr().String(), Kafka: "kafka." + raft},
-		Report: func() Report {
-			return Report{Known: true, Disk: Disk{TotalBytes: 1 << 40, FreeBytes: 1 << 39, Known: true}}
+		Report: func() membership.Report {
+			return membership.Report{Known: true, Disk: membership.Disk{TotalBytes: 1 << 40, FreeBytes: 1 << 39, Known: true}}
 		},
 		OnRemoved: func(e *Error) { n.removed <- e },
 		Logger:    testLog(raft),
@@ -442,7 +443,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 	if got := voters(controllerOf(t, nodes...)); len(got) != 3 {
 		t.Errorf("voters %v: a learner must not vote", got)
 	}
-	if _, err := nodes[0].TransferLeadership(t.Context(), Transfer{To: 4}); !refusal.Is(err, refusal.NodeNotVoter) {
+	if _, err := nodes[0].TransferLeadership(t.Context(), membership.Transfer{To: 4}); !refusal.Is(err, refusal.NodeNotVoter) {
 		t.Errorf("transfer to a learner: %v", err)
 	}
 	for range 2 { // repeatable
@@ -458,21 +459,21 @@ func TestJoinPromoteRemove(t *testing.T) {
 	if got := voters(c); len(got) != 4 {
 		t.Fatalf("voters %v, want 4", got)
 	}
-	if _, err := nodes[0].TransferLeadership(t.Context(), Transfer{To: 4, From: 9}); !refusal.Is(err, refusal.StaleRevision) {
+	if _, err := nodes[0].TransferLeadership(t.Context(), membership.Transfer{To: 4, From: 9}); !refusal.Is(err, refusal.StaleRevision) {
 		t.Errorf("a transfer from a node that is not the controller: %v", err)
 	}
 	// The hard case: the node is the controller, and the request goes to another.
-	if _, err := nodes[0].TransferLeadership(t.Context(), Transfer{To: 4}); err != nil {
+	if _, err := nodes[0].TransferLeadership(t.Context(), membership.Transfer{To: 4}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "node 4 is the controller", func() bool { return n.term.Load() != nil })
-	if err := nodes[1].RemoveNode(t.Context(), 4, RemoveOptions{Reason: "test"}); err != nil {
+	if err := nodes[1].RemoveNode(t.Context(), 4, membership.RemoveOptions{Reason: "test"}); err != nil {
 		t.Fatalf("remove the controller: %v", err)
 	}
 	if e := <-n.removed; e.Code != CodeNodeRemoved || e.ExitStatus != ExitRemoved {
 		t.Errorf("the removed node was told %v", e)
 	}
-	if err := nodes[2].RemoveNode(t.Context(), 4, RemoveOptions{}); err != nil {
+	if err := nodes[2].RemoveNode(t.Context(), 4, membership.RemoveOptions{}); err != nil {
 		t.Errorf("removing again: %v", err)
 	}
 	c = controllerOf(t, nodes...)
@@ -500,7 +501,7 @@ func TestRemovedWhileAwayIsToldByOtherNodes(t *testing.T) {
 	}
 	eventually(t, "the other nodes are on its disk", func() bool { return len(n.store.get().OtherNodes) == 3 })
 	n.kill()
-	if err := nodes[1].RemoveNode(t.Context(), 4, RemoveOptions{}); err != nil {
+	if err := nodes[1].RemoveNode(t.Context(), 4, membership.RemoveOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	before := *nodes[0].Status(t.Context()).Term
@@ -526,14 +527,14 @@ func TestUnsafeMembershipChangesAreRefused(t *testing.T) {
 	topic(t, nodes[0], "held")
 	c := controllerOf(t, nodes...)
 	victim := others(nodes, c)[0]
-	err := c.RemoveNode(t.Context(), id(victim), RemoveOptions{})
+	err := c.RemoveNode(t.Context(), id(victim), membership.RemoveOptions{})
 	if !refusal.Is(err, refusal.NodeHoldsReplicas) && !refusal.Is(err, refusal.NodeHoldsLeaders) {
 		t.Errorf("remove of a node that holds data: %v", err)
 	}
 	if c.Image().Nodes[id(victim)].State == metadata.NodeLeaving {
 		t.Error("a refused removal left its mark")
 	}
-	if err := c.RemoveNode(t.Context(), 99, RemoveOptions{}); !refusal.Is(err, refusal.NodeNotFound) {
+	if err := c.RemoveNode(t.Context(), 99, membership.RemoveOptions{}); !refusal.Is(err, refusal.NodeNotFound) {
 		t.Errorf("remove of nobody: %v", err)
 	}
 	if err := c.PromoteNode(t.Context(), 99); !refusal.Is(err, refusal.NodeNotFound) {
@@ -552,7 +553,7 @@ func TestUnsafeMembershipChangesAreRefused(t *testing.T) {
 	// B21: a learner that dies can be removed, and does not block others.
 	n := joined(t, nodes)
 	n.kill()
-	if err := nodes[1].RemoveNode(t.Context(), 4, RemoveOptions{}); err != nil {
+	if err := nodes[1].RemoveNode(t.Context(), 4, membership.RemoveOptions{}); err != nil {
 		t.Errorf("removal of a dead learner: %v", err)
 	}
 }

@@ -2,8 +2,10 @@ package controlplane
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -72,14 +74,14 @@ func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, de
 		}
 		return advance()
 	case operation.ActShare:
-		if _, err := term.start(ctx, OperationRequest{Kind: metadata.OpRebalance, Actor: operation.System}); err != nil {
+		if _, err := term.start(ctx, operation.Request{Kind: metadata.OpRebalance, Actor: operation.System}); err != nil {
 			return err
 		}
 		return advance()
 	case operation.ActPromote:
 		return term.promote(ctx, step.Node)
 	case operation.ActUnload:
-		_, err := term.start(ctx, OperationRequest{
+		_, err := term.start(ctx, operation.Request{
 			Kind: metadata.OpUnload, Node: step.Node, Actor: "system", PlacementRevision: decided,
 		})
 		return err
@@ -87,7 +89,7 @@ func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, de
 		return term.submit(ctx, &metadata.CancelOperation{Operation: step.Operation, Actor: "system"}).err
 	case operation.ActRemove:
 		err := term.remove(ctx, removeRequest{
-			Node: step.Node, Options: RemoveOptions{Reason: "decommissioned", PlacementRevision: decided},
+			Node: step.Node, Options: membership.RemoveOptions{Reason: "decommissioned", PlacementRevision: decided},
 		})
 		if refusal.Is(err, refusal.NotController) {
 			return nil // it was this node's own removal, and the next controller goes on
@@ -97,36 +99,25 @@ func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, de
 	return nil
 }
 
-// DecommissionRequest names the nodes that are to leave, or to stay after all.
-type DecommissionRequest struct {
-	Nodes  []model.NodeID `json:"nodes"`
-	Cancel bool           `json:"cancel,omitempty"`
-	DryRun bool           `json:"dry_run,omitempty"`
-	Reason string         `json:"reason,omitempty"`
-	// PlacementRevision, when not 0, must be current.
-	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
-}
-
 // Findings are what a decommission was judged by.
 type Findings struct {
-	Obstacles []operation.Finding `json:"obstacles,omitempty"`
+	Obstacles []refusal.Finding `json:"obstacles,omitempty"`
 }
 
-var verbDecommission = verb[DecommissionRequest, Findings]{
+var verbDecommission = verb[membership.DecommissionRequest, Findings]{
 	name:       "decommission",
-	repeatable: always[DecommissionRequest],
-	run: func(term *controllerTerm, ctx context.Context, r DecommissionRequest) (Findings, error) {
-		return term.decommission(ctx, r)
-	},
+	repeatable: always[membership.DecommissionRequest],
+	run:        (*controllerTerm).decommission,
 }
 
 // Decommission has the controller drain nodes and remove them, which it does by itself from then on. With
 // obstacles nothing is begun; they come with the refusal's reason, or alone on a dry run.
-func (p *Plane) Decommission(ctx context.Context, r DecommissionRequest) (Findings, error) {
-	return ask(p, ctx, verbDecommission, r)
+func (p *Plane) Decommission(ctx context.Context, r membership.DecommissionRequest) ([]refusal.Finding, error) {
+	found, err := ask(p, ctx, verbDecommission, r)
+	return found.Obstacles, err
 }
 
-func (term *controllerTerm) decommission(ctx context.Context, r DecommissionRequest) (Findings, error) {
+func (term *controllerTerm) decommission(ctx context.Context, r membership.DecommissionRequest) (Findings, error) {
 	term.awaitLiveness(ctx)
 	im := term.plane.Image()
 	m, err := term.members()
@@ -138,18 +129,23 @@ func (term *controllerTerm) decommission(ctx context.Context, r DecommissionRequ
 		return Findings{}, err
 	}
 	var out Findings
-	if !r.Cancel {
+	members := slices.DeleteFunc(slices.Clone(r.Nodes), func(id model.NodeID) bool { return im.Nodes[id] == nil })
+	if !r.Cancel && len(members) > 0 {
 		v, err := term.view()
 		if err != nil {
 			return out, err
 		}
-		out.Obstacles = operation.Obstacles(im, append(im.Decommissioning(), r.Nodes...), v)
+		check, err := membership.Judge(membership.Standing(im, v), membership.ChangeDecommission.Of(members...))
+		if err != nil {
+			return out, err
+		}
+		out.Obstacles = check.Blockers()
 	}
 	if r.DryRun {
 		return out, nil
 	}
 	if len(out.Obstacles) > 0 {
-		return out, refusal.Blocked(out.Obstacles[0].Object, "", out.Obstacles)
+		return out, refusal.Blocked(out.Obstacles[0].Of(), "", out.Obstacles)
 	}
 	return out, term.submit(ctx, cmd).err
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -132,7 +133,7 @@ func (term *controllerTerm) heal(ctx context.Context, looked look) look {
 	}
 	plan, err := placement.Heal(term.world())
 	if err == nil && !plan.Empty() {
-		out, err := term.start(ctx, OperationRequest{Kind: metadata.OpHeal, Actor: "system"})
+		out, err := term.start(ctx, operation.Request{Kind: metadata.OpHeal, Actor: "system"})
 		if err != nil {
 			term.plane.log.Debug("healing was not started", "reason", err)
 		} else if out.Operation != nil {
@@ -277,12 +278,8 @@ func (term *controllerTerm) heardOf(node model.NodeID) bool {
 
 // resumeRemoval goes on with a removal by the same rules.
 func (term *controllerTerm) resumeRemoval(ctx context.Context, n *metadata.Node) error {
-	v, err := term.view()
-	if err != nil {
+	if err := term.allow(term.plane.Image(), membership.ChangeRemove, n.ID); err != nil {
 		return err
-	}
-	if safe, blockers := operation.SafeToRemove(term.plane.Image(), n.ID, v); !safe {
-		return blocked(n.ID, blockers)
 	}
 	if n.ID == term.self {
 		err := term.yield(ctx)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -53,12 +54,12 @@ func TestGrownClusterHealsItself(t *testing.T) {
 func TestReportsBecomeObservations(t *testing.T) {
 	term := deskTerm()
 	p, q := model.Partition{Index: 1}, model.Partition{Index: 2}
-	term.contacts[1] = &contact{report: Report{
-		Known: true, Disk: Disk{TotalBytes: 10, FreeBytes: 4, Known: true}, Bytes: map[model.Partition]int64{p: 7, q: 1},
-		Progress: []Progress{{Partition: p, Node: 2, LogEnd: 5, LeaderLogEnd: 9, InSync: true}},
+	term.contacts[1] = &contact{report: membership.Report{
+		Known: true, Disk: membership.Disk{TotalBytes: 10, FreeBytes: 4, Known: true}, Bytes: map[model.Partition]int64{p: 7, q: 1},
+		Progress: []membership.Progress{{Partition: p, Node: 2, LogEnd: 5, LeaderLogEnd: 9, InSync: true}},
 	}}
-	term.contacts[2] = &contact{report: Report{Known: true, Bytes: map[model.Partition]int64{p: 3}}}
-	term.contacts[3] = &contact{report: Report{Bytes: map[model.Partition]int64{q: 99}}} // unknown health counts for nothing
+	term.contacts[2] = &contact{report: membership.Report{Known: true, Bytes: map[model.Partition]int64{p: 3}}}
+	term.contacts[3] = &contact{report: membership.Report{Bytes: map[model.Partition]int64{q: 99}}} // unknown health counts for nothing
 	got := term.observations().Progress[p][2]
 	if got.LogEnd != 5 || got.LeaderLogEnd != 9 || got.Bytes != 3 || !got.InSync {
 		t.Errorf("progress %+v", got)
@@ -81,7 +82,7 @@ func TestGivenUpCopiesAreRecorded(t *testing.T) {
 	im.Topics = map[model.TopicID]*metadata.Topic{id: {ID: id, Partitions: []*metadata.Partition{kept, held}}}
 	im.Nodes = map[model.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2, Epoch: 4}}
 	term.plane.machine.set(&im)
-	report := Report{Known: true, Retired: []model.Partition{kept.ID, held.ID}}
+	report := membership.Report{Known: true, Retired: []model.Partition{kept.ID, held.ID}}
 	term.contacts[2] = &contact{epoch: 3, report: report} // of an older process
 	term.retire(t.Context())
 	if len(term.queue) != 0 {
@@ -140,7 +141,7 @@ func TestReportsTellOfBadDisks(t *testing.T) {
 	im := term.plane.Image()
 	for id := model.NodeID(1); id <= 5; id++ {
 		im.Nodes[id] = &metadata.Node{ID: id, Epoch: 7}
-		term.contacts[id] = &contact{epoch: 7, report: Report{Known: true}}
+		term.contacts[id] = &contact{epoch: 7, report: membership.Report{Known: true}}
 	}
 	term.contacts[2].report.Disk.Full = true
 	term.contacts[3].epoch = 6 // its word is of an earlier life
@@ -149,7 +150,7 @@ func TestReportsTellOfBadDisks(t *testing.T) {
 	delete(term.contacts, 5)
 	// Its heartbeats come, and its metadata stays behind.
 	im.Nodes[6] = &metadata.Node{ID: 6, Epoch: 7}
-	behind := heartbeat{Node: 6, Epoch: 7, Report: &Report{Known: true}}
+	behind := heartbeat{Node: 6, Epoch: 7, Report: &membership.Report{Known: true}}
 	if answer, err := term.hear(behind); err != nil || answer.Unreached {
 		t.Fatalf("the first heartbeat: %+v, %v", answer, err)
 	}

@@ -2,9 +2,9 @@ package controlplane
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
@@ -16,41 +16,15 @@ import (
 // changed before it was accepted.
 const planAttempts = 5
 
-// OperationRequest asks for a plan, and for an operation unless DryRun.
-type OperationRequest struct {
-	Kind     metadata.OperationKind `json:"kind"`               // rebalance, unload, move_topic, heal or resize
-	Node     model.NodeID           `json:"node,omitempty"`     // of an unload
-	Topic    model.TopicName        `json:"topic,omitzero"`     // of a move or a resize
-	To       model.NodeID           `json:"to,omitempty"`       // of a move; NoNode: any other
-	Replicas bool                   `json:"replicas,omitempty"` // of a move: relocate a copy, not only leadership
-	MaxMoves int                    `json:"max_moves,omitempty"`
-	Factor   int                    `json:"factor,omitempty"` // of a resize: replicas of each partition
-	Actor    string                 `json:"actor,omitempty"`
-	DryRun   bool                   `json:"dry_run,omitempty"`
-	// PlacementRevision, when not 0, is that of the plan which the caller has
-	// seen: no plan of a later placement is started in its stead.
-	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
-}
-
-// OperationStarted is a plan and what became of it. Operation is nil on a dry
-// run and when there is nothing to do.
-type OperationStarted struct {
-	Plan      placement.Plan      `json:"plan"`
-	Operation *metadata.Operation `json:"operation,omitempty"`
-	Attached  bool                `json:"attached"` // it was running before
-}
-
-var verbStart = verb[OperationRequest, OperationStarted]{
+var verbStart = verb[operation.Request, operation.Started]{
 	name:       "start-operation",
-	repeatable: always[OperationRequest], // the key attaches a repetition
-	run: func(term *controllerTerm, ctx context.Context, r OperationRequest) (OperationStarted, error) {
-		return term.start(ctx, r)
-	},
+	repeatable: always[operation.Request], // the key attaches a repetition
+	run:        (*controllerTerm).start,
 }
 
 // StartOperation plans on the controller and, unless on a dry run, makes the plan
 // a durable operation. A request like one under way attaches to it.
-func (p *Plane) StartOperation(ctx context.Context, r OperationRequest) (OperationStarted, error) {
+func (p *Plane) StartOperation(ctx context.Context, r operation.Request) (operation.Started, error) {
 	out, err := ask(p, ctx, verbStart, r)
 	if err == nil && out.Operation != nil {
 		id := out.Operation.ID
@@ -61,31 +35,11 @@ func (p *Plane) StartOperation(ctx context.Context, r OperationRequest) (Operati
 	return out, err
 }
 
-// key is the same for requests that ask for the same.
-func (r OperationRequest) key() string {
-	switch r.Kind {
-	case metadata.OpUnload:
-		return fmt.Sprintf("unload node=%v", r.Node)
-	case metadata.OpMoveTopic:
-		return fmt.Sprintf("move_topic topic=%v to=%v replicas=%v", r.Topic, r.To, r.Replicas)
-	case metadata.OpResize:
-		return fmt.Sprintf("resize topic=%v factor=%d", r.Topic, r.Factor)
-	case metadata.OpRebalance:
-		return operation.RebalanceKey(r.MaxMoves)
-	}
-	return string(r.Kind)
-}
-
-func (term *controllerTerm) start(ctx context.Context, r OperationRequest) (OperationStarted, error) {
-	switch r.Kind {
-	case metadata.OpRebalance, metadata.OpUnload, metadata.OpMoveTopic, metadata.OpHeal, metadata.OpResize:
-	default:
-		return OperationStarted{}, refusal.New(refusal.InvalidArgument, "kind", fmt.Sprintf("operations of kind %q are not started this way", r.Kind), "")
-	}
+func (term *controllerTerm) start(ctx context.Context, r operation.Request) (operation.Started, error) {
 	for range planAttempts {
 		if !r.DryRun {
-			if op := term.underWay(r.key()); op != nil {
-				return OperationStarted{Plan: attachedPlan(op), Operation: op, Attached: true}, nil
+			if op := term.underWay(r.Key()); op != nil {
+				return operation.Started{Plan: attachedPlan(op), Operation: op, Attached: true}, nil
 			}
 		}
 		out, err := term.planAndStart(ctx, r)
@@ -93,7 +47,7 @@ func (term *controllerTerm) start(ctx context.Context, r OperationRequest) (Oper
 			return out, err
 		}
 	}
-	return OperationStarted{}, refusal.New(refusal.StaleRevision, "placement", "the placement changed again and again while it was planned on", "retry")
+	return operation.Started{}, refusal.New(refusal.StaleRevision, "placement", "the placement changed again and again while it was planned on", "retry")
 }
 
 func (term *controllerTerm) underWay(key string) *metadata.Operation {
@@ -109,27 +63,25 @@ func attachedPlan(op *metadata.Operation) placement.Plan {
 	return placement.Plan{Kind: op.Kind, Subject: op.Subject, Node: op.Node, Moves: op.Moves}
 }
 
-func (term *controllerTerm) planAndStart(ctx context.Context, r OperationRequest) (OperationStarted, error) {
+func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Request) (operation.Started, error) {
 	term.awaitLiveness(ctx)
 	v, err := term.view()
 	if err != nil {
-		return OperationStarted{}, err
+		return operation.Started{}, err
 	}
 	w := term.world()
 	if err := w.Image.CheckPlacement(r.PlacementRevision); err != nil {
-		return OperationStarted{}, err
+		return operation.Started{}, err
 	}
-	movesMax := r.MaxMoves
-	if r.Kind == metadata.OpRebalance && movesMax == 0 && w.Image.PartitionCount() > operation.MovesPerPlan {
-		movesMax = operation.MovesPerPlan
+	bounded := r
+	if r.Kind == metadata.OpRebalance && r.MaxMoves == 0 && w.Image.PartitionCount() > operation.MovesPerPlan {
+		bounded.MaxMoves = operation.MovesPerPlan
 	}
-	plan, findings := operation.Preflight(w, v, operation.Request{
-		Kind: r.Kind, Node: r.Node, Topic: r.Topic, To: r.To, Replicas: r.Replicas, MaxMoves: movesMax, Factor: r.Factor,
-	})
+	plan, findings := operation.Preflight(membership.Evidence{World: w, Quorum: v}, bounded)
 	plan.Findings = findings
-	out := OperationStarted{Plan: plan}
+	out := operation.Started{Plan: plan}
 	if errors := obstacles(w.Image, r, plan); len(errors) > 0 && (!r.DryRun || plan.Kind == "") {
-		return out, refusal.Blocked(errors[0].Object, "", errors)
+		return out, refusal.Blocked(errors[0].Of(), "", errors)
 	}
 	// An unload without a move still marks its node drained.
 	if r.DryRun || plan.Empty() && r.Kind != metadata.OpUnload {
@@ -138,7 +90,7 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r OperationRequest
 	// An unload, a rebalance and healing go on with what is cut here.
 	plan.Moves = plan.Moves[:min(len(plan.Moves), operation.MovesPerPlan)]
 	done := term.submit(ctx, &metadata.StartOperation{
-		Kind: r.Kind, Subject: plan.Subject, Actor: r.Actor, Key: r.key(), Node: plan.Node,
+		Kind: r.Kind, Subject: plan.Subject, Actor: r.Actor, Key: r.Key(), Node: plan.Node,
 		Moves: plan.Moves, PlacementRevision: w.Image.PlacementRevision,
 	})
 	if done.err != nil {
@@ -152,10 +104,10 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r OperationRequest
 // obstacles are the findings for which a request is not begun. The copies that only a dead
 // node has do not keep the others from leaving it: the unload does what can be done, and
 // then waits for the node, or for their topics to be deleted.
-func obstacles(im *metadata.Image, r OperationRequest, plan placement.Plan) []operation.Finding {
+func obstacles(im *metadata.Image, r operation.Request, plan placement.Plan) []refusal.Finding {
 	n := im.Nodes[r.Node]
 	dead := r.Kind == metadata.OpUnload && n != nil && n.Fenced && !plan.Empty()
-	return slices.DeleteFunc(slices.Clone(plan.Findings), func(f operation.Finding) bool {
+	return slices.DeleteFunc(slices.Clone(plan.Findings), func(f refusal.Finding) bool {
 		return f.Severity != placement.SeverityError || dead && f.Code == refusal.NotInSync
 	})
 }

@@ -31,9 +31,7 @@ const (
 var verbSecurity = verb[metadata.SecurityRequest, metadata.SecurityStatus]{
 	name:       "security",
 	repeatable: func(r *metadata.SecurityRequest) bool { return !r.RotateCA },
-	run: func(term *controllerTerm, ctx context.Context, r metadata.SecurityRequest) (metadata.SecurityStatus, error) {
-		return term.secure(ctx, r)
-	},
+	run:        (*controllerTerm).secure,
 }
 
 // Security tells or changes how the cluster connects.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/setups/porttest"
 )
@@ -17,32 +17,32 @@ import (
 func TestScaleInGoesOnAfterAControllerChange(t *testing.T) {
 	nodes := cluster(t, 4)
 	leaving := nodes[3].store.get().Node
-	step := func(at *node, r operation.StageRequest) (operation.ScaleIn, error) {
+	step := func(at *node, r membership.StageRequest) (membership.ScaleIn, error) {
 		r.Node, r.MaxMoves = leaving, 1
 		return at.ScaleIn(t.Context(), r)
 	}
-	for _, kind := range []operation.StepKind{operation.StepStart, operation.StepDrain} {
-		if _, err := step(nodes[1], operation.StageRequest{Step: kind}); err != nil {
+	for _, kind := range []membership.StepKind{membership.StepStart, membership.StepDrain} {
+		if _, err := step(nodes[1], membership.StageRequest{Step: kind}); err != nil {
 			t.Fatalf("%s: %v", kind, err)
 		}
 	}
 	before, _ := nodes[0].Controller()
 	to := nodes[slices.IndexFunc(nodes, func(n *node) bool { id := n.store.get().Node; return id != before && id != leaving })]
-	if _, err := nodes[0].TransferLeadership(t.Context(), Transfer{To: to.store.get().Node}); err != nil {
+	if _, err := nodes[0].TransferLeadership(t.Context(), membership.Transfer{To: to.store.get().Node}); err != nil {
 		t.Fatal(err)
 	}
-	now, err := step(nodes[0], operation.StageRequest{Step: operation.StepLook})
+	now, err := step(nodes[0], membership.StageRequest{Step: membership.StepLook})
 	if err != nil || now.State != metadata.NodeDraining || !now.SafeToRemove {
 		t.Fatalf("under another controller: %+v, %v", now, err)
 	}
-	if _, err := step(nodes[0], operation.StageRequest{Step: operation.StepRemove, Revision: now.Revision - 1}); !refusal.Is(err, refusal.StaleRevision) {
+	if _, err := step(nodes[0], membership.StageRequest{Step: membership.StepRemove, Revision: now.Revision - 1}); !refusal.Is(err, refusal.StaleRevision) {
 		t.Errorf("removal of what was not seen: %v", err)
 	}
 
 	nodes[3].kill()
 	asked := time.Now()
-	silent, err := step(to, operation.StageRequest{Step: operation.StepLook})
-	if err != nil || silent.SafeToRemove || silent.OnDisk != nil || !slices.ContainsFunc(silent.Blockers, func(b operation.Blocker) bool {
+	silent, err := step(to, membership.StageRequest{Step: membership.StepLook})
+	if err != nil || silent.SafeToRemove || silent.OnDisk != nil || !slices.ContainsFunc(silent.Blockers, func(b refusal.Finding) bool {
 		return b.Code == refusal.UnknownHealth && b.Object == nodeName(leaving)
 	}) {
 		t.Errorf("a silent node: %+v, %v", silent, err)
@@ -58,8 +58,8 @@ func nodeName(id model.NodeID) string { return "node " + id.String() }
 func TestNodePassesItsGatesBeforeItVotes(t *testing.T) {
 	nodes := cluster(t, 1)
 	full := func(c *Config) {
-		c.Report = func() Report {
-			return Report{Known: true, Disk: Disk{TotalBytes: 100, FreeBytes: 1, Known: true, Full: true}}
+		c.Report = func() membership.Report {
+			return membership.Report{Known: true, Disk: membership.Disk{TotalBytes: 100, FreeBytes: 1, Known: true, Full: true}}
 		}
 	}
 	n, err := start(t, porttest.Addresses(t, 1)[0], joining, full)
@@ -84,10 +84,10 @@ func TestStatusComesFromTheNextControllerWhenTheTermEnds(t *testing.T) {
 	inVirtualTime(t, 4, func(t *testing.T, _ *wires, nodes []*node) {
 		c := controllerOf(t, nodes...)
 		ended, rest := c.term.Load(), others(nodes, c)
-		if _, err := c.TransferLeadership(t.Context(), Transfer{To: id(rest[0])}); err != nil {
+		if _, err := c.TransferLeadership(t.Context(), membership.Transfer{To: id(rest[0])}); err != nil {
 			t.Fatal(err)
 		}
-		look := operation.StageRequest{Node: id(rest[1]), Step: operation.StepLook, MaxMoves: 1}
+		look := membership.StageRequest{Node: id(rest[1]), Step: membership.StepLook, MaxMoves: 1}
 		if got, err := ended.scaleIn(t.Context(), look); !refusal.Is(err, refusal.NotController) {
 			t.Errorf("a term that has ended answers with blockers %v, error %v", got.Blockers, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -46,7 +47,7 @@ func TestRemovedSeedIsNotBelieved(t *testing.T) {
 	rest := others(nodes, controller)
 	liar, victim := rest[0], rest[1]
 	was := liar.cfg.Peer.Identity()
-	if err := controller.RemoveNode(t.Context(), was.Node, RemoveOptions{}); err != nil {
+	if err := controller.RemoveNode(t.Context(), was.Node, membership.RemoveOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the removal is known", func() bool { return len(victim.store.get().OtherNodes) == 2 })

@@ -10,8 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -56,7 +58,7 @@ func inVirtualTime(t *testing.T, size int, test func(*testing.T, *wires, []*node
 			n.cfg = Config{
 				FS: vfs.NewMemory(), OpenStore: memoryStores(&n.diskHangs), Dial: n.dial, DataDir: "/data", SeedNodes: addresses,
 				Endpoints: metadata.Endpoints{Raft: raft, Admin: host + ":50051", Kafka: host + ":6650"},
-				Report:    func() Report { return Report{Known: true} },
+				Report:    func() membership.Report { return membership.Report{Known: true} },
 				OnRemoved: func(e *Error) { n.removed <- e },
 				Logger:    testLog(raft),
 			}
@@ -112,7 +114,7 @@ func TestControllerWritesAgainAfterTransfersThatFailed(t *testing.T) {
 		controllerOf(t, silent, other)
 		w.heal()
 		allReady(t, nodes...)
-		if _, err := other.TransferLeadership(t.Context(), Transfer{To: id(c)}); err != nil {
+		if _, err := other.TransferLeadership(t.Context(), membership.Transfer{To: id(c)}); err != nil {
 			t.Fatal(err)
 		}
 		topic(t, c, "made-in-the-second-term")
@@ -153,7 +155,7 @@ func TestDeadNodeIsUnloadedAsFarAsItCanBe(t *testing.T) {
 		gone := id(dead)
 		dead.kill()
 		fencedAt(t, c, gone)
-		started, err := c.StartOperation(t.Context(), OperationRequest{Kind: metadata.OpUnload, Node: gone, Actor: "test"})
+		started, err := c.StartOperation(t.Context(), operation.Request{Kind: metadata.OpUnload, Node: gone, Actor: "test"})
 		if err != nil || started.Operation == nil || len(started.Operation.Moves) != 1 {
 			t.Fatalf("unload the dead node: %+v, %v", started.Operation, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -32,14 +33,14 @@ const (
 
 // waitingNode is a node that waits to be added, and when it was last heard.
 type waitingNode struct {
-	info  NodeInfo
+	info  membership.NodeInfo
 	heard time.Time
 }
 
-var verbWaiting = verb[NodeInfo, nothing]{
+var verbWaiting = verb[membership.NodeInfo, nothing]{
 	name:       "node-waits",
-	repeatable: always[NodeInfo],
-	run: func(term *controllerTerm, _ context.Context, info NodeInfo) (nothing, error) {
+	repeatable: always[membership.NodeInfo],
+	run: func(term *controllerTerm, _ context.Context, info membership.NodeInfo) (nothing, error) {
 		term.mu.Lock()
 		defer term.mu.Unlock()
 		term.waiting = heardOf(term.waiting, info, time.Now())
@@ -49,7 +50,7 @@ var verbWaiting = verb[NodeInfo, nothing]{
 
 // heardOf is the list after a node has said that it waits. Each node is in it once, and silent ones are
 // left out.
-func heardOf(list []waitingNode, info NodeInfo, now time.Time) []waitingNode {
+func heardOf(list []waitingNode, info membership.NodeInfo, now time.Time) []waitingNode {
 	out := slices.DeleteFunc(slices.Clone(list), func(w waitingNode) bool {
 		return now.Sub(w.heard) > waitingFor || w.info.Incarnation == info.Incarnation || w.info.Endpoints.Admin == info.Endpoints.Admin
 	})
@@ -61,14 +62,14 @@ func heardOf(list []waitingNode, info NodeInfo, now time.Time) []waitingNode {
 }
 
 // waitingNodes are the nodes that wait now. Members are none, also while their last word is still kept.
-func (term *controllerTerm) waitingNodes(now time.Time) []NodeInfo {
+func (term *controllerTerm) waitingNodes(now time.Time) []membership.NodeInfo {
 	members := map[model.Incarnation]bool{}
 	for _, n := range term.plane.Image().Nodes {
 		members[n.Incarnation] = true
 	}
 	term.mu.Lock()
 	defer term.mu.Unlock()
-	var out []NodeInfo
+	var out []membership.NodeInfo
 	for _, w := range term.waiting {
 		if now.Sub(w.heard) <= waitingFor && !members[w.info.Incarnation] {
 			out = append(out, w.info)
@@ -97,7 +98,7 @@ func (p *Plane) tellThatItWaits(ctx context.Context) {
 
 // handleWaiting sends the word of a node that waits on to the controller.
 func (p *Plane) handleWaiting(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var info NodeInfo
+	var info membership.NodeInfo
 	if err := json.Unmarshal(body, &info); err != nil {
 		return nil, fmt.Errorf("decode %s: %w", methodWaiting, err)
 	}

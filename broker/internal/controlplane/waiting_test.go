@@ -5,14 +5,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 func TestNodesThatWaitAreListedOnceAndForgottenWhenSilent(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	info := func(n int) NodeInfo {
-		return NodeInfo{Incarnation: model.Incarnation(fmt.Sprint("i", n)), Endpoints: metadata.Endpoints{Admin: fmt.Sprintf("h%03d:1", n)}}
+	info := func(n int) membership.NodeInfo {
+		return membership.NodeInfo{Incarnation: model.Incarnation(fmt.Sprint("i", n)), Endpoints: metadata.Endpoints{Admin: fmt.Sprintf("h%03d:1", n)}}
 	}
 	list := heardOf(nil, info(2), now)
 	list = heardOf(list, info(1), now)

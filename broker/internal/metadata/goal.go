@@ -121,11 +121,14 @@ func (c *Serve) decide(im *Image, _ Env) (Decision, error) {
 	return im.handVoters(d, c.Voters), nil
 }
 
+// Stays reports a node that is not on its way out.
+func (n *Node) Stays() bool { return n.Goal != GoalLeave && n.State != NodeLeaving }
+
 // staying are the nodes that are not on their way out.
 func (im *Image) staying() []*Node {
 	var out []*Node
 	for _, n := range im.SortedNodes() {
-		if n.Goal != GoalLeave && n.State != NodeLeaving {
+		if n.Stays() {
 			out = append(out, n)
 		}
 	}
@@ -152,7 +155,7 @@ func (c *PursueGoal) decide(im *Image, _ Env) (Decision, error) {
 	case n.Goal == GoalServe && n.State == NodeActive, n.Goal == GoalStay && n.State == NodeActive:
 		changed.Goal = GoalShare
 	case n.Goal == GoalServe && n.State == NodeJoining && n.Epoch != 0 && !n.Fenced,
-		n.Goal == GoalStay && n.State != NodeLeaving && im.liveUnload(n.ID) == nil:
+		n.Goal == GoalStay && n.State != NodeLeaving && im.LiveUnload(n.ID) == nil:
 		changed.Goal, changed.State = GoalShare, NodeActive
 		if n.Epoch == 0 {
 			changed.State = NodeJoining

@@ -49,7 +49,7 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 		if n.Epoch == 0 {
 			return conflict(fmt.Sprintf("node %d has not registered yet", c.ID), "start it and wait until `cluster members` shows it alive")
 		}
-		if o := im.liveUnload(c.ID); o != nil {
+		if o := im.LiveUnload(c.ID); o != nil {
 			return Decision{}, refusal.New(refusal.OperationConflict, c.ID.String(),
 				fmt.Sprintf("node %d is being unloaded by %s", c.ID, o.ID), fmt.Sprintf("cancel it first: `cluster operations cancel %s`", o.ID))
 		}
@@ -75,7 +75,8 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
 }
 
-func (im *Image) liveUnload(id model.NodeID) *Operation {
+// LiveUnload is the unload of a node that has not ended, or nil.
+func (im *Image) LiveUnload(id model.NodeID) *Operation {
 	for _, o := range im.LiveOperations() {
 		if o.Kind == OpUnload && o.Node == id {
 			return o

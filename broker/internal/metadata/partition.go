@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -94,4 +95,12 @@ func (d *draft) partition(p *Partition) {
 	if !slices.Equal(old.Replicas, p.Replicas) || !slices.Equal(old.Target, p.Target) {
 		d.placementChanged()
 	}
+}
+
+// PartitionName is a partition as people see it, such as /default/orders-0.
+func (im *Image) PartitionName(id model.Partition) string {
+	if t := im.Topics[id.Topic]; t != nil {
+		return fmt.Sprintf("%s-%d", t.Name, id.Index)
+	}
+	return id.String()
 }

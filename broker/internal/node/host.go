@@ -59,7 +59,7 @@ func (h host) Recover(ctx context.Context, ids []model.Partition) []error {
 	for i, id := range ids {
 		recoveries[i].Partition = id
 	}
-	(&backend{n: h.n}).Recover(ctx, recoveries, false)
+	(&backend{Plane: h.n.control, n: h.n}).Recover(ctx, recoveries, false)
 	out := make([]error, len(ids))
 	for i, r := range recoveries {
 		if r.Refusal != nil {

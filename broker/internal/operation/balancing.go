@@ -41,7 +41,10 @@ func BalancingWaits(im *metadata.Image, now time.Time) string {
 		}
 	}
 	if missing > 0 {
-		return count(missing, "partition") + " without all replicas in sync"
+		if missing == 1 {
+			return "1 partition without all replicas in sync"
+		}
+		return fmt.Sprintf("%d partitions without all replicas in sync", missing)
 	}
 	return ""
 }

@@ -1,7 +1,6 @@
 // Package operation drives accepted plans. An operation is a durable object in
-// the metadata; this package looks at it and says which commands come next, and
-// whether a node may leave or join the metadata quorum. Everything here is a
-// function of its arguments.
+// the metadata; this package looks at it and says which commands come next.
+// Everything here is a function of its arguments.
 //
 // What holds: Step proposes only what metadata.Decide accepts on the same image,
 // and each command can be proposed twice without harm. When nothing changed since
@@ -9,30 +8,23 @@
 // while operations wait. An operation that cannot go on is blocked with a reason
 // and goes on by itself when the reason is gone. A dead replica that a move keeps
 // does not hold the move up; a dead target ends that move, and the next plan
-// finds another. What is unknown is never safe.
+// finds another.
 //
-// Not here: making plans (placement), the rules of each stage (metadata), moving
+// Not here: judging changes of members (membership), making plans (placement),
+// the rules of each stage (metadata), moving
 // bytes (replication, dataplane), changing the quorum (quorum, controlplane).
 // Operations of the kinds add_node, promote and remove_node are driven by the
 // control plane; Step leaves them alone.
 //
-//	operation.go    Observations, Limits, QuorumView, Request: the values
+//	operation.go    Observations and Limits
 //	step.go         Step: the next commands of each live operation
 //	move.go         the stages of one move
 //	copying.go      how copies go on, and what moves wait for
 //	unload.go       how an unload ends, or plans again
 //	rebalance.go    how a rebalance of a large cluster goes on
 //	balancing.go    when the controller evens out the nodes by itself
-//	certificate.go  what a node still has
-//	safety.go       SafeToRemove, SafeToPromote
 //	preferred.go    PreferredLeaders: leadership goes back after a restart
 //	relief.go       Relief: leadership leaves a node whose disk is full
 //	pursue.go       Pursue: joining and leaving without a hand
 //	preflight.go    Preflight: a request judged before it runs
-//	evidence.go     Evidence: what is known of the nodes, with its age
-//	check.go        Judge: what stands in the way of a change of members
-//	gates.go        Gates: what a node must show before it is active, or votes
-//	stages.go       StageRequest: a command of a person who brings a node in or out by stages
-//	onboarding.go   JudgeOnboarding: a share for a new node, a few moves at a time
-//	scalein.go      JudgeScaleIn: a node that leaves by stages
 package operation

@@ -3,10 +3,8 @@ package operation
 import (
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // Observations are what the controller knows beyond the image when it steps the
@@ -80,47 +78,6 @@ func (l Limits) withDefaults() Limits {
 		l.MovesPerPlan = MovesPerPlan
 	}
 	return l
-}
-
-// Finding is a finding of a preflight, as a plan has them.
-type Finding = refusal.Finding
-
-// Blocker is a finding that keeps a node from being removed or promoted; its
-// severity is always error.
-type Blocker = refusal.Finding
-
-// QuorumView is what the controller knows about the metadata quorum. The zero
-// value knows nothing, and nothing is safe under it.
-type QuorumView struct {
-	Controller model.NodeID // NoNode when unknown
-	Voters     []Member
-	Learners   []Member
-	// Pending: a membership change is not committed yet.
-	Pending bool
-	// MinVoters is the fewest voters the operator allows; 0 means no explicit
-	// floor (then going below 3 is a warning and every voter left must be live).
-	MinVoters int
-}
-
-// Member is one member of the quorum as the controller sees it.
-type Member struct {
-	Node model.NodeID
-	// Known: the controller has a current opinion on Alive. False is never safe.
-	Known       bool
-	Alive       bool          // answered within its lease, seen from the controller
-	LastContact time.Duration // since the latest answer
-	AppliedLag  uint64        // metadata entries it is behind the commit index
-}
-
-// Request is what a preflight judges.
-type Request struct {
-	Kind     metadata.OperationKind
-	Node     model.NodeID    // unload, promote, remove
-	Topic    model.TopicName // move
-	To       model.NodeID    // move; 0: best other node
-	Replicas bool            // move: replica data and not only leadership
-	MaxMoves int             // rebalance
-	Factor   int             // resize: replicas of each partition
 }
 
 // since is the age of a time in the metadata. One in the future was written by a controller with another clock, and

@@ -4,119 +4,96 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+// Request asks for a plan, and for an operation unless DryRun.
+type Request struct {
+	Kind     metadata.OperationKind `json:"kind"`               // rebalance, unload, move_topic, heal or resize
+	Node     model.NodeID           `json:"node,omitempty"`     // of an unload
+	Topic    model.TopicName        `json:"topic,omitzero"`     // of a move or a resize
+	To       model.NodeID           `json:"to,omitempty"`       // of a move; NoNode: any other
+	Replicas bool                   `json:"replicas,omitempty"` // of a move: relocate a copy, not only leadership
+	MaxMoves int                    `json:"max_moves,omitempty"`
+	Factor   int                    `json:"factor,omitempty"` // of a resize: replicas of each partition
+	Actor    string                 `json:"actor,omitempty"`
+	DryRun   bool                   `json:"dry_run,omitempty"`
+	// PlacementRevision, when not 0, is that of the plan which the caller has
+	// seen: no plan of a later placement is started in its stead.
+	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
+}
+
+// Key is the same for requests that ask for the same.
+func (r Request) Key() string {
+	switch r.Kind {
+	case metadata.OpUnload:
+		return fmt.Sprintf("unload node=%v", r.Node)
+	case metadata.OpMoveTopic:
+		return fmt.Sprintf("move_topic topic=%v to=%v replicas=%v", r.Topic, r.To, r.Replicas)
+	case metadata.OpResize:
+		return fmt.Sprintf("resize topic=%v factor=%d", r.Topic, r.Factor)
+	case metadata.OpRebalance:
+		return RebalanceKey(r.MaxMoves)
+	}
+	return string(r.Kind)
+}
+
+// Started is a plan and what became of it. Operation is nil on a dry
+// run and when there is nothing to do.
+type Started struct {
+	Plan      placement.Plan      `json:"plan"`
+	Operation *metadata.Operation `json:"operation,omitempty"`
+	Attached  bool                `json:"attached"` // it was running before
+}
+
 // Preflight judges a request by the code of the run itself. The plan is the one
-// that would run on this world; it is empty for a promotion, and for a removal it
-// is the unload that the node would need first. Findings hold those of the plan.
+// that would run on this world. Findings hold those of the plan.
 // Nothing with an error among them should be started, unless the caller skips
 // that code on purpose.
-func Preflight(w placement.World, q QuorumView, req Request) (placement.Plan, []Finding) {
-	l := &list{}
-	var plan placement.Plan
-	switch req.Kind {
-	case metadata.OpRebalance:
-		plan = l.planned(placement.Rebalance(w, placement.Options{MaxMoves: req.MaxMoves}))
-	case metadata.OpHeal:
-		plan = l.planned(placement.Heal(w))
-	case metadata.OpMoveTopic:
-		plan = l.planned(placement.MoveTopic(w, req.Topic, req.To, req.Replicas))
-	case metadata.OpResize:
-		plan = l.planned(placement.Resize(w, req.Topic, req.Factor, placement.Options{MaxMoves: MovesPerPlan}))
-	case metadata.OpUnload:
-		plan = l.planned(placement.Unload(w, req.Node))
-		l.unload(w.Image, req.Node, q)
-	case metadata.OpRemoveNode:
-		plan = l.remove(w, q, req.Node)
-	case metadata.OpPromote:
-		_, blockers := SafeToPromote(w.Image, req.Node, q)
-		l.findings = append(l.findings, blockers...)
-		l.evenVoters(q, req.Node)
-	default:
-		l.block(refusal.InvalidArgument, "kind", fmt.Sprintf("operations of kind %q have no preflight", req.Kind), "")
-	}
-	l.busy(w.Image, plan)
-	slices.SortStableFunc(l.findings, func(a, b Finding) int { return rank(a.Severity) - rank(b.Severity) })
-	return plan, l.findings
-}
-
-// planned takes over a plan's findings; a refused plan is a finding itself.
-func (l *list) planned(p placement.Plan, err error) placement.Plan {
-	if r := refusal.As(err); r != nil {
-		l.block(r.Reason, r.Subject, r.Message, r.Advice)
+func Preflight(e membership.Evidence, req Request) (placement.Plan, refusal.Findings) {
+	plan, err := req.plan(e.World)
+	var found refusal.Findings
+	if r := refusal.As(err); r != nil { // A refused plan is a finding itself.
+		found.Add(refusal.SeverityError, r.Reason, refusal.Object{Name: r.Subject, Subject: r.About}, r.Message, r.Advice)
 	} else if err != nil {
-		l.block(refusal.InternalInconsistency, "plan", err.Error(), "report this")
+		found.Add(refusal.SeverityError, refusal.InternalInconsistency, refusal.Object{Name: "plan"}, err.Error(),
+			"report this")
 	}
-	l.findings = append(l.findings, p.Findings...)
-	return p
-}
-
-func (l *list) unload(im *metadata.Image, node model.NodeID, q QuorumView) {
-	n := im.Nodes[node]
-	if n == nil {
-		return // the plan's refusal says so
+	found = append(found, plan.Findings...)
+	if req.Kind == metadata.OpUnload {
+		check, _ := membership.Judge(e, membership.ChangeDrain.Of(req.Node)) // The plan has refused an unknown node.
+		found = append(found, check.Findings...)
 	}
-	if n.State == metadata.NodeLeaving || n.State == metadata.NodeJoining {
-		l.block(refusal.NodeStateConflict, nodeObject(node), fmt.Sprintf("node %d is %s and cannot be unloaded", node, n.State), "activate it first, or remove it as it is")
-	}
-	for _, o := range im.LiveOperations() {
-		if o.Kind == metadata.OpUnload && o.Node == node {
-			l.add(placement.SeverityInfo, refusal.OperationConflict, o.ID.String(), fmt.Sprintf("node %d is being unloaded by %s; the request joins it", node, o.ID), "")
-		}
-	}
-	if q.Controller == node {
-		l.add(placement.SeverityInfo, refusal.NotController, nodeObject(node), fmt.Sprintf("node %d is the controller and stays so while it is unloaded", node), "run `cluster transfer-leadership` to move that too")
-	}
-}
-
-// remove judges a removal. A node that still holds something gets the findings
-// of the unload that has to come first, so that a topic without another home is
-// named before anything starts.
-func (l *list) remove(w placement.World, q QuorumView, node model.NodeID) placement.Plan {
-	_, blockers := SafeToRemove(w.Image, node, q)
-	l.findings = append(l.findings, blockers...)
-	if _, voter := find(q.Voters, node); voter && len(q.Voters)-1 < safeVoters && len(q.Voters) > 1 {
-		l.add(placement.SeverityWarning, refusal.QuorumAtRisk, "quorum",
-			fmt.Sprintf("%s will be left: the loss of one of them stops every change of metadata", count(len(q.Voters)-1, "voter")), "keep 3 voters or more")
-	}
-	if w.Image.Nodes[node] == nil || CertificateOf(w.Image, node).Empty {
-		return placement.Plan{}
-	}
-	before := len(l.findings)
-	plan := l.planned(placement.Unload(w, node))
-	for i := range l.findings[before:] { // what stays blocks a removal
-		if f := &l.findings[before+i]; f.Severity == placement.SeverityWarning && f.Code == refusal.NoPlacement {
-			f.Severity = placement.SeverityError
-		}
-	}
-	return plan
-}
-
-// evenVoters warns when a promotion ends with an even number of voters.
-func (l *list) evenVoters(q QuorumView, node model.NodeID) {
-	if _, voter := find(q.Voters, node); !voter && len(q.Voters) > 0 && len(q.Voters)%2 == 1 {
-		l.add(placement.SeverityInfo, refusal.QuorumAtRisk, "quorum",
-			fmt.Sprintf("%d voters survive no more losses than %d", len(q.Voters)+1, len(q.Voters)), "promote one more when there is one")
-	}
-}
-
-// busy names the operations under way whose partitions the plan left out.
-func (l *list) busy(im *metadata.Image, plan placement.Plan) {
-	if plan.Kind != metadata.OpRebalance && plan.Kind != metadata.OpHeal {
-		return
-	}
-	for _, o := range im.LiveOperations() {
-		if slices.ContainsFunc(o.Moves, func(m *metadata.Move) bool { return !m.State.Done() }) {
-			l.add(placement.SeverityInfo, refusal.OperationConflict, o.ID.String(),
+	for _, o := range e.Image.LiveOperations() { // The plan left their partitions out.
+		isMoving := slices.ContainsFunc(o.Moves, func(m *metadata.Move) bool { return !m.State.Done() })
+		if isMoving && (plan.Kind == metadata.OpRebalance || plan.Kind == metadata.OpHeal) {
+			found.Add(refusal.SeverityInfo, refusal.OperationConflict, refusal.OfOperation(o.ID),
 				fmt.Sprintf("%s (%s) is under way; its moves count as done", o.ID, o.Kind), "")
 		}
 	}
+	found.Sort()
+	return plan, found
 }
 
-func rank(s placement.Severity) int {
-	return slices.Index([]placement.Severity{placement.SeverityError, placement.SeverityWarning, placement.SeverityInfo}, s)
+func (r Request) plan(w placement.World) (placement.Plan, error) {
+	switch r.Kind {
+	case metadata.OpRebalance:
+		return placement.Rebalance(w, placement.Options{MaxMoves: r.MaxMoves})
+	case metadata.OpHeal:
+		return placement.Heal(w)
+	case metadata.OpMoveTopic:
+		return placement.MoveTopic(w, r.Topic, r.To, r.Replicas)
+	case metadata.OpResize:
+		return placement.Resize(w, r.Topic, r.Factor, placement.Options{MaxMoves: MovesPerPlan})
+	case metadata.OpUnload:
+		return placement.Unload(w, r.Node)
+	}
+	return placement.Plan{}, refusal.New(refusal.InvalidArgument, "kind",
+		fmt.Sprintf("operations of kind %q are not started this way", r.Kind), "")
 }
+
+func nodeObject(id model.NodeID) string { return refusal.OfNode(id).Name }

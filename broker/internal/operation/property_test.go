@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // randomWorld is a healthy cluster of 2 to 6 nodes whose topics lie on the first
@@ -67,7 +69,7 @@ func TestOperationsRunToTheirEnd(t *testing.T) {
 			if again, _ := make[kind](); !again.Empty() && !stuck {
 				t.Fatalf("seed %d: %s plans again\n%s", seed, kind, w.describe())
 			}
-			if c := CertificateOf(w.image, node); kind == "unload" && !stuck && (!c.Drained || w.image.Nodes[node].State != metadata.NodeDrained) {
+			if c := membership.CertificateOf(w.image, node); kind == "unload" && !stuck && (!c.Drained || w.image.Nodes[node].State != metadata.NodeDrained) {
 				t.Fatalf("seed %d: not drained: %+v", seed, c)
 			}
 			w.quiet(seed)
@@ -160,7 +162,7 @@ func (w *world) endsAs(seed int64, last string, node model.NodeID, unload model.
 		o := w.image.Operations[unload]
 		switch {
 		case o.State == metadata.OpBlocked: // nowhere to go: says so and stays draining
-			if c := CertificateOf(w.image, node); c.Leaders == 0 {
+			if c := membership.CertificateOf(w.image, node); c.Leaders == 0 {
 				w.t.Fatalf("seed %d: blocked although nothing is in the way\n%s", seed, w.describe())
 			}
 			return
@@ -268,8 +270,8 @@ func TestDryRunIsWhatTheRunDoes(t *testing.T) {
 		case 3:
 			request = Request{Kind: metadata.OpResize, Topic: w.image.SortedTopics()[0].Name, Factor: 1 + r.Intn(len(w.image.Nodes))}
 		}
-		shown, findings := Preflight(w.plan(), QuorumView{}, request)
-		if slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == placement.SeverityError }) {
+		shown, findings := Preflight(membership.Evidence{World: w.plan()}, request)
+		if slices.ContainsFunc(findings, func(f refusal.Finding) bool { return f.Severity == placement.SeverityError }) {
 			continue // the run would be refused
 		}
 		want := planned(w.image, shown)
@@ -282,7 +284,7 @@ func TestDryRunIsWhatTheRunDoes(t *testing.T) {
 				t.Fatalf("seed %d: %s was to bring %s to %s, and it is at %s\n%s", seed, request.Kind, partitionName(w.image, p.ID), want[p.ID], got, w.describe())
 			}
 		}
-		if again, _ := Preflight(w.plan(), QuorumView{}, request); !again.Empty() {
+		if again, _ := Preflight(membership.Evidence{World: w.plan()}, request); !again.Empty() {
 			t.Fatalf("seed %d: %s plans %d moves again\n%s", seed, request.Kind, len(again.Moves), w.describe())
 		}
 	}

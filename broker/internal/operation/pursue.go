@@ -1,13 +1,12 @@
 package operation
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // A node that joined by itself, or that is being decommissioned, has a goal in the metadata. Pursue
@@ -39,7 +38,7 @@ type Pursuit struct {
 const unloadPause = 10 * time.Second
 
 // Pursue names the steps that can be taken now, at most one for each node.
-func Pursue(im *metadata.Image, q QuorumView, now time.Time) []Pursuit {
+func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursuit {
 	var out []Pursuit
 	next, promoting := wantedVoter(im, q)
 	if promoting {
@@ -61,13 +60,13 @@ func Pursue(im *metadata.Image, q QuorumView, now time.Time) []Pursuit {
 			}
 		case metadata.GoalLeave:
 			p.Do = leave(im, n, now)
-			if _, voter := find(q.Voters, n.ID); p.Do == ActRemove && voter && (promoting || q.Pending) {
+			if p.Do == ActRemove && q.IsVoter(n.ID) && (promoting || q.Pending) {
 				p.Do = "" // its successor comes first
 			}
 		case metadata.GoalStay:
-			if p.Do = ActAdvance; unloadOf(im, n.ID) != nil {
-				p.Do, p.Operation = ActCancel, unloadOf(im, n.ID).ID
-				if unloadOf(im, n.ID).State == metadata.OpCancelling {
+			if p.Do = ActAdvance; im.LiveUnload(n.ID) != nil {
+				p.Do, p.Operation = ActCancel, im.LiveUnload(n.ID).ID
+				if im.LiveUnload(n.ID).State == metadata.OpCancelling {
 					p.Do = ""
 				}
 			}
@@ -100,21 +99,12 @@ func isAnyJoining(im *metadata.Image) bool {
 	return false
 }
 
-func unloadOf(im *metadata.Image, node model.NodeID) *metadata.Operation {
-	for _, o := range im.LiveOperations() {
-		if o.Kind == metadata.OpUnload && o.Node == node {
-			return o
-		}
-	}
-	return nil
-}
-
 // leave drains a node, and removes it once it is empty.
 func leave(im *metadata.Image, n *metadata.Node, now time.Time) Action {
-	if n.State == metadata.NodeLeaving || unloadOf(im, n.ID) != nil {
+	if n.State == metadata.NodeLeaving || im.LiveUnload(n.ID) != nil {
 		return "" // under way
 	}
-	c := CertificateOf(im, n.ID)
+	c := membership.CertificateOf(im, n.ID)
 	switch {
 	case c.Empty:
 		return ActRemove
@@ -132,13 +122,13 @@ func leave(im *metadata.Image, n *metadata.Node, now time.Time) Action {
 // wantedVoter is the learner to promote next, when the controller keeps the voters and too few will stay.
 // An even number of them survives no more losses than the odd one below, so one is promoted only where
 // that leads to an odd number.
-func wantedVoter(im *metadata.Image, q QuorumView) (model.NodeID, bool) {
+func wantedVoter(im *metadata.Image, q membership.QuorumView) (model.NodeID, bool) {
 	if im.Voters == 0 || q.Pending || q.Controller == model.NoNode {
 		return model.NoNode, false
 	}
 	staying, racks := 0, map[string]bool{}
 	for _, m := range q.Voters {
-		if n := im.Nodes[m.Node]; n != nil && stays(n) {
+		if n := im.Nodes[m.Node]; n != nil && n.Stays() {
 			staying++
 			racks[n.Rack] = true
 		}
@@ -146,10 +136,10 @@ func wantedVoter(im *metadata.Image, q QuorumView) (model.NodeID, bool) {
 	var fit []*metadata.Node
 	for _, m := range q.Learners {
 		n := im.Nodes[m.Node]
-		if n == nil || !stays(n) || n.Fenced || n.State == metadata.NodeJoining {
+		if n == nil || !n.Stays() || n.Fenced || n.State == metadata.NodeJoining {
 			continue
 		}
-		if safe, _ := SafeToPromote(im, n.ID, q); safe {
+		if membership.Allow(membership.Standing(im, q), membership.ChangePromote.Of(n.ID)) == nil {
 			fit = append(fit, n)
 		}
 	}
@@ -162,95 +152,4 @@ func wantedVoter(im *metadata.Image, q QuorumView) (model.NodeID, bool) {
 	}
 	best := slices.IndexFunc(fit, func(n *metadata.Node) bool { return !racks[n.Rack] })
 	return fit[max(best, 0)].ID, true
-}
-
-// stays reports a node that is not on its way out.
-func stays(n *metadata.Node) bool {
-	return n.Goal != metadata.GoalLeave && n.State != metadata.NodeLeaving
-}
-
-// Obstacles say what keeps nodes from being decommissioned together, by the code of the run itself. What
-// the run takes care of, such as replicas that have another home, is none.
-func Obstacles(im *metadata.Image, nodes []model.NodeID, q QuorumView) []Finding {
-	l := &list{}
-	leaving := func(id model.NodeID) bool { return slices.Contains(nodes, id) }
-	homes, today := 0, 0
-	for _, n := range im.Nodes {
-		switch {
-		case leaving(n.ID) && n.State != metadata.NodeJoining:
-			today++
-		case !leaving(n.ID) && stays(n) && !n.Fenced && n.State == metadata.NodeActive:
-			homes, today = homes+1, today+1
-		}
-	}
-	for _, t := range im.SortedTopics() {
-		// A topic that wants more than there are nodes now loses nothing by this.
-		if wants := min(t.DesiredReplicas, today); wants > homes {
-			l.block(refusal.InvalidReplicas, "topic "+t.Name.String(),
-				fmt.Sprintf("topic %s wants %s, and %s would be left to hold them", t.Name, count(t.DesiredReplicas, "replica"), count(homes, "active node")),
-				replaceAdvice(nodes[0])+", or give the topic fewer replicas")
-		}
-	}
-	l.racks(im, leaving)
-	if l.knowQuorum(q) {
-		live, left := 0, 0
-		for _, m := range q.Voters {
-			if leaving(m.Node) {
-				continue
-			}
-			left++
-			if m.alive() {
-				live++
-			}
-		}
-		switch heir := successor(im, nodes, q); {
-		case heir: // it is promoted before a voter leaves
-		case left == 0:
-			l.block(refusal.LastVoter, "quorum", "every voter would leave", "promote another node first")
-		case live < quorum(left):
-			l.block(refusal.QuorumAtRisk, "quorum", count(live, "voter")+" of the "+count(left, "voter")+" left would be alive, fewer than are needed to commit",
-				"bring back the voters that do not answer, or promote another node first")
-		}
-	}
-	return l.findings
-}
-
-// racks names topics with copies on live nodes that leave, and which the others would hold in fewer racks.
-// Such a copy stays where it is, and its node with it.
-func (l *list) racks(im *metadata.Image, leaving func(model.NodeID) bool) {
-	for _, t := range im.SortedTopics() {
-		for _, p := range t.Partitions {
-			now, after, moves := map[string]bool{}, map[string]bool{}, false
-			for _, id := range p.Replicas {
-				if n := im.Nodes[id]; n != nil {
-					now[n.Rack] = true
-					if leaving(id) {
-						moves = moves || !n.Fenced
-					} else {
-						after[n.Rack] = true
-					}
-				}
-			}
-			for _, n := range im.Nodes {
-				if !leaving(n.ID) && im.CanPlace(n.ID) {
-					after[n.Rack] = true
-				}
-			}
-			racks := min(len(now), t.DesiredReplicas) // a partition that moves has more replicas for a while
-			if moves && len(after) < racks {
-				l.block(refusal.NoPlacement, "topic "+t.Name.String(),
-					fmt.Sprintf("the replicas of topic %s are in %s, and the brokers left are in %d", t.Name, count(racks, "rack"), len(after)),
-					"add a broker in a rack of its own first")
-				break
-			}
-		}
-	}
-}
-
-// successor reports whether a learner that stays can be made a voter.
-func successor(im *metadata.Image, leaving []model.NodeID, q QuorumView) bool {
-	return slices.ContainsFunc(q.Learners, func(m Member) bool {
-		n := im.Nodes[m.Node]
-		return n != nil && stays(n) && !slices.Contains(leaving, m.Node) && m.alive()
-	})
 }

@@ -6,16 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // members are nodes that answer and have caught up.
-func members(ids ...model.NodeID) []Member {
-	var out []Member
+func members(ids ...model.NodeID) []membership.MemberView {
+	var out []membership.MemberView
 	for _, id := range ids {
-		out = append(out, Member{Node: id, Known: true, Alive: true})
+		out = append(out, membership.MemberView{Node: id, Known: true, Alive: true})
 	}
 	return out
 }
@@ -46,7 +47,7 @@ func TestPursueNamesTheNextStep(t *testing.T) {
 	} {
 		im := metadata.Empty()
 		im.Cluster, im.Voters = "c", c.voters
-		view := QuorumView{Controller: 1, Voters: members(1, 2, 3)}
+		view := membership.QuorumView{Controller: 1, Voters: members(1, 2, 3)}
 		for _, n := range append(slices.Clone(serving), c.nodes...) {
 			im.Nodes[n.ID] = n
 			if n.ID > 3 && !n.Fenced {
@@ -67,7 +68,7 @@ func TestNodeGetsNoShareWhileBalancingIsOff(t *testing.T) {
 	im := metadata.Empty()
 	im.Cluster, im.Balancing.Mode = "c", metadata.BalancingOff
 	im.Nodes[1] = &metadata.Node{ID: 1, State: metadata.NodeActive, Goal: metadata.GoalShare, Epoch: 1}
-	steps := Pursue(im, QuorumView{Controller: 1, Voters: members(1)}, time.Unix(1e9, 0))
+	steps := Pursue(im, membership.QuorumView{Controller: 1, Voters: members(1)}, time.Unix(1e9, 0))
 	if len(steps) != 1 || steps[0].Do != ActAdvance {
 		t.Errorf("the steps are %+v, expected its goal to end", steps)
 	}
@@ -80,11 +81,11 @@ func TestSuccessorIsPromotedBeforeAVoterLeaves(t *testing.T) {
 		im.Nodes[id+1] = &metadata.Node{ID: id + 1, State: metadata.NodeActive, Epoch: 1}
 	}
 	im.Nodes[2].Goal, im.Nodes[2].State = metadata.GoalLeave, metadata.NodeCordoned
-	steps := Pursue(im, QuorumView{Controller: 1, Voters: members(1, 2, 3), Learners: members(4)}, time.Unix(1e9, 0))
+	steps := Pursue(im, membership.QuorumView{Controller: 1, Voters: members(1, 2, 3), Learners: members(4)}, time.Unix(1e9, 0))
 	if len(steps) != 1 || steps[0].Do != ActPromote || steps[0].Node != 4 {
 		t.Errorf("the steps are %+v", steps)
 	}
-	steps = Pursue(im, QuorumView{Controller: 1, Voters: members(1, 2, 3, 4)}, time.Unix(1e9, 0))
+	steps = Pursue(im, membership.QuorumView{Controller: 1, Voters: members(1, 2, 3, 4)}, time.Unix(1e9, 0))
 	if len(steps) != 1 || steps[0].Do != ActRemove || steps[0].Node != 2 {
 		t.Errorf("then they are %+v", steps)
 	}
@@ -100,22 +101,30 @@ func TestRacksAreAnObstacleForTheLiving(t *testing.T) {
 	topic := &metadata.Topic{ID: model.TopicID{1}, Name: model.TopicName{Namespace: "default", Topic: "t"}, DesiredReplicas: 3}
 	topic.Partitions = []*metadata.Partition{{ID: model.Partition{Topic: topic.ID}, Replicas: []model.NodeID{1, 2, 3}, ISR: []model.NodeID{1, 2, 3}, Leader: 1}}
 	im.Topics[topic.ID] = topic
-	view := QuorumView{Controller: 1, Voters: members(1, 2, 5)}
-	if found := Obstacles(im, []model.NodeID{3}, view); len(found) > 0 {
+	view := membership.QuorumView{Controller: 1, Voters: members(1, 2, 5)}
+	if found := obstacles(im, []model.NodeID{3}, view); len(found) > 0 {
 		t.Errorf("one of two brokers of a rack cannot go: %v", found)
 	}
-	if found := Obstacles(im, []model.NodeID{3, 4}, view); len(found) != 1 || found[0].Code != refusal.NoPlacement {
+	if found := obstacles(im, []model.NodeID{3, 4}, view); len(found) != 1 || found[0].Code != refusal.NoPlacement {
 		t.Errorf("a whole rack can go: %v", found)
 	}
 	im.Nodes[3].Fenced, im.Nodes[4].Fenced = true, true
-	if found := Obstacles(im, []model.NodeID{3, 4}, view); len(found) > 0 {
+	if found := obstacles(im, []model.NodeID{3, 4}, view); len(found) > 0 {
 		t.Errorf("a dead rack cannot go: %v", found)
 	}
 	// A copy on its way to a fourth rack is there beside the one that it replaces.
 	im.Nodes[3].Fenced, im.Nodes[4].Fenced = false, false
 	im.Nodes[7] = &metadata.Node{ID: 7, State: metadata.NodeActive, Rack: "d", Epoch: 1}
 	topic.Partitions[0].Replicas = []model.NodeID{1, 2, 3, 7}
-	if found := Obstacles(im, []model.NodeID{7}, view); len(found) > 0 {
+	if found := obstacles(im, []model.NodeID{7}, view); len(found) > 0 {
 		t.Errorf("a broker cannot go while a copy is on its way to it: %v", found)
 	}
+}
+
+func obstacles(im *metadata.Image, nodes []model.NodeID, q membership.QuorumView) []refusal.Finding {
+	check, err := membership.Judge(membership.Standing(im, q), membership.ChangeDecommission.Of(nodes...))
+	if err != nil {
+		panic(err)
+	}
+	return check.Blockers()
 }

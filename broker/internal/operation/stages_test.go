@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -15,7 +16,7 @@ import (
 )
 
 // evidence is what a controller knows of the toy cluster: live nodes have just said how they are.
-func (w *world) evidence() Evidence {
+func (w *world) evidence() membership.Evidence {
 	voters := slices.Collect(func(yield func(model.NodeID) bool) {
 		for id := model.NodeID(1); id <= 3; id++ {
 			if w.image.Nodes[id] != nil && !yield(id) {
@@ -23,13 +24,13 @@ func (w *world) evidence() Evidence {
 			}
 		}
 	})
-	e := Evidence{World: w.plan(), Quorum: w.quorum(voters), Nodes: map[model.NodeID]NodeReport{}, ReachedFrom: map[model.NodeID]bool{}}
+	e := membership.Evidence{World: w.plan(), Quorum: w.quorum(voters), Nodes: map[model.NodeID]membership.NodeReport{}, ReachedFrom: map[model.NodeID]bool{}}
 	for id, n := range w.image.Nodes {
 		if w.down[id] || n.Epoch == 0 {
 			continue
 		}
 		e.ReachedFrom[id] = true
-		e.Nodes[id] = NodeReport{
+		e.Nodes[id] = membership.NodeReport{
 			Answered: true, Revision: w.image.Revision, Storage: true, Disk: placement.Disk{TotalBytes: 100, FreeBytes: 60, Known: true},
 			Replicas: w.image.NodeLoad(id).Replicas, ClockAhead: new(time.Duration),
 		}
@@ -44,17 +45,17 @@ func (w *world) join(id model.NodeID) {
 }
 
 // out takes one step of a scale-in, as the controller does.
-func (w *world) out(r StageRequest, shown *ShownBatch) error {
+func (w *world) out(r membership.StageRequest, shown *membership.ShownBatch) error {
 	r.MaxMoves = max(r.MaxMoves, 1)
 	e := w.evidence()
-	a, err := StepOut(e, JudgeScaleIn(e, r.Node, r.MaxMoves, r.Skip...), r, shown)
+	a, err := membership.StepOut(e, membership.JudgeScaleIn(e, r.Node, r.MaxMoves, r.Skip...), r, shown)
 	if err != nil {
 		return err
 	}
 	return w.act(r, a)
 }
 
-func (w *world) act(r StageRequest, a StageAction) error {
+func (w *world) act(r membership.StageRequest, a membership.StageAction) error {
 	for _, c := range a.Commands {
 		if _, err := w.propose(c); err != nil {
 			return err
@@ -63,8 +64,8 @@ func (w *world) act(r StageRequest, a StageAction) error {
 	if !a.Remove {
 		return nil
 	}
-	if safe, blockers := SafeToRemove(w.image, r.Node, w.evidence().Quorum); !safe {
-		return refusal.Blocked("", "", blockers)
+	if err := membership.Allow(w.evidence(), membership.ChangeRemove.Of(r.Node)); err != nil {
+		return err
 	}
 	_, err := w.propose(&metadata.RemoveNode{ID: r.Node, PlacementRevision: r.Revision})
 	return err
@@ -105,10 +106,10 @@ func TestOnboardingEndsWhenBalanced(t *testing.T) {
 		newcomer := model.NodeID(nodes + 1)
 		w.join(newcomer)
 		w.must(&metadata.SetNodeState{ID: newcomer, State: metadata.NodeActive})
-		maxMoves := 1 + random.IntN(BatchMovesMax)
-		step, batches := StepStart, 0
+		maxMoves := 1 + random.IntN(membership.BatchMovesMax)
+		step, batches := membership.StepStart, 0
 		for ; ; batches++ {
-			now, err := JudgeOnboarding(w.evidence(), newcomer, maxMoves)
+			now, err := membership.JudgeOnboarding(w.evidence(), newcomer, maxMoves)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,19 +119,19 @@ func TestOnboardingEndsWhenBalanced(t *testing.T) {
 			if n := len(now.Batch.Moves); n == 0 || n > maxMoves || batches > 200 {
 				t.Fatalf("seed %d: batch %d has %d moves of at most %d", seed, batches, n, maxMoves)
 			}
-			r := StageRequest{Step: step, Node: newcomer, MaxMoves: maxMoves}
-			a, err := StepIn(now, r, nil)
+			r := membership.StageRequest{Step: step, Node: newcomer, MaxMoves: maxMoves}
+			a, err := membership.StepIn(now, r, nil)
 			if err == nil {
 				err = w.act(r, a)
 			}
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
-			if again, _ := JudgeOnboarding(w.evidence(), newcomer, maxMoves); !again.Running {
+			if again, _ := membership.JudgeOnboarding(w.evidence(), newcomer, maxMoves); !again.Running {
 				t.Fatalf("seed %d: the batch does not run", seed)
 			}
 			w.run()
-			step = StepAdvance
+			step = membership.StepAdvance
 		}
 		total, has := 0, w.image.NodeLoad(newcomer).Replicas
 		for id := range w.image.Nodes {
@@ -151,16 +152,16 @@ func TestScaleInToTheEnd(t *testing.T) {
 		w.scatter(random, len(w.image.Nodes), 3+random.IntN(8))
 		const node = 4
 		for steps := 0; w.image.Nodes[node] != nil; steps++ {
-			now := JudgeScaleIn(w.evidence(), node, BatchMovesMax)
+			now := membership.JudgeScaleIn(w.evidence(), node, membership.BatchMovesMax)
 			if now.SafeToRemove != (w.image.NodeLoad(node).Replicas == 0 && now.State != metadata.NodeActive) {
 				t.Fatalf("seed %d: safe to remove is %t with %+v", seed, now.SafeToRemove, now.Blockers)
 			}
-			r := StageRequest{Node: node, MaxMoves: BatchMovesMax, Revision: now.Revision}
+			r := membership.StageRequest{Node: node, MaxMoves: membership.BatchMovesMax, Revision: now.Revision}
 			switch _, err := fmt.Sscanf(now.Next, "cluster scale-in %s ", &r.Step); {
 			case err != nil || steps > 200:
 				t.Fatalf("seed %d: no next step after %d: %+v\n%s", seed, steps, now.Blockers, w.describe())
 			}
-			if err := w.out(r, &ShownBatch{Plan: now.Batch, MaxMoves: BatchMovesMax}); err != nil {
+			if err := w.out(r, &membership.ShownBatch{Plan: now.Batch, MaxMoves: membership.BatchMovesMax}); err != nil {
 				t.Fatalf("seed %d: %s: %v", seed, now.Next, err)
 			}
 			w.handAway()
@@ -172,7 +173,7 @@ func TestScaleInToTheEnd(t *testing.T) {
 // TestUnknownBlocks: each kind of evidence that is missing or disagrees keeps an empty node from being
 // removed, and is named.
 func TestUnknownBlocks(t *testing.T) {
-	prepared := func() (*world, Evidence) {
+	prepared := func() (*world, membership.Evidence) {
 		w := newWorld(t, 4)
 		w.topic("a", [][]model.NodeID{{1, 2, 3}, {2, 3, 1}})
 		w.serve()
@@ -180,43 +181,43 @@ func TestUnknownBlocks(t *testing.T) {
 		return w, w.evidence()
 	}
 	for name, c := range map[string]struct {
-		spoil  func(*world, *Evidence)
+		spoil  func(*world, *membership.Evidence)
 		code   refusal.Reason
 		object string
 	}{
-		"the node is frozen":       {func(_ *world, e *Evidence) { e.Nodes[4] = NodeReport{Age: 3 * time.Second} }, refusal.UnknownHealth, "node 4"},
-		"another node is frozen":   {func(_ *world, e *Evidence) { delete(e.Nodes, 2) }, refusal.UnknownHealth, "node 2"},
-		"another node is dead":     {func(w *world, e *Evidence) { w.kill(3); *e = w.evidence() }, refusal.NodeUnreachable, "node 3"},
-		"a partition lacks a copy": {func(w *world, e *Evidence) { w.kill(3); *e = w.evidence() }, refusal.NotInSync, "cluster"},
-		"the node is behind": {func(_ *world, e *Evidence) {
+		"the node is frozen":       {func(_ *world, e *membership.Evidence) { e.Nodes[4] = membership.NodeReport{Age: 3 * time.Second} }, refusal.UnknownHealth, "node 4"},
+		"another node is frozen":   {func(_ *world, e *membership.Evidence) { delete(e.Nodes, 2) }, refusal.UnknownHealth, "node 2"},
+		"another node is dead":     {func(w *world, e *membership.Evidence) { w.kill(3); *e = w.evidence() }, refusal.NodeUnreachable, "node 3"},
+		"a partition lacks a copy": {func(w *world, e *membership.Evidence) { w.kill(3); *e = w.evidence() }, refusal.NotInSync, "cluster"},
+		"the node is behind": {func(_ *world, e *membership.Evidence) {
 			r := e.Nodes[4]
 			r.Revision = 1
 			e.Nodes[4] = r
 		}, refusal.NodeNotCaughtUp, "node 4"},
-		"its disk has more than the metadata": {func(_ *world, e *Evidence) {
+		"its disk has more than the metadata": {func(_ *world, e *membership.Evidence) {
 			r := e.Nodes[4]
 			r.Replicas = 2
 			e.Nodes[4] = r
 		}, refusal.NodeHoldsReplicas, "node 4"},
-		"it cannot tell what it has": {func(_ *world, e *Evidence) {
+		"it cannot tell what it has": {func(_ *world, e *membership.Evidence) {
 			r := e.Nodes[4]
 			r.Storage = false
 			e.Nodes[4] = r
 		}, refusal.UnknownHealth, "node 4"},
-		"nothing is known of the quorum": {func(_ *world, e *Evidence) { e.Quorum = QuorumView{} }, refusal.UnknownHealth, "quorum"},
+		"nothing is known of the quorum": {func(_ *world, e *membership.Evidence) { e.Quorum = membership.QuorumView{} }, refusal.UnknownHealth, "quorum"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, e := prepared()
-			if now := JudgeScaleIn(e, 4, 1); !now.SafeToRemove {
+			if now := membership.JudgeScaleIn(e, 4, 1); !now.SafeToRemove {
 				t.Fatalf("not safe at first: %+v", now.Blockers)
 			}
 			c.spoil(w, &e)
-			now := JudgeScaleIn(e, 4, 1)
-			named := slices.ContainsFunc(now.Blockers, func(b Blocker) bool { return b.Code == c.code && b.Object == c.object && b.Remedy != "" })
+			now := membership.JudgeScaleIn(e, 4, 1)
+			named := slices.ContainsFunc(now.Blockers, func(b refusal.Finding) bool { return b.Code == c.code && b.Object == c.object && b.Remedy != "" })
 			if now.SafeToRemove || !named {
 				t.Errorf("safe %t, blockers %+v", now.SafeToRemove, now.Blockers)
 			}
-			_, err := StepOut(e, now, StageRequest{Step: StepRemove, Node: 4, Revision: now.Revision}, nil)
+			_, err := membership.StepOut(e, now, membership.StageRequest{Step: membership.StepRemove, Node: 4, Revision: now.Revision}, nil)
 			if r := refusal.As(err); r == nil || len(r.Blockers) != len(now.Blockers) {
 				t.Errorf("the refusal does not have the same blockers: %v", err)
 			}
@@ -231,33 +232,33 @@ func TestPlansAreBound(t *testing.T) {
 	w.serve()
 	w.join(4)
 	w.must(&metadata.SetNodeState{ID: 4, State: metadata.NodeActive})
-	seen, err := JudgeOnboarding(w.evidence(), 4, 2)
+	seen, err := membership.JudgeOnboarding(w.evidence(), 4, 2)
 	if err != nil || len(seen.Batch.Moves) != 2 {
 		t.Fatal(err, seen)
 	}
-	shown := &ShownBatch{Plan: seen.Batch, MaxMoves: 2}
-	request := StageRequest{Step: StepStart, Node: 4, MaxMoves: 2, Revision: seen.Revision}
+	shown := &membership.ShownBatch{Plan: seen.Batch, MaxMoves: 2}
+	request := membership.StageRequest{Step: membership.StepStart, Node: 4, MaxMoves: 2, Revision: seen.Revision}
 	for what, c := range map[string]struct {
-		r     StageRequest
-		shown *ShownBatch
+		r     membership.StageRequest
+		shown *membership.ShownBatch
 	}{
 		"never shown":           {request, nil},
-		"another number":        {StageRequest{Step: StepStart, Node: 4, MaxMoves: 3, Revision: seen.Revision}, shown},
-		"of an earlier present": {StageRequest{Step: StepStart, Node: 4, MaxMoves: 2, Revision: seen.Revision - 1}, shown},
+		"another number":        {membership.StageRequest{Step: membership.StepStart, Node: 4, MaxMoves: 3, Revision: seen.Revision}, shown},
+		"of an earlier present": {membership.StageRequest{Step: membership.StepStart, Node: 4, MaxMoves: 2, Revision: seen.Revision - 1}, shown},
 	} {
-		if _, err := StepIn(seen, c.r, c.shown); !refusal.Is(err, refusal.StaleRevision) {
+		if _, err := membership.StepIn(seen, c.r, c.shown); !refusal.Is(err, refusal.StaleRevision) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 	w.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: w.image.SortedPartitions()[0].ID, Leader: 2}}})
-	now, _ := JudgeOnboarding(w.evidence(), 4, 2) // who leads is no change of the placement
-	a, err := StepIn(now, request, shown)
+	now, _ := membership.JudgeOnboarding(w.evidence(), 4, 2) // who leads is no change of the placement
+	a, err := membership.StepIn(now, request, shown)
 	if err != nil || !slices.Equal(a.Commands[0].(*metadata.StartOperation).Moves, seen.Batch.Moves) {
 		t.Errorf("%v, started %+v", err, a)
 	}
 	w.topic("b", [][]model.NodeID{{1}})
-	now, _ = JudgeOnboarding(w.evidence(), 4, 2)
-	if _, err := StepIn(now, request, shown); !refusal.Is(err, refusal.StaleRevision) {
+	now, _ = membership.JudgeOnboarding(w.evidence(), 4, 2)
+	if _, err := membership.StepIn(now, request, shown); !refusal.Is(err, refusal.StaleRevision) {
 		t.Errorf("after a change of the placement: %v", err)
 	}
 }
@@ -269,9 +270,9 @@ func TestAnyCommandInAnyState(t *testing.T) {
 	propose := func(c metadata.Command) func(*world) error {
 		return func(w *world) error { _, err := w.propose(c); return err }
 	}
-	stage := func(step StepKind) func(*world) error {
+	stage := func(step membership.StepKind) func(*world) error {
 		return func(w *world) error {
-			return w.out(StageRequest{Step: step, Node: node, Revision: map[bool]model.Revision{true: w.image.PlacementRevision}[step == StepRemove]}, nil)
+			return w.out(membership.StageRequest{Step: step, Node: node, Revision: map[bool]model.Revision{true: w.image.PlacementRevision}[step == membership.StepRemove]}, nil)
 		}
 	}
 	unload := func(w *world) error {
@@ -284,8 +285,8 @@ func TestAnyCommandInAnyState(t *testing.T) {
 	states := map[string][]func(*world) error{
 		"joining":         {},
 		"active":          {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive})},
-		"cordoned":        {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), stage(StepStart)},
-		"draining":        {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), stage(StepStart), stage(StepDrain)},
+		"cordoned":        {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), stage(membership.StepStart)},
+		"draining":        {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), stage(membership.StepStart), stage(membership.StepDrain)},
 		"unloading":       {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), unload},
 		"decommissioning": {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive}), propose(&metadata.Decommission{Nodes: []model.NodeID{node}})},
 		"leaving":         {propose(&metadata.SetNodeState{ID: node, State: metadata.NodeLeaving})},
@@ -297,19 +298,19 @@ func TestAnyCommandInAnyState(t *testing.T) {
 		"unload":                 unload,
 		"decommission":           propose(&metadata.Decommission{Nodes: []model.NodeID{node}}),
 		"decommission --cancel":  propose(&metadata.Decommission{Nodes: []model.NodeID{node}, Cancel: true}),
-		"scale-in start":         stage(StepStart),
-		"scale-in drain":         stage(StepDrain),
-		"scale-in advance":       stage(StepAdvance),
-		"scale-in cancel":        stage(StepCancel),
-		"scale-in remove":        stage(StepRemove),
+		"scale-in start":         stage(membership.StepStart),
+		"scale-in drain":         stage(membership.StepDrain),
+		"scale-in advance":       stage(membership.StepAdvance),
+		"scale-in cancel":        stage(membership.StepCancel),
+		"scale-in remove":        stage(membership.StepRemove),
 		"scale-in without sense": stage("dance"),
 		"onboarding start": func(w *world) error {
-			now, err := JudgeOnboarding(w.evidence(), node, 1)
+			now, err := membership.JudgeOnboarding(w.evidence(), node, 1)
 			if err != nil {
 				return err
 			}
-			r := StageRequest{Step: StepStart, Node: node, MaxMoves: 1}
-			a, err := StepIn(now, r, nil)
+			r := membership.StageRequest{Step: membership.StepStart, Node: node, MaxMoves: 1}
+			a, err := membership.StepIn(now, r, nil)
 			if err != nil {
 				return err
 			}
@@ -353,7 +354,7 @@ func (w *world) settles(node model.NodeID) error {
 	case n == nil:
 		return nil // removed, as a command said
 	case n.State == metadata.NodeLeaving:
-		return w.out(StageRequest{Step: StepRemove, Node: node}, nil)
+		return w.out(membership.StageRequest{Step: membership.StepRemove, Node: node}, nil)
 	case n.Goal == metadata.GoalLeave:
 		w.must(&metadata.Decommission{Nodes: []model.NodeID{node}, Cancel: true})
 		_, err := w.propose(&metadata.PursueGoal{ID: node, From: metadata.GoalStay})
@@ -362,7 +363,7 @@ func (w *world) settles(node model.NodeID) error {
 		_, err := w.propose(&metadata.SetNodeState{ID: node, State: metadata.NodeActive})
 		return err
 	}
-	if err := w.out(StageRequest{Step: StepCancel, Node: node}, nil); err != nil {
+	if err := w.out(membership.StageRequest{Step: membership.StepCancel, Node: node}, nil); err != nil {
 		return err
 	}
 	w.run()

@@ -10,9 +10,11 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // Stories run lines against a toy cluster. `step` prints the commands of one
@@ -124,7 +126,7 @@ func (w *world) line(fields []string) string {
 	case "show":
 		return w.describe()
 	case "certificate":
-		return fmt.Sprintf("%+v\n", CertificateOf(w.image, node()))
+		return fmt.Sprintf("%+v\n", membership.CertificateOf(w.image, node()))
 	case "remove?", "promote?", "decommission?", "scale-in?", "preflight":
 		return w.judge(fields[0], words, args)
 	default:
@@ -144,43 +146,39 @@ func (w *world) beginLine(p placement.Plan, err error) string {
 }
 
 // judge reads: NODE voters=1,2,3 [unknown=2] [dead=3] [pending=true] [lag=N]
-// [learners=4] [min=N] [controller=1].
+// [learners=4] [controller=1].
 func (w *world) judge(what string, words []string, args map[string]string) string {
-	var q QuorumView
+	var q membership.QuorumView
 	if v := nodeIDs(args["voters"]); len(v) > 0 {
 		q = w.quorum(v)
 	}
 	for _, id := range nodeIDs(args["learners"]) {
 		lag, _ := strconv.ParseUint(args["lag"], 10, 64)
-		q.Learners = append(q.Learners, Member{Node: id, Known: true, Alive: !w.down[id], AppliedLag: lag})
+		q.Learners = append(q.Learners, membership.MemberView{Node: id, Known: true, Alive: !w.down[id], AppliedLag: lag})
 	}
-	for _, members := range [][]Member{q.Voters, q.Learners} {
+	for _, members := range [][]membership.MemberView{q.Voters, q.Learners} {
 		for i := range members {
 			members[i].Known = !slices.Contains(nodeIDs(args["unknown"]), members[i].Node)
 			members[i].Alive = members[i].Alive && !slices.Contains(nodeIDs(args["dead"]), members[i].Node)
 		}
 	}
 	q.Pending = args["pending"] == "true"
-	q.MinVoters, _ = strconv.Atoi(args["min"])
 	if v, ok := args["controller"]; ok {
 		q.Controller = append(nodeIDs(v), model.NoNode)[0]
 	}
-	var findings []Finding
-	safe, out := false, ""
-	switch what {
-	case "remove?":
-		safe, findings = SafeToRemove(w.image, nodeIDs(words[0])[0], q)
-		out = fmt.Sprintf("safe %v\n", safe)
-	case "promote?":
-		safe, findings = SafeToPromote(w.image, nodeIDs(words[0])[0], q)
-		out = fmt.Sprintf("safe %v\n", safe)
-	case "decommission?":
-		findings = Obstacles(w.image, nodeIDs(words[0]), q)
-		out = fmt.Sprintf("safe %v\n", len(findings) == 0)
-	case "scale-in?":
-		e := w.evidence()
-		e.Quorum = q
-		findings = JudgeScaleIn(e, nodeIDs(words[0])[0], 1).Blockers
+	var findings []refusal.Finding
+	e, out := w.evidence(), ""
+	e.Quorum = q
+	changes := map[string]membership.Change{
+		"remove?": membership.ChangeRemove, "promote?": membership.ChangePromote,
+		"decommission?": membership.ChangeDecommission, "scale-in?": membership.ChangeScaleIn,
+	}
+	switch change := changes[what]; {
+	case change != "":
+		check, err := membership.Judge(e, change.Of(nodeIDs(words[0])...))
+		if findings = check.Blockers(); err != nil {
+			findings = refusal.As(err).Blockers
+		}
 		out = fmt.Sprintf("safe %v\n", len(findings) == 0)
 	default:
 		req := Request{Kind: metadata.OperationKind(words[0]), Replicas: args["replicas"] == "true"}
@@ -189,7 +187,7 @@ func (w *world) judge(what string, words []string, args map[string]string) strin
 		}
 		req.Topic = model.TopicName{Namespace: "default", Topic: args["topic"]}
 		var plan placement.Plan
-		plan, findings = Preflight(w.plan(), q, req)
+		plan, findings = Preflight(membership.Evidence{World: w.plan(), Quorum: q}, req)
 		out = fmt.Sprintf("%d moves\n", len(plan.Moves))
 	}
 	for _, f := range findings {

@@ -3,6 +3,7 @@ package operation
 import (
 	"fmt"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -37,7 +38,7 @@ func NeedsSizes(im *metadata.Image) bool {
 // cluster has changed meanwhile, are planned anew.
 func (v *mover) endUnload() []metadata.Command {
 	im, o := v.image, v.op
-	c := CertificateOf(im, o.Node)
+	c := membership.CertificateOf(im, o.Node)
 	if c.Leaders > 0 {
 		elections, stuck := handAway(im, o.Node, im.SortedPartitions()...)
 		if len(elections) > 0 {
@@ -162,4 +163,18 @@ func (v *mover) gaveUp() (n int, reason string) {
 		}
 	}
 	return n, reason
+}
+
+// HandAway lists the elections that take leadership from nodes that are draining, at most as many as fit
+// one change. An unload does that for its node by itself.
+func HandAway(im *metadata.Image) []metadata.Election {
+	var out []metadata.Election
+	for _, n := range im.SortedNodes() {
+		if n.State != metadata.NodeDraining || im.NodeLoad(n.ID).Leaders == 0 || im.LiveUnload(n.ID) != nil {
+			continue
+		}
+		elections, _ := handAway(im, n.ID, im.SortedPartitions()...)
+		out = append(out, elections...)
+	}
+	return out[:min(len(out), metadata.PropagateMax)]
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -275,10 +276,10 @@ func (w *world) begin(p placement.Plan) (model.OperationID, error) {
 func (w *world) plan() placement.World { return placement.World{Image: w.image, Disk: w.disks} }
 
 // quorum is a view in which the voters are all nodes, alive when not down.
-func (w *world) quorum(voters []model.NodeID) QuorumView {
-	q := QuorumView{Controller: voters[0]}
+func (w *world) quorum(voters []model.NodeID) membership.QuorumView {
+	q := membership.QuorumView{Controller: voters[0]}
 	for _, id := range voters {
-		q.Voters = append(q.Voters, Member{Node: id, Known: true, Alive: !w.down[id]})
+		q.Voters = append(q.Voters, membership.MemberView{Node: id, Known: true, Alive: !w.down[id]})
 	}
 	return q
 }

@@ -1,6 +1,9 @@
 package refusal
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Finding is one thing that a check made before a change noticed. One of severity error blocks the
 // change. The same list goes to every caller: as the answer to a question, and as the blockers of a
@@ -15,7 +18,35 @@ type Finding struct {
 	// the first few. Count 0: the finding is about Object as a whole.
 	Count  int      `json:"count,omitempty"`
 	Sample []string `json:"sample,omitempty"`
+	// About and Next are Object and Remedy for programs, where they have such a form.
+	About Subject `json:"about,omitzero"`
+	Next  Next    `json:"next,omitzero"`
 }
+
+// Findings collects findings.
+type Findings []Finding
+
+// Add adds one. The result is valid until the next call.
+func (l *Findings) Add(s Severity, code Reason, o Object, message, remedy string) *Finding {
+	*l = append(*l, Finding{Code: code, Severity: s, Object: o.Name, About: o.Subject, Message: message, Remedy: remedy})
+	return &(*l)[len(*l)-1]
+}
+
+// Errors are the findings that block.
+func (l Findings) Errors() []Finding {
+	return slices.DeleteFunc(slices.Clone(l), func(f Finding) bool { return f.Severity != SeverityError })
+}
+
+// Sort puts the gravest first, and otherwise keeps the order.
+func (l Findings) Sort() {
+	rank := func(f Finding) int {
+		return slices.Index([]Severity{SeverityError, SeverityWarning, SeverityInfo}, f.Severity)
+	}
+	slices.SortStableFunc(l, func(a, b Finding) int { return rank(a) - rank(b) })
+}
+
+// Of is the object of the finding, as the subject of a refusal.
+func (f Finding) Of() Object { return Object{f.Object, f.About} }
 
 // Severity says how much a finding matters.
 type Severity string
@@ -32,7 +63,7 @@ const SampleMax = 3
 
 // Blocked is one refusal for every finding that blocks a change, of which there must be one. The first
 // gives the reason and the advice. What names the change, as in "promote node 4".
-func Blocked(subject, what string, blockers []Finding) *Refusal {
+func Blocked[S Named](subject S, what string, blockers []Finding) *Refusal {
 	messages := make([]string, len(blockers))
 	for i, b := range blockers {
 		messages[i] = b.Message
@@ -42,6 +73,6 @@ func Blocked(subject, what string, blockers []Finding) *Refusal {
 		message = "cannot " + what + ": " + message
 	}
 	r := New(blockers[0].Code, subject, message, blockers[0].Remedy)
-	r.Blockers = blockers
+	r.Blockers, r.Next = blockers, blockers[0].Next
 	return r
 }

@@ -40,6 +40,9 @@ type Refusal struct {
 	Subject string `json:"subject,omitempty"`
 	Message string `json:"message"`
 	Advice  string `json:"advice,omitempty"`
+	// About and Next are Subject and Advice for programs, where they have such a form.
+	About Subject `json:"about,omitzero"`
+	Next  Next    `json:"next,omitzero"`
 	// Blockers are all findings that stand in the way, where a check found them.
 	Blockers []Finding `json:"blockers,omitempty"`
 }
@@ -55,12 +58,13 @@ func (r *Refusal) Error() string {
 
 // New builds a refusal; the kind follows from the reason. It panics on a reason
 // that is not in the table, since the set is closed.
-func New(reason Reason, subject, message, advice string) *Refusal {
+func New[S Named](reason Reason, subject S, message, advice string) *Refusal {
 	kind, ok := kinds[reason]
 	if !ok {
 		panic(fmt.Sprintf("refusal: reason %q is not in the table", reason))
 	}
-	return &Refusal{Kind: kind, Reason: reason, Subject: subject, Message: message, Advice: advice}
+	o := objectOf(subject)
+	return &Refusal{Kind: kind, Reason: reason, Subject: o.Name, About: o.Subject, Message: message, Advice: advice}
 }
 
 // As returns the refusal in err's chain, or nil.

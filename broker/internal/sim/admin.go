@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 )
 
@@ -264,7 +264,7 @@ func (a *admin) finishMemberships(im *metadata.Image) {
 		case n.State == metadata.NodeJoining && !n.Fenced:
 			a.propose(&metadata.SetNodeState{ID: n.ID, State: metadata.NodeActive, Reason: "sim"})
 			node.voter = true
-		case n.State == metadata.NodeDrained && operation.CertificateOf(im, n.ID).Empty && len(im.ActiveNodes()) >= 3 && a.s.oneIn(2):
+		case n.State == metadata.NodeDrained && membership.CertificateOf(im, n.ID).Empty && len(im.ActiveNodes()) >= 3 && a.s.oneIn(2):
 			a.propose(&metadata.RemoveNode{ID: n.ID, PlacementRevision: im.PlacementRevision, Reason: "sim"})
 		case n.State == metadata.NodeDrained && a.s.oneIn(2):
 			a.propose(&metadata.SetNodeState{ID: n.ID, State: metadata.NodeActive, Reason: "sim"})

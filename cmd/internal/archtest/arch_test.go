@@ -35,6 +35,7 @@ var layers = [][]string{
 	{"broker/internal/share", "broker/internal/access"},
 	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},
 	{"broker/internal/placement"},
+	{"broker/internal/membership"},
 	{"broker/internal/operation", "broker/internal/verify"},
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget"},
@@ -71,7 +72,7 @@ var layers = [][]string{
 var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
-	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
+	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access", "broker/internal/membership",
 }
 
 var impure = map[string]string{

@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"fmt"
@@ -28,8 +28,8 @@ type ScaleIn struct {
 	// OnDisk is how many replicas the node itself says it has; nil: it is not known.
 	OnDisk *int `json:"on_disk,omitempty"`
 	// SafeToRemove: health, revision, inventory, operations and drain evidence are fresh and agree.
-	SafeToRemove bool      `json:"safe_to_remove"`
-	Blockers     []Blocker `json:"blockers"`
+	SafeToRemove bool              `json:"safe_to_remove"`
+	Blockers     []refusal.Finding `json:"blockers"`
 	// Next is the command to run now; "" when there is nothing to do but to wait.
 	Next string `json:"next,omitempty"`
 	// Operation is the batch of moves under way; 0: none.
@@ -43,7 +43,7 @@ type ScaleIn struct {
 func ScaleInKey(node model.NodeID) string { return fmt.Sprintf("scale-in node=%d", node) }
 
 // JudgeScaleIn looks at one node, and plans its next batch of at most so many moves. Blockers whose code
-// is to be skipped do not count, but the removal itself still keeps the rules of SafeToRemove.
+// is to be skipped do not count, but the removal itself still keeps the rules of ChangeRemove.
 func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.Reason) ScaleIn {
 	im := e.Image
 	out := ScaleIn{Node: node, Revision: im.PlacementRevision, Certificate: CertificateOf(im, node)}
@@ -62,16 +62,10 @@ func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.R
 	if out.Certificate.Replicas > 0 {
 		l.nextBatch(e.World, node, maxMoves, &out)
 	}
-	_, unsafe := SafeToRemove(im, node, e.Quorum)
-	for _, f := range unsafe {
-		if f.Code == refusal.NodeHoldsReplicas || f.Code == refusal.NodeHoldsLeaders {
-			f.Remedy = fmt.Sprintf("run `cluster scale-in advance --node-id %d` until nothing is left", node)
-		}
-		l.findings = append(l.findings, f)
-	}
+	l.remove(e, node, advice{text: fmt.Sprintf("run `cluster scale-in advance --node-id %d` until nothing is left", node)})
 	l.others(e, node)
 	l.replication(e, placement.SeverityError, node)
-	out.Blockers = blockersOf(Skip(distinct(l.findings), skip))
+	out.Blockers = Skip(distinct(l.findings), skip).Errors()
 	out.SafeToRemove = len(out.Blockers) == 0
 	out.Next = nextOfScaleIn(n, out)
 	return out
@@ -80,14 +74,14 @@ func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.R
 // stage blocks the removal of a node that still takes replicas.
 func (l *list) stage(n *metadata.Node) {
 	if n.State == metadata.NodeActive {
-		l.block(refusal.NodeNotDrained, nodeObject(n.ID), fmt.Sprintf("node %d is active and takes new replicas", n.ID), fmt.Sprintf("run `cluster scale-in start --node-id %d`", n.ID))
+		l.block(refusal.NodeNotDrained, refusal.OfNode(n.ID), fmt.Sprintf("node %d is active and takes new replicas", n.ID), fmt.Sprintf("run `cluster scale-in start --node-id %d`", n.ID))
 	}
 }
 
 // target blocks on what the node itself says: that it is there, knows the placement, and holds nothing.
 func (l *list) target(e Evidence, n *metadata.Node, out *ScaleIn) {
 	r, ok := e.heard(n.ID)
-	object := nodeObject(n.ID)
+	object := refusal.OfNode(n.ID)
 	dead := fmt.Sprintf("wait for it; if it is lost for ever, `cluster decommission %d` asks it nothing", n.ID)
 	switch {
 	case n.Epoch == 0:
@@ -104,23 +98,6 @@ func (l *list) target(e Evidence, n *metadata.Node, out *ScaleIn) {
 			l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d still has %s on its disk that the metadata does not list", n.ID, count(r.Replicas, "replica")), "wait until it has deleted them").Count = r.Replicas
 		}
 	}
-}
-
-// distinct drops findings that say the same of the same object again.
-func distinct(all []Finding) []Finding {
-	type about struct {
-		code   refusal.Reason
-		object string
-	}
-	seen := map[about]bool{}
-	var out []Finding
-	for _, f := range all {
-		if one := (about{f.Code, f.Object}); !seen[one] {
-			seen[one] = true
-			out = append(out, f)
-		}
-	}
-	return out
 }
 
 func nextOfScaleIn(n *metadata.Node, s ScaleIn) string {
@@ -158,23 +135,9 @@ func (l *list) nextBatch(w placement.World, node model.NodeID, maxMoves int, out
 	}
 }
 
-// HandAway lists the elections that take leadership from nodes that are draining, at most as many as fit
-// one change. An unload does that for its node by itself.
-func HandAway(im *metadata.Image) []metadata.Election {
-	var out []metadata.Election
-	for _, n := range im.SortedNodes() {
-		if n.State != metadata.NodeDraining || im.NodeLoad(n.ID).Leaders == 0 || unloadOf(im, n.ID) != nil {
-			continue
-		}
-		elections, _ := handAway(im, n.ID, im.SortedPartitions()...)
-		out = append(out, elections...)
-	}
-	return out[:min(len(out), metadata.PropagateMax)]
-}
-
 // StepOut decides a step of a scale-in.
 func StepOut(e Evidence, now ScaleIn, r StageRequest, shown *ShownBatch) (StageAction, error) {
-	n, object := e.Image.Nodes[r.Node], nodeObject(r.Node)
+	n, object := e.Image.Nodes[r.Node], refusal.OfNode(r.Node)
 	conflict := func(message, remedy string) (StageAction, error) {
 		return StageAction{}, refusal.New(refusal.NodeStateConflict, object, message, remedy)
 	}
@@ -218,7 +181,7 @@ func StepOut(e Evidence, now ScaleIn, r StageRequest, shown *ShownBatch) (StageA
 		switch {
 		case !onTheWay:
 			return conflict(fmt.Sprintf("node %d is %s", r.Node, n.State), fmt.Sprintf("run `cluster scale-in start --node-id %d` first", r.Node))
-		case now.Operation != 0 || unloadOf(e.Image, r.Node) != nil: // a request that is sent again attaches
+		case now.Operation != 0 || e.Image.LiveUnload(r.Node) != nil: // a request that is sent again attaches
 			return StageAction{}, nil
 		}
 		return r.batch(ScaleInKey(r.Node), now.Batch, shown, "cluster scale-in plan")
@@ -236,7 +199,7 @@ func (r StageRequest) stay(im *metadata.Image, n *metadata.Node, now ScaleIn, se
 	if now.Operation != 0 {
 		a.Commands = append(a.Commands, r.cancel(now.Operation))
 	}
-	switch unload := unloadOf(im, n.ID); {
+	switch unload := im.LiveUnload(n.ID); {
 	case unload != nil:
 		a.Commands = append(a.Commands, r.cancel(unload.ID)) // its end makes the node active
 	case n.State != metadata.NodeActive && n.State != metadata.NodeJoining:
@@ -250,11 +213,11 @@ func (r StageRequest) remove(now ScaleIn) (StageAction, error) {
 	status := fmt.Sprintf("run `cluster scale-in status --node-id %d`, and give the revision that it shows", r.Node)
 	switch {
 	case len(now.Blockers) > 0:
-		return StageAction{}, refusal.Blocked(nodeObject(r.Node), fmt.Sprintf("remove node %d", r.Node), now.Blockers)
+		return StageAction{}, refusal.Blocked(refusal.OfNode(r.Node), fmt.Sprintf("remove node %d", r.Node), now.Blockers)
 	case r.Revision == 0:
 		return StageAction{}, refusal.New(refusal.InvalidArgument, "revision", "a removal needs the revision of the status that you have seen", status)
 	case r.Revision != now.Revision:
-		return StageAction{}, refusal.New(refusal.StaleRevision, nodeObject(r.Node), fmt.Sprintf("the placement has changed since revision %d (now %d)", r.Revision, now.Revision), status)
+		return StageAction{}, refusal.New(refusal.StaleRevision, refusal.OfNode(r.Node), fmt.Sprintf("the placement has changed since revision %d (now %d)", r.Revision, now.Revision), status)
 	}
 	return StageAction{Remove: true}, nil
 }

@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"fmt"
@@ -27,6 +27,11 @@ type Evidence struct {
 	// ReachedFrom lists, for a node whose gates are judged, the voters that were asked whether they reach
 	// it, with their answers. A voter that did not answer has no entry.
 	ReachedFrom map[model.NodeID]bool
+}
+
+// Standing is the evidence for changes that are no preflight.
+func Standing(im *metadata.Image, q QuorumView) Evidence {
+	return Evidence{World: placement.World{Image: im}, Quorum: q}
 }
 
 // NodeReport is what a node last said of itself.
@@ -79,15 +84,15 @@ func (l *list) others(e Evidence, leaving ...model.NodeID) {
 		r, ok := e.heard(n.ID)
 		switch {
 		case n.Fenced:
-			l.block(refusal.NodeUnreachable, nodeObject(n.ID), fmt.Sprintf("node %d is not alive", n.ID),
+			l.block(refusal.NodeUnreachable, refusal.OfNode(n.ID), fmt.Sprintf("node %d is not alive", n.ID),
 				fmt.Sprintf("bring it back, or replace it and run `cluster decommission %d`", n.ID))
 		case !ok:
-			l.block(refusal.UnknownHealth, nodeObject(n.ID), e.silence(n.ID), "wait for it, or look whether its process is frozen")
+			l.block(refusal.UnknownHealth, refusal.OfNode(n.ID), e.silence(n.ID), "wait for it, or look whether its process is frozen")
 		case r.Revision < e.Image.PlacementRevision:
-			l.block(refusal.NodeNotCaughtUp, nodeObject(n.ID),
+			l.block(refusal.NodeNotCaughtUp, refusal.OfNode(n.ID),
 				fmt.Sprintf("node %d knows the metadata up to revision %d, and the placement changed at %d", n.ID, r.Revision, e.Image.PlacementRevision), "wait until it has caught up")
 		case !r.Storage:
-			l.block(refusal.UnknownHealth, nodeObject(n.ID), fmt.Sprintf("node %d cannot tell the state of its storage yet", n.ID), "wait until it is ready")
+			l.block(refusal.UnknownHealth, refusal.OfNode(n.ID), fmt.Sprintf("node %d cannot tell the state of its storage yet", n.ID), "wait until it is ready")
 		}
 	}
 }
@@ -96,7 +101,7 @@ func (l *list) others(e Evidence, leaving ...model.NodeID) {
 func (l *list) clocks(e Evidence, s refusal.Severity) {
 	for _, n := range e.Image.SortedNodes() {
 		if r, ok := e.heard(n.ID); ok && r.ClockAhead != nil && r.ClockAhead.Abs() > clockSkewMax {
-			l.add(s, refusal.ClockSkew, nodeObject(n.ID), clockWords(n.ID, *r.ClockAhead), "set its clock, best with NTP")
+			l.findings.Add(s, refusal.ClockSkew, refusal.OfNode(n.ID), clockWords(n.ID, *r.ClockAhead), "set its clock, best with NTP")
 		}
 	}
 }
@@ -127,7 +132,7 @@ func (l *list) replication(e Evidence, s refusal.Severity, leaving ...model.Node
 
 // some adds one finding for all partitions that are meant, when there are any.
 func (l *list) some(im *metadata.Image, s refusal.Severity, meant func(*metadata.Partition) bool, code refusal.Reason, what, remedy string) {
-	var f Finding
+	var f refusal.Finding
 	name(&f, im, meant)
 	if f.Count > 0 {
 		f.Code, f.Severity, f.Object, f.Remedy = code, s, "cluster", remedy

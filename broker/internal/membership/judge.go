@@ -1,7 +1,6 @@
-package operation
+package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,13 +14,25 @@ import (
 // Change is a change of the cluster's members that can be judged before it is made.
 type Change string
 
-// The changes.
+// The changes. The first four are those of a preflight, which nodes send to the controller.
 const (
 	ChangeJoin         Change = "join"         // a member becomes active, or gets a vote
 	ChangeDecommission Change = "decommission" // nodes are drained and removed
-	ChangeRemove       Change = "remove"       // an empty node is removed
+	ChangeScaleIn      Change = "remove"       // an empty node is removed, on fresh word from every node
 	ChangeUpgrade      Change = "upgrade"      // nodes are stopped and started again, one after the other
+
+	ChangeAdd     Change = "add"         // the candidate becomes a learner
+	ChangePromote Change = "promote"     // a learner that has passed its gates becomes a voter
+	ChangeDemote  Change = "demote"      // a voter becomes a learner
+	ChangeDrain   Change = "drain"       // a node is unloaded
+	ChangeRemove  Change = "remove-node" // an empty node is removed, and need not answer
 )
+
+// IsPreflight reports a change that is judged on fresh reports of the nodes. The others need only the image and the
+// quorum.
+func (c Change) IsPreflight() bool {
+	return slices.Contains([]Change{ChangeJoin, ChangeDecommission, ChangeScaleIn, ChangeUpgrade}, c)
+}
 
 // Question asks what stands in the way of a change.
 type Question struct {
@@ -29,11 +40,16 @@ type Question struct {
 	Nodes  []model.NodeID `json:"nodes,omitempty"` // of an upgrade: none means all
 	// Skip lists codes that do not count this time. Each is named by itself.
 	Skip []refusal.Reason `json:"skip,omitempty"`
+	// Candidate is what the node that is to be added said of itself.
+	Candidate NodeInfo `json:"-"`
 }
+
+// Of is the question about this change of these nodes.
+func (c Change) Of(nodes ...model.NodeID) Question { return Question{Change: c, Nodes: nodes} }
 
 // Check is the answer: the change can be made when no finding is an error.
 type Check struct {
-	Findings []Finding `json:"findings"`
+	Findings refusal.Findings `json:"findings"`
 	// Gates of the node that joins.
 	Gates []Gate `json:"gates,omitempty"`
 	// PlacementRevision is what this was judged by.
@@ -41,13 +57,19 @@ type Check struct {
 }
 
 // Blockers are the findings that keep the change from being made.
-func (c Check) Blockers() []Blocker { return blockersOf(c.Findings) }
+func (c Check) Blockers() []refusal.Finding { return c.Findings.Errors() }
 
-func blockersOf(findings []Finding) []Blocker {
-	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Severity != placement.SeverityError })
+// Allow is Judge for a change that is about to be made: it refuses with every blocker.
+func Allow(e Evidence, q Question) error {
+	check, err := Judge(e, q)
+	if blockers := check.Blockers(); len(blockers) > 0 {
+		return refusal.Blocked(q.Nodes[0], "", blockers)
+	}
+	return err
 }
 
-// Judge answers with the code that the change itself runs.
+// Judge tells what stands in the way of a change. Dry runs, preflights and the change itself all ask it. The error is a
+// refusal of the question, or of a candidate.
 func Judge(e Evidence, q Question) (Check, error) {
 	if err := judgeQuestion(e.Image, q); err != nil {
 		return Check{}, err
@@ -55,38 +77,48 @@ func Judge(e Evidence, q Question) (Check, error) {
 	l := &list{}
 	out := Check{PlacementRevision: e.Image.PlacementRevision}
 	switch q.Change {
+	case ChangeAdd:
+		return out, judgeCandidate(e.Image, q.Candidate)
 	case ChangeJoin:
 		node := q.Nodes[0]
-		out.Gates = Gates(e, node)
-		l.findings = Shut(node, out.Gates)
 		if _, learner := find(e.Quorum.Learners, node); learner {
-			_, blockers := SafeToPromote(e.Image, node, e.Quorum)
-			l.findings = append(l.findings, blockers...)
+			l.promote(e.Image, node, e.Quorum)
 		}
+		out.Gates = Gates(e, node)
+		l.findings = append(Shut(node, out.Gates), l.findings...)
 		l.replication(e, placement.SeverityWarning)
 		l.underWay(e.Image, placement.SeverityInfo)
+	case ChangePromote:
+		l.promote(e.Image, q.Nodes[0], e.Quorum)
+	case ChangeDemote: // A learner may hold replicas and lead.
+		if l.knowQuorum(e.Quorum) {
+			l.keepQuorum(e.Quorum, q.Nodes)
+		}
+	case ChangeDrain:
+		l.drain(e.Image, q.Nodes[0], e.Quorum)
+	case ChangeRemove:
+		l.remove(e, q.Nodes[0], drainAdvice(e.Image, q.Nodes[0]))
+	case ChangeScaleIn:
+		l.findings = JudgeScaleIn(e, q.Nodes[0], BatchMovesMax).Blockers
 	case ChangeDecommission:
-		l.findings = Obstacles(e.Image, q.Nodes, e.Quorum)
+		l.decommission(e, q.Nodes, replaceAdvice(q.Nodes[0]))
 		l.moves(e, q.Nodes)
 		l.replication(e, placement.SeverityWarning, q.Nodes...)
 		l.clocks(e, placement.SeverityWarning)
 		l.underWay(e.Image, placement.SeverityInfo)
-	case ChangeRemove:
-		in := JudgeScaleIn(e, q.Nodes[0], BatchMovesMax)
-		l.findings = in.Blockers
 	case ChangeUpgrade:
 		l.restarts(e, q.Nodes)
+	default:
+		return Check{}, refusal.New(refusal.InvalidArgument, "change", fmt.Sprintf("change is %q, expected join, decommission, remove or upgrade", q.Change), "name one of them")
 	}
 	out.Findings = Skip(l.findings, q.Skip)
-	slices.SortStableFunc(out.Findings, func(a, b Finding) int { return cmp.Compare(rank(a.Severity), rank(b.Severity)) })
+	out.Findings.Sort()
 	return out, nil
 }
 
 func judgeQuestion(im *metadata.Image, q Question) error {
-	one := q.Change == ChangeJoin || q.Change == ChangeRemove
+	one := !slices.Contains([]Change{"", ChangeAdd, ChangeDecommission, ChangeUpgrade}, q.Change)
 	switch {
-	case !slices.Contains([]Change{ChangeJoin, ChangeDecommission, ChangeRemove, ChangeUpgrade}, q.Change):
-		return refusal.New(refusal.InvalidArgument, "change", fmt.Sprintf("change is %q, expected join, decommission, remove or upgrade", q.Change), "name one of them")
 	case one && len(q.Nodes) != 1:
 		return refusal.New(refusal.InvalidArgument, "nodes", fmt.Sprintf("%s is about one node, got %d", q.Change, len(q.Nodes)), "name one id that `cluster members` shows")
 	case q.Change == ChangeDecommission && len(q.Nodes) == 0:
@@ -98,37 +130,16 @@ func judgeQuestion(im *metadata.Image, q Question) error {
 	l := &list{}
 	for _, id := range q.Nodes {
 		if !l.knowNode(im, id) {
-			return refusal.Blocked(nodeObject(id), "", l.findings)
+			return refusal.Blocked(refusal.OfNode(id), "", l.findings)
 		}
 	}
 	return nil
-}
-
-// CheckSkip refuses what is no code, such as "all": each finding is skipped by its own.
-func CheckSkip(codes []refusal.Reason) error {
-	for _, code := range codes {
-		if !slices.Contains(refusal.Reasons(), code) {
-			return refusal.New(refusal.InvalidArgument, "skip", fmt.Sprintf("%q is not the code of a finding", code), "give the codes that the preflight prints, each by itself")
-		}
-	}
-	return nil
-}
-
-// Skip takes the weight from findings whose code was given.
-func Skip(findings []Finding, codes []refusal.Reason) []Finding {
-	out := slices.Clone(findings)
-	for i := range out {
-		if out[i].Severity == placement.SeverityError && slices.Contains(codes, out[i].Code) {
-			out[i].Severity, out[i].Message = placement.SeverityInfo, out[i].Message+" (skipped)"
-		}
-	}
-	return out
 }
 
 // underWay names the operations that take part in the same moves.
 func (l *list) underWay(im *metadata.Image, s refusal.Severity) {
 	for _, o := range im.LiveOperations() {
-		l.add(s, refusal.OperationConflict, o.ID.String(), fmt.Sprintf("%s (%s) is %s", o.ID, o.Kind, o.State), fmt.Sprintf("wait for it, or `cluster operations cancel %s`", o.ID))
+		l.findings.Add(s, refusal.OperationConflict, refusal.OfOperation(o.ID), fmt.Sprintf("%s (%s) is %s", o.ID, o.Kind, o.State), fmt.Sprintf("wait for it, or `cluster operations cancel %s`", o.ID))
 	}
 }
 
@@ -138,7 +149,7 @@ func (l *list) moves(e Evidence, nodes []model.NodeID) {
 	for _, node := range nodes {
 		plan, err := placement.Unload(e.World, node)
 		if err != nil {
-			continue // Obstacles has named it
+			continue // the obstacles name it
 		}
 		for _, f := range plan.Findings {
 			if f.Severity == placement.SeverityError {
@@ -157,9 +168,9 @@ func (l *list) restarts(e Evidence, nodes []model.NodeID) {
 	l.replication(e, placement.SeverityError)
 	l.underWay(e.Image, placement.SeverityError)
 	if l.knowQuorum(e.Quorum) {
-		live, total := l.knowVoters(e.Quorum, model.NoNode)
+		live, total := l.knowVoters(e.Quorum)
 		if total > 1 && live-1 < quorum(total) {
-			l.block(refusal.QuorumAtRisk, "quorum", fmt.Sprintf("%d of %s are alive: while one restarts, nothing can be changed and nobody elected", live, count(total, "voter")),
+			l.block(refusal.QuorumAtRisk, theQuorum, fmt.Sprintf("%d of %s are alive: while one restarts, nothing can be changed and nobody elected", live, count(total, "voter")),
 				"bring back the voters that do not answer, or promote another node first")
 		}
 	}
@@ -177,7 +188,19 @@ func (l *list) restarts(e Evidence, nodes []model.NodeID) {
 		}
 	}
 	if len(levels) > 1 {
-		l.add(placement.SeverityInfo, refusal.LevelNotReadByAll, "cluster", fmt.Sprintf("the brokers run different builds, which read levels %s", strings.Join(levels, " and ")),
+		l.findings.Add(placement.SeverityInfo, refusal.LevelNotReadByAll, theCluster, fmt.Sprintf("the brokers run different builds, which read levels %s", strings.Join(levels, " and ")),
 			"finish this upgrade, then `cluster upgrade finalize`")
 	}
+}
+
+func (l *list) knowNode(im *metadata.Image, node model.NodeID) bool {
+	switch {
+	case im.Nodes[node] != nil:
+		return true
+	case im.Tombstones[node] != nil:
+		l.block(refusal.NodeRemoved, refusal.OfNode(node), fmt.Sprintf("node %d was removed already", node), "nothing is left to do")
+	default:
+		l.block(refusal.NodeNotFound, refusal.OfNode(node), fmt.Sprintf("node %d is not a member", node), "see `cluster members`")
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"fmt"
@@ -163,11 +163,11 @@ func ownAddress(im *metadata.Image, n *metadata.Node) (string, bool) {
 }
 
 // Shut lists the gates that keep a node out as blockers.
-func Shut(node model.NodeID, all []Gate) []Blocker {
+func Shut(node model.NodeID, all []Gate) []refusal.Finding {
 	l := &list{}
 	for _, g := range all {
 		if g.Verdict != Passed {
-			l.block(g.Code, nodeObject(node), fmt.Sprintf("node %d does not pass the gate %q (%s): %s", node, g.Name, g.Verdict, g.Value), g.Remedy)
+			l.block(g.Code, refusal.OfNode(node), fmt.Sprintf("node %d does not pass the gate %q (%s): %s", node, g.Name, g.Verdict, g.Value), g.Remedy)
 		}
 	}
 	return l.findings

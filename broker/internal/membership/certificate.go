@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"github.com/ister-mq/ister/broker/internal/metadata"

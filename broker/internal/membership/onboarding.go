@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"fmt"
@@ -30,9 +30,9 @@ type Onboarding struct {
 	// Revision is the placement revision of Batch: the fence of the next step.
 	Revision model.Revision `json:"revision"`
 	// Batch is what the next step would move, and More how many moves are left after it.
-	Batch    placement.Plan `json:"batch"`
-	More     int            `json:"more,omitempty"`
-	Blockers []Blocker      `json:"blockers"`
+	Batch    placement.Plan    `json:"batch"`
+	More     int               `json:"more,omitempty"`
+	Blockers []refusal.Finding `json:"blockers"`
 }
 
 // OnboardingKey is the key of the batches of an onboarding.
@@ -43,7 +43,7 @@ func JudgeOnboarding(e Evidence, node model.NodeID, maxMoves int) (Onboarding, e
 	im := e.Image
 	l := &list{}
 	if !l.knowNode(im, node) {
-		return Onboarding{}, refusal.Blocked(nodeObject(node), "", l.findings)
+		return Onboarding{}, refusal.Blocked(refusal.OfNode(node), "", l.findings)
 	}
 	n, load := im.Nodes[node], im.NodeLoad(node)
 	out := Onboarding{Node: node, State: n.State, Revision: im.PlacementRevision, Leaders: load.Leaders, Replicas: load.Replicas}
@@ -54,13 +54,14 @@ func JudgeOnboarding(e Evidence, node model.NodeID, maxMoves int) (Onboarding, e
 	}
 	switch _, heard := e.heard(node); {
 	case n.Goal == metadata.GoalLeave:
-		l.block(refusal.NodeStateConflict, nodeObject(node), fmt.Sprintf("node %d is being decommissioned", node), fmt.Sprintf("run `cluster decommission %d --cancel` first", node))
+		l.block(refusal.NodeStateConflict, refusal.OfNode(node), fmt.Sprintf("node %d is being decommissioned", node), fmt.Sprintf("run `cluster decommission %d --cancel` first", node))
 	case n.State != metadata.NodeActive:
-		l.block(refusal.NodeStateConflict, nodeObject(node), fmt.Sprintf("node %d is %s and takes no replicas", node, n.State), fmt.Sprintf("run `brokers activate --broker-id %d` first", node))
+		l.advise(refusal.NodeStateConflict, refusal.OfNode(node), fmt.Sprintf("node %d is %s and takes no replicas", node, n.State),
+			onNode(refusal.Activate, node, "run `brokers activate --broker-id %d` first"))
 	case n.Fenced:
-		l.block(refusal.NodeUnreachable, nodeObject(node), fmt.Sprintf("node %d is not alive", node), "start it, and repeat")
+		l.block(refusal.NodeUnreachable, refusal.OfNode(node), fmt.Sprintf("node %d is not alive", node), "start it, and repeat")
 	case !heard:
-		l.block(refusal.UnknownHealth, nodeObject(node), e.silence(node), "wait for it, or look whether its process is frozen")
+		l.block(refusal.UnknownHealth, refusal.OfNode(node), e.silence(node), "wait for it, or look whether its process is frozen")
 	}
 	if out.Blockers = l.findings; len(out.Blockers) > 0 {
 		return out, nil
@@ -81,7 +82,7 @@ func brings(m *metadata.Move, node model.NodeID) bool {
 
 // StepIn decides a step of an onboarding.
 func StepIn(now Onboarding, r StageRequest, shown *ShownBatch) (StageAction, error) {
-	object := nodeObject(r.Node)
+	object := refusal.OfNode(r.Node)
 	switch {
 	case r.Step == StepLook || r.Step == StepCancel && !now.Running:
 		return StageAction{}, nil

@@ -1,4 +1,4 @@
-package operation
+package membership
 
 import (
 	"fmt"
@@ -61,7 +61,7 @@ func (r StageRequest) batch(key string, now placement.Plan, shown *ShownBatch, p
 	plan := now
 	if r.Revision != 0 {
 		if shown == nil || shown.MaxMoves != r.MaxMoves || shown.Plan.PlacementRevision != r.Revision || r.Revision != now.PlacementRevision {
-			return StageAction{}, refusal.New(refusal.StaleRevision, nodeObject(r.Node),
+			return StageAction{}, refusal.New(refusal.StaleRevision, refusal.OfNode(r.Node),
 				fmt.Sprintf("the placement is at revision %d, and no plan of at most %s was shown at revision %d", now.PlacementRevision, count(r.MaxMoves, "move"), r.Revision),
 				fmt.Sprintf("plan again: `%s --node-id %d --max-moves %d`", planAgain, r.Node, r.MaxMoves))
 		}

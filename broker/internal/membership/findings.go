@@ -1,0 +1,107 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// list collects findings.
+type list struct{ findings refusal.Findings }
+
+func (l *list) block(code refusal.Reason, o refusal.Object, message, remedy string) *refusal.Finding {
+	return l.findings.Add(refusal.SeverityError, code, o, message, remedy)
+}
+
+// advice is a remedy in words, and as the request that they name.
+type advice struct {
+	text string
+	next refusal.Next
+}
+
+// advise is block with a remedy that is a request.
+func (l *list) advise(code refusal.Reason, o refusal.Object, message string, a advice) *refusal.Finding {
+	f := l.block(code, o, message, a.text)
+	f.Next = a.next
+	return f
+}
+
+// onNode is the advice to do something to a node. The format takes its id.
+func onNode(do refusal.Action, node model.NodeID, format string) advice {
+	return advice{fmt.Sprintf(format, node), do.OnNode(node)}
+}
+
+// await is the advice to wait for an operation.
+func await(id model.OperationID, text string) advice {
+	return advice{text, refusal.Next{Do: refusal.ShowOperation, On: refusal.Subject{Operation: id}}}
+}
+
+var theQuorum, theCluster = refusal.Object{Name: "quorum"}, refusal.Object{Name: "cluster"}
+
+// name says how many partitions a finding means, and names the first few.
+func name(f *refusal.Finding, im *metadata.Image, meant func(*metadata.Partition) bool) {
+	for _, p := range im.SortedPartitions() {
+		if !meant(p) {
+			continue
+		}
+		if f.Count++; f.Count <= refusal.SampleMax {
+			f.Sample = append(f.Sample, im.PartitionName(p.ID))
+		}
+	}
+}
+
+func count(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+func countCopies(n int) string {
+	if n == 1 {
+		return "1 copy"
+	}
+	return fmt.Sprintf("%d copies", n)
+}
+
+// distinct drops findings that say the same of the same object again.
+func distinct(all []refusal.Finding) []refusal.Finding {
+	type about struct {
+		code   refusal.Reason
+		object string
+	}
+	seen := map[about]bool{}
+	var out []refusal.Finding
+	for _, f := range all {
+		if one := (about{f.Code, f.Object}); !seen[one] {
+			seen[one] = true
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// CheckSkip refuses what is no code, such as "all": each finding is skipped by its own.
+func CheckSkip(codes []refusal.Reason) error {
+	for _, code := range codes {
+		if !slices.Contains(refusal.Reasons(), code) {
+			return refusal.New(refusal.InvalidArgument, "skip", fmt.Sprintf("%q is not the code of a finding", code), "give the codes that the preflight prints, each by itself")
+		}
+	}
+	return nil
+}
+
+// Skip takes the weight from findings whose code was given.
+func Skip(findings []refusal.Finding, codes []refusal.Reason) refusal.Findings {
+	out := slices.Clone(findings)
+	for i := range out {
+		if out[i].Severity == placement.SeverityError && slices.Contains(codes, out[i].Code) {
+			out[i].Severity, out[i].Message = placement.SeverityInfo, out[i].Message+" (skipped)"
+		}
+	}
+	return out
+}

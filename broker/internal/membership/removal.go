@@ -1,0 +1,216 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// Every way to take a broker away is judged by the same three rules: the topics keep enough brokers (homes), the
+// quorum can still commit (keepQuorum), and the broker is empty (removeHoldings). A decommission drains by itself, so
+// it asks whether the replicas could leave instead of whether they have.
+
+// namedTopics bounds how many topics a blocker names.
+const namedTopics = 3
+
+// remove judges whether node can leave the quorum and the cluster now, and
+// names every blocker. It is fail-closed: a voter whose liveness is unknown, a
+// missing view of the quorum or a pending change makes it unsafe.
+//
+// A node that the quorum no longer has (a removal that was cut short) is judged
+// by what it holds alone, so that repeating the removal completes it.
+func (l *list) remove(e Evidence, node model.NodeID, drain advice) {
+	leaving := []model.NodeID{node}
+	var homes list
+	homes.homes(e.Image, leaving, replaceAdvice(node))
+	for _, f := range homes.findings {
+		if f.Next.Do == refusal.Uncordon { // A drain would stop short of empty.
+			drain = advice{f.Remedy, f.Next}
+			break
+		}
+	}
+	l.removeHoldings(e.Image, node, drain)
+	l.findings = append(l.findings, homes.findings...)
+	if l.knowQuorum(e.Quorum) {
+		l.keepQuorum(e.Quorum, leaving)
+	}
+}
+
+// decommission judges whether nodes can be drained and removed, with those that are on their way out already. What
+// the run takes care of, such as replicas that have another home, is no obstacle. grow says how to get one more broker.
+func (l *list) decommission(e Evidence, nodes []model.NodeID, grow advice) {
+	leaving := model.SortNodes(append(e.Image.Decommissioning(), nodes...))
+	leaving = slices.Compact(leaving)
+	l.homes(e.Image, leaving, grow)
+	l.racks(e.Image, func(id model.NodeID) bool { return model.HasNode(leaving, id) })
+	// A successor is promoted before a voter leaves.
+	if l.knowQuorum(e.Quorum) && !successor(e.Image, leaving, e.Quorum) {
+		l.keepQuorum(e.Quorum, leaving)
+	}
+}
+
+// replaceAdvice is what helps where the copies of a node have no other home.
+func replaceAdvice(node model.NodeID) advice {
+	return onNode(refusal.Replace, node,
+		"start another broker with --join, then run `brokers replace %d --with ADDRESS --wait`")
+}
+
+// drainAdvice is what empties a node.
+func drainAdvice(im *metadata.Image, node model.NodeID) advice {
+	switch c := CertificateOf(im, node); {
+	case c.Movable == 0 && c.Moves == 0 && c.Replicas > 0: // a drain would leave it as it is
+		return replaceAdvice(node)
+	case !im.Unfenced(node):
+		return onNode(refusal.Decommission, node, "run `brokers remove %d --wait`, which does not need its answer")
+	}
+	return onNode(refusal.Drain, node, "run `brokers unload --broker-id %d --wait` first")
+}
+
+// homes blocks when a topic wants more replicas than the brokers left can hold.
+func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
+	var cordoned []model.NodeID
+	active, gone, otherwise := 0, 0, ", or give the topic fewer replicas"
+	for _, n := range im.SortedNodes() {
+		switch {
+		case n.State == metadata.NodeJoining:
+		case model.HasNode(leaving, n.ID):
+			gone++
+		case !n.Stays():
+		case n.Fenced:
+			otherwise = ", or bring back one that is down"
+		case n.State == metadata.NodeActive:
+			active++
+		case n.State == metadata.NodeCordoned:
+			cordoned = append(cordoned, n.ID)
+		}
+	}
+	for _, t := range im.SortedTopics() {
+		for _, p := range t.Partitions {
+			// A cordoned broker keeps the replicas that it has, but takes none from a broker that leaves.
+			moves := slices.ContainsFunc(p.Replicas, func(id model.NodeID) bool { return model.HasNode(leaving, id) })
+			idle := slices.DeleteFunc(slices.Clone(cordoned), func(id model.NodeID) bool {
+				return !moves || model.HasNode(p.Replicas, id)
+			})
+			left := active + len(cordoned) - len(idle)
+			// A topic that wants more than there are nodes now loses nothing by a node that holds none of it.
+			if t.DesiredReplicas <= left || gone == 0 || !moves && t.DesiredReplicas > left+gone {
+				continue
+			}
+			remedy := advice{grow.text + otherwise, grow.next}
+			if len(idle) > 0 {
+				remedy = onNode(refusal.Uncordon, idle[0],
+					"broker %[1]d is cordoned and takes no replicas: run `brokers uncordon --broker-id %[1]d` first")
+			}
+			l.advise(refusal.InvalidReplicas, refusal.OfTopic(t.Name),
+				fmt.Sprintf("topic %s wants %s and %s would be left that can hold them",
+					t.Name, count(t.DesiredReplicas, "replica"), count(left, "node")), remedy)
+			break
+		}
+	}
+}
+
+// removeHoldings blocks on what the node holds, leads, moves or gives up.
+func (l *list) removeHoldings(im *metadata.Image, node model.NodeID, unload advice) {
+	object := refusal.OfNode(node)
+	c := CertificateOf(im, node)
+	if c.Replicas > 0 {
+		f := l.advise(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d holds %s of %s", node, count(c.Replicas, "replica"), heldTopics(im, node)), unload)
+		name(f, im, func(p *metadata.Partition) bool { return model.HasNode(p.Replicas, node) })
+	}
+	if c.Leaders > 0 {
+		f := l.advise(refusal.NodeHoldsLeaders, object, fmt.Sprintf("node %d leads %s", node, count(c.Leaders, "partition")), unload)
+		name(f, im, func(p *metadata.Partition) bool { return p.Leader == node })
+	}
+	for _, o := range im.LiveOperations() {
+		for _, m := range o.Moves {
+			if !m.State.Done() && (model.HasNode(m.From, node) || model.HasNode(m.To, node)) {
+				l.advise(refusal.NodeHasMoves, refusal.OfOperation(o.ID), fmt.Sprintf("node %d takes part in moves of %s (%s)", node, o.ID, o.Kind),
+					await(o.ID, fmt.Sprintf("wait for it, or `cluster operations cancel %s`", o.ID)))
+				break
+			}
+		}
+		if o.Kind == metadata.OpUnload && o.Node == node {
+			l.advise(refusal.NodeNotDrained, refusal.OfOperation(o.ID), fmt.Sprintf("the unload %s of node %d has not finished", o.ID, node), await(o.ID, "wait for it"))
+		}
+	}
+	if c.Retiring > 0 && im.Unfenced(node) {
+		l.block(refusal.NodeHoldsReplicas, object, fmt.Sprintf("node %d has not confirmed to have given up %s", node, countCopies(c.Retiring)), "wait a moment and repeat")
+	}
+}
+
+// heldTopics names the topics with a replica on node, a few of them.
+func heldTopics(im *metadata.Image, node model.NodeID) string {
+	var names []string
+	for _, t := range im.SortedTopics() {
+		for _, p := range t.Partitions {
+			if model.HasNode(p.Replicas, node) {
+				names = append(names, t.Name.String())
+				break
+			}
+		}
+	}
+	if more := len(names) - namedTopics; more > 0 {
+		return strings.Join(names[:namedTopics], ", ") + fmt.Sprintf(" and %d more", more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// racks names topics with copies on live nodes that leave, and which the others would hold in fewer racks.
+// Such a copy stays where it is, and its node with it.
+func (l *list) racks(im *metadata.Image, leaving func(model.NodeID) bool) {
+	for _, t := range im.SortedTopics() {
+		for _, p := range t.Partitions {
+			now, after, moves := map[string]bool{}, map[string]bool{}, false
+			for _, id := range p.Replicas {
+				if n := im.Nodes[id]; n != nil {
+					now[n.Rack] = true
+					if leaving(id) {
+						moves = moves || !n.Fenced
+					} else {
+						after[n.Rack] = true
+					}
+				}
+			}
+			for _, n := range im.Nodes {
+				if !leaving(n.ID) && im.CanPlace(n.ID) {
+					after[n.Rack] = true
+				}
+			}
+			racks := min(len(now), t.DesiredReplicas) // a partition that moves has more replicas for a while
+			if moves && len(after) < racks {
+				l.block(refusal.NoPlacement, refusal.OfTopic(t.Name),
+					fmt.Sprintf("the replicas of topic %s are in %s, and the brokers left are in %d", t.Name, count(racks, "rack"), len(after)),
+					"add a broker in a rack of its own first")
+				break
+			}
+		}
+	}
+}
+
+// successor reports whether a learner that stays can be made a voter.
+func successor(im *metadata.Image, leaving []model.NodeID, q QuorumView) bool {
+	return slices.ContainsFunc(q.Learners, func(m MemberView) bool {
+		n := im.Nodes[m.Node]
+		return n != nil && n.Stays() && !slices.Contains(leaving, m.Node) && m.alive()
+	})
+}
+
+// drain judges an unload. What it would move is judged by its plan.
+func (l *list) drain(im *metadata.Image, node model.NodeID, q QuorumView) {
+	n := im.Nodes[node]
+	if n.State == metadata.NodeLeaving || n.State == metadata.NodeJoining {
+		l.advise(refusal.NodeStateConflict, refusal.OfNode(node), fmt.Sprintf("node %d is %s and cannot be unloaded", node, n.State),
+			advice{"activate it first, or remove it as it is", refusal.Activate.OnNode(node)})
+	}
+	if o := im.LiveUnload(node); o != nil {
+		l.findings.Add(placement.SeverityInfo, refusal.OperationConflict, refusal.OfOperation(o.ID), fmt.Sprintf("node %d is being unloaded by %s; the request joins it", node, o.ID), "")
+	}
+	if q.Controller == node {
+		l.findings.Add(placement.SeverityInfo, refusal.NotController, refusal.OfNode(node), fmt.Sprintf("node %d is the controller and stays so while it is unloaded", node), "run `cluster transfer-leadership` to move that too")
+	}
+}

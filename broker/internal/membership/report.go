@@ -1,0 +1,73 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+// Report is what a node tells the controller about itself.
+type Report struct {
+	Disk  Disk                      `json:"disk"`
+	Bytes map[model.Partition]int64 `json:"bytes,omitempty"` // of each local replica
+	// Partial: Bytes has only what changed since the report before; a replica that is
+	// gone has -1.
+	Partial  bool       `json:"partial,omitempty"`
+	Progress []Progress `json:"progress,omitempty"` // from leaders: followers under reassignment or behind
+	// Retired are copies given up after a switch, repeated until the image no
+	// longer lists them as retiring.
+	Retired []model.Partition `json:"retired,omitempty"`
+	// MoveBytesMax is what the node gives to replicas outside the ISR at most, in bytes per
+	// second (0: no bound), and MoveBytes what it has given of late.
+	MoveBytesMax int64 `json:"move_bytes_max,omitempty"`
+	MoveBytes    int64 `json:"move_bytes,omitempty"`
+	// Known is false while the data plane cannot tell (starting, stopping).
+	Known bool `json:"known"`
+}
+
+// Disk is the state of the data directory's file system, in bytes.
+type Disk struct {
+	TotalBytes int64 `json:"total_bytes"`
+	FreeBytes  int64 `json:"free_bytes"`
+	Known      bool  `json:"known"`
+	// Full: appends are refused for want of room.
+	Full bool `json:"full,omitempty"`
+}
+
+// Progress is how far one follower is, as its leader sees it.
+type Progress struct {
+	Partition    model.Partition `json:"partition"`
+	Node         model.NodeID    `json:"node"`
+	LogStart     model.Offset    `json:"log_start"`
+	LogEnd       model.Offset    `json:"log_end"`
+	LeaderLogEnd model.Offset    `json:"leader_log_end"`
+	BytesBehind  int64           `json:"bytes_behind"`
+	InSync       bool            `json:"in_sync"` // in the ISR
+	CaughtUp     bool            `json:"caught_up"`
+}
+
+// Merge is what is known after another report. It keeps no map of next.
+func (r Report) Merge(next Report) Report {
+	sizes := r.Bytes
+	if !next.Partial || sizes == nil {
+		sizes = make(map[model.Partition]int64, len(next.Bytes))
+	}
+	for id, size := range next.Bytes {
+		if size < 0 {
+			delete(sizes, id)
+		} else {
+			sizes[id] = size
+		}
+	}
+	next.Bytes, next.Partial = sizes, false
+	return next
+}
+
+// Same reports that b says nothing that r did not, apart from the sizes of replicas.
+// What is retired is told until it has been noted, and free space is allowed to drift
+// by a thousandth.
+func (r Report) Same(b Report) bool {
+	drift := r.Disk.FreeBytes - b.Disk.FreeBytes
+	return r.Known == b.Known && r.Disk.Known == b.Disk.Known && r.Disk.Full == b.Disk.Full && r.Disk.TotalBytes == b.Disk.TotalBytes &&
+		max(drift, -drift) <= r.Disk.TotalBytes/1000 && len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
+}

@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+// State is where the node stands with its cluster.
+type State string
+
+// The states of a node's identity.
+const (
+	StateFresh   State = "fresh"   // formatted; in no cluster
+	StateForming State = "forming" // a seed that knows its place, before the cluster exists
+	StateMember  State = "member"
+	StateRemoved State = "removed" // for ever
+)
+
+// NodeInfo is what GET /ister/node answers.
+type NodeInfo struct {
+	Cluster     model.ClusterID    `json:"cluster,omitempty"`
+	Node        model.NodeID       `json:"node_id,omitempty"`
+	Wanted      model.NodeID       `json:"wanted_node_id,omitempty"` // --node-id of a node not yet admitted
+	Replaces    model.NodeID       `json:"replaces,omitempty"`       // a dead node whose place it is to take
+	Incarnation model.Incarnation  `json:"incarnation"`
+	State       State              `json:"state"`
+	Endpoints   metadata.Endpoints `json:"endpoints"`
+	Rack        string             `json:"rack,omitempty"`
+	Version     string             `json:"version,omitempty"`
+	Levels      metadata.Levels    `json:"levels,omitzero"` // that its build reads
+	// Key is the public key for which the node wants certificates, and Certificate the one that
+	// it has, in DER. Both are empty in a cluster that speaks no TLS.
+	Key         []byte `json:"key,omitempty"`
+	Certificate []byte `json:"certificate,omitempty"`
+}
+
+// Member is one member of the quorum. Lag is how many entries it is behind the
+// controller and Alive whether it answers; nil is unknown, and known on the
+// controller only.
+type Member struct {
+	Node        model.NodeID      `json:"node"`
+	Incarnation model.Incarnation `json:"incarnation"`
+	Address     string            `json:"address"`
+	Voter       bool              `json:"voter"`
+	Lag         *uint64           `json:"lag,omitempty"`
+	Alive       *bool             `json:"alive,omitempty"`
+}
+
+// QuorumStatus is the state of the metadata quorum as this node sees it. Absent
+// pointers are unknown, never zero.
+type QuorumStatus struct {
+	Self       model.NodeID    `json:"self"`
+	Cluster    model.ClusterID `json:"cluster"`
+	State      State           `json:"state"`
+	Controller model.NodeID    `json:"controller"` // NoNode: none known
+	Term       *model.Term     `json:"term"`
+	LastIndex  *model.Index    `json:"last_index"`
+	Applied    *model.Index    `json:"applied"`
+	Revision   model.Revision  `json:"revision"`
+	Members    []Member        `json:"members"` // sorted by node
+	Pending    bool            `json:"pending"` // a membership change is not yet committed
+	// Waiting are the nodes that wait to be added; known on the controller only.
+	Waiting []NodeInfo `json:"waiting,omitempty"`
+	// RestoreAlarms counts restores of one snapshot again and again; not 0 needs
+	// a person (see quorum).
+	RestoreAlarms uint64 `json:"restore_alarms"`
+}
+
+// Has reports whether the node is a voter (or a learner).
+func (q QuorumStatus) Has(id model.NodeID, voter bool) bool {
+	return slices.ContainsFunc(q.Members, func(m Member) bool { return m.Node == id && m.Voter == voter })
+}

@@ -546,7 +546,12 @@ type AddNodeRequest struct {
 	// serve has the controller activate the node, give it its share of partitions,
 	// and let it vote if the cluster wants more voters. Member.goal tells how far
 	// that is; it is empty in the end.
-	Serve         bool `protobuf:"varint,3,opt,name=serve,proto3" json:"serve,omitempty"`
+	Serve bool `protobuf:"varint,3,opt,name=serve,proto3" json:"serve,omitempty"`
+	// replaces, when not 0, is a broker that the controller decommissions once the new one is
+	// active. It implies serve. Nothing is added if that broker could not leave then. Below format
+	// level 3 the controller cannot remember this: it refuses with NODE_NOT_CAUGHT_UP if the new
+	// broker takes more than a few seconds to become active, and the request is to be repeated.
+	Replaces      int32 `protobuf:"varint,4,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -602,16 +607,25 @@ func (x *AddNodeRequest) GetServe() bool {
 	return false
 }
 
+func (x *AddNodeRequest) GetReplaces() int32 {
+	if x != nil {
+		return x.Replaces
+	}
+	return 0
+}
+
 type AddNodeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// node_id 0 on a dry run: it is given when the node is added.
 	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// already: nothing was changed, the node was a member before.
-	Already       bool        `protobuf:"varint,2,opt,name=already,proto3" json:"already,omitempty"`
-	DryRun        bool        `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	Role          Member_Role `protobuf:"varint,4,opt,name=role,proto3,enum=ister.admin.v1.Member_Role" json:"role,omitempty"`
-	RaftAddress   string      `protobuf:"bytes,5,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
-	Incarnation   string      `protobuf:"bytes,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Already     bool        `protobuf:"varint,2,opt,name=already,proto3" json:"already,omitempty"`
+	DryRun      bool        `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Role        Member_Role `protobuf:"varint,4,opt,name=role,proto3,enum=ister.admin.v1.Member_Role" json:"role,omitempty"`
+	RaftAddress string      `protobuf:"bytes,5,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
+	Incarnation string      `protobuf:"bytes,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// replaces is that of the request. An older controller leaves it 0, and has replaced nothing.
+	Replaces      int32 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -686,6 +700,13 @@ func (x *AddNodeResponse) GetIncarnation() string {
 		return x.Incarnation
 	}
 	return ""
+}
+
+func (x *AddNodeResponse) GetReplaces() int32 {
+	if x != nil {
+		return x.Replaces
+	}
+	return 0
 }
 
 type PromoteNodeRequest struct {
@@ -3269,18 +3290,20 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\rWaitingBroker\x127\n" +
 	"\tendpoints\x18\x01 \x01(\v2\x19.ister.admin.v1.EndpointsR\tendpoints\x12\x12\n" +
 	"\x04rack\x18\x02 \x01(\tR\x04rack\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\"\\\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"x\n" +
 	"\x0eAddNodeRequest\x12\x1b\n" +
 	"\tnode_addr\x18\x01 \x01(\tR\bnodeAddr\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05serve\x18\x03 \x01(\bR\x05serve\"\xd3\x01\n" +
+	"\x05serve\x18\x03 \x01(\bR\x05serve\x12\x1a\n" +
+	"\breplaces\x18\x04 \x01(\x05R\breplaces\"\xef\x01\n" +
 	"\x0fAddNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aalready\x18\x02 \x01(\bR\aalready\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12/\n" +
 	"\x04role\x18\x04 \x01(\x0e2\x1b.ister.admin.v1.Member.RoleR\x04role\x12!\n" +
 	"\fraft_address\x18\x05 \x01(\tR\vraftAddress\x12 \n" +
-	"\vincarnation\x18\x06 \x01(\tR\vincarnation\"F\n" +
+	"\vincarnation\x18\x06 \x01(\tR\vincarnation\x12\x1a\n" +
+	"\breplaces\x18\a \x01(\x05R\breplaces\"F\n" +
 	"\x12PromoteNodeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"y\n" +

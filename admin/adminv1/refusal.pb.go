@@ -98,6 +98,82 @@ func (Refusal_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{0, 0}
 }
 
+type NextAction_Action int32
+
+const (
+	NextAction_ACTION_UNSPECIFIED NextAction_Action = 0
+	NextAction_ADD                NextAction_Action = 1
+	NextAction_ACTIVATE           NextAction_Action = 2
+	NextAction_UNCORDON           NextAction_Action = 3
+	NextAction_DRAIN              NextAction_Action = 4
+	NextAction_DECOMMISSION       NextAction_Action = 5
+	NextAction_REPLACE            NextAction_Action = 6
+	NextAction_SHOW_OPERATION     NextAction_Action = 7
+	NextAction_PROMOTE            NextAction_Action = 8
+	NextAction_REBALANCE          NextAction_Action = 9
+	NextAction_SET_VOTERS         NextAction_Action = 10
+	NextAction_SHOW_TOPIC         NextAction_Action = 11
+)
+
+// Enum value maps for NextAction_Action.
+var (
+	NextAction_Action_name = map[int32]string{
+		0:  "ACTION_UNSPECIFIED",
+		1:  "ADD",
+		2:  "ACTIVATE",
+		3:  "UNCORDON",
+		4:  "DRAIN",
+		5:  "DECOMMISSION",
+		6:  "REPLACE",
+		7:  "SHOW_OPERATION",
+		8:  "PROMOTE",
+		9:  "REBALANCE",
+		10: "SET_VOTERS",
+		11: "SHOW_TOPIC",
+	}
+	NextAction_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"ADD":                1,
+		"ACTIVATE":           2,
+		"UNCORDON":           3,
+		"DRAIN":              4,
+		"DECOMMISSION":       5,
+		"REPLACE":            6,
+		"SHOW_OPERATION":     7,
+		"PROMOTE":            8,
+		"REBALANCE":          9,
+		"SET_VOTERS":         10,
+		"SHOW_TOPIC":         11,
+	}
+)
+
+func (x NextAction_Action) Enum() *NextAction_Action {
+	p := new(NextAction_Action)
+	*p = x
+	return p
+}
+
+func (x NextAction_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NextAction_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_admin_adminv1_refusal_proto_enumTypes[1].Descriptor()
+}
+
+func (NextAction_Action) Type() protoreflect.EnumType {
+	return &file_admin_adminv1_refusal_proto_enumTypes[1]
+}
+
+func (x NextAction_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NextAction_Action.Descriptor instead.
+func (NextAction_Action) EnumDescriptor() ([]byte, []int) {
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{2, 0}
+}
+
 type Finding_Severity int32
 
 const (
@@ -134,11 +210,11 @@ func (x Finding_Severity) String() string {
 }
 
 func (Finding_Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_admin_adminv1_refusal_proto_enumTypes[1].Descriptor()
+	return file_admin_adminv1_refusal_proto_enumTypes[2].Descriptor()
 }
 
 func (Finding_Severity) Type() protoreflect.EnumType {
-	return &file_admin_adminv1_refusal_proto_enumTypes[1]
+	return &file_admin_adminv1_refusal_proto_enumTypes[2]
 }
 
 func (x Finding_Severity) Number() protoreflect.EnumNumber {
@@ -147,7 +223,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{1, 0}
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{3, 0}
 }
 
 type Reason_Code int32
@@ -549,11 +625,11 @@ func (x Reason_Code) String() string {
 }
 
 func (Reason_Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_admin_adminv1_refusal_proto_enumTypes[2].Descriptor()
+	return file_admin_adminv1_refusal_proto_enumTypes[3].Descriptor()
 }
 
 func (Reason_Code) Type() protoreflect.EnumType {
-	return &file_admin_adminv1_refusal_proto_enumTypes[2]
+	return &file_admin_adminv1_refusal_proto_enumTypes[3]
 }
 
 func (x Reason_Code) Number() protoreflect.EnumNumber {
@@ -562,7 +638,7 @@ func (x Reason_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reason_Code.Descriptor instead.
 func (Reason_Code) EnumDescriptor() ([]byte, []int) {
-	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{2, 0}
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{4, 0}
 }
 
 // Refusal is the error detail of every expected "no": the cluster works and
@@ -583,7 +659,10 @@ type Refusal struct {
 	// several.
 	Blockers []*Finding `protobuf:"bytes,6,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// controller is the node to ask instead, where kind is REDIRECT and it is known.
-	Controller    int32 `protobuf:"varint,7,opt,name=controller,proto3" json:"controller,omitempty"`
+	Controller int32 `protobuf:"varint,7,opt,name=controller,proto3" json:"controller,omitempty"`
+	// about and next are subject and advice for programs. They are absent where those have no such form.
+	About         *Subject    `protobuf:"bytes,8,opt,name=about,proto3" json:"about,omitempty"`
+	Next          *NextAction `protobuf:"bytes,9,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,6 +746,134 @@ func (x *Refusal) GetController() int32 {
 	return 0
 }
 
+func (x *Refusal) GetAbout() *Subject {
+	if x != nil {
+		return x.About
+	}
+	return nil
+}
+
+func (x *Refusal) GetNext() *NextAction {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// Subject is what a refusal, a finding or an action is about. Fields that do not apply are zero.
+type Subject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	Topic         string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	OperationId   uint64                 `protobuf:"varint,3,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subject) Reset() {
+	*x = Subject{}
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subject) ProtoMessage() {}
+
+func (x *Subject) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subject.ProtoReflect.Descriptor instead.
+func (*Subject) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Subject) GetBrokerId() int32 {
+	if x != nil {
+		return x.BrokerId
+	}
+	return 0
+}
+
+func (x *Subject) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Subject) GetOperationId() uint64 {
+	if x != nil {
+		return x.OperationId
+	}
+	return 0
+}
+
+// NextAction is advice as a request, which a front end can offer as a tool call or a button.
+type NextAction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Action        NextAction_Action      `protobuf:"varint,1,opt,name=action,proto3,enum=ister.admin.v1.NextAction_Action" json:"action,omitempty"`
+	On            *Subject               `protobuf:"bytes,2,opt,name=on,proto3" json:"on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NextAction) Reset() {
+	*x = NextAction{}
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NextAction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NextAction) ProtoMessage() {}
+
+func (x *NextAction) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NextAction.ProtoReflect.Descriptor instead.
+func (*NextAction) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NextAction) GetAction() NextAction_Action {
+	if x != nil {
+		return x.Action
+	}
+	return NextAction_ACTION_UNSPECIFIED
+}
+
+func (x *NextAction) GetOn() *Subject {
+	if x != nil {
+		return x.On
+	}
+	return nil
+}
+
 // Finding is one result of a check made before a change.
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -681,14 +888,17 @@ type Finding struct {
 	// count is how many things are meant, such as partitions; 0: object as a whole.
 	Count int32 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
 	// sample names the first few of them.
-	Sample        []string `protobuf:"bytes,7,rep,name=sample,proto3" json:"sample,omitempty"`
+	Sample []string `protobuf:"bytes,7,rep,name=sample,proto3" json:"sample,omitempty"`
+	// about and next are object and remedy for programs. They are absent where those have no such form.
+	About         *Subject    `protobuf:"bytes,8,opt,name=about,proto3" json:"about,omitempty"`
+	Next          *NextAction `protobuf:"bytes,9,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_admin_adminv1_refusal_proto_msgTypes[1]
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +910,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_refusal_proto_msgTypes[1]
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +923,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{1}
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Finding) GetCode() string {
@@ -765,6 +975,20 @@ func (x *Finding) GetSample() []string {
 	return nil
 }
 
+func (x *Finding) GetAbout() *Subject {
+	if x != nil {
+		return x.About
+	}
+	return nil
+}
+
+func (x *Finding) GetNext() *NextAction {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 // Reason holds the closed list of reason codes. Its numbers are never used again.
 type Reason struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -774,7 +998,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_admin_adminv1_refusal_proto_msgTypes[2]
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +1010,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_refusal_proto_msgTypes[2]
+	mi := &file_admin_adminv1_refusal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,14 +1023,14 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{2}
+	return file_admin_adminv1_refusal_proto_rawDescGZIP(), []int{4}
 }
 
 var File_admin_adminv1_refusal_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\n" +
-	"\x1badmin/adminv1/refusal.proto\x12\x0eister.admin.v1\"\xb5\x03\n" +
+	"\x1badmin/adminv1/refusal.proto\x12\x0eister.admin.v1\"\x94\x04\n" +
 	"\aRefusal\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.ister.admin.v1.Refusal.KindR\x04kind\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
@@ -816,7 +1040,9 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\bblockers\x18\x06 \x03(\v2\x17.ister.admin.v1.FindingR\bblockers\x12\x1e\n" +
 	"\n" +
 	"controller\x18\a \x01(\x05R\n" +
-	"controller\"\xbe\x01\n" +
+	"controller\x12-\n" +
+	"\x05about\x18\b \x01(\v2\x17.ister.admin.v1.SubjectR\x05about\x12.\n" +
+	"\x04next\x18\t \x01(\v2\x1a.ister.admin.v1.NextActionR\x04next\"\xbe\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aINVALID\x10\x01\x12\r\n" +
@@ -832,7 +1058,31 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x0fUNAUTHENTICATED\x10\n" +
 	"\x12\n" +
 	"\n" +
-	"\x06DENIED\x10\v\"\x9b\x02\n" +
+	"\x06DENIED\x10\v\"_\n" +
+	"\aSubject\x12\x1b\n" +
+	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12!\n" +
+	"\foperation_id\x18\x03 \x01(\x04R\voperationId\"\xb2\x02\n" +
+	"\n" +
+	"NextAction\x129\n" +
+	"\x06action\x18\x01 \x01(\x0e2!.ister.admin.v1.NextAction.ActionR\x06action\x12'\n" +
+	"\x02on\x18\x02 \x01(\v2\x17.ister.admin.v1.SubjectR\x02on\"\xbf\x01\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\a\n" +
+	"\x03ADD\x10\x01\x12\f\n" +
+	"\bACTIVATE\x10\x02\x12\f\n" +
+	"\bUNCORDON\x10\x03\x12\t\n" +
+	"\x05DRAIN\x10\x04\x12\x10\n" +
+	"\fDECOMMISSION\x10\x05\x12\v\n" +
+	"\aREPLACE\x10\x06\x12\x12\n" +
+	"\x0eSHOW_OPERATION\x10\a\x12\v\n" +
+	"\aPROMOTE\x10\b\x12\r\n" +
+	"\tREBALANCE\x10\t\x12\x0e\n" +
+	"\n" +
+	"SET_VOTERS\x10\n" +
+	"\x12\x0e\n" +
+	"\n" +
+	"SHOW_TOPIC\x10\v\"\xfa\x02\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12<\n" +
 	"\bseverity\x18\x02 \x01(\x0e2 .ister.admin.v1.Finding.SeverityR\bseverity\x12\x16\n" +
@@ -840,7 +1090,9 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
 	"\x06remedy\x18\x05 \x01(\tR\x06remedy\x12\x14\n" +
 	"\x05count\x18\x06 \x01(\x05R\x05count\x12\x16\n" +
-	"\x06sample\x18\a \x03(\tR\x06sample\"F\n" +
+	"\x06sample\x18\a \x03(\tR\x06sample\x12-\n" +
+	"\x05about\x18\b \x01(\v2\x17.ister.admin.v1.SubjectR\x05about\x12.\n" +
+	"\x04next\x18\t \x01(\v2\x1a.ister.admin.v1.NextActionR\x04next\"F\n" +
 	"\bSeverity\x12\x18\n" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04INFO\x10\x01\x12\v\n" +
@@ -993,25 +1245,34 @@ func file_admin_adminv1_refusal_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_refusal_proto_rawDescData
 }
 
-var file_admin_adminv1_refusal_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_admin_adminv1_refusal_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_admin_adminv1_refusal_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_admin_adminv1_refusal_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_admin_adminv1_refusal_proto_goTypes = []any{
-	(Refusal_Kind)(0),     // 0: ister.admin.v1.Refusal.Kind
-	(Finding_Severity)(0), // 1: ister.admin.v1.Finding.Severity
-	(Reason_Code)(0),      // 2: ister.admin.v1.Reason.Code
-	(*Refusal)(nil),       // 3: ister.admin.v1.Refusal
-	(*Finding)(nil),       // 4: ister.admin.v1.Finding
-	(*Reason)(nil),        // 5: ister.admin.v1.Reason
+	(Refusal_Kind)(0),      // 0: ister.admin.v1.Refusal.Kind
+	(NextAction_Action)(0), // 1: ister.admin.v1.NextAction.Action
+	(Finding_Severity)(0),  // 2: ister.admin.v1.Finding.Severity
+	(Reason_Code)(0),       // 3: ister.admin.v1.Reason.Code
+	(*Refusal)(nil),        // 4: ister.admin.v1.Refusal
+	(*Subject)(nil),        // 5: ister.admin.v1.Subject
+	(*NextAction)(nil),     // 6: ister.admin.v1.NextAction
+	(*Finding)(nil),        // 7: ister.admin.v1.Finding
+	(*Reason)(nil),         // 8: ister.admin.v1.Reason
 }
 var file_admin_adminv1_refusal_proto_depIdxs = []int32{
 	0, // 0: ister.admin.v1.Refusal.kind:type_name -> ister.admin.v1.Refusal.Kind
-	4, // 1: ister.admin.v1.Refusal.blockers:type_name -> ister.admin.v1.Finding
-	1, // 2: ister.admin.v1.Finding.severity:type_name -> ister.admin.v1.Finding.Severity
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	7, // 1: ister.admin.v1.Refusal.blockers:type_name -> ister.admin.v1.Finding
+	5, // 2: ister.admin.v1.Refusal.about:type_name -> ister.admin.v1.Subject
+	6, // 3: ister.admin.v1.Refusal.next:type_name -> ister.admin.v1.NextAction
+	1, // 4: ister.admin.v1.NextAction.action:type_name -> ister.admin.v1.NextAction.Action
+	5, // 5: ister.admin.v1.NextAction.on:type_name -> ister.admin.v1.Subject
+	2, // 6: ister.admin.v1.Finding.severity:type_name -> ister.admin.v1.Finding.Severity
+	5, // 7: ister.admin.v1.Finding.about:type_name -> ister.admin.v1.Subject
+	6, // 8: ister.admin.v1.Finding.next:type_name -> ister.admin.v1.NextAction
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_refusal_proto_init() }
@@ -1024,8 +1285,8 @@ func file_admin_adminv1_refusal_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_refusal_proto_rawDesc), len(file_admin_adminv1_refusal_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   3,
+			NumEnums:      4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

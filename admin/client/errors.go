@@ -24,6 +24,9 @@ type Refusal struct {
 	Blockers []*adminv1.Finding
 	// Controller is the node to ask instead, where known; 0 otherwise.
 	Controller int32
+	// About and Next are Subject and Advice for programs; nil where those have no such form.
+	About *adminv1.Subject
+	Next  *adminv1.NextAction
 }
 
 // Error implements error: "REASON: message; advice".
@@ -117,7 +120,11 @@ func refusalOf(err *connect.Error) *Refusal {
 			continue
 		}
 		if r, ok := value.(*adminv1.Refusal); ok {
-			return &Refusal{Kind: r.GetKind(), Reason: r.GetReason(), Subject: r.GetSubject(), Message: r.GetMessage(), Advice: r.GetAdvice(), Blockers: r.GetBlockers(), Controller: r.GetController()}
+			return &Refusal{
+				Kind: r.GetKind(), Reason: r.GetReason(), Subject: r.GetSubject(), Message: r.GetMessage(),
+				Advice: r.GetAdvice(), Blockers: r.GetBlockers(), Controller: r.GetController(),
+				About: r.GetAbout(), Next: r.GetNext(),
+			}
 		}
 	}
 	return nil

@@ -42,6 +42,8 @@ type Backend interface {
 	// learner. On a dry run everything is checked and the id stays zero unless
 	// the node is a member.
 	AddNode(ctx context.Context, adminAddress string, dryRun bool) (membership.NodeInfo, error)
+	// ReplaceNode is AddNode for a node that is to serve in the place of old.
+	ReplaceNode(ctx context.Context, old model.NodeID, adminAddress string, dryRun bool) (membership.NodeInfo, error)
 	// PromoteNode and ActivateNode refuse a node that does not pass its gates.
 	PromoteNode(ctx context.Context, node model.NodeID) error
 	ActivateNode(ctx context.Context, node model.NodeID, reason string) error

@@ -151,6 +151,9 @@ func member(id model.NodeID, roles map[model.NodeID]membership.Member, im *metad
 	if n := im.Nodes[id]; n != nil {
 		out.State, out.Fenced, out.AdminAddress, out.Goal = nodeStates[n.State], n.Fenced, n.Endpoints.Admin, string(n.Goal)
 		out.Incarnation, out.RaftAddress = string(n.Incarnation), n.Endpoints.Raft
+		if im.Successor(id) != nil {
+			out.Goal = string(metadata.GoalLeave)
+		}
 	}
 	return out
 }
@@ -173,29 +176,36 @@ func (s clusterService) AddNode(ctx context.Context, request *adminv1.AddNodeReq
 		return nil, err
 	}
 	before := s.backend.Image()
-	info, err := s.backend.AddNode(ctx, address, request.GetDryRun())
+	info, err := s.add(ctx, address, request)
 	if err != nil {
 		return nil, err
 	}
-	quorum := s.backend.Status(ctx)
-	if request.GetServe() && !request.GetDryRun() {
-		if _, err := s.backend.Propose(ctx, &metadata.Serve{Nodes: []model.NodeID{info.Node}, Voters: metadata.VotersKept(len(s.voters(ctx)))}); err != nil {
-			return nil, err
-		}
-	}
 	out := &adminv1.AddNodeResponse{
 		NodeId: int32(info.Node), DryRun: request.GetDryRun(), RaftAddress: info.Endpoints.Raft, Incarnation: string(info.Incarnation),
-		Role: adminv1.Member_LEARNER,
+		Role: adminv1.Member_LEARNER, Replaces: request.GetReplaces(),
 	}
 	for _, n := range before.Nodes {
 		out.Already = out.Already || n.Incarnation == info.Incarnation
 	}
-	for _, m := range quorum.Members {
-		if m.Node == info.Node && m.Voter {
-			out.Role = adminv1.Member_VOTER
-		}
+	if s.backend.Status(ctx).Has(info.Node, true) {
+		out.Role = adminv1.Member_VOTER
 	}
 	return out, nil
+}
+
+func (s clusterService) add(ctx context.Context, address string, r *adminv1.AddNodeRequest) (membership.NodeInfo, error) {
+	if old := model.NodeID(r.GetReplaces()); old != model.NoNode {
+		if _, err := s.member("replaces", r.GetReplaces()); err != nil && !refusal.Is(err, refusal.NodeRemoved) {
+			return membership.NodeInfo{}, err
+		}
+		return s.backend.ReplaceNode(ctx, old, address, r.GetDryRun())
+	}
+	info, err := s.backend.AddNode(ctx, address, r.GetDryRun())
+	if err == nil && r.GetServe() && !r.GetDryRun() {
+		serve := &metadata.Serve{Nodes: []model.NodeID{info.Node}, Voters: metadata.VotersKept(len(s.voters(ctx)))}
+		_, err = s.backend.Propose(ctx, serve)
+	}
+	return info, err
 }
 
 // hostPort reads http://host:port or host:port.

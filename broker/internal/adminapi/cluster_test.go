@@ -342,6 +342,10 @@ func (n *fakeNode) AddNode(_ context.Context, address string, dryRun bool) (memb
 	return info, nil
 }
 
+func (n *fakeNode) ReplaceNode(context.Context, model.NodeID, string, bool) (membership.NodeInfo, error) {
+	panic("only real controllers replace brokers")
+}
+
 func (n *fakeNode) PromoteNode(_ context.Context, id model.NodeID) error {
 	if err := n.onController(); err != nil {
 		return err

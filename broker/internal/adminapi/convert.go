@@ -70,10 +70,31 @@ func findings(in []placement.Finding) []*adminv1.Finding {
 	for _, f := range in {
 		out = append(out, &adminv1.Finding{
 			Code: string(f.Code), Severity: severities[f.Severity], Object: f.Object, Message: f.Message, Remedy: f.Remedy,
-			Count: int32(f.Count), Sample: f.Sample,
+			Count: int32(f.Count), Sample: f.Sample, About: subjectOf(f.About), Next: nextOf(f.Next),
 		})
 	}
 	return out
+}
+
+// subjectOf is nil for a subject that has only a name.
+func subjectOf(s refusal.Subject) *adminv1.Subject {
+	if s == (refusal.Subject{}) {
+		return nil
+	}
+	out := &adminv1.Subject{BrokerId: int32(s.Broker), OperationId: uint64(s.Operation)}
+	if s.Topic != (model.TopicName{}) {
+		out.Topic = s.Topic.String()
+	}
+	return out
+}
+
+// nextOf is nil for advice that is no request.
+func nextOf(n refusal.Next) *adminv1.NextAction {
+	action, isKnown := adminv1.NextAction_Action_value[string(n.Do)]
+	if !isKnown {
+		return nil
+	}
+	return &adminv1.NextAction{Action: adminv1.NextAction_Action(action), On: subjectOf(n.On)}
 }
 
 func ids(in []model.NodeID) []int32 {

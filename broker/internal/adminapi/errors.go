@@ -68,6 +68,7 @@ func connectError(err error, controller model.NodeID) error {
 		r = refusal.New(refusal.InternalInconsistency, "", err.Error(), "see the log of the node")
 	}
 	detail := &adminv1.Refusal{Kind: kinds[r.Kind], Reason: string(r.Reason), Message: text.Line(r.Message), Advice: text.Line(r.Advice)}
+	detail.About, detail.Next = subjectOf(r.About), nextOf(r.Next)
 	if r.Kind == refusal.Redirect {
 		detail.Controller = int32(controller)
 	}

@@ -76,16 +76,26 @@ func (term *controllerTerm) addNode(ctx context.Context, r addNode) (membership.
 		return info, err
 	}
 	if r.DryRun {
-		if err := term.vouched(info); err != nil {
-			return info, err
-		}
-		if err := term.judgeCandidate(ctx, info); err != nil {
-			return info, err
-		}
-		_, err := metadata.Decide(term.plane.Image(), &metadata.AddNode{Node: info.NewNode()}, metadata.Env{Now: term.plane.now().UTC()})
-		return info, err
+		return info, term.tryCandidate(ctx, info)
 	}
 	return term.admitCandidate(ctx, info, nil)
+}
+
+// tryCandidate is the dry run of an admission.
+func (term *controllerTerm) tryCandidate(ctx context.Context, info membership.NodeInfo) error {
+	if err := term.vouched(info); err != nil {
+		return err
+	}
+	if err := term.judgeCandidate(ctx, info); err != nil {
+		return err
+	}
+	return term.try(&metadata.AddNode{Node: info.NewNode()})
+}
+
+// try tells whether a command would be refused now, and writes nothing.
+func (term *controllerTerm) try(cmd metadata.Command) error {
+	_, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()})
+	return err
 }
 
 // admitCandidate gives a node its place. One that joins by itself shows a proof.
@@ -93,7 +103,7 @@ func (term *controllerTerm) admitCandidate(ctx context.Context, info membership.
 	cmd := &metadata.AddNode{Node: info.NewNode(), Token: proof}
 	if proof != nil {
 		// Nobody without a token has this node connect anywhere.
-		if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
+		if err := term.try(cmd); err != nil {
 			return info, err
 		}
 		m, err := term.members()
@@ -176,7 +186,7 @@ func (term *controllerTerm) readInfo(ctx context.Context, admin string) (members
 // raft address does not lead to it from here.
 func (term *controllerTerm) judgeCandidate(ctx context.Context, info membership.NodeInfo) error {
 	add := membership.Question{Change: membership.ChangeAdd, Candidate: info}
-	if err := membership.Allow(term.standing(), add); err != nil {
+	if err := membership.Allow(term.plane.Standing(), add); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)

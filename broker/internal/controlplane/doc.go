@@ -48,6 +48,7 @@
 //	reconcile.go        operations, healing and unfinished membership
 //	balancing.go        rebalances that the controller begins when nodes have become uneven
 //	admission.go        adding a node
+//	replacement.go      adding a node in the place of another
 //	join.go             a node that asks to be let in by itself
 //	waiting.go          nodes that wait to be added say so
 //	certificates.go     certificates of nodes: making, fetching and renewing them

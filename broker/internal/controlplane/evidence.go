@@ -127,12 +127,13 @@ func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Ch
 	return membership.Judge(membership.Standing(p.Image(), v), q)
 }
 
-// Standing is what is known without asking the nodes. Only the controller knows the quorum.
+// Standing is what is known without asking the nodes. Only the controller knows the quorum; without it nothing is safe.
 func (p *Plane) Standing() membership.Evidence {
+	var v membership.QuorumView
 	if term := p.term.Load(); term != nil {
-		return term.standing()
+		v, _ = term.view()
 	}
-	return membership.Standing(p.Image(), membership.QuorumView{})
+	return membership.Standing(p.Image(), v)
 }
 
 // passGates refuses a node that does not pass its gates, and names those that it does not.
@@ -175,7 +176,7 @@ func (p *Plane) ActivateNode(ctx context.Context, node model.NodeID, reason stri
 
 func (term *controllerTerm) activate(ctx context.Context, r activateRequest) error {
 	cmd := &metadata.SetNodeState{ID: r.Node, State: metadata.NodeActive, Reason: r.Reason}
-	if _, err := metadata.Decide(term.plane.Image(), cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
+	if err := term.try(cmd); err != nil {
 		return err
 	}
 	if n := term.plane.Image().Nodes[r.Node]; n != nil && n.State == metadata.NodeJoining {

@@ -149,19 +149,13 @@ func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 	}
 }
 
-// standing is what is known without asking the nodes. Once the term has ended it knows no quorum, and nothing is safe.
-func (term *controllerTerm) standing() membership.Evidence {
-	v, _ := term.view()
-	return membership.Standing(term.plane.Image(), v)
-}
-
 // allow refuses a change of one member that something stands in the way of.
-func (term *controllerTerm) allow(im *metadata.Image, change membership.Change, node model.NodeID) error {
+func (term *controllerTerm) allow(im *metadata.Image, q membership.Question) error {
 	v, err := term.view()
 	if err != nil {
 		return err
 	}
-	return membership.Allow(membership.Standing(im, v), change.Of(node))
+	return membership.Allow(membership.Standing(im, v), q)
 }
 
 // view is the quorum as the safety rules want it.
@@ -234,7 +228,7 @@ func (term *controllerTerm) promote(ctx context.Context, node model.NodeID) erro
 		}
 	}
 	err = term.change(ctx, func(m quorum.Members) (func() error, error) {
-		if err := term.allow(term.plane.Image(), membership.ChangePromote, node); err != nil {
+		if err := term.allow(term.plane.Image(), membership.ChangePromote.Of(node)); err != nil {
 			return nil, err
 		}
 		member, ok := m.Get(node)
@@ -262,7 +256,7 @@ func (term *controllerTerm) demote(ctx context.Context, node model.NodeID) error
 	if one, ok := m.Get(node); ok && !one.Voter {
 		return nil
 	}
-	if err := term.allow(term.plane.Image(), membership.ChangeDemote, node); err != nil {
+	if err := term.allow(term.plane.Image(), membership.ChangeDemote.Of(node)); err != nil {
 		return err
 	}
 	if node == term.self {
@@ -331,7 +325,7 @@ func (term *controllerTerm) beginRemoval(ctx context.Context, r removeRequest) (
 			return nil, err
 		}
 	}
-	if err := term.allow(im, membership.ChangeRemove, r.Node); err != nil {
+	if err := term.allow(im, membership.ChangeRemove.Of(r.Node)); err != nil {
 		return nil, err
 	}
 	if resumed {

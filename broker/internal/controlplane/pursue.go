@@ -52,7 +52,7 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 // hasGoals reports a node that is on its way somewhere.
 func hasGoals(im *metadata.Image) bool {
 	for _, n := range im.Nodes {
-		if n.Goal != "" {
+		if n.Goal != "" || n.Replaces != model.NoNode {
 			return true
 		}
 	}
@@ -80,6 +80,8 @@ func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, de
 		return advance()
 	case operation.ActPromote:
 		return term.promote(ctx, step.Node)
+	case operation.ActReplace:
+		return term.supersede(ctx, step.Replaces, step.Node, decided)
 	case operation.ActUnload:
 		_, err := term.start(ctx, operation.Request{
 			Kind: metadata.OpUnload, Node: step.Node, Actor: "system", PlacementRevision: decided,
@@ -125,7 +127,7 @@ func (term *controllerTerm) decommission(ctx context.Context, r membership.Decom
 		return Findings{}, err
 	}
 	cmd := &metadata.Decommission{Nodes: r.Nodes, Cancel: r.Cancel, Reason: r.Reason, Voters: votersNow(m), PlacementRevision: r.PlacementRevision}
-	if _, err := metadata.Decide(im, cmd, metadata.Env{Now: term.plane.now().UTC()}); err != nil {
+	if err := term.try(cmd); err != nil {
 		return Findings{}, err
 	}
 	var out Findings

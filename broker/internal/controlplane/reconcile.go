@@ -278,7 +278,7 @@ func (term *controllerTerm) heardOf(node model.NodeID) bool {
 
 // resumeRemoval goes on with a removal by the same rules.
 func (term *controllerTerm) resumeRemoval(ctx context.Context, n *metadata.Node) error {
-	if err := term.allow(term.plane.Image(), membership.ChangeRemove, n.ID); err != nil {
+	if err := term.allow(term.plane.Image(), membership.ChangeRemove.Of(n.ID)); err != nil {
 		return err
 	}
 	if n.ID == term.self {

@@ -2,8 +2,10 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -36,4 +38,44 @@ func judgeCandidate(im *metadata.Image, info NodeInfo) error {
 		}
 	}
 	return nil
+}
+
+// replace judges the decommission of old in the cluster as it will be once the candidate is active. So a replacement
+// that could not be finished is refused before anything is added.
+func (l *list) replace(e Evidence, old model.NodeID, candidate NodeInfo) error {
+	if err := judgeCandidate(e.Image, candidate); err != nil {
+		return err
+	}
+	added, err := metadata.Decide(e.Image, &metadata.AddNode{Node: candidate.NewNode()}, metadata.Env{})
+	if err != nil {
+		return err
+	}
+	id := added.Result.(*metadata.NodeResult).ID
+	// The level says only whether the controller can remember a replacement, not whether it is sound.
+	e.Image = suppose(e.Image, append(added.Records, &metadata.LevelRaised{Level: metadata.LevelNewest})...)
+	steps := []metadata.Command{&metadata.ReplaceNode{Old: old, New: id}, &metadata.Serve{Nodes: []model.NodeID{id}}}
+	for _, step := range steps {
+		if _, err := metadata.Decide(e.Image, step, metadata.Env{}); err != nil {
+			return err
+		}
+	}
+	if n := e.Image.Nodes[old]; n == nil || !n.Stays() {
+		return nil // Its decommission has begun, and one more broker can only help it.
+	}
+	active := *e.Image.Nodes[id]
+	active.State, active.Fenced = metadata.NodeActive, false
+	e.Image = suppose(e.Image, &metadata.NodeChanged{Node: &active})
+	if !e.Quorum.IsVoter(id) {
+		e.Quorum.Learners = append(slices.Clone(e.Quorum.Learners), MemberView{Node: id, Known: true, Alive: true})
+	}
+	l.decommission(e, []model.NodeID{old}, advice{
+		"start one more broker with --join and run `brokers add ADDRESS --wait` first", refusal.Next{Do: refusal.Add},
+	})
+	return nil
+}
+
+// suppose is the image as it would be after the records.
+func suppose(im *metadata.Image, records ...metadata.Record) *metadata.Image {
+	after, _ := im.Apply(metadata.Batch{Base: im.Revision, Records: records})
+	return after
 }

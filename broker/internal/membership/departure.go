@@ -26,10 +26,16 @@ func DepartureOf(e Evidence, id model.NodeID) Departure {
 		gone := im.Tombstones[id]
 		return Departure{Removed: gone != nil, Emptied: gone != nil && gone.Emptied}
 	}
-	c, l := CertificateOf(im, id), &list{}
-	out := Departure{State: n.State, Leaving: !n.Stays(), Certificate: c}
+	c, next, l := CertificateOf(im, id), im.Successor(id), &list{}
+	out := Departure{State: n.State, Leaving: !n.Stays() || next != nil, Certificate: c}
 	switch unload := im.LiveUnload(id); {
 	case !out.Leaving:
+	case next != nil && next.State == metadata.NodeActive && !next.Fenced:
+		l.decommission(e, []model.NodeID{id}, replaceAdvice(id))
+	case next != nil:
+		l.block(refusal.NodeNotCaughtUp, refusal.OfNode(next.ID),
+			fmt.Sprintf("broker %d, which takes its place, is not active", next.ID),
+			fmt.Sprintf("`cluster preflight join %d` says what it waits for", next.ID))
 	case unload != nil:
 		if out.Operation = unload.ID; unload.State == metadata.OpBlocked {
 			l.advise(refusal.Reason(unload.Reason), refusal.OfOperation(unload.ID), unload.Message,

@@ -22,6 +22,7 @@ const (
 	ChangeUpgrade      Change = "upgrade"      // nodes are stopped and started again, one after the other
 
 	ChangeAdd     Change = "add"         // the candidate becomes a learner
+	ChangeReplace Change = "replace"     // the candidate is added, and a node is decommissioned once that is active
 	ChangePromote Change = "promote"     // a learner that has passed its gates becomes a voter
 	ChangeDemote  Change = "demote"      // a voter becomes a learner
 	ChangeDrain   Change = "drain"       // a node is unloaded
@@ -79,6 +80,10 @@ func Judge(e Evidence, q Question) (Check, error) {
 	switch q.Change {
 	case ChangeAdd:
 		return out, judgeCandidate(e.Image, q.Candidate)
+	case ChangeReplace:
+		if err := l.replace(e, q.Nodes[0], q.Candidate); err != nil {
+			return Check{}, err
+		}
 	case ChangeJoin:
 		node := q.Nodes[0]
 		if _, learner := find(e.Quorum.Learners, node); learner {
@@ -129,7 +134,8 @@ func judgeQuestion(im *metadata.Image, q Question) error {
 	}
 	l := &list{}
 	for _, id := range q.Nodes {
-		if !l.knowNode(im, id) {
+		// A replacement that is repeated finds the node removed.
+		if (q.Change != ChangeReplace || im.Tombstones[id] == nil) && !l.knowNode(im, id) {
 			return refusal.Blocked(refusal.OfNode(id), "", l.findings)
 		}
 	}

@@ -86,6 +86,7 @@ func (c *Decommission) decide(im *Image, _ Env) (Decision, error) {
 	if !c.Cancel && len(after.staying()) == 0 {
 		return Decision{}, refusal.New(refusal.LastVoter, c.Nodes[0].String(), "no node would be left", "add another node first, or stop the cluster instead")
 	}
+	d.Records = append(d.Records, after.endReplacements(c)...)
 	return im.handVoters(d, c.Voters), nil
 }
 

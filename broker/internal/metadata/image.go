@@ -91,6 +91,8 @@ type Node struct {
 	State NodeState       `json:"state"`
 	// Goal is where the controller brings the node by itself.
 	Goal NodeGoal `json:"goal,omitempty"`
+	// Replaces is a node that the controller decommissions once this one is active; NoNode: none.
+	Replaces model.NodeID `json:"replaces,omitempty"`
 	// Fenced: may not lead nor be in a new ISR. Nodes start fenced and are
 	// unfenced when they heartbeat with their current epoch.
 	Fenced bool `json:"fenced"`

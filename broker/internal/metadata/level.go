@@ -66,6 +66,11 @@ var fieldLevels = []struct {
 	{Level2, "standby topics", func(r Record) bool { t, ok := r.(*TopicCreated); return ok && t.Topic.Follows != nil }},
 	// An older controller would leave the node where it is.
 	{Level2, "joining and leaving without a hand", func(r Record) bool { n, ok := r.(*NodeChanged); return ok && n.Node.Goal != "" }},
+	// An older controller would keep the replaced node.
+	{Level3, "replacing a broker", func(r Record) bool {
+		n, ok := r.(*NodeChanged)
+		return ok && n.Node.Replaces != model.NoNode
+	}},
 }
 
 // Levels are the lowest and the highest level that a build reads. The zero value is a build that

@@ -212,7 +212,8 @@ func (r *NodeChanged) apply(d *draft) {
 	old := im.Nodes[r.Node.ID]
 	own(&d.nodes, &im.Nodes)[r.Node.ID] = r.Node
 	im.NextNode = max(im.NextNode, r.Node.ID+1)
-	if old == nil || old.State != r.Node.State || (old.Goal == GoalLeave) != (r.Node.Goal == GoalLeave) {
+	if old == nil || old.State != r.Node.State || old.Replaces != r.Node.Replaces ||
+		(old.Goal == GoalLeave) != (r.Node.Goal == GoalLeave) {
 		d.placementChanged()
 	}
 }

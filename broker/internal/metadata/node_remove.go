@@ -13,7 +13,7 @@ func init() {
 	registerRecord(&NodeRemoved{}, "node_removed", Level1)
 }
 
-// RemoveNode tombstones a node. Refused, with each blocker named, while it
+// RemoveNode tombstones a node. Refused while it
 // holds a replica, leads, is retiring a copy or has a live operation. To be repeated
 // while the result is a RemoveResult that says so.
 // PlacementRevision, when not zero, must be current.
@@ -23,33 +23,32 @@ type RemoveNode struct {
 	Reason            string         `json:"reason,omitempty"`
 }
 
-// removalBlockers lists why the metadata forbids removing a node.
-func removalBlockers(im *Image, n *Node) []*refusal.Refusal {
-	var out []*refusal.Refusal
+// mustBeEmpty keeps the log from ever listing a replica on a node that is gone. The controller has judged the removal
+// before (package membership), with every blocker and its remedy.
+func (im *Image) mustBeEmpty(n *Node) error {
 	load := im.NodeLoad(n.ID)
 	drain := fmt.Sprintf("run `brokers unload --broker-id %d --wait` first", n.ID)
-	if load.Leaders > 0 {
-		out = append(out, refusal.New(refusal.NodeHoldsLeaders, n.ID.String(), fmt.Sprintf("node %d leads %d partitions", n.ID, load.Leaders), drain))
-	}
-	if load.Replicas > 0 {
-		out = append(out, refusal.New(refusal.NodeHoldsReplicas, n.ID.String(), fmt.Sprintf("node %d holds %d replicas", n.ID, load.Replicas), drain))
+	switch {
+	case load.Leaders > 0:
+		return refusal.New(refusal.NodeHoldsLeaders, n.ID, fmt.Sprintf("node %d leads %d partitions", n.ID, load.Leaders), drain)
+	case load.Replicas > 0:
+		return refusal.New(refusal.NodeHoldsReplicas, n.ID, fmt.Sprintf("node %d holds %d replicas", n.ID, load.Replicas), drain)
 	}
 	for _, o := range im.LiveOperations() {
 		for _, m := range o.Moves {
 			if !m.State.Done() && (model.HasNode(m.To, n.ID) || model.HasNode(m.From, n.ID)) {
-				out = append(out, refusal.New(refusal.NodeHasMoves, n.ID.String(),
-					fmt.Sprintf("node %d takes part in moves of %s", n.ID, o.ID), "wait for it, or cancel it"))
-				break
+				return refusal.New(refusal.NodeHasMoves, n.ID,
+					fmt.Sprintf("node %d takes part in moves of %s", n.ID, o.ID), "wait for it, or cancel it")
 			}
 		}
 	}
 	// A copy that a live node has still to give up is not kept by its removal:
 	// only a node that can answer is waited for.
 	if load.Retiring > 0 && !n.Fenced {
-		out = append(out, refusal.New(refusal.NodeHoldsReplicas, n.ID.String(),
-			fmt.Sprintf("node %d is still giving up %d copies", n.ID, load.Retiring), "wait a moment and repeat"))
+		return refusal.New(refusal.NodeHoldsReplicas, n.ID,
+			fmt.Sprintf("node %d is still giving up %d copies", n.ID, load.Retiring), "wait a moment and repeat")
 	}
-	return out
+	return nil
 }
 
 func (c *RemoveNode) decide(im *Image, env Env) (Decision, error) {
@@ -66,8 +65,8 @@ func (c *RemoveNode) decide(im *Image, env Env) (Decision, error) {
 	if len(im.Nodes) == 1 {
 		return Decision{}, refusal.New(refusal.LastVoter, c.ID.String(), "the last node cannot be removed", "stop it instead")
 	}
-	if blockers := removalBlockers(im, n); len(blockers) > 0 {
-		return Decision{}, joinRefusals(blockers)
+	if err := im.mustBeEmpty(n); err != nil {
+		return Decision{}, err
 	}
 	d := Decision{Records: im.cleared(c.ID, im.DeletedOn(c.ID))}
 	for _, p := range im.SortedPartitions() {
@@ -89,15 +88,6 @@ func (c *RemoveNode) decide(im *Image, env Env) (Decision, error) {
 		Emptied: !n.Lost && im.NodeLoad(n.ID).Retiring == 0,
 	}})
 	return d, nil
-}
-
-// joinRefusals names every blocker in one refusal with the first one's reason.
-func joinRefusals(all []*refusal.Refusal) *refusal.Refusal {
-	blockers := make([]refusal.Finding, len(all))
-	for i, r := range all {
-		blockers[i] = refusal.Finding{Code: r.Reason, Severity: refusal.SeverityError, Object: "node " + r.Subject, Message: r.Message, Remedy: r.Advice}
-	}
-	return refusal.Blocked(all[0].Subject, "", blockers)
 }
 
 // RemoveResult: the node had more copies to be forgotten than fit one change, and

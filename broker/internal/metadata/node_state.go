@@ -63,8 +63,8 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 			return conflict(fmt.Sprintf("node %d is %s; only a cordoned node can be drained", c.ID, n.State), fmt.Sprintf("run `cluster scale-in start --node-id %d` first", c.ID))
 		}
 	case NodeLeaving:
-		if blockers := removalBlockers(im, n); len(blockers) > 0 {
-			return Decision{}, joinRefusals(blockers)
+		if err := im.mustBeEmpty(n); err != nil {
+			return Decision{}, err
 		}
 	default:
 		return Decision{}, refusal.New(refusal.InvalidArgument, string(c.State),

@@ -77,7 +77,7 @@ func (v *mover) next(m *metadata.Move) step {
 
 // handOver is the whole of a move that changes only leader and order.
 func (v *mover) handOver(m *metadata.Move, p *metadata.Partition) step {
-	name := partitionName(v.image, p.ID)
+	name := v.image.PartitionName(p.ID)
 	if len(p.Target) > 0 || !sameNodes(m.To, p.Replicas) {
 		return v.advance(m, metadata.MoveFailed, refusal.StaleRevision)
 	}
@@ -97,7 +97,7 @@ func (v *mover) handOver(m *metadata.Move, p *metadata.Partition) step {
 
 // start begins to copy, if a slot is free.
 func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
-	name := partitionName(v.image, p.ID)
+	name := v.image.PartitionName(p.ID)
 	if len(p.Target) > 0 || !sameNodes(m.From, p.Replicas) {
 		return v.advance(m, metadata.MoveFailed, refusal.StaleRevision)
 	}
@@ -162,7 +162,7 @@ func (v *mover) waitsInCircle(p *metadata.Partition) bool {
 
 // switchOver changes the replica set once every new replica is in sync.
 func (v *mover) switchOver(m *metadata.Move, p *metadata.Partition) step {
-	name := partitionName(v.image, p.ID)
+	name := v.image.PartitionName(p.ID)
 	for _, id := range p.Adding {
 		switch n := v.image.Nodes[id]; {
 		case n == nil || !mayTakeOver(n.State):
@@ -230,7 +230,7 @@ func switchable(im *metadata.Image, p *metadata.Partition) bool {
 // that it waits for nobody, unless no copy at all is known to be whole.
 func (v *mover) goBack(m *metadata.Move, p *metadata.Partition, to metadata.MoveState, reason refusal.Reason) step {
 	if m.State == metadata.MoveAdding && p.InSync() == 0 {
-		return waiting(refusal.NotInSync, "%s: no replica is known to hold every record", partitionName(v.image, p.ID))
+		return waiting(refusal.NotInSync, "%s: no replica is known to hold every record", v.image.PartitionName(p.ID))
 	}
 	return v.advance(m, to, reason)
 }
@@ -257,7 +257,7 @@ func (v *mover) unreachable(m *metadata.Move, p *metadata.Partition, id model.No
 	if v.giveUp {
 		return v.goBack(m, p, metadata.MoveFailed, refusal.NodeUnreachable)
 	}
-	s := waiting(refusal.NodeUnreachable, "%s: node %d is to take it and does not answer", partitionName(v.image, p.ID), id)
+	s := waiting(refusal.NodeUnreachable, "%s: node %d is to take it and does not answer", v.image.PartitionName(p.ID), id)
 	s.wait.dead = true
 	return s
 }
@@ -297,11 +297,4 @@ func sameNodes(a, b []model.NodeID) bool {
 		}
 	}
 	return true
-}
-
-func partitionName(im *metadata.Image, id model.Partition) string {
-	if t := im.Topics[id.Topic]; t != nil {
-		return fmt.Sprintf("%s-%d", t.Name, id.Index)
-	}
-	return id.String()
 }

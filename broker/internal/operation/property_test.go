@@ -281,7 +281,7 @@ func TestDryRunIsWhatTheRunDoes(t *testing.T) {
 		w.run()
 		for _, p := range w.image.SortedPartitions() {
 			if got := placed(p.Replicas, p.Leader); got != want[p.ID] {
-				t.Fatalf("seed %d: %s was to bring %s to %s, and it is at %s\n%s", seed, request.Kind, partitionName(w.image, p.ID), want[p.ID], got, w.describe())
+				t.Fatalf("seed %d: %s was to bring %s to %s, and it is at %s\n%s", seed, request.Kind, w.image.PartitionName(p.ID), want[p.ID], got, w.describe())
 			}
 		}
 		if again, _ := Preflight(membership.Evidence{World: w.plan()}, request); !again.Empty() {

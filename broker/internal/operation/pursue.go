@@ -23,6 +23,7 @@ const (
 	ActPromote Action = "promote" // make it a voter
 	ActUnload  Action = "unload"  // drain it
 	ActCancel  Action = "cancel"  // end its unload
+	ActReplace Action = "replace" // decommission the node whose place it takes
 	ActRemove  Action = "remove"  // take it out of the quorum and retire its id
 )
 
@@ -32,17 +33,23 @@ type Pursuit struct {
 	Goal      metadata.NodeGoal // at the time
 	Do        Action
 	Operation model.OperationID // to cancel
+	Replaces  model.NodeID
 }
 
 // unloadPause is how long a node that could not be drained is left alone before the next attempt.
 const unloadPause = 10 * time.Second
 
-// Pursue names the steps that can be taken now, at most one for each node.
+// Pursue names the steps that can be taken now, at most one for each node's goal.
 func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursuit {
 	var out []Pursuit
 	next, promoting := wantedVoter(im, q)
 	if promoting {
 		out = append(out, Pursuit{Node: next, Do: ActPromote})
+	}
+	for _, n := range im.SortedNodes() {
+		if n.Replaces != model.NoNode && n.Stays() && n.State == metadata.NodeActive && !n.Fenced {
+			out = append(out, Pursuit{Node: n.ID, Do: ActReplace, Replaces: n.Replaces})
+		}
 	}
 	for _, n := range im.SortedNodes() {
 		p := Pursuit{Node: n.ID, Goal: n.Goal}

@@ -203,7 +203,7 @@ func (w *world) judge(what string, words []string, args map[string]string) strin
 func (w *world) commands(commands []metadata.Command) string {
 	var b strings.Builder
 	name := func(id model.Partition) string {
-		return strings.TrimPrefix(partitionName(w.image, id), "/default/")
+		return strings.TrimPrefix(w.image.PartitionName(id), "/default/")
 	}
 	for _, c := range commands {
 		switch c := c.(type) {

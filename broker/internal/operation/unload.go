@@ -52,7 +52,7 @@ func (v *mover) endUnload() []metadata.Command {
 		if p := im.Partition(stuck); p != nil && len(p.Replicas) == 1 {
 			reason = refusal.NoPlacement
 		}
-		return settle(o, &wait{reason: reason, message: fmt.Sprintf("%s: only node %d is in sync and may lead", partitionName(im, stuck), o.Node)})
+		return settle(o, &wait{reason: reason, message: fmt.Sprintf("%s: only node %d is in sync and may lead", im.PartitionName(stuck), o.Node)})
 	}
 	if again := v.planAgain(); again != nil {
 		return again

@@ -294,7 +294,7 @@ func (w *world) describe() string {
 		b.WriteString("\n")
 	}
 	for _, p := range w.image.SortedPartitions() {
-		fmt.Fprintf(&b, "%s: %s | isr %s | leader %d", strings.TrimPrefix(partitionName(w.image, p.ID), "/default/"), join(p.Replicas), join(p.ISR), p.Leader)
+		fmt.Fprintf(&b, "%s: %s | isr %s | leader %d", strings.TrimPrefix(w.image.PartitionName(p.ID), "/default/"), join(p.Replicas), join(p.ISR), p.Leader)
 		for _, part := range []struct {
 			sign  string
 			nodes []model.NodeID

@@ -1,0 +1,76 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/membership"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// activeWait bounds how long a replacement below level 3 waits for the new node.
+const activeWait = 5 * time.Second
+
+// ReplaceNode adds the node at an admin address, brings it into service, and has old decommissioned once it is active.
+// Repeating it is fine. An older controller would not know the request, so only this node's term takes it: elsewhere
+// it is refused with NOT_CONTROLLER, and the admin API sends its request on.
+func (p *Plane) ReplaceNode(
+	ctx context.Context, old model.NodeID, adminAddress string, dryRun bool,
+) (membership.NodeInfo, error) {
+	ctx, cancel := withTimeout(ctx, askTimeout+activeWait)
+	defer cancel()
+	term := p.term.Load()
+	if term == nil {
+		return membership.NodeInfo{}, p.notController()
+	}
+	info, err := term.readInfo(ctx, adminAddress)
+	if err != nil {
+		return info, err
+	}
+	term.awaitLiveness(ctx)
+	question := membership.Question{Change: membership.ChangeReplace, Nodes: []model.NodeID{old}, Candidate: info}
+	if err := term.allow(p.Image(), question); err != nil {
+		return info, err
+	}
+	if dryRun {
+		return info, term.tryCandidate(ctx, info)
+	}
+	if info, err = term.admitCandidate(ctx, info, nil); err != nil {
+		return info, err
+	}
+	return info, term.replace(ctx, old, info.Node)
+}
+
+// replace brings a member into service in the place of old.
+func (term *controllerTerm) replace(ctx context.Context, old, id model.NodeID) error {
+	m, err := term.members()
+	if err != nil {
+		return err
+	}
+	if err := term.submit(ctx, &metadata.Serve{Nodes: []model.NodeID{id}, Voters: votersNow(m)}).err; err != nil {
+		return err
+	}
+	if term.plane.Image().Level >= metadata.Level3 {
+		return term.submit(ctx, &metadata.ReplaceNode{Old: old, New: id}).err
+	}
+	// The next controller may be of a build that would forget it, so it has to be finished within the request.
+	waiting, cancel := context.WithTimeout(ctx, activeWait)
+	defer cancel()
+	if !term.plane.until(waiting, func(im *metadata.Image) bool { return im.CanPlace(id) }) {
+		return refusal.New(refusal.NodeNotCaughtUp, refusal.OfNode(id),
+			fmt.Sprintf("broker %d was added and is not active yet; broker %d stays until then", id, old),
+			fmt.Sprintf("repeat the request; `cluster preflight join %d` says what it waits for", id))
+	}
+	return term.supersede(ctx, old, id, 0)
+}
+
+// supersede begins the decommission of a node whose successor is active.
+func (term *controllerTerm) supersede(ctx context.Context, old, by model.NodeID, fence model.Revision) error {
+	_, err := term.decommission(ctx, membership.DecommissionRequest{
+		Nodes: []model.NodeID{old}, Reason: fmt.Sprintf("replaced by broker %d", by), PlacementRevision: fence,
+	})
+	return err
+}

@@ -192,10 +192,7 @@ func unload(ctx context.Context, s *Server, in input) (*answer, error) {
 
 func planReplacement(ctx context.Context, s *Server, in input) (*effect, error) {
 	id, address := in.id("broker_id"), in.text("node_addr")
-	if _, err := s.admin.Cluster.GetDecommission(ctx, &adminv1.GetDecommissionRequest{NodeIds: []int32{id}}); err != nil {
-		return nil, err // such as: there is no such broker
-	}
-	if _, err := s.admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: address, DryRun: true}); err != nil {
+	if _, err := s.ops().Replace(ctx, id, address, true); err != nil {
 		return nil, err
 	}
 	// It is bound to no revision: leaders that change meanwhile, as after a loss, do not change what it does.
@@ -204,19 +201,20 @@ func planReplacement(ctx context.Context, s *Server, in input) (*effect, error) 
 
 func replaceBroker(ctx context.Context, s *Server, in input) (*answer, error) {
 	id := in.id("broker_id")
-	added, err := s.admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: in.text("node_addr"), Serve: true})
-	if err != nil {
+	var added *adminv1.AddNodeResponse
+	var r *adminv1.DecommissionResponse
+	hasBegun, err := briefly(ctx, func(ctx context.Context) (err error) {
+		if added, err = s.ops().Replace(ctx, id, in.text("node_addr"), false); err == nil {
+			r, err = s.ops().WaitReplacing(ctx, id, added)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	again := step{in.tool.name, in.given(), "goes on from there"}
-	if active, err := s.active(ctx, added.GetNodeId()); err != nil {
-		return nil, err
-	} else if !active {
-		return message(&adminv1.DecommissionResponse{}, fmt.Sprintf("Broker %d is not in service yet; broker %d stays until then", added.GetNodeId(), id), again)
-	}
-	r, err := s.admin.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{id}, Reason: fmt.Sprintf("replaced by broker %d", added.GetNodeId())})
-	if err != nil {
-		return nil, err
+	case !hasBegun:
+		summary := fmt.Sprintf("The new broker is not in service yet; broker %d stays until then", id)
+		return message(&adminv1.DecommissionResponse{}, summary, step{in.tool.name, in.given(), "goes on from there"})
 	}
 	return message(r, fmt.Sprintf("Broker %d is in service; broker %d leaves", added.GetNodeId(), id), step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has left and all is well"})
 }

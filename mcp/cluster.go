@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
 
 var (
@@ -126,7 +127,7 @@ func clusterMoves(ctx context.Context, s *Server, in input) (*answer, error) {
 }
 
 func addNode(ctx context.Context, s *Server, in input) (*answer, error) {
-	r, err := s.admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: in.text("node_addr"), DryRun: in.yes("dry_run"), Serve: true})
+	r, err := s.ops().Add(ctx, in.text("node_addr"), in.yes("dry_run"))
 	switch {
 	case err != nil:
 		return nil, err
@@ -134,7 +135,7 @@ func addNode(ctx context.Context, s *Server, in input) (*answer, error) {
 		return message(r, "Dry run: the node can be added; nothing was changed", step{"cluster_add_node", map[string]any{"node_addr": in.text("node_addr")}, "adds it"})
 	}
 	summary := fmt.Sprintf("Broker %d comes into service by itself", r.GetNodeId())
-	if active, err := s.active(ctx, r.GetNodeId()); err != nil {
+	if active, err := briefly(ctx, func(ctx context.Context) error { return s.ops().WaitActive(ctx, r.GetNodeId()) }); err != nil {
 		return nil, err
 	} else if active {
 		summary = fmt.Sprintf("Broker %d is in service", r.GetNodeId())
@@ -142,35 +143,20 @@ func addNode(ctx context.Context, s *Server, in input) (*answer, error) {
 	return message(r, summary, step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has its share and all is well"})
 }
 
-const (
-	// activeMax bounds the wait for a new broker to be active.
-	activeMax   = 20 * time.Second
-	activePause = 200 * time.Millisecond
-)
+func (s *Server) ops() ops.Cluster { return ops.Cluster{Client: s.admin} }
 
-// active waits until a new broker is active and the controller has no more steps for it.
-func (s *Server) active(ctx context.Context, id int32) (bool, error) {
-	for until := time.Now().Add(activeMax); ; {
-		r, err := s.admin.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
-		if err != nil {
-			return false, err
-		}
-		for _, m := range r.GetMembers() {
-			if m.GetNodeId() == id && m.GetState() == adminv1.Node_ACTIVE && !m.GetFenced() && m.GetGoal() == "" {
-				return true, nil
-			}
-		}
-		if time.Now().After(until) {
-			return false, nil
-		}
-		pause := time.NewTimer(activePause)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			pause.Stop()
-			return false, ctx.Err()
-		}
+// activeMax bounds the wait for a new broker to be active.
+const activeMax = 20 * time.Second
+
+// briefly reports whether a wait ended within activeMax. That it did not is no error.
+func briefly(ctx context.Context, wait func(context.Context) error) (bool, error) {
+	bounded, cancel := context.WithTimeout(ctx, activeMax)
+	defer cancel()
+	err := wait(bounded)
+	if err != nil && bounded.Err() != nil {
+		return false, ctx.Err()
 	}
+	return err == nil, err
 }
 
 func promoteNode(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -191,16 +177,11 @@ func (s *Server) removal(ctx context.Context, id int32) (*adminv1.RemoveNodeResp
 	if err != nil || r.GetSafeToRemove() {
 		return r, nil, err
 	}
-	// Not safe without a blocker would be a riddle; it is still not safe.
-	blocked := &client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Reason: "UNKNOWN_HEALTH", Message: fmt.Sprintf("whether node %d can be removed is not known", id), Advice: "look at the cluster's health", Blockers: r.GetBlockers()}
-	if len(r.GetBlockers()) > 0 {
-		first, messages := r.GetBlockers()[0], []string{}
-		for _, b := range r.GetBlockers() {
-			messages = append(messages, b.GetMessage())
-		}
-		blocked.Reason, blocked.Advice, blocked.Message = first.GetCode(), first.GetRemedy(), fmt.Sprintf("node %d cannot be removed: %s", id, strings.Join(messages, "; "))
+	in := input{values: map[string]any{"node_id": int64(id)}, tool: &tool{name: "cluster_remove_node"}}
+	if len(r.GetBlockers()) == 0 { // Not safe without a blocker would be a riddle; it is still not safe.
+		return r, refused(ops.Blocked(fmt.Sprintf("whether node %d can be removed is not known", id), nil), in), nil
 	}
-	return r, refused(blocked, input{values: map[string]any{"node_id": int64(id)}, tool: &tool{name: "cluster_remove_node"}}), nil
+	return r, blockedBy(fmt.Sprintf("node %d cannot be removed", id), r.GetBlockers(), in), nil
 }
 
 func planRemoval(ctx context.Context, s *Server, in input) (*effect, error) {

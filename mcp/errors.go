@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/admin/health"
 	"github.com/ister-mq/ister/internal/text"
 )
 
@@ -209,7 +211,46 @@ func refused(r *client.Refusal, in input) *failure {
 	if repair.takes != "" && len(f.Fix.Args) == 0 { // the call did not name it, and without it the repair is refused
 		f.Fix = &fix{Tool: "diagnose_health", Args: map[string]any{}, Why: "see what stands in the way"}
 	}
+	on := r.Next.GetOn()
+	subject := health.Subject{Broker: on.GetBrokerId(), Topic: on.GetTopic(), Operation: on.GetOperationId()}
+	if call := callFor(r.Next.GetAction().String(), subject); call != nil { // The cluster knows better than the table.
+		f.Fix = call
+	}
 	return f
+}
+
+// actions are the tools for the next actions of refusals and findings.
+var actions = map[string]repair{
+	"ADD":            {tool: "cluster_add_node", takes: "node_addr", why: "brings it into service, if it is wanted"},
+	"ACTIVATE":       {tool: "brokers_activate", takes: "broker_id", why: "if it is to take partitions"},
+	"UNCORDON":       {tool: "brokers_uncordon", takes: "broker_id", why: "lets it take the replicas"},
+	"DRAIN":          {tool: "brokers_unload", takes: "broker_id", why: "move its replicas away first"},
+	"DECOMMISSION":   {tool: "cluster_decommission", takes: "node_id", why: "removes it without its answer"},
+	"REPLACE":        {tool: "cluster_members", why: "see whether a broker waits that could take its place"},
+	"PROMOTE":        {tool: "cluster_promote_node", takes: "node_id", why: "if it is to vote"},
+	"REBALANCE":      {tool: "brokers_rebalance", why: "spreads them evenly; shows the plan first"},
+	"SHOW_OPERATION": {tool: "operations_show", takes: "operation_id", why: "see what it waits for"},
+	"SHOW_TOPIC":     {tool: "topics_describe", takes: "name", why: "see which brokers hold its replicas"},
+}
+
+// callFor is a next action as a call. It is nil without a tool for it, or without the subject that the tool needs.
+func callFor(action string, on health.Subject) *fix {
+	r, hasTool := actions[action]
+	call := &fix{Tool: r.tool, Args: map[string]any{}, Why: r.why}
+	switch {
+	case !hasTool:
+		return nil
+	case r.takes == "":
+	case on.Broker != 0:
+		call.Args[r.takes] = int64(on.Broker)
+	case on.Operation != 0:
+		call.Args[r.takes] = operationName(on.Operation)
+	case on.Address != "" || on.Topic != "":
+		call.Args[r.takes] = cmp.Or(on.Address, on.Topic)
+	default:
+		return nil
+	}
+	return call
 }
 
 // subjectOf finds what a call was about, under the name that another tool has

@@ -3,10 +3,8 @@ package mcp
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
 )
 
 func scalingTools() []tool {
@@ -63,19 +61,11 @@ func planDecommission(ctx context.Context, s *Server, in input) (*effect, error)
 	if err != nil {
 		return nil, err
 	}
-	e := &effect{
+	return &effect{
 		what: map[string]any{"decommissions": id}, revision: status.GetPlacementRevision(),
 		summary: fmt.Sprintf("node %d is drained, leaves the cluster, and its id is retired for ever", id),
-	}
-	if found := r.GetObstacles(); len(found) > 0 {
-		words := make([]string, len(found))
-		for i, f := range found {
-			words[i] = f.GetMessage()
-		}
-		e.blocked = refused(&client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Reason: found[0].GetCode(), Subject: found[0].GetObject(),
-			Message: fmt.Sprintf("node %d cannot be decommissioned: %s", id, strings.Join(words, "; ")), Advice: found[0].GetRemedy(), Blockers: found}, in)
-	}
-	return e, nil
+		blocked: blockedBy(fmt.Sprintf("node %d cannot be decommissioned", id), r.GetObstacles(), in),
+	}, nil
 }
 
 func decommission(ctx context.Context, s *Server, in input) (*answer, error) {

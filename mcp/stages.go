@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
 
 var (
@@ -74,29 +75,21 @@ func preflight(ctx context.Context, s *Server, in input) (*answer, error) {
 	if r.GetReady() {
 		return message(r, "Nothing stands in the way")
 	}
-	return message(r, fmt.Sprintf("The change would be refused: %s", firstBlocker(r.GetFindings()).GetMessage()))
-}
-
-// firstBlocker is the first finding that is an error.
-func firstBlocker(found []*adminv1.Finding) *adminv1.Finding {
-	for _, f := range found {
-		if f.GetSeverity() == adminv1.Finding_ERROR {
-			return f
-		}
-	}
-	return nil
+	return message(r, fmt.Sprintf("The change would be refused: %s", ops.FirstError(r.GetFindings()).GetMessage()))
 }
 
 // blockedBy is what a plan says that cannot be carried out now; nil without a blocker.
 func blockedBy(message string, blockers []*adminv1.Finding, in input) *failure {
-	first := firstBlocker(blockers)
-	if first == nil {
+	if len(blockers) == 0 {
 		return nil
 	}
-	return refused(&client.Refusal{
-		Kind: adminv1.Refusal_PRECONDITION, Reason: first.GetCode(), Subject: first.GetObject(),
-		Message: message + ": " + first.GetMessage(), Advice: first.GetRemedy(), Blockers: blockers,
-	}, in)
+	var words []string
+	for _, f := range blockers {
+		words = append(words, f.GetMessage())
+	}
+	r := ops.Blocked(message+": "+strings.Join(words, "; "), blockers)
+	r.Blockers = blockers
+	return refused(r, in)
 }
 
 func (s *Server) lookAtOnboarding(ctx context.Context, in input) (*adminv1.Onboarding, error) {
@@ -151,7 +144,7 @@ func scaleInStatus(ctx context.Context, s *Server, in input) (*answer, error) {
 	case r.GetSafeToRemove():
 		return message(r, fmt.Sprintf("Node %d is safe to remove", r.GetNodeId()), step{"cluster_scale_in", map[string]any{"node_id": r.GetNodeId(), "step": "remove"}, "removes it"})
 	}
-	return message(r, fmt.Sprintf("Node %d is not safe to remove: %s", r.GetNodeId(), firstBlocker(r.GetBlockers()).GetMessage()))
+	return message(r, fmt.Sprintf("Node %d is not safe to remove: %s", r.GetNodeId(), ops.FirstError(r.GetBlockers()).GetMessage()))
 }
 
 func planScaleIn(ctx context.Context, s *Server, in input) (*effect, error) {

@@ -35,25 +35,22 @@ func (a *app) accessStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Say whether authorization is on, and who you are", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.GetAccess(c.context, &adminv1.GetAccessRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if r.GetEnabled() {
-					fmt.Fprintln(w, "Authorization is on: nobody may do anything that no rule allows.")
-				} else {
-					fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
-				}
-				roles := "no role"
-				if len(r.GetRoles()) > 0 {
-					roles = strings.Join(r.GetRoles(), ", ")
-				}
-				fmt.Fprintf(w, "You are %s, with %s, and may call %d admin methods.\n", r.GetPrincipal(), roles, len(r.GetMay()))
-				if len(r.GetAdmins()) > 0 {
-					fmt.Fprintf(w, "Admins: %s\n", strings.Join(r.GetAdmins(), ", "))
-				}
-			})
+			return show(c, c.Access.GetAccess, &adminv1.GetAccessRequest{},
+				func(w io.Writer, r *adminv1.GetAccessResponse) {
+					if r.GetEnabled() {
+						fmt.Fprintln(w, "Authorization is on: nobody may do anything that no rule allows.")
+					} else {
+						fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
+					}
+					roles := "no role"
+					if len(r.GetRoles()) > 0 {
+						roles = strings.Join(r.GetRoles(), ", ")
+					}
+					fmt.Fprintf(w, "You are %s, with %s, and may call %d admin methods.\n", r.GetPrincipal(), roles, len(r.GetMay()))
+					if len(r.GetAdmins()) > 0 {
+						fmt.Fprintf(w, "Admins: %s\n", strings.Join(r.GetAdmins(), ", "))
+					}
+				})
 		}),
 	}
 }
@@ -62,17 +59,14 @@ func (a *app) accessSwitchCommand(name, short string, enabled bool) *cobra.Comma
 	return &cobra.Command{
 		Use: name, Short: short, Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.SwitchAccess(c.context, &adminv1.SwitchAccessRequest{Enabled: enabled})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if enabled {
-					fmt.Fprintln(w, "Authorization is on.")
-				} else {
-					fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
-				}
-			})
+			return show(c, c.Access.SwitchAccess, &adminv1.SwitchAccessRequest{Enabled: enabled},
+				func(w io.Writer, r *adminv1.SwitchAccessResponse) {
+					if enabled {
+						fmt.Fprintln(w, "Authorization is on.")
+					} else {
+						fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
+					}
+				})
 		}),
 	}
 }
@@ -89,11 +83,7 @@ func (a *app) accessExplainCommand() *cobra.Command {
 		Args: arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			request.Principal, request.Action, request.Resource = c.args[0], c.args[1], c.args[2]
-			r, err := c.Access.Explain(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Access.Explain, &request, func(w io.Writer, r *adminv1.ExplainResponse) {
 				may := "may not"
 				if r.GetAllowed() {
 					may = "may"
@@ -153,11 +143,9 @@ func (a *app) aclsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List the rules", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.ListRules(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printRules(w, r.GetRules()) })
+			return show(c, c.Access.ListRules, &request, func(w io.Writer, r *adminv1.ListRulesResponse) {
+				printRules(w, r.GetRules())
+			})
 		}),
 	}
 	c.Flags().StringVar(&request.Principal, "user", "", "only rules for this user, or Role:NAME")
@@ -181,11 +169,10 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 		Args:    arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2]
-			r, err := c.Access.ChangeRules(c.context, &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{rule}})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "There is a rule now: %s.\n", ruleWords(r.GetAdded()[0])) })
+			return show(c, c.Access.ChangeRules, &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{rule}},
+				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
+					fmt.Fprintf(w, "There is a rule now: %s.\n", ruleWords(r.GetAdded()[0]))
+				})
 		}),
 	}
 	c.Flags().StringVar(&rule.Host, "from", "", "only for connections from this IP address, or a range such as 10.0.0.0/8")
@@ -199,11 +186,10 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
-			r, err := c.Access.ChangeRules(c.context, &adminv1.ChangeRulesRequest{Remove: []*adminv1.Rule{rule}})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "This rule is gone: %s.\n", ruleWords(r.GetRemoved()[0])) })
+			return show(c, c.Access.ChangeRules, &adminv1.ChangeRulesRequest{Remove: []*adminv1.Rule{rule}},
+				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
+					fmt.Fprintf(w, "This rule is gone: %s.\n", ruleWords(r.GetRemoved()[0]))
+				})
 		}),
 	}, rule)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,16 +13,29 @@ import (
 	"github.com/ister-mq/ister/internal/text"
 )
 
-// doubleQuoted matches a string as JSON and %q write it.
-const doubleQuoted = `"(?:[^"\\\n]|\\.)*"`
+// quoted is the length of the quotation with which s begins: it opens with open, and ends at the next unescaped last
+// byte of open on the same line. It is 0 if s begins with none.
+func quoted(s, open string) int {
+	if !strings.HasPrefix(s, open) {
+		return 0
+	}
+	for i := len(open); i < len(s) && s[i] != '\n'; i++ {
+		switch {
+		case s[i] == open[len(open)-1]:
+			return i + 1
+		case s[i] == '\\' && open != "`":
+			i++
+		}
+	}
+	return 0
+}
 
-// adminCommand finds a command of this tree in a sentence. The cluster writes them short, such as
-// `cluster members`, since it does not know how it is asked. It also matches quotations, without the group: what is in
-// them is somebody's name, whatever it looks like.
-var adminCommand = regexp.MustCompile(doubleQuoted + `|\$'(?:[^'\\\n]|\\.)*'|` +
-	"`(?:ister admin )?((?:cluster|brokers|topics|namespaces|groups|" +
-	"transactions|backup|verify|context|users|roles|acls|quotas|access|tokens|audit|config|" +
-	"log-level|capacity) [^`\n]*)`")
+// isAdminCommand reports whether a line begins with a command of this tree that asks the cluster as others do.
+func isAdminCommand(line string) bool {
+	name, _, hasMore := strings.Cut(line, " ")
+	isNamed := func(c *cobra.Command) bool { return c.Name() == name }
+	return hasMore && name != "login" && name != "logout" && slices.ContainsFunc(NewCommand().Commands(), isNamed)
+}
 
 // typed makes the commands in sentences such that they work when they are typed: with the name of the program, and
 // with the flags that said how to reach the cluster and who asks. Nothing in the result drives a terminal.
@@ -31,6 +43,9 @@ func typed(sentences []byte, command *cobra.Command) []byte {
 	return []byte(text.Lines(withProgram(string(sentences), command)))
 }
 
+// withProgram renders the markup of advice. The cluster writes commands short and in backquotes, such as
+// `cluster members`, since it does not know how it is asked. Quotations stay as they are: what is in them is somebody's
+// name, whatever it looks like.
 func withProgram(sentences string, command *cobra.Command) string {
 	if !strings.Contains(sentences, "`") {
 		return sentences
@@ -44,14 +59,24 @@ func withProgram(sentences string, command *cobra.Command) string {
 			}
 		}
 	}
-	return adminCommand.ReplaceAllStringFunc(sentences, func(found string) string {
-		short := adminCommand.FindStringSubmatch(found)[1]
-		isOfArgument := func(argument string) bool { return strings.Contains(text.Decode(argument), found) }
-		if short == "" || slices.ContainsFunc(given, isOfArgument) {
-			return found
+	var out strings.Builder
+	for sentences != "" {
+		marked := sentences[:quoted(sentences, "`")]
+		short := strings.TrimPrefix(strings.Trim(marked, "`"), "ister admin ")
+		isOfArgument := func(argument string) bool { return strings.Contains(text.Decode(argument), marked) }
+		n := max(quoted(sentences, `"`), quoted(sentences, "$'"), 1)
+		switch {
+		case !isAdminCommand(short):
+			out.WriteString(sentences[:n])
+		case slices.ContainsFunc(given, isOfArgument):
+			n, _ = out.WriteString(marked)
+		default:
+			n = len(marked)
+			out.WriteString("`ister admin " + short + where + "`")
 		}
-		return "`ister admin " + short + where + "`"
-	})
+		sentences = sentences[n:]
+	}
+	return out.String()
 }
 
 // adviceKeys are the fields of results that hold our own sentences. All others may hold what clients chose.
@@ -60,30 +85,27 @@ var adviceKeys = []string{
 	"remedy", "says", "waits_for", "why", "why_not",
 }
 
-// jsonString matches a string of a JSON document, with the colon if it is a key.
-var jsonString = regexp.MustCompile(doubleQuoted + `:?`)
-
 // typedJSON is typed for the advice in a JSON document.
 func typedJSON(document []byte, command *cobra.Command) []byte {
 	if !bytes.Contains(document, []byte("`")) {
 		return document
 	}
-	isAdvice := false
-	return jsonString.ReplaceAllFunc(document, func(literal []byte) []byte {
-		if key, isKey := bytes.CutSuffix(literal, []byte(`":`)); isKey {
-			isAdvice = slices.Contains(adviceKeys, string(key[1:]))
-			return literal
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	for rest, isAdvice := string(document), false; rest != ""; {
+		n := max(quoted(rest, `"`), 1)
+		token, sentence := rest[:n], ""
+		if rest = rest[n:]; strings.HasPrefix(rest, ":") {
+			isAdvice = slices.Contains(adviceKeys, strings.Trim(token, `"`))
+		} else if isAdvice && n > 1 && json.Unmarshal([]byte(token), &sentence) == nil {
+			_ = encoder.Encode(withProgram(sentence, command)) // A string can always be encoded.
+			out.Truncate(out.Len() - 1)                        // Encode ends with a line break.
+			continue
 		}
-		var sentence string
-		if !isAdvice || json.Unmarshal(literal, &sentence) != nil {
-			return literal
-		}
-		var out bytes.Buffer
-		encoder := json.NewEncoder(&out)
-		encoder.SetEscapeHTML(false)
-		_ = encoder.Encode(withProgram(sentence, command)) // A string can always be encoded.
-		return bytes.TrimSpace(out.Bytes())
-	})
+		out.WriteString(token)
+	}
+	return out.Bytes()
 }
 
 // page is a result for people. Sentences that are written to it go through typed; tables and fields, which hold names,

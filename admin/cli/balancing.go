@@ -36,11 +36,10 @@ nothing changes, and you see what it waits for. brokers rebalance always works.`
 				if between != "" {
 					return c.wrong("--between", between, "on before it")
 				}
-				r, err := c.Cluster.GetBalancing(c.context, &adminv1.GetBalancingRequest{})
-				if err != nil {
-					return err
-				}
-				return c.print(r, func(w io.Writer) { printBalancing(w, r.GetBalancing(), r.GetWaitsFor()) })
+				return show(c, c.Cluster.GetBalancing, &adminv1.GetBalancingRequest{},
+					func(w io.Writer, r *adminv1.GetBalancingResponse) {
+						printBalancing(w, r.GetBalancing(), r.GetWaitsFor())
+					})
 			}
 			wanted := &adminv1.Balancing{}
 			if !slices.Contains(balancingModes, c.args[0]) {
@@ -54,11 +53,10 @@ nothing changes, and you see what it waits for. brokers rebalance always works.`
 				}
 				wanted.From, wanted.Until = from, until
 			}
-			r, err := c.Cluster.SetBalancing(c.context, &adminv1.SetBalancingRequest{Balancing: wanted})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printBalancing(w, r.GetBalancing(), r.GetWaitsFor()) })
+			return show(c, c.Cluster.SetBalancing, &adminv1.SetBalancingRequest{Balancing: wanted},
+				func(w io.Writer, r *adminv1.SetBalancingResponse) {
+					printBalancing(w, r.GetBalancing(), r.GetWaitsFor())
+				})
 		}),
 	}
 	c.Flags().StringVar(&between, "between", "", "with on: begin moves only at these hours in UTC, such as 22:00-06:00 (default: always)")

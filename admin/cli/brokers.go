@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 )
@@ -20,11 +21,8 @@ func (a *app) brokersListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List brokers with what they hold", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Brokers.ListBrokers(c.context, &adminv1.ListBrokersRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printBrokers(w, r.GetBrokers()) })
+			return show(c, c.Brokers.ListBrokers, &adminv1.ListBrokersRequest{},
+				func(w io.Writer, r *adminv1.ListBrokersResponse) { printBrokers(w, r.GetBrokers()) })
 		}),
 	}
 }
@@ -97,16 +95,7 @@ controller. While one is running, the same request attaches to it.`,
 			if err != nil {
 				return err
 			}
-			waited := waits && r.GetOperation() != nil
-			var waitErr error
-			if waited {
-				r.Operation, waitErr = c.wait(r.GetOperation())
-			}
-			s := started{"rebalance", r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waited, explains}
-			if err := c.print(r, s.print); err != nil {
-				return err
-			}
-			return waitErr
+			return c.follow("rebalance", r, waits, explains)
 		}),
 	}
 	c.Flags().Int32Var(&request.MaxMoves, "max-moves", 0, "the most partitions to touch (0: no bound)")
@@ -133,11 +122,9 @@ The broker stays a member and can be taken back with brokers activate. A replica
 that fits nowhere else stays, since the cluster must keep its replication factor.
 With --wait the command ends with the drain certificate, which counts what the
 broker still holds. The same request attaches to an unload that is running.`,
-		Args: noArguments,
+		Args:    noArguments,
+		PreRunE: required("broker-id", "4"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "broker-id", "4"); err != nil {
-				return err
-			}
 			r, err := c.Brokers.Unload(c.context, &request)
 			if err != nil {
 				return err
@@ -145,7 +132,7 @@ broker still holds. The same request attaches to an unload that is running.`,
 			waited := waits && !r.GetDryRun()
 			var waitErr error
 			if waited {
-				waitErr = c.waitUnloaded(r)
+				waitErr = c.ops().WaitDrained(c.context, request.GetBrokerId(), r)
 			}
 			s := started{fmt.Sprintf("unload of broker %d", request.GetBrokerId()), r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waited, explains}
 			if err := c.print(r, func(w io.Writer) {
@@ -167,92 +154,55 @@ broker still holds. The same request attaches to an unload that is running.`,
 	return c
 }
 
-// waitUnloaded waits for the operation and takes a new certificate, also when the
-// wait ended badly: what is left then matters most.
-func (c *call) waitUnloaded(r *adminv1.UnloadResponse) error {
-	var waitErr error
-	if r.GetOperation() != nil {
-		r.Operation, waitErr = c.wait(r.GetOperation())
-	}
-	certificate, err := c.Brokers.GetDrainCertificate(c.context, &adminv1.GetDrainCertificateRequest{BrokerId: r.GetCertificate().GetBrokerId()})
-	if err == nil {
-		r.Certificate = certificate.GetCertificate()
-	}
-	if waitErr != nil {
-		return waitErr
-	}
-	return err
+// stateChanged is the answer to a change of a broker's state.
+type stateChanged interface {
+	proto.Message
+	GetAlready() bool
+	GetDryRun() bool
 }
 
-// stateFlags are those of activate, cordon and uncordon.
-func (a *app) stateFlags(c *cobra.Command, broker *int32, reason *string, dryRun *bool) {
-	a.brokerIDFlag(c, broker)
-	c.Flags().StringVar(reason, "reason", "", "why, for the record")
-	dryRunFlag(c, dryRun)
+// stateCommand completes activate, cordon and uncordon, after which the broker is in a state.
+func (a *app) stateCommand(
+	command *cobra.Command, state string, send func(c *call, id int32, reason string, dryRun bool) (stateChanged, error),
+) *cobra.Command {
+	var id int32
+	command.Args, command.PreRunE = noArguments, required("broker-id", "4")
+	a.brokerIDFlag(command, &id)
+	reason, dryRun := command.Flags().String("reason", "", "why, for the record"), false
+	dryRunFlag(command, &dryRun)
+	command.RunE = a.run(func(c *call) error {
+		r, err := send(c, id, *reason, dryRun)
+		if err != nil {
+			return err
+		}
+		return c.print(r, func(w io.Writer) { change(w, fmt.Sprintf("broker %d", id), state, r.GetAlready(), r.GetDryRun()) })
+	})
+	return command
 }
 
 func (a *app) activateCommand() *cobra.Command {
-	var request adminv1.ActivateRequest
-	c := &cobra.Command{
-		Use: "activate --broker-id ID", Short: "Let a broker take replicas and lead", Args: noArguments,
+	return a.stateCommand(&cobra.Command{
+		Use: "activate --broker-id ID", Short: "Let a broker take replicas and lead",
 		Long: `Let a broker take replicas and lead: a new one, or one that was cordoned or unloaded.
 
 Nothing moves to it by itself: next is brokers rebalance.`,
-		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "broker-id", "4"); err != nil {
-				return err
-			}
-			r, err := c.Brokers.Activate(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				change(w, fmt.Sprintf("broker %d", request.GetBrokerId()), "active", r.GetAlready(), r.GetDryRun())
-			})
-		}),
-	}
-	a.stateFlags(c, &request.BrokerId, &request.Reason, &request.DryRun)
-	return c
+	}, "active", func(c *call, id int32, reason string, dryRun bool) (stateChanged, error) {
+		return c.Brokers.Activate(c.context, &adminv1.ActivateRequest{BrokerId: id, Reason: reason, DryRun: dryRun})
+	})
 }
 
 func (a *app) cordonCommand() *cobra.Command {
-	var request adminv1.CordonRequest
-	c := &cobra.Command{
-		Use: "cordon --broker-id ID", Short: "Keep new replicas off a broker; it keeps what it has", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "broker-id", "4"); err != nil {
-				return err
-			}
-			r, err := c.Brokers.Cordon(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				change(w, fmt.Sprintf("broker %d", request.GetBrokerId()), "cordoned", r.GetAlready(), r.GetDryRun())
-			})
-		}),
-	}
-	a.stateFlags(c, &request.BrokerId, &request.Reason, &request.DryRun)
-	return c
+	return a.stateCommand(&cobra.Command{
+		Use: "cordon --broker-id ID", Short: "Keep new replicas off a broker; it keeps what it has",
+	}, "cordoned", func(c *call, id int32, reason string, dryRun bool) (stateChanged, error) {
+		return c.Brokers.Cordon(c.context, &adminv1.CordonRequest{BrokerId: id, Reason: reason, DryRun: dryRun})
+	})
 }
 
 func (a *app) uncordonCommand() *cobra.Command {
-	var request adminv1.UncordonRequest
-	c := &cobra.Command{
-		Use: "uncordon --broker-id ID", Short: "End a cordon: the broker takes new replicas again", Args: noArguments,
-		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "broker-id", "4"); err != nil {
-				return err
-			}
-			r, err := c.Brokers.Uncordon(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				change(w, fmt.Sprintf("broker %d", request.GetBrokerId()), "active", r.GetAlready(), r.GetDryRun())
-			})
-		}),
-	}
-	a.stateFlags(c, &request.BrokerId, &request.Reason, &request.DryRun)
-	return c
+	return a.stateCommand(&cobra.Command{
+		Use: "uncordon --broker-id ID", Short: "End a cordon: the broker takes new replicas again",
+	}, "active", func(c *call, id int32, reason string, dryRun bool) (stateChanged, error) {
+		return c.Brokers.Uncordon(c.context, &adminv1.UncordonRequest{BrokerId: id, Reason: reason, DryRun: dryRun})
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
 
 func (a *app) clusterCommand() *cobra.Command {
@@ -36,11 +37,7 @@ in sync. Undersized ones have fewer replicas than their topic wants, because the
 were too few brokers; replicas are added when brokers are.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			s, err := c.Cluster.GetStatus(c.context, &adminv1.GetStatusRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(s, func(w io.Writer) { printStatus(w, s) })
+			return show(c, c.Cluster.GetStatus, &adminv1.GetStatusRequest{}, printStatus)
 		}),
 	}
 }
@@ -109,24 +106,21 @@ func (a *app) membersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "members", Short: "List voters and learners", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			m, err := c.Cluster.ListMembers(c.context, &adminv1.ListMembersRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(m, func(w io.Writer) {
-				t := newTable("NODE", "ROLE", "CONTROLLER", "STATE", "ALIVE", "RAFT ADDRESS", "ADMIN ADDRESS")
-				for _, n := range m.GetMembers() {
-					t.row(number(n.GetNodeId()), lower(n.GetRole()), yesNo(n.GetController()), withGoal(n), alive(n.GetFenced()), n.GetRaftAddress(), n.GetAdminAddress())
-				}
-				t.print(w)
-				for _, b := range m.GetWaiting() {
-					at := b.GetEndpoints().GetAdmin()
-					fmt.Fprintf(w, "A broker at %s waits to be added: `brokers add %s --wait`\n", at, at)
-				}
-				if m.GetMembershipChangePending() {
-					fmt.Fprintln(w, "A change of members is under way.")
-				}
-			})
+			return show(c, c.Cluster.ListMembers, &adminv1.ListMembersRequest{},
+				func(w io.Writer, m *adminv1.ListMembersResponse) {
+					t := newTable("NODE", "ROLE", "CONTROLLER", "STATE", "ALIVE", "RAFT ADDRESS", "ADMIN ADDRESS")
+					for _, n := range m.GetMembers() {
+						t.row(number(n.GetNodeId()), lower(n.GetRole()), yesNo(n.GetController()), withGoal(n), alive(n.GetFenced()), n.GetRaftAddress(), n.GetAdminAddress())
+					}
+					t.print(w)
+					for _, b := range m.GetWaiting() {
+						at := b.GetEndpoints().GetAdmin()
+						fmt.Fprintf(w, "A broker at %s waits to be added: `brokers add %s --wait`\n", at, at)
+					}
+					if m.GetMembershipChangePending() {
+						fmt.Fprintln(w, "A change of members is under way.")
+					}
+				})
 		}),
 	}
 }
@@ -157,18 +151,12 @@ Next: cluster promote-node, brokers activate, brokers rebalance. Repeating it fo
 an admitted node changes nothing and shows its id.`,
 		Example: "  ister admin cluster add-node --node-addr http://127.0.0.1:50054",
 		Args:    noArguments,
+		PreRunE: required("node-addr", "http://127.0.0.1:50054"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "node-addr", "http://127.0.0.1:50054"); err != nil {
-				return err
-			}
 			if _, err := client.ParseEndpoint(request.GetNodeAddr()); err != nil {
 				return &usageError{message: "--node-addr: " + err.Error(), advice: "give the admin address of the node to add", command: c.command.CommandPath()}
 			}
-			r, err := c.Cluster.AddNode(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.AddNode, &request, func(w io.Writer, r *adminv1.AddNodeResponse) {
 				switch {
 				case r.GetAlready():
 					fmt.Fprintf(w, "Node %d is a %s already; nothing was changed.\n", r.GetNodeId(), lower(r.GetRole()))
@@ -199,16 +187,10 @@ func (a *app) promoteNodeCommand() *cobra.Command {
 
 Refused unless the controller reaches the node, the node has caught up, no other
 change of members is under way, and enough voters are alive for the larger quorum.`,
-		Args: noArguments,
+		Args:    noArguments,
+		PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "node-id", "4"); err != nil {
-				return err
-			}
-			r, err := c.Cluster.PromoteNode(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.PromoteNode, &request, func(w io.Writer, r *adminv1.PromoteNodeResponse) {
 				change(w, fmt.Sprintf("node %d", r.GetNodeId()), "a voter", r.GetAlready(), r.GetDryRun())
 				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
 			})
@@ -223,15 +205,9 @@ func (a *app) demoteNodeCommand() *cobra.Command {
 	var request adminv1.DemoteNodeRequest
 	c := &cobra.Command{
 		Use: "demote-node --node-id ID", Short: "Make a voter a learner", Args: noArguments,
+		PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "node-id", "4"); err != nil {
-				return err
-			}
-			r, err := c.Cluster.DemoteNode(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.DemoteNode, &request, func(w io.Writer, r *adminv1.DemoteNodeResponse) {
 				change(w, fmt.Sprintf("node %d", r.GetNodeId()), "a learner", r.GetAlready(), r.GetDryRun())
 				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
 			})
@@ -264,11 +240,9 @@ Refused, with every blocker named, while the node leads a partition, holds a
 replica, takes part in a move, or is needed for the quorum. Run
 brokers unload --broker-id ID --wait first. It can be sent to any node. A dry run
 exits as the removal would: with 4 when the node is not safe to remove.`,
-		Args: noArguments,
+		Args:    noArguments,
+		PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "node-id", "4"); err != nil {
-				return err
-			}
 			r, err := c.Cluster.RemoveNode(c.context, &request)
 			if err != nil {
 				return err
@@ -277,7 +251,7 @@ exits as the removal would: with 4 when the node is not safe to remove.`,
 				return err
 			}
 			if r.GetDryRun() && !r.GetSafeToRemove() {
-				return unsafe(r)
+				return ops.Blocked(fmt.Sprintf("node %d is not safe to remove", r.GetNodeId()), r.GetBlockers())
 			}
 			return nil
 		}),
@@ -287,18 +261,6 @@ exits as the removal would: with 4 when the node is not safe to remove.`,
 	fenceFlag(c, &request.PlacementRevision)
 	dryRunFlag(c, &request.DryRun)
 	return c
-}
-
-// unsafe is what a dry run of an unsafe removal ends with.
-func unsafe(r *adminv1.RemoveNodeResponse) error {
-	out := &client.Refusal{
-		Kind: adminv1.Refusal_PRECONDITION, Reason: "UNKNOWN_HEALTH", Subject: fmt.Sprintf("node %d", r.GetNodeId()),
-		Message: fmt.Sprintf("node %d is not safe to remove", r.GetNodeId()),
-	}
-	if b := r.GetBlockers(); len(b) > 0 {
-		out.Reason, out.Advice = b[0].GetCode(), b[0].GetRemedy()
-	}
-	return out
 }
 
 func printRemoved(w io.Writer, r *adminv1.RemoveNodeResponse) {
@@ -321,17 +283,14 @@ func (a *app) transferCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "transfer-leadership", Short: "Hand the controller role to another voter", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.TransferLeadership(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if r.GetControllerId() == 0 {
-					fmt.Fprintf(w, "Node %d gave up the controller role; who has it now is not known yet.\n", r.GetFromNodeId())
-					return
-				}
-				fmt.Fprintf(w, "Node %d is now the controller; it was node %d.\n", r.GetControllerId(), r.GetFromNodeId())
-			})
+			return show(c, c.Cluster.TransferLeadership, &request,
+				func(w io.Writer, r *adminv1.TransferLeadershipResponse) {
+					if r.GetControllerId() == 0 {
+						fmt.Fprintf(w, "Node %d gave up the controller role; who has it now is not known yet.\n", r.GetFromNodeId())
+						return
+					}
+					fmt.Fprintf(w, "Node %d is now the controller; it was node %d.\n", r.GetControllerId(), r.GetFromNodeId())
+				})
 		}),
 	}
 	c.Flags().Var(idValue{&request.ToNodeId}, "to", "the voter to hand it to (default: any other)")

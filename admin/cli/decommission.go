@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
-
-// departurePause is the time between two looks at nodes that leave.
-const departurePause = 300 * time.Millisecond
 
 func (a *app) decommissionCommand() *cobra.Command {
 	var request adminv1.DecommissionRequest
@@ -59,14 +54,16 @@ moves. Until a broker is empty, --cancel takes it back.`,
 			}
 			var waitErr error
 			if waits {
-				r.Departures, waitErr = anyBroker.waitGone(r.GetDepartures())
+				var last []*adminv1.Departure
+				if last, waitErr = anyBroker.ops().WaitGone(c.context, request.GetNodeIds()...); last != nil {
+					r.Departures = last
+				}
 			}
 			if err := c.print(r, func(w io.Writer) { printDepartures(w, &request, r) }); err != nil {
 				return err
 			}
 			if waitErr == nil && len(r.GetObstacles()) > 0 {
-				first := r.GetObstacles()[0]
-				return &client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Reason: first.GetCode(), Subject: first.GetObject(), Message: "the brokers cannot be decommissioned now", Advice: first.GetRemedy()}
+				return ops.Blocked("the brokers cannot be decommissioned now", r.GetObstacles())
 			}
 			return waitErr
 		}),
@@ -94,7 +91,7 @@ func (c *call) ids(args []string) ([]int32, error) {
 
 // toAllMembers is this call with a client that turns to the other members when the given brokers no longer answer.
 // A wait needs it when those may be the ones that leave. The caller closes it.
-func (c *call) toAllMembers() (*call, error) {
+func (c *call) toAllMembers(coming ...string) (*call, error) {
 	r, err := c.Cluster.ListMembers(c.context, &adminv1.ListMembersRequest{})
 	if err != nil {
 		return nil, err
@@ -106,62 +103,11 @@ func (c *call) toAllMembers() (*call, error) {
 			wider.options.Endpoints = append(wider.options.Endpoints, m.GetAdminAddress())
 		}
 	}
+	wider.options.Endpoints = append(wider.options.Endpoints, coming...)
 	// The last attempt may meet the broker that has left, while the others still elect a controller.
 	wider.options.UnreachableFor = wider.options.RetryFor
 	wider.Client, err = client.New(wider.options)
 	return &wider, err
-}
-
-// waitGone follows nodes until all have left, and tells when something changes.
-func (c *call) waitGone(departures []*adminv1.Departure) ([]*adminv1.Departure, error) {
-	request := &adminv1.GetDecommissionRequest{}
-	for _, d := range departures {
-		request.NodeIds = append(request.NodeIds, d.GetNodeId())
-	}
-	said := ""
-	for {
-		left, words := false, []string{}
-		for _, d := range departures {
-			if !d.GetRemoved() && !d.GetLeaving() {
-				return departures, &client.Refusal{
-					Kind: adminv1.Refusal_PRECONDITION, Reason: "NODE_STATE_CONFLICT", Subject: number(d.GetNodeId()),
-					Message: fmt.Sprintf("broker %d stays: its removal was cancelled", d.GetNodeId()),
-					Advice:  "keep its machine, or repeat this command if the broker is to go after all",
-				}
-			}
-			left = left || !d.GetRemoved()
-			words = append(words, describeDeparture(d))
-		}
-		if line := strings.Join(words, "; "); line != said && c.output == formatTable {
-			said = line
-			fmt.Fprintf(c.stderr, "%s\n", typed([]byte(line), c.command))
-		}
-		if !left {
-			return departures, nil
-		}
-		if err := c.pause(departurePause); err != nil {
-			return departures, fmt.Errorf("the brokers have not left yet, and the controller goes on: %w", err)
-		}
-		r, err := c.Cluster.GetDecommission(c.context, request)
-		var gone *client.Unreachable
-		if errors.As(err, &gone) {
-			return departures, fmt.Errorf("the broker that was asked does not answer any more, which is right if it was to leave; ask another one with --admin-addr: %w", err)
-		}
-		if err != nil {
-			return departures, err
-		}
-		departures = r.GetDepartures()
-	}
-}
-
-func describeDeparture(d *adminv1.Departure) string {
-	switch {
-	case d.GetRemoved():
-		return fmt.Sprintf("node %d is removed", d.GetNodeId())
-	case len(d.GetBlockers()) > 0:
-		return fmt.Sprintf("node %d waits: %s (see `cluster health`)", d.GetNodeId(), d.GetBlockers()[0].GetMessage())
-	}
-	return fmt.Sprintf("node %d is %s with %s", d.GetNodeId(), lower(d.GetState()), plural(int(d.GetReplicas()), "replica", "replicas"))
 }
 
 func printDepartures(w io.Writer, request *adminv1.DecommissionRequest, r *adminv1.DecommissionResponse) {

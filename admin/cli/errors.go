@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -68,6 +70,8 @@ type report struct {
 	Subject  string          `json:"subject,omitempty"`
 	Message  string          `json:"message"`
 	Advice   string          `json:"advice,omitempty"`
+	About    json.RawMessage `json:"about,omitempty"`
+	Next     json.RawMessage `json:"next,omitempty"`
 	Blockers []reportBlocker `json:"blockers,omitempty"`
 	Exit     int             `json:"exit_status"`
 }
@@ -114,6 +118,7 @@ func reportOf(err error) report {
 		}
 	case refusal != nil:
 		r.Kind, r.Reason, r.Subject, r.Message, r.Advice = refusal.Kind.String(), refusal.Reason, refusal.Subject, refusal.Message, refusal.Advice
+		r.About, r.Next = ifSet(refusal.About), ifSet(refusal.Next)
 		for _, b := range refusal.Blockers {
 			r.Blockers = append(r.Blockers, reportBlocker{
 				Code: b.GetCode(), Object: b.GetObject(), Message: b.GetMessage(), Remedy: b.GetRemedy(), Count: b.GetCount(), Sample: b.GetSample(),
@@ -134,6 +139,15 @@ func reportOf(err error) report {
 		r.Kind, r.Reason = "INTERNAL", "FAULT"
 	}
 	return r
+}
+
+// ifSet is a message as JSON, or nothing for a nil one.
+func ifSet(m proto.Message) json.RawMessage {
+	if !m.ProtoReflect().IsValid() {
+		return nil
+	}
+	raw, _ := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m) // What was decoded can be encoded.
+	return raw
 }
 
 // printError writes an error to w: as JSON when results are JSON or YAML, so that

@@ -40,21 +40,18 @@ func (a *app) groupsListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List groups of all types", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Groups.ListGroups(c.context, &adminv1.ListGroupsRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if len(r.GetGroups()) == 0 {
-					fmt.Fprintln(w, "There are no groups.")
-					return
-				}
-				t := newTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE")
-				for _, g := range r.GetGroups() {
-					t.row(shown(g.GetGroupId()), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
-				}
-				t.print(w)
-			})
+			return show(c, c.Groups.ListGroups, &adminv1.ListGroupsRequest{},
+				func(w io.Writer, r *adminv1.ListGroupsResponse) {
+					if len(r.GetGroups()) == 0 {
+						fmt.Fprintln(w, "There are no groups.")
+						return
+					}
+					t := newTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE")
+					for _, g := range r.GetGroups() {
+						t.row(shown(g.GetGroupId()), orDash(g.GetType()), g.GetState(), orDash(g.GetProtocolType()))
+					}
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -178,19 +175,15 @@ A position stays within what its partition holds.`,
 		Example: `  ister admin groups reset-offsets billing --to earliest --dry-run
   ister admin groups reset-offsets billing --to -100 --topic /default/orders`,
 		Args: oneArgument("ID", groupExample), ValidArgsFunction: a.complete(groupIDs),
+		PreRunE: required("to", "earliest"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "to", "earliest"); err != nil {
-				return err
-			}
 			if err := aim(&request, to); err != nil {
 				return c.unreadable("--to", to, err)
 			}
 			request.GroupId = c.args[0]
-			r, err := c.Groups.ResetOffsets(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printReset(w, shown(c.args[0]), r) })
+			return show(c, c.Groups.ResetOffsets, &request, func(w io.Writer, r *adminv1.ResetOffsetsResponse) {
+				printReset(w, shown(c.args[0]), r)
+			})
 		}),
 	}
 	c.Flags().StringVar(&to, "to", "", "where to go on: earliest, latest, an offset, a time, +N or -N")
@@ -264,11 +257,9 @@ how long records are locked, and what becomes of those that nobody accepts.`,
 				}
 			}
 			request.GroupId = c.args[0]
-			r, err := c.Groups.AlterGroup(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun()) })
+			return show(c, c.Groups.AlterGroup, &request, func(w io.Writer, r *adminv1.AlterGroupResponse) {
+				printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun())
+			})
 		}),
 	}
 	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
@@ -285,11 +276,9 @@ func (a *app) groupsDeleteCommand() *cobra.Command {
 		ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
 			request.GroupId = c.args[0]
-			r, err := c.Groups.DeleteGroup(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { deleted(w, "group "+shown(r.GetGroupId()), r.GetDryRun()) })
+			return show(c, c.Groups.DeleteGroup, &request, func(w io.Writer, r *adminv1.DeleteGroupResponse) {
+				deleted(w, "group "+shown(r.GetGroupId()), r.GetDryRun())
+			})
 		}),
 	}
 	dryRunFlag(c, &request.DryRun)

@@ -59,21 +59,18 @@ func (a *app) listTokensCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the tokens, without their secrets", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.ListJoinTokens(c.context, &adminv1.ListJoinTokensRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				t := newTable("ID", "USES LEFT", "EXPIRES", "JOINED", "MADE BY")
-				for _, k := range r.GetTokens() {
-					expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
-					if k.GetExpired() {
-						expires = "expired"
+			return show(c, c.Cluster.ListJoinTokens, &adminv1.ListJoinTokensRequest{},
+				func(w io.Writer, r *adminv1.ListJoinTokensResponse) {
+					t := newTable("ID", "USES LEFT", "EXPIRES", "JOINED", "MADE BY")
+					for _, k := range r.GetTokens() {
+						expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
+						if k.GetExpired() {
+							expires = "expired"
+						}
+						t.row(k.GetId(), number(k.GetUsesLeft()), expires, list(k.GetNodeIds()), orDash(k.GetActor()))
 					}
-					t.row(k.GetId(), number(k.GetUsesLeft()), expires, list(k.GetNodeIds()), orDash(k.GetActor()))
-				}
-				t.print(w)
-			})
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -82,11 +79,10 @@ func (a *app) revokeTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Revoke a token; brokers that have joined with it stay", Args: oneArgument("ID", "3f9c1a7e"),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.RevokeJoinToken(c.context, &adminv1.RevokeJoinTokenRequest{Id: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "Join token %s is revoked.\n", c.args[0]) })
+			return show(c, c.Cluster.RevokeJoinToken, &adminv1.RevokeJoinTokenRequest{Id: c.args[0]},
+				func(w io.Writer, r *adminv1.RevokeJoinTokenResponse) {
+					fmt.Fprintf(w, "Join token %s is revoked.\n", c.args[0])
+				})
 		}),
 	}
 }
@@ -105,18 +101,15 @@ voters are chosen by hand.`,
 			if err != nil {
 				return &usageError{message: fmt.Sprintf("N: got %q, expected a number", c.args[0]), advice: "give 1, 3, 5 or 7, or 0", command: c.command.CommandPath()}
 			}
-			r, err := c.Cluster.SetVoters(c.context, &adminv1.SetVotersRequest{Voters: int32(n)})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if r.GetWantedVoters() == 0 {
-					fmt.Fprintln(w, "Voters are chosen by hand.")
-				} else {
-					fmt.Fprintf(w, "The controller keeps %s.\n", plural(int(r.GetWantedVoters()), "voter", "voters"))
-				}
-				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
-			})
+			return show(c, c.Cluster.SetVoters, &adminv1.SetVotersRequest{Voters: int32(n)},
+				func(w io.Writer, r *adminv1.SetVotersResponse) {
+					if r.GetWantedVoters() == 0 {
+						fmt.Fprintln(w, "Voters are chosen by hand.")
+					} else {
+						fmt.Fprintf(w, "The controller keeps %s.\n", plural(int(r.GetWantedVoters()), "voter", "voters"))
+					}
+					fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
+				})
 		}),
 	}
 	return newGroup("voters", "How many voters the controller keeps by itself", "How many voters the controller keeps by itself. cluster status shows them.", set)

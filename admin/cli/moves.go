@@ -19,11 +19,7 @@ func (a *app) movesCommand() *cobra.Command {
 		Use: "moves", Short: "Show the moves of operations under way: how far, how fast, and what they wait for",
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Operations.ListMoves(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printUnderWay(w, r) })
+			return show(c, c.Operations.ListMoves, &request, printUnderWay)
 		}),
 	}
 	c.Flags().BoolVar(&request.All, "all", false, "also those that are done, of operations that have not ended")
@@ -59,11 +55,9 @@ meanwhile is not counted, so that a copy always catches up.`,
 				}
 				request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, n
 			}
-			r, err := c.Operations.ThrottleMoves(c.context, request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintln(w, throttleLine(r.GetThrottle())) })
+			return show(c, c.Operations.ThrottleMoves, request, func(w io.Writer, r *adminv1.ThrottleMovesResponse) {
+				fmt.Fprintln(w, throttleLine(r.GetThrottle()))
+			})
 		}),
 	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,13 +29,11 @@ With --placement-revision, exactly the plan that was shown is started, or none.`
 func (a *app) onboardingLook(use, short string) *cobra.Command {
 	var request adminv1.GetOnboardingRequest
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
+		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Scaling.GetOnboarding(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printOnboarding(w, r, request.GetMaxMoves()) })
+			return show(c, c.Scaling.GetOnboarding, &request, func(w io.Writer, r *adminv1.Onboarding) {
+				printOnboarding(w, r, request.GetMaxMoves())
+			})
 		}),
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the broker")
@@ -48,17 +45,18 @@ func (a *app) onboardingStep(step adminv1.OnboardRequest_Step, use, short string
 	request := adminv1.OnboardRequest{Step: step}
 	var waits bool
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
+		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.Onboard(c.context, &request)
 			if err != nil {
 				return err
 			}
-			for waits && r.GetRunning() {
-				if err := c.pause(batchPause); err != nil {
-					return fmt.Errorf("it has not ended yet, and the controller goes on: %w", err)
-				}
-				if r, err = c.Scaling.GetOnboarding(c.context, &adminv1.GetOnboardingRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}); err != nil {
+			if waits && r.GetRunning() {
+				look := &adminv1.GetOnboardingRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}
+				if err := c.ops().Until(c.context, batchUnfinished, func() (bool, string, error) {
+					r, err = c.Scaling.GetOnboarding(c.context, look)
+					return !r.GetRunning(), "", err
+				}); err != nil {
 					return err
 				}
 			}
@@ -74,16 +72,9 @@ func (a *app) onboardingStep(step adminv1.OnboardRequest_Step, use, short string
 	return c
 }
 
-func requireNodeID(command *cobra.Command, _ []string) error {
-	return requireFlag(command, "node-id", "4")
-}
-
 func maxMovesFlag(c *cobra.Command, value *int32) {
 	c.Flags().Int32Var(value, "max-moves", 1, "moves of a batch, 1 to 5")
 }
-
-// batchPause is the time between two looks at a batch.
-const batchPause = 200 * time.Millisecond
 
 func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 	fmt.Fprintf(w, "Broker %d is %s, with %s and %s.\n", r.GetNodeId(), lower(r.GetState()),
@@ -105,3 +96,5 @@ func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 			step, r.GetNodeId(), maxMoves, r.GetPlan().GetPlacementRevision())
 	}
 }
+
+const batchUnfinished = "it has not ended yet, and the controller goes on"

@@ -20,11 +20,9 @@ func (a *app) operationsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List operations, newest first", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Operations.ListOperations(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printOperations(w, r.GetOperations()) })
+			return show(c, c.Operations.ListOperations, &request, func(w io.Writer, r *adminv1.ListOperationsResponse) {
+				printOperations(w, r.GetOperations())
+			})
 		}),
 	}
 	c.Flags().BoolVar(&request.Live, "live", false, "only those that have not ended")
@@ -72,21 +70,18 @@ that have switched finish.`,
 				return err
 			}
 			request.OperationId = id
-			r, err := c.Operations.CancelOperation(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				name, state := operationName(id), lower(r.GetOperation().GetState())
-				switch {
-				case r.GetAlready():
-					fmt.Fprintf(w, "%s is %s already; nothing was changed.\n", name, state)
-				case r.GetDryRun():
-					fmt.Fprintf(w, "Dry run: %s is %s and would be cancelled; nothing was changed.\n", name, state)
-				default:
-					fmt.Fprintf(w, "%s is now %s.\n", name, state)
-				}
-			})
+			return show(c, c.Operations.CancelOperation, &request,
+				func(w io.Writer, r *adminv1.CancelOperationResponse) {
+					name, state := operationName(id), lower(r.GetOperation().GetState())
+					switch {
+					case r.GetAlready():
+						fmt.Fprintf(w, "%s is %s already; nothing was changed.\n", name, state)
+					case r.GetDryRun():
+						fmt.Fprintf(w, "Dry run: %s is %s and would be cancelled; nothing was changed.\n", name, state)
+					default:
+						fmt.Fprintf(w, "%s is now %s.\n", name, state)
+					}
+				})
 		}),
 	}
 	dryRunFlag(c, &request.DryRun)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +33,17 @@ func (c *call) print(message proto.Message, forPeople func(w io.Writer)) error {
 	return c.printAs(forPeople, func() ([]byte, error) {
 		return protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(message)
 	})
+}
+
+// show calls a method of the admin API and prints its answer.
+func show[Request any, Response proto.Message](
+	c *call, method func(context.Context, Request) (Response, error), request Request, forPeople func(io.Writer, Response),
+) error {
+	r, err := method(c.context, request)
+	if err != nil {
+		return err
+	}
+	return c.print(r, func(w io.Writer) { forPeople(w, r) })
 }
 
 // printPlain is print for what is no message of the API.

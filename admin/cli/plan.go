@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 )
@@ -19,6 +23,27 @@ type started struct {
 	dryRun    bool
 	waited    bool
 	explain   bool
+}
+
+// planAnswer is the answer of a method that plans an operation and starts it.
+type planAnswer interface {
+	proto.Message
+	GetPlan() *adminv1.Plan
+	GetOperation() *adminv1.Operation
+	GetAttached() bool
+	GetDryRun() bool
+}
+
+// follow prints such an answer, with waits after the operation has ended. A wait that ends badly prints it, too.
+func (c *call) follow(what string, r planAnswer, waits, explains bool) error {
+	s := started{what, r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waits, explains}
+	var waitErr error
+	if waits && s.operation != nil {
+		s.operation, waitErr = c.wait(s.operation)
+		m := r.ProtoReflect()
+		m.Set(m.Descriptor().Fields().ByName("operation"), protoreflect.ValueOfMessage(s.operation.ProtoReflect()))
+	}
+	return cmp.Or(c.print(r, s.print), waitErr)
 }
 
 // print writes a plan and what became of it.

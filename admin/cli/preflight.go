@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
 
 func (a *app) preflightCommand() *cobra.Command {
@@ -58,7 +58,7 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 			if err := c.print(r, func(w io.Writer) { printPreflight(w, r) }); err != nil || r.GetReady() {
 				return err
 			}
-			return notNow("the change would be refused", r.GetFindings())
+			return ops.Blocked("the change would be refused", r.GetFindings())
 		}),
 	}
 	skipFlag(c, &skip)
@@ -67,18 +67,6 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 
 func skipFlag(c *cobra.Command, codes *[]string) {
 	c.Flags().StringSliceVar(codes, "skip", nil, "code of a finding that does not count this time; give it once for each")
-}
-
-// notNow is the refusal for the first finding that blocks.
-func notNow(message string, found []*adminv1.Finding) error {
-	out := &client.Refusal{Kind: adminv1.Refusal_PRECONDITION, Reason: "UNKNOWN_HEALTH", Message: message}
-	for _, f := range found {
-		if f.GetSeverity() == adminv1.Finding_ERROR {
-			out.Reason, out.Subject, out.Advice = f.GetCode(), f.GetObject(), f.GetRemedy()
-			break
-		}
-	}
-	return out
 }
 
 func printPreflight(w io.Writer, r *adminv1.PreflightResponse) {

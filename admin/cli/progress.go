@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 )
 
 // repeatEvery is how often an unchanged progress line is repeated where lines are
@@ -111,4 +112,13 @@ func (c *call) wait(op *adminv1.Operation) (*adminv1.Operation, error) {
 		return ended, &endedError{ended}
 	}
 	return ended, nil
+}
+
+// ops is the cluster with progress on standard error.
+func (c *call) ops() ops.Cluster {
+	return ops.Cluster{Client: c.Client, Follow: c.wait, Tell: func(line string) {
+		if c.output == formatTable {
+			_, _ = fmt.Fprintf(c.stderr, "%s\n", typed([]byte(line), c.command))
+		}
+	}}
 }

@@ -31,13 +31,9 @@ hand there is cluster decommission.`,
 func (a *app) scaleInLook(use, short string) *cobra.Command {
 	var request adminv1.GetScaleInRequest
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
+		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Scaling.GetScaleIn(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printScaleIn(w, r) })
+			return show(c, c.Scaling.GetScaleIn, &request, printScaleIn)
 		}),
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the broker")
@@ -49,18 +45,22 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 	request := adminv1.TakeScaleInStepRequest{Step: step}
 	var waits bool
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: requireNodeID,
+		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.TakeScaleInStep(c.context, &request)
 			if err != nil {
 				return err
 			}
 			// A drain has ended when it leads nothing, and a batch when it is no longer under way.
-			for waits && (r.GetOperationId() != 0 || step == adminv1.TakeScaleInStepRequest_DRAIN && r.GetLeaders() > 0) {
-				if err := c.pause(batchPause); err != nil {
-					return fmt.Errorf("it has not ended yet, and the controller goes on: %w", err)
-				}
-				if r, err = c.Scaling.GetScaleIn(c.context, &adminv1.GetScaleInRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}); err != nil {
+			hasEnded := func() bool {
+				return r.GetOperationId() == 0 && (step != adminv1.TakeScaleInStepRequest_DRAIN || r.GetLeaders() == 0)
+			}
+			if waits && !hasEnded() {
+				look := &adminv1.GetScaleInRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}
+				if err := c.ops().Until(c.context, batchUnfinished, func() (bool, string, error) {
+					r, err = c.Scaling.GetScaleIn(c.context, look)
+					return hasEnded(), "", err
+				}); err != nil {
 					return err
 				}
 			}

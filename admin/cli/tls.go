@@ -33,11 +33,9 @@ func (a *app) tlsStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the mode, the CAs, and until when certificates are good", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.GetTls(c.context, &adminv1.GetTlsRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printTLS(w, r.GetTls()) })
+			return show(c, c.Cluster.GetTls, &adminv1.GetTlsRequest{}, func(w io.Writer, r *adminv1.GetTlsResponse) {
+				printTLS(w, r.GetTls())
+			})
 		}),
 	}
 }
@@ -47,11 +45,7 @@ func (a *app) tlsModeCommand(use, short string, mode adminv1.Tls_Mode, long stri
 	c := &cobra.Command{
 		Use: use, Short: short, Long: long, Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.ChangeTls(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.ChangeTls, &request, func(w io.Writer, r *adminv1.ChangeTlsResponse) {
 				switch {
 				case r.GetBefore() == mode:
 					fmt.Fprintf(w, "TLS is %s already; nothing was changed.\n", use)
@@ -79,11 +73,7 @@ certificates. The third ends the trust in the old one. Each is refused while a b
 not followed the one before.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.ChangeTls(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.ChangeTls, &request, func(w io.Writer, r *adminv1.ChangeTlsResponse) {
 				if r.GetDryRun() {
 					fmt.Fprintln(w, "Dry run: every broker is ready for the next step; nothing was changed.")
 					return

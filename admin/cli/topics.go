@@ -110,11 +110,7 @@ func (a *app) topicsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List topics", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Topics.ListTopics(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Topics.ListTopics, &request, func(w io.Writer, r *adminv1.ListTopicsResponse) {
 				if len(r.GetTopics()) == 0 {
 					fmt.Fprintln(w, "There are no topics.")
 					return
@@ -215,11 +211,9 @@ func (a *app) topicsDeleteCommand() *cobra.Command {
 		ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
-			r, err := c.Topics.DeleteTopic(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { deleted(w, r.GetName(), r.GetDryRun()) })
+			return show(c, c.Topics.DeleteTopic, &request, func(w io.Writer, r *adminv1.DeleteTopicResponse) {
+				deleted(w, r.GetName(), r.GetDryRun())
+			})
 		}),
 	}
 	fenceFlag(c, &request.PlacementRevision)
@@ -252,16 +246,7 @@ and only then takes over. The same request attaches to a move that is running.`,
 			if err != nil {
 				return err
 			}
-			waited := waits && r.GetOperation() != nil
-			var waitErr error
-			if waited {
-				r.Operation, waitErr = c.wait(r.GetOperation())
-			}
-			s := started{"move of " + request.GetName(), r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waited, explains}
-			if err := c.print(r, s.print); err != nil {
-				return err
-			}
-			return waitErr
+			return c.follow("move of "+request.GetName(), r, waits, explains)
 		}),
 	}
 	c.Flags().Var(idValue{&request.ToBrokerId}, "to", "the broker to move to (default: the best other one)")
@@ -283,17 +268,14 @@ func (a *app) namespacesListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List namespaces", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Namespaces.ListNamespaces(c.context, &adminv1.ListNamespacesRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				t := newTable("NAMESPACE", "TOPICS", "CREATED")
-				for _, n := range r.GetNamespaces() {
-					t.row(n.GetName(), number(n.GetTopics()), moment(n.GetCreatedAt()))
-				}
-				t.print(w)
-			})
+			return show(c, c.Namespaces.ListNamespaces, &adminv1.ListNamespacesRequest{},
+				func(w io.Writer, r *adminv1.ListNamespacesResponse) {
+					t := newTable("NAMESPACE", "TOPICS", "CREATED")
+					for _, n := range r.GetNamespaces() {
+						t.row(n.GetName(), number(n.GetTopics()), moment(n.GetCreatedAt()))
+					}
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -304,17 +286,14 @@ func (a *app) namespacesCreateCommand() *cobra.Command {
 		Use: "create NAME", Short: "Create a namespace", Args: oneArgument("NAME", "payments"),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
-			r, err := c.Namespaces.CreateNamespace(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if r.GetDryRun() {
-					fmt.Fprintf(w, "Dry run: namespace %s would be created; nothing was changed.\n", r.GetName())
-					return
-				}
-				fmt.Fprintf(w, "Created namespace %s.\n", r.GetName())
-			})
+			return show(c, c.Namespaces.CreateNamespace, &request,
+				func(w io.Writer, r *adminv1.CreateNamespaceResponse) {
+					if r.GetDryRun() {
+						fmt.Fprintf(w, "Dry run: namespace %s would be created; nothing was changed.\n", r.GetName())
+						return
+					}
+					fmt.Fprintf(w, "Created namespace %s.\n", r.GetName())
+				})
 		}),
 	}
 	dryRunFlag(c, &request.DryRun)
@@ -328,11 +307,10 @@ func (a *app) namespacesDeleteCommand() *cobra.Command {
 		ValidArgsFunction: a.complete(namespaceNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
-			r, err := c.Namespaces.DeleteNamespace(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { deleted(w, "namespace "+r.GetName(), r.GetDryRun()) })
+			return show(c, c.Namespaces.DeleteNamespace, &request,
+				func(w io.Writer, r *adminv1.DeleteNamespaceResponse) {
+					deleted(w, "namespace "+r.GetName(), r.GetDryRun())
+				})
 		}),
 	}
 	fenceFlag(c, &request.PlacementRevision)

@@ -32,11 +32,9 @@ named stay as they are. flush.policy is given when a topic is created, and stays
 				return &usageError{message: "no setting was given", advice: "give --config key=value or --delete-config key", command: c.command.CommandPath()}
 			}
 			request.Name = c.args[0]
-			r, err := c.Topics.AlterTopic(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printSettings(w, r.GetTopic().GetName(), r.GetTopic().GetConfig(), r.GetDryRun()) })
+			return show(c, c.Topics.AlterTopic, &request, func(w io.Writer, r *adminv1.AlterTopicResponse) {
+				printSettings(w, r.GetTopic().GetName(), r.GetTopic().GetConfig(), r.GetDryRun())
+			})
 		}),
 	}
 	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
@@ -78,11 +76,7 @@ Partitions are never taken away.`,
 				return &usageError{message: "--partitions: expected how many the topic is to have in all", advice: "for example --partitions 24", command: c.command.CommandPath()}
 			}
 			request.Name = c.args[0]
-			r, err := c.Topics.AddPartitions(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Topics.AddPartitions, &request, func(w io.Writer, r *adminv1.AddPartitionsResponse) {
 				format := "%s has %s now.\n"
 				if r.GetDryRun() {
 					format = "Dry run: %s would have %s; nothing was changed.\n"

@@ -42,17 +42,8 @@ running; "cluster operations cancel" takes back what is not done yet.`,
 			if err != nil {
 				return err
 			}
-			waited := waits && r.GetOperation() != nil
-			var waitErr error
-			if waited {
-				r.Operation, waitErr = c.wait(r.GetOperation())
-			}
 			what := fmt.Sprintf("%s with %s", request.GetName(), plural(int(request.GetReplicationFactor()), "replica", "replicas"))
-			s := started{what, r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waited, false}
-			if err := c.print(r, s.print); err != nil {
-				return err
-			}
-			return waitErr
+			return c.follow(what, r, waits, false)
 		}),
 	}
 	fenceFlag(c, &request.PlacementRevision)
@@ -77,10 +68,8 @@ Records that were written as one batch go together, once all of them may go.`,
 		Example: `  ister admin topics delete-records /default/orders --before latest --dry-run
   ister admin topics delete-records /default/orders --before 1234 --partition 0`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
+		PreRunE: required("before", "latest"),
 		RunE: a.run(func(c *call) error {
-			if err := requireFlag(c.command, "before", "latest"); err != nil {
-				return err
-			}
 			if err := limitDeletion(&request, before); err != nil {
 				return c.unreadable("--before", before, err)
 			}

@@ -88,11 +88,7 @@ offsets, when any are missing. --accept-data-loss promotes without them.`,
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
 			request.Force = request.Force || request.AcceptDataLoss // for brokers that know only force
-			r, err := c.Topics.PromoteTopic(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Topics.PromoteTopic, &request, func(w io.Writer, r *adminv1.PromoteTopicResponse) {
 				printStandby(w, r.GetStandby())
 				if r.GetDryRun() {
 					fmt.Fprintln(w, "\nDry run: nothing was changed.")

@@ -30,21 +30,18 @@ func (a *app) transactionsListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List transactional ids and what they are doing", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Transactions.ListTransactions(c.context, &adminv1.ListTransactionsRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				if len(r.GetTransactions()) == 0 {
-					fmt.Fprintln(w, "No producer has a transactional id.")
-					return
-				}
-				t := newTable("TRANSACTIONAL ID", "STATE", "PRODUCER", "STARTED")
-				for _, one := range r.GetTransactions() {
-					t.row(shown(one.GetTransactionalId()), one.GetState(), strconv.FormatInt(one.GetProducerId(), 10), moment(one.GetStartedAt()))
-				}
-				t.print(w)
-			})
+			return show(c, c.Transactions.ListTransactions, &adminv1.ListTransactionsRequest{},
+				func(w io.Writer, r *adminv1.ListTransactionsResponse) {
+					if len(r.GetTransactions()) == 0 {
+						fmt.Fprintln(w, "No producer has a transactional id.")
+						return
+					}
+					t := newTable("TRANSACTIONAL ID", "STATE", "PRODUCER", "STARTED")
+					for _, one := range r.GetTransactions() {
+						t.row(shown(one.GetTransactionalId()), one.GetState(), strconv.FormatInt(one.GetProducerId(), 10), moment(one.GetStartedAt()))
+					}
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -92,18 +89,15 @@ That happens by itself when the transaction's timeout is over. Its records do no
 		Args: oneArgument("ID", transactionExample), ValidArgsFunction: a.complete(transactionalIDs),
 		RunE: a.run(func(c *call) error {
 			request.TransactionalId = c.args[0]
-			r, err := c.Transactions.AbortTransaction(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				verb := "Aborted"
-				if r.GetDryRun() {
-					verb = "Would abort"
-				}
-				fmt.Fprintf(w, "%s the transaction of %s in %s.\n", verb,
-					shown(r.GetTransaction().GetTransactionalId()), plural(len(r.GetTransaction().GetPartitions()), "partition", "partitions"))
-			})
+			return show(c, c.Transactions.AbortTransaction, &request,
+				func(w io.Writer, r *adminv1.AbortTransactionResponse) {
+					verb := "Aborted"
+					if r.GetDryRun() {
+						verb = "Would abort"
+					}
+					fmt.Fprintf(w, "%s the transaction of %s in %s.\n", verb,
+						shown(r.GetTransaction().GetTransactionalId()), plural(len(r.GetTransaction().GetPartitions()), "partition", "partitions"))
+				})
 		}),
 	}
 	dryRunFlag(c, &request.DryRun)

@@ -23,11 +23,7 @@ func (a *app) upgradeStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the format level, and what each broker reads", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.GetUpgrade(c.context, &adminv1.GetUpgradeRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { printUpgrade(w, r) })
+			return show(c, c.Cluster.GetUpgrade, &adminv1.GetUpgradeRequest{}, printUpgrade)
 		}),
 	}
 }
@@ -64,11 +60,7 @@ Refused while a member runs a build that does not read the level; it is named. T
 is no way back: afterwards an older build refuses to start on this cluster.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Cluster.FinalizeUpgrade(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, c.Cluster.FinalizeUpgrade, &request, func(w io.Writer, r *adminv1.FinalizeUpgradeResponse) {
 				switch {
 				case r.GetAlready():
 					fmt.Fprintf(w, "The cluster writes format level %d already; nothing was changed.\n", r.GetLevel())

@@ -77,17 +77,14 @@ func (a *app) usersListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users and their roles", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.ListUsers(c.context, &adminv1.ListUsersRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				t := newTable("NAME", "ROLES", "PASSWORD", "MADE")
-				for _, u := range r.GetUsers() {
-					t.row(u.GetName(), orDash(strings.Join(u.GetRoles(), ",")), orDash(strings.Join(u.GetMechanisms(), ",")), u.GetCreatedAt().AsTime().Local().Format(time.DateTime))
-				}
-				t.print(w)
-			})
+			return show(c, c.Access.ListUsers, &adminv1.ListUsersRequest{},
+				func(w io.Writer, r *adminv1.ListUsersResponse) {
+					t := newTable("NAME", "ROLES", "PASSWORD", "MADE")
+					for _, u := range r.GetUsers() {
+						t.row(u.GetName(), orDash(strings.Join(u.GetRoles(), ",")), orDash(strings.Join(u.GetMechanisms(), ",")), u.GetCreatedAt().AsTime().Local().Format(time.DateTime))
+					}
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -126,11 +123,8 @@ func (a *app) usersDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user with its password, roles, tokens and rules", Args: oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.DeleteUser(c.context, &adminv1.DeleteUserRequest{Name: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "User %s is gone.\n", c.args[0]) })
+			return show(c, c.Access.DeleteUser, &adminv1.DeleteUserRequest{Name: c.args[0]},
+				func(w io.Writer, r *adminv1.DeleteUserResponse) { fmt.Fprintf(w, "User %s is gone.\n", c.args[0]) })
 		}),
 	}
 }
@@ -139,27 +133,24 @@ func (a *app) rolesCommand() *cobra.Command {
 	show := &cobra.Command{
 		Use: "list", Short: "List the roles and who has them", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.ListRoles(c.context, &adminv1.ListRolesRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				for _, role := range r.GetRoles() {
-					fmt.Fprintf(w, "%s", role.GetName())
-					if role.GetSummary() != "" {
-						fmt.Fprintf(w, ": %s", role.GetSummary())
-					}
-					fmt.Fprintln(w)
-					if len(role.GetUsers()) > 0 {
-						fmt.Fprintf(w, "  users: %s\n", strings.Join(role.GetUsers(), ", "))
-					}
-					for _, rule := range role.GetRules() {
-						if !rule.GetBuiltIn() {
-							fmt.Fprintf(w, "  %s\n", ruleWords(rule))
+			return show(c, c.Access.ListRoles, &adminv1.ListRolesRequest{},
+				func(w io.Writer, r *adminv1.ListRolesResponse) {
+					for _, role := range r.GetRoles() {
+						fmt.Fprintf(w, "%s", role.GetName())
+						if role.GetSummary() != "" {
+							fmt.Fprintf(w, ": %s", role.GetSummary())
+						}
+						fmt.Fprintln(w)
+						if len(role.GetUsers()) > 0 {
+							fmt.Fprintf(w, "  users: %s\n", strings.Join(role.GetUsers(), ", "))
+						}
+						for _, rule := range role.GetRules() {
+							if !rule.GetBuiltIn() {
+								fmt.Fprintf(w, "  %s\n", ruleWords(rule))
+							}
 						}
 					}
-				}
-			})
+				})
 		}),
 	}
 	return newGroup("roles", "Roles: rules that users share",
@@ -209,21 +200,18 @@ func (a *app) tokensListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the tokens, without their secrets", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.ListTokens(c.context, &adminv1.ListTokensRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
-				t := newTable("ID", "USER", "EXPIRES", "NOTE")
-				for _, k := range r.GetTokens() {
-					expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
-					if k.GetExpired() {
-						expires = "expired"
+			return show(c, c.Access.ListTokens, &adminv1.ListTokensRequest{},
+				func(w io.Writer, r *adminv1.ListTokensResponse) {
+					t := newTable("ID", "USER", "EXPIRES", "NOTE")
+					for _, k := range r.GetTokens() {
+						expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
+						if k.GetExpired() {
+							expires = "expired"
+						}
+						t.row(k.GetId(), k.GetUser(), expires, orDash(k.GetNote()))
 					}
-					t.row(k.GetId(), k.GetUser(), expires, orDash(k.GetNote()))
-				}
-				t.print(w)
-			})
+					t.print(w)
+				})
 		}),
 	}
 }
@@ -232,11 +220,8 @@ func (a *app) tokensRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Revoke a token", Args: oneArgument("ID", "3f9c1a7e5b20d844"),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Access.RevokeToken(c.context, &adminv1.RevokeTokenRequest{Id: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) { fmt.Fprintf(w, "Token %s is revoked.\n", c.args[0]) })
+			return show(c, c.Access.RevokeToken, &adminv1.RevokeTokenRequest{Id: c.args[0]},
+				func(w io.Writer, r *adminv1.RevokeTokenResponse) { fmt.Fprintf(w, "Token %s is revoked.\n", c.args[0]) })
 		}),
 	}
 }

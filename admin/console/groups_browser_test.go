@@ -52,8 +52,8 @@ func TestGroupsOfAnyIDByClicks(t *testing.T) {
 			link?.click();
 			return link;
 		})()`, text.Show(id)))
-		p.click("Go on elsewhere")
-		p.see("Where should " + text.Show(id) + " go on?")
+		p.click("Reset offsets")
+		p.see("Reset the offsets of " + text.Show(id))
 		p.click("Show what changes")
 		p.click("Change it")
 		p.see("/default/orders 0\t0\t0\t") // The committed offset is the earliest one.

@@ -53,7 +53,7 @@ func (f *Finding) join(other Finding) {
 	f.Objects = f.All()
 	isNew := !slices.Contains(f.Objects, other.Object)
 	if isNew {
-		f.Objects = append(f.Objects, other.Object)
+		f.Objects, f.Subjects = append(f.Objects, other.Object), append(f.Subjects, other.Subjects...)
 	}
 	if f.alike != "" {
 		f.Message = fmt.Sprintf("%s %s: %s", count(len(f.Objects), "topic"), f.alike, few(f.Objects))

@@ -76,11 +76,39 @@ type judge struct {
 	displaced []int32  // brokers at whose address another cluster answers
 }
 
-func (j *judge) found(severity Severity, code, object, remedy, format string, args ...any) {
-	j.add(Finding{Code: code, Severity: severity, Object: object, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+// object is the object of a finding with its subject.
+type object struct {
+	name string
+	Subject
 }
 
-func (j *judge) add(f Finding) { j.report.Findings = append(j.report.Findings, f) }
+func (j *judge) found(severity Severity, code string, o object, remedy, format string, args ...any) {
+	j.add(o, Finding{Code: code, Severity: severity, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+}
+
+func (j *judge) add(o object, f Finding) {
+	if f.Object = o.name; o.Subject != (Subject{}) {
+		f.Subjects = []Subject{o.Subject}
+	}
+	if action, helps := actions[f.Code]; helps {
+		f.Next = action.String()
+	}
+	j.report.Findings = append(j.report.Findings, f)
+}
+
+// actions are the requests that help with findings.
+var actions = map[string]adminv1.NextAction_Action{
+	"BROKER_NOT_ADDED":         adminv1.NextAction_ADD,
+	"BROKER_NOT_ACTIVE":        adminv1.NextAction_ACTIVATE,
+	"BROKER_FENCED":            adminv1.NextAction_REPLACE,
+	"LEARNER":                  adminv1.NextAction_PROMOTE,
+	"QUORUM_SMALL":             adminv1.NextAction_SET_VOTERS,
+	"LEADERS_UNBALANCED":       adminv1.NextAction_REBALANCE,
+	"OPERATION_BLOCKED":        adminv1.NextAction_SHOW_OPERATION,
+	"PARTITIONS_OFFLINE":       adminv1.NextAction_SHOW_TOPIC,
+	"PARTITIONS_BELOW_MIN_ISR": adminv1.NextAction_SHOW_TOPIC,
+	"PARTITIONS_UNDERSIZED":    adminv1.NextAction_SHOW_TOPIC,
+}
 
 // unread notes that a question had no answer.
 func (j *judge) unread(question string) string {
@@ -91,7 +119,7 @@ func (j *judge) unread(question string) string {
 	if strings.HasPrefix(why, "NO_CONTROLLER") {
 		why = "there is no controller"
 	}
-	j.found(Unknown, "NOT_READ", question, "ask again, or ask another broker with --admin-addr", "%s could not be read: %s", question, why)
+	j.found(Unknown, "NOT_READ", object{name: question}, "ask again, or ask another broker with --admin-addr", "%s could not be read: %s", question, why)
 	return "not known"
 }
 
@@ -104,8 +132,12 @@ func count(n int, what string) string {
 }
 
 // node names the object of a finding, broker is the same in a sentence.
-func node(id int32) string   { return fmt.Sprintf("node %d", id) }
+func node(id int32) object   { return object{fmt.Sprintf("node %d", id), Subject{Broker: id}} }
 func broker(id int32) string { return fmt.Sprintf("broker %d", id) }
+
+func brokerAt(address string) object {
+	return object{"broker at " + address, Subject{Address: address}}
+}
 
 // apart leaves out the brokers that are in no cluster yet, or in another one: what they lack is no fault of
 // this one. Each is named.
@@ -120,7 +152,7 @@ func (j *judge) apart() {
 			continue
 		}
 		if j.removed(n) {
-			j.found(Info, "BROKER_REMOVED", "broker at "+n.Address, "leave its endpoint out", "the broker at %s was removed from the cluster, and its process has not ended yet", n.Address)
+			j.found(Info, "BROKER_REMOVED", brokerAt(n.Address), "leave its endpoint out", "the broker at %s was removed from the cluster, and its process has not ended yet", n.Address)
 			continue
 		}
 		if n.Status == nil || n.Status.GetClusterId() != "" {
@@ -154,7 +186,7 @@ func (j *judge) waits(address string) {
 		return
 	}
 	j.waiting = append(j.waiting, address)
-	j.found(Info, "BROKER_NOT_ADDED", "broker at "+address, fmt.Sprintf("`brokers add %s --wait`", address), "a broker at %s waits to be added", address)
+	j.found(Info, "BROKER_NOT_ADDED", brokerAt(address), fmt.Sprintf("`brokers add %s --wait`", address), "a broker at %s waits to be added", address)
 }
 
 // withoutController is a remedy whose commands need no controller.
@@ -187,9 +219,9 @@ func (j *judge) controller() string {
 		for id := range views {
 			j.report.Controller = id
 		}
-		return node(j.report.Controller) + "; all brokers that were asked agree"
+		return node(j.report.Controller).name + "; all brokers that were asked agree"
 	}
-	j.found(Error, "CONTROLLERS_DIFFER", "controller", "ask again in a few seconds; if it stays so, look for brokers that others cannot reach", "brokers name different controllers: %s", said(views))
+	j.found(Error, "CONTROLLERS_DIFFER", object{name: "controller"}, "ask again in a few seconds; if it stays so, look for brokers that others cannot reach", "brokers name different controllers: %s", said(views))
 	return "different ones are named"
 }
 
@@ -235,14 +267,14 @@ func (j *judge) voters() string {
 	majority := total/2 + 1
 	switch {
 	case alive < majority:
-		j.found(Error, "QUORUM_LOST", "voters", "start the voters that do not run", "only %d of %d voters are alive, and %d are needed: nothing can be changed", alive, total, majority)
+		j.found(Error, "QUORUM_LOST", object{name: "voters"}, "start the voters that do not run", "only %d of %d voters are alive, and %d are needed: nothing can be changed", alive, total, majority)
 	case total > 2 && alive == majority:
-		j.found(Warning, "QUORUM_WITHOUT_SPARE", "voters", "start the voters that do not run before anything else is stopped", "%d of %d voters are alive: if one more stops, nothing can be changed", alive, total)
+		j.found(Warning, "QUORUM_WITHOUT_SPARE", object{name: "voters"}, "start the voters that do not run before anything else is stopped", "%d of %d voters are alive: if one more stops, nothing can be changed", alive, total)
 	case total <= 2 && total+len(learners) > 2:
-		j.found(Warning, "QUORUM_SMALL", "voters", "`cluster voters set 3` has the controller choose the third", "only %d of %d brokers vote: if one of them stops, nothing can be changed", total, total+len(learners))
+		j.found(Warning, "QUORUM_SMALL", object{name: "voters"}, "`cluster voters set 3` has the controller choose the third", "only %d of %d brokers vote: if one of them stops, nothing can be changed", total, total+len(learners))
 		learners = nil
 	case total <= 2:
-		j.found(Info, "QUORUM_SMALL", "voters", "add brokers: three go on when one is lost", "%s: if one stops, nothing can be changed", count(total, "voter"))
+		j.found(Info, "QUORUM_SMALL", object{name: "voters"}, "add brokers: three go on when one is lost", "%s: if one stops, nothing can be changed", count(total, "voter"))
 	}
 	if total%2 == 1 { // one more would not help: an even number survives no more losses
 		learners = nil
@@ -252,7 +284,7 @@ func (j *judge) voters() string {
 		j.found(Info, "LEARNER", node(id), fmt.Sprintf("`cluster promote-node --node-id %d`, if it is to vote", id), "broker %d does not vote", id)
 	}
 	if j.facts.Members.GetMembershipChangePending() {
-		j.found(Info, "MEMBERSHIP_CHANGE_PENDING", "voters", "it ends by itself; another change waits", "a change of members is under way")
+		j.found(Info, "MEMBERSHIP_CHANGE_PENDING", object{name: "voters"}, "it ends by itself; another change waits", "a change of members is under way")
 	}
 	return fmt.Sprintf("%d of %d alive, %d needed", alive, total, majority)
 }
@@ -284,7 +316,7 @@ func (j *judge) balance() string {
 	}
 	least, most := slices.Min(leaders), slices.Max(leaders)
 	if most-least > leadersApart && value > leadersCVMax || least == 0 && most > 1 {
-		j.found(Info, "LEADERS_UNBALANCED", "brokers", "`brokers rebalance --wait` spreads them evenly", "some brokers lead %d partitions, and others %d", most, least)
+		j.found(Info, "LEADERS_UNBALANCED", object{name: "brokers"}, "`brokers rebalance --wait` spreads them evenly", "some brokers lead %d partitions, and others %d", most, least)
 	}
 	return fmt.Sprintf("brokers lead between %d and %d partitions", least, most)
 }
@@ -301,7 +333,8 @@ func (j *judge) operations() string {
 			live++
 			blocked++
 			name := fmt.Sprintf("op-%d", op.GetOperationId())
-			j.found(Warning, "OPERATION_BLOCKED", name, "it goes on by itself when that has changed; `cluster operations cancel "+name+"` gives it up",
+			j.found(Warning, "OPERATION_BLOCKED", object{name, Subject{Operation: op.GetOperationId()}},
+				"it goes on by itself when that has changed; `cluster operations cancel "+name+"` gives it up",
 				"%s (%s) waits: %s", name, strings.ToLower(strings.TrimSpace(op.GetKind().String()+" "+op.GetSubject())), orReason(op))
 		case adminv1.Operation_RUNNING, adminv1.Operation_CANCELLING:
 			live++

@@ -75,10 +75,11 @@ func (j *judge) down(b *adminv1.Broker, n Node) {
 			"its certificate has expired or is not valid yet")
 		return
 	}
-	start := "start it again"
+	start, command := "start it again", ""
 	if host, _, err := net.SplitHostPort(at.GetAdmin()); err == nil && at.GetKafka() != "" && at.GetRaft() != "" {
-		start += fmt.Sprintf(" on %s, with the data directory and settings that it had: `ister broker --data-dir DIRECTORY --broker-addr %s --admin-addr %s --raft-addr %s %s`",
-			host, at.GetKafka(), at.GetAdmin(), at.GetRaft(), j.joinFlags(id))
+		command = fmt.Sprintf("ister broker --data-dir DIRECTORY --broker-addr %s --admin-addr %s --raft-addr %s %s",
+			at.GetKafka(), at.GetAdmin(), at.GetRaft(), j.joinFlags(id))
+		start += fmt.Sprintf(" on %s, with the data directory and settings that it had: `%s`", host, command)
 	}
 	other := "ADDRESS"
 	if len(j.waiting) > 0 {
@@ -86,7 +87,10 @@ func (j *judge) down(b *adminv1.Broker, n Node) {
 	} else {
 		start += ". If its disk is lost, start an empty broker with --join and --seed-nodes"
 	}
-	j.found(Error, "BROKER_FENCED", node(id), fmt.Sprintf("%s. `brokers replace %d --with %s --wait` puts the new one in its place", start, id, other), "broker %d is down%s", id, meaning)
+	j.add(node(id), Finding{
+		Code: "BROKER_FENCED", Severity: Error, Message: fmt.Sprintf("broker %d is down%s", id, meaning), Start: command,
+		Remedy: fmt.Sprintf("%s. `brokers replace %d --with %s --wait` puts the new one in its place", start, id, other),
+	})
 }
 
 // joinFlags keep a broker whose disk turns out to be empty from founding a cluster of its own. A member ignores --join.

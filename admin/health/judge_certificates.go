@@ -36,7 +36,7 @@ func (j *judge) certificates() string {
 	}
 	for _, n := range j.facts.Nodes {
 		if left, known := n.Metrics[`ister_certificate_remaining_seconds{of="ca"}`]; known && left < authorityLow.Seconds() {
-			j.found(Warning, "CA_EXPIRES", "ca", "cluster tls rotate-ca", "the cluster's CA is good for %s only, and no certificate outlives it", days(left))
+			j.found(Warning, "CA_EXPIRES", object{name: "ca"}, "cluster tls rotate-ca", "the cluster's CA is good for %s only, and no certificate outlives it", days(left))
 			break // they all have the same
 		}
 	}

@@ -37,7 +37,7 @@ func (j *judge) foreign(n Node) {
 		return admin != "" && (admin == n.Address || admin == n.Status.GetSelfEndpoints().GetAdmin())
 	})
 	if at < 0 {
-		j.found(Error, "CLUSTERS_DIFFER", "cluster", "name the endpoints of one cluster only",
+		j.found(Error, "CLUSTERS_DIFFER", object{name: "cluster"}, "name the endpoints of one cluster only",
 			"the brokers asked belong to different clusters: the one at %s to %s, not to %s",
 			n.Address, n.Status.GetClusterId(), j.facts.Cluster)
 		return

@@ -105,7 +105,8 @@ func (j *judge) clocks() string {
 	ms := apart.Milliseconds()
 	j.report.ClockApartMS = &ms
 	if apart > clockApartMax {
-		j.found(Warning, "CLOCKS_APART", node(most.ID)+", "+node(least.ID), "let a time service set them", "the clock of %s is %s ahead of that of %s: retention and offsets by time follow clocks", broker(most.ID), apart.Round(time.Second), broker(least.ID))
+		j.found(Warning, "CLOCKS_APART", object{name: node(most.ID).name + ", " + node(least.ID).name},
+			"let a time service set them", "the clock of %s is %s ahead of that of %s: retention and offsets by time follow clocks", broker(most.ID), apart.Round(time.Second), broker(least.ID))
 	}
 	return fmt.Sprintf("at most %s apart", apart.Round(100*time.Millisecond))
 }
@@ -123,7 +124,7 @@ func (j *judge) versions() string {
 	}
 	sort.Strings(j.report.Versions)
 	if len(by) > 1 {
-		j.found(Warning, "VERSIONS_DIFFER", "brokers", "finish the upgrade, one broker at a time", "brokers run different versions: %s", said(by))
+		j.found(Warning, "VERSIONS_DIFFER", object{name: "brokers"}, "finish the upgrade, one broker at a time", "brokers run different versions: %s", said(by))
 	}
 	if len(by) == 0 {
 		return "not known"

@@ -38,16 +38,17 @@ func (j *judge) topic(t *adminv1.Topic) {
 		return !offline(p) && behind(p) && len(p.GetIsr()) < int(t.GetMinInsyncReplicas())
 	}
 	undersized := func(p *adminv1.Partition) bool { return len(p.GetReplicas()) < wanted }
-	f := Finding{Object: name, Severity: Warning}
+	var down int32 // the broker that explains it
+	f := Finding{Severity: Warning}
 	switch {
 	case t.GetOfflinePartitions() > 0:
 		f.Code, f.Severity, f.alike = "PARTITIONS_OFFLINE", Error, "have partitions without a leader"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have no leader%s%s", t.GetOfflinePartitions(), total, name, which(t, offline), j.whyOffline(t))
-		f.Cause, f.Remedy = j.missing(t, offline), "start the brokers that hold its copies. If their disks are lost, `topics recover "+name+" --dry-run` says what is left"
+		down, f.Remedy = j.missing(t, offline), "start the brokers that hold its copies. If their disks are lost, `topics recover "+name+" --dry-run` says what is left"
 	case slices.ContainsFunc(t.GetPartitions(), below):
 		f.Code, f.Severity, f.alike = "PARTITIONS_BELOW_MIN_ISR", Error, "refuse writes with acks=all, since too few copies are in sync"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: fewer than %d copies are in sync%s", number(t, below), total, name, t.GetMinInsyncReplicas(), which(t, below))
-		f.Cause, f.Remedy = j.missing(t, below), "start the brokers that hold the other copies"
+		down, f.Remedy = j.missing(t, below), "start the brokers that hold the other copies"
 	case t.GetConfig()["restore.in.progress"] == "true":
 		f.Code, f.alike = "TOPIC_RESTORING", "are closed to clients until their restore has ended"
 		f.Message = name + " is closed to clients until its restore has ended"
@@ -55,7 +56,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 	case t.GetUnderReplicatedPartitions() > 0:
 		f.Code, f.alike = "PARTITIONS_UNDER_REPLICATED", "have copies that are behind"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have a copy that is behind%s", t.GetUnderReplicatedPartitions(), total, name, which(t, behind))
-		f.Cause, f.Remedy = j.missing(t, behind), "wait while copies catch up; if it stays so, start the brokers that hold them"
+		down, f.Remedy = j.missing(t, behind), "wait while copies catch up; if it stays so, start the brokers that hold them"
 	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(j.facts.Brokers) < wanted:
 		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("want %d copies, and there are only %s", wanted, count(len(j.facts.Brokers), "broker"))
 		f.Message, f.Remedy = name+" wants"+strings.TrimPrefix(f.alike, "want"), "add brokers: the copies follow by themselves"
@@ -66,22 +67,22 @@ func (j *judge) topic(t *adminv1.Topic) {
 	default:
 		return
 	}
-	if f.Cause != "" {
-		f.Remedy = "nothing: it ends when broker " + strings.TrimPrefix(f.Cause, "node ") + " is back"
+	if down != 0 {
+		f.Cause, f.Remedy = node(down).name, "nothing: it ends when "+broker(down)+" is back"
 	}
-	j.add(f)
+	j.add(object{name, Subject{Topic: name}}, f)
 }
 
-// missing is a broker that is down and holds a copy of each of the partitions in question; "" without one.
-func (j *judge) missing(t *adminv1.Topic, is func(*adminv1.Partition) bool) string {
+// missing is a broker that is down and holds a copy of each of the partitions in question; 0 without one.
+func (j *judge) missing(t *adminv1.Topic, is func(*adminv1.Partition) bool) int32 {
 	for _, b := range j.facts.Brokers {
 		id := b.GetBrokerId()
 		without := func(p *adminv1.Partition) bool { return is(p) && !slices.Contains(p.GetReplicas(), id) }
 		if b.GetFenced() && !j.leaves(id) && number(t, is) > 0 && !slices.ContainsFunc(t.GetPartitions(), without) {
-			return node(id)
+			return id
 		}
 	}
-	return ""
+	return 0
 }
 
 // whyOffline is what the cluster itself says of the first partition without a leader.
@@ -140,7 +141,8 @@ func (j *judge) standbys() {
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(behind)) {
-		j.found(Warning, "STANDBY_BEHIND", topic, fmt.Sprintf("`topics standby %s` says why; `topics promote %s` lets clients write to it when its source is lost", topic, topic),
+		j.found(Warning, "STANDBY_BEHIND", object{topic, Subject{Topic: topic}},
+			fmt.Sprintf("`topics standby %s` says why; `topics promote %s` lets clients write to it when its source is lost", topic, topic),
 			"standby topic %s has not had everything from its source for %s", topic, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
 	}
 }

@@ -37,7 +37,22 @@ type Finding struct {
 	// Cause is the object of the finding that explains this one. Nothing has to be done about this one then.
 	Cause string `json:"cause,omitempty"`
 
+	// Subjects are the objects for programs, one for each of All; absent where they have only names.
+	Subjects []Subject `json:"subjects,omitempty"`
+	// Next is the request that helps with each subject, as the name of an adminv1.NextAction_Action; "": none.
+	Next string `json:"next,omitempty"`
+	// Start is the command line in Remedy that starts a broker, which only a person can run.
+	Start string `json:"start,omitempty"`
+
 	alike string // what a list of topics with this finding have in common; see grouped
+}
+
+// Subject is what a finding is about. Fields that do not apply are zero.
+type Subject struct {
+	Broker    int32  `json:"broker_id,omitempty"`
+	Address   string `json:"address,omitempty"` // the admin address of a broker that is no member
+	Topic     string `json:"topic,omitempty"`
+	Operation uint64 `json:"operation_id,omitempty,string"`
 }
 
 // All are the objects of a finding.

@@ -29,7 +29,7 @@ type refused struct{ Reason, Advice string }
 type frontEnd func(request) (_ refused, isOffered bool)
 
 // frontEnds are the ways to a cluster. The console joins them with the build tag browser.
-var frontEnds = map[string]func(*crew) frontEnd{"cli": viaCLI}
+var frontEnds = map[string]func(*crew) frontEnd{"cli": viaCLI, "mcp": viaMCP, "http": viaHTTP}
 
 // Each front end tells the same story on a cluster of its own, and must get the answers of the one file.
 func TestFrontEndsGetTheSameAnswers(t *testing.T) {

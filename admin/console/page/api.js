@@ -7,6 +7,7 @@ export class Refused extends Error {
     this.reason = refusal.reason || "";
     this.advice = refusal.advice || "";
     this.blockers = refusal.blockers || [];
+    this.code = refusal.code || ""; // of Connect, for an answer that is no refusal of the cluster
   }
 }
 
@@ -18,7 +19,7 @@ export async function call(service, method, request) {
     body: JSON.stringify(request || {}),
   });
   if (answer.ok) return answer.body;
-  const refusal = (answer.body.details || []).map((d) => d.debug).find((d) => d && d.reason) || {};
+  const refusal = (answer.body.details || []).map((d) => d.debug).find((d) => d && d.reason) || { code: answer.body.code };
   throw new Refused(refusal.message || answer.body.message || `the broker answered with status ${answer.status}`, refusal);
 }
 

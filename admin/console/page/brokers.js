@@ -24,7 +24,7 @@ export function view(state, data, id) {
   const nodes = new Map(state.nodes.map((n) => [n.id, n]));
   return [
     element("div", { class: "title" }, element("h1", null, "Brokers"), button("Add a broker", "addBroker", {}, "main"), button("Balance", "balance")),
-    element("div", { class: "card" }, table("", ["broker", "address", "state", "role", "#leads", "#copies", "#data", "#disk free", "version"],
+    element("div", { class: "card" }, table("", ["broker", "address", "state", "role", "#leads", "#replicas", "#data", "#disk free", "version"],
       (state.brokers || []).map((b) => [link("brokers/" + b.broker_id, String(b.broker_id)), b.endpoints.kafka, condition(b), role(b), number(b.leaders), number(b.replicas), bytes(b.bytes), room(nodes.get(b.broker_id)), b.version]),
       "Not known: the controller does not answer.")),
     waiting(state).map((address) => element("p", { class: "card", "data-key": address },
@@ -33,8 +33,20 @@ export function view(state, data, id) {
 }
 
 // waiting are the admin addresses of the brokers that wait to be added.
-const waiting = (state) => state.health.findings.filter((f) => f.code === "BROKER_NOT_ADDED")
-  .flatMap((f) => f.objects || [f.object]).map((object) => object.replace("broker at ", ""));
+const waiting = (state) => state.health.findings.filter((f) => f.next === "ADD")
+  .flatMap((f) => f.subjects).map((subject) => subject.address);
+
+// offers are the next actions of findings that one click can take, each for a subject.
+export const offers = {
+  ADD: ({ address }) => button("Add it", "addBroker", address ? { address } : {}),
+  ACTIVATE: ({ broker_id: id }) => button("Activate", "activate", { id }),
+  UNCORDON: ({ broker_id: id }) => button(`Uncordon broker ${id}`, "uncordon", { id }),
+  PROMOTE: ({ broker_id: id }) => button("Promote to voter", "promote", { id }),
+  REPLACE: ({ broker_id: id }) => [button("Replace it", "replaceBroker", { id }), " ", link("brokers/" + id, "Show the broker")],
+  REBALANCE: () => button("Balance", "balance"),
+  SET_VOTERS: (_, f) => f.severity === "warning" && button("Keep three voters", "keepVoters"),
+  SHOW_OPERATION: ({ operation_id: id }) => link("operations/" + id, "Show the operation"),
+};
 
 function condition(b) {
   if (b.fenced) return pill("down", "bad");
@@ -50,13 +62,13 @@ function detail(state, data, id) {
   const node = state.nodes.find((n) => n.id === id);
   return [
     element("div", { class: "title" }, element("h1", null, "Broker ", String(id)), condition(b),
-      b.state !== "ACTIVE" && button("Activate", "activate", { id }), b.role === "LEARNER" && button("Let it vote", "promote", { id }),
+      b.state !== "ACTIVE" && button("Activate", "activate", { id }), b.role === "LEARNER" && button("Promote to voter", "promote", { id }),
       button("Replace", "replaceBroker", { id }),
-      b.controller && button("Hand the controller's role on", "transfer", { id })),
+      b.controller && button("Transfer the controller role", "transfer", { id })),
     node && !node.answers && element("p", { class: "card warning" }, `It does not answer at ${node.address}.`),
     node && node.waits_for && node.waits_for.length > 0 && element("p", { class: "card warning" }, "It waits: ", node.waits_for.join("; ")),
     element("dl", { class: "card" }, Object.entries({ clients: b.endpoints.kafka, "admin API": b.endpoints.admin, role: role(b), rack: b.rack || "none", version: b.version,
-      "leads partitions": number(b.leaders), "holds copies": `${number(b.replicas)}, ${bytes(b.bytes)}`, "disk free": room(node) }).map(([name, value]) => [element("dt", null, name), element("dd", null, value)])),
+      "leads partitions": number(b.leaders), "holds replicas": `${number(b.replicas)}, ${bytes(b.bytes)}`, "disk free": room(node) }).map(([name, value]) => [element("dt", null, name), element("dd", null, value)])),
     removal(b, data),
   ];
 }
@@ -65,16 +77,17 @@ function detail(state, data, id) {
 function removal(b, { certificate: c, removal: r }) {
   const step = (isDone, text) => element("li", { class: isDone ? "done" : "" }, text);
   const found = [...(r.blockers || [])];
+  const cordoned = found.find((f) => f.next?.action === "UNCORDON")?.next.on;
   return element("section", { class: "card", id: "removal" },
     element("h2", null, "Take this broker away"),
     element("ol", { class: "steps" },
       step(c.leaders === 0, c.leaders === 0 ? "It leads no partition." : `It leads ${number(c.leaders)} partitions: others have to take over.`),
-      step(c.empty, c.empty ? "It holds no copy." : `It holds ${number(c.replicas)} copies, ${number(c.movable)} of them have another home.`),
+      step(c.empty, c.empty ? "It holds no replica." : `It holds ${number(c.replicas)} replicas, ${number(c.movable)} of them have another home.`),
       step(c.moves + c.retiring === 0, c.moves + c.retiring === 0 ? "Nothing moves from or to it." : `${number(c.moves + c.retiring)} moves are not finished.`),
       step(r.safe_to_remove, r.safe_to_remove ? "It is safe to remove: nothing is lost without it." : "It is not safe to remove yet.")),
     !r.safe_to_remove && found.length > 0 && blockers(found),
     !r.safe_to_remove && found.length === 0 && r.refused && refusal(r.refused),
-    element("div", { class: "buttons" }, button("Drain", "drain", { id: b.broker_id }, c.empty ? "" : "main"),
+    element("div", { class: "buttons" }, cordoned && offers.UNCORDON(cordoned), button("Drain", "drain", { id: b.broker_id }, c.empty ? "" : "main"),
       element("button", { type: "button", class: "danger", "data-do": "remove", "data-id": b.broker_id, disabled: !r.safe_to_remove }, "Remove for ever")));
 }
 
@@ -82,7 +95,7 @@ const pause = (milliseconds) => new Promise((done) => setTimeout(done, milliseco
 
 // The reasons for which a call is made again: the broker is not ready yet, or the controller has just changed. After
 // OUTCOME_UNKNOWN the change may have been made; those that are repeated here then answer as if they had made it.
-const passing = ["MEMBERSHIP_CHANGE_PENDING", "NODE_NOT_READY", "NO_CONTROLLER", "NOT_CONTROLLER", "OUTCOME_UNKNOWN"];
+const passing = ["MEMBERSHIP_CHANGE_PENDING", "NODE_NOT_CAUGHT_UP", "NODE_NOT_READY", "NO_CONTROLLER", "NOT_CONTROLLER", "OUTCOME_UNKNOWN"];
 
 // insist repeats a call while the reason against it passes by itself.
 async function insist(ask) {
@@ -97,21 +110,35 @@ async function insist(ask) {
   }
 }
 
-// admission is what `brokers add` does, as steps. After the first one the controller goes on without this page. The
-// broker at the address must not be the one that is replaced.
-function admission(address, replaced) {
+// admission is what `brokers add` and `brokers replace` do, as steps. After the first one the controller goes on without
+// this page.
+function admission(address, replaces) {
+  const request = { node_addr: address.trim(), serve: true };
   let id = 0;
+  let isOlder = false;
   const admit = async () => {
-    id = (await call("Cluster", "AddNode", { node_addr: address.trim(), serve: true })).node_id;
-    if (id === replaced) throw new Refused(`that is broker ${id} itself`, { advice: "start another one with --join" });
+    try {
+      id = (await call("Cluster", "AddNode", { ...request, replaces })).node_id;
+    } catch (error) {
+      // A controller of the first release does not know the field, and leaves the check and the last step to this page.
+      if (!replaces || error.code !== "invalid_argument") throw error;
+      isOlder = true;
+      if ((await call("Cluster", "AddNode", { ...request, dry_run: true })).node_id === replaces) {
+        throw new Refused(`the broker at ${address} is broker ${replaces} itself`,
+          { reason: "INVALID_ARGUMENT", advice: "start another one with --join" });
+      }
+      id = (await call("Cluster", "AddNode", request)).node_id;
+    }
   };
+  const leave = () => isOlder && call("Cluster", "Decommission", { node_ids: [replaces], reason: `replaced by broker ${id}` });
   const checkActive = async () => {
     const { members } = await call("Cluster", "ListMembers");
     if (members.some((m) => m.node_id === id && m.state === "ACTIVE" && !m.fenced)) return;
     throw new Refused(`broker ${id} is not active yet`,
       { reason: "NODE_NOT_READY", advice: `\`cluster preflight join ${id}\` says what it waits for` });
   };
-  return [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive }];
+  return [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive },
+    ...(replaces ? [{ text: `Have broker ${replaces} leave`, run: leave }] : [])];
 }
 
 // carryOut does steps one after the other, shows where it is, and reports whether all were done. Each can be repeated.
@@ -158,12 +185,10 @@ export const actions = {
   async replaceBroker({ id }, state) {
     const given = await confirm({ title: `Replace broker ${id}`, goOn: "Replace it", danger: true,
       content: [newBroker(waiting(state)[0]),
-        element("p", null, `All copies of broker ${id} go to other brokers. Then it is removed for ever.`)],
+        element("p", null, `All replicas of broker ${id} go to other brokers. Then it is removed for ever.`)],
       command: (form) => `brokers replace ${id} --with ${shellWord(form.address || "ADDRESS")}` });
     if (!given) return;
-    const leave = () => call("Cluster", "Decommission", { node_ids: [Number(id)], reason: "replaced in the console" });
-    const list = [...admission(given.address, Number(id)), { text: `Have broker ${id} leave`, run: leave }];
-    if (await carryOut(`Replacing broker ${id}`, list)) goOnWithout(id, state, "#/operations");
+    if (await carryOut(`Replacing broker ${id}`, admission(given.address, Number(id)))) goOnWithout(id, state, "#/operations");
   },
 
   async balance() {
@@ -190,20 +215,26 @@ export const actions = {
     if (agreed) await call("Brokers", "Activate", { broker_id: Number(id), reason: "activated in the console" });
   },
 
+  async uncordon({ id }) {
+    const agreed = await confirm({ title: `Uncordon broker ${id}?`, goOn: "Uncordon it",
+      command: `brokers uncordon --broker-id ${id}`, content: element("p", null, "It may then take new replicas.") });
+    if (agreed) await call("Brokers", "Uncordon", { broker_id: Number(id), reason: "uncordoned in the console" });
+  },
+
   async promote({ id }) {
-    const agreed = await confirm({ title: `Let broker ${id} vote?`, goOn: "Let it vote",
+    const agreed = await confirm({ title: `Promote broker ${id} to voter?`, goOn: "Promote it",
       command: `cluster promote-node --node-id ${id}` });
     if (agreed) await call("Cluster", "PromoteNode", { node_id: Number(id) });
   },
 
   async keepVoters() {
-    const agreed = await confirm({ title: "Let three brokers vote?", goOn: "Let them vote",
+    const agreed = await confirm({ title: "Keep three voters?", goOn: "Keep three",
       command: "cluster voters set 3", content: element("p", null, "The controller chooses them from now on.") });
     if (agreed) await call("Cluster", "SetVoters", { voters: 3 });
   },
 
   async transfer({ id }) {
-    const agreed = await confirm({ title: "Hand the controller's role to another broker?", goOn: "Hand it on", command: `cluster transfer-leadership --from ${id}`,
+    const agreed = await confirm({ title: "Transfer the controller role to another broker?", goOn: "Transfer it", command: `cluster transfer-leadership --from ${id}`,
       content: element("p", null, "Clients notice nothing.") });
     if (agreed) await call("Cluster", "TransferLeadership", { from_node_id: Number(id) });
   },

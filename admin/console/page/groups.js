@@ -20,7 +20,7 @@ const condition = (g) => pill(word(g.state), /^stable$/i.test(g.state) ? "good" 
 function detail(g) {
   const isEmpty = g.members.length === 0;
   return [
-    element("div", { class: "title" }, element("h1", null, shown(g.group_id)), condition(g), button("Go on elsewhere", "resetOffsets", { group: g.group_id }), isEmpty && button("Delete", "deleteGroup", { group: g.group_id })),
+    element("div", { class: "title" }, element("h1", null, shown(g.group_id)), condition(g), button("Reset offsets", "resetOffsets", { group: g.group_id }), isEmpty && button("Delete", "deleteGroup", { group: g.group_id })),
     element("p", { class: "dim" }, `${number(g.lag)} records are still to read. Broker ${g.coordinator} coordinates the group.`),
     element("div", { class: "card" }, table("What it has read", ["partition", "#committed", "#end", "#still to read", "committed at", "read by"],
       g.positions.map((p) => [`${p.topic} ${p.partition}`, isKnown(p.committed) ? number(p.committed) : "nothing", number(p.log_end), number(p.lag), p.committed_at ? ago(p.committed_at) : "", shown(p.member_id)]))),
@@ -38,7 +38,7 @@ function target(text) {
 
 export const actions = {
   async resetOffsets({ group }) {
-    const given = await confirm({ title: `Where should ${shown(group)} go on?`, goOn: "Show what changes",
+    const given = await confirm({ title: `Reset the offsets of ${shown(group)}`, goOn: "Show what changes",
       command: ({ to }) => `groups reset-offsets ${shellWord(shown(group))} --to ${to} --dry-run`,
       content: field("to", "earliest, latest, an offset, a time such as 2026-01-31T12:00:00Z, +N or -N", { required: true, value: "earliest" }) });
     if (!given) return;

@@ -37,7 +37,7 @@ export function progress(o) {
 
 function detail(o) {
   return [element("h1", null, `op-${o.operation_id}: ${name(o)}`), progress(o),
-    element("div", { class: "card" }, table("Moves", ["partition", "copies before", "copies after", "state", "#copied"],
+    element("div", { class: "card" }, table("Moves", ["partition", "replicas before", "replicas after", "state", "#copied"],
       (o.moves || []).slice(0, 500).map((m) => [`${m.topic} ${m.partition}`, m.from.join(", "), m.to.join(", "), m.reason ? `${word(m.state)}: ${m.reason}` : word(m.state),
         m.replicas_change ? `${bytes(m.bytes_done)} of ${bytes(m.bytes_total)}` : "only the leader"])))];
 }
@@ -49,7 +49,7 @@ export const actions = {
   async throttle() {
     const { throttle: now } = await call("Operations", "ListMoves");
     const value = now.mode === "FIXED" ? Number(now.bytes_per_second) / mebibyte : word(now.mode);
-    const given = await confirm({ title: "How fast may each broker give copies to others?", goOn: "Set it",
+    const given = await confirm({ title: "How fast may each broker copy replicas to others?", goOn: "Set it",
       command: ({ speed }) => `cluster moves throttle ${speed}${isRate(speed) ? "MiB" : ""}`,
       content: field("speed", "MiB a second; auto is as fast as producers allow, and off is no bound",
         { value, required: true, pattern: "auto|off|\\d+(\\.\\d+)?", autocomplete: "off" }) });

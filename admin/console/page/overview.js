@@ -1,4 +1,5 @@
 // The first page: how the cluster is, what to do about it, and what it does right now.
+import { offers } from "./brokers.js";
 import { button, element, isKnown, link, number, pill, plural, table, withCommands, word } from "./dom.js";
 import * as operations from "./operations.js";
 import * as traffic from "./traffic.js";
@@ -6,19 +7,6 @@ import * as traffic from "./traffic.js";
 export const title = "Overview";
 
 const tones = { error: "bad", warning: "warn", unknown: "warn", info: "" };
-
-// remedies are findings that one click can help with: the button's text, its action and what the action is told.
-const remedies = {
-  LEADERS_UNBALANCED: () => button("Balance", "balance"),
-  BROKER_NOT_ADDED: (f) => button("Add it", "addBroker", { address: f.object.replace("broker at ", "") }),
-  LEARNER: (f) => button("Let it vote", "promote", { id: idOf(f) }),
-  BROKER_NOT_ACTIVE: (f) => button("Activate", "activate", { id: idOf(f) }),
-  BROKER_FENCED: (f) => [
-    button("Replace it", "replaceBroker", { id: idOf(f) }), " ", link("brokers/" + idOf(f), "Show the broker")],
-  QUORUM_SMALL: (f) => f.severity === "warning" && button("Let three brokers vote", "keepVoters"),
-  OPERATION_BLOCKED: (f) => link("operations/" + f.object.replace("op-", ""), "Show the operation"),
-};
-const idOf = (finding) => finding.object.replace("node ", "");
 
 export function view(state) {
   const h = state.health;
@@ -54,12 +42,12 @@ const listedMax = 5;
 
 // finding shows one with a button for each object, and with the findings that it explains.
 function finding(f, all) {
-  const remedy = remedies[f.code];
+  const offer = offers[f.next] || (({ topic }) => topic && link("topics/" + topic, "Show " + topic));
   const objects = f.objects || [f.object];
   return element("section", { class: "card " + f.severity, "data-key": f.code + f.object },
     element("div", { class: "title" }, element("h3", null, word(f.code).replace(/^./, (c) => c.toUpperCase()), objects.length > 1 && ` (${objects.length})`), pill(f.severity, tones[f.severity])),
     element("p", null, f.message.replace(/^./, (c) => c.toUpperCase()) + ". ",
-      objects.slice(0, listedMax).map((object) => [remedy ? remedy({ ...f, object }) : object.startsWith("/") && link("topics/" + object, "Show " + object), " "])),
+      (f.subjects || [{}]).slice(0, listedMax).map((subject) => [offer(subject, f), " "])),
     all.filter((one) => objects.includes(one.cause)).map((one) => element("p", null, "Because of this: ", one.message + ".")),
     element("p", { class: "dim" }, "What to do: ", withCommands(f.remedy), "."));
 }
@@ -70,5 +58,5 @@ function balance(state) {
   return element("div", { class: "card" },
     element("div", { class: "title" }, element("p", null, "Partitions that each broker leads"), button("Balance", "balance")),
     element("div", { class: "bars" }, state.balance.brokers.map((b) => [link("brokers/" + b.broker_id, "broker " + b.broker_id),
-      element("meter", { value: b.leaders, min: 0, max: most, "aria-label": `broker ${b.broker_id} leads ${b.leaders}` }), element("span", null, `${number(b.leaders)} of ${number(b.replicas)} copies`)])));
+      element("meter", { value: b.leaders, min: 0, max: most, "aria-label": `broker ${b.broker_id} leads ${b.leaders}` }), element("span", null, `${number(b.leaders)} of ${number(b.replicas)} replicas`)])));
 }

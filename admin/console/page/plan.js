@@ -21,12 +21,12 @@ export async function propose({ title, service, method, request, command, goOn }
 
 export function view(plan) {
   return [
-    element("p", null, `Copies that get another home: ${number(plan.replica_moves)} (${bytes(plan.bytes_moved)}). ` +
+    element("p", null, `Replicas that get another home: ${number(plan.replica_moves)} (${bytes(plan.bytes_moved)}). ` +
       `Partitions that get another leader: ${number(plan.leader_moves)}. Clients go on meanwhile.`),
     findings(plan),
     balances(plan.before, plan.after),
     element("details", null, element("summary", null, plural(plan.moves.length, "move")),
-      table("", ["partition", "copies now", "copies then"], plan.moves.slice(0, shownMoves).map((m) => [`${m.topic} ${m.partition}`, m.from.join(", "), m.to.join(", ")])),
+      table("", ["partition", "replicas now", "replicas then"], plan.moves.slice(0, shownMoves).map((m) => [`${m.topic} ${m.partition}`, m.from.join(", "), m.to.join(", ")])),
       plan.moves.length > shownMoves && element("p", { class: "dim" }, `and ${number(plan.moves.length - shownMoves)} more`)),
   ];
 }
@@ -41,6 +41,6 @@ function balances(before, after) {
   const ids = [...new Set([...(before?.brokers || []).map((b) => b.broker_id), ...then.keys()])].sort((a, b) => a - b);
   const now = new Map((before?.brokers || []).map((b) => [b.broker_id, b]));
   const change = (a, b) => `${isKnown(a) ? a : "none"} → ${isKnown(b) ? b : "none"}`;
-  return table("What each broker holds, before and after", ["broker", "#leads", "#copies"],
+  return table("What each broker holds, before and after", ["broker", "#leads", "#replicas"],
     ids.map((id) => [String(id), change(now.get(id)?.leaders, then.get(id)?.leaders), change(now.get(id)?.replicas, then.get(id)?.replicas)]));
 }

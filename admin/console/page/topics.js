@@ -19,7 +19,7 @@ export function view(state, data, name) {
   return [
     element("div", { class: "title" }, element("h1", null, "Topics"), button("Create a topic", "createTopic", {}, "main")),
     element("form", { class: "line", role: "search", "data-do": "seekTopics" }, field("sought", "Name has", { type: "search" }), element("button", null, "Find")),
-    element("div", { class: "card" }, table("", ["topic", "#partitions", "#copies of each", "state"],
+    element("div", { class: "card" }, table("", ["topic", "#partitions", "#replication factor", "state"],
       found.slice(0, listedMax).map((t) => [link("topics/" + t.name, t.name), number(t.partition_count), number(t.replication_factor), condition(t)]), "There is no such topic.")),
     found.length > listedMax && element("p", { class: "dim" }, `and ${number(found.length - listedMax)} more; give a part of the name to find them`),
   ];
@@ -27,7 +27,7 @@ export function view(state, data, name) {
 
 function condition(t) {
   if (t.offline_partitions > 0) return pill(plural(t.offline_partitions, "partition") + " without a leader", "bad");
-  if (t.under_replicated_partitions > 0) return pill(plural(t.under_replicated_partitions, "partition") + " with a copy behind", "warn");
+  if (t.under_replicated_partitions > 0) return pill(plural(t.under_replicated_partitions, "partition") + " with a replica behind", "warn");
   return pill("in sync", "good");
 }
 
@@ -36,7 +36,7 @@ function detail(state, t) {
   return [
     element("div", { class: "title" }, element("h1", null, t.name), condition(t), button("Add partitions", "addPartitions", { topic: t.name, now: t.partition_count }),
       button("Change a setting", "alterTopic", { topic: t.name }), button("Delete", "deleteTopic", { topic: t.name })),
-    element("p", { class: "dim" }, `Clients call it ${t.kafka_name}. ${plural(t.partition_count, "partition")}, ${t.replication_factor} copies of each, ${bytes(size)}.`),
+    element("p", { class: "dim" }, `Clients call it ${t.kafka_name}. ${plural(t.partition_count, "partition")}, ${t.replication_factor} replicas of each, ${bytes(size)}.`),
     element("div", { class: "card" }, copies(state, t)),
     element("details", { class: "card" }, element("summary", null, "Settings"), table("", ["setting", "value"], Object.entries(t.config).sort().map(([k, v]) => [k, v]), "All are as the broker sets them.")),
     records(t),
@@ -51,7 +51,7 @@ function copies(state, t) {
     if (p.leader === id) return element("span", { class: "copy leads", title: "leads" }, "L");
     return p.isr.includes(id) ? element("span", { class: "copy", title: "in sync" }, "·") : element("span", { class: "copy behind", title: "behind" }, "!");
   };
-  return element("table", { class: "map" }, element("caption", null, "Where the copies are: L leads, · is in sync, ! is behind"),
+  return element("table", { class: "map" }, element("caption", null, "Where the replicas are: L leads, · is in sync, ! is behind"),
     element("thead", null, element("tr", null, element("th", { scope: "col" }, "partition"), ids.map((id) => element("th", { scope: "col" }, "broker " + id)), element("th", { scope: "col" }, "next offset"), element("th", { scope: "col" }, "size"))),
     element("tbody", null, t.partitions.slice(0, mappedMax).map((p) => element("tr", null, element("th", { scope: "row" }, String(p.index), p.offline_reason && ": " + p.offline_reason),
       ids.map((id) => element("td", null, cell(p, id))), element("td", null, number(p.log_end_offset)), element("td", null, bytes(p.bytes))))));
@@ -89,7 +89,7 @@ export const actions = {
       command: ({ name, partitions, copies }) =>
         `topics create ${name || "NAME"} --partitions ${partitions}${copies && " --replication-factor " + copies}`,
       content: [field("name", "Name", { required: true, placeholder: "orders", autocomplete: "off" }), field("partitions", "Partitions", { type: "number", min: 1, value: 12, required: true }),
-        field("copies", "Copies of each", { type: "number", min: 1, placeholder: "as the cluster sets it" })] });
+        field("copies", "Replication factor", { type: "number", min: 1, placeholder: "as the cluster sets it" })] });
     if (!given) return;
     const name = given.name.startsWith("/") ? given.name : "/default/" + given.name.trim();
     await call("Topics", "CreateTopic", { name, partitions: Number(given.partitions), replication_factor: Number(given.copies) });

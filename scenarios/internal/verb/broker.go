@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -262,47 +264,31 @@ func stateName(s adminv1.Node_State) string { return strings.ToLower(s.String())
 
 func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs, error) {
 	var out activateOutputs
-	waits := patience{env: env}
-	err := poll(ctx, lookEvery, func() (bool, string, error) {
-		admin, err := env.Admin()
-		if err != nil {
-			return false, "", err
-		}
+	err := env.insist(ctx, ops.Passing, func(admin *client.Client) error {
 		answer, err := admin.Brokers.Activate(ctx, &adminv1.ActivateRequest{BrokerId: int32(in.NodeID), Reason: in.Reason})
 		if err != nil {
-			if waits.gated(ctx, err) {
-				return false, err.Error(), nil
-			}
-			return false, "", fmt.Errorf("activate node %d: %w", in.NodeID, err)
+			return fmt.Errorf("activate node %d: %w", in.NodeID, err)
 		}
 		out = activateOutputs{State: stateName(answer.GetBroker().GetState()), Already: answer.GetAlready()}
-		return true, "", nil
+		return nil
 	})
 	return out, err
 }
 
 // finish waits for an operation and returns how it ended.
 func (e *Env) finish(ctx context.Context, op *adminv1.Operation) (*adminv1.Operation, string, error) {
-	if op == nil || op.GetOperationId() == 0 {
-		return nil, "none", nil
-	}
 	admin, err := e.Admin()
-	if err != nil {
-		return op, "", err
+	if err == nil {
+		op, err = ops.Cluster{Client: admin}.Finish(ctx, op)
 	}
-	ended, err := admin.WaitOperation(ctx, op.GetOperationId(), nil)
-	if err != nil {
-		if ended != nil {
-			op = ended
-		}
-		return op, strings.ToLower(op.GetState().String()), fmt.Errorf("operation %d is %s after %d of %d moves (%s %s): %w", op.GetOperationId(),
-			strings.ToLower(op.GetState().String()), op.GetMovesDone(), op.GetMovesTotal(), op.GetReason(), op.GetMessage(), err)
+	return op, stateOf(op), err
+}
+
+func stateOf(op *adminv1.Operation) string {
+	if op == nil {
+		return "none"
 	}
-	if ended.GetState() != adminv1.Operation_SUCCEEDED {
-		return ended, strings.ToLower(ended.GetState().String()), fmt.Errorf("operation %d %s: %s %s", ended.GetOperationId(),
-			strings.ToLower(ended.GetState().String()), ended.GetReason(), ended.GetMessage())
-	}
-	return ended, "succeeded", nil
+	return strings.ToLower(op.GetState().String())
 }
 
 func unload(ctx context.Context, env *Env, in nodeInputs) (unloadOutputs, error) {
@@ -311,18 +297,15 @@ func unload(ctx context.Context, env *Env, in nodeInputs) (unloadOutputs, error)
 		return unloadOutputs{}, err
 	}
 	start := time.Now()
-	answer, err := admin.Brokers.Unload(ctx, &adminv1.UnloadRequest{BrokerId: int32(in.NodeID)})
+	answer, err := ops.Cluster{Client: admin}.Drain(ctx, int32(in.NodeID))
+	plan, ended := answer.GetPlan(), answer.GetOperation()
+	out := unloadOutputs{Operation: int64(ended.GetOperationId()), BytesMoved: plan.GetBytesMoved(), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves())}
+	out.State, out.Moves, out.TookMS = stateOf(ended), int64(ended.GetMovesDone()), since(start)
 	if err != nil {
-		return unloadOutputs{}, fmt.Errorf("unload node %d: %w", in.NodeID, err)
+		return out, fmt.Errorf("unload node %d: %w", in.NodeID, err)
 	}
-	plan := answer.GetPlan()
-	out := unloadOutputs{Operation: int64(answer.GetOperation().GetOperationId()), BytesMoved: plan.GetBytesMoved(), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves())}
-	ended, state, err := env.finish(ctx, answer.GetOperation())
-	out.State, out.Moves, out.TookMS = state, int64(ended.GetMovesDone()), since(start)
-	if err != nil {
-		return out, err
-	}
-	return out, certificate(ctx, env, in.NodeID, &out)
+	out.certify(answer.GetCertificate())
+	return out, nil
 }
 
 // certificate reads the drain certificate of a broker into out.
@@ -335,11 +318,14 @@ func certificate(ctx context.Context, env *Env, id int64, out *unloadOutputs) er
 	if err != nil {
 		return fmt.Errorf("drain certificate of node %d: %w", id, err)
 	}
-	c := answer.GetCertificate()
+	out.certify(answer.GetCertificate())
+	return nil
+}
+
+func (out *unloadOutputs) certify(c *adminv1.DrainCertificate) {
 	out.Leaders, out.Replicas, out.OpenMoves, out.Retiring = int64(c.GetLeaders()), int64(c.GetReplicas()), int64(c.GetMoves()), int64(c.GetRetiring())
 	out.Drained, out.Empty, out.BrokerState = c.GetDrained(), c.GetEmpty(), stateName(c.GetState())
 	out.Certificate = fmt.Sprintf("%d leaders, %d replicas, %d moves, %d retiring", out.Leaders, out.Replicas, out.OpenMoves, out.Retiring)
-	return nil
 }
 
 func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (rebalanceOutputs, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -208,10 +209,6 @@ func nothingInTheWay(ctx context.Context, env *Env, cluster setups.Borrowed) err
 }
 
 func addNode(ctx context.Context, env *Env, in addNodeInputs) (addNodeOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return addNodeOutputs{}, err
-	}
 	// The controller calls the node, so it gets the address that brokers reach.
 	address := in.Address
 	for _, b := range env.Cluster.Brokers() {
@@ -221,13 +218,13 @@ func addNode(ctx context.Context, env *Env, in addNodeInputs) (addNodeOutputs, e
 	}
 	// The runner may reach a new broker before the controller does, as while Kubernetes routes its Service.
 	var answer *adminv1.AddNodeResponse
-	waits := patience{env: env}
-	err = poll(ctx, lookEvery, func() (done bool, why string, err error) {
+	var passing []string
+	if address != in.Address {
+		passing = []string{"NODE_UNREACHABLE"}
+	}
+	err := env.insist(ctx, passing, func(admin *client.Client) (err error) {
 		answer, err = admin.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
-		if address != in.Address && client.IsReason(err, "NODE_UNREACHABLE") && waits.gated(ctx, err) {
-			return false, err.Error(), nil
-		}
-		return err == nil, "", err
+		return err
 	})
 	if err != nil {
 		return addNodeOutputs{}, fmt.Errorf("add the node at %s: %w", address, err)
@@ -251,9 +248,6 @@ func roleName(r adminv1.Member_Role) string {
 	}
 }
 
-// gates are the refusals that go away by themselves while a node catches up.
-var gates = []string{"NODE_NOT_CAUGHT_UP", "MEMBERSHIP_CHANGE_PENDING", "NODE_UNREACHABLE", "QUORUM_AT_RISK", "NODE_NOT_READY", "NO_CONTROLLER", "UNKNOWN_HEALTH"}
-
 // patience waits for gates to open. It tells of each reason once.
 type patience struct {
 	env  *Env
@@ -262,7 +256,7 @@ type patience struct {
 
 // gated reports whether err is such a refusal, and there is still time.
 func (p *patience) gated(ctx context.Context, err error) bool {
-	for _, reason := range gates {
+	for _, reason := range ops.Passing {
 		if !client.IsReason(err, reason) || ctx.Err() != nil {
 			continue
 		}
@@ -275,24 +269,27 @@ func (p *patience) gated(ctx context.Context, err error) bool {
 	return false
 }
 
+// insist makes a call, and again while its refusal goes away by itself. Brokers may come and go meanwhile.
+func (e *Env) insist(ctx context.Context, reasons []string, call func(*client.Client) error) error {
+	return ops.Cluster{Tell: e.Say}.Insist(ctx, reasons, func() error {
+		admin, err := e.Admin()
+		if err != nil {
+			return err
+		}
+		return call(admin)
+	})
+}
+
 func promote(ctx context.Context, env *Env, in nodeInputs) (votersOutputs, error) {
 	start := time.Now()
 	var out votersOutputs
-	waits := patience{env: env}
-	err := poll(ctx, lookEvery, func() (bool, string, error) {
-		admin, err := env.Admin()
-		if err != nil {
-			return false, "", err
-		}
+	err := env.insist(ctx, ops.Passing, func(admin *client.Client) error {
 		answer, err := admin.Cluster.PromoteNode(ctx, &adminv1.PromoteNodeRequest{NodeId: int32(in.NodeID)})
 		if err != nil {
-			if waits.gated(ctx, err) {
-				return false, err.Error(), nil
-			}
-			return false, "", fmt.Errorf("promote node %d: %w", in.NodeID, err)
+			return fmt.Errorf("promote node %d: %w", in.NodeID, err)
 		}
 		out = votersOutputs{Voters: int64s(answer.GetVoters()), Count: int64(len(answer.GetVoters())), Already: answer.GetAlready()}
-		return true, "", nil
+		return nil
 	})
 	out.TookMS = since(start)
 	return out, err
@@ -343,18 +340,14 @@ func remove(ctx context.Context, env *Env, in removeInputs) (removeOutputs, erro
 	}
 	start := time.Now()
 	out := removeOutputs{WasController: before.Controller == in.NodeID}
-	waits := patience{env: env}
-	err = poll(ctx, lookEvery, func() (bool, string, error) {
+	err = ops.Cluster{Tell: env.Say}.Insist(ctx, ops.Passing, func() error {
 		answer, err := admin.Cluster.RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: int32(in.NodeID), Reason: in.Reason})
 		if err != nil {
-			if waits.gated(ctx, err) {
-				out.Refusals++
-				return false, err.Error(), nil
-			}
-			return false, "", fmt.Errorf("remove node %d: %w", in.NodeID, err)
+			out.Refusals++
+			return fmt.Errorf("remove node %d: %w", in.NodeID, err)
 		}
 		out.Removed, out.Voters, out.Count = answer.GetRemoved(), int64s(answer.GetVoters()), int64(len(answer.GetVoters()))
-		return true, "", nil
+		return nil
 	})
 	out.TookMS = since(start)
 	return out, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -161,14 +162,10 @@ func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommi
 		out.Replicas += int64(d.GetReplicas())
 	}
 	start := time.Now()
-	waits := patience{env: env}
 	ask := func(r *adminv1.DecommissionRequest) error {
-		return poll(ctx, lookEvery, func() (bool, string, error) {
+		return env.insist(ctx, ops.Passing, func(admin *client.Client) error {
 			_, err := admin.Cluster.Decommission(ctx, r)
-			if err != nil && waits.gated(ctx, err) {
-				return false, err.Error(), nil
-			}
-			return true, "", err
+			return err
 		})
 	}
 	gone := false // where they are to leave, they may be empty before they are taken back, and leave at once
@@ -218,18 +215,9 @@ func (e *Env) gone(ctx context.Context, names []string, ids []int32) error {
 		if err != nil {
 			return false, "", err
 		}
-		answer, err := admin.Cluster.GetDecommission(ctx, &adminv1.GetDecommissionRequest{NodeIds: ids})
-		if err != nil {
-			return false, err.Error(), nil
-		}
-		for _, d := range answer.GetDepartures() {
-			if !d.GetRemoved() {
-				says := fmt.Sprintf("node %d is %s with %d replicas", d.GetNodeId(), stateName(d.GetState()), d.GetReplicas())
-				for _, b := range d.GetBlockers() {
-					says += "; " + b.GetMessage()
-				}
-				return false, says, nil
-			}
+		says := ""
+		if _, err := (ops.Cluster{Client: admin, Tell: func(line string) { says = line }}).WaitGone(ctx, ids...); err != nil {
+			return false, says + ": " + err.Error(), nil // The broker that was asked may have left.
 		}
 		for _, name := range names {
 			if e.runs(name) {

@@ -1,0 +1,116 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// Add has the controller admit the broker at an admin address and bring it into service.
+func (c Cluster) Add(ctx context.Context, address string, dryRun bool) (*adminv1.AddNodeResponse, error) {
+	return c.Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: address, Serve: true, DryRun: dryRun})
+}
+
+// Replace has the controller add the broker at an admin address in the place of old. WaitReplacing comes next.
+func (c Cluster) Replace(
+	ctx context.Context, old int32, address string, dryRun bool,
+) (added *adminv1.AddNodeResponse, err error) {
+	send := func(dryRun bool) error {
+		request := &adminv1.AddNodeRequest{NodeAddr: address, Serve: true, Replaces: old, DryRun: dryRun}
+		return c.Insist(ctx, []string{"NODE_NOT_CAUGHT_UP", "MEMBERSHIP_CHANGE_PENDING"}, func() (err error) {
+			added, err = c.Cluster.AddNode(ctx, request)
+			return err
+		})
+	}
+	// A controller of the first release ignores the field and only adds. The dry run shows that before anything is
+	// changed, and the two checks that it lacks are then made here.
+	if err := send(true); err != nil {
+		return nil, err
+	}
+	if added.GetReplaces() == 0 {
+		if _, err := c.Departures(ctx, old); err != nil {
+			return nil, err
+		}
+		if added.GetNodeId() == old {
+			return nil, &client.Refusal{
+				Kind: adminv1.Refusal_INVALID, Reason: "INVALID_ARGUMENT", Subject: fmt.Sprintf("node %d", old),
+				Message: fmt.Sprintf("the broker at %s is broker %d itself", address, old),
+				Advice:  "start another one with --join",
+			}
+		}
+	}
+	if !dryRun {
+		err = send(false)
+	}
+	return added, err
+}
+
+// WaitReplacing waits until the broker that Replace added is active, and old is on its way out.
+func (c Cluster) WaitReplacing(
+	ctx context.Context, old int32, added *adminv1.AddNodeResponse,
+) (*adminv1.DecommissionResponse, error) {
+	if err := c.waitMember(ctx, added.GetNodeId(), isActive); err != nil {
+		return nil, err
+	}
+	if added.GetReplaces() == 0 { // The controller is of the first release.
+		reason := fmt.Sprintf("replaced by broker %d", added.GetNodeId())
+		return c.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{old}, Reason: reason})
+	}
+	departures, err := c.Departures(ctx, old)
+	return &adminv1.DecommissionResponse{Departures: departures}, err
+}
+
+func isActive(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTIVE && !m.GetFenced() }
+
+// waitMember waits until a member is as wanted.
+func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Member) bool) error {
+	unfinished := fmt.Sprintf("broker %d is not in service yet, and the controller goes on", id)
+	return c.Until(ctx, unfinished, func() (bool, string, error) {
+		r, err := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
+		if err != nil {
+			return false, "", err
+		}
+		switch at := slices.IndexFunc(r.GetMembers(), func(m *adminv1.Member) bool { return m.GetNodeId() == id }); {
+		case at < 0:
+			return false, "", fmt.Errorf("broker %d was removed meanwhile", id)
+		case is(r.GetMembers()[at]):
+			return true, "", nil
+		case isActive(r.GetMembers()[at]):
+			return false, fmt.Sprintf("broker %d is active and waits for its share", id), nil
+		}
+		return false, fmt.Sprintf("broker %d reads the metadata and registers", id), nil
+	})
+}
+
+// WaitActive waits until a new broker is active and the controller has no more steps for it.
+func (c Cluster) WaitActive(ctx context.Context, id int32) error {
+	return c.waitMember(ctx, id, func(m *adminv1.Member) bool { return isActive(m) && m.GetGoal() == "" })
+}
+
+// WaitInService waits until a broker is active, the cluster is balanced with it, and as many vote as should.
+func (c Cluster) WaitInService(ctx context.Context, id int32) error {
+	if err := c.WaitActive(ctx, id); err != nil {
+		return err
+	}
+	live, err := c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
+	if err != nil {
+		return err
+	}
+	for _, op := range live.GetOperations() {
+		if op.GetKind() == adminv1.Operation_REBALANCE {
+			if _, err := c.Finish(ctx, op); err != nil {
+				return err
+			}
+		}
+	}
+	const unfinished = "the broker is in service, and the controller still chooses who votes"
+	return c.Until(ctx, unfinished, func() (bool, string, error) {
+		s, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+		// An even number is no goal: it survives no more losses than the odd one below.
+		reachable := min(int(s.GetWantedVoters()), len(s.GetVoters())+len(s.GetLearners()))
+		return len(s.GetVoters()) >= reachable-(reachable+1)%2, "", err
+	})
+}

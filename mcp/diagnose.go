@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -64,33 +61,26 @@ func diagnoseTools() []tool {
 	}
 }
 
-// leads are the calls that lead on from a finding; one that is not here has its remedy only, or needs more than a
-// table; see lead. What a call takes is the object of the finding.
+// leads are the calls that lead on from findings without a next action; one that is not here has its remedy only.
 var leads = map[string]repair{
-	"NO_CONTROLLER":               {tool: "cluster_status", why: "see which voters are there"},
-	"CONTROLLERS_DIFFER":          {tool: "cluster_members", why: "see what this one says"},
-	"QUORUM_LOST":                 {tool: "cluster_members", why: "see which voters are there"},
-	"QUORUM_WITHOUT_SPARE":        {tool: "cluster_members", why: "see which voters are there"},
-	"LEARNER":                     {tool: "cluster_promote_node", takes: "node_id", why: "if it is to vote"},
-	"BROKER_NOT_ADDED":            {tool: "cluster_add_node", takes: "node_addr", why: "brings it into service, if it is wanted"},
-	"BROKER_NOT_ACTIVE":           {tool: "brokers_activate", takes: "broker_id", why: "if it is to take partitions"},
-	"PARTITIONS_OFFLINE":          {tool: "topics_describe", takes: "name", why: "see which brokers hold its copies"},
-	"PARTITIONS_BELOW_MIN_ISR":    {tool: "topics_describe", takes: "name", why: "see which brokers hold its copies"},
-	"PARTITIONS_UNDERSIZED":       {tool: "topics_describe", takes: "name", why: "see which brokers hold its copies"},
-	"PARTITIONS_UNDER_REPLICATED": {tool: "diagnose_health", takes: "max_wait_s", why: "wait while copies catch up"},
-	"LEADERS_UNBALANCED":          {tool: "brokers_rebalance", why: "spreads them evenly; shows the plan first"},
-	"OPERATION_BLOCKED":           {tool: "operations_show", takes: "operation_id", why: "see what it waits for"},
+	"NO_CONTROLLER":        {tool: "cluster_status", why: "see which voters are there"},
+	"CONTROLLERS_DIFFER":   {tool: "cluster_members", why: "see what this one says"},
+	"QUORUM_LOST":          {tool: "cluster_members", why: "see which voters are there"},
+	"QUORUM_WITHOUT_SPARE": {tool: "cluster_members", why: "see which voters are there"},
 }
-
-// brokerCommand is how a broker that is down is started.
-var brokerCommand = regexp.MustCompile("`(ister broker [^`]+)`")
 
 // lead is the call that leads on from a finding, or nil.
 func lead(f health.Finding, facts health.Facts) *fix {
+	var subject health.Subject
+	if len(f.Subjects) > 0 {
+		subject = f.Subjects[0]
+	}
 	switch f.Code {
+	case "PARTITIONS_UNDER_REPLICATED":
+		return &fix{Tool: "diagnose_health", Args: map[string]any{"max_wait_s": waitMax}, Why: "wait while copies catch up"}
 	case "BROKER_FENCED":
 		if waiting := facts.Members.GetWaiting(); len(waiting) > 0 {
-			return &fix{Tool: "brokers_replace", Args: map[string]any{"broker_id": idOf(f.Object), "node_addr": waiting[0].GetEndpoints().GetAdmin()}, Why: "if its disk is lost: puts the broker that waits in its place"}
+			return &fix{Tool: "brokers_replace", Args: map[string]any{"broker_id": int64(subject.Broker), "node_addr": waiting[0].GetEndpoints().GetAdmin()}, Why: "if its disk is lost: puts the broker that waits in its place"}
 		}
 		return &fix{Tool: "diagnose_health", Args: map[string]any{"max_wait_s": waitMax}, Why: "after a person has started it"}
 	case "QUORUM_SMALL":
@@ -100,31 +90,10 @@ func lead(f health.Finding, facts health.Facts) *fix {
 			}
 		}
 	}
-	r, isThere := leads[f.Code]
-	if !isThere {
-		return nil
+	if r, isThere := leads[f.Code]; isThere {
+		return &fix{Tool: r.tool, Args: map[string]any{}, Why: r.why}
 	}
-	call := &fix{Tool: r.tool, Args: map[string]any{}, Why: r.why}
-	switch r.takes {
-	case "node_id", "broker_id":
-		if idOf(f.Object) == 0 {
-			return nil
-		}
-		call.Args[r.takes] = idOf(f.Object)
-	case "node_addr":
-		call.Args[r.takes] = strings.TrimPrefix(f.Object, "broker at ")
-	case "name", "operation_id":
-		call.Args[r.takes] = f.Object
-	case "max_wait_s":
-		call.Args[r.takes] = waitMax
-	}
-	return call
-}
-
-// idOf is the id in the object of a finding, such as "node 3".
-func idOf(object string) int64 {
-	id, _ := strconv.ParseInt(strings.TrimPrefix(object, "node "), 10, 32)
-	return id
+	return callFor(f.Next, subject)
 }
 
 func diagnoseHealth(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -194,9 +163,7 @@ func (s *Server) diagnosis(facts health.Facts, report health.Report) *answer {
 		if f.Cause == "" { // what another one explains needs nothing of its own
 			one.Fix = lead(f, facts)
 		}
-		if m := brokerCommand.FindStringSubmatch(f.Remedy); m != nil {
-			one.Person = m[1]
-		}
+		one.Person, one.Start, one.Subjects, one.Next = f.Start, "", nil, "" // They stand in person and next.
 		if one.Fix != nil && !s.offers(one.Fix.Tool) {
 			one.Fix = nil
 		}

@@ -113,6 +113,7 @@ func viaCLI(c *crew) frontEnd {
 
 func viaMCP(c *crew) frontEnd {
 	a := newAgent(c.t, c.endpoints())
+	a.do("toolsets_enable", map[string]any{"toolset": "scaling"}, func(result) bool { return true })
 	return func(r request) (refused, bool) {
 		call := map[string]suggested{
 			"add":          {"cluster_add_node", map[string]any{"node_addr": r.address}},

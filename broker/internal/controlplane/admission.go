@@ -226,17 +226,13 @@ func (term *controllerTerm) admit(ctx context.Context, n *metadata.Node) error {
 		return r
 	}
 	if err != nil {
-		return refusal.New(refusal.NodeUnreachable, n.ID.String(), fmt.Sprintf("node %v could not be told its place: %v", n.ID, err), "repeat the request; the controller also goes on trying")
+		return refusal.New(refusal.NodeUnreachable, n.ID, fmt.Sprintf("node %v could not be told its place: %v", n.ID, err), "repeat the request; the controller also goes on trying")
 	}
 	return nil
 }
 
 // handleAdmit takes the place that the controller gives to this node.
-func (p *Plane) handleAdmit(_ context.Context, from peer.Identity, body json.RawMessage) (any, error) {
-	var a admission
-	if err := json.Unmarshal(body, &a); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodAdmit, err)
-	}
+func (p *Plane) handleAdmit(_ context.Context, from peer.Identity, a admission) (any, error) {
 	if err := p.speaksFor(from, a.Cluster); err != nil {
 		return nil, err
 	}

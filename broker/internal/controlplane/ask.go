@@ -313,20 +313,20 @@ func (p *Plane) notController() error {
 
 // handle sets every control method of the plane.
 func (p *Plane) handle() {
-	p.peer.Handle(methodSeedHello, peer.AnyNode, p.handleSeedHello)
-	p.peer.Handle(methodSeedAccept, peer.AnyNode, p.handleSeedAccept)
-	p.peer.Handle(methodAdmit, peer.AnyNode, p.handleAdmit)
-	p.peer.Handle(methodJoin, peer.Anyone, p.handleJoin) // its token is looked at
-	p.peer.Handle(methodRenew, peer.Anyone, p.handleRenew)
-	p.peer.Handle(methodWaiting, peer.AnyNode, p.handleWaiting)
-	p.peer.Handle(methodRemoved, peer.AnyNode, p.handleRemoved)
-	p.peer.Handle(methodIntroduce, peer.AnyNode, p.handleIntroduce) // it judges the caller itself
+	p.peer.Handle(methodSeedHello, peer.AnyNode, peer.Decoded(p.handleSeedHello))
+	p.peer.Handle(methodSeedAccept, peer.AnyNode, peer.Decoded(p.handleSeedAccept))
+	p.peer.Handle(methodAdmit, peer.AnyNode, peer.Decoded(p.handleAdmit))
+	p.peer.Handle(methodJoin, peer.Anyone, peer.Decoded(p.handleJoin)) // its token is looked at
+	p.peer.Handle(methodRenew, peer.Anyone, peer.Decoded(p.handleRenew))
+	p.peer.Handle(methodWaiting, peer.AnyNode, peer.Decoded(p.handleWaiting))
+	p.peer.Handle(methodRemoved, peer.AnyNode, peer.Decoded(p.handleRemoved))
+	p.peer.Handle(methodIntroduce, peer.AnyNode, peer.Decoded(p.handleIntroduce)) // it judges the caller itself
 	p.peer.Handle(methodSigner, peer.MembersByTLS, p.handleSigner)
 	p.peer.Handle(methodShow, peer.MembersOnly, p.handleShow)
 	p.peer.Handle(methodController, peer.MembersOnly, p.handleController)
 	p.peer.Handle(methodSurvivor, peer.MembersOnly, p.handleSurvivor)
 	p.peer.Handle(methodReach, peer.MembersOnly, p.handleReach)
-	p.peer.Handle(methodReachable, peer.MembersOnly, p.handleReachable)
+	p.peer.Handle(methodReachable, peer.MembersOnly, peer.Decoded(p.handleReachable))
 	serve(p, verbPropose)
 	serve(p, verbHeartbeat)
 	serve(p, verbStepDown)

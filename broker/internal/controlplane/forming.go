@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -307,11 +306,7 @@ func (p *Plane) intent(seeds []string, answers map[string]seedAnswer) (seedInten
 	return out, nil
 }
 
-func (p *Plane) handleSeedHello(_ context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var q seedHello
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodSeedHello, err)
-	}
+func (p *Plane) handleSeedHello(_ context.Context, _ peer.Identity, q seedHello) (any, error) {
 	id := p.store.get()
 	a := seedAnswer{Info: p.Info()}
 	if !p.cfg.Join && !p.joinsByItself() {
@@ -326,11 +321,7 @@ func (p *Plane) handleSeedHello(_ context.Context, _ peer.Identity, body json.Ra
 	return a, nil
 }
 
-func (p *Plane) handleSeedAccept(_ context.Context, from peer.Identity, body json.RawMessage) (any, error) {
-	var intent seedIntent
-	if err := json.Unmarshal(body, &intent); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodSeedAccept, err)
-	}
+func (p *Plane) handleSeedAccept(_ context.Context, from peer.Identity, intent seedIntent) (any, error) {
 	if err := p.speaksFor(from, intent.Cluster); err != nil {
 		return nil, err
 	}

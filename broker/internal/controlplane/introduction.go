@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -85,11 +84,7 @@ func (p *Plane) introduction() (introduction, bool) {
 }
 
 // handleIntroduce answers a member, also one whose registration is out of date: it has no other way to find that out.
-func (p *Plane) handleIntroduce(ctx context.Context, from peer.Identity, body json.RawMessage) (any, error) {
-	var other introduction
-	if err := json.Unmarshal(body, &other); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodIntroduce, err)
-	}
+func (p *Plane) handleIntroduce(ctx context.Context, from peer.Identity, other introduction) (any, error) {
 	from.Epoch = other.From.Epoch // the connection may be older than the registration
 	other.From = from
 	if r := p.judgeIntroduced(from); r != nil {

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"slices"
@@ -125,11 +124,7 @@ func (p *Plane) seedAddresses(ctx context.Context) []string {
 }
 
 // handleJoin sends a request to be let in on to the controller.
-func (p *Plane) handleJoin(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var r joinRequest
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodJoin, err)
-	}
+func (p *Plane) handleJoin(ctx context.Context, _ peer.Identity, r joinRequest) (any, error) {
 	if id := p.store.get(); id.State != StateMember || p.epoch.Load() == 0 {
 		return nil, refusal.New(refusal.NodeNotReady, p.cfg.Endpoints.Raft, "this node is not in a cluster yet", "ask another one, or wait")
 	}

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -31,11 +30,7 @@ type reachableNodes struct {
 }
 
 // handleReachable tells which nodes this one can connect to.
-func (p *Plane) handleReachable(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var question reachableNodes
-	if err := json.Unmarshal(body, &question); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodReachable, err)
-	}
+func (p *Plane) handleReachable(ctx context.Context, _ peer.Identity, question reachableNodes) (any, error) {
 	slices.Sort(question.Nodes)
 	return reachableNodes{p.reachable(ctx, slices.Compact(question.Nodes))}, nil
 }

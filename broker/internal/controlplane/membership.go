@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -347,7 +346,7 @@ func (term *controllerTerm) finishRemoval(ctx context.Context, n *metadata.Node,
 		case !ok:
 			return nil, nil
 		case member.Voter: // confirmed above; somebody promoted it since
-			return nil, refusal.New(refusal.MembershipPending, n.ID.String(), fmt.Sprintf("node %v became a voter again", n.ID), "repeat the removal")
+			return nil, refusal.New(refusal.MembershipPending, n.ID, fmt.Sprintf("node %v became a voter again", n.ID), "repeat the removal")
 		}
 		return func() error { return term.quorum.Remove(ctx, member, m.Index) }, nil
 	})
@@ -383,11 +382,7 @@ func (term *controllerTerm) tellRemoved(ctx context.Context, n *metadata.Node) {
 
 // handleRemoved hears that this node was removed. That ends it for ever, so it does not take
 // the caller's word: it asks the nodes that it knows.
-func (p *Plane) handleRemoved(ctx context.Context, from peer.Identity, body json.RawMessage) (any, error) {
-	var a admission
-	if err := json.Unmarshal(body, &a); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodRemoved, err)
-	}
+func (p *Plane) handleRemoved(ctx context.Context, from peer.Identity, a admission) (any, error) {
 	id := p.store.get()
 	if id.Cluster == "" || from.Cluster != id.Cluster || a.Cluster != id.Cluster || a.Node != id.Node || a.Incarnation != id.Incarnation {
 		return nil, refusal.New(refusal.WrongIncarnation, id.Node.String(), fmt.Sprintf("this is node %v of cluster %s", id.Node, id.Cluster), "")
@@ -411,17 +406,17 @@ func (term *controllerTerm) transfer(ctx context.Context, to model.NodeID) (mode
 	}
 	if to == model.NoNode {
 		if to = term.successor(m); to == model.NoNode {
-			return to, refusal.New(refusal.LastVoter, term.self.String(), "no other voter is alive", "promote another node, or bring one back")
+			return to, refusal.New(refusal.LastVoter, term.self, "no other voter is alive", "promote another node, or bring one back")
 		}
 	}
 	switch one, ok := m.Get(to); {
 	case !ok:
-		return model.NoNode, refusal.New(refusal.NodeNotFound, to.String(), fmt.Sprintf("node %v is not a member of the quorum", to), "see `cluster members`")
+		return model.NoNode, refusal.New(refusal.NodeNotFound, to, fmt.Sprintf("node %v is not a member of the quorum", to), "see `cluster members`")
 	case !one.Voter:
-		return model.NoNode, refusal.New(refusal.NodeNotVoter, to.String(), fmt.Sprintf("node %v is a learner", to), "run `cluster promote-node` first")
+		return model.NoNode, refusal.New(refusal.NodeNotVoter, to, fmt.Sprintf("node %v is a learner", to), "run `cluster promote-node` first")
 	}
 	if _, alive := term.health(to, term.quorum.Status()); alive == nil || !*alive {
-		return model.NoNode, refusal.New(refusal.NodeUnreachable, to.String(), fmt.Sprintf("node %v does not answer the controller", to), "choose another")
+		return model.NoNode, refusal.New(refusal.NodeUnreachable, to, fmt.Sprintf("node %v does not answer the controller", to), "choose another")
 	}
 	return to, term.plane.handOver(ctx, term.quorum, to)
 }
@@ -462,7 +457,7 @@ func (p *Plane) handOver(ctx context.Context, q *quorum.Quorum, to model.NodeID)
 			return err
 		}
 		if to = term.successor(m); to == model.NoNode {
-			return refusal.New(refusal.LastVoter, self.String(), "no other live voter can become the controller", "promote another node, or bring one back")
+			return refusal.New(refusal.LastVoter, self, "no other live voter can become the controller", "promote another node, or bring one back")
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
@@ -475,7 +470,7 @@ func (p *Plane) handOver(ctx context.Context, q *quorum.Quorum, to model.NodeID)
 			break
 		}
 		if !pause(ctx, askPause) {
-			return refusal.New(refusal.NodeNotReady, to.String(), fmt.Sprintf("node %v did not become the controller: %v", to, err), "retry")
+			return refusal.New(refusal.NodeNotReady, to, fmt.Sprintf("node %v did not become the controller: %v", to, err), "retry")
 		}
 	}
 	p.awaitController(ctx, func(c model.NodeID) bool { return c != self })

@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -80,11 +79,7 @@ func (p *Plane) renewRefusedCertificate(ctx context.Context, id identity) error 
 }
 
 // handleRenew signs a member's certificate for whoever asks.
-func (p *Plane) handleRenew(_ context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var r renewalRequest
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodRenew, err)
-	}
+func (p *Plane) handleRenew(_ context.Context, _ peer.Identity, r renewalRequest) (any, error) {
 	// The lease vouches that the image is not one from before the node's removal.
 	im := p.Image()
 	if !p.LeaseValid() || im.Security == nil || im.Revision < model.Revision(p.epoch.Load()) {

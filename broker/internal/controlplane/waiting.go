@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,11 +96,7 @@ func (p *Plane) tellThatItWaits(ctx context.Context) {
 }
 
 // handleWaiting sends the word of a node that waits on to the controller.
-func (p *Plane) handleWaiting(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
-	var info membership.NodeInfo
-	if err := json.Unmarshal(body, &info); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", methodWaiting, err)
-	}
+func (p *Plane) handleWaiting(ctx context.Context, _ peer.Identity, info membership.NodeInfo) (any, error) {
 	if p.store.get().State != StateMember || p.epoch.Load() == 0 {
 		return nil, refusal.New(refusal.NodeNotReady, p.cfg.Endpoints.Raft, "this node is not in a cluster yet", "ask another one, or wait")
 	}

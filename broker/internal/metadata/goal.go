@@ -63,7 +63,7 @@ func (c *Decommission) decide(im *Image, _ Env) (Decision, error) {
 		changed := *n
 		switch {
 		case c.Cancel && n.State == NodeLeaving:
-			return Decision{}, refusal.New(refusal.NodeStateConflict, id.String(),
+			return Decision{}, refusal.New(refusal.NodeStateConflict, id,
 				fmt.Sprintf("node %d is empty and is leaving the quorum: its decommission can no longer be cancelled", id), "let it finish; then join as a new node")
 		case c.Cancel && n.Lost:
 			return Decision{}, lostRefusal(n)
@@ -84,7 +84,7 @@ func (c *Decommission) decide(im *Image, _ Env) (Decision, error) {
 		after, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
 	}
 	if !c.Cancel && len(after.staying()) == 0 {
-		return Decision{}, refusal.New(refusal.LastVoter, c.Nodes[0].String(), "no node would be left", "add another node first, or stop the cluster instead")
+		return Decision{}, refusal.New(refusal.LastVoter, c.Nodes[0], "no node would be left", "add another node first, or stop the cluster instead")
 	}
 	d.Records = append(d.Records, after.endReplacements(c)...)
 	return im.handVoters(d, c.Voters), nil
@@ -108,7 +108,7 @@ func (c *Serve) decide(im *Image, _ Env) (Decision, error) {
 		case n == nil:
 			return Decision{}, nodeNotFound(id)
 		case n.Goal == GoalLeave || n.State == NodeLeaving:
-			return Decision{}, refusal.New(refusal.NodeStateConflict, id.String(), fmt.Sprintf("node %d is being decommissioned", id),
+			return Decision{}, refusal.New(refusal.NodeStateConflict, id, fmt.Sprintf("node %d is being decommissioned", id),
 				fmt.Sprintf("take it back with `ister admin cluster decommission %d --cancel`", id))
 		case n.Goal != "" || n.State == NodeActive:
 			continue
@@ -164,7 +164,7 @@ func (c *PursueGoal) decide(im *Image, _ Env) (Decision, error) {
 	case n.Goal == GoalShare:
 		changed.Goal = ""
 	default:
-		return Decision{}, refusal.New(refusal.NodeStateConflict, c.ID.String(), fmt.Sprintf("node %d is %s and cannot go on towards %q yet", c.ID, n.State, n.Goal), "wait")
+		return Decision{}, refusal.New(refusal.NodeStateConflict, c.ID, fmt.Sprintf("node %d is %s and cannot go on towards %q yet", c.ID, n.State, n.Goal), "wait")
 	}
 	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
 }

@@ -16,13 +16,13 @@ func init() {
 }
 
 func removedRefusal(t *Tombstone) error {
-	return refusal.New(refusal.NodeRemoved, t.ID.String(),
+	return refusal.New(refusal.NodeRemoved, t.ID,
 		fmt.Sprintf("node %d was removed from this cluster and its id is retired", t.ID),
 		"start with an empty data directory and --join to come back as a new node")
 }
 
 func nodeNotFound(id model.NodeID) error {
-	return refusal.New(refusal.NodeNotFound, id.String(), fmt.Sprintf("node %d is not a member", id), "see `cluster members`")
+	return refusal.New(refusal.NodeNotFound, id, fmt.Sprintf("node %d is not a member", id), "see `cluster members`")
 }
 
 // addressIn names an address that two nodes have in common, and what it is for.
@@ -83,7 +83,7 @@ func (c *RegisterNode) decide(im *Image, _ Env) (Decision, error) {
 		return Decision{}, lostRefusal(n)
 	}
 	if n.Incarnation != c.Incarnation {
-		return Decision{}, refusal.New(refusal.WrongIncarnation, c.ID.String(),
+		return Decision{}, refusal.New(refusal.WrongIncarnation, c.ID,
 			fmt.Sprintf("node %d has incarnation %s, got %s: its data directory is not the one it joined with", c.ID, n.Incarnation, c.Incarnation),
 			"start it with an empty data directory and --join, and put it in the old one's place with `brokers replace`")
 	}
@@ -125,7 +125,7 @@ func mustBePropagated(n *Node) error {
 	if !n.Fenced || n.Propagation == Propagated {
 		return nil
 	}
-	return refusal.New(refusal.NodeNotReady, n.ID.String(),
+	return refusal.New(refusal.NodeNotReady, n.ID,
 		fmt.Sprintf("the partitions of node %d are still being handed to others", n.ID), "wait a moment; it goes on by itself")
 }
 
@@ -175,7 +175,7 @@ func (c *UnfenceNode) decide(im *Image, _ Env) (Decision, error) {
 	case n == nil:
 		return Decision{}, nodeNotFound(c.ID)
 	case n.Epoch != c.Epoch:
-		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.ID.String(),
+		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.ID,
 			fmt.Sprintf("node %d is at epoch %d, got %d", c.ID, n.Epoch, c.Epoch), "register again")
 	case !n.Fenced:
 		return Decision{}, nil

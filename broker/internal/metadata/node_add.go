@@ -83,11 +83,11 @@ func (c *AddNode) decide(im *Image, env Env) (Decision, error) {
 	case im.Tombstones[id] != nil:
 		return Decision{}, removedRefusal(im.Tombstones[id])
 	case im.Nodes[id] != nil:
-		return Decision{}, refusal.New(refusal.NodeExists, id.String(),
+		return Decision{}, refusal.New(refusal.NodeExists, id,
 			fmt.Sprintf("node id %d belongs to another node (incarnation %s)", id, im.Nodes[id].Incarnation),
 			"leave --node-id out, or remove that node first")
 	case id < 0:
-		return Decision{}, refusal.New(refusal.InvalidArgument, id.String(), fmt.Sprintf("node id is %d, expected 1 or more", id), "")
+		return Decision{}, refusal.New(refusal.InvalidArgument, id, fmt.Sprintf("node id is %d, expected 1 or more", id), "")
 	}
 	if err := im.mayReplace(n.Replaces); err != nil {
 		return Decision{}, err
@@ -144,7 +144,7 @@ func (im *Image) mayReplace(id model.NodeID) error {
 	case old == nil:
 		return nodeNotFound(id)
 	case !old.Fenced:
-		return refusal.New(refusal.NodeStateConflict, id.String(), fmt.Sprintf("node %d is alive, and only a dead one is replaced without being drained first", id),
+		return refusal.New(refusal.NodeStateConflict, id, fmt.Sprintf("node %d is alive, and only a dead one is replaced without being drained first", id),
 			fmt.Sprintf("start the new node without --replace, then run `cluster decommission %d`", id))
 	}
 	return nil

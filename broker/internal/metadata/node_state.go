@@ -36,7 +36,7 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 		return Decision{}, err
 	}
 	conflict := func(message, advice string) (Decision, error) {
-		return Decision{}, refusal.New(refusal.NodeStateConflict, c.ID.String(), message, advice)
+		return Decision{}, refusal.New(refusal.NodeStateConflict, c.ID, message, advice)
 	}
 	if n.State == NodeLeaving && c.State != NodeLeaving {
 		return conflict(fmt.Sprintf("node %d is leaving", c.ID), "let the removal finish; then join as a new node")
@@ -50,7 +50,7 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 			return conflict(fmt.Sprintf("node %d has not registered yet", c.ID), "start it and wait until `cluster members` shows it alive")
 		}
 		if o := im.LiveUnload(c.ID); o != nil {
-			return Decision{}, refusal.New(refusal.OperationConflict, c.ID.String(),
+			return Decision{}, refusal.New(refusal.OperationConflict, c.ID,
 				fmt.Sprintf("node %d is being unloaded by %s", c.ID, o.ID), fmt.Sprintf("cancel it first: `cluster operations cancel %s`", o.ID))
 		}
 	case NodeCordoned:

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 	"time"
@@ -22,14 +21,10 @@ const (
 
 // handleDeletions serves other nodes, whose admin API asks the leaders.
 func (n *Node) handleDeletions() {
-	n.endpoint.Handle(deleteRecordsCall, peer.MembersOnly, func(ctx context.Context, _ peer.Identity, raw json.RawMessage) (any, error) {
-		var deletions []adminapi.Deletion
-		if err := json.Unmarshal(raw, &deletions); err != nil {
-			return nil, fmt.Errorf("decode deletions: %w", err)
-		}
+	n.endpoint.Handle(deleteRecordsCall, peer.MembersOnly, peer.Decoded(func(ctx context.Context, _ peer.Identity, deletions []adminapi.Deletion) (any, error) {
 		n.deleteRecordsHere(ctx, deletions)
 		return deletions, nil
-	})
+	}))
 }
 
 // DeleteRecords implements adminapi.Backend. It asks the leader of each partition.

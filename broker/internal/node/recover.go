@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
@@ -24,13 +22,9 @@ const (
 
 // handleReach tells other nodes how far copies here reach.
 func (n *Node) handleReach() {
-	n.endpoint.Handle(reachCall, peer.MembersOnly, func(_ context.Context, _ peer.Identity, raw json.RawMessage) (any, error) {
-		var ids []model.Partition
-		if err := json.Unmarshal(raw, &ids); err != nil {
-			return nil, fmt.Errorf("decode partitions: %w", err)
-		}
+	n.endpoint.Handle(reachCall, peer.MembersOnly, peer.Decoded(func(_ context.Context, _ peer.Identity, ids []model.Partition) (any, error) {
 		return n.data.Reach(ids), nil
-	})
+	}))
 }
 
 // Recover implements adminapi.Backend.
@@ -105,40 +99,15 @@ func farthest(p *metadata.Partition, copies map[model.NodeID]dataplane.Reach) mo
 
 // reach asks every live node with a replica what it holds.
 func (b *backend) reach(ctx context.Context, im *metadata.Image, recoveries []adminapi.Recovery) map[model.Partition]map[model.NodeID]dataplane.Reach {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
 	held := map[model.NodeID][]model.Partition{}
-	out := map[model.Partition]map[model.NodeID]dataplane.Reach{}
 	for _, r := range recoveries {
-		out[r.Partition] = map[model.NodeID]dataplane.Reach{}
 		if p := im.Partition(r.Partition); p != nil && p.Leader == model.NoNode {
 			for _, id := range p.Replicas {
-				if im.Unfenced(id) {
-					held[id] = append(held[id], r.Partition)
-				}
+				held[id] = append(held[id], r.Partition)
 			}
 		}
 	}
-	var mu sync.Mutex // guards the inner maps of out
-	var asked sync.WaitGroup
-	self, _ := b.Self()
-	for id, partitions := range held {
-		asked.Go(func() {
-			var found []dataplane.Reach
-			if node := im.Nodes[id]; id == self {
-				found = b.n.data.Reach(partitions)
-			} else if err := b.n.endpoint.Call(ctx, peer.Target{Address: node.Endpoints.Raft, Node: node.ID, Incarnation: node.Incarnation}, reachCall, partitions, &found); err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for _, c := range found {
-				if out[c.Partition] != nil {
-					out[c.Partition][id] = c
-				}
-			}
-		})
-	}
-	asked.Wait()
-	return out
+	return gather(ctx, b, im, reachTimeout, reachCall, held,
+		func(_ context.Context, ids []model.Partition) []dataplane.Reach { return b.n.data.Reach(ids) },
+		func(r dataplane.Reach) model.Partition { return r.Partition })
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 	"time"
@@ -30,18 +29,10 @@ const (
 
 // handleVerify tells other nodes what the replicas here hold.
 func (n *Node) handleVerify() {
-	n.endpoint.Handle(extentsCall, peer.MembersOnly, func(_ context.Context, _ peer.Identity, raw json.RawMessage) (any, error) {
-		var ids []model.Partition
-		if err := json.Unmarshal(raw, &ids); err != nil {
-			return nil, fmt.Errorf("decode partitions: %w", err)
-		}
+	n.endpoint.Handle(extentsCall, peer.MembersOnly, peer.Decoded(func(_ context.Context, _ peer.Identity, ids []model.Partition) (any, error) {
 		return n.data.Extents(ids), nil
-	})
-	n.endpoint.Handle(sumsCall, peer.MembersOnly, func(ctx context.Context, _ peer.Identity, raw json.RawMessage) (any, error) {
-		var questions []verify.Question
-		if err := json.Unmarshal(raw, &questions); err != nil {
-			return nil, fmt.Errorf("decode questions: %w", err)
-		}
+	}))
+	n.endpoint.Handle(sumsCall, peer.MembersOnly, peer.Decoded(func(ctx context.Context, _ peer.Identity, questions []verify.Question) (any, error) {
 		for _, q := range questions {
 			if q.From < 0 || q.Step < 1 || q.Sums() > verify.SumsMax {
 				return nil, fmt.Errorf("a question asks for %d checksums of %d offsets each, expected at most %d", q.Sums(), q.Step, verify.SumsMax)
@@ -50,7 +41,7 @@ func (n *Node) handleVerify() {
 		ctx, cancel := context.WithTimeout(ctx, sumsTimeout)
 		defer cancel()
 		return n.data.Sums(ctx, questions), nil
-	})
+	}))
 }
 
 // Verify implements adminapi.Backend. A difference counts once it was seen in every look.

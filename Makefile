@@ -159,6 +159,10 @@ conformance: build ## seven foreign Kafka clients use a cluster of 3 brokers: cl
 		go run ./cmd/internal/conformance -ister-bin bin/ister -login $$login -checks codec-none,idempotence,group-eager || exit 1; \
 	done
 
+.PHONY: differential
+differential: build ## the same requests to Ister and to a recording of Apache Kafka; KAFKA=1 asks a live one (Java, Maven), ONLY=sequence
+	go run ./cmd/internal/differential -ister-bin bin/ister -tries 3 $(if $(KAFKA),-kafka) $(if $(ONLY),-only $(ONLY))
+
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose name has it
 	./cmd/internal/fuzz.sh $(FUZZTIME) $(FUZZ)

@@ -64,7 +64,7 @@ var layers = [][]string{
 	{"scenarios/scenariotest"},
 	{"mcp"},
 	{"cmd/ister", "cmd/scenario", "clients/go"},
-	{"cmd/internal/archtest", "cmd/internal/dist", "cmd/internal/bench", "cmd/internal/abuse", "cmd/internal/conformance", "cmd/internal/promises"},
+	{"cmd/internal/archtest", "cmd/internal/dist", "cmd/internal/bench", "cmd/internal/abuse", "cmd/internal/conformance", "cmd/internal/differential", "cmd/internal/promises"},
 }
 
 // decisions are the packages whose functions must replay identically.

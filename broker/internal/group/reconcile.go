@@ -31,15 +31,12 @@ func (g *modern) reconcile(m *subscriber, says reported) bool {
 		}
 		return true
 	}
-	epoch := m.epoch
 	if m.progress == Revoking {
 		if says.mayRead(m.revoking) {
 			return false
 		}
 		g.release(m, m.revoking)
 		m.revoking = nil
-		// The member has done what it was told in its epoch.
-		epoch = min(epoch+1, g.target)
 	}
 	var keep, drop []held
 	for _, h := range m.owned {
@@ -50,7 +47,7 @@ func (g *modern) reconcile(m *subscriber, says reported) bool {
 		}
 	}
 	if len(drop) > 0 && says.mayRead(drop) {
-		m.enter(epoch)
+		// It stays in its epoch, as in Kafka: each further one could fence a heartbeat that overlaps with another.
 		m.progress, m.owned, m.revoking = Revoking, keep, drop
 		return true
 	}

@@ -85,7 +85,7 @@ func (q *Quorum) factor() int { return min(max(1, q.cfg.Patience), patienceMax) 
 
 // setTimeouts makes raft's timeouts this many times as long as usual. Raft lets two of three be changed
 // while it runs. The third, after which a leader that hears from nobody steps down, is what ends terms
-// on a busy machine, so it is changed in raft's own copy of its settings.
+// on a busy machine, so it is changed in raft's own copy of its settings (decision 29).
 func setTimeouts(r *raft.Raft, factor int) error {
 	field := reflect.ValueOf(r).Elem().FieldByName("conf")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[atomic.Value]() {

@@ -15,11 +15,11 @@ var (
 	namedTest = regexp.MustCompile(`^(?:([a-z][a-z0-9/]*): )?((?:Test|testdata/)\S+)$`)
 )
 
-// The page of known failures names the test that holds each. A test that is renamed or deleted would
+// The page of guarantees names the test that holds each. A test that is renamed or deleted would
 // otherwise leave a claim that nothing proves.
 func TestNamedTestsExist(t *testing.T) {
 	root := filepath.Join("..", "..", "..")
-	page, err := os.ReadFile(filepath.Join(root, "docs", "operate", "known-failures.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "guarantees.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,12 +42,12 @@ func TestNamedTestsExist(t *testing.T) {
 				functions[dir] = testsOf(t, dir)
 			}
 			if problem := missingTest(dir, functions[dir], named[2]); problem != "" {
-				t.Errorf("known-failures.md:%d: `%s`: %s", number+1, span[1], problem)
+				t.Errorf("guarantees.md:%d: `%s`: %s", number+1, span[1], problem)
 			}
 		}
 		for _, scenario := range regexp.MustCompile("scenario `([^`]+)`").FindAllStringSubmatch(last, -1) {
 			if _, err := os.Stat(filepath.Join(root, "scenarios", scenario[1], "scenario.yaml")); err != nil {
-				t.Errorf("known-failures.md:%d: there is no scenario %s", number+1, scenario[1])
+				t.Errorf("guarantees.md:%d: there is no scenario %s", number+1, scenario[1])
 			}
 		}
 	}

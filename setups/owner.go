@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+
+	"github.com/ister-mq/ister/internal/atomicfile"
 )
 
 // OwnerFile is the file in a run's directory with its owner's mark: what tells
@@ -34,10 +36,7 @@ func Own(dir string) (string, error) {
 	path := filepath.Join(dir, OwnerFile)
 	err = os.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = os.WriteFile(path+".new", []byte(owner+"\n"), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = atomicfile.Write(path, []byte(owner+"\n"), 0o600)
 	}
 	if err != nil {
 		return "", fmt.Errorf("note the owner's mark of a run: %w", err)

@@ -11,17 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Where the fields of a record batch of format 2 lie.
 const (
-	atLength     = 8
-	atEpoch      = 12
-	atMagic      = 16
-	atCRC        = 17
-	atAttributes = 21
-	atLastDelta  = 23
-	atProducer   = 43 // id, epoch and sequence
-	atRecords    = 57
-	headerBytes  = 61
+	headerBytes = 61
+	// lengthEnd and checksumEnd are where the bytes begin that a batch's length counts, and that its checksum covers.
+	lengthEnd   = 12
+	checksumEnd = 21
 
 	transactional = 1 << 4
 	control       = 1 << 5
@@ -32,16 +26,29 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // batch is the bytes of one record batch.
 type batch []byte
 
-func (b batch) first() int64     { return int64(binary.BigEndian.Uint64(b)) }
-func (b batch) last() int64      { return b.first() + int64(binary.BigEndian.Uint32(b[atLastDelta:])) }
-func (b batch) next() int64      { return b.last() + 1 }
-func (b batch) epoch() int32     { return int32(binary.BigEndian.Uint32(b[atEpoch:])) }
-func (b batch) attributes() int  { return int(binary.BigEndian.Uint16(b[atAttributes:])) }
-func (b batch) producer() int64  { return int64(binary.BigEndian.Uint64(b[atProducer:])) }
-func (b batch) isGap() bool      { return binary.BigEndian.Uint32(b[atRecords:]) == 0 }
-func (b batch) intact() bool     { return binary.BigEndian.Uint32(b[atCRC:]) == b.checksum() }
-func (b batch) checksum() uint32 { return crc32.Checksum(b[atAttributes:], castagnoli) }
-func (b batch) seal()            { binary.BigEndian.PutUint32(b[atCRC:], b.checksum()) }
+// header has all fields; its Records are a part of b.
+func (b batch) header() (h kmsg.RecordBatch) {
+	_ = h.ReadFrom(b) // It fails only where the records are cut short, which split tells by the length.
+	return h
+}
+
+func (b batch) first() int64    { return b.header().FirstOffset }
+func (b batch) last() int64     { return b.first() + int64(b.header().LastOffsetDelta) }
+func (b batch) next() int64     { return b.last() + 1 }
+func (b batch) epoch() int32    { return b.header().PartitionLeaderEpoch }
+func (b batch) attributes() int { return int(b.header().Attributes) }
+func (b batch) producer() int64 { return b.header().ProducerID }
+func (b batch) isGap() bool     { return b.header().NumRecords == 0 }
+func (b batch) intact() bool    { return b.header().CRC == b.checksum() }
+func (b batch) checksum() int32 { return int32(crc32.Checksum(b[checksumEnd:], castagnoli)) }
+
+// seal writes a header over that of b, with its checksum.
+func (b batch) seal(h kmsg.RecordBatch) {
+	h.Records = nil
+	h.AppendTo(b[:0])
+	h.CRC = b.checksum()
+	h.AppendTo(b[:0])
+}
 
 // controlKind is 0 for a marker that aborts and 1 for one that commits a transaction: the second
 // number of the control record's key.
@@ -58,9 +65,10 @@ func split(b []byte) (first batch, rest []byte, err error) {
 	if len(b) < headerBytes {
 		return nil, nil, nil
 	}
-	size := int64(int32(binary.BigEndian.Uint32(b[atLength:]))) + atEpoch
-	if size < headerBytes || b[atMagic] != 2 {
-		return nil, nil, fmt.Errorf("offset %d: got a record batch of %d bytes in format %d, expected format 2", batch(b).first(), size, b[atMagic])
+	h := batch(b).header()
+	size := int64(h.Length) + lengthEnd
+	if size < headerBytes || h.Magic != 2 {
+		return nil, nil, fmt.Errorf("offset %d: got a record batch of %d bytes in format %d, expected format 2", h.FirstOffset, size, h.Magic)
 	}
 	if size > int64(len(b)) {
 		return nil, nil, nil
@@ -71,11 +79,10 @@ func split(b []byte) (first batch, rest []byte, err error) {
 // anonymous takes the producer and the transaction out of a batch, in place. A cluster that
 // gives the same producer id to somebody else would refuse that one's records otherwise.
 func (b batch) anonymous() {
-	for i := atProducer; i < atRecords; i++ {
-		b[i] = 0xff // -1 for each of the three
-	}
-	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.attributes()&^transactional))
-	b.seal()
+	h := b.header()
+	h.ProducerID, h.ProducerEpoch, h.FirstSequence = -1, -1, -1
+	h.Attributes &^= transactional
+	b.seal(h)
 }
 
 // gapMax is how many offsets a restored request may cover.
@@ -84,13 +91,9 @@ const gapMax = math.MaxInt32
 // gap is a batch without records, which covers the offsets from first to before next.
 func gap(first, next int64) batch {
 	b := make(batch, headerBytes)
-	binary.BigEndian.PutUint64(b, uint64(first))
-	binary.BigEndian.PutUint32(b[atLength:], headerBytes-atEpoch)
-	b[atMagic] = 2
-	binary.BigEndian.PutUint32(b[atLastDelta:], uint32(next-1-first))
-	for i := atLastDelta + 4; i < atProducer; i++ {
-		b[i] = 0xff // no times
-	}
+	b.seal(kmsg.RecordBatch{
+		FirstOffset: first, Length: headerBytes - lengthEnd, Magic: 2, LastOffsetDelta: int32(next - 1 - first), FirstTimestamp: -1, MaxTimestamp: -1,
+	})
 	b.anonymous()
 	return b
 }

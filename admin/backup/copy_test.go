@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"encoding/binary"
 	"slices"
 	"testing"
 )
@@ -9,8 +8,9 @@ import (
 // filled is the header of a batch that has a record at each of its offsets.
 func filled(first, next int64) batch {
 	b := gap(first, next)
-	binary.BigEndian.PutUint32(b[atRecords:], uint32(next-first))
-	b.seal()
+	h := b.header()
+	h.NumRecords = int32(next - first)
+	b.seal(h)
 	return b
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/internal/userinput"
 )
@@ -93,17 +94,7 @@ func (c Contexts) Write(name string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("write the contexts: %w", err)
 	}
-	next, err := os.CreateTemp(dir, ".contexts-*") // 0600
-	if err != nil {
-		return fmt.Errorf("write the contexts: %w", err)
-	}
-	_, err = next.Write(raw)
-	err = errors.Join(err, next.Sync(), next.Close())
-	if err == nil {
-		err = os.Rename(next.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(next.Name())
+	if err := atomicfile.WriteSynced(name, raw); err != nil {
 		return fmt.Errorf("write the contexts: %w", err)
 	}
 	return nil

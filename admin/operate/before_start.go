@@ -20,6 +20,8 @@ import (
 	"gopkg.in/yaml.v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ister-mq/ister/internal/atomicfile"
 )
 
 const (
@@ -142,7 +144,7 @@ func (b *beginning) mark(ctx context.Context, s Start, role Role) error {
 		if err != nil {
 			return err
 		}
-		if err := writeSynced(b.markFile(), text); err != nil {
+		if err := atomicfile.WriteSynced(b.markFile(), text); err != nil {
 			return fmt.Errorf("write the mark of the volume: %w", err)
 		}
 	}
@@ -155,27 +157,6 @@ func (b *beginning) mark(ctx context.Context, s Start, role Role) error {
 	}
 	// The claim has other data than before. That its earlier broker has left must not have this data deleted.
 	return b.kube.annotate(ctx, claim, map[string]string{markAnnotation: s.Volume.ID, leavingAnnotation: ""})
-}
-
-// writeSynced replaces a file so that a power cut leaves the old one or the new one.
-func writeSynced(name string, text []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	dir, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // write gives the broker what depends on its pod: whom it asks, its rack, its address outside.

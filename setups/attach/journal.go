@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -53,11 +54,7 @@ func (j *journal) save() error {
 	if err != nil {
 		return fmt.Errorf("write what the run made: %w", err)
 	}
-	next := j.path + ".next"
-	if err := os.WriteFile(next, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write what the run made: %w", err)
-	}
-	if err := os.Rename(next, j.path); err != nil {
+	if err := atomicfile.Write(j.path, append(data, '\n'), 0o600); err != nil {
 		return fmt.Errorf("write what the run made: %w", err)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -56,10 +57,7 @@ func noteNamespace(a *api, dir string, hasChart bool) (*namespace, error) {
 	path := filepath.Join(dir, noteFile)
 	text, err := json.Marshal(note{a.target, hasChart})
 	if err == nil {
-		err = os.WriteFile(path+".new", text, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = atomicfile.Write(path, text, 0o600)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("note the Kubernetes cluster of the run: %w", err)

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/internal/platform"
 )
 
@@ -89,10 +90,7 @@ func (l *Ledger) save() error {
 	_ = platform.Lock(dir)
 	data, err := json.MarshalIndent(l.entries, "", "  ")
 	if err == nil {
-		err = os.WriteFile(l.path+".new", append(data, '\n'), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(l.path+".new", l.path)
+		err = atomicfile.Write(l.path, append(data, '\n'), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write process list: %w", err)

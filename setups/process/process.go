@@ -478,6 +478,26 @@ func (c *cluster) Start(ctx context.Context, name string) (*setups.Exit, error) 
 	return c.await(ctx, b, "/healthz")
 }
 
+// StartReady starts a broker of a cluster of this setup again, and returns when it is ready to serve.
+func StartReady(ctx context.Context, of setups.Cluster, name string) error {
+	c, ok := setups.As[*cluster](of)
+	if !ok {
+		return fmt.Errorf("%s is no broker of the setup process", name)
+	}
+	b, err := c.find(name)
+	if err != nil {
+		return err
+	}
+	exit, err := c.Start(ctx, name)
+	if err == nil && exit == nil {
+		exit, err = c.await(ctx, b, "/readyz")
+	}
+	if exit != nil {
+		return c.early(b, *exit)
+	}
+	return err
+}
+
 // Builds implements setups.Builder.
 func (c *cluster) Builds(ctx context.Context, upgrade string) (first, next setups.Build, err error) {
 	return c.binaries.Two(ctx, c.path, upgrade)

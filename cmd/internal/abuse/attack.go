@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // attack is one way to misbehave.
@@ -35,15 +37,11 @@ type attack struct {
 const comesAgainAfter = time.Second
 
 func (a attack) run(ctx context.Context, binary, dir string, lasting time.Duration) (o outcome, err error) {
-	v, err := newVictim(binary, dir, a.descriptors)
+	v, err := newVictim(ctx, binary, dir, a.descriptors)
 	if err != nil {
 		return o, err
 	}
-	defer v.ports.Close()
-	if _, err := v.start(ctx); err != nil {
-		return o, err
-	}
-	defer func() { v.kill() }()
+	defer v.Close(context.WithoutCancel(ctx))
 	if err := createTopic(ctx, v.kafka, honestTopic, 1, nil); err != nil {
 		return o, err
 	}
@@ -59,12 +57,8 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 	for i := range a.attackers {
 		crowd.Go(func() {
 			// They arrive within half a second, not all in one moment.
-			first := time.NewTimer(time.Duration(i) * time.Second / 2 / time.Duration(a.attackers))
-			defer first.Stop()
-			select {
-			case <-first.C:
+			if sleep.For(attacking, time.Duration(i)*time.Second/2/time.Duration(a.attackers)) == nil {
 				a.again(attacking, v)
-			case <-attacking.Done():
 			}
 		})
 	}
@@ -76,7 +70,7 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 	o.served, o.failed = len(h.took), h.failed
 	o.p50, o.p99, o.longest = h.figures()
 	o.peakBytes = v.peak()
-	o.stop, o.exit = v.stop() // the attack goes on meanwhile
+	o.stop, o.exit = v.stop(ctx) // the attack goes on meanwhile
 	end()
 	crowd.Wait()
 	if o.ready, err = v.start(ctx); err != nil {
@@ -89,11 +83,7 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 func (a attack) again(ctx context.Context, v *victim) {
 	for ctx.Err() == nil {
 		_ = a.client(ctx, v) // whatever ended it, it comes again
-		pause := time.NewTimer(comesAgainAfter)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-		}
+		_ = sleep.For(ctx, comesAgainAfter)
 	}
 }
 

@@ -13,11 +13,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/process"
 )
 
 // The bounds that every attack is held to.
@@ -65,14 +67,11 @@ func run(ctx context.Context, only, binary string, lasting time.Duration, keep b
 			_ = os.RemoveAll(dir)
 		}
 	}()
-	if binary == "" {
-		binary = filepath.Join(dir, "ister")
-		build := exec.CommandContext(ctx, "go", "build", "-o", binary, "./cmd/ister")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return false, fmt.Errorf("build the broker: %w\n%s", err, out)
-		}
+	built, err := process.Setup{}.New(ctx, setups.Options{Dir: dir, CacheDir: dir, Binary: binary})
+	if err != nil {
+		return false, err
 	}
+	binary, _ = built.Binary()
 	fmt.Printf("%-20s %8s %8s %8s %8s %9s %8s %8s\n", "attack", "served", "p50", "p99", "longest", "peak MiB", "stop", "ready")
 	ok = true
 	for _, a := range attacks {

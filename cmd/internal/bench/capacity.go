@@ -44,7 +44,7 @@ const (
 // capacityFigures asks `ister admin capacity plan`, runs that load, and fails when the plan misses what the kernel has
 // counted. It starts brokers of its own, whose disks have nothing else.
 func capacityFigures(ctx context.Context, like *cluster) error {
-	c, err := start(ctx, like.nodes[0].args[0], like.keep, false)
+	c, err := start(ctx, like.binary, like.keep, false)
 	if err != nil {
 		return err
 	}
@@ -94,8 +94,8 @@ func (c *cluster) askPlan(ctx context.Context, producer *kgo.Client) (capacity.N
 	if _, err := c.writePlanned(ctx, producer, plannedSample); err != nil {
 		return capacity.Need{}, err
 	}
-	command := exec.CommandContext(ctx, c.nodes[0].args[0], "admin", "capacity", "plan", "--output", "json",
-		"--endpoint", c.nodes[0].admin, "--retention", plannedRetention.String(),
+	command := exec.CommandContext(ctx, c.binary, "admin", "capacity", "plan", "--output", "json",
+		"--endpoint", c.Brokers()[0].Admin, "--retention", plannedRetention.String(),
 		"--rate", fmt.Sprint(plannedRecords*plannedBytes), "--record-size", fmt.Sprint(plannedBytes),
 		"--readers", fmt.Sprint(plannedReaders), "--partitions", fmt.Sprint(partitions))
 	command.Stderr = os.Stderr
@@ -185,8 +185,8 @@ func (c *cluster) socketBytes(ctx context.Context) (in, out float64, err error) 
 	}
 	sums := map[string]float64{}
 	for line := range strings.Lines(string(text)) {
-		for _, n := range c.nodes {
-			if !strings.Contains(line, fmt.Sprintf("pid=%d,", n.cmd.Process.Pid)) {
+		for _, n := range c.Brokers() {
+			if !strings.Contains(line, fmt.Sprintf("pid=%d,", n.PID)) {
 				continue
 			}
 			for _, field := range strings.Fields(line) {

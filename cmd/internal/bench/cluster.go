@@ -5,9 +5,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,25 +18,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/setups"
+	"github.com/ister-mq/ister/setups/process"
 )
 
 // cluster is three broker processes that this program owns.
 type cluster struct {
-	label string // before each of its figures; empty when it is the only one
-	dir   string
-	keep  bool
-	nodes []*process
-	ports setups.Ports
-	tls   *tls.Config // of clients; nil: the brokers speak no TLS
-}
-
-type process struct {
-	cmd                *exec.Cmd
-	args               []string
-	log                *os.File
-	kafka, admin, raft string
+	setups.Cluster
+	label  string // before each of its figures; empty when it is the only one
+	dir    string
+	binary string
+	keep   bool
+	tls    *tls.Config // of clients; nil: the brokers speak no TLS
 }
 
 const startBound = 60 * time.Second
@@ -50,105 +41,33 @@ func start(ctx context.Context, binary string, keep, secure bool) (*cluster, err
 		return nil, err
 	}
 	c := &cluster{dir: dir, keep: keep}
-	if binary == "" {
-		binary = filepath.Join(dir, "ister")
-		build := exec.CommandContext(ctx, "go", "build", "-o", binary, "./cmd/ister")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build the broker: %w\n%s", err, out)
-		}
-	}
-	var more []string
+	options := setups.Options{Dir: dir, CacheDir: dir, Binary: binary}
 	if secure {
-		file := filepath.Join(dir, "ca.pem")
-		if out, err := exec.CommandContext(ctx, binary, "certs", "create-ca", file).CombinedOutput(); err != nil {
+		options.CAFile = filepath.Join(dir, "ca.pem")
+		if out, err := exec.CommandContext(ctx, binary, "certs", "create-ca", options.CAFile).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("make a CA: %w\n%s", err, out)
 		}
-		if c.tls, err = certs.ClientConfig(file, ""); err != nil {
-			return nil, err
-		}
-		more = []string{"--secure", "--ca-file", file}
 	}
-	ports, err := c.ports.TakeAddresses(9)
-	if err != nil {
+	if c.tls, err = options.TLS(); err != nil {
 		return nil, err
 	}
-	var seeds []string
-	for i := 0; i < 3; i++ {
-		seeds = append(seeds, ports[6+i])
+	if c.Cluster, err = (process.Setup{}).New(ctx, options); err != nil {
+		return nil, err
 	}
-	for i := 0; i < 3; i++ {
-		n := &process{kafka: ports[i], admin: ports[3+i], raft: ports[6+i]}
-		n.args = []string{binary, "broker", "--data-dir", filepath.Join(dir, fmt.Sprintf("b%d", i+1)),
-			"--broker-addr", n.kafka, "--admin-addr", n.admin, "--raft-addr", n.raft,
-			"--prom-exporter", "", "--seed-nodes", strings.Join(seeds, ",")}
-		n.args = append(n.args, more...)
-		if n.log, err = os.Create(filepath.Join(dir, fmt.Sprintf("b%d.log", i+1))); err != nil {
-			return c, err
-		}
-		if err := n.start(); err != nil {
-			c.stop()
-			return nil, err
-		}
-		c.nodes = append(c.nodes, n)
-	}
-	for _, n := range c.nodes {
-		if err := n.waitReady(ctx, c.tls); err != nil {
-			c.keep = true
-			c.stop()
-			return nil, err
-		}
+	c.binary, _ = c.Binary()
+	ctx, cancel := context.WithTimeout(ctx, startBound)
+	defer cancel()
+	if _, err := c.Form(ctx, 3); err != nil {
+		c.keep = true
+		c.stop()
+		return nil, err
 	}
 	return c, nil
 }
 
-func (n *process) start() error {
-	n.cmd = exec.Command(n.args[0], n.args[1:]...)
-	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	return n.cmd.Start()
-}
-
-func (n *process) waitReady(ctx context.Context, secure *tls.Config) error {
-	scheme := "http://"
-	if secure != nil {
-		scheme = "https://"
-	}
-	asker := &http.Client{Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}}
-	ctx, cancel := context.WithTimeout(ctx, startBound)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		resp, err := asker.Get(scheme + n.admin + "/readyz")
-		if err == nil {
-			resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("broker at %s was not ready within %s; see %s", n.admin, startBound, n.log.Name())
-		case <-tick.C:
-		}
-	}
-}
-
-func (n *process) kill() error {
-	if err := n.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	_, err := n.cmd.Process.Wait()
-	return err
-}
-
 func (c *cluster) stop() {
-	defer c.ports.Close()
-	for _, n := range c.nodes {
-		if err := n.kill(); err != nil {
-			fmt.Fprintln(os.Stderr, "bench: stop broker:", err)
-		}
+	if left := c.Close(context.Background()); len(left) > 0 {
+		fmt.Fprintln(os.Stderr, "bench: left behind:", left)
 	}
 	if c.keep {
 		fmt.Fprintln(os.Stderr, "kept", c.dir)
@@ -161,16 +80,16 @@ func (c *cluster) stop() {
 
 func (c *cluster) seeds() []string {
 	var out []string
-	for _, n := range c.nodes {
-		out = append(out, n.kafka)
+	for _, n := range c.Brokers() {
+		out = append(out, n.Kafka)
 	}
 	return out
 }
 
 func (c *cluster) admins() []string {
 	var out []string
-	for _, n := range c.nodes {
-		out = append(out, n.admin)
+	for _, n := range c.Brokers() {
+		out = append(out, n.Admin)
 	}
 	return out
 }
@@ -223,9 +142,11 @@ func knowsLeaders(ctx context.Context, broker *kgo.Broker, topic string, partiti
 
 // cpu is the processor time that all brokers used so far.
 func (c *cluster) cpu() time.Duration {
-	var sum time.Duration
-	for _, n := range c.nodes {
-		sum += processCPU(n.cmd.Process.Pid)
+	var ended syscall.Rusage // of those that have left
+	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &ended)
+	sum := time.Duration(ended.Utime.Nano() + ended.Stime.Nano())
+	for _, n := range c.Brokers() {
+		sum += processCPU(n.PID)
 	}
 	return sum
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/setups/process"
 )
 
 // disturbances per figure.
@@ -63,23 +65,18 @@ func (c *cluster) killLeader(ctx context.Context, topic string) (time.Duration, 
 	if err != nil {
 		return 0, err
 	}
-	var victim *process
-	for _, n := range c.nodes {
-		if n.kafka == leaders[0] {
-			victim = n
-		}
-	}
-	if victim == nil {
+	at := slices.Index(c.seeds(), leaders[0])
+	if at < 0 {
 		return 0, fmt.Errorf("no broker listens at %s", leaders[0])
 	}
-	gap, err := gapAround(ctx, c, topic, victim.kill)
+	victim := c.Brokers()[at].Name
+	gap, err := gapAround(ctx, c, topic, func() error { return c.Kill(ctx, victim) })
 	if err != nil {
 		return 0, err
 	}
-	if err := victim.start(); err != nil {
-		return 0, err
-	}
-	if err := victim.waitReady(ctx, c.tls); err != nil {
+	starting, cancel := context.WithTimeout(ctx, startBound)
+	defer cancel()
+	if err := process.StartReady(starting, c.Cluster, victim); err != nil {
 		return 0, err
 	}
 	return gap, c.waitInSync(ctx, topic)

@@ -38,7 +38,7 @@ func groupFigures(ctx context.Context, like *cluster) error {
 		{"KIP-848", consumerEvery, (*member).subscribe, (*member).staySubscribed},
 	} {
 		// Members of one run would time out during the next, so each has brokers of its own.
-		c, err := start(ctx, like.nodes[0].args[0], like.keep, false)
+		c, err := start(ctx, like.binary, like.keep, false)
 		if err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func idleFigures(ctx context.Context, c *cluster) error {
 	case <-window.C:
 	}
 	used := c.cpu() - before
-	share := used.Seconds() / idleFor.Seconds() / float64(len(c.nodes)) * 100
+	share := used.Seconds() / idleFor.Seconds() / float64(len(c.Brokers())) * 100
 	c.row(fmt.Sprintf("idle CPU of one broker, %d partitions RF 3", idlePartitions), fmt.Sprintf("%.1f %%", share), "of one core")
 	return nil
 }

@@ -82,7 +82,7 @@ func run(ctx context.Context, only, binary, against string, keep bool) error {
 		clusters = append(clusters, other)
 	}
 	fmt.Printf("%d brokers, RF 3, min ISR 2, fsync before ack; %d cores shared with the client; %s\n",
-		len(c.nodes), runtime.NumCPU(), time.Now().Format(time.DateOnly))
+		len(c.Brokers()), runtime.NumCPU(), time.Now().Format(time.DateOnly))
 	for _, m := range measures {
 		if only != "" && !strings.Contains(","+only+",", ","+m.name+",") {
 			continue

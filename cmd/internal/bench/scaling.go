@@ -5,15 +5,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/setups"
 )
 
 const (
@@ -26,7 +24,7 @@ const (
 // scalingFigures has a fourth broker join a fresh cluster of three by itself, and leave again. Beside the
 // figures are those that were measured of other brokers which scale by themselves.
 func scalingFigures(ctx context.Context, like *cluster) error {
-	c, err := start(ctx, like.nodes[0].args[0], like.keep, false)
+	c, err := start(ctx, like.binary, like.keep, false)
 	if err != nil {
 		return err
 	}
@@ -54,7 +52,7 @@ func scalingFigures(ctx context.Context, like *cluster) error {
 	var id int32
 	joined, err := c.until(ctx, admin, func(brokers []*adminv1.Broker) bool {
 		for _, b := range brokers {
-			if b.GetEndpoints().GetKafka() == c.nodes[3].kafka && b.GetState() == adminv1.Node_ACTIVE && !b.GetFenced() {
+			if b.GetEndpoints().GetKafka() == c.Brokers()[3].Kafka && b.GetState() == adminv1.Node_ACTIVE && !b.GetFenced() {
 				id = b.GetBrokerId()
 			}
 		}
@@ -100,26 +98,9 @@ func (c *cluster) join(ctx context.Context, admin *client.Client) error {
 	if err != nil {
 		return fmt.Errorf("make a join token: %w", err)
 	}
-	file := filepath.Join(c.dir, "join-token")
-	if err := os.WriteFile(file, []byte(token.GetToken()), 0o600); err != nil {
-		return err
-	}
-	ports, err := c.ports.TakeAddresses(3)
-	if err != nil {
-		return err
-	}
-	var seeds []string
-	for _, n := range c.nodes {
-		seeds = append(seeds, n.raft)
-	}
-	n := &process{kafka: ports[0], admin: ports[1], raft: ports[2]}
-	n.args = []string{c.nodes[0].args[0], "broker", "--data-dir", filepath.Join(c.dir, "b4"), "--broker-addr", n.kafka, "--admin-addr", n.admin,
-		"--raft-addr", n.raft, "--prom-exporter", "", "--seed-nodes", strings.Join(seeds, ","), "--auto-join", "--join-token-file", file}
-	if n.log, err = os.Create(filepath.Join(c.dir, "b4.log")); err != nil {
-		return err
-	}
-	c.nodes = append(c.nodes, n)
-	return n.start()
+	joiner, _ := setups.As[setups.Joiner](c.Cluster)
+	_, err = joiner.Join(ctx, setups.Joining{Token: token.GetToken()})
+	return err
 }
 
 // fill writes scaledBytes to each partition of a topic.

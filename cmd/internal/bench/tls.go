@@ -13,7 +13,7 @@ func tlsFigures(ctx context.Context, clusters []*cluster) error {
 	plain := clusters[0]
 	defer func(label string) { plain.label = label }(plain.label)
 	plain.label = "plain: "
-	secure, err := start(ctx, plain.nodes[0].args[0], plain.keep, true)
+	secure, err := start(ctx, plain.binary, plain.keep, true)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/ister-mq/ister/internal/atomicfile"
 )
 
 // The formats of history files; readers refuse newer ones.
@@ -39,7 +41,7 @@ type line struct {
 // Save writes the history as gzipped lines of JSON, in one step: a file that was
 // there stays until the new one is whole.
 func Save(path string, h *History) error {
-	if err := replace(path, func(file *os.File) error { return Write(file, h) }); err != nil {
+	if err := atomicfile.Fill(path, 0o600, func(file *os.File) error { return Write(file, h) }); err != nil {
 		return fmt.Errorf("write history %s: %w", path, err)
 	}
 	return nil

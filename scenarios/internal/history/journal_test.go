@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"github.com/ister-mq/ister/internal/atomicfile"
 )
 
 // journal writes what fill records, with a write between its parts, as a runner
@@ -107,7 +109,7 @@ func TestASaveThatFailsKeepsWhatWasThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := errors.New("no space left on device")
-	if err := replace(path, func(file *os.File) error {
+	if err := atomicfile.Fill(path, 0o600, func(file *os.File) error {
 		_, err := file.WriteString("half")
 		return errors.Join(err, full)
 	}); !errors.Is(err, full) {

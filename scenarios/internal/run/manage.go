@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
@@ -304,7 +305,7 @@ func Clean(ctx context.Context, dir string, cleaner setups.Cleaner, everything b
 	if left, err := end(ctx, dir, cleaner, say); err != nil || len(left) > 0 {
 		return left, err
 	}
-	half, _ := filepath.Glob(filepath.Join(dir, "*.new")) // the pattern is well formed
+	half, _ := filepath.Glob(filepath.Join(dir, atomicfile.Unfinished)) // the pattern is well formed
 	for _, file := range half {
 		if err := os.Remove(file); err != nil { // written when the runner was killed
 			return nil, fmt.Errorf("remove half a file: %w", err)

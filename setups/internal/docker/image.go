@@ -16,6 +16,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 	testcontainers "github.com/testcontainers/testcontainers-go"
+
+	"github.com/ister-mq/ister/internal/atomicfile"
 )
 
 // imageRepository is the name of the images, which are never pushed anywhere.
@@ -83,10 +85,7 @@ func noteImage(dir, name string) error {
 		return fmt.Errorf("make the run's directory: %w", err)
 	}
 	path := filepath.Join(dir, imagesFile)
-	err = os.WriteFile(path+".new", []byte(strings.Join(append(names, name), "\n")+"\n"), 0o644)
-	if err == nil { // in one step: a runner that is killed meanwhile leaves the whole list
-		err = os.Rename(path+".new", path)
-	}
+	err = atomicfile.Write(path, []byte(strings.Join(append(names, name), "\n")+"\n"), 0o644)
 	if err != nil {
 		return fmt.Errorf("note the image: %w", err)
 	}

@@ -191,7 +191,8 @@ func TestNoAPITellsWhetherADeniedTopicExists(t *testing.T) {
 				_ = c.nc.Close()
 			}
 			if !bytes.Equal(answers[0], answers[1]) {
-				t.Errorf("%s version %d, partition %d:\n%q\n%q", a.name, req.GetVersion(), partition, answers[0], answers[1])
+				t.Errorf("%s version %d, partition %d:\n%q\n%q",
+					a.name, req.GetVersion(), partition, answers[0], answers[1])
 			}
 		})
 	}
@@ -203,7 +204,8 @@ func TestCreatingATopicShowsNoSettingsWithoutThatRight(t *testing.T) {
 		allow(access.Anonymous, access.DescribeConfigs, access.Topic, "shown"))
 	req := kmsg.NewPtrCreateTopicsRequest()
 	for _, topic := range []string{"shown", "hidden"} {
-		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: 1, ReplicationFactor: 1})
+		req.Topics = append(req.Topics,
+			kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: 1, ReplicationFactor: 1})
 	}
 	got := dial(t, addrs[0]).request(req, 7).(*kmsg.CreateTopicsResponse).Topics
 	if shown := got[0]; shown.ErrorCode != 0 || shown.ConfigErrorCode != 0 || len(shown.Configs) == 0 {
@@ -244,7 +246,9 @@ func TestClientsAreToldWhatTheyMayDo(t *testing.T) {
 			IncludeClusterAuthorizedOperations: include, IncludeTopicAuthorizedOperations: include,
 		}, 10).(*kmsg.MetadataResponse)
 		cluster := c.request(&kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: include}, 0)
-		groups := c.request(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}, IncludeAuthorizedOperations: include}, 1)
+		groups := c.request(&kmsg.ConsumerGroupDescribeRequest{
+			Groups: []string{"g"}, IncludeAuthorizedOperations: include,
+		}, 1)
 		return []int32{
 			all.Topics[0].AuthorizedOperations, all.AuthorizedOperations,
 			cluster.(*kmsg.DescribeClusterResponse).ClusterAuthorizedOperations,

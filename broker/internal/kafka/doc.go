@@ -126,11 +126,14 @@
 //	alter_user_scram_credentials.go     AlterUserScramCredentials
 //	audit.go                            the line in the log for each change
 //	authorize.go                        what a request may do, and the answers to what it may not
+//	conceal.go                          denied topics that a response would name in passing
+//	authorized_operations.go            what a client is told that it may do
 //	login.go                            who the client of a connection is, and what it may do before it says so
 //	rights.go                           rights: what an API needs; guard: what a client has
 //	sasl.go                             logins by SASL, and PLAIN
 //	scram.go                            SCRAM
 //	sasl_authenticate.go                SaslAuthenticate
 //	sasl_handshake.go                   SaslHandshake
+//	quota_mutations.go                  the quota of partitions that are created and deleted
 //	quota.go                            how long clients wait that are above their quotas
 package kafka

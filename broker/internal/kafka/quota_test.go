@@ -67,12 +67,14 @@ func TestTopicChangesAboveTheMutationRateAreRefused(t *testing.T) {
 	f, addrs := startCluster(t, 1, Config{})
 	f.topic(t, "old", 1)
 	f.must(t, &metadata.ChangeQuotas{Changes: []access.QuotaChange{{
-		Entity: access.Entity{Client: access.DefaultName}, Set: map[string]float64{access.ControllerMutationRate: 0.001},
+		Entity: access.Entity{Client: access.DefaultName},
+		Set:    map[string]float64{access.ControllerMutationRate: 0.001},
 	}}})
 	create := func(version int16, names ...string) *kmsg.CreateTopicsResponse {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		for _, name := range names {
-			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1})
+			req.Topics = append(req.Topics,
+				kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1})
 		}
 		return dial(t, addrs[0]).request(req, version).(*kmsg.CreateTopicsResponse)
 	}
@@ -103,10 +105,12 @@ func TestConnectionsAboveTheirRateAreClosed(t *testing.T) {
 	quotas := NewQuotas()
 	f, addrs := startCluster(t, 1, Config{Quotas: quotas})
 	f.must(t, &metadata.ChangeQuotas{Changes: []access.QuotaChange{{
-		Entity: access.Entity{IP: access.Named("::ffff:127.0.0.1")}, Set: map[string]float64{access.ConnectionCreationRate: 1},
+		Entity: access.Entity{IP: access.Named("::ffff:127.0.0.1")},
+		Set:    map[string]float64{access.ConnectionCreationRate: 1},
 	}}})
 	dial(t, addrs[0]).request(kmsg.NewPtrApiVersionsRequest(), 0)
 	// As if the address had made so many connections just now.
-	quotas.meter(meterOf{access.Entity{IP: access.Named("127.0.0.1")}, access.ConnectionCreationRate}, 1).use(600, time.Now())
+	at := meterOf{access.Entity{IP: access.Named("127.0.0.1")}, access.ConnectionCreationRate}
+	quotas.meter(at, 1).use(600, time.Now())
 	dial(t, addrs[0]).closed()
 }

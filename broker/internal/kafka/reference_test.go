@@ -41,14 +41,16 @@ func TestGeneratedAPIReference(t *testing.T) {
 		} else if reasons[key] == "" {
 			t.Errorf("%s gives no reason for what %s lacks", referencePage, name)
 		}
-		want += fmt.Sprintf("| %d | %s | %s | %s | %s |\n", key, name, served, strings.Join(missing, ", "), reasons[key])
+		want += fmt.Sprintf("| %d | %s | %s | %s | %s |\n",
+			key, name, served, strings.Join(missing, ", "), reasons[key])
 	}
 	if *rewrite {
 		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Errorf("%s is not what the table says; after a change that is meant, run this test with -rewrite", referencePage)
+		t.Errorf("%s is not what the table says; after a change that is meant, run this test with -rewrite",
+			referencePage)
 	}
 }
 

@@ -26,7 +26,7 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 	im := k.connection.backend.View().Image
 	var partitions []model.TopicPartition
 	mayAdd := !k.isPartial // every partition may be added
-	topics := distinctPartitions(req.Topics)
+	topics := joinTopics(req.Topics)
 	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(topics))
 	for i, t := range topics {
 		topic := im.TopicByKafkaName(t.Topic)
@@ -65,23 +65,17 @@ func addPartitionsToTxn(_ context.Context, k *call, req *kmsg.AddPartitionsToTxn
 	})
 }
 
-// distinctPartitions has each topic and each partition of a request once, in the order of their first entries.
-func distinctPartitions(topics []kmsg.AddPartitionsToTxnRequestTopic) []kmsg.AddPartitionsToTxnRequestTopic {
+// joinTopics has each topic of a request once, with the partitions of all its entries.
+func joinTopics(topics []kmsg.AddPartitionsToTxnRequestTopic) []kmsg.AddPartitionsToTxnRequestTopic {
 	var out []kmsg.AddPartitionsToTxnRequestTopic
-	places, seen := map[string]int{}, map[model.TopicPartition]bool{}
+	places := map[string]int{}
 	for _, t := range topics {
-		for _, index := range t.Partitions {
-			at := model.TopicPartition{Topic: t.Topic, Partition: index}
-			if seen[at] {
-				continue
-			}
-			place, ok := places[t.Topic]
-			if !ok {
-				place, out = len(out), append(out, kmsg.AddPartitionsToTxnRequestTopic{Topic: t.Topic})
-			}
-			seen[at], places[t.Topic] = true, place
-			out[place].Partitions = append(out[place].Partitions, index)
+		place, ok := places[t.Topic]
+		if !ok {
+			place, out = len(out), append(out, kmsg.AddPartitionsToTxnRequestTopic{Topic: t.Topic})
+			places[t.Topic] = place
 		}
+		out[place].Partitions = append(out[place].Partitions, t.Partitions...)
 	}
 	return out
 }

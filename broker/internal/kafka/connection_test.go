@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/ister-mq/ister/broker/internal/budget"
 )
 
@@ -26,6 +28,41 @@ func TestClientIsNotClosedForTheNodesOwnWait(t *testing.T) {
 		go func() { _, _ = client.Write(frame(produceRequest("t", batch(strings.Repeat("x", 500_000))), 9, 1)) }()
 		if _, err := c.readRequest(t.Context()); err != nil || memory.Closed() != 0 {
 			t.Errorf("%d connections were closed: %v", memory.Closed(), err)
+		}
+	})
+}
+
+// laggingNode hears of a change of metadata at a later time.
+type laggingNode struct {
+	Backend
+	before, after View
+	until         time.Time
+}
+
+func (n laggingNode) View() View {
+	if time.Now().Before(n.until) {
+		return n.before
+	}
+	return n.after
+}
+
+func TestReadsWaitForATopicThatAnotherNodeHasCreated(t *testing.T) {
+	f, _ := startCluster(t, 2, Config{})
+	before := View{Image: f.image(), Self: 2, Controller: 1}
+	f.topic(t, "new", 1, 2)
+	after := View{Image: f.image(), Self: 2, Controller: 1}
+	synctest.Test(t, func(t *testing.T) {
+		c := &connection{listener: &listener{backend: laggingNode{nil, before, after, time.Now().Add(topicWait / 2)}}}
+		for _, step := range []struct {
+			topic string
+			want  time.Duration // at least
+		}{{"new", topicWait / 2}, {"missing", topicWait}, {"missing", 0}} {
+			topics := []kmsg.ListOffsetsRequestTopic{{Topic: step.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{}}}}
+			began := time.Now()
+			c.awaitTopics(t.Context(), before, func(v View) bool { return knowsAll(v.Image, topics) })
+			if took := time.Since(began); took < step.want || took > step.want+topicPoll {
+				t.Errorf("waited %v for %s, want %v", took, step.topic, step.want)
+			}
 		}
 	})
 }

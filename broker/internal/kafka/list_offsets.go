@@ -37,6 +37,9 @@ var timestampsSince = map[int64]int16{
 // listOffsets answers ListOffsets.
 func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
 	l, isRestore, afterWrites := k.connection.listener, k.isRestore(), k.connection.takeProduced()
+	if v := k.view; !knowsAll(v.Image, req.Topics) {
+		k.connection.awaitTopics(ctx, v, func(v View) bool { return knowsAll(v.Image, req.Topics) })
+	}
 	im := l.backend.View().Image
 	twice := repeated(im, req.Topics)
 	var answered partitionSet // of those named twice
@@ -95,6 +98,19 @@ func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, res
 			}
 		}
 	}
+}
+
+// knowsAll reports whether the image has every partition of a request.
+func knowsAll(im *metadata.Image, topics []kmsg.ListOffsetsRequestTopic) bool {
+	for _, t := range topics {
+		topic := im.TopicByKafkaName(t.Topic)
+		for _, p := range t.Partitions {
+			if topic == nil || int(p.Partition) >= len(topic.Partitions) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // takeProduced reports whether the client has produced since the last call.

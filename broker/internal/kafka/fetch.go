@@ -53,6 +53,8 @@ type fetchCall struct {
 	named partitionSet
 	slots map[model.Partition]int // made only when a partition is named twice
 
+	hasUnknown bool // a topic or partition is not in the view
+
 	session *fetchSession // nil: none
 	partial bool          // the answer leaves out what has no news
 }
@@ -124,7 +126,14 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 			return err
 		}
 	}
-	f.resolve(c.cfg, c.guard, k.isRestore())
+	if f.resolve(c.cfg, c.guard, k.isRestore()); f.hasUnknown {
+		c.awaitTopics(ctx, f.view, func(v View) bool {
+			f.named.reset()
+			f.view, f.parts, f.req.Partitions, f.slots, f.set, f.hasUnknown = v, f.parts[:0], f.req.Partitions[:0], nil, 0, false
+			f.resolve(c.cfg, c.guard, k.isRestore())
+			return !f.hasUnknown
+		})
+	}
 	if len(f.req.Partitions) == 0 {
 		return c.pushAnswered(ctx, k)
 	}
@@ -220,6 +229,7 @@ func (f *fetchCall) addPartition(topic *metadata.Topic, code int16, p *kmsg.Fetc
 	}
 	if part.slot < 0 {
 		f.req.MinBytes = 0
+		f.hasUnknown = f.hasUnknown || part.code == kerr.UnknownTopicOrPartition.Code || part.code == kerr.UnknownTopicID.Code
 	}
 	f.parts = append(f.parts, part)
 }

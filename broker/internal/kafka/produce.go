@@ -21,7 +21,7 @@ func init() {
 	// Advertised from 0, taken from 3: librdkafka before 2.11 looks for version 0
 	// before it compresses (KAFKA-18659).
 	register(api{
-		key: kmsg.Produce, name: "Produce", min: 0, max: 12, flexible: 9,
+		key: kmsg.Produce, name: "Produce", min: 0, max: 13, flexible: 9,
 		rights: rights{each: all(may(access.Write, access.Topic)), note: "and write transactional-id in a transaction"},
 		start:  (*connection).startProduce,
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -63,5 +64,21 @@ func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A batch that was meant for a deleted topic must not land in its successor unnoticed.
+func TestProduceNamesTopicsByID(t *testing.T) {
+	f, addrs := startCluster(t, 1, Config{})
+	topic, client := f.topic(t, "t", 1), dial(t, addrs[0])
+	request := produceRequest("t", batch("x"))
+	request.Topics[0].TopicID = topic.ID
+	for _, want := range []int16{0, kerr.UnknownTopicID.Code} {
+		got := client.request(request, produceTopicIDs).(*kmsg.ProduceResponse).Topics[0]
+		if got.TopicID != topic.ID || got.Partitions[0].ErrorCode != want {
+			t.Errorf("got %+v, want code %d", got, want)
+		}
+		f.must(t, &metadata.DeleteTopic{Name: topic.Name})
+		f.topic(t, "t", 1)
 	}
 }

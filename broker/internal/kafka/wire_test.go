@@ -205,6 +205,7 @@ func TestEveryVersionAnswers(t *testing.T) {
 				r.ClientSoftwareName, r.ClientSoftwareVersion = "test", "1"
 			case *kmsg.ProduceRequest:
 				*r = *produceRequest("all", batch("x"))
+				r.Topics[0].TopicID = topic.ID
 			case *kmsg.FetchRequest:
 				*r = *fetchRequest("all", 0, 0)
 				r.Topics[0].TopicID = topic.ID

@@ -104,6 +104,9 @@ func (s *State) transactionCommitter(now time.Time, r *CommitRequest) (*group, e
 	if g := s.groups[r.Group]; g != nil && g.phase() != Empty && r.Generation < 0 && r.Member == "" && r.Instance == "" {
 		return g, nil
 	}
+	if s.groups[r.Group] == nil && r.Generation >= 0 {
+		return nil, errNotFound
+	}
 	g, err := s.committer(now, r)
 	if err == errRebalancing {
 		// The generation is the present one, and the offsets are of what the member had before.

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/backup"
 )
 
 func (c *testCluster) configureBrokers(id int32, config map[string]string) {
@@ -47,7 +49,8 @@ func TestBoundsFollowTheSettingsOfBrokers(t *testing.T) {
 	}
 	settings, err := c.admin.Cluster.GetSettings(c.context(), &adminv1.GetSettingsRequest{})
 	c.mustNot(err)
-	for name, source := range map[string]string{"transaction.max.timeout.ms": "cluster", "max.connections.per.ip": "broker"} {
+	sources := map[string]string{"transaction.max.timeout.ms": "cluster", "max.connections.per.ip": "broker"}
+	for name, source := range sources {
 		isTold := func(s *adminv1.NodeSetting) bool { return s.GetName() == name && s.GetSource() == source }
 		if !slices.ContainsFunc(settings.GetSettings(), isTold) {
 			t.Errorf("%s is not told as set for the %s", name, source)
@@ -58,7 +61,7 @@ func TestBoundsFollowTheSettingsOfBrokers(t *testing.T) {
 	for range 2 {
 		conn, err := net.Dial("tcp", c.bootstrap()[0])
 		if err != nil {
-			return
+			return // reset before the dial had ended
 		}
 		defer func() { _ = conn.Close() }()
 		go func() {
@@ -70,5 +73,35 @@ func TestBoundsFollowTheSettingsOfBrokers(t *testing.T) {
 	case <-closed:
 	case <-c.context().Done():
 		t.Error("both connections stay open")
+	}
+}
+
+// Records that a cluster kept by its default must not expire because they were restored into another one.
+func TestRestoredTopicsKeepWhatTheyInherited(t *testing.T) {
+	t.Parallel()
+	forEver := map[string]string{"log.retention.ms": "-1"}
+	source := newTestCluster(t, 1)
+	source.configureBrokers(0, forEver)
+	source.createTopic("orders", "0")
+	store, _ := newStore(t)
+	m := source.backUp(store).Manifest
+	for _, hasOtherTopics := range []bool{false, true} {
+		c := newTestCluster(t, 1)
+		wantOfCluster, wantOfTopic := forEver, map[string]string{}
+		if hasOtherTopics {
+			c.createTopic("other", "x")
+			wantOfCluster, wantOfTopic = nil, map[string]string{"retention.ms": "-1"}
+		}
+		restored, err := backup.Restore(c.context(), c.backupOptions(store), m, backup.What{})
+		c.mustNot(err)
+		cluster, err := c.admin.BrokerConfig.GetBrokerConfig(c.context(), &adminv1.GetBrokerConfigRequest{})
+		c.mustNot(err)
+		topic, err := c.admin.Topics.DescribeTopic(c.context(), &adminv1.DescribeTopicRequest{Name: ordersName})
+		c.mustNot(err)
+		if !maps.Equal(cluster.GetConfig(), wantOfCluster) || !maps.Equal(topic.GetTopic().GetConfig(), wantOfTopic) ||
+			hasOtherTopics != (len(restored.ConfigLeftOut) == 1) {
+			t.Errorf("other topics %v: the cluster has %v, the topic %v, left out %v",
+				hasOtherTopics, cluster.GetConfig(), topic.GetTopic().GetConfig(), restored.ConfigLeftOut)
+		}
 	}
 }

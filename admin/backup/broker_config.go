@@ -55,7 +55,8 @@ func (r *restore) restoreClusterConfig(ctx context.Context) error {
 		r.configLeftOut = slices.Sorted(maps.Keys(lacking))
 		return nil
 	}
-	if _, err := r.Admin.BrokerConfig.AlterBrokerConfig(ctx, &adminv1.AlterBrokerConfigRequest{Config: lacking}); err != nil {
+	request := &adminv1.AlterBrokerConfigRequest{Config: lacking}
+	if _, err := r.Admin.BrokerConfig.AlterBrokerConfig(ctx, request); err != nil {
 		return fmt.Errorf("restore the settings of brokers: %w", err)
 	}
 	return nil

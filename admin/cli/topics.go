@@ -179,6 +179,10 @@ func printTopic(w io.Writer, topic *adminv1.Topic) {
 	for _, key := range slices.Sorted(maps.Keys(topic.GetConfig())) {
 		f.add("Config", key+"="+topic.GetConfig()[key])
 	}
+	inherited := topic.GetInherited().GetConfig()
+	for _, key := range slices.Sorted(maps.Keys(inherited)) {
+		f.add("Inherited", key+"="+inherited[key])
+	}
 	f.print(w)
 	fmt.Fprintln(w)
 	t := newTable("PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "MOVE", "LOG END", "BYTES")

@@ -243,6 +243,9 @@ func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic 
 		ReplicationFactor: int32(t.DesiredReplicas), PartitionCount: int32(len(t.Partitions)), MinInsyncReplicas: int32(t.MinISR()),
 		Config: t.ListedConfig(), CreatedAt: timestamp(t.CreatedAt), Follows: source(t.Follows),
 	}
+	if inherited := t.InheritedConfig(); len(inherited) > 0 {
+		out.Inherited = &adminv1.InheritedConfig{Config: inherited}
+	}
 	if origin := t.RestoredFrom(); origin != "" {
 		out.RestoredFrom = &origin
 	}

@@ -86,7 +86,9 @@ func TestSettingsOfBrokersAreToldWithSourcesAndSynonyms(t *testing.T) {
 	check(first.told(ofBroker, "1", "num.partitions"), "6/3 num.partitions=6/3 num.partitions=4/4 num.partitions=1/5")
 	check(first.told(kmsg.ConfigResourceTypeGroupConfig, "g", metadata.KeyShareDeliveries),
 		"3/3 group.share.delivery.count.limit=3/3 group.share.delivery.count.limit=5/5")
-	for _, wrong := range [][2]string{{"1", "log.retention.ms=x"}, {"1", "log.dirs=x"}, {"9", "num.partitions=1"}, {"0", "x"}} {
+	for _, wrong := range [][2]string{
+		{"1", "log.retention.ms=x"}, {"1", "log.dirs=x"}, {"9", "num.partitions=1"}, {"0", "x"},
+	} {
 		if err := first.change(ofBroker, wrong[0], wrong[1]); err != kerr.InvalidRequest {
 			t.Errorf("%v: %v", wrong, err)
 		}
@@ -97,7 +99,8 @@ func TestSettingsOfBrokersGovernTopics(t *testing.T) {
 	f, addrs := startCluster(t, 2, Config{})
 	c := dial(t, addrs[0])
 	ask := func(name string) {
-		c.request(&kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}, 12)
+		topics := []kmsg.MetadataRequestTopic{{Topic: &name}}
+		c.request(&kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: topics}, 12)
 	}
 	ask("early")
 	err := c.change(ofBroker, "1", "auto.create.topics.enable=true", "num.partitions=3", "default.replication.factor=1",
@@ -107,7 +110,8 @@ func TestSettingsOfBrokersGovernTopics(t *testing.T) {
 	}
 	ask("late")
 	late := f.image().TopicByKafkaName("late")
-	if f.image().TopicByKafkaName("early") != nil || late == nil || len(late.Partitions) != 3 || late.DesiredReplicas != 1 {
+	if f.image().TopicByKafkaName("early") != nil || late == nil || len(late.Partitions) != 3 ||
+		late.DesiredReplicas != 1 {
 		t.Fatalf("topics: %v", f.image().SortedTopics())
 	}
 	deleted := c.request(&kmsg.DeleteTopicsRequest{TopicNames: []string{"late"}}, 5).(*kmsg.DeleteTopicsResponse)
@@ -137,11 +141,15 @@ func TestClientThatMeantAnotherNodeStartsAnew(t *testing.T) {
 		node    int32
 		want    error
 	}{
-		{nil, -1, nil}, {&own, 1, nil}, {&own, 2, kerr.RebootstrapRequired}, {new("other"), 1, kerr.RebootstrapRequired},
+		{nil, -1, nil}, {&own, 1, nil}, {&own, 2, kerr.RebootstrapRequired},
+		{new("other"), 1, kerr.RebootstrapRequired},
 		{&own, -1, kerr.InvalidRequest}, {nil, 1, kerr.InvalidRequest},
 	} {
-		req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "t", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node}
-		if got := kerr.ErrorForCode(dial(t, addrs[0]).request(req, 5).(*kmsg.ApiVersionsResponse).ErrorCode); got != c.want {
+		req := &kmsg.ApiVersionsRequest{
+			ClientSoftwareName: "t", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node,
+		}
+		resp := dial(t, addrs[0]).request(req, 5).(*kmsg.ApiVersionsResponse)
+		if got := kerr.ErrorForCode(resp.ErrorCode); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -165,7 +173,8 @@ func TestReplicasStayInTheOneLogDirectory(t *testing.T) {
 			got = append(got, kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
-	if want := []error{nil, kerr.UnknownTopicOrPartition, kerr.ReplicaNotAvailable, kerr.LogDirNotFound}; !slices.Equal(got, want) {
+	want := []error{nil, kerr.UnknownTopicOrPartition, kerr.ReplicaNotAvailable, kerr.LogDirNotFound}
+	if !slices.Equal(got, want) {
 		t.Errorf("errors %v, want %v", got, want)
 	}
 }
@@ -186,7 +195,8 @@ func TestFeaturesAreConfirmedAndNeverChanged(t *testing.T) {
 func TestNoBrokerIsUnregistered(t *testing.T) {
 	_, addrs := startCluster(t, 2, Config{})
 	for id, want := range map[int32]error{2: kerr.PolicyViolation, 9: kerr.BrokerIDNotRegistered} {
-		resp := dial(t, addrs[0]).request(&kmsg.UnregisterBrokerRequest{BrokerID: id}, 0).(*kmsg.UnregisterBrokerResponse)
+		req := &kmsg.UnregisterBrokerRequest{BrokerID: id}
+		resp := dial(t, addrs[0]).request(req, 0).(*kmsg.UnregisterBrokerResponse)
 		if got := kerr.ErrorForCode(resp.ErrorCode); got != want {
 			t.Errorf("broker %d: %v, want %v", id, got, want)
 		}

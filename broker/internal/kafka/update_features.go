@@ -21,7 +21,9 @@ func init() {
 
 // updateFeatures confirms the levels that are in force, which is what a runbook asks for when it switches a feature
 // on. No level can be changed, and one refusal stands for the whole request, as in Kafka.
-func updateFeatures(_ context.Context, l *listener, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) {
+func updateFeatures(
+	_ context.Context, l *listener, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse,
+) {
 	im := l.backend.View().Image
 	for _, update := range req.FeatureUpdates {
 		if level := featureLevel(im, update.Feature); level != update.MaxVersionLevel {

@@ -43,7 +43,8 @@ func (s *story) topicNamed(name string) *Topic { return s.image.TopicByKafkaName
 func TestTopicsInheritTheDefaultsOfBrokers(t *testing.T) {
 	s := threeBrokers(t, "create before", "create own retention.ms=5000 max.message.bytes=900")
 	old := s.image
-	s.configure(model.NoNode, "log.retention.hours=2 message.max.bytes=700 num.partitions=4 default.replication.factor=2")
+	s.configure(model.NoNode,
+		"log.retention.hours=2 message.max.bytes=700 num.partitions=4 default.replication.factor=2")
 	s.configure(2, "log.retention.minutes=1 message.max.bytes=800")
 	s.line("create after")
 	if got := s.image.ChangedSince(old).Configured; len(got) != 2 {
@@ -112,7 +113,8 @@ func TestChangedDefaultsDeleteNothingThatATopicKeeps(t *testing.T) {
 	if c := s.topicNamed("table").Compaction(); c.LagMax < c.LagMin {
 		t.Errorf("compaction is %+v", c)
 	}
-	if plain := s.topicNamed("plain"); plain.Compacts() || s.topicNamed("ledger").Compacts() || plain.RetentionBytes() != 1 {
+	plain := s.topicNamed("plain")
+	if plain.Compacts() || s.topicNamed("ledger").Compacts() || plain.RetentionBytes() != 1 {
 		t.Error("the cleanup policy reached a topic that existed, or the size did not")
 	}
 	s.line("create later")
@@ -129,7 +131,8 @@ func TestInheritedConfigHasTheLongestRetentionOfAnyBroker(t *testing.T) {
 	s.configure(model.NoNode, "log.retention.ms=1000 log.roll.hours=1 compression.type=zstd")
 	s.configure(1, "log.retention.ms=10 message.max.bytes=5")
 	s.configure(2, "log.retention.ms=-1")
-	if got := s.topicNamed("orders").InheritedConfig(); !maps.Equal(got, settingsOf("retention.ms=-1 compression.type=zstd")) {
+	got := s.topicNamed("orders").InheritedConfig()
+	if !maps.Equal(got, settingsOf("retention.ms=-1 compression.type=zstd")) {
 		t.Errorf("inherited: %v", got)
 	}
 }
@@ -220,7 +223,8 @@ func TestEverySpellingThatKafkaTakesIsTaken(t *testing.T) {
 		{"preallocate", "TRUE", "true"}, {KeyUnclean, "False", "false"}, {KeyMinISR, "33", "33"},
 		{KeyDirtyRatio, ".5", "0.5"}, {KeyDirtyRatio, "0.5f", "0.5"}, {KeyDirtyRatio, "0x1p-1", "0.5"},
 		{KeyDirtyRatio, "1", "1.0"}, {KeyDirtyRatio, "0.0001", "1.0E-4"},
-		{KeyCleanup, "compact , delete", "compact,delete"}, {KeyCleanup, "delete,delete", "delete"}, {KeyCleanup, "", ""},
+		{KeyCleanup, "compact , delete", "compact,delete"}, {KeyCleanup, "delete,delete", "delete"},
+		{KeyCleanup, "", ""},
 		{KeyLeaderThrottled, "0:1, 1:2", "0:1,1:2"}, {KeyFollowerThrottled, " * ", "*"},
 	} {
 		config := canonical(map[string]string{c[0]: c[1]}, LookupConfig)
@@ -261,6 +265,6 @@ func TestGeneratedBrokerConfigPage(t *testing.T) {
 		t.Error("a setting is listed twice")
 	}
 	checkPage(t, "broker-config.md", "# Broker settings under Kafka's names\n\n"+
-		"Generated from the broker's table of settings. Change them while brokers run, with `ister admin config set` or\n"+
-		"any Kafka client: see [Settings](../operate/settings.md).\n\n", keys)
+		"Generated from the broker's table of settings. Change them while brokers run, with `ister admin config set`"+
+		" or\nany Kafka client: see [Settings](../operate/settings.md).\n\n", keys)
 }

@@ -65,11 +65,15 @@ func brokerInt(name, standard string, least int64, doc string) BrokerKey {
 }
 
 func brokerBool(name, standard, doc string) BrokerKey {
-	return BrokerKey{ConfigKey: ConfigKey{Name: name, Type: ConfigBoolean, Default: standard, Values: booleans, Doc: doc}}
+	return BrokerKey{ConfigKey: ConfigKey{
+		Name: name, Type: ConfigBoolean, Default: standard, Values: booleans, Doc: doc,
+	}}
 }
 
 func brokerRate(name, doc string) BrokerKey {
-	return BrokerKey{ConfigKey: ConfigKey{Name: name, Type: ConfigLong, Max: math.MaxInt64, Doc: doc}, HasNoDefault: true}
+	return BrokerKey{
+		ConfigKey: ConfigKey{Name: name, Type: ConfigLong, Max: math.MaxInt64, Doc: doc}, HasNoDefault: true,
+	}
 }
 
 // brokerFact is a setting whose value the node knows by itself.
@@ -122,7 +126,8 @@ var ownBrokerKeys = []BrokerKey{
 		flag("connections-per-address-max"),
 
 	brokerInt(BrokerSessionMin, "6000", 0, "Shortest session.timeout.ms that a member of a classic group may ask for."),
-	brokerInt(BrokerSessionMax, "1800000", 1, "Longest session.timeout.ms that a member of a classic group may ask for."),
+	brokerInt(BrokerSessionMax, "1800000", 1,
+		"Longest session.timeout.ms that a member of a classic group may ask for."),
 	brokerInt(BrokerInitialDelay, "3000", 0,
 		"Milliseconds that an empty classic group waits for more members after the first.").flag("group-initial-delay"),
 	brokerInt(BrokerMembersMax, "10000", 1, "Members that a group of any kind may have.").flag("group-members-max"),
@@ -133,7 +138,8 @@ var ownBrokerKeys = []BrokerKey{
 		atMost(math.MaxInt16),
 	brokerInt(BrokerTransactionTimeout, "900000", 1, "Longest transaction.timeout.ms that a producer may ask for.").
 		flag("transaction-timeout-max"),
-	brokerInt(BrokerTransactionExpiry, "604800000", 1, "Milliseconds after which an idle transactional id is forgotten."),
+	brokerInt(BrokerTransactionExpiry, "604800000", 1,
+		"Milliseconds after which an idle transactional id is forgotten."),
 
 	brokerInt("background.threads", "10", 1, noThreads),
 	brokerInt("log.cleaner.threads", "1", 0, "No effect: a broker compacts one log at a time."),
@@ -160,7 +166,8 @@ var ownBrokerKeys = []BrokerKey{
 	brokerFact("socket.request.max.bytes", ConfigInt, "Largest request; less where client memory is short.").
 		flag("client-memory-bytes"),
 	brokerFact("transaction.state.log.min.isr", ConfigInt, "Min ISR of `__transaction_state`."),
-	brokerFact("transaction.state.log.num.partitions", ConfigInt, "Partitions of `__transaction_state`, once it exists."),
+	brokerFact("transaction.state.log.num.partitions", ConfigInt,
+		"Partitions of `__transaction_state`, once it exists."),
 	brokerFact("transaction.state.log.replication.factor", ConfigInt,
 		"Replicas of `__transaction_state`: 3, or fewer while there are fewer brokers."),
 }
@@ -191,7 +198,8 @@ func topicDefaultKey(topic ConfigKey) BrokerKey {
 	k.Doc = "Default of the topic setting " + topic.Name + "."
 	switch topic.Name {
 	case KeyCleanup:
-		k.Scope, k.Doc = ClusterWide, "The cleanup.policy of topics that are created without one. Topics that exist keep theirs."
+		k.Scope = ClusterWide
+		k.Doc = "The cleanup.policy of topics that are created without one. Topics that exist keep theirs."
 	case KeyMinISR:
 		k.Scope = ClusterWide // The controller decides by it who may lead.
 	case KeyRetentionBytes:

@@ -67,4 +67,7 @@
 //	consume.go        records of a topic to the output
 //	transactions.go   transactions
 //	complete.go       shell completion of names and ids
+//
+// A further command goes into a file named for its family, which needs no entry here:
+// cluster_*.go, brokers_*.go or topics_*.go.
 package cli

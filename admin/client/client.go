@@ -86,6 +86,7 @@ type Client struct {
 	patient   adminv1connect.OperationsServiceClient
 	endpoints *endpoints
 	plain     *http.Client
+	retry     connect.ClientOption
 }
 
 // New checks the options and returns a client. It connects to nothing yet.
@@ -116,22 +117,30 @@ func New(options Options) (*Client, error) {
 	c := &Client{endpoints: newEndpoints(parsed), options: &own}
 	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: options.login(), onBehalf: options.OnBehalf}}
 	retry := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
-	const base = "http://ister" // replaced by endpointTransport
-	c.Cluster = adminv1connect.NewClusterServiceClient(c.plain, base, retry)
-	c.Brokers = adminv1connect.NewBrokersServiceClient(c.plain, base, retry)
-	c.Topics = adminv1connect.NewTopicsServiceClient(c.plain, base, retry)
-	c.Namespaces = adminv1connect.NewNamespacesServiceClient(c.plain, base, retry)
-	c.Operations = adminv1connect.NewOperationsServiceClient(c.plain, base, retry)
-	c.Scaling = adminv1connect.NewScalingServiceClient(c.plain, base, retry)
-	c.Groups = adminv1connect.NewGroupsServiceClient(c.plain, base, retry)
-	c.Transactions = adminv1connect.NewTransactionsServiceClient(c.plain, base, retry)
-	c.BrokerConfig = adminv1connect.NewBrokerConfigServiceClient(c.plain, base, retry)
-	c.Access = adminv1connect.NewAccessServiceClient(c.plain, base, retry)
+	c.retry = retry
+	c.Cluster = Service(c, adminv1connect.NewClusterServiceClient)
+	c.Brokers = Service(c, adminv1connect.NewBrokersServiceClient)
+	c.Topics = Service(c, adminv1connect.NewTopicsServiceClient)
+	c.Namespaces = Service(c, adminv1connect.NewNamespacesServiceClient)
+	c.Operations = Service(c, adminv1connect.NewOperationsServiceClient)
+	c.Scaling = Service(c, adminv1connect.NewScalingServiceClient)
+	c.Groups = Service(c, adminv1connect.NewGroupsServiceClient)
+	c.Transactions = Service(c, adminv1connect.NewTransactionsServiceClient)
+	c.BrokerConfig = Service(c, adminv1connect.NewBrokerConfigServiceClient)
+	c.Access = Service(c, adminv1connect.NewAccessServiceClient)
 	options.ReadTimeout = max(options.ReadTimeout, verifyTimeout)
 	patient := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	c.patient = adminv1connect.NewOperationsServiceClient(c.plain, base, patient)
 	c.Salvage = adminv1connect.NewSalvageServiceClient(c.plain, base, patient)
 	return c, nil
+}
+
+const base = "http://ister" // replaced by endpointTransport
+
+// Service is the client of any service of the admin API, with the endpoints, login and retries of c. Pass its
+// constructor, such as adminv1connect.NewClusterServiceClient.
+func Service[T any](c *Client, newClient func(connect.HTTPClient, string, ...connect.ClientOption) T) T {
+	return newClient(c.plain, base, c.retry)
 }
 
 // encodeBytes lets a request name a group or a transactional id by bytes that are not UTF-8, which protobuf refuses.

@@ -32,13 +32,18 @@ type member struct {
 }
 
 // newCrew forms a cluster of n brokers, whose ids are 1 to n in the order of the list.
-func newCrew(t *testing.T, n int) *crew {
+// Settings are further flags, each as name=value.
+func newCrew(t *testing.T, n int, settings ...string) *crew {
 	t.Helper()
 	c := &crew{t: t}
 	var seeds []string
 	for i := range n {
 		m := c.member()
 		m.flags["node-id"] = fmt.Sprint(i + 1)
+		for _, setting := range settings {
+			name, value, _ := strings.Cut(setting, "=")
+			m.flags[name] = value
+		}
 		seeds = append(seeds, m.flags["raft-addr"])
 	}
 	c.seeds = strings.Join(seeds, ",")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/ops"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -238,14 +239,10 @@ func remove(ctx context.Context, admin *client.Client, id int32) error {
 // tryRemove unloads a node and removes it. One that never was active is not
 // unloaded and holds nothing: then the removal decides.
 func tryRemove(ctx context.Context, admin *client.Client, id int32) error {
-	unloaded, err := admin.Brokers.Unload(ctx, &adminv1.UnloadRequest{BrokerId: id})
-	if err != nil && client.AsRefusal(err) == nil {
+	// An unload that has ended badly leaves the word to the removal, too.
+	r, err := ops.Cluster{Client: admin}.Drain(ctx, id)
+	if err != nil && client.AsRefusal(err) == nil && !client.Ended(r.GetOperation().GetState()) {
 		return fmt.Errorf("unload it: %w", err)
-	}
-	if operation := unloaded.GetOperation().GetOperationId(); operation != 0 {
-		if _, err := admin.WaitOperation(ctx, operation, nil); err != nil {
-			return fmt.Errorf("unload it, operation %d: %w", operation, err)
-		}
 	}
 	if _, err := admin.Cluster.RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: id, Reason: "the scenario that added it ended"}); err != nil {
 		return fmt.Errorf("remove it: %w", err)

@@ -3,10 +3,13 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -16,6 +19,22 @@ import (
 )
 
 type brokersService struct{ *service }
+
+func init() {
+	register(adminv1connect.NewBrokersServiceHandler,
+		func(s *service) adminv1connect.BrokersServiceHandler { return brokersService{s} })
+	maps.Copy(permissions, map[string]permission{
+		adminv1connect.BrokersServiceListBrokersProcedure:         on(access.Describe, access.NodePart),
+		adminv1connect.BrokersServiceGetLeaderBrokerProcedure:     on(access.Describe, access.NodePart),
+		adminv1connect.BrokersServiceGetBalanceProcedure:          on(access.Describe, access.PlacementPart),
+		adminv1connect.BrokersServiceGetDrainCertificateProcedure: on(access.Describe, access.PlacementPart),
+		adminv1connect.BrokersServiceRebalanceProcedure:           on(access.Alter, access.PlacementPart),
+		adminv1connect.BrokersServiceUnloadProcedure:              on(access.Alter, access.PlacementPart),
+		adminv1connect.BrokersServiceActivateProcedure:            on(access.Alter, access.NodePart),
+		adminv1connect.BrokersServiceCordonProcedure:              on(access.Alter, access.NodePart),
+		adminv1connect.BrokersServiceUncordonProcedure:            on(access.Alter, access.NodePart),
+	})
+}
 
 // ListBrokers lists every registered node with what it holds.
 func (s brokersService) ListBrokers(ctx context.Context, _ *adminv1.ListBrokersRequest) (*adminv1.ListBrokersResponse, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -19,6 +22,35 @@ import (
 )
 
 type clusterService struct{ *service }
+
+func init() {
+	register(adminv1connect.NewClusterServiceHandler,
+		func(s *service) adminv1connect.ClusterServiceHandler { return clusterService{s} })
+	maps.Copy(permissions, map[string]permission{
+		adminv1connect.ClusterServiceGetStatusProcedure:          {needs: access.On(access.Describe, access.NodePart), early: true},
+		adminv1connect.ClusterServiceListMembersProcedure:        on(access.Describe, access.NodePart),
+		adminv1connect.ClusterServiceGetDecommissionProcedure:    on(access.Describe, access.NodePart),
+		adminv1connect.ClusterServiceGetUpgradeProcedure:         on(access.Describe, access.NodePart),
+		adminv1connect.ClusterServiceGetSettingsProcedure:        on(access.DescribeConfigs, access.ClusterResource),
+		adminv1connect.ClusterServiceSetLogLevelProcedure:        on(access.AlterConfigs, access.ClusterResource),
+		adminv1connect.ClusterServiceGetTlsProcedure:             on(access.Describe, access.NodePart),
+		adminv1connect.ClusterServiceChangeTlsProcedure:          on(access.Alter, access.AccessPart),
+		adminv1connect.ClusterServiceListJoinTokensProcedure:     on(access.Describe, access.NodePart),
+		adminv1connect.ClusterServiceAddNodeProcedure:            on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceRemoveNodeProcedure:         on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceDecommissionProcedure:       on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceCreateJoinTokenProcedure:    on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceRevokeJoinTokenProcedure:    on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceFinalizeUpgradeProcedure:    on(access.Alter, access.NodePart),
+		adminv1connect.ClusterServiceRecoverClusterProcedure:     {needs: access.On(access.Alter, access.NodePart), early: true},
+		adminv1connect.ClusterServicePromoteNodeProcedure:        on(access.Alter, access.ControllerPart),
+		adminv1connect.ClusterServiceDemoteNodeProcedure:         on(access.Alter, access.ControllerPart),
+		adminv1connect.ClusterServiceSetVotersProcedure:          on(access.Alter, access.ControllerPart),
+		adminv1connect.ClusterServiceGetBalancingProcedure:       on(access.Describe, access.PlacementPart),
+		adminv1connect.ClusterServiceSetBalancingProcedure:       on(access.Alter, access.PlacementPart),
+		adminv1connect.ClusterServiceTransferLeadershipProcedure: on(access.Alter, access.ControllerPart),
+	})
+}
 
 // statusWait bounds how long a status waits for the controller's view.
 const statusWait = time.Second

@@ -57,4 +57,7 @@
 //	verify.go         VerifyReplicas
 //	moves.go          moves under way, and how fast they may be
 //	operations.go     OperationsService, and plans and moves as messages
+//
+// A further command goes into a file named for its family, which needs no entry here:
+// cluster_*.go, brokers_*.go or topics_*.go.
 package adminapi

@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -353,16 +354,11 @@ func idempotency(path string) descriptorpb.MethodOptions_IdempotencyLevel {
 	return idempotencyLevels[path]
 }
 
-var idempotencyLevels = readIdempotencyLevels(
-	adminv1.File_admin_adminv1_cluster_proto, adminv1.File_admin_adminv1_brokers_proto,
-	adminv1.File_admin_adminv1_topics_proto, adminv1.File_admin_adminv1_operations_proto,
-	adminv1.File_admin_adminv1_groups_proto, adminv1.File_admin_adminv1_transactions_proto,
-	adminv1.File_admin_adminv1_broker_config_proto,
-	adminv1.File_admin_adminv1_access_proto, adminv1.File_admin_adminv1_scaling_proto, adminv1.File_admin_adminv1_salvage_proto)
+var idempotencyLevels = readIdempotencyLevels(adminv1.File_admin_adminv1_cluster_proto.Package())
 
-func readIdempotencyLevels(files ...protoreflect.FileDescriptor) map[string]descriptorpb.MethodOptions_IdempotencyLevel {
+func readIdempotencyLevels(api protoreflect.FullName) map[string]descriptorpb.MethodOptions_IdempotencyLevel {
 	out := make(map[string]descriptorpb.MethodOptions_IdempotencyLevel)
-	for _, file := range files {
+	protoregistry.GlobalFiles.RangeFilesByPackage(api, func(file protoreflect.FileDescriptor) bool {
 		for s := range file.Services().Len() {
 			service := file.Services().Get(s)
 			for m := range service.Methods().Len() {
@@ -372,6 +368,7 @@ func readIdempotencyLevels(files ...protoreflect.FileDescriptor) map[string]desc
 				}
 			}
 		}
-	}
+		return true
+	})
 	return out
 }

@@ -58,6 +58,18 @@ type service struct {
 	level     *logLevel // nil: it cannot be changed
 }
 
+var serviceHandlers []func(*service, []connect.HandlerOption) (path string, _ http.Handler)
+
+// register adds a service whose requests are sent on to the controller. The service's file calls it in its init, and
+// adds what each method needs to permissions.
+func register[Service any](
+	newHandler func(Service, ...connect.HandlerOption) (string, http.Handler), implement func(*service) Service,
+) {
+	serviceHandlers = append(serviceHandlers, func(s *service, options []connect.HandlerOption) (string, http.Handler) {
+		return newHandler(implement(s), options...)
+	})
+}
+
 // Handler serves the admin API and the plain HTTP paths beside it.
 func Handler(backend Backend, config Config) http.Handler {
 	if config.Logger == nil {
@@ -78,14 +90,13 @@ func Handler(backend Backend, config Config) http.Handler {
 	}
 	options := s.options()
 	services := http.NewServeMux()
-	services.Handle(adminv1connect.NewClusterServiceHandler(clusterService{s}, options...))
-	services.Handle(adminv1connect.NewBrokersServiceHandler(brokersService{s}, options...))
 	services.Handle(adminv1connect.NewBrokerConfigServiceHandler(brokerConfigService{s}, options...))
 	services.Handle(adminv1connect.NewTopicsServiceHandler(topicsService{s}, options...))
 	services.Handle(adminv1connect.NewNamespacesServiceHandler(namespacesService{s}, options...))
-	services.Handle(adminv1connect.NewOperationsServiceHandler(operationsService{s}, options...))
 	services.Handle(adminv1connect.NewAccessServiceHandler(accessService{s}, options...))
-	services.Handle(adminv1connect.NewScalingServiceHandler(scalingService{s}, options...))
+	for _, handler := range serviceHandlers {
+		services.Handle(handler(s, options))
+	}
 	forward := newForwarder(backend, services, config)
 	s.remote = adminv1connect.NewClusterServiceClient(&http.Client{Transport: statusTransport{forward}}, "http://controller")
 

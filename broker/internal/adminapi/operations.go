@@ -3,9 +3,12 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -13,6 +16,19 @@ import (
 )
 
 type operationsService struct{ *service }
+
+func init() {
+	register(adminv1connect.NewOperationsServiceHandler,
+		func(s *service) adminv1connect.OperationsServiceHandler { return operationsService{s} })
+	maps.Copy(permissions, map[string]permission{
+		adminv1connect.OperationsServiceListOperationsProcedure:  on(access.Describe, access.PlacementPart),
+		adminv1connect.OperationsServiceGetOperationProcedure:    on(access.Describe, access.PlacementPart),
+		adminv1connect.OperationsServiceListMovesProcedure:       on(access.Describe, access.PlacementPart),
+		adminv1connect.OperationsServiceVerifyReplicasProcedure:  on(access.Describe, access.PlacementPart),
+		adminv1connect.OperationsServiceThrottleMovesProcedure:   on(access.Alter, access.PlacementPart),
+		adminv1connect.OperationsServiceCancelOperationProcedure: on(access.Alter, access.PlacementPart),
+	})
+}
 
 // ListOperations lists the newest first, without moves.
 func (s operationsService) ListOperations(_ context.Context, request *adminv1.ListOperationsRequest) (*adminv1.ListOperationsResponse, error) {

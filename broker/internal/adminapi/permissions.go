@@ -85,56 +85,10 @@ func listing[T any](t access.ResourceType, hide func(answer T, sees func(string)
 	}}
 }
 
-// permissions has every method of the admin API.
+// permissions has every method of the admin API. A service that registers itself adds its own.
 var permissions = map[string]permission{
-	adminv1connect.ClusterServiceGetStatusProcedure:          {needs: access.On(access.Describe, access.NodePart), early: true},
-	adminv1connect.ClusterServiceListMembersProcedure:        on(access.Describe, access.NodePart),
-	adminv1connect.ClusterServiceGetDecommissionProcedure:    on(access.Describe, access.NodePart),
-	adminv1connect.ClusterServiceGetUpgradeProcedure:         on(access.Describe, access.NodePart),
-	adminv1connect.ClusterServiceGetSettingsProcedure:        on(access.DescribeConfigs, access.ClusterResource),
-	adminv1connect.ClusterServiceSetLogLevelProcedure:        on(access.AlterConfigs, access.ClusterResource),
-	adminv1connect.ClusterServiceGetTlsProcedure:             on(access.Describe, access.NodePart),
-	adminv1connect.ClusterServiceChangeTlsProcedure:          on(access.Alter, access.AccessPart),
-	adminv1connect.ClusterServiceListJoinTokensProcedure:     on(access.Describe, access.NodePart),
-	adminv1connect.ClusterServiceAddNodeProcedure:            on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceRemoveNodeProcedure:         on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceDecommissionProcedure:       on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceCreateJoinTokenProcedure:    on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceRevokeJoinTokenProcedure:    on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceFinalizeUpgradeProcedure:    on(access.Alter, access.NodePart),
-	adminv1connect.ClusterServiceRecoverClusterProcedure:     {needs: access.On(access.Alter, access.NodePart), early: true},
-	adminv1connect.ClusterServicePromoteNodeProcedure:        on(access.Alter, access.ControllerPart),
-	adminv1connect.ClusterServiceDemoteNodeProcedure:         on(access.Alter, access.ControllerPart),
-	adminv1connect.ClusterServiceSetVotersProcedure:          on(access.Alter, access.ControllerPart),
-	adminv1connect.ClusterServiceGetBalancingProcedure:       on(access.Describe, access.PlacementPart),
-	adminv1connect.ClusterServiceSetBalancingProcedure:       on(access.Alter, access.PlacementPart),
-	adminv1connect.ClusterServiceTransferLeadershipProcedure: on(access.Alter, access.ControllerPart),
-
 	adminv1connect.BrokerConfigServiceGetBrokerConfigProcedure:   on(access.DescribeConfigs, access.ClusterResource),
 	adminv1connect.BrokerConfigServiceAlterBrokerConfigProcedure: on(access.AlterConfigs, access.ClusterResource),
-
-	adminv1connect.BrokersServiceListBrokersProcedure:         on(access.Describe, access.NodePart),
-	adminv1connect.BrokersServiceGetLeaderBrokerProcedure:     on(access.Describe, access.NodePart),
-	adminv1connect.BrokersServiceGetBalanceProcedure:          on(access.Describe, access.PlacementPart),
-	adminv1connect.BrokersServiceGetDrainCertificateProcedure: on(access.Describe, access.PlacementPart),
-	adminv1connect.BrokersServiceRebalanceProcedure:           on(access.Alter, access.PlacementPart),
-	adminv1connect.BrokersServiceUnloadProcedure:              on(access.Alter, access.PlacementPart),
-	adminv1connect.BrokersServiceActivateProcedure:            on(access.Alter, access.NodePart),
-	adminv1connect.BrokersServiceCordonProcedure:              on(access.Alter, access.NodePart),
-	adminv1connect.BrokersServiceUncordonProcedure:            on(access.Alter, access.NodePart),
-
-	adminv1connect.ScalingServicePreflightProcedure:       on(access.Describe, access.NodePart),
-	adminv1connect.ScalingServiceGetScaleInProcedure:      on(access.Describe, access.NodePart),
-	adminv1connect.ScalingServiceTakeScaleInStepProcedure: on(access.Alter, access.NodePart),
-	adminv1connect.ScalingServiceGetOnboardingProcedure:   on(access.Describe, access.PlacementPart),
-	adminv1connect.ScalingServiceOnboardProcedure:         on(access.Alter, access.PlacementPart),
-
-	adminv1connect.OperationsServiceListOperationsProcedure:  on(access.Describe, access.PlacementPart),
-	adminv1connect.OperationsServiceGetOperationProcedure:    on(access.Describe, access.PlacementPart),
-	adminv1connect.OperationsServiceListMovesProcedure:       on(access.Describe, access.PlacementPart),
-	adminv1connect.OperationsServiceVerifyReplicasProcedure:  on(access.Describe, access.PlacementPart),
-	adminv1connect.OperationsServiceThrottleMovesProcedure:   on(access.Alter, access.PlacementPart),
-	adminv1connect.OperationsServiceCancelOperationProcedure: on(access.Alter, access.PlacementPart),
 
 	adminv1connect.TopicsServiceCreateTopicProcedure: {
 		needs: access.OnAny(access.Create, access.Topic), or: access.On(access.Create, access.ClusterResource), of: onTopic(access.Create).of,

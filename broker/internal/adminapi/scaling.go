@@ -3,16 +3,31 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 type scalingService struct{ *service }
+
+func init() {
+	register(adminv1connect.NewScalingServiceHandler,
+		func(s *service) adminv1connect.ScalingServiceHandler { return scalingService{s} })
+	maps.Copy(permissions, map[string]permission{
+		adminv1connect.ScalingServicePreflightProcedure:       on(access.Describe, access.NodePart),
+		adminv1connect.ScalingServiceGetScaleInProcedure:      on(access.Describe, access.NodePart),
+		adminv1connect.ScalingServiceTakeScaleInStepProcedure: on(access.Alter, access.NodePart),
+		adminv1connect.ScalingServiceGetOnboardingProcedure:   on(access.Describe, access.PlacementPart),
+		adminv1connect.ScalingServiceOnboardProcedure:         on(access.Alter, access.PlacementPart),
+	})
+}
 
 var changes = map[adminv1.PreflightRequest_Change]membership.Change{
 	adminv1.PreflightRequest_JOIN:         membership.ChangeJoin,

@@ -33,4 +33,7 @@
 //
 // Partitions: partition.go, isr.go, elect.go (who may lead), copies.go (what nodes report of their replicas),
 // operation.go, move.go, reassign.go, throttle.go (how fast moves may copy), balancing.go (when nodes are evened out).
+//
+// A further command goes into a file named for its family, which needs no entry here:
+// cluster_*.go, node_*.go or topic_*.go.
 package metadata

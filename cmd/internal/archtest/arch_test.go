@@ -35,6 +35,7 @@ var layers = [][]string{
 	{"broker/internal/share", "broker/internal/access"},
 	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},
 	{"broker/internal/placement"},
+	{"broker/internal/membership"},
 	{"broker/internal/operation", "broker/internal/verify"},
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget"},
@@ -50,6 +51,7 @@ var layers = [][]string{
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build", "setups/porttest"},
+	{"internal/ops"},
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
@@ -72,6 +74,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
+	"broker/internal/membership",
 }
 
 var impure = map[string]string{

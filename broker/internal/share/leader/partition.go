@@ -191,8 +191,8 @@ func (p *partition) isUnverified() bool {
 	return p.verified != p.arrivals
 }
 
-// confirm has the state kept again when a member has come since the coordinator last answered, or when there are records
-// to deliver and that was long ago. Otherwise it returns nil.
+// confirm has the state kept again when a member has come since the coordinator last answered, or when there are
+// records to deliver and that was long ago. Otherwise it returns nil.
 func (p *partition) confirm(hasRecords bool) *write {
 	p.mu.Lock()
 	isOld := p.gone == nil && (p.verified != p.arrivals || hasRecords && time.Since(p.confirmed) > confirmedMax)

@@ -99,7 +99,7 @@ func (h *hostileCluster) connect(id string, options ...kgo.Opt) (*kgo.Client, er
 }
 
 // work uses id for all that a client names. It leaves the transactional id id, the group id without members, and
-// three groups with a member: "classic", "consumer" and "share", each followed by id.
+// four groups with a member: "classic", "consumer", "share" and "streams", each followed by id.
 func (h *hostileCluster) work(id string) error {
 	ctx := h.t.Context()
 	client, err := h.connect(id, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -121,7 +121,7 @@ func (h *hostileCluster) work(id string) error {
 	}
 	admin, offsets := kadm.NewClient(client), kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1, Metadata: id})
-	for _, group := range []string{id, "consumer" + id} { // A group with offsets outlasts its members.
+	for _, group := range []string{id, "consumer" + id, "streams" + id} { // A group with offsets outlasts its members.
 		if err := admin.CommitAllOffsets(ctx, group, offsets); err != nil {
 			return fmt.Errorf("commit offsets: %w", err)
 		}
@@ -164,6 +164,20 @@ func (h *hostileCluster) join(client *kgo.Client, id string) error {
 	share.SubscribedTopicNames = []string{"orders", id}
 	if answer, err := share.RequestWith(h.t.Context(), client); err != nil || answer.ErrorCode != 0 {
 		return fmt.Errorf("join a share group: %+v, %v", answer, err)
+	}
+	streams, none := kmsg.NewPtrStreamsGroupHeartbeatRequest(), []kmsg.TaskIDs{}
+	streams.Group, streams.MemberID, streams.InstanceID, streams.RackID = "streams"+id, id, &id, &id
+	streams.RebalanceTimeoutMillis, streams.ProcessID = long, &id
+	streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks = none, none, none
+	streams.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: id}
+	streams.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: id, Value: id}}
+	streams.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: id, SourceTopics: []string{"orders"}},
+		},
+	}
+	if answer, err := streams.RequestWith(h.t.Context(), client); err != nil || answer.ErrorCode != 0 {
+		return fmt.Errorf("join a streams group: %+v, %v", answer, err)
 	}
 	return nil
 }
@@ -400,6 +414,7 @@ func (h *hostileCluster) readGroup(m *member, id string) {
 		h.t.Errorf("classic group of %q: %+v", id, g)
 	}
 	h.describe(m, "consumer"+id)
+	h.describe(m, "streams"+id)
 	if g := h.describe(m, "share"+id); len(g.Positions) != 3 || g.Positions[2].Committed != "2" {
 		h.t.Errorf("share group of %q: %+v", id, g)
 	}

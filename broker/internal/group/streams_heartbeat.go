@@ -72,7 +72,8 @@ func (s *State) streamsHeartbeat(now time.Time, h *StreamsHeartbeat) (StreamsHea
 	sg, sm, set := g.modern.streams, m.streams, s.settings(g)
 	isLate := h.Generation == joinEpoch || h.Generation != m.epoch
 	isStale := s.updateStreamsMember(g, m, h)
-	if o := set.Streams.AssignorOptions; isStale || o.Standbys != sg.options.Standbys || !slices.Equal(o.Tags, sg.options.Tags) {
+	o := set.Streams.AssignorOptions
+	if isStale || o.Standbys != sg.options.Standbys || !slices.Equal(o.Tags, sg.options.Tags) {
 		sg.options = o
 		s.bump(now, g)
 	}
@@ -151,8 +152,8 @@ func (s *State) streamsGroup(id ID) (*group, error) {
 // findStreamsMember finds the member behind a heartbeat, and judges what it says.
 func (s *State) findStreamsMember(_ time.Time, h *StreamsHeartbeat) (*group, *subscriber, error) {
 	g, err := s.streamsGroup(h.Group)
-	if err != nil {
-		return nil, nil, err
+	if err != nil { // GROUP_ID_NOT_FOUND would end the client, where this has it join again.
+		return nil, nil, errUnknownMember
 	}
 	m, err := g.modern.find(h.Member, h.Instance)
 	if err != nil {

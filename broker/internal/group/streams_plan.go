@@ -64,7 +64,8 @@ func (t *Topology) plan(existing func(topic string) int32) topologyPlan {
 	partitions := func(topic string) int32 { return cmp.Or(existing(topic), wanted[topic]) }
 	for i := range t.Subtopologies {
 		if unequal := t.Subtopologies[i].copartition(wanted, partitions); unequal != "" {
-			return planWithProblem(IncorrectPartitions, "Topics that are joined need the same number of partitions: %s.", unequal)
+			return planWithProblem(IncorrectPartitions,
+				"Topics that are joined need the same number of partitions: %s.", unequal)
 		}
 	}
 	tasks, total, missing := map[string]int32{}, 0, map[string]InternalTopic{}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 // counting reads "in" and repartitions it through "keyed" into a store with the changelog "store".
@@ -148,4 +150,40 @@ func TestStreamsTransactionIsFencedByTask(t *testing.T) {
 	heartbeat("b", 3)
 	commit("b", 3, "in", "STALE_MEMBER")
 	commit("b", 4, "in", "ok")
+}
+
+// A member would go on at its position in the topic that a restore has replaced. A standby topic gives the group the
+// offsets of its source until a member reads it.
+func TestStreamsGroupTakesOffsetsFromRestoreAndStandby(t *testing.T) {
+	now, s := time.Unix(1000, 0), New(DefaultLimits())
+	cluster := topics{"t": 1, "keyed": 1, "store": 1}
+	s.SetCluster(now, cluster)
+	h := &StreamsHeartbeat{
+		Caller: Caller{Group: "g", Member: "a"}, RebalanceTimeout: time.Minute,
+		Topology: counting(), Owned: &TaskAssignment{},
+	}
+	h.Topology.Subtopologies[0].Sources[0] = "t"
+	at := func(offset model.Offset) Commit { return Commit{TopicPartition{Topic: "t"}, Offset{Offset: offset}} }
+	carry := &CarryRequest{Group: "g", Offsets: []Carried{{Commit: at(9)}}}
+	expect := func(err error, phase Phase, offset model.Offset) {
+		t.Helper()
+		got, _ := s.Offset("g", TopicPartition{Topic: "t"})
+		if d, _ := s.DescribeStreams("g"); err != nil || d.Phase != phase || got.Offset != offset {
+			t.Fatalf("got %v, %q at %d, want %s at %d", err, d.Phase, got.Offset, phase, offset)
+		}
+	}
+	_, _, err := s.StreamsHeartbeat(now, h)
+	expect(err, Stable, 0)
+	s.SetCluster(now, restoring{cluster, now})
+	expect(nil, Empty, 0)
+	_, _, err = s.StreamsHeartbeat(now, h)
+	expect(err, Stable, 0)
+	nobody := Caller{Group: "g", Generation: NoGeneration}
+	_, _, err = s.Commit(now, &CommitRequest{Caller: nobody, Offsets: []Commit{at(5)}, Restores: true})
+	expect(err, Stable, 5)
+	_, _, err = s.Carry(now, carry)
+	expect(err, Stable, 5)
+	s.Tick(now.Add(time.Minute))
+	_, _, err = s.Carry(now, carry)
+	expect(err, Empty, 9)
 }

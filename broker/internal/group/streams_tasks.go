@@ -63,9 +63,9 @@ func (s Tasks) overlaps(other Tasks) bool {
 	return false
 }
 
-// TaskAssignment is the tasks of one member. An active task processes records. A standby task only follows the changelogs,
-// so that it can take over without restoring its state. Assignments are replaced and never changed, so that responses
-// can share them.
+// TaskAssignment is the tasks of one member. An active task processes records. A standby task only follows the
+// changelogs, so that it can take over without restoring its state. Assignments are replaced and never changed, so
+// that responses can share them.
 type TaskAssignment struct{ Active, Standby Tasks }
 
 // newTaskAssignment returns an assignment that tasks can be added to.

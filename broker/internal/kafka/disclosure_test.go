@@ -43,6 +43,7 @@ func deniedTopic(t *testing.T) (address string, secret *metadata.Topic) {
 	c.request(&kmsg.ShareGroupHeartbeatRequest{
 		GroupID: "sharers", MemberID: "m", SubscribedTopicNames: []string{"secret"},
 	}, 1)
+	c.request(streamsJoin("streamers", "secret"), 1)
 	begin := kmsg.NewPtrInitProducerIDRequest()
 	begin.TransactionalID, begin.TransactionTimeoutMillis = kmsg.StringPtr("transaction"), 60_000
 	producer := c.request(begin, 4).(*kmsg.InitProducerIDResponse)
@@ -59,7 +60,7 @@ func deniedTopic(t *testing.T) (address string, secret *metadata.Topic) {
 	})
 	for _, key := range []kmsg.Key{
 		kmsg.Metadata, kmsg.DescribeTopicPartitions, kmsg.OffsetFetch, kmsg.ConsumerGroupDescribe,
-		kmsg.ShareGroupDescribe, kmsg.DescribeTransactions,
+		kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe, kmsg.DescribeTransactions,
 	} {
 		if !slices.Contains(showing, key) {
 			t.Fatalf("%s does not show the topic while it may, so the test proves nothing", key.Name())
@@ -90,7 +91,7 @@ func eachVersion(visit func(a api, req kmsg.Request)) {
 // unnamedRequests visits the requests that describe or list, for each group and transaction, naming no topic.
 func unnamedRequests(visit func(a api, req kmsg.Request)) {
 	reads := regexp.MustCompile(`Describe|List|Metadata|OffsetFetch`)
-	for _, id := range []string{"offsets", "consumers", "sharers", "transaction"} {
+	for _, id := range []string{"offsets", "consumers", "sharers", "streamers", "transaction"} {
 		eachVersion(func(a api, req kmsg.Request) {
 			if !reads.MatchString(a.name) {
 				return

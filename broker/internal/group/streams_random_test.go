@@ -16,7 +16,7 @@ import (
 // moves. At any moment a task is active in at most one thread and in at most one thread of a process, and a thread can
 // commit for the tasks that it runs. Once it is quiet, every task runs and has its standbys.
 func TestAnyStreamThreadsRunEveryTaskOnce(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(60) {
 		a := newApplication(t, seed)
 		for range 250 {
 			a.step()

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -12,6 +13,9 @@ func groupConfig(im *metadata.Image, name string) []configEntry {
 	out := make([]configEntry, 0, len(metadata.GroupKeys))
 	for _, key := range metadata.GroupKeys {
 		value, explicit := im.GroupSetting(name, key.Name)
+		if !explicit && slices.Contains(unlistedStreamsKeys, key.Name) {
+			continue
+		}
 		var synonyms []metadata.ConfigValue
 		if explicit {
 			synonyms = append(synonyms, metadata.ConfigValue{Name: key.Name, Value: value, Source: metadata.SourceGroup})

@@ -20,6 +20,12 @@ func needsStreams(im *metadata.Image) error {
 	return im.Needs(metadata.Level3, "streams groups (group.protocol=streams)")
 }
 
+// unlistedStreamsKeys are the group settings that Kafka takes, but describes only where they are set.
+var unlistedStreamsKeys = []string{
+	metadata.KeyStreamsRecoveryLag, metadata.KeyStreamsTaskOffsets,
+	"streams.assignor.offload.enable", "streams.num.warmup.replicas",
+}
+
 // streamsSettings are the settings in force for a streams group.
 func streamsSettings(im *metadata.Image, id string) group.Settings {
 	return group.Settings{

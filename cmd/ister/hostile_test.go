@@ -176,10 +176,18 @@ func (h *hostileCluster) join(client *kgo.Client, id string) error {
 			{SubtopologyID: id, SourceTopics: []string{"orders"}},
 		},
 	}
-	if answer, err := streams.RequestWith(h.t.Context(), client); err != nil || answer.ErrorCode != 0 {
-		return fmt.Errorf("join a streams group: %+v, %v", answer, err)
+	var refusals []error
+	for _, address := range h.kafka { // The client library does not send this request, so each broker is asked.
+		answer, err := exchange(address, id, streams)
+		if err == nil {
+			err = kerr.ErrorForCode(answer.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode)
+		}
+		if err == nil {
+			return nil
+		}
+		refusals = append(refusals, err)
 	}
-	return nil
+	return fmt.Errorf("join a streams group: %w", errors.Join(refusals...))
 }
 
 // configure puts id into the metadata log, at every broker in turn. UTF-8 is taken, and all else is refused.

@@ -224,17 +224,20 @@ func (f *shareFetchCall) run(ctx context.Context) {
 	}
 }
 
-// shareCodeOf is the error of a partition that cannot be fetched from. While the coordinator of the group
-// is away the leader does not know what to deliver: clients come back soon for a leader that is not
-// available, and show most other errors to the application.
+// shareCodeOf is the error of a partition that cannot be fetched from. Java's share consumer retries after only a few
+// codes, and throws the others at the application. So any other passing error, such as a group coordinator that is
+// away, is told as REPLICA_NOT_AVAILABLE.
 func shareCodeOf(err error) int16 {
-	switch code := dataCodeOf(err); code {
-	case kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
-		kerr.RequestTimedOut.Code:
-		return kerr.LeaderNotAvailable.Code
+	code := dataCodeOf(err)
+	switch cause := kerr.ErrorForCode(code); cause {
+	case kerr.NotLeaderForPartition, kerr.KafkaStorageError, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
+		kerr.OffsetNotAvailable, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.CorruptMessage:
 	default:
-		return code
+		if kerr.IsRetriable(cause) || cause == kerr.FencedStateEpoch {
+			return kerr.ReplicaNotAvailable.Code
+		}
 	}
+	return code
 }
 
 // fillShared answers for one partition. Neighbouring records that were delivered equally often are one range, which ends

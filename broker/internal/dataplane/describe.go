@@ -32,19 +32,23 @@ func (p *Plane) Storage() dataapi.Storage {
 	return out
 }
 
-// Producers lists the idempotent producers that a partition led here remembers.
+// Producers lists the idempotent producers that a replica here remembers. Followers answer too, since
+// `kafka-transactions.sh find-hanging --broker-id` asks one broker about all of its replicas.
 func (p *Plane) Producers(id model.Partition) ([]dataapi.Producer, error) {
 	p.awaitImages(p.ctx, p.cfg.NewsWait, 1, func(int) bool { return p.isOpening(id) })
 	l := p.local(id)
 	if l == nil {
 		return nil, errNotLeading(id)
 	}
-	if err := l.ownForClient(); err != nil { // the log changes them
+	self, _ := p.control.Self()
+	if placed := p.control.Image().Partition(id); placed != nil && placed.Leader != self {
+		l.own()
+	} else if err := l.ownForClient(); err != nil { // the log changes them
 		return nil, err
 	}
 	defer l.mu.Unlock()
-	if err := l.serving(model.NoEpoch); err != nil {
-		return nil, err
+	if l.dropped || l.offline != nil || l.log == nil {
+		return nil, errNotLeading(id)
 	}
 	known := l.log.Producers()
 	out := make([]dataapi.Producer, len(known))

@@ -105,3 +105,14 @@ func TestDuplicateIsToldTheTimeOfItsOriginal(t *testing.T) {
 		t.Errorf("got %+v and %+v, %v", got, producers, err)
 	}
 }
+
+func TestFollowerDescribesItsProducers(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	id := c.topic("orders", nil, 1, 2)
+	if got := c.nodes[0].produce(id, dataapi.AcksAll, sequenced(0, 1)); got.Err != nil {
+		t.Fatal(got.Err)
+	}
+	if producers, err := c.nodes[1].plane.Producers(id); err != nil || len(producers) != 1 || producers[0].ID != 7 {
+		t.Errorf("got %+v, %v", producers, err)
+	}
+}

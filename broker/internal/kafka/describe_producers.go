@@ -23,7 +23,7 @@ func init() {
 // producersMax bounds the producers in one answer, over all partitions.
 const producersMax = 100_000
 
-// describeProducers lists the idempotent producers of partitions that this node leads.
+// describeProducers lists the idempotent producers of the replicas on this node.
 func describeProducers(_ context.Context, l *listener, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
 	im := l.backend.View().Image
 	type described struct {

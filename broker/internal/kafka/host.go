@@ -11,7 +11,7 @@ import (
 type Host interface {
 	// Storage describes the directory with the node's replicas.
 	Storage() dataapi.Storage
-	// Producers lists the idempotent producers that the log of a partition led here remembers.
+	// Producers lists the idempotent producers that the log of a replica here remembers.
 	Producers(id model.Partition) ([]dataapi.Producer, error)
 	// Quorum describes the metadata quorum. The controller is asked, which alone knows all of it.
 	Quorum(ctx context.Context) (Quorum, error)

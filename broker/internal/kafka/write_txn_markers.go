@@ -60,9 +60,13 @@ func abortOpen(ctx context.Context, backend Backend, at model.TopicPartition, pr
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	topic := backend.View().Image.TopicByKafkaName(at.Topic)
+	view := backend.View()
+	topic := view.Image.TopicByKafkaName(at.Topic)
 	if topic == nil || at.Partition < 0 || int(at.Partition) >= len(topic.Partitions) {
 		return kerr.UnknownTopicOrPartition
+	}
+	if topic.Partitions[at.Partition].Leader != view.Self { // A follower may not have the open transaction yet.
+		return kerr.NotLeaderForPartition
 	}
 	known, err := backend.Producers(model.Partition{Topic: topic.ID, Index: at.Partition})
 	if err != nil {

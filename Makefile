@@ -163,6 +163,10 @@ conformance: build ## seven foreign Kafka clients use a cluster of 3 brokers: cl
 differential: build ## the same requests to Ister and to a recording of Apache Kafka; KAFKA=1 asks a live one (Java, Maven), ONLY=sequence
 	go run ./cmd/internal/differential -ister-bin bin/ister -tries 3 $(if $(KAFKA),-kafka) $(if $(ONLY),-only $(ONLY))
 
+.PHONY: conformance-jvm
+conformance-jvm: build ## the Java client, Kafka's tools, Streams and Connect, while brokers join and die; QUICK=1 for less (needs a JDK, Maven)
+	go run ./cmd/internal/conformance -ister-bin bin/ister -jvm $(if $(QUICK),-quick)
+
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose name has it
 	./cmd/internal/fuzz.sh $(FUZZTIME) $(FUZZ)

@@ -50,6 +50,7 @@ type request struct {
 	Instance    string   `json:"instance"`
 	Name        string   `json:"name"`
 	Value       string   `json:"value"`
+	Args        []string `json:"args"`
 }
 
 type answer struct {
@@ -62,6 +63,10 @@ type answer struct {
 	Given      int      `json:"given"`
 	Records    []record `json:"records"`
 	Names      []string `json:"names"`
+	Count      int      `json:"count"`
+	Exit       int      `json:"exit"`
+	Stdout     string   `json:"stdout"`
+	Stderr     string   `json:"stderr"`
 }
 
 // lacksError says what a client has no way to do.
@@ -156,6 +161,9 @@ func (a *agent) ask(ctx context.Context, r request) (answer, error) {
 // after a crash.
 func (a *agent) close() {
 	_ = a.in.Close()
+	if a.cmd.Cancel != nil {
+		_ = a.cmd.Cancel() // It has a process group.
+	}
 	_ = a.cmd.Process.Kill()
 	<-a.ended
 	_ = a.cmd.Wait()

@@ -60,6 +60,11 @@ type trial struct {
 	judge *kgo.Client
 	admin *kadm.Client
 	topic string // also what its groups and transactions are called
+
+	brokers string // the addresses, separated by commas
+	dir     string // for the files of the run
+
+	disturbance *disturbance // nil on a quiet cluster
 }
 
 // values are records with one text each.

@@ -22,6 +22,16 @@ type client struct {
 	module  string // of Python, that must be there
 	command string // that must be there
 	debian  string // the package that has it
+
+	java   *javaClient // instead of a program
+	checks []check     // its own, instead of those of the run
+}
+
+func (c client) checksOr(ofTheRun []check) []check {
+	if c.java != nil {
+		return c.checks
+	}
+	return ofTheRun
 }
 
 var clients = []client{
@@ -121,6 +131,9 @@ func (c client) start(ctx context.Context, by *login, brokers, dir string) (*age
 	}
 	defer log.Close()
 	cmd := exec.Command(words[0], words[1:]...)
+	if c.java != nil {
+		cmd = c.java.command(ctx, brokers, dir)
+	}
 	cmd.Stderr = log
 	if by != nil {
 		cmd.Env = append(os.Environ(), by.environment...)

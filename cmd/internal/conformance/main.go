@@ -14,13 +14,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/ister-mq/ister/setups"
-	"github.com/ister-mq/ister/setups/process"
 )
 
 // The exit codes, as those of scenarios.
@@ -36,6 +32,7 @@ type options struct {
 	keep                             bool
 	atOnce                           int
 	bound                            time.Duration
+	jvm                              jvmOptions
 }
 
 func main() {
@@ -48,8 +45,17 @@ func main() {
 	flag.BoolVar(&o.keep, "keep", false, "keep the data directories and logs")
 	flag.IntVar(&o.atOnce, "at-once", 16, "checks that run side by side; most of them wait")
 	flag.DurationVar(&o.bound, "bound", 30*time.Second, "how long one check may take")
+	flag.BoolVar(&o.jvm.on, "jvm", false, "try the Java client, Kafka's tools, Streams and Connect instead")
+	flag.BoolVar(&o.jvm.quick, "quick", false, "with -jvm: only the newest client, and one kill")
+	flag.StringVar(&o.jvm.parts, "parts", "", "with -jvm: comma-separated parts of "+partNames()+" (default: all)")
+	flag.BoolVar(&o.jvm.kafka, "kafka", false, "with -jvm: start Apache Kafka in place of Ister")
+	flag.BoolVar(&o.jvm.rewrite, "rewrite", false, "with -jvm -kafka: record what the tools do")
 	list := flag.Bool("list", false, "list the clients and checks, and end")
 	flag.Parse()
+	if *list && o.jvm.on {
+		listJVM()
+		return
+	}
 	if *list {
 		for _, c := range clients {
 			fmt.Printf("client  %-24s %s\n", c.name, c.needs())
@@ -64,7 +70,7 @@ func main() {
 	failed, err := run(ctx, o)
 	var missing *missingError
 	switch {
-	case errors.As(err, &missing):
+	case errors.As(err, &missing), errors.Is(err, errNoJava):
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(exitEnvironment)
 	case err != nil:
@@ -93,6 +99,9 @@ func chosen[T any](all []T, words string, name func(T) string) ([]T, error) {
 }
 
 func run(ctx context.Context, o options) (failed int, err error) {
+	if o.jvm != (jvmOptions{}) {
+		return runJVM(ctx, o)
+	}
 	with, err := chosen(clients, o.clients, func(c client) string { return c.name })
 	if err != nil {
 		return 0, err
@@ -104,6 +113,18 @@ func run(ctx context.Context, o options) (failed int, err error) {
 	if err := prepare(ctx, with); err != nil {
 		return 0, err
 	}
+	return onCluster(ctx, o, func(on place) (int, error) { return try(ctx, o, on.by, on.brokers, on.dir, with, what) })
+}
+
+// place is where checks run.
+type place struct {
+	cluster      cluster // nil with -brokers
+	by           *login
+	brokers, dir string
+}
+
+// onCluster starts the cluster that the options ask for, and ends it after the work.
+func onCluster(ctx context.Context, o options, work func(place) (int, error)) (failed int, err error) {
 	dir, err := os.MkdirTemp("", "ister-conformance-")
 	if err != nil {
 		return 0, err
@@ -124,37 +145,17 @@ func run(ctx context.Context, o options) (failed int, err error) {
 			return 0, err
 		}
 	}
-	brokers := o.brokers
-	if brokers == "" {
-		caFile := ""
-		if by != nil {
-			caFile = by.caFile
-		}
-		cluster, err := (process.Setup{}).New(ctx, setups.Options{
-			Dir: dir, CacheDir: filepath.Join("bin", "cache"), Binary: o.binary, CAFile: caFile, Say: func(line string) { fmt.Println(line) },
-		})
-		if err != nil {
-			return 0, err
-		}
-		defer func() {
-			closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 15*time.Second)
-			defer cancel()
-			for _, left := range cluster.Close(closing) {
-				fmt.Fprintln(os.Stderr, "left behind:", left)
-			}
-		}()
-		formed, err := cluster.Form(ctx, 3)
-		if err != nil {
-			return 0, err
-		}
-		var addresses, admin []string
-		for _, b := range formed {
-			addresses, admin = append(addresses, b.Kafka), append(admin, b.Admin)
-		}
-		if err := by.admit(ctx, addresses, admin); err != nil {
-			return 0, err
-		}
-		brokers = strings.Join(addresses, ",")
+	if o.brokers != "" {
+		return work(place{brokers: o.brokers, dir: dir})
 	}
-	return try(ctx, o, by, brokers, dir, with, what)
+	start := startIster
+	if o.jvm.kafka {
+		start = startKafka
+	}
+	c, err := start(ctx, o, by, dir)
+	if err != nil {
+		return 0, err
+	}
+	defer c.close(ctx)
+	return work(place{cluster: c, by: by, brokers: strings.Join(c.addresses(), ","), dir: dir})
 }

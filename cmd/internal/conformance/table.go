@@ -47,7 +47,7 @@ func try(ctx context.Context, o options, by *login, brokers, dir string, with []
 			return 0, err
 		}
 		defer a.close()
-		for _, k := range what {
+		for _, k := range c.checksOr(what) {
 			rows = append(rows, &row{client: c, agent: a, check: k, done: make(chan struct{})})
 		}
 	}
@@ -57,7 +57,10 @@ func try(ctx context.Context, o options, by *login, brokers, dir string, with []
 		running.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			r.run(ctx, o.bound, &trial{agent: r.agent, own: own, judge: judge, admin: admin, topic: topicOf(r.client, r.check)})
+			r.run(ctx, o.bound, &trial{
+				agent: r.agent, own: own, judge: judge, admin: admin, topic: topicOf(r.client, r.check),
+				brokers: brokers, dir: dir,
+			})
 		})
 	}
 	defer running.Wait()
@@ -102,13 +105,16 @@ func (r *row) run(ctx context.Context, bound time.Duration, t *trial) {
 // cluster that is used again.
 var begun = strconv.FormatInt(time.Now().Unix(), 36)
 
-func topicOf(c client, k check) string { return c.name + "-" + k.name + "-" + begun }
+func topicOf(c client, k check) string {
+	// Before a dot stands a namespace.
+	return strings.ReplaceAll(c.name, ".", "-") + "-" + k.name + "-" + begun
+}
 
 // makeTopics makes the topics of every check.
 func makeTopics(ctx context.Context, admin *kadm.Client, with []client, what []check) error {
 	names := map[int32][]string{}
 	for _, c := range with {
-		for _, k := range what {
+		for _, k := range c.checksOr(what) {
 			if k.partitions > 0 {
 				names[k.partitions] = append(names[k.partitions], topicOf(c, k))
 			}

@@ -58,6 +58,7 @@ type Request struct {
 	Instance    string   `json:"instance"` // of a static member
 	Name        string   `json:"name"`
 	Value       string   `json:"value"`
+	Args        []string `json:"args"` // of a command-line tool
 }
 
 // Answer to the request with the same ID.
@@ -71,6 +72,10 @@ type Answer struct {
 	Given      int      `json:"given"`                // how often it was given some
 	Records    []Record `json:"records,omitempty"`
 	Names      []string `json:"names,omitempty"`
+	Count      int      `json:"count,omitempty"` // how far a client that goes on working has come
+	Exit       int      `json:"exit,omitempty"`  // of a command-line tool; -1 while it runs
+	Stdout     string   `json:"stdout,omitempty"`
+	Stderr     string   `json:"stderr,omitempty"`
 }
 
 // Lacks is the error of something that the client cannot do.

@@ -118,6 +118,19 @@ func (d *disturbance) awaitRounds(ctx context.Context) error {
 	})
 }
 
+func (d *disturbance) awaitStarts(ctx context.Context) error {
+	return eventually(ctx, func() (string, error) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for load, events := range d.behind {
+			if events < 0 {
+				return load + " has not done a round", nil
+			}
+		}
+		return "", nil
+	})
+}
+
 // rounds repeats a load's work until the disturbance is over. A round gets its number and a bound of its own.
 func (t *trial) rounds(ctx context.Context, work func(ctx context.Context, round int) error) error {
 	d := t.disturbance
@@ -137,5 +150,11 @@ func (t *trial) rounds(ctx context.Context, work func(ctx context.Context, round
 		d.mu.Lock()
 		d.behind[t.topic] = events
 		d.mu.Unlock()
+		if round == 0 {
+			// A load that is ready leaves the processors to those that still start.
+			if err := d.awaitStarts(ctx); err != nil {
+				return err
+			}
+		}
 	}
 }

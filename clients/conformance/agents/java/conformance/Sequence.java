@@ -9,7 +9,7 @@ import org.apache.kafka.clients.producer.RecordMetadata;
 
 /** An idempotent producer that writes 0, 1, 2, ... to the partitions in turn, and never waits. */
 final class Sequence extends Job {
-  private static final long PAUSE_MS = 5;
+  private static final long PAUSE_MS = 10;
 
   private final Clients clients;
   private final Request request;

@@ -17,6 +17,7 @@ var (
 )
 
 // toolClasses has the main class, below org.apache.kafka.tools, of each script in Kafka's bin that talks to a broker.
+// kafka-replica-verification is left out: it is deprecated, and never exits.
 var toolClasses = map[string]string{
 	"kafka-acls":                      "AclCommand",
 	"kafka-broker-api-versions":       "BrokerApiVersionsCommand",
@@ -39,7 +40,6 @@ var toolClasses = map[string]string{
 	"kafka-metadata-quorum":           "MetadataQuorumCommand",
 	"kafka-producer-perf-test":        "ProducerPerformance",
 	"kafka-reassign-partitions":       "reassign.ReassignPartitionsCommand",
-	"kafka-replica-verification":      "ReplicaVerificationTool",
 	"kafka-share-consumer-perf-test":  "ShareConsumerPerformance",
 	"kafka-share-groups":              "consumer.group.ShareGroupCommand",
 	"kafka-streams-application-reset": "StreamsResetter",

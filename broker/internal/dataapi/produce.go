@@ -54,13 +54,13 @@ type ProducePartition struct {
 	// Batch aliases the request buffer. The backend may stamp offset and leader
 	// epoch in place.
 	Batch record.Checked
-	// Transaction is the number of the transaction that a transactional batch may begin here, by its coordinator; 0: it may
-	// only go on with one. With ProduceRequest.Fence it is not looked at.
+	// Transaction is the number of the transaction that a transactional batch may begin here, by its coordinator;
+	// 0: it may only go on with one. With ProduceRequest.Fence it is not looked at.
 	Transaction int64
 	// Marker, when not nil, is appended instead of a batch: it ends a transaction in the partition.
 	Marker *record.Marker
-	// Restored, when not nil, are batches of a backup that are appended instead, at the offsets that they name. The first must
-	// begin at the log end. The backend stamps the leader epoch in place.
+	// Restored, when not nil, are batches of a backup that are appended instead, at the offsets that they name.
+	// The first must begin at the log end. The backend stamps the leader epoch in place.
 	Restored []byte
 }
 

@@ -39,7 +39,7 @@
 //	standing.go       who may act as a leader, also while no controller answers
 //	gone.go           fenced nodes that are dead, of which clients are not told meanwhile
 //	early.go          produces that came before the news that this node leads
-//	news.go           reads that came before the news of a new leader epoch
+//	news.go           reads that came before the news of a new partition or leader epoch
 //	read.go           Fetch, ListOffsets, OffsetForLeaderEpoch
 //	follower_read.go  consumers that read from followers
 //	fetcher.go        the follower's side of replication

@@ -41,7 +41,8 @@ func TestFirstRequestsWaitForANewPartitionToOpen(t *testing.T) {
 	var disks []*hungFS
 	c := newCluster(t, 1, hangable(&disks, func(cfg *Config) { cfg.MetadataLagMax = time.Hour }))
 	m, release := c.nodes[0], disks[0].hang(t)
-	create := &metadata.CreateTopic{Name: model.TopicName{Namespace: "default", Topic: "new"}, Partitions: 1, Replicas: 1}
+	name := model.TopicName{Namespace: "default", Topic: "new"}
+	create := &metadata.CreateTopic{Name: name, Partitions: 1, Replicas: 1}
 	id := model.Partition{Topic: c.must(create).(*metadata.TopicResult).Topic.ID}
 
 	produced := m.produceLater(id, dataapi.AcksAll, time.Hour, batch("first"))
@@ -51,7 +52,8 @@ func TestFirstRequestsWaitForANewPartitionToOpen(t *testing.T) {
 		"ListOffsets": func() error { return m.plane.ListOffsets(t.Context(), latestOf(id))[0].Err },
 		"Fetch":       func() error { return m.fetchFrom(t, id, "", 0, 0, model.NoEpoch).Err },
 		"OffsetForLeaderEpoch": func() error {
-			return m.plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{{ID: id, CurrentEpoch: model.NoEpoch}})[0].Err
+			queries := []dataapi.EpochQuery{{ID: id, CurrentEpoch: model.NoEpoch}}
+			return m.plane.OffsetForLeaderEpoch(t.Context(), queries)[0].Err
 		},
 		"DeleteRecords": func() error {
 			deletions := []dataapi.Deletion{{ID: id}}
@@ -110,8 +112,8 @@ func TestLeaderEpochThatNeverExistedEndsThePosition(t *testing.T) {
 	id, m := c.topic("orders", nil, 1), c.nodes[0]
 	c.send(id, "first")
 	fetch := func() error {
-		part := dataapi.FetchPartition{ID: id, Offset: 1, LastFetchedEpoch: 3}
-		return m.plane.Fetch(t.Context(), &dataapi.FetchRequest{Partitions: []dataapi.FetchPartition{part}}).Partitions[0].Err
+		parts := []dataapi.FetchPartition{{ID: id, Offset: 1, LastFetchedEpoch: 3}}
+		return m.plane.Fetch(t.Context(), &dataapi.FetchRequest{Partitions: parts}).Partitions[0].Err
 	}
 	end := func() dataapi.EpochAnswer {
 		return m.plane.OffsetForLeaderEpoch(t.Context(), []dataapi.EpochQuery{{ID: id, Epoch: 3}})[0]

@@ -57,7 +57,8 @@ func TestReadsWaitForATopicThatAnotherNodeHasCreated(t *testing.T) {
 			topic string
 			want  time.Duration // at least
 		}{{"new", topicWait / 2}, {"missing", topicWait}, {"missing", 0}} {
-			topics := []kmsg.ListOffsetsRequestTopic{{Topic: step.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{}}}}
+			first := []kmsg.ListOffsetsRequestTopicPartition{{}}
+			topics := []kmsg.ListOffsetsRequestTopic{{Topic: step.topic, Partitions: first}}
 			began := time.Now()
 			c.awaitTopics(t.Context(), before, func(v View) bool { return knowsAll(v.Image, topics) })
 			if took := time.Since(began); took < step.want || took > step.want+topicPoll {

@@ -28,7 +28,8 @@ func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 		"one node":                  {1, []step{{5, 1, "", nil}}},
 		"another node may have led": {2, []step{{5, 1, "", retry}, {6, 1, "", retry}, {5, 1, "", nil}}},
 		"the first batch went to another node": {2, []step{
-			{1, 1, "", retry}, {2, 1, "", retry}, {0, 1, "min ISR", kerr.NotEnoughReplicas}, {1, 1, "", retry}, {0, 1, "", nil},
+			{1, 1, "", retry}, {2, 1, "", retry}, {0, 1, "min ISR", kerr.NotEnoughReplicas},
+			{1, 1, "", retry}, {0, 1, "", nil},
 		}},
 		"the first batch was refused": {1, []step{
 			{0, 2, "min ISR", kerr.NotEnoughReplicas}, {2, 1, "", retry}, {3, 1, "", retry}, {0, 2, "", nil},
@@ -57,8 +58,9 @@ func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 				case "large":
 					records[0].Value = []byte(strings.Repeat("x", 2<<20))
 				}
-				b := record.Build(record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: s.sequence}}, records...)
-				got := client.request(produceRequest("t", b), 9).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+				options := record.BuildOptions{Producer: &record.Producer{ID: 7, Sequence: s.sequence}}
+				answer := client.request(produceRequest("t", record.Build(options, records...)), 9)
+				got := answer.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 				if kerr.TypedErrorForCode(got) != s.want {
 					t.Fatalf("step %d: got %v, want %v", i, kerr.ErrorForCode(got), s.want)
 				}

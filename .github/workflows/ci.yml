@@ -29,7 +29,11 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
       - run: make lint promises portable
+      - run: make build && clients/try.sh bin/ister
   race:
     runs-on: ubuntu-latest
     timeout-minutes: 45

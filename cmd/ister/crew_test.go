@@ -89,7 +89,7 @@ func (c *crew) member() *member {
 func (m *member) start(t *testing.T) {
 	config, err := broker.Load(broker.Sources{Flag: func(name string) (string, bool) { v, ok := m.flags[name]; return v, ok }})
 	if err == nil {
-		m.run, err = broker.New(config, broker.Options{Version: "test", LogLevel: new(slog.LevelVar)})
+		m.run, err = broker.New(config, broker.Options{Version: "test", LogLevel: new(slog.LevelVar), Console: newConsole})
 	}
 	if err != nil {
 		t.Errorf("start the broker: %v", err)

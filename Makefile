@@ -86,7 +86,7 @@ scenarios: build ## run SCENARIO=broker-scaling on every setup of this machine, 
 	./scenarios/everywhere.sh $(SCENARIO)
 
 .PHONY: scenarios-all
-scenarios-all: build ## run every scenario on real processes, one after the other; those that CI leaves out, too
+scenarios-all: build ## run every scenario on real processes, one after the other; those that CI leaves out, too (needs Java, Maven)
 	@for scenario in $$(ls -d scenarios/*/scenario.yaml | xargs -n1 dirname | xargs -n1 basename); do \
 	  echo "== $$scenario"; bin/scenario run $$scenario --ister-bin bin/ister --quiet || exit; done
 
@@ -166,6 +166,10 @@ differential: build ## the same requests to Ister and to a recording of Apache K
 .PHONY: conformance-jvm
 conformance-jvm: build ## the Java client, Kafka's tools, Streams and Connect, while brokers join and die; QUICK=1 for less (needs a JDK, Maven)
 	go run ./cmd/internal/conformance -ister-bin bin/ister -jvm $(if $(QUICK),-quick)
+
+.PHONY: clients
+clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 24 or micromamba)
+	./clients/try.sh bin/ister
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose name has it

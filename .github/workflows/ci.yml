@@ -33,7 +33,7 @@ jobs:
         with:
           node-version: 24
       - run: make lint promises portable
-      - run: make build && clients/try.sh bin/ister
+      - run: make clients
   race:
     runs-on: ubuntu-latest
     timeout-minutes: 45

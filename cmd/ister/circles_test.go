@@ -72,7 +72,7 @@ func TestTheBrokerThatIsAskedCanBeReplaced(t *testing.T) {
 	c := newCrew(t, 3)
 	c.do("ister admin topics create orders --partitions 4")
 	line := "admin brokers replace 1 --wait --with " + c.waiting().admin + " --admin-addr " + c.brokers[0].admin
-	out := &onWord{word: "node 1 is", do: c.brokers[0].stop}
+	out := &onWord{word: "broker 1 is", do: c.brokers[0].stop}
 	status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), out, out)
 	if status != 0 || !strings.Contains(out.text.String(), "The old machine may go") {
 		t.Fatalf("status %d:\n%s", status, &out.text)
@@ -86,7 +86,7 @@ func TestAWaitEndsWhenTheRemovalIsCancelled(t *testing.T) {
 	c.do("ister admin topics create single --partitions 3 --replication-factor 1")
 	c.brokers[2].stop() // It has the only copy of a partition, so it cannot leave.
 	c.advised("ister admin cluster health", "replace 3")
-	out := &onWord{word: "node 3 waits", do: func() { c.do("ister admin brokers remove 3 --cancel") }}
+	out := &onWord{word: "broker 3 waits", do: func() { c.do("ister admin brokers remove 3 --cancel") }}
 	const line = "admin brokers remove 3 --wait --timeout 1m"
 	status := cli.Execute(t.Context(), newCommand(), strings.Fields(line), out, out)
 	if status != 4 || !strings.Contains(out.text.String(), "was cancelled") {

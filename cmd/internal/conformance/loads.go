@@ -311,7 +311,7 @@ func toolsLoad(ctx context.Context, t *trial) error {
 	written := 0
 	err = t.rounds(ctx, func(ctx context.Context, _ int) error {
 		// Its three retries and its request time-out are for people at a terminal. These are an application's.
-		producer := tool("kafka-console-producer", "--sync",
+		producer := tool("kafka-console-producer",
 			"--message-send-max-retries", "2147483647", "--request-timeout-ms", "30000")
 		for range roundRecords {
 			producer.Value += fmt.Sprintln(written)

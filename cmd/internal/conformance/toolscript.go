@@ -196,6 +196,7 @@ var (
 		{regexp.MustCompile(`(TopicId:|Cluster ID:|ClusterId:) [\w-]{22}( |$)`), "$1 ID$2"},
 		{regexp.MustCompile(`(127\.0\.0\.1|localhost)[: ]\d{5}\b`), "ADDRESS"},
 		{regexp.MustCompile(`ADDRESS \(\d\)`), "COORDINATOR"},
+		{regexp.MustCompile(`"/[^"]*/data"`), "DIRECTORY"},
 		{regexp.MustCompile(`\b\d{13}\b`), "TIME"},
 		// On a busy machine leaders and in-sync replicas change. A step that is about them waits for them.
 		{regexp.MustCompile(`(Leader|Isr|Elr): [\d,]+`), "$1:"},

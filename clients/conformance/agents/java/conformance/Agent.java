@@ -35,7 +35,9 @@ public final class Agent {
   private Agent(String brokers, String version) throws IOException {
     this.version = version;
     clients = new Clients(brokers);
-    administration = new Administration(Admin.create(clients.config()));
+    // Each check has a bound. A minute is too little for a JVM that starts on a busy machine.
+    var patient = Map.of("default.api.timeout.ms", Integer.MAX_VALUE);
+    administration = new Administration(Admin.create(clients.config(patient)));
   }
 
   /** Takes the brokers' addresses and the client's version, and serves until the input ends. */

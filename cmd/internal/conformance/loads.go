@@ -266,8 +266,9 @@ func streamsLoad(protocol string) func(context.Context, *trial) error {
 
 // adminLoad changes a topic that lives for one round, and looks at each change with its own client.
 func adminLoad(ctx context.Context, t *trial) error {
-	// The client repeats a request whose broker died, and is then told that the first one had its effect.
-	repeated := regexp.MustCompile(`TopicExists|InvalidPartitions|UnknownTopicOrPartition`)
+	// A change whose controller is lost has an unknown outcome. It is asked for until it shows, and may so be told
+	// that an earlier request had its effect.
+	repeated := regexp.MustCompile(`TimeoutException|TopicExists|InvalidPartitions|UnknownTopicOrPartition`)
 	return t.rounds(ctx, func(ctx context.Context, round int) error {
 		topic := fmt.Sprintf("%s-%d", t.topic, round)
 		for _, change := range []struct {
@@ -275,10 +276,13 @@ func adminLoad(ctx context.Context, t *trial) error {
 			partitions int32
 		}{{"create_topic", 1}, {"add_partitions", 2}, {"configure", 2}, {"delete_topic", 0}} {
 			r := request{Do: change.do, Topic: topic, Partitions: change.partitions, Name: "retention.ms", Value: "60000"}
-			if _, err := t.ask(ctx, r); err != nil && (change.do == "configure" || !repeated.MatchString(err.Error())) {
-				return err
-			}
 			err := eventually(ctx, func() (string, error) {
+				switch _, err := t.ask(ctx, r); {
+				case err != nil && !repeated.MatchString(err.Error()):
+					return "", err
+				case err != nil && change.do == "configure":
+					return err.Error(), nil
+				}
 				metadata := kmsg.NewPtrMetadataRequest() // kadm would answer from its cache.
 				metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 				got, err := metadata.RequestWith(ctx, t.judge)

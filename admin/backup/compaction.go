@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // renewPause is the time between two renewals of a hold, and bounds each. A hold lasts for five minutes.
@@ -39,7 +40,7 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic, a
 		return h, nil
 	}
 	held, err := admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
-	for n := 1; isUnavailable(err) && n < attempts && pause(ctx, momentPause); n++ {
+	for n := 1; isUnavailable(err) && n < attempts && sleep.For(ctx, momentPause) == nil; n++ {
 		held, err = admin.Topics.HoldCompaction(ctx, &adminv1.HoldCompactionRequest{TopicIds: h.topics})
 	}
 	if h.isDenied = client.IsReason(err, "NOT_AUTHORIZED"); h.isDenied {
@@ -52,7 +53,7 @@ func holdCompaction(ctx context.Context, admin *client.Client, topics []Topic, a
 	ctx, stop := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
-		for pause(ctx, renewPause) {
+		for sleep.For(ctx, renewPause) == nil {
 			_ = h.renew(ctx) // The renewal after the copy finds out whether a failure here did harm.
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -88,7 +89,7 @@ func (c *cluster) leader(ctx context.Context, p partitionOf) (*kgo.Broker, error
 func retry(ctx context.Context, attempt func(context.Context) error) error {
 	err := attempt(ctx)
 	for n, wait := 0, retryPause; err != nil && !isFinal(err) && n < retriesMax; n++ {
-		if !pause(ctx, wait) {
+		if sleep.For(ctx, wait) != nil {
 			return context.Cause(ctx)
 		}
 		err, wait = attempt(uncached(ctx)), min(2*wait, retryPauseMax)
@@ -103,18 +104,6 @@ func isFinal(err error) bool {
 	var unread *unreadError
 	return errors.As(err, &answer) && !answer.Retriable || errors.As(err, &refused) && !isUnavailable(err) ||
 		errors.As(err, &unread)
-}
-
-// pause reports false when ctx ended instead.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // throttle waits until n more bytes may be copied.
@@ -138,7 +127,7 @@ const (
 
 // rest leaves the brokers to others after a piece that took so long, where no rate was asked for.
 func (c *cluster) rest(ctx context.Context, took time.Duration) error {
-	if c.limit == nil && !pause(ctx, min(restShare*took, restMax)) {
+	if c.limit == nil && sleep.For(ctx, min(restShare*took, restMax)) != nil {
 		return context.Cause(ctx)
 	}
 	return nil

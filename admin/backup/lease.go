@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Leases keep pruning away from what other processes use. A store has no locks, so both sides first write a lease and
@@ -107,7 +109,7 @@ func (l *lease) keepRenewing(ctx context.Context) {
 	l.stopRenewing = func() { cancel(); <-done }
 	go func() {
 		defer close(done)
-		for pause(ctx, renewEvery) {
+		for sleep.For(ctx, renewEvery) == nil {
 			_ = l.renew(ctx) // The lease outlasts many attempts that fail.
 		}
 	}()
@@ -149,7 +151,7 @@ func beginBackup(ctx context.Context, store Store) (*lease, error) {
 		// Two schedules that start together chose one id, and one manifest would replace the other. Both may have seen
 		// that, so each waits for a random time.
 		l.release(ctx)
-		if !pause(ctx, time.Duration(l.holder[0])*time.Millisecond) {
+		if sleep.For(ctx, time.Duration(l.holder[0])*time.Millisecond) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}
@@ -170,7 +172,7 @@ func (l *lease) excludeSweeps(ctx context.Context) (catalog, error) {
 			}
 			break
 		}
-		if !pause(ctx, sweepPoll) {
+		if sleep.For(ctx, sweepPoll) != nil {
 			return catalog{}, context.Cause(ctx)
 		}
 		found, err = listCatalog(ctx, l.store)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -46,7 +47,7 @@ func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []s
 			return nil
 		case attempt == momentAttempts:
 			return noMoment(err)
-		case !pause(ctx, momentPause):
+		case sleep.For(ctx, momentPause) != nil:
 			return context.Cause(ctx)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const someTopicID = "0123456789abcdef0123456789abcdef"
@@ -45,7 +46,7 @@ func (s *shuffledStore) locked(ctx context.Context, do func()) error {
 		wait /= 50 // Most calls are fast, so that one process gets far while another waits for one call.
 	}
 	s.mu.Unlock()
-	if ctx.Err() != nil || wait > 0 && !pause(ctx, wait) {
+	if ctx.Err() != nil || wait > 0 && sleep.For(ctx, wait) != nil {
 		return ctx.Err()
 	}
 	s.mu.Lock()

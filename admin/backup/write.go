@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/internal/recordage"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -204,7 +205,7 @@ func (w *writing) flush(ctx context.Context) error {
 		default:
 			return fmt.Errorf("restore %s: the log ends at offset %d, expected %d: %w", w.of, end, w.first, errLogMoved)
 		}
-		if !pause(ctx, retryPauseMax) {
+		if sleep.For(ctx, retryPauseMax) != nil {
 			return context.Cause(ctx)
 		}
 	}

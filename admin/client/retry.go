@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // endpoints remembers which endpoint worked last, and when.
@@ -292,12 +293,5 @@ func methodName(procedure string) string { return procedure[strings.LastIndex(pr
 
 // pause waits, up to half longer at random so that callers spread.
 func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d + rand.N(d/2))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	return sleep.For(ctx, d+rand.N(d/2))
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -239,20 +240,9 @@ func (c *cluster) awaitAnswer(ctx context.Context, address string) (client.NodeI
 		if err == nil {
 			return info, nil
 		}
-		if waitErr := pause(ctx, askEvery); waitErr != nil {
+		if waitErr := sleep.For(ctx, askEvery); waitErr != nil {
 			return client.NodeInfo{}, fmt.Errorf("no answer: %w", err)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
@@ -357,7 +347,7 @@ func (c *cluster) end(ctx context.Context, verb string, b setups.Broker, more ..
 		if time.Now().After(deadline) {
 			return got, fmt.Errorf("broker command, %s %s: expected nobody at %s when it had ended, observed: it still takes connections after %s", verb, b.Name, b.Admin, downWithin)
 		}
-		if err := pause(ctx, askEvery); err != nil {
+		if err := sleep.For(ctx, askEvery); err != nil {
 			return got, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/ops"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -230,7 +231,7 @@ func remove(ctx context.Context, admin *client.Client, id int32) error {
 		if client.AsRefusal(err) == nil {
 			return err
 		}
-		if waitErr := pause(ctx, askEvery); waitErr != nil {
+		if waitErr := sleep.For(ctx, askEvery); waitErr != nil {
 			return err
 		}
 	}

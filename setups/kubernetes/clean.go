@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ister-mq/ister/internal/atomicfile"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -150,7 +151,7 @@ func (n *namespace) remove(ctx context.Context) ([]string, error) {
 		default:
 			left = found
 		}
-		pause(ctx, pollEvery)
+		_ = sleep.For(ctx, pollEvery)
 	}
 }
 

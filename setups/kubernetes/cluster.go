@@ -12,6 +12,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/internal/chart"
 )
@@ -258,7 +259,7 @@ func (c *cluster) warn(text string) {
 
 // poll lists the pods until ctx ends. While the API server does not answer, what was last seen holds.
 func (c *cluster) poll(ctx context.Context) {
-	for ; ctx.Err() == nil; pause(ctx, pollEvery) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, pollEvery) {
 		var answer chan<- listing
 		select {
 		case answer = <-c.asks:
@@ -412,11 +413,4 @@ func (c *cluster) Close(ctx context.Context) (left []string) {
 		}
 	})
 	return left
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

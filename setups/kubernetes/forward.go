@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // connectionsMax bounds the connections of one forwarded port. Further ones wait.
@@ -52,7 +54,7 @@ func (f *forward) open(ctx context.Context, pod, container string) error {
 		for ctx.Err() == nil {
 			client, err := listener.Accept()
 			if err != nil { // The port is being closed, or the process is short of files for now.
-				pause(ctx, pollEvery)
+				_ = sleep.For(ctx, pollEvery)
 				continue
 			}
 			connections.Go(func() error { f.carry(ctx, client.(*net.TCPConn), pod); return nil })
@@ -85,7 +87,7 @@ func (f *forward) carry(ctx context.Context, client *net.TCPConn, pod string) {
 	f.workers.Go(func() {
 		_, _ = io.Copy(t.data, client)
 		_ = t.data.Close()
-		pause(ctx, drainMax)
+		_ = sleep.For(ctx, drainMax)
 		cancel()
 	})
 	if n, _ := io.Copy(client, t.data); n > 0 {

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -71,7 +72,7 @@ func (r *runner) run(ctx context.Context) {
 	defer os.RemoveAll(filepath.Join(r.dir, "volumes", r.pod.Metadata.UID))
 	for _, one := range r.pod.Spec.InitContainers {
 		for !r.once(ctx, one) {
-			if r.ends(ctx) || !sleep(ctx, restartPause) {
+			if r.ends(ctx) || sleep.For(ctx, restartPause) != nil {
 				return
 			}
 		}
@@ -79,7 +80,7 @@ func (r *runner) run(ctx context.Context) {
 	for !r.ends(ctx) {
 		r.serve(ctx, r.pod.Spec.Containers[0])
 		r.ready(false)
-		if r.ends(ctx) || !sleep(ctx, restartPause) {
+		if r.ends(ctx) || sleep.For(ctx, restartPause) != nil {
 			return
 		}
 	}
@@ -229,7 +230,7 @@ func (r *runner) probe(ctx context.Context, c container, dead chan<- struct{}) {
 	if c.LivenessProbe != nil {
 		go func() {
 			failures := 0
-			for sleep(ctx, seconds(c.LivenessProbe.PeriodSeconds)) && !r.ends(ctx) {
+			for sleep.For(ctx, seconds(c.LivenessProbe.PeriodSeconds)) == nil && !r.ends(ctx) {
 				if failures++; r.ask(ctx, c, *c.LivenessProbe) {
 					failures = 0
 				}
@@ -257,7 +258,7 @@ func (r *runner) probe(ctx context.Context, c container, dead chan<- struct{}) {
 		case failures >= max(c.ReadinessProbe.FailureThreshold, 1):
 			r.ready(false)
 		}
-		if !sleep(ctx, seconds(c.ReadinessProbe.PeriodSeconds)) {
+		if sleep.For(ctx, seconds(c.ReadinessProbe.PeriodSeconds)) != nil {
 			return
 		}
 	}
@@ -265,7 +266,7 @@ func (r *runner) probe(ctx context.Context, c container, dead chan<- struct{}) {
 
 func (r *runner) await(ctx context.Context, c container, p probe) bool {
 	for !r.ask(ctx, c, p) {
-		if !sleep(ctx, seconds(p.PeriodSeconds)) {
+		if sleep.For(ctx, seconds(p.PeriodSeconds)) != nil {
 			return false
 		}
 	}
@@ -321,14 +322,4 @@ func (r *runner) ready(yes bool) {
 		word = "True"
 	}
 	r.status(object{"conditions": []any{object{"type": "Ready", "status": word}}})
-}
-
-// sleep is false when ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

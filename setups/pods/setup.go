@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/internal/build"
 	"github.com/ister-mq/ister/setups/internal/chart"
@@ -124,7 +125,7 @@ func (c *cluster) Form(ctx context.Context, n int) ([]setups.Broker, error) {
 		if why == "" {
 			return c.Brokers(), nil
 		}
-		if !sleep(ctx, lookEvery) {
+		if sleep.For(ctx, lookEvery) != nil {
 			return nil, fmt.Errorf("install the chart: %s: %w; see brokers/b1 in the run's directory", why, ctx.Err())
 		}
 	}

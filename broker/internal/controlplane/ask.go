@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -162,7 +163,7 @@ func (p *Plane) whileController(
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		if p.waitReplaced(ctx, controller) && repeatable() && pause(ctx, replacedGrace) {
+		if p.waitReplaced(ctx, controller) && repeatable() && sleep.For(ctx, replacedGrace) == nil {
 			cancel()
 		}
 	})

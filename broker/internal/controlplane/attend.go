@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -110,7 +111,7 @@ func (p *Plane) register(ctx context.Context, clean bool) bool {
 		if why := err.Error(); p.waits.Swap(&why) == nil || !refusal.Is(err, refusal.NoController) {
 			p.log.Warn("node was not registered yet", "node", id.Node, "reason", err)
 		}
-		if !pause(ctx, registerPause) {
+		if sleep.For(ctx, registerPause) != nil {
 			return false
 		}
 	}

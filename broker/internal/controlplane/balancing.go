@@ -5,11 +5,12 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/operation"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // balance begins a rebalance when the nodes have become uneven, if the cluster is told to do so by itself.
 func (term *controllerTerm) balance(ctx context.Context) {
-	for pause(ctx, term.plane.timing.Balance) {
+	for sleep.For(ctx, term.plane.timing.Balance) == nil {
 		im := term.plane.Image()
 		if im.Balancing.Mode != metadata.BalancingOn || operation.BalancingWaits(im, term.plane.now()) != "" {
 			continue

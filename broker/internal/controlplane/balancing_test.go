@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // One node leads everything. It stays so until the hours come at which the cluster may even it out.
@@ -28,7 +29,7 @@ func TestUnevenNodesAreEvenedOutAtTheirHours(t *testing.T) {
 			}
 			return n
 		}
-		pause(t.Context(), 2*every)
+		_ = sleep.For(t.Context(), 2*every)
 		if n := ledByOne(); n != 9 {
 			t.Fatalf("node 1 leads %d partitions before anybody switched balancing on, expected 9", n)
 		}
@@ -38,7 +39,7 @@ func TestUnevenNodesAreEvenedOutAtTheirHours(t *testing.T) {
 		if _, err := c.Propose(t.Context(), &metadata.SetBalancing{Balancing: on}); err != nil {
 			t.Fatal(err)
 		}
-		pause(t.Context(), time.Until(begins)-time.Second)
+		_ = sleep.For(t.Context(), time.Until(begins)-time.Second)
 		if n := ledByOne(); n != 9 {
 			t.Fatalf("node 1 leads %d partitions before the hours of balancing, expected 9", n)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // How nodes get certificates. The metadata has each node's public key and the CAs that are trusted.
@@ -206,7 +207,7 @@ func (p *Plane) keepCertificates(ctx context.Context) {
 		return
 	}
 	var said time.Time
-	for pause(ctx, certificatePause) {
+	for sleep.For(ctx, certificatePause) == nil {
 		err := p.keepCertificate(ctx)
 		if err != nil && ctx.Err() == nil && time.Since(said) > certificateWords {
 			said = time.Now()

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -74,7 +75,7 @@ func (p *Plane) govern(ctx context.Context) {
 		if leading {
 			if err := p.hold(term); err != nil && ctx.Err() == nil {
 				p.log.Warn("node could not become the controller", "reason", err)
-				if pause(ctx, askPause) {
+				if sleep.For(ctx, askPause) == nil {
 					continue // still the leader, as far as known
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Before the members of the cluster change, the controller gathers what is known of the nodes, and the
@@ -54,7 +55,7 @@ func (term *controllerTerm) gather(ctx context.Context, hasActed bool) (membersh
 			return membership.Evidence{}, term.plane.notController()
 		}
 		e, err := term.evidence(began)
-		if err != nil || e.Complete() || time.Since(began) > evidenceWait || !pause(ctx, term.plane.timing.Heartbeat/lookEvery) {
+		if err != nil || e.Complete() || time.Since(began) > evidenceWait || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
 			return e, err
 		}
 	}
@@ -148,7 +149,7 @@ func (term *controllerTerm) passGates(ctx context.Context, node model.NodeID) er
 		switch {
 		case len(shut) == 0:
 			return nil
-		case time.Since(began) > gatesWait || !pause(ctx, term.plane.timing.Heartbeat):
+		case time.Since(began) > gatesWait || sleep.For(ctx, term.plane.timing.Heartbeat) != nil:
 			return refusal.Blocked(node, "", shut)
 		}
 	}

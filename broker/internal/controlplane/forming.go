@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // How a cluster forms. Every seed has the same list. The first in sorted order
@@ -165,7 +166,7 @@ func (p *Plane) form(ctx context.Context) {
 			said = time.Now()
 			p.log.Info("waiting for every seed node before the cluster is formed", "peer", strings.Join(missing, ", "))
 		}
-		if !pause(ctx, formingPause) {
+		if sleep.For(ctx, formingPause) != nil {
 			return
 		}
 	}
@@ -194,7 +195,7 @@ func (p *Plane) spreadIntent(ctx context.Context) {
 				p.log.Debug("seed node did not take its place yet", "peer", m.Endpoints.Raft, "reason", err)
 			}
 		}
-		if done || !pause(ctx, formingPause) {
+		if done || sleep.For(ctx, formingPause) != nil {
 			return
 		}
 	}
@@ -384,18 +385,6 @@ func (p *Plane) askKnownNodes(ctx context.Context, id identity) ([]string, error
 		return nil, wrong
 	}
 	return answering, nil
-}
-
-// pause waits; false when the context ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func newClusterID() model.ClusterID {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // The first broker of a cluster is often started without seed nodes. When its disk is wiped and it is started as usual,
@@ -35,7 +36,7 @@ func (p *Plane) awaitFormerCluster() bool {
 	if id.State != StateForming || len(id.Forming) != 1 || id.Followed || p.atStart.Load().revision > 0 {
 		return true
 	}
-	if !pause(p.lifetime, foundingQuiet-time.Since(p.born)) {
+	if sleep.For(p.lifetime, foundingQuiet-time.Since(p.born)) != nil {
 		return false
 	}
 	from := p.foreigner.Load()

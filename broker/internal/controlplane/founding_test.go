@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 func TestWipedNodeFoundsNoClusterWhereAMemberIsExpected(t *testing.T) {
@@ -24,7 +25,7 @@ func TestWipedNodeFoundsNoClusterWhereAMemberIsExpected(t *testing.T) {
 				wiped.cfg.SeedNodes = c.seeds
 				// The callers have backed off as far as they do, and each start meets them at another point of that.
 				for range 10 {
-					pause(t.Context(), 7031*time.Millisecond)
+					_ = sleep.For(t.Context(), 7031*time.Millisecond)
 					wiped.cfg.FS, wiped.cfg.OpenStore = vfs.NewMemory(), memoryStores(new(atomic.Bool))
 					must(t, wiped, wiped.run())
 					select {

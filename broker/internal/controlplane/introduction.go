@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // A member introduces itself to the other nodes when it starts, before it takes part in raft, and again for as long as
@@ -185,7 +186,7 @@ func (p *Plane) introduceToAll(ctx context.Context, addresses []string) map[mode
 				if err == nil {
 					all[i] = &other
 				}
-				if !refusal.Is(err, refusal.NodeNotReady) || !pause(ctx, askPause) {
+				if !refusal.Is(err, refusal.NodeNotReady) || sleep.For(ctx, askPause) != nil {
 					return
 				}
 			}
@@ -255,7 +256,7 @@ func (p *Plane) arrive(ctx context.Context, first []string) {
 			said = time.Now()
 			p.sayWhyAlone(why, len(answers))
 		}
-		for pause(ctx, introducePause) && (p.LeaseValid() || p.stepped.Load()) {
+		for sleep.For(ctx, introducePause) == nil && (p.LeaseValid() || p.stepped.Load()) {
 			answers = nil
 		}
 		answers = p.introduceToAll(ctx, p.candidates(ctx, answers))

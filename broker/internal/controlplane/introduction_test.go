@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // placeAt gives a stopped node the addresses of another machine.
@@ -64,7 +65,7 @@ func (n *node) restart(t *testing.T) {
 	t.Helper()
 	n.stopNode()
 	allReady(t, must(t, n, n.run()))
-	pause(t.Context(), time.Second)
+	_ = sleep.For(t.Context(), time.Second)
 }
 
 func demoteLast(t *testing.T, nodes []*node) {
@@ -78,7 +79,7 @@ func demoteLast(t *testing.T, nodes []*node) {
 	}
 	term := c.term.Load()
 	check(t, term.demoteVoter(t.Context(), last))
-	pause(t.Context(), time.Second)
+	_ = sleep.For(t.Context(), time.Second)
 }
 
 func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
@@ -156,7 +157,7 @@ func TestCloneEndsAndItsOriginalServesOn(t *testing.T) {
 					if !clone.outOfQuorum.Load() {
 						t.Error("the clone has taken part in raft")
 					}
-					pause(t.Context(), 5*time.Second)
+					_ = sleep.For(t.Context(), 5*time.Second)
 					if n := c.Image().Nodes[id(original)]; n.Epoch != epoch || n.Fenced || !original.ready() {
 						t.Errorf("the original had epoch %d and is now %+v", epoch, n)
 					}
@@ -217,7 +218,7 @@ func TestCloneWaitsWhileItsOriginalIsFrozen(t *testing.T) {
 		frozen, err := original.listen("tcp", original.raft)
 		check(t, err)
 		must(t, clone, clone.run())
-		pause(t.Context(), silentProcessMax/2)
+		_ = sleep.For(t.Context(), silentProcessMax/2)
 		if ready, waits := clone.Ready(); ready || !strings.Contains(fmt.Sprint(waits), original.raft) {
 			t.Errorf("the clone is ready (%v) or does not say why not: %v", ready, waits)
 		}
@@ -233,7 +234,7 @@ func TestRestoredVoterElectsNobodyWhoLacksWhatItForgot(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
 				keeper, lagging := nodes[1], nodes[2]
-				pause(t.Context(), time.Second)
+				_ = sleep.For(t.Context(), time.Second)
 				restored := nodes[0].snapshot(t)
 				var isTold atomic.Bool
 				restored.cfg.OnRestored = func() error { isTold.Store(true); return nil }
@@ -251,7 +252,7 @@ func TestRestoredVoterElectsNobodyWhoLacksWhatItForgot(t *testing.T) {
 				}
 				for _, n := range order {
 					must(t, n, n.run())
-					pause(t.Context(), 5*time.Second)
+					_ = sleep.For(t.Context(), 5*time.Second)
 				}
 				if restored.Governs() || lagging.Governs() {
 					t.Fatal("a controller was elected without the committed topic")
@@ -288,7 +289,7 @@ func TestClusterGoesOnWhenMostVotersAreRestored(t *testing.T) {
 				}
 				for _, n := range after {
 					must(t, n, n.run())
-					pause(t.Context(), 3*time.Second)
+					_ = sleep.For(t.Context(), 3*time.Second)
 				}
 				allReady(t, after...)
 				if after[0].Image().TopicByKafkaName(last) == nil {
@@ -320,7 +321,7 @@ func TestCrashDuringARegistrationIsNoRestore(t *testing.T) {
 // A wiped node was started without its seed nodes, and has founded a cluster of its own.
 func TestForeignClusterAtOneSeedAddressKeepsNoMemberOut(t *testing.T) {
 	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
-		pause(t.Context(), time.Second)
+		_ = sleep.For(t.Context(), time.Second)
 		for _, n := range nodes {
 			n.kill()
 		}
@@ -352,7 +353,7 @@ func TestOnlyVoterThatIsRestoredLeavesTheRecoveryToItsLearner(t *testing.T) {
 		topic(t, learner, "after")
 		nodes[0].kill()
 		must(t, restored, restored.run())
-		pause(t.Context(), 5*time.Second)
+		_ = sleep.For(t.Context(), 5*time.Second)
 		if ready, waits := restored.Ready(); ready || !strings.Contains(fmt.Sprint(waits), "newer metadata") {
 			t.Fatalf("ready: %v, %v", ready, waits)
 		}
@@ -370,7 +371,7 @@ func TestRefusalAtTheControllersFormerAddressEndsNoNode(t *testing.T) {
 			inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
 				c := controllerOf(t, nodes...)
 				n := others(nodes, c)[0]
-				pause(t.Context(), time.Second)
+				_ = sleep.For(t.Context(), time.Second)
 				address := n.raft
 				switch there {
 				case "a node that waits to join", "another cluster":
@@ -379,7 +380,7 @@ func TestRefusalAtTheControllersFormerAddressEndsNoNode(t *testing.T) {
 					stranger.cfg.FS, stranger.cfg.OpenStore = vfs.NewMemory(), memoryStores(new(atomic.Bool))
 					stranger.cfg.Join, stranger.cfg.SeedNodes = there != "another cluster", nil
 					address = must(t, stranger, stranger.run()).raft
-					pause(t.Context(), 5*time.Second)
+					_ = sleep.For(t.Context(), 5*time.Second)
 				case "a removed node":
 					address = c.raft
 					check(t, n.store.update(func(i *identity) { i.Removed = append(i.Removed, id(c)) }))

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -65,7 +66,7 @@ func (p *Plane) join(ctx context.Context) {
 				p.log.Info("node was not let in yet", "reason", why)
 			}
 		}
-		if !pause(ctx, joinPause) {
+		if sleep.For(ctx, joinPause) != nil {
 			return
 		}
 	}

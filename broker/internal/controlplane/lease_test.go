@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 func host(n *node) string { return strings.TrimSuffix(n.raft, ":7650") }
@@ -16,9 +18,9 @@ func TestLeaseCountsFromTheRequest(t *testing.T) {
 		far := others(nodes, c)[0]
 		const late = 100 * time.Millisecond
 		w.network.Slow(host(c), host(far), late)
-		pause(t.Context(), time.Second)
+		_ = sleep.For(t.Context(), time.Second)
 		for range 100 {
-			pause(t.Context(), 7*time.Millisecond)
+			_ = sleep.For(t.Context(), 7*time.Millisecond)
 			if left := time.Duration(far.lease.Load()) - time.Since(far.born); left > far.timing.Lease-late {
 				t.Fatalf("%v of the lease are left, although the controller answered %v ago at least", left, late)
 			}
@@ -33,7 +35,7 @@ func TestSlowLinkThatHasToConnectAnewKeepsItsLease(t *testing.T) {
 		far := others(nodes, c)[0]
 		w.network.Slow(host(far), host(c), 285*time.Millisecond)
 		w.network.Reset(host(far), host(c))
-		pause(t.Context(), 20*time.Second)
+		_ = sleep.For(t.Context(), 20*time.Second)
 		if now := controllerOf(t, nodes...); now.Image().Nodes[id(far)].Fenced || !far.LeaseValid() {
 			t.Errorf("after 20 s on a slow link node %v is fenced: %v, and has its lease: %v", id(far), now.Image().Nodes[id(far)].Fenced, far.LeaseValid())
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 
@@ -64,9 +65,9 @@ func TestRemovedVoterStaysAwayAfterARestartOfAll(t *testing.T) {
 func TestTopicWithoutRoomWritesNothing(t *testing.T) {
 	inVirtualTime(t, 2, func(t *testing.T, _ *wires, nodes []*node) {
 		topic(t, nodes[0], "wants-three")
-		pause(t.Context(), 10*time.Second)
+		_ = sleep.For(t.Context(), 10*time.Second)
 		before := nodes[0].Image()
-		pause(t.Context(), 5*time.Minute)
+		_ = sleep.For(t.Context(), 5*time.Minute)
 		after := nodes[0].Image()
 		wanted := after.Topic(model.TopicName{Namespace: "default", Topic: "wants-three"}).DesiredReplicas
 		if before.Revision != after.Revision || wanted != 3 || len(after.SortedPartitions()[0].Replicas) != 2 {
@@ -91,13 +92,13 @@ func TestNodeThatWasTakenBackIsNotRemoved(t *testing.T) {
 		if _, err := c.Decommission(t.Context(), request); err != nil {
 			t.Fatal(err)
 		}
-		pause(t.Context(), time.Second)
+		_ = sleep.For(t.Context(), time.Second)
 		request.Cancel = true
 		if _, err := c.Decommission(t.Context(), request); err != nil {
 			t.Fatal(err)
 		}
 		term.release()
-		pause(t.Context(), 2*pursueTimeout)
+		_ = sleep.For(t.Context(), 2*pursueTimeout)
 		if n := c.Image().Nodes[id(leaving)]; n == nil || n.State != metadata.NodeActive {
 			t.Errorf("the node was taken back, and is %+v", n)
 		}
@@ -116,10 +117,10 @@ func TestTopicIsHealedWhenADiskHasRoomAgain(t *testing.T) {
 		}
 		state(metadata.NodeCordoned)
 		topic(t, nodes[0], "wants-three")
-		pause(t.Context(), 10*time.Second) // every report has come
+		_ = sleep.For(t.Context(), 10*time.Second) // every report has come
 		state(metadata.NodeActive)
 		for _, want := range []int{0, 1} {
-			pause(t.Context(), time.Minute)
+			_ = sleep.For(t.Context(), time.Minute)
 			if got := len(nodes[0].Image().SortedOperations()); got != want {
 				t.Fatalf("the disk is full: %v, and %d operations were begun, expected %d", full.Load(), got, want)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -275,7 +276,7 @@ func (term *controllerTerm) propagate(ctx context.Context) {
 		}
 		if out := term.submit(ctx, &metadata.Propagate{}); out.err != nil {
 			term.plane.log.Debug("partitions were not told of a change of their nodes yet", "reason", out.err)
-			pause(ctx, askPause)
+			_ = sleep.For(ctx, askPause)
 		}
 	}
 }
@@ -293,7 +294,7 @@ func (term *controllerTerm) propagated(ctx context.Context, node model.NodeID) {
 func (term *controllerTerm) everywhere(ctx context.Context, r model.Revision) {
 	ctx, cancel := context.WithTimeout(ctx, term.plane.timing.Lease)
 	defer cancel()
-	for term.lacks(r) && pause(ctx, term.plane.timing.Heartbeat/5) {
+	for term.lacks(r) && sleep.For(ctx, term.plane.timing.Heartbeat/5) == nil {
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // fencedAt waits until an image has the node fenced.
@@ -77,7 +78,7 @@ func TestKilledFollowerOfASilentLeaderMayStillLead(t *testing.T) {
 				w.set(w.lost, away, n, true)
 			}
 		}
-		pause(t.Context(), c.timing.Lease/3)
+		_ = sleep.For(t.Context(), c.timing.Lease/3)
 		killed.kill()
 		for _, n := range replicas {
 			fencedAt(t, c, n)

@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // How a node is removed. The mark "leaving" is the point of no return: from
@@ -142,7 +143,7 @@ func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 			return
 		default:
 		}
-		if known || !pause(ctx, term.plane.timing.Heartbeat/lookEvery) {
+		if known || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
 			return
 		}
 	}
@@ -469,7 +470,7 @@ func (p *Plane) handOver(ctx context.Context, q *quorum.Quorum, to model.NodeID)
 		if err == nil || !q.Leading() || q.Verify(ctx) != nil {
 			break
 		}
-		if !pause(ctx, askPause) {
+		if sleep.For(ctx, askPause) != nil {
 			return refusal.New(refusal.NodeNotReady, to, fmt.Sprintf("node %v did not become the controller: %v", to, err), "retry")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 var partitionsFlag = flag.Int("partitions", metadata.ClusterPartitionsMax, "partitions of BenchmarkManyPartitions")
@@ -107,7 +108,7 @@ func readyWithin(b *testing.B, n *node, within time.Duration) {
 	b.Helper()
 	deadline := time.Now().Add(within)
 	for !n.ready() {
-		if time.Now().After(deadline) || !pause(b.Context(), time.Millisecond) {
+		if time.Now().After(deadline) || sleep.For(b.Context(), time.Millisecond) != nil {
 			_, why := n.Ready()
 			b.Fatalf("node %s is not ready after %v: %v", n.raft, within, why)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -45,7 +46,7 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 				}
 			}
 		}
-		pause(ctx, rest)
+		_ = sleep.For(ctx, rest)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // A link can lose packets in one direction only. Raft does not notice when nothing
@@ -218,7 +219,7 @@ func (term *controllerTerm) handOverIfDeaf(ctx context.Context) {
 			if term.quorum.Verify(ctx) != nil || term.quorum.Transfer(ctx, to) == nil {
 				return
 			}
-			pause(ctx, transferPause)
+			_ = sleep.For(ctx, transferPause)
 		}
 	})
 }
@@ -252,7 +253,7 @@ func (p *Plane) abstain() {
 	q.Abstain(true)
 	p.wait.Go(func() {
 		led := time.Now() // when there was a controller last
-		for pause(p.lifetime, standAgainEvery) {
+		for sleep.For(p.lifetime, standAgainEvery) == nil {
 			reached, _, voters := p.askReached(p.lifetime)
 			if _, known := q.Leader(); known {
 				led = time.Now()

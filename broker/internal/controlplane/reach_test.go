@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // pair is a direction between two raft addresses.
@@ -155,7 +156,7 @@ func controllerThatNobodyReaches(t *testing.T, w *wires, nodes []*node) {
 	}
 	next := controllerOf(t, rest...)
 	term := next.term.Load()
-	pause(t.Context(), 3*next.timing.Lease)
+	_ = sleep.For(t.Context(), 3*next.timing.Lease)
 	if next.term.Load() != term || !next.Image().Nodes[id(old)].Fenced {
 		t.Errorf("while the fault lasts, the controller changed: %v; the node that nobody reaches is fenced: %v", next.term.Load() != term, next.Image().Nodes[id(old)].Fenced)
 	}
@@ -218,7 +219,7 @@ func TestControllerRoleGoesToWhoeverReachesEverybody(t *testing.T) {
 		eventually(t, "another node is the controller", func() bool { return other.term.Load() != nil })
 		allReady(t, nodes...)
 		term := other.term.Load()
-		pause(t.Context(), 10*other.timing.Lease)
+		_ = sleep.For(t.Context(), 10*other.timing.Lease)
 		if other.term.Load() != term || other.Image().Nodes[id(victim)].Fenced || other.Image().Nodes[id(old)].Fenced {
 			t.Errorf("while the fault lasts, the controller changed: %v; nodes: %v", other.term.Load() != term, other.Image().SortedNodes())
 		}
@@ -260,7 +261,7 @@ func linkBetweenTwoOthers(t *testing.T, w *wires, nodes []*node) {
 	fenced := fences(controller)
 	w.set(w.lost, rest[0], rest[1], true)
 	w.set(w.closed, rest[1], rest[0], true)
-	pause(t.Context(), 2*controller.timing.Lease)
+	_ = sleep.For(t.Context(), 2*controller.timing.Lease)
 	topic(t, rest[0], "made-meanwhile")
 	if got := fenced(); len(got) > 0 || controller.term.Load() == nil {
 		t.Errorf("fenced were %v, the controller is still the controller: %v; expected nothing to change", got, controller.term.Load() != nil)

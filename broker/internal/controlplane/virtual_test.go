@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // memoryStore is a member's raft store, which outlives its process.
@@ -104,7 +105,7 @@ func TestControllerWritesAgainAfterTransfersThatFailed(t *testing.T) {
 		silent, other := others(nodes, c)[0], others(nodes, c)[1]
 		w.set(w.lost, c, silent, true)
 		topic(t, c, "that-it-lacks")
-		pause(t.Context(), 5*time.Second) // until raft has given its connections up
+		_ = sleep.For(t.Context(), 5*time.Second) // until raft has given its connections up
 		for range 3 {
 			if err := c.quorum.Load().Transfer(t.Context(), id(silent)); err == nil {
 				t.Fatal("a node that hears nothing became the controller")
@@ -129,7 +130,7 @@ func TestNodeThatWasAwayForLongIsBackAtOnce(t *testing.T) {
 		away.kill()
 		fencedAt(t, c, id(away))
 		for i := range 10 {
-			pause(t.Context(), 7*time.Second)
+			_ = sleep.For(t.Context(), 7*time.Second)
 			topic(t, c, fmt.Sprint("made-meanwhile-", i))
 		}
 		started := time.Now()

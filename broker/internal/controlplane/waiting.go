@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // A node that was started with --join waits until a person adds it. When it also has seed nodes, it tells
@@ -89,7 +90,7 @@ func (p *Plane) tellThatItWaits(ctx context.Context) {
 			}
 			p.log.Debug("seed node was not told that this node waits", "peer", address, "reason", err)
 		}
-		if !pause(ctx, waitingEvery) {
+		if sleep.For(ctx, waitingEvery) != nil {
 			return
 		}
 	}

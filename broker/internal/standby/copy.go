@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/internal/recordage"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -77,7 +78,7 @@ func (c *copying) run(ctx context.Context) {
 			}
 		}
 		if len(asked) == 0 {
-			sleep(ctx, heldPause/5)
+			_ = sleep.For(ctx, heldPause/5)
 		} else {
 			c.learnAges(ctx, asked)
 			c.round(ctx, asked)
@@ -132,7 +133,7 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 	}
 	// Once it is promoted, records of the source are none of the topic's.
 	if _, err := c.topic(); err != nil {
-		sleep(ctx, retryPauseMax)
+		_ = sleep.For(ctx, retryPauseMax)
 		return
 	}
 	now := time.Now()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -91,14 +92,7 @@ func (f *follower) run(ctx context.Context) {
 				f.report(p, err)
 			}
 		}
-		sleep(ctx, pause)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+		_ = sleep.For(ctx, pause)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/text"
 )
 
@@ -52,7 +53,7 @@ func (f *follower) followGroups(ctx context.Context, from source, first model.Pa
 	c := &carrier{Standbys: f.Standbys, from: from}
 	// The first looks come soon: the partitions are being compared, and a new standby is getting its records.
 	for pause := retryPause; ; pause = min(2*pause, lookInterval) {
-		sleep(ctx, pause)
+		_ = sleep.For(ctx, pause)
 		t, err := f.topic()
 		if ctx.Err() != nil || err != nil {
 			return

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Groups are the consumer groups of this cluster.
@@ -132,7 +133,7 @@ func (s *Standbys) run() {
 		if tick = nil; len(working) > 0 {
 			tick = time.After(measureInterval)
 		}
-		sleep(s.ctx, lookPause)
+		_ = sleep.For(s.ctx, lookPause)
 	}
 }
 

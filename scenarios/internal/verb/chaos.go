@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 	"github.com/ister-mq/ister/setups"
@@ -116,7 +117,7 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 	if err := l.WaitMore(ctx, in.Acks); err != nil {
 		return fmt.Errorf("writing did not go on after the kill of %s (%s): %w", victim, described, err)
 	}
-	if err := wait(ctx, down); err != nil {
+	if err := sleep.For(ctx, down); err != nil {
 		return err
 	}
 	healing := time.Now()
@@ -155,17 +156,6 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 		out.Follower++
 	}
 	return nil
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // inSync waits until every broker is active and alive, and every partition has a

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -312,7 +313,7 @@ func pauseBroker(ctx context.Context, env *Env, in brokerInputs) (faultOutputs, 
 
 func runWait(ctx context.Context, _ *Env, in waitInputs) (waitOutputs, error) {
 	start := time.Now()
-	err := wait(ctx, in.For)
+	err := sleep.For(ctx, in.For)
 	return waitOutputs{TookMS: since(start)}, err
 }
 

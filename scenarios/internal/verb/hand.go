@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -62,7 +63,7 @@ func handRun(ctx context.Context, env *Env, in handInputs) (handOutputs, error) 
 		if out.Ran {
 			env.Say(fmt.Sprintf("the command ended with %d; watching on for %s", out.ExitCode, in.Watch))
 		}
-		runErr = wait(ctx, in.Watch)
+		runErr = sleep.For(ctx, in.Watch)
 	}
 	watched.end(&out)
 	return out, runErr
@@ -168,7 +169,7 @@ func watchPartitions(ctx context.Context, env *Env, topics []string) (*watch, er
 	go func() {
 		defer close(w.done)
 		defer admin.Close()
-		for wait(running, 2*lookEvery) == nil {
+		for sleep.For(running, 2*lookEvery) == nil {
 			looking, cancel := context.WithTimeout(running, handLook)
 			now, err := placementOf(looking, admin, topics)
 			cancel()

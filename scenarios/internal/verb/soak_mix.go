@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -30,7 +31,7 @@ func soakKill(ctx context.Context, s *soak) (string, error) {
 	if err := s.env.Cluster.Kill(ctx, name); err != nil {
 		return name, err
 	}
-	if err := wait(ctx, s.some(soakDown)); err != nil {
+	if err := sleep.For(ctx, s.some(soakDown)); err != nil {
 		return name, err
 	}
 	return name, s.start(ctx, name)
@@ -60,7 +61,7 @@ func (s *soak) lasting(ctx context.Context, k kind, name, detail string, most ti
 	if _, err := s.env.begin(ctx, k, name, detail, do); err != nil {
 		return err
 	}
-	if err := wait(ctx, s.some(most)); err != nil {
+	if err := sleep.For(ctx, s.some(most)); err != nil {
 		return err
 	}
 	_, err := undo(k)(ctx, s.env, undoInputs{Broker: name})

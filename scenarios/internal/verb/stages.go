@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -125,7 +126,7 @@ func onboard(ctx context.Context, env *Env, in onboardInputs) (onboardOutputs, e
 		}
 		out.Balanced, out.Replicas, out.Leaders, out.TookMS = now.GetBalanced(), int64(now.GetReplicas()), int64(now.GetLeaders()), since(start)
 		if now.GetRunning() {
-			if err := wait(ctx, lookEvery); err != nil {
+			if err := sleep.For(ctx, lookEvery); err != nil {
 				return out, err
 			}
 			continue

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -242,7 +243,7 @@ func standbyPromote(ctx context.Context, env *Env, in promoteInputs) (out promot
 		if out.Refusals++; in.Once {
 			return out, nil
 		}
-		if ended := wait(ctx, lookEvery); ended != nil {
+		if ended := sleep.For(ctx, lookEvery); ended != nil {
 			return out, errors.Join(ended, err)
 		}
 	}

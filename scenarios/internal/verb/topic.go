@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -219,7 +220,7 @@ func createOnAdmin(ctx context.Context, env *Env, name string, in createInputs) 
 		if missing == nil {
 			return found.GetTopic().GetName(), found.GetTopic().GetKafkaName(), false, nil
 		}
-		if ended := wait(ctx, lookEvery); ended != nil {
+		if ended := sleep.For(ctx, lookEvery); ended != nil {
 			return "", "", false, err
 		}
 		answer, err = admin.Topics.CreateTopic(ctx, request)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
@@ -73,7 +74,7 @@ func (e *Env) measure(
 	waiting, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	for pause := left; ; {
-		over := wait(waiting, pause) != nil
+		over := sleep.For(waiting, pause) != nil
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return false, context.Cause(ctx)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // FetchShares implements kafka.Shares.
@@ -67,7 +68,7 @@ func (s *Sharing) fetchOnce(
 	}
 	if len(from) == 0 {
 		if len(out.Partitions) == 0 {
-			pause(waiting, reads.MaxWait)
+			_ = sleep.For(waiting, reads.MaxWait)
 		}
 		return out, len(out.Partitions) > 0
 	}
@@ -93,7 +94,7 @@ func (s *Sharing) fetchOnce(
 		return errors.Is(p.Err, errMoved)
 	})
 	if len(out.Partitions) == 0 && isBeyondEnd(reads.Partitions, got.Partitions) {
-		pause(waiting, min(tickInterval, time.Until(until)))
+		_ = sleep.For(waiting, min(tickInterval, time.Until(until)))
 	}
 	return out, len(out.Partitions) > 0
 }
@@ -132,18 +133,6 @@ func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResu
 		}
 	}
 	return errs
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // watch has a waiter woken when records are free again, until the function that it returns is called.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/recordage"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -82,7 +83,7 @@ func (a *ageing) begin() {
 		write(a.aged, map[string]string{metadata.KeyRetentionMs: "-1", metadata.KeySegmentMs: text(agedSegmentAge)})
 	})
 	a.work.Go(func() {
-		for ; !a.load.isOver(); sleep(a.load.cluster.ctx, ageingPause) {
+		for ; !a.load.isOver(); _ = sleep.For(a.load.cluster.ctx, ageingPause) {
 			if start, _, err := a.look(briefTopic); err == nil {
 				a.judgeStart(start)
 			}
@@ -95,7 +96,7 @@ func (a *ageing) write(t *timeline) {
 		if n%ageingCycle < ageingWritten {
 			a.send(t, clocks[n%len(clocks)])
 		}
-		sleep(a.load.cluster.ctx, ageingPause)
+		_ = sleep.For(a.load.cluster.ctx, ageingPause)
 	}
 }
 
@@ -103,7 +104,7 @@ func (a *ageing) write(t *timeline) {
 // record up after some faults of the network. A broker must not refuse it.
 func (a *ageing) send(t *timeline, ahead time.Duration) {
 	c := a.load.cluster
-	for began := time.Now(); c.ctx.Err() == nil; sleep(c.ctx, ageingPause) {
+	for began := time.Now(); c.ctx.Err() == nil; _ = sleep.For(c.ctx, ageingPause) {
 		sent := time.Now()
 		r := &kgo.Record{Topic: t.topic, Timestamp: sent.Add(ahead), Value: []byte("v")}
 		err := t.producer.ProduceSync(c.ctx, r).FirstErr()
@@ -216,7 +217,7 @@ func (a *ageing) judgeEmptied(younger time.Duration) {
 	}
 	last := records[len(records)-1]
 	deadline := last.acked.Add(briefRetention + retentionInterval + younger)
-	for c := a.load.cluster; c.ctx.Err() == nil; sleep(c.ctx, ageingPause) {
+	for c := a.load.cluster; c.ctx.Err() == nil; _ = sleep.For(c.ctx, ageingPause) {
 		asked := time.Now()
 		start, _, err := a.look(briefTopic)
 		found := fmt.Sprintf("starts at offset %d", start)

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/backup"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const backupPart = "backup"
@@ -76,7 +77,7 @@ func (b *backups) soundStore() backup.Store {
 
 // prune prunes once, after a pause.
 func (b *backups) prune(ctx context.Context, keep int) {
-	sleep(ctx, b.dice.upTo(prunePause))
+	_ = sleep.For(ctx, b.dice.upTo(prunePause))
 	store := storeAccess{objects: b.objects, isTroubled: true, killed: context.Background()}
 	if gone, err := backup.Prune(ctx, store, keep); err == nil {
 		b.load.cluster.count("backups pruned", len(gone.Backups))
@@ -123,12 +124,12 @@ func (b *backups) run() {
 	}
 	made := 0
 	for n := 0; n < backupsMax && !b.load.calm.Load() && c.ctx.Err() == nil; n++ {
-		if sleep(c.ctx, b.dice.upTo(backupPause)); b.create(b.dice.intN(3) == 0) == nil {
+		if _ = sleep.For(c.ctx, b.dice.upTo(backupPause)); b.create(b.dice.intN(3) == 0) == nil {
 			made++
 		}
 	}
 	for made == 0 && !b.load.isOver() {
-		sleep(c.ctx, time.Second)
+		_ = sleep.For(c.ctx, time.Second)
 	}
 	for n := 1; made == 0 && c.ctx.Err() == nil; n++ {
 		if err := b.create(false); err == nil {
@@ -279,10 +280,10 @@ func (b *backups) restore(target *cluster, m *backup.Manifest) bool {
 	})
 	if b.dice.intN(3) == 0 {
 		beside.Go(func() {
-			sleep(ctx, b.dice.upTo(time.Second))
+			_ = sleep.For(ctx, b.dice.upTo(time.Second))
 			victim := target.machine(1 + b.dice.intN(target.plan.nodes))
 			victim.powerOff(uint64(b.dice.intN(1 << 30)))
-			sleep(ctx, b.dice.upTo(2*time.Second))
+			_ = sleep.For(ctx, b.dice.upTo(2*time.Second))
 			victim.on()
 		})
 	}
@@ -298,7 +299,7 @@ func (b *backups) restore(target *cluster, m *backup.Manifest) bool {
 		target.sayf("restore: failed: %s", firstLine(err))
 		target.count("restores that failed or were interrupted", 1)
 		if n >= interruptions {
-			sleep(ctx, time.Second)
+			_ = sleep.For(ctx, time.Second)
 		}
 		if n == interruptions+attemptsMax {
 			target.fail("live", "the restore does not end: %v", err)

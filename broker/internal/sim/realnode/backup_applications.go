@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // The groups of the applications. They read partition 0 of keptTopic.
@@ -48,7 +49,7 @@ func startApplications(c *cluster, d *dice, m *backup.Manifest) *applications {
 	a.position = min(savedPosition, a.end)
 	if d.intN(2) == 0 { // One of them creates its topic when it starts, before the restore or just then.
 		a.work.Go(func() {
-			sleep(c.ctx, d.upTo(applicationPause))
+			_ = sleep.For(c.ctx, d.upTo(applicationPause))
 			cl := c.load.client()
 			defer cl.Close()
 			_, _ = kadm.NewClient(cl).CreateTopic(c.ctx, int32(1+d.intN(3)), -1, nil, keptTopic) // It may be too late.
@@ -62,7 +63,7 @@ func startApplications(c *cluster, d *dice, m *backup.Manifest) *applications {
 	a.start("classic", (&reader{applications: a, group: classicApplication, generation: -1}).stepClassic)
 	a.start("consumer", (&reader{applications: a, group: consumerApplication}).stepConsumer)
 	a.start("share", (&reader{applications: a, group: shareApplication}).stepShare)
-	sleep(c.ctx, time.Duration(d.intN(2))*d.upTo(10*applicationPause))
+	_ = sleep.For(c.ctx, time.Duration(d.intN(2))*d.upTo(10*applicationPause))
 	return a
 }
 
@@ -76,7 +77,7 @@ func (a *applications) start(name string, step func(*kgo.Client) error) {
 		cl := a.cluster.load.client(kgo.RequestRetries(0))
 		defer cl.Close()
 		for err := errAgain; err != nil && a.cluster.ctx.Err() == nil; a.note(name, err) {
-			sleep(a.cluster.ctx, a.dice.upTo(applicationPause))
+			_ = sleep.For(a.cluster.ctx, a.dice.upTo(applicationPause))
 			err = step(cl)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // storeFailsEvery is one in how many calls of a troubled store fails.
@@ -56,7 +57,7 @@ type storeAccess struct {
 // call runs do between the two halves of a call.
 func (s storeAccess) call(ctx context.Context, do func()) error {
 	for _, half := range []func(){do, func() {}} {
-		sleep(ctx, s.dice.upTo(s.latency))
+		_ = sleep.For(ctx, s.dice.upTo(s.latency))
 		if err := errors.Join(ctx.Err(), s.killed.Err()); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Bounds of a run, in virtual time unless they say otherwise.
@@ -216,7 +217,7 @@ func (c *cluster) live() {
 	c.sayf("all faults are over")
 	c.load.calm.Store(true)
 	if c.until("settle", healBound, c.settled) && c.until("be healthy", healBound, c.operator.unhealthy()) && c.load.finish() {
-		sleep(c.ctx, 2*retentionInterval) // what it has to take is gone then
+		_ = sleep.For(c.ctx, 2*retentionInterval) // what it has to take is gone then
 		c.load.judge()
 		c.judgeDisks()
 	}
@@ -335,7 +336,7 @@ func (c *cluster) sayf(format string, args ...any) { c.trace.add(fmt.Sprintf(for
 // "live" when the bound passes.
 func (c *cluster) until(what string, bound time.Duration, missing func() string) bool {
 	last := ""
-	for end := time.Now().Add(bound); c.ctx.Err() == nil; sleep(c.ctx, 20*time.Millisecond) {
+	for end := time.Now().Add(bound); c.ctx.Err() == nil; _ = sleep.For(c.ctx, 20*time.Millisecond) {
 		if last = missing(); last == "" {
 			return true
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -95,7 +96,7 @@ func (g *consumers) live() {
 	}, g.load.isOver) {
 		return
 	}
-	for ; !g.load.isOver(); sleep(g.cluster.ctx, groupPause) {
+	for ; !g.load.isOver(); _ = sleep.For(g.cluster.ctx, groupPause) {
 		g.mu.Lock()
 		g.lives++
 		life := g.lives
@@ -132,7 +133,7 @@ func (m *consumer) serve() bool {
 		if m.group.load.calm.Load() {
 			pause = calmGroupPause
 		}
-		sleep(m.group.cluster.ctx, pause)
+		_ = sleep.For(m.group.cluster.ctx, pause)
 	}
 	return true
 }
@@ -298,7 +299,7 @@ func (l *load) configure(client *kgo.Client, group string, settings map[string]s
 	}
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{one}
-	for ; !isOver(); sleep(l.cluster.ctx, groupPause) {
+	for ; !isOver(); _ = sleep.For(l.cluster.ctx, groupPause) {
 		answer, err := ask[*kmsg.IncrementalAlterConfigsResponse](l.cluster, client, request, requestTimeout)
 		if err == nil && len(answer.Resources) == 1 && answer.Resources[0].ErrorCode == 0 {
 			return true

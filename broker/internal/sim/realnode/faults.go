@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // kind is one kind of fault.
@@ -69,7 +70,7 @@ func (c *cluster) strike() {
 	for _, f := range c.plan.faults {
 		c.work.Go(func() {
 			defer func() { done <- struct{}{} }()
-			sleep(c.ctx, time.Until(began.Add(f.at)))
+			_ = sleep.For(c.ctx, time.Until(began.Add(f.at)))
 			if c.ctx.Err() != nil {
 				return
 			}
@@ -78,7 +79,7 @@ func (c *cluster) strike() {
 			if end == nil {
 				return
 			}
-			sleep(c.ctx, f.length)
+			_ = sleep.For(c.ctx, f.length)
 			c.sayf("fault #%d (%s) is over", f.number, f.kind.name)
 			end()
 		})

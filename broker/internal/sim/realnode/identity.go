@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // identityKinds are what operators do to addresses and data directories. They are drawn apart from the other kinds, so
@@ -179,7 +180,7 @@ func restoreSnapshot(c *cluster, f fault) func() {
 		c.sayf("%v has its snapshot back", m)
 		for _, one := range dark {
 			one.on()
-			sleep(c.ctx, time.Duration(f.seed>>8%3)*time.Second)
+			_ = sleep.For(c.ctx, time.Duration(f.seed>>8%3)*time.Second)
 		}
 		c.until("bring a restored node back", operatorBound, m.caughtUp)
 		m.unclaim()

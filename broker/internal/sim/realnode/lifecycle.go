@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -83,7 +84,7 @@ var (
 // try repeats a command until the cluster has carried it out or refused it, and reports which.
 func (o *operator) try(c command, node model.NodeID) bool {
 	c0, last := o.cluster, ""
-	for end := time.Now().Add(tryBound); c0.ctx.Err() == nil && time.Now().Before(end); sleep(c0.ctx, callPause) {
+	for end := time.Now().Add(tryBound); c0.ctx.Err() == nil && time.Now().Before(end); _ = sleep.For(c0.ctx, callPause) {
 		for _, m := range c0.all() {
 			if m.running() == nil || m.isRemoved() {
 				continue
@@ -124,7 +125,7 @@ func wander(c *cluster, f fault) func() {
 		if (mayLeave || next.name != decommission.name) && (mayDemote || next.name != demote.name) {
 			o.try(next, id)
 		}
-		sleep(c.ctx, time.Duration(random.Int64N(int64(lifecyclePause))))
+		_ = sleep.For(c.ctx, time.Duration(random.Int64N(int64(lifecyclePause))))
 	}
 	o.restore(m, id, mayLeave)
 	return nil
@@ -222,7 +223,7 @@ func changeTopic(c *cluster, f fault) func() {
 		}},
 	} {
 		o.try(change, model.NodeID(f.target))
-		sleep(c.ctx, time.Duration(random.Int64N(int64(lifecyclePause))))
+		_ = sleep.For(c.ctx, time.Duration(random.Int64N(int64(lifecyclePause))))
 	}
 	return func() { o.deleteTopic(name) }
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // steadyTopic exists from the beginning to the end of a run.
@@ -190,7 +191,7 @@ func (l *load) dialer() func(ctx context.Context, network, address string) (net.
 	var timedOut sync.Map // address to time
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if at, known := timedOut.Load(address); known && time.Since(at.(time.Time)) < unreachableFor {
-			sleep(ctx, connectTimeout/10) // virtual time has to pass while the client tries again and again
+			_ = sleep.For(ctx, connectTimeout/10) // virtual time has to pass while the client tries again and again
 			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EHOSTUNREACH}
 		}
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)

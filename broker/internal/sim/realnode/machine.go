@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -121,7 +122,7 @@ func (p *process) run() {
 			p.machine.mu.Unlock()
 			return
 		}
-		sleep(p.ctx, restartPause)
+		_ = sleep.For(p.ctx, restartPause)
 	}
 }
 
@@ -263,10 +264,10 @@ func (p *process) beforeIO(op vfs.Op, _ string) {
 		return // the page cache takes the rest at once
 	}
 	if t.slow > 0 {
-		sleep(p.ctx, t.slow)
+		_ = sleep.For(p.ctx, t.slow)
 	}
 	for t.hung > 0 && p.ctx.Err() == nil {
-		sleep(p.ctx, 50*time.Millisecond)
+		_ = sleep.For(p.ctx, 50*time.Millisecond)
 		m.mu.Lock()
 		t = m.trouble
 		m.mu.Unlock()
@@ -322,16 +323,6 @@ func (m *machine) String() string {
 		return fmt.Sprintf("%s machine %d", m.cluster.name, m.number)
 	}
 	return fmt.Sprintf("machine %d", m.number)
-}
-
-// sleep waits for d or the end of ctx.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // claim takes the machine for a change of its membership. Most can be made only once in a run.

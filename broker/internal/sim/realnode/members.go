@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -70,7 +71,7 @@ func (g *members) live(number int) {
 	client := g.load.client(kgo.RequestRetries(0))
 	defer client.Close()
 	m := &member{group: g, client: client}
-	for ; !g.load.isOver(); sleep(g.cluster.ctx, groupPause) {
+	for ; !g.load.isOver(); _ = sleep.For(g.cluster.ctx, groupPause) {
 		switch err := m.join(); {
 		case errors.Is(err, kerr.UnknownMemberID):
 			m.id = ""
@@ -118,7 +119,7 @@ func (m *member) join() error {
 // follow sends heartbeats until the generation is over.
 func (m *member) follow() {
 	for m.beat() == nil && !m.group.load.isOver() {
-		sleep(m.group.cluster.ctx, time.Second)
+		_ = sleep.For(m.group.cluster.ctx, time.Second)
 	}
 }
 
@@ -156,7 +157,7 @@ func (m *member) own() {
 		if g.load.calm.Load() {
 			pause = calmGroupPause
 		}
-		sleep(g.cluster.ctx, pause)
+		_ = sleep.For(g.cluster.ctx, pause)
 	}
 	m.leave()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -61,7 +62,7 @@ func (o *operator) missing() string {
 // is over.
 func (o *operator) do(name string, call func(ctx context.Context, url string) error) bool {
 	o.note(name, "nothing was asked yet")
-	for ctx := o.cluster.ctx; ctx.Err() == nil; sleep(ctx, callPause) {
+	for ctx := o.cluster.ctx; ctx.Err() == nil; _ = sleep.For(ctx, callPause) {
 		for _, m := range o.cluster.all() {
 			if m.running() == nil || m.isRemoved() {
 				continue

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -95,7 +96,7 @@ func (g *shares) live(isOver func() bool) {
 	}, isOver) {
 		return
 	}
-	for ; !isOver(); sleep(g.cluster.ctx, groupPause) {
+	for ; !isOver(); _ = sleep.For(g.cluster.ctx, groupPause) {
 		g.mu.Lock()
 		g.lives++
 		life := g.lives
@@ -155,7 +156,7 @@ func (m *sharer) serve(isOver func() bool) {
 				delete(m.sessions, node) // another one begins; what is locked in this one ends by itself
 			}
 		}
-		sleep(m.group.cluster.ctx, max(groupPause, m.group.cluster.plan.pause))
+		_ = sleep.For(m.group.cluster.ctx, max(groupPause, m.group.cluster.plan.pause))
 	}
 }
 

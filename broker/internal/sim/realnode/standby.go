@@ -19,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -147,7 +148,7 @@ func (s *standby) run() bool {
 	s.ledger = newLedger(s.from, s.plan)
 	defer s.ledger.stop()
 	s.ledger.start()
-	sleep(c.ctx, time.Duration(s.random.Int64N(int64(time.Second))))
+	_ = sleep.For(c.ctx, time.Duration(s.random.Int64N(int64(time.Second))))
 	if !s.follow() {
 		return false
 	}
@@ -208,7 +209,7 @@ func (s *standby) follow() bool {
 func (s *standby) trouble(neighbour *cluster, random *rand.Rand) {
 	c := s.load.cluster
 	for range 2 {
-		sleep(c.ctx, time.Duration(random.Int64N(int64(s.plan.length/2+1))))
+		_ = sleep.For(c.ctx, time.Duration(random.Int64N(int64(s.plan.length/2+1))))
 		m := neighbour.machine(1 + random.IntN(neighbour.plan.nodes))
 		end := m.on
 		switch kind := random.IntN(3); {
@@ -228,7 +229,7 @@ func (s *standby) trouble(neighbour *cluster, random *rand.Rand) {
 			}
 			end = c.cutLinks(links)
 		}
-		sleep(c.ctx, time.Duration(random.Int64N(int64(shortLength))))
+		_ = sleep.For(c.ctx, time.Duration(random.Int64N(int64(shortLength))))
 		end()
 	}
 }
@@ -239,7 +240,7 @@ func (s *standby) change() {
 	admin := kadm.NewClient(s.from.load.client())
 	defer admin.Close()
 	for end := time.Now().Add(s.plan.length); time.Now().Before(end) && c.ctx.Err() == nil; {
-		sleep(c.ctx, max(statusPause, s.plan.length/20))
+		_ = sleep.For(c.ctx, max(statusPause, s.plan.length/20))
 		s.status()
 		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		switch s.random.IntN(16) {
@@ -289,13 +290,13 @@ func (s *standby) status() *adminv1.Standby {
 func (s *standby) catchesUp() bool {
 	c := s.load.cluster
 	for !s.load.calm.Load() && c.ctx.Err() == nil {
-		sleep(c.ctx, statusPause)
+		_ = sleep.For(c.ctx, statusPause)
 	}
 	goal := s.ledger.snapshot()
 	reader := s.to.load.client()
 	defer reader.Close()
 	lacking := func() string {
-		sleep(c.ctx, statusPause)
+		_ = sleep.For(c.ctx, statusPause)
 		told := s.status()
 		partitions := told.GetPartitions()
 		for p, end := range goal.ends {
@@ -363,7 +364,7 @@ func (s *standby) impersonate() bool {
 	other := newLedger(s.from, s.plan)
 	other.name, other.positionsFrom = "other", 1e6
 	other.start()
-	sleep(s.from.ctx, 7*time.Second)
+	_ = sleep.For(s.from.ctx, 7*time.Second)
 	other.stop()
 	return true
 }

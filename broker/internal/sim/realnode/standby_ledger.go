@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -124,7 +126,7 @@ func (l *ledger) forgetStandby()     { l.locked(func() { clear(l.claimed) }) }
 func (l *ledger) carried(p progress) { l.locked(func() { l.promised = p.positions }) }
 
 func (l *ledger) pause(times int) {
-	sleep(l.ctx, time.Duration(times)*l.cluster.plan.pause)
+	_ = sleep.For(l.ctx, time.Duration(times)*l.cluster.plan.pause)
 }
 
 // record is what a number stands for.

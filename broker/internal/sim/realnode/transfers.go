@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -77,7 +79,7 @@ func (t *transfers) client() *kgo.Client {
 		if _, _, err := cl.ProducerID(t.load.cluster.ctx); err == nil {
 			break
 		}
-		sleep(t.load.cluster.ctx, transferPauses*t.load.cluster.plan.pause)
+		_ = sleep.For(t.load.cluster.ctx, transferPauses*t.load.cluster.plan.pause)
 	}
 	return cl
 }
@@ -88,7 +90,7 @@ func (t *transfers) run() {
 	cl := t.client()
 	defer func() { cl.Close() }()
 	var stopped time.Time
-	for ; ctx.Err() == nil; sleep(ctx, transferPauses*t.load.cluster.plan.pause) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, transferPauses*t.load.cluster.plan.pause) {
 		select {
 		case <-t.load.stop:
 			if stopped.IsZero() {

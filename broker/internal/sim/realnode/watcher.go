@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -87,7 +88,7 @@ func (w *watcher) run() {
 			}
 		}
 		w.checkAvailable()
-		sleep(w.cluster.ctx, pause)
+		_ = sleep.For(w.cluster.ctx, pause)
 	}
 }
 

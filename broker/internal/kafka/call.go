@@ -257,6 +257,7 @@ func (c *connection) decode(ctx context.Context, k *call, body []byte) (kmsg.Req
 	if verdict.refused {
 		return nil, c.pushAnswered(ctx, k)
 	}
+	c.awaitAdministered(ctx, k.view, req)
 	return req, nil
 }
 

@@ -170,39 +170,6 @@ func (c *connection) awaitMetadata(ctx context.Context) error {
 	return errors.New("the node does not know the metadata of its cluster yet")
 }
 
-const (
-	// topicWait is how long a request waits for a topic or partition that this node does not know, and topicPoll how
-	// often it looks.
-	topicWait = 250 * time.Millisecond
-	topicPoll = 2 * time.Millisecond
-	// missPause is how long a connection's requests do not wait after one has waited in vain.
-	missPause = 5 * time.Second
-)
-
-// awaitTopics gives newer views to isComplete until that knows all that a request names, or topicWait has passed.
-// The node that created a partition may have sent the client here before this one has heard of it.
-func (c *connection) awaitTopics(ctx context.Context, v View, isComplete func(View) bool) {
-	if v.Controller == v.Self || len(v.Image.Nodes) == 1 || time.Since(c.missedAt) < missPause {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, topicWait)
-	defer cancel()
-	tick := time.NewTicker(topicPoll)
-	defer tick.Stop()
-	for im := v.Image; ; {
-		if v = c.backend.View(); v.Image != im && isComplete(v) {
-			return
-		}
-		im = v.Image
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			c.missedAt = time.Now()
-			return
-		}
-	}
-}
-
 // read takes requests until the connection or ctx ends.
 func (c *connection) read(ctx context.Context) error {
 	if err := c.awaitMetadata(ctx); err != nil {

@@ -97,6 +97,7 @@
 //	leave_group.go                      LeaveGroup
 //	list_config_resources.go            ListConfigResources
 //	list_groups.go                      ListGroups
+//	new_topics.go                       waiting for a topic that another node has just created
 //	list_offsets.go                     ListOffsets
 //	list_partition_reassignments.go     ListPartitionReassignments
 //	list_transactions.go                ListTransactions

@@ -63,7 +63,7 @@ func randomRecords(r *rand.Rand) []byte {
 func randomAborted(r *rand.Rand) ([]dataapi.Aborted, []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
 	ours, theirs := []dataapi.Aborted{}, []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	for range r.IntN(3) {
-		a, b := dataapi.Aborted{model.ProducerID(r.Int64()), model.Offset(r.Int64())}, kmsg.NewFetchResponseTopicPartitionAbortedTransaction()
+		a, b := dataapi.Aborted{Producer: model.ProducerID(r.Int64()), First: model.Offset(r.Int64())}, kmsg.NewFetchResponseTopicPartitionAbortedTransaction()
 		b.ProducerID, b.FirstOffset = int64(a.Producer), int64(a.First)
 		ours, theirs = append(ours, a), append(theirs, b)
 	}

@@ -22,6 +22,7 @@ import (
 type teller struct {
 	name      string
 	client    *kgo.Client
+	input     [16]byte // the id of t0
 	committed atomic.Int64
 }
 
@@ -50,7 +51,7 @@ func (l *teller) count(ctx context.Context) (err error) {
 		return err
 	}
 	position := []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: l.committed.Load() + 1, LeaderEpoch: -1}}
-	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t0", Partitions: position}}
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t0", TopicID: l.input, Partitions: position}}
 	answer, err := r.RequestWith(ctx, l.client)
 	if err != nil {
 		return err
@@ -63,13 +64,17 @@ func TestBackupHasWholeTransfersOnly(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.topics(3)
+	created, err := kadm.NewClient(c.client()).ListTopics(c.context(), "t0")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var tellers []*teller
 	var working sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	defer working.Wait()
 	defer stop()
 	for i := range 6 {
-		l := &teller{name: fmt.Sprint("teller-", i)}
+		l := &teller{name: fmt.Sprint("teller-", i), input: created["t0"].ID}
 		l.client, tellers = c.client(kgo.TransactionalID(l.name)), append(tellers, l)
 		if err := l.transfer(c.context(), true); err != nil {
 			t.Fatal(err)

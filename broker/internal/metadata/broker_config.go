@@ -194,7 +194,8 @@ func (im *Image) tidiedForMinISR(after *Image) ([]Record, error) {
 		if len(p.Eligible) == 0 || after.MinISR(p) == im.MinISR(p) {
 			continue
 		}
-		if tidied := after.tidy(p.clone()); len(tidied.Eligible) != len(p.Eligible) {
+		// BrokersConfigured has given it its next epoch, and one change raises that only once.
+		if tidied := after.tidy(im.Partition(p.ID).clone()); len(tidied.Eligible) != len(p.Eligible) {
 			out = append(out, &PartitionChanged{Partition: tidied})
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/client"
@@ -61,14 +63,20 @@ func onlyOptions(address string, secure *tls.Config) []kgo.Opt {
 	if address == "" {
 		return nil
 	}
-	return []kgo.Opt{
-		kgo.DialTLSConfig(nil), kgo.Dialer(OnlyTo(address, secure)),
+	return append(OnlyTo(address, secure),
 		kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1), kgo.RecordDeliveryTimeout(onlyGiveUp), kgo.RecordRetries(0),
-	}
+	)
 }
 
-// OnlyTo dials one address, whichever is asked for.
-func OnlyTo(address string, secure *tls.Config) func(ctx context.Context, network, _ string) (net.Conn, error) {
+// OnlyTo has a client talk to one address, whichever broker it wants.
+func OnlyTo(address string, secure *tls.Config) []kgo.Opt {
+	// From version 5 a client names the broker that it wants, and any other one sends it away (KIP-1242).
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 4)
+	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dialOnly(address, secure)), kgo.MaxVersions(versions)}
+}
+
+func dialOnly(address string, secure *tls.Config) func(ctx context.Context, network, _ string) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: time.Second}
 	if secure != nil {
 		return func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -107,7 +107,7 @@ func (w *epochWatch) watch(ctx context.Context, env *Env) {
 
 // ask asks one broker again and again. No answer is none: it may be dead.
 func (w *epochWatch) ask(ctx context.Context, name, address string, secure *tls.Config) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.Dialer(load.OnlyTo(address, secure)), kgo.RequestRetries(0), kgo.RetryTimeout(epochsTimeout))
+	client, err := kgo.NewClient(append(load.OnlyTo(address, secure), kgo.SeedBrokers(address), kgo.RequestRetries(0), kgo.RetryTimeout(epochsTimeout))...)
 	if err != nil {
 		return // an address that the setup gave, so it does not happen
 	}

@@ -365,6 +365,30 @@ func TestTimeLookup(t *testing.T) {
 	}
 }
 
+// A new replica cuts the gap in which its leader's log starts.
+func TestCRCAgreesWhenTheLogStartsInAGap(t *testing.T) {
+	var sums [2]uint32
+	for i, base := range []model.Offset{0, 5} {
+		l := mustOpen(t, testConfig(newMemory(t)))
+		if base > 0 {
+			if err := l.ResetTo(base, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := l.AppendFollower(record.NewGap(base, 7, 1)); err != nil {
+			t.Fatal(err)
+		}
+		mustAppend(t, l, plain(1, 2), 1)
+		sum, err := l.CRC(5, 10)
+		if sums[i] = sum; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if sums[0] == 0 || sums[0] != sums[1] {
+		t.Errorf("the same records have the sums %08x", sums)
+	}
+}
+
 func TestRollingCRCAgreesBetweenReplicas(t *testing.T) {
 	leader := mustOpen(t, testConfig(newMemory(t)))
 	cfg := testConfig(newMemory(t))

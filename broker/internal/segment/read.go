@@ -344,7 +344,8 @@ func (l *Log) CRC(from, to model.Offset) (uint32, error) {
 		sum = 0
 		first := max(from, l.LogStart())
 		return l.each(first, min(to, l.LogEnd()), func(h record.Header, batch []byte) bool {
-			if h.BaseOffset >= first {
+			// A gap at the start may begin earlier in another replica, since a new one cuts it at the log start.
+			if h.BaseOffset > first || h.BaseOffset == first && !h.Gap() {
 				sum = record.CRC32C(sum, batch)
 			}
 			return true

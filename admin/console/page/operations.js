@@ -45,17 +45,25 @@ function detail(o) {
 const mebibyte = 2 ** 20;
 const isRate = (speed) => /^\d/.test(speed);
 
+// throttling is the latest change of the throttle. The next dialog waits for it, or it would show the value before.
+let throttling = Promise.resolve();
+
+async function setThrottle() {
+  const { throttle: now } = await call("Operations", "ListMoves");
+  const value = now.mode === "FIXED" ? Number(now.bytes_per_second) / mebibyte : word(now.mode);
+  const given = await confirm({ title: "How fast may each broker copy replicas to others?", goOn: "Set it",
+    command: ({ speed }) => `cluster moves throttle ${speed}${isRate(speed) ? "MiB" : ""}`,
+    content: field("speed", "MiB a second; auto is as fast as producers allow, and off is no bound",
+      { value, required: true, pattern: "auto|off|\\d+(\\.\\d+)?", autocomplete: "off" }) });
+  if (!given) return;
+  const fixed = { mode: "FIXED", bytes_per_second: Math.round(given.speed * mebibyte) };
+  await call("Operations", "ThrottleMoves", isRate(given.speed) ? fixed : { mode: given.speed.toUpperCase() });
+}
+
 export const actions = {
-  async throttle() {
-    const { throttle: now } = await call("Operations", "ListMoves");
-    const value = now.mode === "FIXED" ? Number(now.bytes_per_second) / mebibyte : word(now.mode);
-    const given = await confirm({ title: "How fast may each broker copy replicas to others?", goOn: "Set it",
-      command: ({ speed }) => `cluster moves throttle ${speed}${isRate(speed) ? "MiB" : ""}`,
-      content: field("speed", "MiB a second; auto is as fast as producers allow, and off is no bound",
-        { value, required: true, pattern: "auto|off|\\d+(\\.\\d+)?", autocomplete: "off" }) });
-    if (!given) return;
-    const fixed = { mode: "FIXED", bytes_per_second: Math.round(given.speed * mebibyte) };
-    await call("Operations", "ThrottleMoves", isRate(given.speed) ? fixed : { mode: given.speed.toUpperCase() });
+  throttle() {
+    throttling = throttling.catch(() => {}).then(setThrottle);
+    return throttling;
   },
 
   async cancelOperation({ id }) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Clients look again soon after a failure, so that a gap that is measured is the
@@ -90,12 +91,5 @@ func dialOnly(address string, secure *tls.Config) func(ctx context.Context, netw
 
 // pause waits before another attempt.
 func pause(ctx context.Context, attempt int) error {
-	timer := time.NewTimer(backoff(attempt))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, backoff(attempt))
 }

@@ -51,11 +51,12 @@ var layers = [][]string{
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build", "setups/porttest"},
-	{"internal/ops"},
+	{"internal/ops", "scenarios/internal/effect"},
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
-	{"admin/cli", "admin/console", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
+	{"scenarios/internal/intercept"},
+	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
@@ -63,7 +64,7 @@ var layers = [][]string{
 	{"scenarios/internal/skills"},
 	{"scenarios/internal/command", "scenarios/internal/fakecluster"},
 	{"scenarios"},
-	{"scenarios/scenariotest"},
+	{"scenarios/scenariotest", "istertest"},
 	{"mcp"},
 	{"cmd/ister", "cmd/scenario", "clients/go"},
 	{"cmd/internal/archtest", "cmd/internal/dist", "cmd/internal/bench", "cmd/internal/abuse", "cmd/internal/conformance", "cmd/internal/differential", "cmd/internal/promises"},
@@ -74,7 +75,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
-	"broker/internal/membership",
+	"broker/internal/membership", "scenarios/internal/effect",
 }
 
 var impure = map[string]string{

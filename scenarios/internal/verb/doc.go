@@ -10,6 +10,7 @@
 //	doc.go           this page
 //	verb.go          Verb, the registry, rendering of commands
 //	env.go           what a verb works on
+//	owned.go         state that a family of verbs keeps for a run
 //	access.go        access.*: authorization, and who may do what
 //	access_misuse.go access.misuse, access.password
 //	access_certificates.go access.intrude, access.renew

@@ -57,6 +57,7 @@ type Env struct {
 	transfers []*load.Transfers       // guarded by mu, in order of their start
 	builds    *builds                 // guarded by mu; nil until build.find
 	shapes    map[string]load.Shape   // guarded by mu: of the traffic of mirrors, by topic
+	resources []resource              // guarded by mu, in order of their first use
 }
 
 // BeginStep tells which step the next calls belong to.
@@ -92,6 +93,7 @@ func (e *EnvironmentError) Unwrap() error { return e.Err }
 
 // Close ends the faults, the loads and Apache Kafka.
 func (e *Env) Close() {
+	e.closeResources()
 	if e.epochs != nil {
 		e.epochs.close()
 		e.epochs = nil

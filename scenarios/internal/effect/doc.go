@@ -1,0 +1,18 @@
+// Package effect judges a user's program by its effects: it matches the outputs to the inputs by id, and names each
+// effect that is lost, duplicated, reordered or unexpected, with the fault that led to it.
+//
+// A correct program must never fail. Where the evidence allows two readings, a duplicate is excused or the verdict
+// states a doubt. Time and memory are linear in the evidence. The package has no clock, I/O or goroutine.
+//
+//	evidence.go   what is judged
+//	file.go       the evidence as a file
+//	verdict.go    Judge, and what it returns
+//	count.go      lost, duplicated and unexpected outputs
+//	order.go      order per key
+//	trace.go      indexes of what the proxy saw
+//	exposure.go   which faults can have affected an input, and what they excuse
+//	blame.go      which of them explains a violation
+//	history.go    a violation's history and log, for reports
+//	simulate.go   evidence of a model program, correct or with one bug
+//	selftest.go   planted anomalies and legal runs, for `scenario verify --selftest`
+package effect

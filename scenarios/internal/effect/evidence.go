@@ -1,0 +1,188 @@
+package effect
+
+import "time"
+
+// Expectation is the delivery guarantee that the program claims.
+type Expectation string
+
+// The expectations. None allows a loss.
+const (
+	// AtLeastOnce allows any duplicate, and counts it.
+	AtLeastOnce Expectation = "at-least-once"
+	// MinimalDuplicates allows a duplicate only where the program could not have avoided it: see Class.
+	MinimalDuplicates Expectation = "minimal-duplicates"
+	// ExactlyOnce allows no duplicate.
+	ExactlyOnce Expectation = "exactly-once"
+)
+
+// Expectations lists them from the weakest to the strongest.
+var Expectations = []Expectation{AtLeastOnce, MinimalDuplicates, ExactlyOnce}
+
+// Evidence is all that a verdict rests on. While the run goes on, take the outputs first and all else after them:
+// whatever explains an output is then included. Judge changes nothing in it, and needs no list sorted but Outputs.
+type Evidence struct {
+	Program string      `json:"program"` // its name in the scenario
+	Expect  Expectation `json:"expect"`
+	// Ordered demands that the first outputs of one key's inputs are in the order of those inputs.
+	Ordered bool `json:"ordered,omitempty"`
+	// Settled says that the faults are over, the program was given time to finish, and the outputs were then read to
+	// their end. Until then an output may still come, so nothing is lost.
+	Settled bool `json:"settled,omitempty"`
+	// Start is what messages count times from: the start of the run.
+	Start time.Time `json:"start"`
+	// Committed is the group's committed offsets when the evidence was taken, as the cluster gave them.
+	Committed []Position `json:"committed,omitempty"`
+
+	Inputs []Input `json:"-"`
+	// Outputs are in the order of their offsets within each partition, or as the command printed them.
+	Outputs []Output `json:"-"`
+	Faults  []Fault  `json:"-"`
+
+	// What the proxy saw. All may be empty: blame is then by the clock, and more duplicates are excused.
+	Deliveries  []Delivery   `json:"-"`
+	Writes      []Write      `json:"-"`
+	Commits     []Commit     `json:"-"`
+	Assignments []Assignment `json:"-"`
+
+	// Log is what the copies printed. It is shown, never judged.
+	Log []LogLine `json:"-"`
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// Outcome is what the runner knows of its write of an input.
+type Outcome string
+
+// The outcomes.
+const (
+	Acknowledged Outcome = "acknowledged"
+	// Unknown: in flight, without a response, or in an open transaction. The input may have its outputs or none.
+	Unknown Outcome = "unknown"
+	// Aborted: written in a transaction that was aborted. The input must have no output.
+	Aborted Outcome = "aborted"
+)
+
+// Want is how many outputs one input has when it is processed once. Its zero value is None.
+type Want struct {
+	Min int `json:"min"`
+	Max int `json:"max"` // Unbounded, or at least Min
+}
+
+// Unbounded is the Max of an input that may have any number of outputs.
+const Unbounded = -1
+
+// The usual wants.
+var (
+	One        = Want{1, 1}
+	None       = Want{0, 0} // the program must filter it out
+	AtMostOne  = Want{0, 1} // the program may filter it out
+	AtLeastOne = Want{1, Unbounded}
+)
+
+// Input is one record that the runner wrote for the program.
+type Input struct {
+	Position           // Offset is -1 where it is not known
+	ID       string    `json:"id"` // unique and not empty
+	Key      string    `json:"key,omitempty"`
+	At       time.Time `json:"at"` // when it was sent
+	Outcome  Outcome   `json:"outcome"`
+	Want     Want      `json:"want"`
+}
+
+// Output is one effect: a record of a topic, or a row that a command printed. A row has no Topic and no At, and its
+// Offset is its line number.
+type Output struct {
+	Position
+	ID string `json:"id"` // of the input that it names; "" where it names none
+	// Part tells the outputs of one input apart, such as the number of an invoice's line. Without it they are counted.
+	Part string    `json:"part,omitempty"`
+	At   time.Time `json:"at,omitzero"` // when the runner read it
+	// Text is the start of an output whose id is missing or unknown, for the message.
+	Text string `json:"text,omitempty"`
+}
+
+// Class is what a fault can do to a program.
+type Class string
+
+// The classes. All but ProduceError and Rebalance excuse a duplicate under MinimalDuplicates, if they hit before the
+// input's offset was committed. So does a commit that failed, which needs no Fault.
+const (
+	// Crash: the copy was killed, or exited by itself.
+	Crash Class = "crash"
+	// Interruption: the copy was frozen or expelled, its commit failed or got no response, or its transaction timed out.
+	Interruption Class = "interruption"
+	// Outage: a broker fault or a scaling step, which may hit every copy.
+	Outage Class = "outage"
+	// Rejection: a produce request failed with an error that clients do not retry. Later requests may have succeeded
+	// before the program learnt of it, so it excuses reordering too, except under ExactlyOnce.
+	Rejection Class = "rejection"
+	// ProduceError: a produce request failed with a retriable error, or lost its response.
+	ProduceError Class = "produce-error"
+	// Rebalance: a clean rebalance, or a graceful restart.
+	Rebalance Class = "rebalance"
+)
+
+var classes = []Class{Crash, Interruption, Outage, Rejection, ProduceError, Rebalance}
+
+// Fault is a fault that hit.
+type Fault struct {
+	Step  string `json:"step,omitempty"` // the id of its step; "" where it was not injected, as when a copy crashed
+	Kind  string `json:"kind"`           // its name for users, such as kill-before-commit
+	Class Class  `json:"class"`
+	// Copy is the one that it hit, such as app-1; "" stands for any. A restarted copy may keep its name or get a new one.
+	Copy  string    `json:"copy,omitempty"`
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end,omitzero"` // Start for an instant; zero while it lasts
+	// Hit says what happened: "killed copy 2 before its commit of orders/1 at offset 57".
+	Hit string `json:"hit,omitempty"`
+	// IDs are those of the outputs in the produce request that it hit, where they are known.
+	IDs []string `json:"ids,omitempty"`
+}
+
+// Delivery is the records from Offset to Last of a fetch response. Those of other topics than the inputs' belong in
+// the evidence too: they show that the program works in stages, as Kafka Streams does with a repartition topic.
+type Delivery struct {
+	Position
+	Last int64     `json:"last"`
+	Copy string    `json:"copy"`
+	At   time.Time `json:"at"`
+}
+
+// Write is the records from Offset to Last that a copy's produce request appended, whether or not it got the response.
+type Write struct {
+	Position
+	Last int64     `json:"last"`
+	Copy string    `json:"copy"`
+	At   time.Time `json:"at"`
+}
+
+// Commit is one partition of an offset commit; Offset is the next to be read. One in a transaction is applied when
+// that commits, and has an Error if it aborts.
+type Commit struct {
+	Position
+	Copy    string    `json:"copy"`
+	At      time.Time `json:"at"` // of its response, or of the request where there is none
+	Applied bool      `json:"applied,omitempty"`
+	// Error is what the copy got instead of success: an error code's name, or "no response". One whose response was
+	// lost is Applied and has an Error.
+	Error string `json:"error,omitempty"`
+}
+
+// Assignment is the input partitions that a copy owns from a moment on.
+type Assignment struct {
+	Copy       string             `json:"copy"`
+	At         time.Time          `json:"at"`
+	Partitions map[string][]int32 `json:"partitions,omitempty"` // by topic
+}
+
+// LogLine is a line of a copy's standard output or error.
+type LogLine struct {
+	Copy string    `json:"copy"`
+	At   time.Time `json:"at"`
+	Text string    `json:"text"`
+}

@@ -1,0 +1,100 @@
+package effect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/scenarios/internal/intern"
+)
+
+// keyOrder is what one output topic holds of one input key so far.
+type keyOrder struct {
+	partition int32 // of its outputs
+	newest    int32 // the first output of the input with the highest offset
+	seen      bool
+	spread    bool // its outputs are in several partitions, between which there is no order
+}
+
+// order reports each input whose first output comes after that of a later input with the same key. Only first
+// outputs count, since a replay repeats earlier ones.
+func (j *judge) order() {
+	keyOf := intern.First(len(j.Inputs), func(i int) string { return j.Inputs[i].Key })
+	var topics []string
+	for o := range j.Outputs {
+		if topic := j.Outputs[o].Topic; !slices.Contains(topics, topic) {
+			topics = append(topics, topic)
+		}
+	}
+	reported := make([]bool, len(j.Inputs))
+	compared := 0
+	for _, topic := range topics {
+		compared += j.orderIn(topic, keyOf, reported)
+	}
+	if compared == 0 {
+		j.doubt("no two inputs with outputs have the same key, so their order was not tested")
+	}
+	slices.SortFunc(j.found[Reordered], func(a, b Violation) int { return cmp.Compare(a.input, b.input) })
+}
+
+// orderIn checks one output topic, and returns how many pairs of outputs it compared.
+func (j *judge) orderIn(topic string, keyOf []int32, reported []bool) (compared int) {
+	keys := make([]keyOrder, len(j.Inputs))
+	seen := make([]bool, len(j.Inputs))
+	type overtaking struct{ late, early int32 }
+	var overtakings []overtaking
+	anySpread := false
+	for o, i := range j.inputOf {
+		if i == none || j.Outputs[o].Topic != topic {
+			continue
+		}
+		in, out, key := &j.Inputs[i], &j.Outputs[o], &keys[keyOf[i]]
+		if in.Key == "" || in.Offset < 0 || in.Outcome == Aborted || in.Want == None {
+			continue
+		}
+		if !key.seen {
+			*key, seen[i] = keyOrder{partition: out.Partition, newest: int32(o), seen: true}, true
+		}
+		if key.partition != out.Partition && !key.spread {
+			key.spread, anySpread = true, true
+			j.doubt("the outputs of key %s are in several partitions of %s, between which there is no order: "+
+				"give each output its input's key", quote(in.Key), topic)
+		}
+		if seen[i] {
+			continue
+		}
+		seen[i] = true
+		newest := &j.Inputs[j.inputOf[key.newest]]
+		// Inputs have an order only within a partition; a key moves when its topic gets more partitions.
+		if newest.Topic == in.Topic && newest.Partition == in.Partition {
+			compared++
+			if in.Offset < newest.Offset {
+				overtakings = append(overtakings, overtaking{int32(o), key.newest})
+				continue
+			}
+		}
+		key.newest = int32(o)
+	}
+	if anySpread && !j.Settled {
+		return compared // what looks like a first output may repeat one in a partition that is not yet read
+	}
+	for _, pair := range overtakings {
+		if i := j.inputOf[pair.late]; !keys[keyOf[i]].spread && !reported[i] && !j.rejected(i) {
+			reported[i] = true
+			j.reordered(pair.late, pair.early)
+		}
+	}
+	return compared
+}
+
+func (j *judge) reordered(late, early int32) {
+	i := j.inputOf[late]
+	in := &j.Inputs[i]
+	x := Violation{
+		Kind: Reordered, ID: in.ID, At: j.writtenAt(late), input: i, output: early,
+		Message: fmt.Sprintf("id %s of key %s has its output (%s) after that of the later id %s (%s)", quote(in.ID),
+			quote(in.Key), j.Outputs[late].Position, quote(j.Outputs[early].ID), j.Outputs[early].Position),
+	}
+	j.blameReordering(&x)
+	j.report(x)
+}

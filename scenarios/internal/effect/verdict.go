@@ -1,0 +1,286 @@
+package effect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/scenarios/internal/intern"
+)
+
+// Kind is a kind of violation.
+type Kind string
+
+// The kinds.
+const (
+	Lost           Kind = "lost"
+	Duplicated     Kind = "duplicated"
+	Reordered      Kind = "reordered"
+	AbortedEffect  Kind = "aborted"    // an input of an aborted transaction has an output
+	FilteredEffect Kind = "filtered"   // an input that must be filtered out has an output
+	UnknownID      Kind = "unknown_id" // an output names no input
+)
+
+// Kinds lists them in the order of reports.
+var Kinds = []Kind{Lost, Duplicated, Reordered, AbortedEffect, FilteredEffect, UnknownID}
+
+// Label is the kind as it reads after a count.
+func (k Kind) Label() string {
+	switch k {
+	case AbortedEffect:
+		return "from aborted transactions"
+	case FilteredEffect:
+		return "not filtered out"
+	case UnknownID:
+		return "without a known id"
+	}
+	return string(k)
+}
+
+// Violation is one input whose outputs are wrong, or one output without an input.
+type Violation struct {
+	Kind    Kind      `json:"kind"`
+	ID      string    `json:"id"`
+	Message string    `json:"message"`
+	At      time.Time `json:"at,omitzero"` // the moment at which to read the program's log
+	// Fault is the fault before it, or nil. Tied says that deliveries, commits or ids link the two, not only the clock.
+	Fault *Fault `json:"fault,omitempty"`
+	Tied  bool   `json:"tied,omitempty"`
+
+	// Indexes into the evidence, or none. output is the one without an input, or the one that overtook.
+	input, output int32
+}
+
+const none = -1
+
+// Verdict is what the evidence shows. It refers to the evidence, which must not change while History or Log are used.
+type Verdict struct {
+	Program string      `json:"program"`
+	Expect  Expectation `json:"expect"`
+	Inputs  int         `json:"inputs"`
+	Outputs int         `json:"outputs"`
+	// Complete counts the inputs that need outputs and have them.
+	Complete int `json:"complete"`
+	// Missing counts the acknowledged inputs that lack outputs and are not known to be lost; Overdue those of them
+	// that the group has committed, which are lost unless their outputs come before the evidence is Settled.
+	Missing int `json:"missing"`
+	Overdue int `json:"overdue"`
+	// Duplicates counts the outputs too many; Excused those of them that the expectation allows.
+	Duplicates int          `json:"duplicates"`
+	Excused    int          `json:"excused"`
+	Counts     map[Kind]int `json:"counts"`
+	// Violations are by kind, then in the order of the evidence. Each is certain, also before the evidence is Settled.
+	Violations []Violation `json:"violations"`
+	// Doubt says why the absence of violations proves nothing; "" when it does.
+	Doubt string `json:"doubt,omitempty"`
+
+	judge *judge
+}
+
+// judge holds the indexes of one judgement.
+type judge struct {
+	*Evidence
+	*trace
+	v *Verdict
+
+	inputOf []int32 // by output; none for an unknown id
+	// The outputs of input i are grouped[starts[i]:starts[i+1]], in the order of the evidence.
+	starts, grouped []int32
+
+	found     map[Kind][]Violation
+	neighbors []neighbors // by input; made for the first input that may be lost
+	sortedLog []LogLine   // made by the first call of Log
+}
+
+// Judge judges the evidence. It returns an error only for evidence that contradicts its own documentation.
+func Judge(e *Evidence) (*Verdict, error) {
+	if err := e.validate(); err != nil {
+		return nil, err
+	}
+	v := &Verdict{
+		Program: e.Program, Expect: e.Expect, Inputs: len(e.Inputs), Outputs: len(e.Outputs), Counts: map[Kind]int{},
+	}
+	j := &judge{Evidence: e, trace: newTrace(e), v: v, found: map[Kind][]Violation{}}
+	v.judge = j
+	if err := j.join(); err != nil {
+		return nil, err
+	}
+	if !e.Settled {
+		j.doubt("the program had not finished when the evidence was taken")
+	}
+	j.count()
+	if e.Ordered {
+		j.order()
+	}
+	v.Violations = []Violation{}
+	for _, kind := range Kinds {
+		v.Counts[kind] = len(j.found[kind])
+		v.Violations = append(v.Violations, j.found[kind]...)
+	}
+	j.found = nil
+	return v, nil
+}
+
+func (e *Evidence) validate() error {
+	if !slices.Contains(Expectations, e.Expect) {
+		return fmt.Errorf("the expectation is %q: expected one of %v", e.Expect, Expectations)
+	}
+	for _, f := range e.Faults {
+		if !slices.Contains(classes, f.Class) {
+			return fmt.Errorf("fault %s has the class %q: expected one of %v", f.Kind, f.Class, classes)
+		}
+	}
+	return nil
+}
+
+func (in *Input) validate() error {
+	switch {
+	case in.ID == "":
+		return fmt.Errorf("the input at %s has no id", in.Position)
+	case in.Outcome != Acknowledged && in.Outcome != Unknown && in.Outcome != Aborted:
+		return fmt.Errorf("input %s has the outcome %q: expected acknowledged, unknown or aborted", quote(in.ID), in.Outcome)
+	case in.Want.Min < 0 || in.Want.Max < in.Want.Min && in.Want.Max != Unbounded:
+		return fmt.Errorf("input %s wants from %d to %d outputs", quote(in.ID), in.Want.Min, in.Want.Max)
+	}
+	return nil
+}
+
+// join matches outputs to inputs by id.
+func (j *judge) join() error {
+	inputs := len(j.Inputs)
+	first := intern.First(inputs+len(j.Outputs), func(i int) string {
+		if i < inputs {
+			return j.Inputs[i].ID
+		}
+		return j.Outputs[i-inputs].ID
+	})
+	for i := range j.Inputs {
+		if int(first[i]) != i {
+			return fmt.Errorf("two inputs have the id %s: ids must be unique", quote(j.Inputs[i].ID))
+		}
+		if err := j.Inputs[i].validate(); err != nil {
+			return err
+		}
+	}
+	j.inputOf, j.starts = first[inputs:], make([]int32, inputs+1)
+	for o, i := range j.inputOf {
+		if int(i) >= inputs {
+			j.inputOf[o] = none
+		} else {
+			j.starts[i]++
+		}
+	}
+	for i := range inputs {
+		j.starts[i+1] += j.starts[i]
+	}
+	// Each entry of starts is now the end of its group, and moves to the start as the group is filled backwards.
+	j.grouped = make([]int32, j.starts[inputs])
+	for o, i := range slices.Backward(j.inputOf) {
+		if i != none {
+			j.starts[i]--
+			j.grouped[j.starts[i]] = int32(o)
+		}
+	}
+	return nil
+}
+
+func (j *judge) outputsOf(input int32) []int32 { return j.grouped[j.starts[input]:j.starts[input+1]] }
+
+func (j *judge) report(x Violation) { j.found[x.Kind] = append(j.found[x.Kind], x) }
+
+// doubt keeps the first reason.
+func (j *judge) doubt(format string, args ...any) {
+	if j.v.Doubt == "" {
+		j.v.Doubt = fmt.Sprintf(format, args...)
+	}
+}
+
+// idsInSummary is how many ids Summary names for each kind.
+const idsInSummary = 3
+
+// Summary is the verdict in one line.
+func (v *Verdict) Summary() string {
+	if len(v.Violations) == 0 {
+		if v.Doubt != "" {
+			return v.Doubt
+		}
+		return fmt.Sprintf("%s and %s, with %s that %s allows", plural(v.Inputs, "input"), plural(v.Outputs, "output"),
+			plural(v.Excused, "duplicate"), v.Expect)
+	}
+	var parts []string
+	for rest := v.Violations; len(rest) > 0; {
+		ofKind := rest[:v.Counts[rest[0].Kind]]
+		rest = rest[len(ofKind):]
+		part := fmt.Sprintf("%d %s", len(ofKind), ofKind[0].Kind.Label())
+		if ofKind[0].Kind != UnknownID {
+			part += " (" + someIDs(ofKind) + ")"
+		}
+		if faults := blamed(ofKind, func(f *Fault) string { return f.Kind }); len(faults) > 0 {
+			part += " after " + strings.Join(faults, ", ")
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, "; ")
+}
+
+func someIDs(violations []Violation) string {
+	if len(violations) == 1 {
+		return "id " + quote(violations[0].ID)
+	}
+	var ids []string
+	for _, x := range violations[:min(len(violations), idsInSummary)] {
+		ids = append(ids, quote(x.ID))
+	}
+	if len(violations) > idsInSummary {
+		ids = append(ids, "...")
+	}
+	return "ids " + strings.Join(ids, ", ")
+}
+
+// Blamed returns the steps of the faults before the violations, that with the most violations first.
+func (v *Verdict) Blamed() []string {
+	return blamed(v.Violations, func(f *Fault) string { return f.Step })
+}
+
+func blamed(violations []Violation, nameOf func(*Fault) string) []string {
+	var names []string
+	counts := map[string]int{}
+	for _, x := range violations {
+		if x.Fault == nil || nameOf(x.Fault) == "" {
+			continue
+		}
+		name := nameOf(x.Fault)
+		if counts[name]++; counts[name] == 1 {
+			names = append(names, name)
+		}
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(counts[b], counts[a]) })
+	return names
+}
+
+// String names a record's place, or a row's.
+func (p Position) String() string {
+	switch {
+	case p.Topic == "":
+		return "line " + strconv.FormatInt(p.Offset, 10)
+	case p.Offset < 0:
+		return p.Topic
+	}
+	return p.Topic + "/" + strconv.Itoa(int(p.Partition)) + " offset " + strconv.FormatInt(p.Offset, 10)
+}
+
+// quotedBytesMax bounds a user's id, key or output within a message.
+const quotedBytesMax = 80
+
+func quote(s string) string { return text.Abridge(text.Show(s), quotedBytesMax) }
+
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return strconv.Itoa(n) + " " + noun + "s"
+}

@@ -7,7 +7,6 @@
 //
 //	doc.go          this page
 //	process*.go     process groups, sessions, signals and the shell
-//	tree*.go        a process with its descendants, which never outlive this one
 //	crash*.go       how a crash ends the process
 //	inspect*.go     when a process started, and whether it is stopped
 //	descriptor*.go  locks, durable directories, and sockets that never wait

@@ -93,6 +93,7 @@ aspects:
         title: Wait for full replication
         use: cluster.status
         until: {path: under_replicated, op: "==", value: 0, within: 20s}
+      - {id: balance_down, title: Read the balance, use: brokers.balance}
       - {id: topics_down, title: List the topics, use: topic.list, with: {prefix: /default/scale-test-}}
       - {id: returned, title: Start the removed broker again, use: broker.restart, with: {broker: "${fourth.name}", within: 10s}, otherwise: "it must say NODE_REMOVED and end with exit code 10"}
       - {id: ended, title: End it, use: broker.stop, with: {broker: "${fourth.name}"}}
@@ -126,6 +127,13 @@ aspects:
       - {id: voters, title: voters, metric: status_down.voter_count, op: "==", value: 3}
       - {id: gone, title: brokers listed, metric: status_down.brokers, op: excludes, value: "${added.node_id}"}
       - {id: leaders, title: topics with a leader, metric: topics_down.with_leader, op: "==", value: "${params.topics}", timed: true}
+      - id: cv
+        title: coefficient of variation of leaders
+        metric: balance_down.cv
+        op: "<"
+        # Topics that do not divide by 3 cannot be spread evenly: the remainder widens the bound.
+        value: "${params.cv_max + 1.0 * (params.topics - params.topics / 3 * 3) / params.topics}"
+        detail: "leaders: ${balance_down.vector}"
       - {id: replicas, title: partitions not fully replicated, metric: topics_down.under_replicated, op: "==", value: 0, timed: true}
       - {id: refuses, title: the removed broker serves again, metric: returned.serves, op: "==", value: false, detail: "exit code ${returned.exit_code}: ${returned.says}"}
       - {id: certificate_controller, title: "drain certificate of the controller: empty", metric: unloaded_five.empty, op: "==", value: true, detail: "${unloaded_five.certificate}"}

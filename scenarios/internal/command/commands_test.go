@@ -22,7 +22,11 @@ func TestCommandsThatPeopleAreToldExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := admin.FindAllStringSubmatch(string(data), -1)
+		steps, err := os.ReadFile("../../" + name + "/references/steps.md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := admin.FindAllStringSubmatch(string(data)+string(steps), -1)
 		if len(found) == 0 {
 			t.Errorf("%s: no commands were found", name)
 		}

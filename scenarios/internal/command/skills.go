@@ -21,7 +21,7 @@ func (c *common) skillsCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&root, "root", ".", "top directory of the source tree")
 	gen := &cobra.Command{
-		Use: "gen", Short: "Write the generated blocks: of each scenario's skill, and of the top one; and the links by which agents find skills", Args: exactly(),
+		Use: "gen", Short: "Write the generated tables, inline or in references/: of each scenario's skill, and of the top one; and the links by which agents find skills", Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tree, err := skills.Read(root, NewCommand)
 			if err != nil {
@@ -37,8 +37,9 @@ func (c *common) skillsCommand() *cobra.Command {
 	}
 	check := &cobra.Command{
 		Use: "check", Short: "Check every skill: front matter, length, generated blocks, commands",
-		Long: `Check every SKILL.md below --root: the front matter of the Agent Skills format, at most ` + fmt.Sprint(skills.LinesMax) + ` lines,
-generated blocks that are what the scenario's YAML gives now, commands that the command trees have, by-hand
+		Long: `Check every SKILL.md below --root: the front matter of the Agent Skills format, at most ` + fmt.Sprint(skills.LinesMax) + ` lines and
+` + fmt.Sprint(skills.TokensMax) + ` tokens (by an estimate that errs high),
+generated tables, inline or in references/, that are what the scenario's YAML gives now, commands that the command trees have, by-hand
 blocks that can be tried, links and files and MCP tools that exist, a skill for each scenario, setup and
 client, and a top skill that leads to all of them. The flags of ister broker and ister health are checked
 by ister scenario skills check, not by the smaller scenario binary.

@@ -83,6 +83,7 @@ func TestSkillsCheckFindsMistakes(t *testing.T) {
 		{"another key", skills.File, "name: small", "name: small\nlicence: MIT", `unknown key "licence" (did you mean license?)`},
 		{"no front matter", skills.File, "---\nname", "name", "there is no front matter"},
 		{"too long", skills.File, "# Small\n", "# Small\n" + strings.Repeat("\n", 150), "want at most 150"},
+		{"too many tokens", skills.File, "# Small\n", strings.Repeat("word ", 5000) + "\n", "want fewer than 5000"},
 		{"edited by hand", skills.File, "| lost |", "| found |", "want | lost | `== 0` | only | (run: scenario skills gen)"},
 		{"changed scenario", spec.File, "title: lost", "title: gone", "want | gone |"},
 		{"no block", skills.File, "<!-- END steps -->", "", "there is no generated block steps"},
@@ -219,7 +220,7 @@ func TestSkillsInstall(t *testing.T) {
 	if code, out := install(); code != 0 || !strings.Contains(out, " 0 as they were, ") {
 		t.Fatalf("exit %d, %s", code, out)
 	}
-	top, err := os.ReadFile(filepath.Join(to, "ister", skills.File))
+	top, err := os.ReadFile(filepath.Join(to, "ister/references/skills.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

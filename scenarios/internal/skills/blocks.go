@@ -3,6 +3,7 @@ package skills
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -14,15 +15,6 @@ func BlockBegin(name string) string {
 	return "<!-- BEGIN " + name + " (scenario skills gen) -->"
 }
 func BlockEnd(name string) string { return "<!-- END " + name + " -->" }
-
-// skillBlocks are the blocks of a scenario's skill.
-var skillBlocks = []struct {
-	name string
-	make func(*spec.Scenario) []string
-}{
-	{"criteria", criteriaBlock},
-	{"steps", stepsBlock},
-}
 
 // topBlock is the table of the top skill that leads to every other.
 const topBlock = "skills"
@@ -72,21 +64,15 @@ func findBlock(lines []string, name string) (first, end int, found bool) {
 func (tree *Tree) fillBlocks(s skill) (string, spec.Problems) {
 	lines := strings.Split(s.text, "\n")
 	var problems spec.Problems
-	fill := func(name string, content []string) {
-		first, end, found := findBlock(lines, name)
-		if !found {
-			problems = append(problems, s.problem(1, ruleSkillStale, "there is no generated block "+name, "add the lines "+BlockBegin(name)+" and "+BlockEnd(name)))
-			return
+	for _, t := range tree.tables(s) {
+		first, end, found := findBlock(lines, t.name)
+		switch {
+		case found:
+			lines = slices.Concat(lines[:first], t.rows, lines[end:])
+		case !t.linkedFrom(s):
+			hint := "link to " + t.link() + ", or add the lines " + BlockBegin(t.name) + " and " + BlockEnd(t.name)
+			problems = append(problems, s.problem(1, ruleSkillStale, "there is no generated block "+t.name, hint))
 		}
-		lines = append(append(append([]string{}, lines[:first]...), content...), lines[end:]...)
-	}
-	switch {
-	case s.scenario != nil:
-		for _, b := range skillBlocks {
-			fill(b.name, b.make(s.scenario))
-		}
-	case s.file == File:
-		fill(topBlock, topRows(tree.skills))
 	}
 	return strings.Join(lines, "\n"), problems
 }
@@ -94,13 +80,7 @@ func (tree *Tree) fillBlocks(s skill) (string, spec.Problems) {
 // checkBlocks compares the blocks with what they would be made to now.
 func (tree *Tree) checkBlocks(s skill) spec.Problems {
 	want, problems := tree.fillBlocks(s)
-	got, wanted := strings.Split(s.text, "\n"), strings.Split(want, "\n")
-	for i := range wanted {
-		if i >= len(got) || got[i] != wanted[i] {
-			problems = append(problems, s.problem(i+1, ruleSkillStale, fmt.Sprintf("a generated block is not what it is made from now: want %s", wanted[i]), "run: scenario skills gen"))
-			break
-		}
-	}
+	problems = slices.Concat(problems, stale(s, want), tree.checkReferences(s))
 	if s.scenario == nil {
 		return problems
 	}

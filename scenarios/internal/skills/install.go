@@ -99,8 +99,11 @@ func (tree *Tree) links() map[string]string {
 	for _, s := range tree.skills {
 		if s.file == File {
 			// A link to the root would hold itself: the top skill is a directory with
-			// the file alone.
+			// the file alone, and its references.
 			out[path.Join(AgentsDir, s.name, File)] = path.Join("../../..", File)
+			if len(tree.references(s)) > 0 {
+				out[path.Join(AgentsDir, s.name, referencesDir)] = path.Join("../../..", referencesDir)
+			}
 			continue
 		}
 		out[path.Join(AgentsDir, s.name)] = path.Join("../..", path.Dir(s.file))

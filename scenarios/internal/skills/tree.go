@@ -162,6 +162,9 @@ func (tree *Tree) Generate(changed func(file string)) error {
 		if len(problems) > 0 {
 			return problems
 		}
+		if err := tree.writeReferences(s, changed); err != nil {
+			return fmt.Errorf("write reference: %w", err)
+		}
 		if text == s.text {
 			continue
 		}
@@ -198,6 +201,7 @@ func (tree *Tree) Check(binary func() *cobra.Command) (spec.Problems, error) {
 		if lines := strings.Count(s.text, "\n"); lines > LinesMax {
 			problems = append(problems, s.problem(LinesMax+1, ruleSkill, fmt.Sprintf("%d lines, want at most %d", lines, LinesMax), "move details to references/"))
 		}
+		problems = append(problems, checkTokens(s)...)
 		problems = append(problems, tree.checkBlocks(s)...)
 		problems = append(problems, tree.checkCommands(s)...)
 		problems = append(problems, checkByHand(s)...)

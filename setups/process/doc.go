@@ -13,6 +13,7 @@
 //	place.go    where a broker listens and its process lives
 //	ledger.go   what was started, also for a later `clean`
 //	held.go     starting what the ledger knows from the first moment
+//	tie.go      a watchdog that ends them when this process dies
 //	launch.go   processes of other kinds, in the same list
 //	wait_linux.go, wait_other.go  an end without reaping
 package process

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,8 @@ type Ledger struct {
 	path    string
 	mu      sync.Mutex
 	entries []Entry // guarded by mu
+
+	watchdog io.Writer // guarded by mu; nil unless Tie was called
 }
 
 // NewLedger begins the ledger of the run in dir.
@@ -81,6 +84,7 @@ func (l *Ledger) End(pid int) error {
 // save writes the list in one step; l.mu is held. A run has a second ledger while `scenario stop` or `scenario clean`
 // works on it. Both write by way of the same file, so they take turns by a lock on the directory.
 func (l *Ledger) save() error {
+	l.tellWatchdog()
 	dir, err := os.Open(filepath.Dir(l.path))
 	if err != nil {
 		return fmt.Errorf("write process list: %w", err)

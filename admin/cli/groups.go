@@ -125,8 +125,9 @@ func (a *app) groupsLagCommand() *cobra.Command {
 		Use: "lag [ID]", Short: "Show how many records groups have still to read",
 		Long: `Show how many records groups have still to read.
 
-With an ID by partition, without one the sum for each group. A dash is what is not
-known: a partition without a leader, or one for which nothing was committed.`,
+With an ID by partition, without one the sum for each group. Every partition of the topics
+that a group reads counts; one without a committed offset counts from the start of its log.
+A dash is what is not known, such as the lag in a partition without a leader.`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
 			if len(c.args) == 1 {

@@ -5,14 +5,22 @@ import { ago, button, element, isKnown, link, number, pill, shown, table, word }
 
 export const title = "Groups";
 
-export const load = async (id) => (id ? (await call("Groups", "DescribeGroup", { group_id: id })).group : (await call("Groups", "ListGroups", {})).groups);
+const describedMax = 100; // groups of the list; each takes a request at every refresh
+const describe = async (id) => (await call("Groups", "DescribeGroup", { group_id: id })).group;
+
+// The list has no members, lag or coordinator. They stay unknown for a group that cannot be described.
+export async function load(id) {
+  if (id) return describe(id);
+  const { groups } = await call("Groups", "ListGroups", {});
+  return Promise.all(groups.map((g, i) => (i < describedMax ? describe(g.group_id).catch(() => g) : g)));
+}
 
 export function view(state, data, id) {
   if (id) return detail(data);
   const worstFirst = [...data].sort((a, b) => Number(b.lag || 0) - Number(a.lag || 0));
   return [element("h1", null, "Consumer groups"),
     element("div", { class: "card" }, table("", ["group", "state", "#members", "#still to read", "coordinator"],
-      worstFirst.map((g) => [link("groups/" + encodeURIComponent(g.group_id), shown(g.group_id)), condition(g), number(g.members.length), number(g.lag), "broker " + g.coordinator]), "No client has used a group yet."))];
+      worstFirst.map((g) => [link("groups/" + encodeURIComponent(g.group_id), shown(g.group_id)), condition(g), number(g.coordinator ? g.members.length : null), number(g.lag), g.coordinator ? "broker " + g.coordinator : "not known"]), "No client has used a group yet."))];
 }
 
 const condition = (g) => pill(word(g.state), /^stable$/i.test(g.state) ? "good" : /^(empty|dead)$/i.test(g.state) ? "" : "warn");

@@ -12,7 +12,7 @@ type Overview struct {
 	Description
 	Coordinator model.NodeID
 	// Positions has every partition that the group committed for or that a member reads,
-	// sorted.
+	// sorted. The coordinator adds the other partitions of their topics.
 	Positions []Position
 }
 
@@ -22,6 +22,10 @@ type Position struct {
 	Committed *Offset // nil: nothing yet
 	// End is the high watermark; nil when the partition's leader does not answer.
 	End *model.Offset
+	// Unread says that nothing is committed, and that the whole log counts as lag. Start is then
+	// the log start offset; nil when the partition's leader does not answer.
+	Unread bool
+	Start  *model.Offset
 	// Done is how many records between the two a share group is done with.
 	Done   int64
 	Member MemberID // who reads it now; "" for nobody
@@ -29,17 +33,21 @@ type Position struct {
 
 // Lag is how many records the group has still to read; false when that is not known.
 func (p Position) Lag() (records int64, known bool) {
-	if p.Committed == nil || p.End == nil {
+	from := p.Start
+	if p.Committed != nil {
+		from = &p.Committed.Offset
+	}
+	if from == nil || p.End == nil {
 		return 0, false
 	}
-	return max(0, int64(*p.End-p.Committed.Offset)-p.Done), true
+	return max(0, int64(*p.End-*from)-p.Done), true
 }
 
-// Lag is the sum over the partitions; false when one with a commit is not known.
+// Lag is the sum over the partitions; false when one that has a commit or is unread is not known.
 func (o Overview) Lag() (records int64, known bool) {
 	for _, p := range o.Positions {
 		n, ok := p.Lag()
-		if !ok && p.Committed != nil {
+		if !ok && (p.Committed != nil || p.Unread) {
 			return 0, false
 		}
 		records += n

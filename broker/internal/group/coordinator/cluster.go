@@ -144,20 +144,9 @@ func (c *Coordinator) Overview(ctx context.Context, id group.ID) (group.Overview
 	if err != nil {
 		return o, err
 	}
-	c.fillEnds(ctx, o.Positions)
+	addUnread(c.cfg.Control.Image(), &o)
+	c.fillBounds(ctx, o.Positions)
 	return o, nil
-}
-
-func (c *Coordinator) fillEnds(ctx context.Context, positions []group.Position) {
-	at := make([]group.TopicPartition, len(positions))
-	for i, p := range positions {
-		at[i] = p.TopicPartition
-	}
-	for i, end := range c.find(ctx, at, dataapi.TimestampLatest) {
-		if end >= 0 {
-			positions[i].End = &end
-		}
-	}
 }
 
 // find asks the leaders of partitions for an offset by time; -1 is unknown, and also the

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
 const (
@@ -49,19 +51,22 @@ func (c *Coordinator) count() {
 func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 	var groups []group.Overview
 	var positions []group.Position
+	im := c.cfg.Control.Image()
 	for _, m := range c.host.Partitions() {
 		_ = read(m, func(s *group.State) error { // one that is loading is left out
 			for _, id := range s.IDs() {
-				if o := (group.Overview{Positions: s.Positions(id)}); len(o.Positions) > 0 {
-					o.ID = id
+				if o, err := s.Overview(id); err == nil && len(o.Positions) > 0 {
 					groups = append(groups, o)
-					positions = append(positions, o.Positions...)
 				}
 			}
 			return nil
 		})
 	}
-	c.fillEnds(ctx, positions) // all at once: one question to each node
+	for i := range groups {
+		addUnread(im, &groups[i])
+		positions = append(positions, groups[i].Positions...)
+	}
+	c.fillBounds(ctx, positions) // for all groups at once, so that each node is asked at most twice
 	type lag struct {
 		id      string
 		records int64
@@ -83,4 +88,52 @@ func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 		out[l.id] = l.records
 	}
 	return out
+}
+
+// addUnread completes a group's positions with every partition of the topics that it reads, and marks those without
+// a commit as unread. The broker does not know a consumer's auto.offset.reset, so it assumes earliest, which never
+// hides a backlog. A share group has that setting in the cluster.
+func addUnread(im *metadata.Image, o *group.Overview) {
+	if o.Kind == group.Share && im.Groups[string(o.ID)][metadata.KeyShareReset] != metadata.ResetEarliest {
+		return
+	}
+	listed, topics := map[group.TopicPartition]bool{}, map[string]*metadata.Topic{}
+	for i := range o.Positions {
+		p := &o.Positions[i]
+		p.Unread = p.Committed == nil && partitionNamed(im, p.TopicPartition) != nil
+		listed[p.TopicPartition] = true
+		if t := im.TopicByKafkaName(p.Topic); t != nil {
+			topics[p.Topic] = t
+		}
+	}
+	for name, t := range topics {
+		for _, p := range t.Partitions {
+			if at := (group.TopicPartition{Topic: name, Partition: p.ID.Index}); !listed[at] {
+				o.Positions = append(o.Positions, group.Position{TopicPartition: at, Unread: true})
+			}
+		}
+	}
+	slices.SortFunc(o.Positions, func(a, b group.Position) int { return a.Compare(b.TopicPartition) })
+}
+
+// fillBounds asks the leaders for the high watermarks, and for the log start offsets of unread partitions.
+func (c *Coordinator) fillBounds(ctx context.Context, positions []group.Position) {
+	var all, unreadAt []group.TopicPartition
+	var unread []*group.Position
+	for i, p := range positions {
+		all = append(all, p.TopicPartition)
+		if p.Unread {
+			unread, unreadAt = append(unread, &positions[i]), append(unreadAt, p.TopicPartition)
+		}
+	}
+	for i, start := range c.find(ctx, unreadAt, dataapi.TimestampEarliest) {
+		if start >= 0 {
+			unread[i].Start = &start
+		}
+	}
+	for i, end := range c.find(ctx, all, dataapi.TimestampLatest) {
+		if end >= 0 {
+			positions[i].End = &end
+		}
+	}
 }

@@ -172,6 +172,14 @@ conformance-jvm: build ## the Java client, Kafka's tools, Streams and Connect, w
 clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 24 or micromamba)
 	./clients/try.sh bin/ister
 
+.PHONY: examples
+examples: build ## ister test catches each bug in examples/ and passes its twin, SEEDS=10 times; QUICK=1, NAMES=regex (needs confluent-kafka, sqlite3, a JDK, Maven)
+	go test -tags examples -count=1 -timeout 0 -v ./examples -args $(if $(QUICK),-quick) -names '$(value NAMES)' -seeds $(if $(filter file,$(origin SEEDS)),10,$(SEEDS))
+
+.PHONY: fixtures
+fixtures: build ## the examples of the pytest fixture and the JUnit extension (needs pytest, confluent-kafka, a JDK, Maven)
+	./clients/fixtures.sh bin/ister
+
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose name has it
 	./cmd/internal/fuzz.sh $(FUZZTIME) $(FUZZ)

@@ -57,7 +57,7 @@ var layers = [][]string{
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
 	{"scenarios/internal/intercept"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
-	{"setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
+	{"internal/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
 	{"scenarios/internal/run", "scenarios/internal/catalog"},

@@ -20,11 +20,12 @@ var rawParsers = []string{
 // notFromUsers are the places whose calls of rawParsers read something else. A key that ends in a slash is a directory
 // with all below it; any other is a pattern of files.
 var notFromUsers = map[string]string{
-	"internal/userinput/": "it is the parser",
-	"clients/":            "examples that stand alone",
-	"cmd/internal/":       "tools of this repository",
-	"internal/platform/":  "directories and files of the system",
-	"setups/":             "ledgers, logs and files of the system",
+	"internal/userinput/":  "it is the parser",
+	"clients/":             "examples that stand alone",
+	"cmd/internal/":        "tools of this repository",
+	"internal/devcluster/": "its own file of ports",
+	"internal/platform/":   "directories and files of the system",
+	"setups/":              "ledgers, logs and files of the system",
 
 	"admin/backup/":                          "objects of a backup",
 	"admin/cli/health.go":                    "its own JSON, on the way to YAML",

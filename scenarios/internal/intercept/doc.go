@@ -1,0 +1,27 @@
+// Package intercept is a Kafka-protocol proxy between a program under test and any cluster. It reports what the
+// program's clients do, and injects faults at chosen moments of the protocol.
+//
+// Each process of the program gets an Endpoint: a bootstrap port, and a port for each broker. Broker addresses in
+// responses are rewritten to those ports, so every request is known to be that process's.
+//
+// A fault does only what a network, a broker or a process supervisor can do, so a correct program survives all of them.
+//
+// File map:
+//
+//	doc.go           this page
+//	proxy.go         Proxy, and waiting for its state
+//	endpoint.go      the ports of one process, and its end
+//	connection.go    one connection: requests forwarded, responses returned in order
+//	wire.go          frames, headers and record batches
+//	upstream.go      connections to brokers, and the proxy's own requests
+//	rewrite.go       what is changed in responses: addresses, API versions, heartbeat intervals
+//	event.go         Event and Status
+//	observe.go       fetches, produces and offset commits
+//	members.go       group membership in all group protocols, and session timeouts
+//	transactions.go  transactions, and their timeouts
+//	trap.go          how a fault stops a request or a response
+//	fault.go         Fault, Outcome, Inject
+//	fault_produce.go faults of produce requests
+//	fault_commit.go  faults of offset commits and transactions
+//	fault_group.go   expulsion, zombies and rebalances
+package intercept

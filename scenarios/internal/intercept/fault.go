@@ -1,0 +1,233 @@
+package intercept
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Kind is a kind of fault.
+type Kind string
+
+// The kinds of faults. A commit is an OffsetCommit, or the EndTxn of a transaction with offsets, that covers records
+// which no commit has covered before.
+const (
+	// LoseProduceResponse breaks the connection after the broker has appended a produce request.
+	LoseProduceResponse Kind = "lose-produce-response"
+	// FailProduce gives a produce request a retriable error, and lets later requests in flight through.
+	FailProduce Kind = "fail-produce"
+	// RejectProduce gives a copy's produce requests an error that is not retriable, for a moment.
+	RejectProduce Kind = "reject-produce"
+	// LoseCommitResponse breaks the connection after a commit has taken effect.
+	LoseCommitResponse Kind = "lose-commit-response"
+	// FailCommit gives a commit a retriable error.
+	FailCommit Kind = "fail-commit"
+	// Expel ends the session of a member that has just been delivered records.
+	Expel Kind = "expel"
+	// Rebalance has an extra member join and leave, while records are delivered and not committed.
+	Rebalance Kind = "rebalance"
+	// KillBeforeCommit kills a copy whose commit is on its way, and drops the commit.
+	KillBeforeCommit Kind = "kill-before-commit"
+	// KillAfterCommit delays a copy's produce requests, and kills it when a commit has taken effect meanwhile, or
+	// when one is overdue. The produce requests are dropped.
+	KillAfterCommit Kind = "kill-after-commit"
+	// KillAfterProduce kills a copy after the broker has appended its produce request.
+	KillAfterProduce Kind = "kill-after-produce"
+	// FreezeBeforeCommit freezes a copy whose commit is on its way and expels it. When another copy has taken over, it
+	// is thawed as a zombie, and its commit arrives.
+	FreezeBeforeCommit Kind = "freeze-before-commit"
+	// TimeOutTransaction aborts a transaction just before its commit arrives.
+	TimeOutTransaction Kind = "time-out-transaction"
+)
+
+// defaultWithin is three times the clients' default auto.commit.interval.ms.
+const defaultWithin = 15 * time.Second
+
+// Fault is a fault to be injected.
+type Fault struct {
+	Kind Kind
+	// Copy is the name of the endpoint to hit; "": whichever reaches the moment first.
+	Copy string
+	// Topic limits the faults that wait for a produce request to those for this topic; "": any.
+	Topic string
+	// Within is how long to wait for the moment; 0: 15 s.
+	Within time.Duration
+}
+
+// Outcome says what a fault did.
+type Outcome struct {
+	Kind Kind
+	Hit  bool
+	// Inapplicable: it did not hit because the program does no such thing, as with transactions that it does not use.
+	Inapplicable bool
+	Copy         string
+	At, Until    time.Time // when it struck, and when it was over
+	// Detail is a sentence: what it hit, or why it hit nothing.
+	Detail string
+	// Spans are the records of the produce request, as in Produced, or the input that was at stake.
+	Spans []Span
+}
+
+// need is what a program must do for a fault to apply. Its functions run under proxy.mu.
+type need struct {
+	lacking string
+	seen    func(*Endpoint) bool
+	// due says that the copy would have shown it by now.
+	due func(*Endpoint) bool
+}
+
+var (
+	needProduce = need{"the program produces nothing",
+		func(e *Endpoint) bool { return len(e.status.Writing) > 0 },
+		func(e *Endpoint) bool { return e.status.Delivered > 0 && e.status.Commits > commitsKept }}
+	needCommit = need{"the program commits no offsets",
+		func(e *Endpoint) bool { return len(e.commits) > 0 },
+		func(e *Endpoint) bool { return e.status.Delivered > 0 && !e.mayCommit() }}
+	needGroup = need{"the program is in no group",
+		func(e *Endpoint) bool { return len(e.members) > 0 },
+		func(e *Endpoint) bool { return e.status.Delivered > 0 }}
+	needTransaction = need{"the program uses no transactions",
+		func(e *Endpoint) bool { return e.status.Transactional },
+		func(e *Endpoint) bool { return e.status.Produced > 0 || e.status.Commits > 0 }}
+)
+
+type script struct {
+	kind   Kind
+	need   need
+	moment string // completes "no copy ..."
+	run    func(*injection, context.Context) error
+}
+
+const (
+	momentProduce  = "produced"
+	momentCommit   = "committed new offsets"
+	momentDelivery = "was delivered records as a member of a stable group"
+)
+
+var scripts = []script{
+	{LoseProduceResponse, needProduce, "had a produce request acknowledged", (*injection).loseProduceResponse},
+	{FailProduce, needProduce, momentProduce, (*injection).failProduce},
+	{RejectProduce, needProduce, momentProduce, (*injection).rejectProduce},
+	{LoseCommitResponse, needCommit, momentCommit, (*injection).loseCommitResponse},
+	{FailCommit, needCommit, momentCommit, (*injection).failCommit},
+	{Expel, needGroup, momentDelivery, (*injection).expel},
+	{Rebalance, needGroup, momentDelivery, (*injection).rebalance},
+	{KillBeforeCommit, needCommit, momentCommit, (*injection).killBeforeCommit},
+	{KillAfterCommit, needCommit, "produced or " + momentCommit, (*injection).killAfterCommit},
+	{KillAfterProduce, needProduce, "had a produce request acknowledged", (*injection).killAfterProduce},
+	{FreezeBeforeCommit, needCommit, momentCommit, (*injection).freezeBeforeCommit},
+	{TimeOutTransaction, needTransaction, "committed a transaction", (*injection).timeOutTransaction},
+}
+
+// Kinds lists the kinds of faults.
+func Kinds() []Kind { return each(scripts, func(s *script) Kind { return s.kind }) }
+
+// Inject arms a fault, waits for its moment, and returns when the fault is over. The program must be getting input
+// meanwhile. A miss is no error: an error comes from ctx, from a Process, or from a request of the proxy's own.
+func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
+	at := slices.IndexFunc(scripts, func(s script) bool { return s.kind == f.Kind })
+	if at < 0 {
+		names := each(scripts, func(s *script) string { return string(s.kind) })
+		return Outcome{}, fmt.Errorf("unknown fault %q; expected one of %s", f.Kind, strings.Join(names, ", "))
+	}
+	named := func(e *Endpoint) bool { return e.name == f.Copy && !e.ended() }
+	if f.Copy != "" && !read(p, func() bool { return p.anyCopy(named) }) {
+		return Outcome{}, fmt.Errorf("%s: no copy called %q is running", f.Kind, f.Copy)
+	}
+	s, within := scripts[at], cmp.Or(f.Within, defaultWithin)
+	in := &injection{proxy: p, fault: f, deadline: time.Now().Add(within), outcome: Outcome{Kind: f.Kind}}
+	lacks := func() bool { return !p.anyCopy(s.need.seen) }
+	var err error
+	if !read(p, func() bool { return lacks() && p.anyCopy(s.need.due) }) {
+		err = s.run(in, ctx)
+		for _, t := range in.traps {
+			t.close()
+		}
+	}
+	o := in.outcome
+	switch {
+	case o.Hit:
+		o.Until = time.Now()
+	case o.Detail != "":
+	case read(p, func() bool { return lacks() && p.anyCopy(func(e *Endpoint) bool { return e.status.Delivered > 0 }) }):
+		o.Inapplicable, o.Detail = true, s.need.lacking
+	default:
+		o.Detail = fmt.Sprintf("no copy %s within %v", s.moment, within)
+	}
+	if err == nil && p.ctx.Err() != nil {
+		err = errClosed
+	}
+	return o, cmp.Or(err, ctx.Err())
+}
+
+// injection is one run of a script.
+type injection struct {
+	proxy    *Proxy
+	fault    Fault
+	deadline time.Time // for the moment
+	traps    []*trap   // closed when the script returns
+	outcome  Outcome
+}
+
+func (in *injection) trap(at stage, match func(*exchange) bool) *trap {
+	t := in.proxy.setTrap(at, func(x *exchange) bool {
+		return (in.fault.Copy == "" || x.copy().name == in.fault.Copy) && match(x)
+	})
+	in.traps = append(in.traps, t)
+	return t
+}
+
+// first stops the first exchange that matches, and no other. It returns nil if none comes in time.
+func (in *injection) first(ctx context.Context, at stage, match func(*exchange) bool) *catch {
+	taken := false
+	t := in.trap(at, func(x *exchange) bool {
+		if taken {
+			return false
+		}
+		taken = match(x)
+		return taken
+	})
+	c := t.next(ctx, in.deadline)
+	t.disarm()
+	return c
+}
+
+// hit records that the fault strikes now. A later call keeps the time.
+func (in *injection) hit(e *Endpoint, spans []Span, format string, args ...any) {
+	o := &in.outcome
+	if !o.Hit {
+		o.At = time.Now()
+	}
+	o.Hit, o.Copy, o.Spans, o.Detail = true, e.name, spans, fmt.Sprintf(format, args...)
+}
+
+// miss takes a hit back.
+func (in *injection) miss(format string, args ...any) {
+	in.outcome = Outcome{Kind: in.fault.Kind, Detail: fmt.Sprintf(format, args...)}
+}
+
+var errNoProcess = errors.New("the endpoint has no process")
+
+// kill ends a copy. What traps hold of it is dropped.
+func (in *injection) kill(ctx context.Context, e *Endpoint) error {
+	err := errNoProcess
+	if e.process != nil {
+		err = e.process.Kill()
+	}
+	if err != nil {
+		in.miss("%s could not be killed", e.name)
+		return fmt.Errorf("kill %s: %w", e.name, err)
+	}
+	return e.Expire(ctx)
+}
+
+// during returns a context that also ends with the copy.
+func during(ctx context.Context, e *Endpoint) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(e.alive, cancel)
+	return ctx, func() { stop(); cancel() }
+}

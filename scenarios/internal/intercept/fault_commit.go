@@ -1,0 +1,171 @@
+package intercept
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// autoCommitInterval is the clients' default, and is assumed of a copy whose own interval is not known yet.
+	autoCommitInterval = 5 * time.Second
+	// commitSlack is how late a commit may be before it is overdue.
+	commitSlack = 700 * time.Millisecond
+	// holdMax bounds how long produce requests are held. It is far below the clients' request timeouts.
+	holdMax = 10 * time.Second
+)
+
+// mayCommit says whether the copy has a group in which offsets are committed. The caller holds proxy.mu.
+func (e *Endpoint) mayCommit() bool {
+	shares := slices.ContainsFunc(e.members, func(m *member) bool { return m.protocol == kmsg.ShareGroupHeartbeat })
+	return len(e.status.Groups) > 0 && !shares
+}
+
+// commits says whether the request, if it succeeds, moves the group's offsets over delivered records.
+func commits(x *exchange) bool { return len(x.advance) > 0 && x.key() != kmsg.TxnOffsetCommit }
+
+// hasCommitted says whether the response shows that it did. The caller holds proxy.mu.
+func hasCommitted(x *exchange) bool {
+	if !commits(x) || x.response == nil {
+		return false
+	}
+	if x.key() == kmsg.EndTxn {
+		return errorCode(x.response) == 0
+	}
+	return len(x.copy().outcomes(x)[""]) == len(x.spans)
+}
+
+func (in *injection) loseCommitResponse(ctx context.Context) error {
+	if c := in.first(ctx, atResponse, hasCommitted); c != nil {
+		in.hit(c.copy(), c.advance, "%s lost the response to its commit of %s", c.copy().name, describeSpans(c.advance))
+		c.decide(decision{drop: true})
+	}
+	return nil
+}
+
+func (in *injection) failCommit(ctx context.Context) error {
+	if c := in.first(ctx, atRequest, commits); c != nil {
+		e, code := c.copy(), kerr.CoordinatorNotAvailable
+		in.hit(e, c.advance, "%s got %s for its commit of %s", e.name, code.Message, describeSpans(c.advance))
+		c.decide(decision{answer: commitError(c.request, code)})
+	}
+	return nil
+}
+
+func commitError(request kmsg.Request, code *kerr.Error) kmsg.Response {
+	commit, ok := request.(*kmsg.OffsetCommitRequest)
+	if !ok {
+		response := responseTo(request).(*kmsg.EndTxnResponse)
+		response.Default()
+		response.ErrorCode = code.Code
+		return response
+	}
+	response := responseTo(request).(*kmsg.OffsetCommitResponse)
+	for _, t := range commit.Topics {
+		topic := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, part := range t.Partitions {
+			topic.Partitions = append(topic.Partitions,
+				kmsg.OffsetCommitResponseTopicPartition{Partition: part.Partition, ErrorCode: code.Code})
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (in *injection) killBeforeCommit(ctx context.Context) error {
+	c := in.first(ctx, atRequest, commits)
+	if c == nil {
+		return nil
+	}
+	in.hit(c.copy(), c.advance, "killed %s before its commit of %s", c.copy().name, describeSpans(c.advance))
+	return in.kill(ctx, c.copy())
+}
+
+func (in *injection) killAfterCommit(ctx context.Context) error {
+	p := in.proxy
+	writes := func(e *Endpoint) bool {
+		return slices.Contains(e.status.Writing, in.fault.Topic) || in.fault.Topic == "" && len(e.status.Writing) > 0
+	}
+	if read(p, func() bool { return p.anyCopy(writes) }) {
+		return in.killWithOutputHeld(ctx)
+	}
+	// The output goes elsewhere and cannot be held, so the copy dies before it learns that its commit took effect.
+	c := in.first(ctx, atResponse, hasCommitted)
+	if c == nil {
+		return nil
+	}
+	in.hit(c.copy(), c.advance, "killed %s right after its commit of %s", c.copy().name, describeSpans(c.advance))
+	return in.kill(ctx, c.copy())
+}
+
+// killWithOutputHeld loses records if the copy commits an input before the output is acknowledged, whether that commit
+// came before the hold or comes during it. A correct copy only waits.
+func (in *injection) killWithOutputHeld(ctx context.Context) error {
+	p := in.proxy
+	var only *Endpoint
+	var before map[Partition]int64 // what had been delivered when the hold began
+	held := in.trap(atRequest, func(x *exchange) bool {
+		if only == nil && in.produces(x) {
+			only, before = x.copy(), maps.Clone(x.copy().delivered)
+		}
+		return x.copy() == only && in.produces(x)
+	}).next(ctx, in.deadline)
+	if held == nil {
+		return nil
+	}
+	e, began := held.copy(), time.Now()
+	// A commit of what was delivered earlier may be a correct one, for output that got through: the hold goes on.
+	premature := in.trap(atResponse, func(x *exchange) bool {
+		return x.copy() == e && hasCommitted(x) &&
+			slices.ContainsFunc(x.advance, func(s Span) bool { return s.To > before[s.Partition]+1 })
+	})
+	holding, cancel := during(ctx, e)
+	defer cancel()
+	c := premature.next(holding, read(p, func() time.Time { return e.commitOverdue(began) }))
+	switch {
+	case holding.Err() != nil:
+		in.miss("%s ended while its output was held", e.name)
+		return nil
+	case c != nil:
+		in.hit(e, c.advance, "killed %s after its commit of %s, while its output was still on its way",
+			e.name, describeSpans(c.advance))
+	default:
+		in.hit(e, read(p, e.uncommitted), "killed %s while its produce of %s had been on its way for %v",
+			e.name, count(records(held.spans), "record"), time.Since(began).Round(100*time.Millisecond))
+	}
+	in.outcome.At = began
+	return in.kill(ctx, e)
+}
+
+// commitOverdue is when a copy that commits at its usual pace would have done so again. The caller holds proxy.mu.
+func (e *Endpoint) commitOverdue(now time.Time) time.Time {
+	var interval time.Duration
+	if len(e.commits) < commitsKept {
+		interval = autoCommitInterval
+	}
+	for i := 1; i < len(e.commits); i++ {
+		interval = max(interval, e.commits[i].Sub(e.commits[i-1]))
+	}
+	return now.Add(min(interval+commitSlack, holdMax))
+}
+
+func (in *injection) timeOutTransaction(ctx context.Context) error {
+	c := in.first(ctx, atRequest, func(x *exchange) bool {
+		r, ok := x.request.(*kmsg.EndTxnRequest)
+		return ok && r.Commit && x.copy().transaction(r.TransactionalID).open
+	})
+	if c == nil {
+		return nil
+	}
+	e, r := c.copy(), c.request.(*kmsg.EndTxnRequest)
+	in.hit(e, c.advance, "the transaction %s of %s timed out just before its commit", r.TransactionalID, e.name)
+	err := e.timeOut(ctx, r.TransactionalID, r.ProducerID, r.ProducerEpoch)
+	if err != nil {
+		in.miss("the transaction of %s could not be aborted", e.name)
+	}
+	return err
+}

@@ -1,0 +1,205 @@
+package intercept
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// overtakeFor is how long the error of a produce request waits for a later request to overtake it.
+	overtakeFor = 500 * time.Millisecond
+	// overtakeTries bounds the requests that are failed until one is overtaken by a record of the same key.
+	overtakeTries = 5
+	// rejectFor is how long a copy may not write.
+	rejectFor = 500 * time.Millisecond
+)
+
+// produces says whether an exchange is a produce request with records for the fault's topic.
+func (in *injection) produces(x *exchange) bool {
+	return x.key() == kmsg.Produce && in.concerns(x.spans)
+}
+
+func (in *injection) concerns(spans []Span) bool {
+	return slices.ContainsFunc(spans, func(s Span) bool {
+		return s.From < s.To && (in.fault.Topic == "" || s.Topic == in.fault.Topic)
+	})
+}
+
+// appended stops the response to a produce request that the broker has appended.
+func (in *injection) appended(ctx context.Context) (c *catch, spans []Span) {
+	var appended []Span
+	c = in.first(ctx, atResponse, func(x *exchange) bool {
+		if !in.produces(x) {
+			return false
+		}
+		appended = x.copy().outcomes(x)[""]
+		return in.concerns(appended)
+	})
+	return c, appended
+}
+
+// acksZero ends a fault that needs a produce response, if the program never asks for one.
+func (in *injection) acksZero() bool {
+	p := in.proxy
+	if !read(p, func() bool { return p.unacknowledged && !p.acknowledged }) {
+		return false
+	}
+	in.miss("the program produces with acks=0, which has no response")
+	in.outcome.Inapplicable = true
+	return true
+}
+
+func (in *injection) loseProduceResponse(ctx context.Context) error {
+	if in.acksZero() {
+		return nil
+	}
+	if c, spans := in.appended(ctx); c != nil {
+		in.hit(c.copy(), spans, "%s lost the response to its produce of %s", c.copy().name, describeSpans(spans))
+		c.decide(decision{drop: true})
+	}
+	return nil
+}
+
+func (in *injection) killAfterProduce(ctx context.Context) error {
+	if in.acksZero() {
+		return nil
+	}
+	c, spans := in.appended(ctx)
+	if c == nil {
+		return nil
+	}
+	in.hit(c.copy(), spans, "killed %s after its produce of %s", c.copy().name, describeSpans(spans))
+	return in.kill(ctx, c.copy())
+}
+
+func (in *injection) failProduce(ctx context.Context) error {
+	var only *Endpoint
+	for range overtakeTries {
+		c := in.first(ctx, atRequest, func(x *exchange) bool {
+			return in.produces(x) && (only == nil || x.copy() == only)
+		})
+		if c == nil || !in.failOne(ctx, c) {
+			break
+		}
+		only, in.deadline = c.copy(), time.Now().Add(overtakeFor)
+	}
+	return nil
+}
+
+// failOne fails a produce request, and says whether failing another might reorder what this one did not.
+func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
+	e, request := c.copy(), c.request.(*kmsg.ProduceRequest)
+	what := count(records(c.spans), "record")
+	idempotent, first := sequencing(request)
+	if first || request.Acks == 0 {
+		// A broker that has seen nothing of a producer takes any sequence number, so a later batch would be appended
+		// ahead of this one, against which no client can guard (KAFKA-15591). All in flight are lost instead.
+		in.hit(e, c.spans, "%s lost a produce request of %s with its connection", e.name, what)
+		c.decide(decision{drop: true})
+		return false
+	}
+	code := kerr.NotEnoughReplicas
+	if request.Acks == 1 {
+		code = kerr.NotLeaderForPartition
+	}
+	in.hit(e, c.spans, "%s got %s for a produce of %s", e.name, code.Message, what)
+	later := in.trap(atRequest, func(x *exchange) bool { return x.conn == c.conn && x.key() == kmsg.Produce })
+	defer later.close()
+	release := make(chan struct{})
+	defer close(release)
+	c.decide(decision{answer: produceError(request, code), release: release})
+
+	failed := keysOf(request)
+	for until := time.Now().Add(overtakeFor); ; again = !idempotent {
+		next := later.next(ctx, until)
+		if next == nil {
+			return again
+		}
+		next.decide(decision{})
+		for key := range keysOf(next.request.(*kmsg.ProduceRequest)) {
+			if failed[key] {
+				in.outcome.Detail += ", while a later record of the same key went through"
+				return false
+			}
+		}
+	}
+}
+
+// rejectProduce does what an ACL does that is revoked by mistake. Errors that blame the record would not do: a correct
+// program may skip such a record.
+func (in *injection) rejectProduce(ctx context.Context) error {
+	var only *Endpoint
+	t := in.trap(atRequest, func(x *exchange) bool {
+		if only == nil && in.produces(x) {
+			only = x.copy()
+		}
+		return x.copy() == only && in.produces(x)
+	})
+	c := t.next(ctx, in.deadline)
+	if c == nil {
+		return nil
+	}
+	e, code := c.copy(), kerr.TopicAuthorizationFailed
+	ctx, cancel := during(ctx, e)
+	defer cancel()
+	var spans []Span
+	for until := time.Now().Add(rejectFor); c != nil; c = t.next(ctx, until) {
+		spans = append(spans, c.spans...)
+		in.hit(e, spans, "%s got %s for %s", e.name, code.Message, count(records(spans), "record"))
+		c.decide(decision{answer: produceError(c.request.(*kmsg.ProduceRequest), code)})
+	}
+	return nil
+}
+
+func produceError(request *kmsg.ProduceRequest, code *kerr.Error) kmsg.Response {
+	response := responseTo(request).(*kmsg.ProduceResponse)
+	for _, t := range request.Topics {
+		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, part := range t.Partitions {
+			refused := kmsg.NewProduceResponseTopicPartition()
+			refused.Partition, refused.ErrorCode, refused.BaseOffset = part.Partition, code.Code, -1
+			topic.Partitions = append(topic.Partitions, refused)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+// sequencing says whether the producer is idempotent, and whether a batch is its first for a partition in its epoch.
+func sequencing(request *kmsg.ProduceRequest) (idempotent, first bool) {
+	for _, t := range request.Topics {
+		for _, part := range t.Partitions {
+			for b := range batches(part.Records) {
+				idempotent = idempotent || b.producer >= 0
+				first = first || b.producer >= 0 && b.sequence == 0
+			}
+		}
+	}
+	return idempotent, first
+}
+
+// recordKey is the key of a record within its partition.
+type recordKey struct {
+	topicID [16]byte
+	at      Partition
+	key     string
+}
+
+func keysOf(request *kmsg.ProduceRequest) map[recordKey]bool {
+	keys := map[recordKey]bool{}
+	for _, t := range request.Topics {
+		for _, part := range t.Partitions {
+			decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+				&kmsg.FetchResponseTopicPartition{RecordBatches: part.Records}, kgo.DefaultDecompressor(), nil)
+			for _, record := range decoded.Records {
+				keys[recordKey{t.TopicID, Partition{t.Topic, part.Partition}, string(record.Key)}] = true
+			}
+		}
+	}
+	return keys
+}

@@ -1,0 +1,109 @@
+package intercept
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// stage is where a trap stops an exchange.
+type stage int
+
+const (
+	atRequest  stage = iota // before the broker gets the request
+	atResponse              // after the broker's response, before the client gets it
+)
+
+// decision is what becomes of an exchange. The zero value lets it pass.
+type decision struct {
+	drop    bool            // the connection breaks
+	answer  kmsg.Response   // at a request: the broker never gets it, and the client gets this
+	release <-chan struct{} // the answer waits for it, while later requests go on; may be nil
+}
+
+// trap stops the exchanges that match. A stopped exchange holds up all behind it in its direction on its connection, as
+// a stalled network would, until the fault decides or closes the trap. If its process ends first, it is dropped.
+type trap struct {
+	proxy  *Proxy
+	stage  stage
+	match  func(*exchange) bool // runs under proxy.mu
+	caught chan *catch
+	closed chan struct{}
+	once   sync.Once
+}
+
+// catch is a stopped exchange. Its spans may be read under proxy.mu, and its request at any time.
+type catch struct {
+	*exchange
+	decided chan decision
+}
+
+func (c *catch) decide(d decision) { c.decided <- d }
+
+func (p *Proxy) setTrap(at stage, match func(*exchange) bool) *trap {
+	t := &trap{proxy: p, stage: at, match: match, caught: make(chan *catch), closed: make(chan struct{})}
+	p.update(func() { p.traps = append(p.traps, t) })
+	return t
+}
+
+// disarm catches nothing more, and goes on holding what it has.
+func (t *trap) disarm() {
+	p := t.proxy
+	p.update(func() { p.traps = slices.DeleteFunc(p.traps, func(other *trap) bool { return other == t }) })
+}
+
+// close lets everything pass that is not decided.
+func (t *trap) close() {
+	t.disarm()
+	t.once.Do(func() { close(t.closed) })
+}
+
+// next returns the next catch, or nil after the deadline or the end of ctx.
+func (t *trap) next(ctx context.Context, deadline time.Time) *catch {
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	select {
+	case c := <-t.caught:
+		return c
+	case <-timer.C:
+	case <-ctx.Done():
+	case <-t.proxy.ctx.Done():
+	}
+	return nil
+}
+
+// consult returns what the first trap that matches makes of an exchange.
+func (p *Proxy) consult(at stage, x *exchange) decision {
+	e := x.copy()
+	t := read(p, func() *trap {
+		for _, t := range p.traps {
+			if t.stage == at && !e.ended() && x.conn.open.Err() == nil && t.match(x) {
+				return t
+			}
+		}
+		return nil
+	})
+	if t == nil {
+		return decision{}
+	}
+	c := &catch{x, make(chan decision, 1)}
+	for offer := t.caught; ; offer = nil {
+		select {
+		case offer <- c:
+			continue
+		case d := <-c.decided:
+			return d
+		case <-t.closed:
+		case <-e.alive.Done():
+		}
+		select {
+		case d := <-c.decided:
+			return d
+		default:
+			return decision{drop: e.ended()}
+		}
+	}
+}

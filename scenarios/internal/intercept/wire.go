@@ -1,0 +1,188 @@
+package intercept
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	sizeBytes = 4
+	// frameMax is above Kafka's socket.request.max.bytes (100 MiB) and fetch.max.bytes (55 MiB).
+	frameMax = 128 << 20
+	// frameStep is the most that is allocated on the word of a size prefix alone.
+	frameStep = 1 << 20
+)
+
+// All other requests and responses pass as they are.
+var (
+	decodedRequests = []kmsg.Key{
+		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
+		kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit,
+		kmsg.EndTxn,
+	}
+	decodedResponses = []kmsg.Key{
+		kmsg.ApiVersions, kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.ShareAcknowledge,
+		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
+		kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.TxnOffsetCommit, kmsg.EndTxn,
+	}
+)
+
+// protocolError says how a peer broke the protocol, as opposed to a connection that ended.
+type protocolError string
+
+func (e protocolError) Error() string { return string(e) }
+
+func protocolErrorf(format string, args ...any) error {
+	return protocolError(fmt.Sprintf(format, args...))
+}
+
+// readRequestFrame is readFrame that recognizes the protocols that clients speak by mistake.
+func readRequestFrame(r *bufio.Reader) ([]byte, error) {
+	start, err := r.Peek(sizeBytes)
+	switch {
+	case err != nil:
+		return nil, err
+	case bytes.HasPrefix(start, []byte{0x16, 0x03}):
+		return nil, protocolError("it speaks TLS, but its bootstrap address is plaintext: " +
+			"set security.protocol=PLAINTEXT")
+	case slices.Contains([]string{"GET ", "POST", "PUT ", "HEAD", "PRI "}, string(start)):
+		return nil, protocolError("it speaks HTTP, but its bootstrap address expects the Kafka protocol")
+	}
+	return readFrame(r)
+}
+
+// readFrame returns one frame with its size prefix.
+func readFrame(r io.Reader) ([]byte, error) {
+	var prefix [sizeBytes]byte
+	if _, err := io.ReadFull(r, prefix[:]); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(prefix[:])
+	if size > frameMax {
+		return nil, protocolErrorf("it sent a frame of %d bytes; the Kafka protocol has at most %d", size, frameMax)
+	}
+	total := sizeBytes + int(size)
+	frame := append(make([]byte, 0, min(total, frameStep)), prefix[:]...)
+	for len(frame) < total {
+		have, more := len(frame), min(total-len(frame), max(len(frame), frameStep))
+		frame = slices.Grow(frame, more)[:have+more]
+		if _, err := io.ReadFull(r, frame[have:]); err != nil {
+			return nil, err
+		}
+	}
+	return frame, nil
+}
+
+func decodeRequest(frame []byte) (correlation int32, request kmsg.Request, err error) {
+	r := kbin.Reader{Src: frame[sizeBytes:]}
+	key, version, correlation := kmsg.Key(r.Int16()), r.Int16(), r.Int32()
+	r.NullableString() // the client id
+	request = key.Request()
+	switch {
+	case !r.Ok():
+		return 0, nil, protocolErrorf("it sent %d bytes that are no Kafka request", len(frame))
+	case request == nil:
+		return 0, nil, protocolErrorf("it sent a request with the unknown API key %d", key)
+	case version < 0 || version > request.MaxVersion() && key != kmsg.ApiVersions:
+		return 0, nil, protocolErrorf("it sent version %d of %s; the proxy knows 0 to %d",
+			version, key.Name(), request.MaxVersion())
+	}
+	request.SetVersion(version)
+	if !slices.Contains(decodedRequests, key) {
+		return correlation, request, nil
+	}
+	if request.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	if err := request.ReadFrom(r.Src); err != nil {
+		return 0, nil, protocolErrorf("it sent a malformed %s request (version %d): %v", key.Name(), version, err)
+	}
+	return correlation, request, nil
+}
+
+// decodeResponse returns nil for a response that passes as it is.
+func decodeResponse(frame []byte, correlation int32, request kmsg.Request) (kmsg.Response, error) {
+	if !slices.Contains(decodedResponses, kmsg.Key(request.Key())) {
+		return nil, nil
+	}
+	response := responseTo(request)
+	return response, decodeInto(response, frame, correlation)
+}
+
+func decodeInto(response kmsg.Response, frame []byte, correlation int32) error {
+	r := kbin.Reader{Src: frame[sizeBytes:]}
+	if got := r.Int32(); got != correlation {
+		return protocolErrorf("its correlation id is %d, expected %d", got, correlation)
+	}
+	if hasHeaderTags(response) {
+		kmsg.SkipTags(&r)
+	}
+	// A broker refuses a version of ApiVersions in version 0.
+	if response.Key() == kmsg.ApiVersions.Int16() && bytes.HasPrefix(r.Src, unsupportedVersion) {
+		response.SetVersion(0)
+	}
+	return response.ReadFrom(r.Src)
+}
+
+func responseTo(request kmsg.Request) kmsg.Response {
+	response := request.ResponseKind()
+	response.SetVersion(request.GetVersion())
+	return response
+}
+
+func hasHeaderTags(response kmsg.Response) bool {
+	return response.IsFlexible() && response.Key() != kmsg.ApiVersions.Int16()
+}
+
+func encodeResponse(correlation int32, response kmsg.Response) []byte {
+	frame := kbin.AppendInt32(make([]byte, sizeBytes), correlation)
+	if hasHeaderTags(response) {
+		frame = append(frame, 0)
+	}
+	frame = response.AppendTo(frame)
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-sizeBytes))
+	return frame
+}
+
+// batch is the header of a record batch, or of a message in the formats before version 2.
+type batch struct {
+	first, last int64 // offsets
+	control     bool
+	producer    int64 // negative: not idempotent
+	sequence    int32
+}
+
+// batches yields the complete batches of a partition's records. A fetch may end in a partial one.
+func batches(records []byte) iter.Seq[batch] {
+	const lengthEnd, magicAt, controlBit = 12, 16, 0x20
+	return func(yield func(batch) bool) {
+		for len(records) > magicAt {
+			offset := int64(binary.BigEndian.Uint64(records))
+			end := lengthEnd + int64(binary.BigEndian.Uint32(records[lengthEnd-sizeBytes:]))
+			if end > int64(len(records)) || end <= magicAt {
+				return
+			}
+			b := batch{first: offset, last: offset, producer: -1}
+			var header kmsg.RecordBatch
+			if records[magicAt] == 2 && header.ReadFrom(records[:end]) == nil {
+				b.last += int64(header.LastOffsetDelta)
+				b.control = header.Attributes&controlBit != 0
+				b.producer, b.sequence = header.ProducerID, header.FirstSequence
+			}
+			if !yield(b) {
+				return
+			}
+			records = records[end:]
+		}
+	}
+}

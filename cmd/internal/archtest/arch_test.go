@@ -24,10 +24,10 @@ const module = "github.com/ister-mq/ister/"
 // always a decision about where it belongs.
 var layers = [][]string{
 	// words
-	{"internal/userinput", "internal/userinput/saved"},
+	{"internal/userinput", "internal/userinput/saved", "internal/xslices"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
 	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern"},
-	{"internal/runfile"},
+	{"internal/runfile", "scenarios/internal/children"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record"},

@@ -40,6 +40,8 @@ var notFromUsers = map[string]string{
 	"broker/internal/sim/seeded/":            "the source of Go",
 	"broker/internal/vfs/":                   "the data directory",
 	"mcp/run*.go":                            "files of a run",
+	"scenarios/internal/catalog/":            "reads bounded files for spec.Parse, which decodes them",
+	"scenarios/internal/children/":           "files of a run and of the system",
 	"scenarios/internal/command/detached.go": "the log of a run",
 	"scenarios/internal/command/load.go":     "reads a bounded file for spec.Parse, which decodes it",
 	"scenarios/internal/skills/install.go":   "compares what it installed",

@@ -107,6 +107,7 @@ func diagnoseHealth(ctx context.Context, s *Server, in input) (*answer, error) {
 		if settled || time.Now().After(until) {
 			return s.diagnosis(facts, report), nil
 		}
+		setProgress(ctx, "The cluster is "+string(report.Status))
 		pause := time.NewTimer(healthPause)
 		select {
 		case <-pause.C:

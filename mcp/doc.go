@@ -14,13 +14,16 @@
 //
 // It reaches a cluster through admin/client, and scenarios through their runner
 // and the files that a run leaves, so that an agent sees what a person sees. It
-// does not: keep state of a client, send progress, produce or consume records.
+// does not: store sessions of clients, or join a consumer group.
 //
 // File map:
 //
 //	command.go        flags
 //	stdio.go          one client on a pair of streams; answers after the end of the input
 //	http.go           Host, Origin, bounds of HTTP
+//	sessions.go       telling HTTP clients apart
+//	inflight.go       cancellation
+//	progress.go       progress notifications
 //	callers.go        bearer tokens: the one of the server, or those of the cluster
 //	server.go         Config, New, what happens around every call
 //	requests.go       what is refused before a tool is called

@@ -39,6 +39,7 @@ const (
 	codePlanRequired    = "PLAN_REQUIRED"
 	codeCommands        = "COMMANDS_NOT_ALLOWED"
 	codeScenario        = "SCENARIO_REFUSED"
+	codeScenarioUnknown = "SCENARIO_UNKNOWN"
 	codeTimeout         = "TIMEOUT"
 	codeUnreachable     = "UNREACHABLE"
 	codeNotAdmin        = "NOT_ADMIN_API"

@@ -53,7 +53,7 @@ func (o HTTPOptions) check(c Config) error {
 	return nil
 }
 
-// Handler is the tools over streamable HTTP at Path. It holds no sessions, so a
+// Handler is the tools over streamable HTTP at Path. It stores no sessions, so a
 // client may come back after a restart and go on. Both the revisions with a
 // handshake and the stateless one are served.
 func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
@@ -65,8 +65,7 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 		server.WithHTTPContextFunc(func(ctx context.Context, r *http.Request) context.Context {
 			return context.WithValue(ctx, remoteKey{}, r.RemoteAddr)
 		}))
-	mux := http.NewServeMux()
-	mux.Handle(Path, transport)
+	clients := &sessions{transport: transport}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !o.knowsHost(r.Host) {
 			refuseHTTP(w, http.StatusForbidden, "HOST_REFUSED", "the request names the host "+abridge(r.Host)+", which is not known to be this server; allow it with --allow-host")
@@ -97,15 +96,18 @@ func (s *Server) Handler(o HTTPOptions) (http.Handler, error) {
 		case err != nil:
 			refuseHTTP(w, http.StatusBadRequest, "REQUEST_CUT", "the request was not read to its end: "+err.Error())
 			return
-		case r.URL.Path == Path && r.Method == http.MethodPost:
-			if refusal := s.refusal("http "+r.RemoteAddr, body); refusal != nil {
+		case r.URL.Path != Path:
+			http.NotFound(w, r)
+			return
+		case r.Method == http.MethodPost:
+			if refusal := s.refusal(ctx, "http "+r.RemoteAddr, body); refusal != nil {
 				w.Header().Set("Content-Type", mimeJSON)
 				_, _ = w.Write(refusal) // the client has gone
 				return
 			}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		mux.ServeHTTP(w, r.WithContext(ctx))
+		clients.serve(w, r.WithContext(ctx), body)
 	}), nil
 }
 

@@ -2,6 +2,8 @@ package mcp
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +43,24 @@ func (s *Server) addPrompts() error {
 		})
 	}
 	return nil
+}
+
+// checkPrompt says what is wrong with the arguments of a prompt. One that is not offered is left to the library.
+func (s *Server) checkPrompt(ctx context.Context, name string, raw json.RawMessage) error {
+	id, isPrompt := strings.CutPrefix(name, promptPrefix)
+	if !isPrompt || !s.offers(startName) {
+		return nil
+	}
+	found, err := s.scenario(id)
+	if err != nil {
+		return nil
+	}
+	var args map[string]string
+	if len(raw) > 0 && json.Unmarshal(raw, &args) != nil {
+		return errors.New("the arguments of a prompt are an object with string values")
+	}
+	_, err = s.prompt(ctx, *found, args)
+	return err
 }
 
 // prompt is the decision flow of a scenario: what is settled by arguments is not

@@ -32,6 +32,7 @@ const (
 	templateReport   = "run://{id}/report.json"
 	templateSummary  = "run://{id}/summary.md"
 	templateSkill    = "skill://{name}/{file}"
+	templateBelow    = "skill://{name}/{directory}/{file}"
 )
 
 const (
@@ -81,11 +82,13 @@ func readSkills() (map[string]skill, error) {
 
 // files lists what a skill comes with, SKILL.md among it.
 func (k skill) files() []string {
-	entries, _ := fs.ReadDir(ister.Skills(), k.dir) // it has been read
 	names := []string{}
-	for _, entry := range entries {
-		if !entry.IsDir() {
-			names = append(names, entry.Name())
+	for _, below := range []string{"", "references", "scripts"} {
+		entries, _ := fs.ReadDir(ister.Skills(), path.Join(k.dir, below)) // not every skill has them
+		for _, entry := range entries {
+			if !entry.IsDir() {
+				names = append(names, path.Join(below, entry.Name()))
+			}
 		}
 	}
 	return names
@@ -108,24 +111,36 @@ func (s *Server) addResources() error {
 		{templateReport, "run-report", "the record of a run: verdict, criteria, steps", mimeJSON},
 		{templateSummary, "run-summary", "the result of a run as a page", mimeMarkdown},
 		{templateSkill, "skill", "how to do something step by step: SKILL.md, and the files that it names", ""},
+		{templateBelow, "skill-file", "a file in the references or scripts of a skill", ""},
 	} {
 		s.mcp.AddResourceTemplate(protocol.NewResourceTemplate(t.uri, t.name, protocol.WithTemplateDescription(t.doc), protocol.WithTemplateMIMEType(t.mime)), server.ResourceTemplateHandlerFunc(s.readResource))
 	}
 	return nil
 }
 
-var resourceURI = regexp.MustCompile(`^(scenario|run|skill)://([a-z0-9][a-z0-9-]{0,100})(/[A-Za-z0-9._-]+)?$`)
+var resourceURI = regexp.MustCompile(`^(scenario|run|skill)://([a-z0-9][a-z0-9-]{0,100})((?:/[A-Za-z0-9._-]+){0,3})$`)
+
+// errNoResource is in the error of a resource that is not there, which has an error code of its own.
+var errNoResource = errors.New("not found")
+
+// missing marks the error of a scenario or a run that is not known.
+func missing(err error) error {
+	if f, ok := errors.AsType[*failure](err); ok && (f.Code == codeScenarioUnknown || f.Code == codeRunUnknown) {
+		return fmt.Errorf("%w: %w", errNoResource, err)
+	}
+	return err
+}
 
 // readResource reads any resource of this package.
 func (s *Server) readResource(ctx context.Context, request protocol.ReadResourceRequest) ([]protocol.ResourceContents, error) {
 	uri := request.Params.URI
 	m := resourceURI.FindStringSubmatch(uri)
 	if m == nil {
-		return nil, fmt.Errorf("resource %s: no such resource; there are %s", uri, strings.Join([]string{templateScenario, templateReport, templateSummary, templateSkill}, ", "))
+		return nil, fmt.Errorf("resource %s: %w; there are %s", abridge(uri), errNoResource, strings.Join([]string{templateScenario, templateReport, templateSummary, templateSkill}, ", "))
 	}
 	text, mime, err := s.resource(ctx, m[1], m[2], m[3])
 	if err != nil {
-		return nil, fmt.Errorf("resource %s: %w", uri, err)
+		return nil, fmt.Errorf("resource %s: %w", abridge(uri), missing(err))
 	}
 	return []protocol.ResourceContents{protocol.TextResourceContents{URI: uri, MIMEType: mime, Text: text}}, nil
 }
@@ -138,10 +153,10 @@ func (s *Server) resource(ctx context.Context, scheme, name, file string) (text,
 	case scheme == "skill" && file != "":
 		one, isThere := s.skills[name]
 		if !isThere {
-			return "", "", fmt.Errorf("no such skill; there are %s", strings.Join(slices.Sorted(maps.Keys(s.skills)), ", "))
+			return "", "", fmt.Errorf("%w: no such skill; there are %s", errNoResource, strings.Join(slices.Sorted(maps.Keys(s.skills)), ", "))
 		}
 		if !slices.Contains(one.files(), file[1:]) {
-			return "", "", fmt.Errorf("no such file of the skill; there are %s", strings.Join(one.files(), ", "))
+			return "", "", fmt.Errorf("%w: no such file of the skill; there are %s", errNoResource, strings.Join(one.files(), ", "))
 		}
 		raw, err := fs.ReadFile(ister.Skills(), path.Join(one.dir, file[1:]))
 		return string(raw), mimeOf(file), err
@@ -156,11 +171,11 @@ func (s *Server) resource(ctx context.Context, scheme, name, file string) (text,
 		}
 		raw, err := readBounded(filepath.Join(dir, from), resourceMax)
 		if errors.Is(err, fs.ErrNotExist) {
-			return "", "", fmt.Errorf("run %s is %s and has no %s yet", r.ID, r.Verdict, from)
+			return "", "", fmt.Errorf("%w: run %s is %s and has no %s yet", errNoResource, r.ID, r.Verdict, from)
 		}
 		return string(raw), mimeOf(from), err
 	}
-	return "", "", errors.New("no such resource")
+	return "", "", errNoResource
 }
 
 // mimeOf is the type of a file by its name.

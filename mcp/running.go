@@ -272,6 +272,7 @@ func waitScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 			s.tell(teller, w.out.LastSeq)
 			return w.answer(), nil
 		}
+		setProgress(ctx, w.out.Doing)
 		select {
 		case <-ticker.C:
 		case <-deadline.C:
@@ -291,6 +292,9 @@ func (s *Server) lastTold(ctx context.Context, run string) (after int64, key str
 	name := actor(ctx)
 	if at := strings.LastIndexByte(name, ' '); at >= 0 {
 		name = name[at+1:]
+	}
+	if session, ok := ctx.Value(sessionKey{}).(string); ok { // Its name was in the handshake only.
+		name = abridge(session)
 	}
 	key = name + " " + run
 	s.mu.RLock()

@@ -90,7 +90,7 @@ func (s *Server) scenario(id string) (*scenarios.Listed, error) {
 		}
 		ids = append(ids, all[i].ID)
 	}
-	f := &failure{Code: "SCENARIO_UNKNOWN", Message: fmt.Sprintf("no scenario is called %s%s", id, didYouMean(id, ids)), Got: id, Expected: "one of: " + strings.Join(ids, ", "), Fix: &fix{Tool: "scenario_list", Args: map[string]any{}}}
+	f := &failure{Code: codeScenarioUnknown, Message: fmt.Sprintf("no scenario is called %s%s", id, didYouMean(id, ids)), Got: id, Expected: "one of: " + strings.Join(ids, ", "), Fix: &fix{Tool: "scenario_list", Args: map[string]any{}}}
 	if right := closest(id, ids); right != "" {
 		f.Fix = &fix{Tool: "scenario_show", Args: map[string]any{"scenario": right}}
 	}

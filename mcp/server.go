@@ -195,6 +195,8 @@ func (s *Server) call(ctx context.Context, t *tool, request protocol.CallToolReq
 	start := s.config.Now()
 	ctx, cancel := context.WithTimeout(ctx, CallMax)
 	defer cancel()
+	ctx, stopProgress := s.reportProgress(ctx, t, request.Params.Meta)
+	defer stopProgress()
 	raw := request.Params.RawArguments
 	if len(raw) == 0 && request.Params.Arguments != nil { // not from the wire
 		raw = mustJSON(request.Params.Arguments)
@@ -237,13 +239,14 @@ func (s *Server) handle(ctx context.Context, in input) (result *protocol.CallToo
 
 type remoteKey struct{}
 
+// clientKey is the key of the name that a client gave in its handshake on stdio.
+type clientKey struct{}
+
 // actor names who calls: the transport, where from, and the client's own name.
 func actor(ctx context.Context) string {
-	name := ""
+	name, _ := ctx.Value(clientKey{}).(string)
 	if info := server.RequestProtocolInfoFromContext(ctx); info != nil && info.ClientInfo != nil {
 		name = info.ClientInfo.Name
-	} else if session, ok := server.ClientSessionFromContext(ctx).(server.SessionWithClientInfo); ok {
-		name = session.GetClientInfo().Name
 	}
 	from := "stdio"
 	if remote, ok := ctx.Value(remoteKey{}).(string); ok {

@@ -4,163 +4,240 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log"
+	"maps"
 	"sync"
-	"time"
+	"sync/atomic"
 
-	"github.com/mark3labs/mcp-go/server"
+	protocol "github.com/mark3labs/mcp-go/mcp"
 )
 
-// workers bounds the calls at the same time on stdio: a wait takes one.
-const workers = 32
+const (
+	// workers bounds the calls at the same time on stdio: a wait takes one.
+	workers = 32
+	// openMax bounds the requests without a response. Beyond it, the input is not read.
+	openMax = 1024
+	// notificationsMax bounds the notifications that wait to be written for one request.
+	notificationsMax = 64
+)
 
 // ServeStdio serves one client on a pair of streams until the input ends or ctx
 // does. What was asked before the input ended is answered. Nothing but the
 // protocol is written to out.
+//
+// The library's own transport answers cancelled requests, and names no subscription in its notifications.
 func (s *Server) ServeStdio(ctx context.Context, in io.Reader, out, errOut io.Writer) error {
-	transport := server.NewStdioServer(s.mcp)
-	transport.SetErrorLogger(log.New(errOut, "mcp: ", 0))
-	server.WithWorkerPoolSize(workers)(transport)
-	d := &dialogue{refusal: func(raw []byte) []byte { return s.refusal("stdio", raw) }, done: ctx.Done(), in: bufio.NewReaderSize(in, requestMax), out: out, open: map[string]int{}, answered: make(chan struct{}, 1)}
-	err := transport.Listen(ctx, d, d)
-	if errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
-		return nil
-	}
-	return err
-}
-
-// dialogue is both streams of a client. The transport gives up all calls when its
-// input ends, so that the end is kept from it until each request has its answer.
-type dialogue struct {
-	refusal func([]byte) []byte // what a message is answered with at once, if it is
-	done    <-chan struct{}
-	in      *bufio.Reader // of one line at most
-	rest    []byte        // what is left of the line that is being read
-
-	answered chan struct{} // holds one when something was answered
-
-	mu   sync.Mutex
-	out  io.Writer      // guarded by mu
-	open map[string]int // guarded by mu: requests without an answer, by id
-}
-
-// line is what is read here of a line of the protocol.
-type line struct {
-	ID     any             `json:"id"`
-	Method string          `json:"method"`
-	Params json.RawMessage `json:"params"`
-}
-
-// Read gives whole lines to the transport, also a last one without its end.
-func (d *dialogue) Read(p []byte) (int, error) {
-	for len(d.rest) == 0 {
-		line, err := d.in.ReadSlice('\n')
-		if errors.Is(err, bufio.ErrBufferFull) {
-			if err := d.refuseLong(); err != nil {
-				return 0, err
-			}
-			continue
-		}
-		if line = bytes.TrimSpace(line); len(line) > 0 {
-			if refusal := d.refusal(line); refusal != nil {
-				if _, err := d.Write(refusal); err != nil {
-					return 0, err
-				}
-				continue
-			}
-			d.asked(line)
-			d.rest = append(bytes.Clone(line), '\n')
-			break
-		}
-		if err != nil {
-			d.awaitAnswers()
-			return 0, err
-		}
-	}
-	n := copy(p, d.rest)
-	d.rest = d.rest[n:]
-	return n, nil
-}
-
-// refuseLong answers a line that is too long, and skips the rest of it.
-func (d *dialogue) refuseLong() error {
+	ctx, end := context.WithCancel(ctx)
+	d := &dialogue{server: s, out: out, errOut: errOut, end: end}
+	d.open, d.calls = make(chan struct{}, openMax), make(chan struct{}, workers)
+	defer d.streams.Wait()
+	defer end()
+	defer d.requests.Wait()
+	lines, failed := make(chan []byte), make(chan error, 1)
+	go func() { failed <- readLines(ctx, in, lines) }() // A read cannot be interrupted, so nobody waits for this.
 	for {
-		_, err := d.in.ReadSlice('\n')
-		if errors.Is(err, bufio.ErrBufferFull) {
-			continue
-		}
-		if err != nil && !errors.Is(err, io.EOF) {
+		select {
+		case line := <-lines:
+			d.receive(ctx, line)
+		case err := <-failed:
 			return err
+		case <-ctx.Done():
+			return nil
 		}
-		_, err = d.Write(refusedRequest(nil, -32600, fmt.Sprintf("the message is longer than %d bytes", requestMax), nil))
-		return err
 	}
 }
 
-// asked notes a request. One that was cancelled needs no answer any more, and a
-// subscription has none before the end.
-func (d *dialogue) asked(raw []byte) {
-	var m line
-	if json.Unmarshal(raw, &m) != nil {
-		return // the transport says so
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch {
-	case m.Method == "notifications/cancelled":
-		var cancelled struct {
-			ID any `json:"requestId"`
+// readLines passes on the lines that are not empty, also an unterminated last one; nil stands for a line too long.
+func readLines(ctx context.Context, in io.Reader, lines chan<- []byte) error {
+	reader := bufio.NewReaderSize(in, requestMax)
+	for {
+		line, err := reader.ReadSlice('\n')
+		isLong := errors.Is(err, bufio.ErrBufferFull)
+		for errors.Is(err, bufio.ErrBufferFull) {
+			line = nil
+			_, err = reader.ReadSlice('\n')
 		}
-		if json.Unmarshal(m.Params, &cancelled) == nil {
-			delete(d.open, requestKey(cancelled.ID))
+		if line = bytes.TrimSpace(line); isLong || len(line) > 0 {
+			select {
+			case lines <- bytes.Clone(line):
+			case <-ctx.Done():
+				return nil
+			}
 		}
-	case m.ID != nil && m.Method != "" && m.Method != "subscriptions/listen":
-		d.open[requestKey(m.ID)]++
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read a request: %w", err)
+		}
 	}
 }
 
-func requestKey(id any) string { return fmt.Sprintf("%T %v", id, id) }
+// dialogue is the connection to one client.
+type dialogue struct {
+	server      *Server
+	errOut      io.Writer
+	end         func()
+	inflight    inflight
+	open, calls chan struct{}  // semaphores
+	requests    sync.WaitGroup // they end by themselves
+	streams     sync.WaitGroup // they end with the connection
+	client      *string        // its name; nil before a handshake
 
-// Write takes one message of the transport.
-func (d *dialogue) Write(raw []byte) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	n, err := d.out.Write(raw)
-	var m line
-	if json.Unmarshal(raw, &m) == nil && m.ID != nil && m.Method == "" {
-		key := requestKey(m.ID)
-		if d.open[key]--; d.open[key] <= 0 {
-			delete(d.open, key)
+	mu  sync.Mutex
+	out io.Writer // guarded by mu
+}
+
+// receive handles one message. A request can be cancelled from the moment that this returns.
+func (d *dialogue) receive(ctx context.Context, raw []byte) {
+	m := envelopeOf(raw)
+	switch refusal := d.server.refusal(ctx, "stdio", raw); {
+	case raw == nil:
+		message := fmt.Sprintf("the message is longer than %d bytes", requestMax)
+		d.write(ctx, refusedRequest(nil, protocol.INVALID_REQUEST, message, nil))
+	case refusal != nil:
+		d.write(ctx, refusal)
+	case !json.Valid(raw):
+		d.write(ctx, refusedRequest(nil, protocol.PARSE_ERROR, "Parse error", nil))
+	case m.isCancellation():
+		d.inflight.cancel(keyOf("", m.Params.RequestID))
+	case m.isRequest():
+		d.begin(ctx, m, raw)
+	case m.ID == nil: // Else it is a response, and this server sends no requests.
+		d.send(ctx, d.server.mcp.HandleMessage(ctx, raw))
+	}
+}
+
+// begin serves a request in a goroutine of its own.
+func (d *dialogue) begin(ctx context.Context, m envelope, raw []byte) {
+	select {
+	case d.open <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	if m.Method == string(protocol.MethodInitialize) && d.client == nil {
+		d.client = &m.Params.ClientInfo.Name
+		d.forwardBroadcasts(ctx)
+	}
+	if d.client != nil {
+		ctx = context.WithValue(ctx, clientKey{}, *d.client)
+	}
+	own, waited, unregister := newStream(nil), &d.requests, func() {}
+	if m.Method == string(protocol.MethodSubscriptionsListen) {
+		own, waited = newStream(m.ID), &d.streams
+		unregister = d.register(ctx, own)
+	}
+	ctx, over := d.inflight.begin(d.server.mcp.WithContext(ctx, own), keyOf("", m.ID))
+	waited.Go(func() {
+		defer func() { unregister(); over(); <-d.open }()
+		var response protocol.JSONRPCMessage
+		handled := make(chan struct{})
+		go func() { defer close(handled); response = d.handle(ctx, m, raw) }()
+		d.forward(ctx, own, handled)
+		d.send(ctx, response)
+	})
+}
+
+func (d *dialogue) handle(ctx context.Context, m envelope, raw []byte) (response protocol.JSONRPCMessage) {
+	defer func() {
+		if bug := recover(); bug != nil {
+			id := protocol.NewRequestId(m.ID)
+			response = protocol.NewJSONRPCError(id, protocol.INTERNAL_ERROR, fmt.Sprint("bug: ", bug), nil)
 		}
+	}()
+	if m.Method == string(protocol.MethodToolsCall) {
 		select {
-		case d.answered <- struct{}{}:
-		default:
+		case d.calls <- struct{}{}:
+			defer func() { <-d.calls }()
+		case <-ctx.Done():
+			return nil
 		}
 	}
-	return n, err
+	return d.server.mcp.HandleMessage(ctx, raw)
 }
 
-func (d *dialogue) isAnswered() bool {
+// forwardBroadcasts sends list changes without a subscription, as the revisions with a handshake do.
+func (d *dialogue) forwardBroadcasts(ctx context.Context) {
+	all := newStream(nil)
+	unregister := d.register(ctx, all)
+	d.streams.Go(func() { defer unregister(); d.forward(ctx, all, ctx.Done()) })
+}
+
+// register lets a stream get what the server broadcasts.
+func (d *dialogue) register(ctx context.Context, to *stream) (unregister func()) {
+	_ = d.server.mcp.RegisterSession(ctx, to) // It fails only for an id that is taken.
+	return func() { d.server.mcp.UnregisterSession(ctx, to.id) }
+}
+
+// forward writes a stream's notifications until done is closed and none is left, so that all precede the response.
+func (d *dialogue) forward(ctx context.Context, from *stream, done <-chan struct{}) {
+	for {
+		select {
+		case n := <-from.notifications:
+			d.send(ctx, from.tagged(n))
+		case <-done:
+			for len(from.notifications) > 0 {
+				d.send(ctx, from.tagged(<-from.notifications))
+			}
+			return
+		}
+	}
+}
+
+func (d *dialogue) send(ctx context.Context, message protocol.JSONRPCMessage) {
+	if message != nil {
+		d.write(ctx, append(mustJSON(message), '\n'))
+	}
+}
+
+// write writes a line, unless it belongs to a request that was cancelled.
+func (d *dialogue) write(ctx context.Context, line []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.open) == 0
+	if isCancelled(ctx) {
+		return
+	}
+	if _, err := d.out.Write(line); err != nil && ctx.Err() == nil {
+		_, _ = fmt.Fprintln(d.errOut, "mcp: write to the client:", err)
+		d.end()
+	}
 }
 
-// awaitAnswers waits, as long as a call may take, until nothing is open.
-func (d *dialogue) awaitAnswers() {
-	late := time.NewTimer(CallMax)
-	defer late.Stop()
-	for !d.isAnswered() {
-		select {
-		case <-d.answered:
-		case <-late.C:
-			return
-		case <-d.done:
-			return
-		}
+// stream is what the library takes for a session: where the notifications of one request go.
+type stream struct {
+	id            string
+	subscription  any // the id of its subscriptions/listen request, or nil
+	notifications chan protocol.JSONRPCNotification
+	filter        atomic.Value // a protocol.SubscriptionFilter
+}
+
+func newStream(subscription any) *stream {
+	notifications := make(chan protocol.JSONRPCNotification, notificationsMax)
+	return &stream{id: rand.Text(), subscription: subscription, notifications: notifications}
+}
+
+func (s *stream) Initialize()       {}
+func (s *stream) Initialized() bool { return true }
+func (s *stream) SessionID() string { return s.id }
+
+func (s *stream) NotificationChannel() chan<- protocol.JSONRPCNotification { return s.notifications }
+func (s *stream) SetSubscriptionFilter(f protocol.SubscriptionFilter)      { s.filter.Store(f) }
+
+// SubscriptionFilter lets nothing into a subscription that it has not asked for.
+func (s *stream) SubscriptionFilter() (protocol.SubscriptionFilter, bool) {
+	f, _ := s.filter.Load().(protocol.SubscriptionFilter)
+	return f, s.subscription != nil
+}
+
+// tagged names the subscription in a notification. Its map is shared with those of other streams.
+func (s *stream) tagged(n protocol.JSONRPCNotification) protocol.JSONRPCNotification {
+	if s.subscription != nil {
+		meta := map[string]any{protocol.MetaKeySubscriptionID: s.subscription}
+		maps.Copy(meta, n.Params.Meta)
+		n.Params.Meta = meta
 	}
+	return n
 }

@@ -210,6 +210,7 @@ func (s *Server) doStep(ctx context.Context, in input, scenario, name string) (*
 		if a, err := o.look(ctx, at); a != nil || err != nil {
 			return a, err
 		}
+		setProgress(ctx, at.doing)
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

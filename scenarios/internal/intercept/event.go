@@ -126,6 +126,7 @@ type Status struct {
 
 	Fetching []string // topics that it has sent a fetch for; its start position is fixed by then
 	Writing  []string // topics that it has sent a produce for
+	Missing  []string // topics that it has asked for, and that did not exist the last time
 
 	Delivered, Produced int64 // records; the latter acknowledged, or sent with acks=0
 	Commits             int64 // that succeeded

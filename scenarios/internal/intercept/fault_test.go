@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 func always(option kgo.Opt) func(string) kgo.Opt { return func(string) kgo.Opt { return option } }
@@ -52,6 +53,9 @@ func exactlyOnce(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error
 }
 
 func TestACorrectProgramSurvivesEveryFault(t *testing.T) {
+	t.Parallel()
+	byName := kversion.Stable() // exactlyOnce does not know the topic's id
+	byName.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 5)
 	tests := map[string]struct {
 		run     program
 		options []func(string) kgo.Opt
@@ -62,6 +66,7 @@ func TestACorrectProgramSurvivesEveryFault(t *testing.T) {
 		"kip-848":     {atLeastOnce, []func(string) kgo.Opt{always(kgo.ServerSideBalancer())}},
 		"transactions": {exactlyOnce, []func(string) kgo.Opt{
 			func(name string) kgo.Opt { return kgo.TransactionalID(name) }, always(kgo.TransactionTimeout(time.Minute)),
+			always(kgo.MaxVersions(byName)),
 		}},
 	}
 	for name, test := range tests {
@@ -71,7 +76,8 @@ func TestACorrectProgramSurvivesEveryFault(t *testing.T) {
 			r.start(test.run, test.options...)
 			for _, kind := range Kinds() {
 				if kind != TimeOutTransaction || name == "transactions" {
-					t.Log(r.hit(kind).Detail)
+					o := r.hit(kind)
+					t.Logf("%s (%v)", o.Detail, o.Until.Sub(o.At))
 					r.awaitRecovery()
 				}
 			}
@@ -86,6 +92,7 @@ func TestACorrectProgramSurvivesEveryFault(t *testing.T) {
 }
 
 func TestEachFaultShowsItsBug(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		bug   string
 		kind  Kind

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -50,7 +51,7 @@ func (e *Endpoint) observeOutcome(x *exchange) {
 	}
 	switch x.key() {
 	case kmsg.Metadata:
-		e.proxy.learnTopics(x.response)
+		e.learnTopics(x.response)
 	case kmsg.Fetch, kmsg.ShareFetch:
 		e.observeDelivery(x)
 	case kmsg.Produce:
@@ -69,14 +70,21 @@ func (x *exchange) event(kind EventKind) Event {
 	return Event{Kind: kind, Sent: x.sent, Lost: x.lost, Injected: x.injected}
 }
 
-func (p *Proxy) learnTopics(response kmsg.Response) {
+func (e *Endpoint) learnTopics(response kmsg.Response) {
 	metadata, ok := response.(*kmsg.MetadataResponse)
 	if !ok {
 		return
 	}
 	for _, t := range metadata.Topics {
-		if t.Topic != nil && len(t.Partitions) > 0 {
-			p.topics[t.TopicID], p.partitions[*t.Topic] = *t.Topic, len(t.Partitions)
+		switch {
+		case t.Topic == nil:
+		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code:
+			e.status.Missing = with(e.status.Missing, *t.Topic)
+		case len(t.Partitions) > 0:
+			e.proxy.topics[t.TopicID], e.proxy.partitions[*t.Topic] = *t.Topic, len(t.Partitions)
+			if at, found := slices.BinarySearch(e.status.Missing, *t.Topic); found {
+				e.status.Missing = slices.Delete(slices.Clone(e.status.Missing), at, at+1)
+			}
 		}
 	}
 }

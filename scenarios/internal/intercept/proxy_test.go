@@ -108,7 +108,11 @@ func TestACopyReachesBrokersOnlyThroughItsEndpoint(t *testing.T) {
 		}))
 	relay := func() {
 		r.must(c.ProduceSync(r.ctx, kgo.StringRecord("x")).FirstErr())
-		r.must(c.CommitRecords(r.ctx, c.PollRecords(r.ctx, 1).Records()...))
+		fetches := c.PollRecords(r.ctx, 1)
+		for ; fetches.NumRecords() == 0; fetches = c.PollRecords(r.ctx, 1) {
+			r.must(r.ctx.Err())
+		}
+		r.must(c.CommitRecords(r.ctx, fetches.Records()...))
 	}
 	relay()
 	node, _, err := r.cluster.AddNode(-1, 0)
@@ -124,10 +128,27 @@ func TestACopyReachesBrokersOnlyThroughItsEndpoint(t *testing.T) {
 			return e.Kind == kind && e.Copy == "a" && e.Err == "" && slices.Equal(e.Spans, last)
 		})
 	}
+	r.must(r.proxy.AwaitStable(r.ctx))
 	s := e.Status()
 	if !s.Stable || !s.Idempotent || s.Transactional || len(s.Assigned) != 4 || s.Produced != 3 || s.Commits != 3 ||
 		!slices.Equal(s.Groups, []string{"g"}) || !slices.Equal(s.Subscribed, []string{"out"}) {
 		t.Errorf("%+v", s)
+	}
+}
+
+func TestATopicIsMissingUntilItExists(t *testing.T) {
+	r := newRig(t, kfake.NumBrokers(1))
+	e := r.open("a", nil)
+	conn := r.dial(e.Addr())
+	missing := func() []string {
+		conn.send(&kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: new("typo")}}})
+		conn.receive(&kmsg.MetadataResponse{Version: 4})
+		return e.Status().Missing
+	}
+	before := missing()
+	r.must(r.cluster.CreateTopic("typo", 1, nil))
+	if after := missing(); !slices.Equal(before, []string{"typo"}) || len(after) > 0 {
+		t.Errorf("missing before: %v; after: %v", before, after)
 	}
 }
 

@@ -94,6 +94,7 @@ type Step struct {
 	Error    string         `json:"error,omitempty"`
 	Inputs   map[string]any `json:"inputs,omitempty"`
 	Outputs  map[string]any `json:"outputs,omitempty"`
+	During   string         `json:"during,omitempty"` // id of the step beside which it ran
 }
 
 // Process identifies the runner itself: a process id means nothing without its

@@ -45,7 +45,7 @@ aspects:
       - id: changed
         title: Change the cluster while records flow
         use: hand.run
-        with: {command: "${params.during}", within: "${params.within}", watch: "${params.watch}", topics: "${topics.kafka_names}"}
+        with: {command: "${params.during}", within: "${params.within}", watch: "${params.watch}", topics: "${topics.kafka_names}", keep: true}
         timeout: 40m
         otherwise: "its output is in hand/changed.log of the run's directory"
       - {id: during, title: Look at the load meanwhile, use: load.during, with: {load: "${load.id}", step: changed, settle: 2s}}

@@ -73,7 +73,7 @@ Exit codes: 0 nothing found, 2 something was found or a file cannot be read.`,
 func (c *common) lintAbilities(s *spec.Scenario) spec.Problems {
 	lines := map[string]int{}
 	note := func(steps []*spec.Step) {
-		for _, step := range steps {
+		for _, step := range spec.Flatten(steps) {
 			lines[step.ID] = step.Line
 		}
 	}

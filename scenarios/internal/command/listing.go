@@ -89,6 +89,8 @@ type PlannedStep struct {
 	Command string `json:"command" doc:"what a person would type"`
 	Until   string `json:"until,omitempty"`
 	Judged  bool   `json:"judged"`
+	// During is the step beside which this one runs.
+	During string `json:"during,omitempty"`
 	// Cannot says what the setup, where one was named, lacks for the step.
 	Cannot string `json:"cannot,omitempty"`
 }
@@ -96,9 +98,10 @@ type PlannedStep struct {
 func planOf(s *spec.Scenario, aspects []string) []PlannedStep {
 	var plan []PlannedStep
 	add := func(stage string, judged bool, steps []*spec.Step) {
-		for _, step := range steps {
+		for _, step := range spec.Flatten(steps) {
 			v, _ := verb.Lookup(step.Use)
 			p := PlannedStep{Stage: stage, ID: step.ID, Title: step.Title, Use: step.Use, Risk: string(step.Verb.Risk), Judged: judged}
+			p.During = step.During
 			p.Command = v.CommandLine(func(name string) (string, bool) {
 				if t, ok := step.With[name]; ok {
 					return t.String(), true
@@ -232,6 +235,9 @@ func (c *common) planCommand() *cobra.Command {
 				out, below := cmd.OutOrStdout(), padded("", 21)
 				fold(out, "  "+padded(p.ID, 16)+" ", p.Title, "")
 				fold(out, below+p.Risk+": ", p.Command, " \\")
+				if p.During != "" {
+					fold(out, below, "runs beside step "+p.During, "")
+				}
 				if p.Until != "" {
 					fold(out, below+"until ", p.Until, "")
 				}

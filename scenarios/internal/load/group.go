@@ -56,6 +56,8 @@ type Group struct {
 	changes  []int64                              // when a member was given partitions
 	back     []string                             // commits that were acknowledged, and lower when asked for
 	shared   map[history.Slot]map[int64]bool      // of a share group: offsets that were given, true once acknowledged
+
+	rebalance *Rebalance // the last one that AddMember caused
 }
 
 // StartGroup has members join a group that reads the load.
@@ -83,30 +85,42 @@ func (g *Group) join() error {
 		g.polling.Go(func() { g.watchCommits(watching) })
 	}
 	for i := range g.size {
-		name := fmt.Sprintf("%s-%d", g.id, i+1)
-		refused := &refusals{slots: map[history.Slot]bool{}}
-		options := g.shareOptions(name, refused)
-		if g.kind != Share {
-			options = g.options(name, g.kind)
-		}
-		client, err := kgo.NewClient(append(clientOptions(g.load.config.Bootstrap), options...)...)
-		if err != nil {
+		if err := g.startMember(i); err != nil {
 			g.Close()
-			return fmt.Errorf("make member %s: %w", name, err)
+			return err
 		}
-		g.members = append(g.members, client)
-		if g.kind == Share {
-			g.polling.Go(func() { g.pollShared(client, name, refused) })
-		} else {
-			g.polling.Go(func() { g.poll(client, name) })
-		}
+	}
+	return nil
+}
+
+func (g *Group) startMember(i int) error {
+	name := fmt.Sprintf("%s-%d", g.id, i+1)
+	refused := &refusals{slots: map[history.Slot]bool{}}
+	options := g.shareOptions(name, refused)
+	if g.kind != Share {
+		options = g.options(name, g.kind)
+	}
+	client, err := kgo.NewClient(append(clientOptions(g.load.config.Bootstrap), options...)...)
+	if err != nil {
+		return fmt.Errorf("make member %s: %w", name, err)
+	}
+	g.members = append(g.members, client)
+	if g.kind == Share {
+		g.polling.Go(func() { g.pollShared(client, name, refused) })
+	} else {
+		g.polling.Go(func() { g.poll(client, name) })
 	}
 	return nil
 }
 
 func (g *Group) options(name string, kind GroupKind) []kgo.Opt {
 	assign := func(isGiven bool) func(context.Context, *kgo.Client, map[string][]int32) {
-		return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { g.assign(name, topics, isGiven) }
+		return func(ctx context.Context, _ *kgo.Client, topics map[string][]int32) {
+			if !isGiven {
+				g.holdRevocation(ctx, topics)
+			}
+			g.assign(name, topics, isGiven)
+		}
 	}
 	options := []kgo.Opt{
 		kgo.ConsumerGroup(g.id), kgo.ConsumeTopics(g.load.config.Topics...),

@@ -83,7 +83,7 @@ func (t *Terminal) Event(e runfile.Event) {
 		}
 		t.line("%s%s", t.paint(bold, e.Stage), note)
 	case runfile.StepStarted:
-		t.replaceable("  ..    " + e.Step.Title)
+		t.replaceable("  ..    " + shownTitle(e.Step))
 	case runfile.StepSays:
 		if t.live {
 			t.replaceable("  ..    " + e.Text)
@@ -100,15 +100,15 @@ func (t *Terminal) Event(e runfile.Event) {
 func (t *Terminal) stepEnded(s *runfile.Step) {
 	took := fmt.Sprintf("%6.1fs", float64(s.TookMS)/1000)
 	if s.Status == runfile.StepFailed {
-		t.line("  %s %s  %s", t.paint(red, "FAIL"), took, clip(s.Title, t.width-16))
+		t.line("  %s %s  %s", t.paint(red, "FAIL"), took, clip(shownTitle(s), t.width-16))
 		for _, l := range wrap(s.Error, t.width-10) {
 			t.line("          %s", l)
 		}
 		return
 	}
-	text := s.Title
+	text := shownTitle(s)
 	if s.Note != "" {
-		text += t.paint(dim, ": "+clip(s.Note, max(10, t.width-18-utf8.RuneCountInString(s.Title))))
+		text += t.paint(dim, ": "+clip(s.Note, max(10, t.width-18-utf8.RuneCountInString(text))))
 	}
 	t.line("  %s   %s  %s", t.paint(green, "ok"), took, text)
 }

@@ -89,8 +89,9 @@ func (v *View) stage() *viewStage {
 // ended puts what became of a step in place of the step as it began.
 func (v *View) ended(s runfile.Step) {
 	steps := v.stage().steps
-	if n := len(steps); n > 0 && steps[n-1].ID == s.ID {
-		steps[n-1] = s
+	// Steps that run side by side end in any order.
+	if i := slices.IndexFunc(steps, func(b runfile.Step) bool { return b.ID == s.ID && b.Status == running }); i >= 0 {
+		steps[i] = s
 	} else {
 		v.stage().steps = append(steps, s)
 	}
@@ -126,7 +127,16 @@ const running runfile.StepStatus = "running"
 // cleanStep is a step whose texts may be shown.
 func cleanStep(s runfile.Step) runfile.Step {
 	s.ID, s.Title, s.Note, s.Error = plainText(s.ID), plainText(s.Title), plainText(s.Note), plainText(s.Error)
+	s.Title = shownTitle(&s)
 	return s
+}
+
+// shownTitle is the title of a step, and says when it runs beside another.
+func shownTitle(s *runfile.Step) string {
+	if s.During == "" {
+		return s.Title
+	}
+	return "during " + plainText(s.During) + ": " + s.Title
 }
 
 // plainText is text without anything that a terminal would obey.

@@ -26,9 +26,9 @@ func (o Obstacle) String() string {
 // after until, when it is given, do not run.
 func Obstacles(s *spec.Scenario, aspects []string, until string, setup setups.Setup) []Obstacle {
 	var found []Obstacle
-	reached := true
+	reached, last := true, lastOf(s, until)
 	look := func(stage string, steps []*spec.Step) {
-		for _, step := range steps {
+		for _, step := range spec.Flatten(steps) {
 			v, known := verb.Lookup(step.Use)
 			if !known || !reached {
 				continue
@@ -38,17 +38,30 @@ func Obstacles(s *spec.Scenario, aspects []string, until string, setup setups.Se
 					found = append(found, Obstacle{Stage: stage, Step: step.ID, Verb: step.Use, Ability: ability, Refused: refused})
 				}
 			}
-			reached = step.ID != until
+			reached = step.ID != last
 		}
 	}
 	look("setup", s.Setup)
 	for _, stage := range s.Stages(aspects) {
 		look("aspect "+stage.Aspect.ID, stage.Aspect.Steps)
 	}
-	reached, until = true, ""
+	reached, last = true, ""
 	look("on_failure", s.OnFailure)
 	look("always", s.Always)
 	return found
+}
+
+// lastOf is the last step, in file order, that runs when a run ends after until.
+func lastOf(s *spec.Scenario, until string) string {
+	last, outer := until, s.Outer(until)
+	for _, a := range s.Aspects {
+		for _, step := range spec.Flatten(a.Steps) {
+			if s.Outer(step.ID) == outer {
+				last = step.ID
+			}
+		}
+	}
+	return last
 }
 
 // RunnableAspects are the aspects that meet no obstacle on a setup, with what

@@ -12,6 +12,7 @@
 //	engine.go     Options, Execute, the order of things
 //	abilities.go  what the steps need, against what the setup can
 //	step.go       one step: inputs, timeout, until
+//	meanwhile.go  a step and those that run beside it
 //	pause.go      stopping between steps, and the orders that end a pause
 //	sample.go     looks at the cluster and its clients while a run goes on
 //	machine.go    whether other programs leave the run the CPU time it needs

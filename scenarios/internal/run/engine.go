@@ -14,10 +14,12 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios/internal/children"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -68,6 +70,7 @@ type Options struct {
 const (
 	aftermathMax = time.Minute // on_failure and always, each
 	closeMax     = 30 * time.Second
+	childGrace   = 3 * time.Second  // for what commands left running to end in order
 	returnMax    = 90 * time.Second // of a borrowed cluster: brokers that joined are drained
 )
 
@@ -80,8 +83,9 @@ type engine struct {
 	log     *runfile.EventLog
 	env     *verb.Env
 	journal *history.Journal
-	sampler *sampler // nil until the cluster is prepared
-	machine *machine // as sampler
+	sampler *sampler   // nil until the cluster is prepared
+	machine *machine   // as sampler
+	mu      sync.Mutex // guards values and record while steps run side by side
 	values  spec.Values
 	failed  bool // a step failed
 	late    bool // it had no time, and the machine or the runner is why
@@ -147,6 +151,7 @@ func begin(options Options) (*engine, func(), error) {
 		}
 	}
 	left := StepIDs(options.Scenario, options.Aspects)
+	options.From, options.Until = options.Scenario.Outer(options.From), options.Scenario.Outer(options.Until)
 	for flag, step := range map[string]string{"--from": options.From, "--until": options.Until} {
 		if step != "" && !slices.Contains(left, step) {
 			return nil, nil, spec.Problems{{File: flag, Message: "this run has no step called " + spec.Named(step), Hint: spec.Suggest(step, left)}}
@@ -282,7 +287,7 @@ func ShellWord(word string) string {
 func (e *engine) plannedTopics() []string {
 	var names []string
 	look := func(steps []*spec.Step) {
-		for _, step := range steps {
+		for _, step := range spec.Flatten(steps) {
 			if with, err := e.inputs(step); err == nil {
 				names = append(names, verb.TopicsOf(step.Use, with)...)
 			}
@@ -447,7 +452,7 @@ func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step)
 // again.
 func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok, again bool) {
 	began := time.Now()
-	err := e.step(ctx, stage, step)
+	failed, err := e.together(ctx, stage, step)
 	if err == nil {
 		return true, false
 	}
@@ -455,7 +460,7 @@ func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok
 	if errors.As(err, &unwritten) {
 		e.record.Failures = append(e.record.Failures, e.unwritable(err))
 	} else {
-		f := e.failureOf(step, err)
+		f := e.failureOf(failed, err)
 		if why := e.hindered(began); why != "" && ranOutOfTime(err) {
 			e.late = true
 			f.Message += "; this proves nothing: " + why
@@ -463,7 +468,7 @@ func (e *engine) attempt(ctx context.Context, stage string, step *spec.Step) (ok
 		e.record.Failures = append(e.record.Failures, f)
 	}
 	if e.mode != PauseNever && ctx.Err() == nil {
-		order, pauseErr := e.pauseAt(ctx, step, runfile.Pause{Failed: true, Stage: stage, Message: fmt.Sprintf("step %s failed: %v", step.ID, err)})
+		order, pauseErr := e.pauseAt(ctx, step, runfile.Pause{Failed: true, Stage: stage, Message: fmt.Sprintf("step %s failed: %v", failed.ID, err)})
 		if pauseErr == nil && order.Do == runfile.DoStep {
 			e.retried = true
 			return false, true
@@ -510,6 +515,7 @@ func (e *engine) aftermath(ctx context.Context, judged runfile.Verdict) {
 	e.machine.stop()
 	e.sampler.stop() // before the cleanup, which would look like an outage
 	e.env.Close()
+	e.record.Leftovers = append(e.record.Leftovers, children.EndAll(e.dir, childGrace, e.env.Say)...)
 	e.unwritten = e.journal.Close()
 	keep := e.options.Keep == KeepAlways || (e.options.Keep == KeepOnFailure || e.keepsLate()) && judged != runfile.Pass
 	if keep && judged != runfile.Interrupted {
@@ -557,7 +563,7 @@ func (e *engine) after(ctx context.Context, stage string, steps []*spec.Step) {
 	defer cancel()
 	e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: stage, Judged: true})
 	for _, step := range steps {
-		_ = e.step(ctx, stage, step) // recorded with the step
+		_, _ = e.together(ctx, stage, step) // recorded with the step
 	}
 }
 

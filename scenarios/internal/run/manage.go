@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios/internal/children"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
@@ -97,6 +98,13 @@ func Inspect(dir string) (Info, error) {
 		return Info{}, err
 	}
 	info := Info{Run: r, State: string(r.Verdict), Live: alive && r.Verdict == runfile.Running, Processes: len(ledger.Alive())}
+	if r.Verdict == runfile.Running || len(r.Leftovers) > 0 { // A runner that finished has ended them.
+		commands, err := children.Running(dir)
+		if err != nil {
+			return Info{}, err
+		}
+		info.Processes += commands
+	}
 	if state, err := runfile.LoadState(dir); err == nil { // runs of older builds have none
 		info.Paused = info.Live && state.Paused()
 	}
@@ -200,7 +208,7 @@ func end(ctx context.Context, dir string, cleaner setups.Cleaner, say func(strin
 	for _, text := range ledger.Strangers() {
 		say(text)
 	}
-	left = ledger.EndAll(endGrace)
+	left = append(children.EndAll(dir, childGrace, say), ledger.EndAll(endGrace)...)
 	if cleaner == nil {
 		return left, nil
 	}

@@ -15,6 +15,7 @@ import (
 func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	began := time.Now()
 	record := runfile.Step{ID: s.ID, Stage: stage, Use: s.Use, Title: titleOf(s), StartMS: began.Sub(e.start).Milliseconds(), Status: runfile.StepOK, Attempts: 1}
+	record.During = s.During
 	v, ok := verb.Lookup(s.Use)
 	if !ok {
 		return fmt.Errorf("no verb %s", s.Use) // the parser has looked it up
@@ -29,6 +30,9 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	if err == nil {
 		out, err = e.perform(ctx, s, v, with, &record.Attempts)
 	}
+	e.sampler.see(e.env.Cluster.Brokers())
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if out != nil {
 		record.Outputs, record.Note = plain(out), v.Note(out)
 		if err == nil || ctx.Err() == nil { // what an interrupt cut short is no value to judge
@@ -38,7 +42,6 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	if err != nil {
 		record.Status, record.Error = runfile.StepFailed, err.Error()
 	}
-	e.sampler.see(e.env.Cluster.Brokers())
 	record.TookMS = time.Since(began).Milliseconds()
 	e.record.Steps = append(e.record.Steps, record)
 	e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: stage, Step: &record})
@@ -77,9 +80,9 @@ func titleOf(s *spec.Step) string {
 }
 
 func (e *engine) inputs(s *spec.Step) (map[string]any, error) {
-	with := map[string]any{}
+	with, known := map[string]any{}, e.known()
 	for name, template := range s.With {
-		value, err := template.Eval(e.values)
+		value, err := template.Eval(known)
 		if err != nil {
 			return nil, fmt.Errorf("input %s: %w", name, err)
 		}
@@ -104,7 +107,6 @@ func plain(values map[string]any) map[string]any {
 func (e *engine) perform(ctx context.Context, s *spec.Step, v *verb.Verb, with map[string]any, attempts *int) (map[string]any, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Timeout, fmt.Errorf("the step's timeout of %s has passed", s.Timeout))
 	defer cancel()
-	e.env.BeginStep(s.ID)
 	call, err := v.NewCall(e.env, with)
 	if err != nil {
 		return nil, err
@@ -214,10 +216,7 @@ func (e *engine) until(ctx context.Context, u *spec.Until, call *verb.Call, out 
 
 // holds compares a step's outputs with its condition.
 func (e *engine) holds(u *spec.Until, out map[string]any) (ok bool, observed, expected string, err error) {
-	scope := spec.Values{}
-	for name, value := range e.values {
-		scope[name] = value
-	}
+	scope := e.known()
 	for name, value := range out {
 		scope[name] = value
 	}

@@ -15,6 +15,7 @@
 //	doc.go        this page
 //	expr.go       the expressions inside ${}: parse, type-check, evaluate
 //	keys.go       the keys and words of the format
+//	meanwhile.go  steps that run beside another, and the guard that they overlapped
 //	parse.go      YAML nodes to Scenario
 //	problem.go    mistakes and suggestions
 //	scenario.go   Scenario, Aspect, Step, Check; stages and parameters

@@ -7,7 +7,7 @@ var (
 	clusterKeys  = []string{"brokers!", "tls", "links", "disk"}
 	paramKeys    = []string{"type!", "default!", "min", "max", "enum", "doc!"}
 	aspectKeys   = []string{"id!", "title!", "description", "needs", "steps!", "guards", "criteria!"}
-	stepKeys     = []string{"id!", "title", "use!", "with", "until", "timeout", "otherwise"}
+	stepKeys     = []string{"id!", "title", "use!", "with", "until", "timeout", "otherwise", "meanwhile"}
 	untilKeys    = []string{"path!", "op!", "value!", "every", "within", "stable"}
 	checkKeys    = []string{"id!", "title!", "metric!", "op!", "value!", "detail", "timed"}
 )

@@ -111,7 +111,7 @@ func (r *reader) members(node *yaml.Node, what string, known ...string) map[stri
 		key := node.Content[i]
 		switch {
 		case !slices.Contains(names, key.Value):
-			r.problem(key, RuleUnknownKey, fmt.Sprintf("%s: unknown key %q", what, key.Value), Suggest(key.Value, names))
+			r.problem(key, RuleUnknownKey, fmt.Sprintf("%s: unknown key %q", what, key.Value), suggestKey(key.Value, names))
 		case out[key.Value] != nil:
 			r.problem(key, RuleRepeated, fmt.Sprintf("%s: key %q is repeated", what, key.Value), "")
 		default:
@@ -309,6 +309,7 @@ func (r *reader) aspect(node *yaml.Node, s *Scenario, base *stepScope) *Aspect {
 		r.problem(m["id"], RuleRepeated, fmt.Sprintf("aspect %s is defined twice", a.ID), "")
 	}
 	scope := base.clone()
+	scope.inAspect = true
 	for _, need := range r.words(m["needs"]) {
 		id := r.text(need)
 		_, ok := s.Aspect(id)
@@ -323,7 +324,7 @@ func (r *reader) aspect(node *yaml.Node, s *Scenario, base *stepScope) *Aspect {
 	}
 	a.Steps = r.stepList(m["steps"], scope, "aspect "+a.ID)
 	seen := map[string]bool{}
-	a.Guards = r.checkList(m["guards"], scope, seen)
+	a.Guards = append(r.overlapGuards(a.Steps, scope, seen), r.checkList(m["guards"], scope, seen)...)
 	a.Criteria = r.checkList(m["criteria"], scope, seen)
 	if m["criteria"] != nil && len(a.Criteria) == 0 {
 		r.problem(m["criteria"], RuleVacuous, "an aspect needs at least one criterion", "a run that judges nothing proves nothing")
@@ -337,10 +338,13 @@ type stepScope struct {
 	reader  *reader
 	visible map[string]*Step
 	self    *Type // outputs of the step whose `until` is read
+
+	inAspect bool
+	running  []string // the steps in whose `meanwhile` this place is
 }
 
 func (sc *stepScope) clone() *stepScope {
-	out := &stepScope{reader: sc.reader, visible: map[string]*Step{}}
+	out := &stepScope{reader: sc.reader, visible: map[string]*Step{}, inAspect: sc.inAspect, running: slices.Clone(sc.running)}
 	for id, step := range sc.visible {
 		out.visible[id] = step
 	}
@@ -348,7 +352,7 @@ func (sc *stepScope) clone() *stepScope {
 }
 
 func (sc *stepScope) add(steps []*Step) {
-	for _, step := range steps {
+	for _, step := range Flatten(steps) {
 		sc.visible[step.ID] = step
 	}
 }
@@ -378,6 +382,9 @@ func (sc *stepScope) RootType(name string) (Type, error) {
 	if step, ok := sc.visible[name]; ok {
 		return step.Verb.Outputs, nil
 	}
+	if slices.Contains(sc.running, name) {
+		return Type{}, fmt.Errorf("step %s still runs here and has no outputs yet: read them in a step after it", name)
+	}
 	if home, ok := sc.reader.homes[name]; ok {
 		return Type{}, fmt.Errorf("step %s belongs to %s and has not run here: add it to needs, or move it", name, home)
 	}
@@ -391,7 +398,7 @@ func (sc *stepScope) RootType(name string) (Type, error) {
 func (r *reader) stepList(node *yaml.Node, scope *stepScope, home string) []*Step {
 	var steps []*Step
 	for _, item := range r.words(node) {
-		step := r.step(item, scope)
+		step := r.step(item, scope, home)
 		if step == nil {
 			continue
 		}
@@ -399,13 +406,13 @@ func (r *reader) stepList(node *yaml.Node, scope *stepScope, home string) []*Ste
 			r.problem(item, RuleRepeated, fmt.Sprintf("step id %s is used twice in this file", step.ID), "")
 		}
 		r.steps[step.ID], r.homes[step.ID] = step, home
-		scope.visible[step.ID] = step
+		scope.add([]*Step{step})
 		steps = append(steps, step)
 	}
 	return steps
 }
 
-func (r *reader) step(node *yaml.Node, scope *stepScope) *Step {
+func (r *reader) step(node *yaml.Node, scope *stepScope, home string) *Step {
 	m := r.members(node, "step", stepKeys...)
 	s := &Step{ID: r.text(m["id"]), Title: r.text(m["title"]), Use: r.text(m["use"]), Otherwise: r.text(m["otherwise"]), Timeout: r.duration(m["timeout"], stepTimeoutDefault),
 		With: map[string]*Template{}, Line: node.Line}
@@ -425,6 +432,9 @@ func (r *reader) step(node *yaml.Node, scope *stepScope) *Step {
 	r.inputs(s, m["with"], node, scope)
 	if m["until"] != nil {
 		s.Until = r.until(m["until"], s, scope)
+	}
+	if m["meanwhile"] != nil {
+		r.meanwhile(m["meanwhile"], s, scope, home)
 	}
 	return s
 }

@@ -35,6 +35,8 @@ type Signature struct {
 	Pollable bool
 	// Limits are what the cluster section has to give the brokers for it.
 	Limits Limits
+	// Alone verbs cannot run beside another step.
+	Alone bool
 }
 
 // Limits of a cluster, as far as a verb may need them.
@@ -82,6 +84,8 @@ type Step struct {
 	Until     *Until
 	Timeout   time.Duration // bounds the step, until included
 	Otherwise string        // what to do when it does not hold; "" says nothing
+	Meanwhile []*Step       // run in order beside this one, once it is under way
+	During    string        // id of the step in whose Meanwhile this one is
 	Line      int
 }
 
@@ -123,7 +127,7 @@ func (s *Scenario) LimitsOf(chosen []string) setups.Limits {
 		steps = append(steps, stage.Aspect.Steps...)
 	}
 	var out setups.Limits
-	for _, step := range steps {
+	for _, step := range Flatten(steps) {
 		out.Links = out.Links || step.Verb.Limits.Links
 		if step.Verb.Limits.Disk {
 			out.DiskBytes = s.Limits.DiskBytes

@@ -32,7 +32,7 @@ func Schema(verbs Verbs) ([]byte, error) {
 	names := slices.Sorted(slices.Values(verbs.Names()))
 	root := mapping(scenarioKeys, object{
 		"apiVersion":  object{"const": APIVersion, "description": "version of the format"},
-		"id":          named(scenarioID.String(), "name of the scenario, and of its directory"),
+		"id":          named(scenarioID.String(), "name of the scenario"),
 		"title":       text("what it shows, in one line"),
 		"description": text("what happens"),
 		"risk":        object{"enum": Risks, "description": "how much it may change, at the most"},
@@ -164,11 +164,13 @@ func stepSchema(names []string, verbs Verbs) object {
 		perVerb = append(perVerb, verbSchema(name, signature))
 	}
 	out := mapping(stepKeys, object{
-		"id":      named(stepID.String(), "name of the step; later expressions read its outputs by it"),
-		"title":   text("what it does, in a few words"),
-		"use":     object{"enum": names, "markdownEnumDescriptions": docs, "description": "the verb"},
-		"with":    object{"type": "object", "description": "the inputs of the verb"},
-		"until":   definition("until"),
+		"id":    named(stepID.String(), "name of the step; later expressions read its outputs by it"),
+		"title": text("what it does, in a few words"),
+		"use":   object{"enum": names, "markdownEnumDescriptions": docs, "description": "the verb"},
+		"with":  object{"type": "object", "description": "the inputs of the verb"},
+		"until": definition("until"),
+		"meanwhile": list("step", 1, "steps that run in order beside this one, once it is under way; "+
+			"the first that changes something must overlap with it, or the run is inconclusive"),
 		"timeout": duration(stepTimeoutDefault, "bound on the step, until included"), "otherwise": text("what to do when it does not hold"),
 	})
 	out["allOf"] = perVerb

@@ -219,7 +219,7 @@ func accessIntrude(ctx context.Context, env *Env, in accessMisuseInputs) (access
 // joinAndLeave has a broker join with a token, and removes it. It returns who that was.
 func (e *Env) joinAndLeave(ctx context.Context, root *client.Client, joiner setups.Joiner, token string) (client.NodeInfo, error) {
 	var info client.NodeInfo
-	b, err := joiner.Join(ctx, setups.Joining{Token: token})
+	b, err := e.joinBroker(ctx, joiner, setups.Joining{Token: token})
 	if err != nil {
 		return info, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
@@ -244,11 +244,11 @@ func (e *Env) joinAndLeave(ctx context.Context, root *client.Client, joiner setu
 
 // joinAgain starts a broker with a token that is used up, and gives the reason why it is not let in.
 func (e *Env) joinAgain(ctx context.Context, joiner setups.Joiner, token string) (reason string, err error) {
-	b, err := joiner.Join(ctx, setups.Joining{Token: token})
+	b, err := e.joinBroker(ctx, joiner, setups.Joining{Token: token})
 	if err != nil {
 		return "", &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
-	defer func() { err = errors.Join(err, e.Cluster.Kill(ctx, b.Name)) }()
+	defer func() { err = errors.Join(err, e.killBroker(ctx, b.Name)) }()
 	own, err := e.AdminOf(b.Name)
 	if err != nil {
 		return "", err

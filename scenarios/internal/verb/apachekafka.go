@@ -120,7 +120,10 @@ func (e *Env) kafkaBootstrap() (load.Bootstrap, error) {
 
 // bootstrapFor has the brokers of the cluster that the clients of a load use.
 func (e *Env) bootstrapFor(loadID string) load.Bootstrap {
-	if bootstrap, isInKafka := e.inKafka[loadID]; isInKafka {
+	e.mu.Lock()
+	bootstrap, isInKafka := e.inKafka[loadID]
+	e.mu.Unlock()
+	if isInKafka {
 		return bootstrap
 	}
 	return e.bootstrap()

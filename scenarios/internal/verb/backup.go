@@ -96,7 +96,7 @@ func wipe(ctx context.Context, env *Env, in wipeInputs) (wipeOutputs, error) {
 		if in.Broker != "" && b.Name != in.Broker {
 			continue
 		}
-		if err := wiper.Wipe(ctx, b.Name); err != nil {
+		if err := env.inTurn(ctx, func() error { return wiper.Wipe(ctx, b.Name) }); err != nil {
 			return out, err
 		}
 		out.Brokers, out.Count = append(out.Brokers, b.Name), out.Count+1

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -159,7 +160,7 @@ func init() {
 }
 
 func brokerStart(ctx context.Context, env *Env, _ none) (brokerOutputs, error) {
-	b, err := env.Cluster.Add(ctx)
+	b, err := valueInTurn(ctx, env, func() (setups.Broker, error) { return env.Cluster.Add(ctx) })
 	if err != nil {
 		return brokerOutputs{}, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
@@ -173,20 +174,20 @@ func brokerStop(ctx context.Context, env *Env, in stopInputs) (stopOutputs, erro
 			return stopOutputs{}, nil
 		}
 	}
-	exit, err := env.Cluster.Stop(ctx, in.Broker, in.Grace)
+	exit, err := env.stopBroker(ctx, in.Broker, in.Grace)
 	return stopOutputs{ExitCode: int64(exit.Code), Signal: exit.Signal, TookMS: since(start)}, err
 }
 
 func brokerKill(ctx context.Context, env *Env, in brokerInputs) (stopOutputs, error) {
 	start := time.Now()
-	err := env.Cluster.Kill(ctx, in.Broker)
+	err := env.killBroker(ctx, in.Broker)
 	return stopOutputs{ExitCode: -1, Signal: "killed", TookMS: since(start)}, err
 }
 
 func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutputs, error) {
 	// A broker that never began must not count as one that refuses to serve.
 	if scheduled, ok := setups.As[setups.Scheduled](env.Cluster); ok {
-		if err := scheduled.Schedule(ctx, in.Broker); err != nil {
+		if err := env.inTurn(ctx, func() error { return scheduled.Schedule(ctx, in.Broker) }); err != nil {
 			return restartOutputs{}, &EnvironmentError{fmt.Errorf("start %s: %w", in.Broker, err)}
 		}
 	}
@@ -194,7 +195,7 @@ func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutp
 	wait, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
 	out := restartOutputs{}
-	exit, err := env.Cluster.Start(wait, in.Broker)
+	exit, err := env.startBroker(wait, in.Broker)
 	switch {
 	case exit != nil:
 		out.Exited, out.ExitCode, out.Says = true, int64(exit.Code), env.lastLine(in.Broker)
@@ -264,22 +265,46 @@ func stateName(s adminv1.Node_State) string { return strings.ToLower(s.String())
 
 func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs, error) {
 	var out activateOutputs
-	err := env.insist(ctx, ops.Passing, func(admin *client.Client) error {
+	call := func(admin *client.Client) error {
 		answer, err := admin.Brokers.Activate(ctx, &adminv1.ActivateRequest{BrokerId: int32(in.NodeID), Reason: in.Reason})
 		if err != nil {
 			return fmt.Errorf("activate node %d: %w", in.NodeID, err)
 		}
 		out = activateOutputs{State: stateName(answer.GetBroker().GetState()), Already: answer.GetAlready()}
 		return nil
+	}
+	err := ops.Cluster{Tell: env.Say}.Until(ctx, "", func() (bool, string, error) {
+		err := env.insist(ctx, ops.Passing, call)
+		// A node that was admitted a moment ago is refused until it has registered. Other conflicts last.
+		if client.IsReason(err, "NODE_STATE_CONFLICT") && env.joining(ctx, in.NodeID) {
+			return false, "waiting: " + err.Error(), nil
+		}
+		return true, "", err
 	})
 	return out, err
 }
 
-// finish waits for an operation and returns how it ended.
-func (e *Env) finish(ctx context.Context, op *adminv1.Operation) (*adminv1.Operation, string, error) {
+// joining reports that a node was admitted and has not been activated yet.
+func (e *Env) joining(ctx context.Context, id int64) bool {
+	admin, err := e.Admin()
+	if err != nil {
+		return false
+	}
+	answer, err := admin.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
+	return err == nil && slices.ContainsFunc(answer.GetBrokers(), func(b *adminv1.Broker) bool {
+		return int64(b.GetBrokerId()) == id && b.GetState() == adminv1.Node_JOINING
+	})
+}
+
+// finish waits for an operation, which was requested at asked, and returns how it ended.
+func (e *Env) finish(ctx context.Context, asked time.Time, op *adminv1.Operation) (*adminv1.Operation, string, error) {
+	if op.GetOperationId() != 0 {
+		underWay(ctx)
+	}
 	admin, err := e.Admin()
 	if err == nil {
 		op, err = ops.Cluster{Client: admin}.Finish(ctx, op)
+		operationEnded(ctx, asked, op)
 	}
 	return op, stateOf(op), err
 }
@@ -297,7 +322,11 @@ func unload(ctx context.Context, env *Env, in nodeInputs) (unloadOutputs, error)
 		return unloadOutputs{}, err
 	}
 	start := time.Now()
-	answer, err := ops.Cluster{Client: admin}.Drain(ctx, int32(in.NodeID))
+	follow := func(op *adminv1.Operation) (*adminv1.Operation, error) {
+		op, _, err := env.finish(ctx, start, op)
+		return op, err
+	}
+	answer, err := ops.Cluster{Client: admin, Follow: follow}.Drain(ctx, int32(in.NodeID))
 	plan, ended := answer.GetPlan(), answer.GetOperation()
 	out := unloadOutputs{Operation: int64(ended.GetOperationId()), BytesMoved: plan.GetBytesMoved(), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves())}
 	out.State, out.Moves, out.TookMS = stateOf(ended), int64(ended.GetMovesDone()), since(start)
@@ -338,7 +367,7 @@ func rebalance(ctx context.Context, env *Env, in rebalanceInputs) (rebalanceOutp
 		Operation: int64(operation.GetOperationId()), Moves: planned.Moves, ReplicaMoves: planned.ReplicaMoves, LeaderMoves: planned.LeaderMoves,
 		Before: planned.Before, After: planned.After,
 	}
-	_, out.State, err = env.finish(ctx, operation)
+	_, out.State, err = env.finish(ctx, start, operation)
 	out.TookMS = since(start)
 	return out, err
 }

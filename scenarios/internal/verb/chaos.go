@@ -109,9 +109,9 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 	if err != nil {
 		return err
 	}
-	handle := env.Recorder.BeginDisturbance(fmt.Sprintf("%s#%d", env.step, round), "chaos.kill", victim+" ("+described+")")
+	handle := env.Recorder.BeginDisturbance(fmt.Sprintf("%s#%d", stepOf(ctx), round), "chaos.kill", victim+" ("+described+")")
 	start := env.Recorder.Now()
-	if err := env.Cluster.Kill(ctx, victim); err != nil {
+	if err := env.killBroker(ctx, victim); err != nil {
 		return err
 	}
 	if err := l.WaitMore(ctx, in.Acks); err != nil {
@@ -121,7 +121,7 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 		return err
 	}
 	healing := time.Now()
-	if exit, err := env.Cluster.Start(ctx, victim); err != nil || exit != nil {
+	if exit, err := env.startBroker(ctx, victim); err != nil || exit != nil {
 		return fmt.Errorf("%s did not come back: exit %v, %w", victim, exit, err)
 	}
 	if err := inSync(ctx, env); err != nil {

@@ -10,6 +10,7 @@
 //	doc.go           this page
 //	verb.go          Verb, the registry, rendering of commands
 //	env.go           what a verb works on
+//	meanwhile.go     steps side by side: when a verb has its effect, and taking turns at the setup
 //	owned.go         state that a family of verbs keeps for a run
 //	access.go        access.*: authorization, and who may do what
 //	access_misuse.go access.misuse, access.password
@@ -33,6 +34,7 @@
 //	window.go        the time of a disturbance, and waiting until it can be measured
 //	login.go         the user as whom clients log in
 //	groups.go        groups.*: consumer groups that read a load
+//	groups_rebalance.go groups.rebalance
 //	transactions.go  transactions.*: processors that read a load and write in transactions
 //	fault.go         network.*, disk.*, freezing of brokers, broker.pick
 //	epochs.go        epochs.*: who leads, as every broker tells it

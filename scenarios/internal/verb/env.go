@@ -37,12 +37,12 @@ type Env struct {
 	// Say reports progress within a step, in one short line.
 	Say func(string)
 
-	step   string // of the call that runs now
+	turn   sync.Mutex // held for each call to the setup; see inTurn
 	faults faults
 	epochs *epochWatch // nil: not watched
 
 	apache  *apachekafka.Cluster      // nil until kafka.start
-	inKafka map[string]load.Bootstrap // of the loads whose clients use apache, by id
+	inKafka map[string]load.Bootstrap // guarded by mu: of the loads whose clients use apache, by id
 
 	mu        sync.Mutex
 	loads     []*load.Load            // guarded by mu, in order of their start
@@ -60,14 +60,11 @@ type Env struct {
 	resources []resource              // guarded by mu, in order of their first use
 }
 
-// BeginStep tells which step the next calls belong to.
-func (e *Env) BeginStep(id string) { e.step = id }
-
 // BeginDisturbance records that the step disturbs the cluster from now on, and lets the loads go on that wait for
 // that. It returns when every running load has a record under way. A kill may take less time than lies between two
 // records, and would otherwise meet a send only by chance. The handle is the recorder's.
 func (e *Env) BeginDisturbance(ctx context.Context, use, detail string) (handle int, err error) {
-	handle = e.Recorder.BeginDisturbance(e.step, use, detail)
+	handle = e.Recorder.BeginDisturbance(stepOf(ctx), use, detail)
 	e.mu.Lock()
 	armed, loads := e.armed, slices.Clone(e.loads)
 	e.armed = nil

@@ -181,7 +181,7 @@ func (e *Env) begin(ctx context.Context, k kind, broker, detail string, do func(
 	e.faults.mu.Lock()
 	e.faults.lasts = append(e.faults.lasts, fault{k, broker, handle, time.Now()})
 	e.faults.mu.Unlock()
-	return faultOutputs{Broker: broker}, errors.Join(err, do())
+	return faultOutputs{Broker: broker}, errors.Join(err, e.hitInTurn(ctx, do))
 }
 
 // undo is the verb that ends faults of some kinds. It tries all of them; one that
@@ -213,19 +213,19 @@ func undo(kinds ...kind) func(context.Context, *Env, undoInputs) (undoOutputs, e
 // end undoes one fault, and those of its broker that go with it.
 func (e *Env) end(ctx context.Context, f fault) error {
 	able, _ := e.Cluster.(setups.Faults)
-	var err error
-	switch {
-	case f.kind == faultPause:
-		if e.runs(f.broker) { // one that was killed is frozen no more
-			err = e.Cluster.Resume(f.broker)
+	err := e.inTurn(ctx, func() error {
+		switch {
+		case f.kind == faultPause && !e.runs(f.broker): // one that was killed is frozen no more
+			return nil
+		case f.kind == faultPause:
+			return e.Cluster.Resume(f.broker)
+		case able == nil:
+			return errors.New("the setup has no faults to end")
+		case f.kind == faultDisk:
+			return able.FreeDisk(ctx, f.broker)
 		}
-	case able == nil:
-		err = errors.New("the setup has no faults to end")
-	case f.kind == faultDisk:
-		err = able.FreeDisk(ctx, f.broker)
-	default:
-		err = able.Heal(ctx, f.broker)
-	}
+		return able.Heal(ctx, f.broker)
+	})
 	if err != nil {
 		return err
 	}

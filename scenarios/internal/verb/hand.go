@@ -13,7 +13,9 @@ import (
 
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/scenarios/internal/children"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/setups"
 )
 
 type handInputs struct {
@@ -21,6 +23,7 @@ type handInputs struct {
 	Within  time.Duration `json:"within" default:"10m" doc:"how long the command may take"`
 	Watch   time.Duration `json:"watch" default:"5s" doc:"how long to watch on after it"`
 	Topics  []string      `json:"topics" required:"true" doc:"topics whose partitions are watched, as Kafka clients name them"`
+	Keep    bool          `json:"keep" doc:"on an attached cluster, what the command leaves running (a restarted broker) outlives the run"`
 }
 
 type handOutputs struct {
@@ -39,7 +42,8 @@ func init() {
 	define(meta{
 		name: "hand.run", risk: spec.Destructive, disturbs: true,
 		doc: "Run a shell command that changes the cluster with its own tools, while records flow, and watch the partitions. " +
-			"SCENARIO_BOOTSTRAP, SCENARIO_ADMIN, SCENARIO_TOPICS and SCENARIO_RUN_ID tell it about the run.",
+			"SCENARIO_BOOTSTRAP, SCENARIO_ADMIN, SCENARIO_TOPICS and SCENARIO_RUN_ID tell it about the run. " +
+			"What it leaves in the background is ended with the run.",
 		command: "sh -c '{command}'", note: "exit code {exit_code}, changes {changes}, {change}",
 	}, handRun, nil)
 }
@@ -69,13 +73,12 @@ func handRun(ctx context.Context, env *Env, in handInputs) (handOutputs, error) 
 	return out, runErr
 }
 
-// runByHand runs the command in a process group of its own, which ends with the
-// step.
+// runByHand runs the command. What it leaves in the background ends with the run.
 func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) error {
 	if !out.Ran {
 		return nil
 	}
-	out.Log = filepath.Join("hand", env.step+".log")
+	out.Log = filepath.Join("hand", stepOf(ctx)+".log")
 	path := filepath.Join(env.Dir, out.Log)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("keep what the command writes: %w", err)
@@ -90,9 +93,17 @@ func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) e
 	cmd := platform.Shell(bounded, in.Command)
 	cmd.Stdout, cmd.Stderr = log, log // a file: what it leaves running may keep it
 	cmd.Env = append(os.Environ(), env.variables(in.Topics)...)
-	platform.KillGroupOnCancel(cmd)
 	env.Say("running: " + in.Command)
-	err = cmd.Run()
+	if _, borrowed := env.Cluster.(setups.Borrowed); borrowed && in.Keep {
+		platform.KillGroupOnCancel(cmd)
+		err = cmd.Start()
+	} else {
+		_, err = children.Start(env.Dir, "step "+stepOf(ctx), cmd)
+	}
+	if err == nil {
+		underWay(ctx)
+		err = cmd.Wait()
+	}
 	out.Said = tailOf(path)
 	var ended *exec.ExitError
 	switch {

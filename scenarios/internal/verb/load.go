@@ -160,10 +160,12 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		if only != "" {
 			return loadOutputs{}, fmt.Errorf("only names %s, which is no node of Kafka: leave out only or in_kafka", in.Only)
 		}
+		env.mu.Lock()
 		if env.inKafka == nil {
 			env.inKafka = map[string]load.Bootstrap{}
 		}
 		env.inKafka[in.ID] = bootstrap
+		env.mu.Unlock()
 	}
 	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
 	l, err := load.Start(ctx, load.Config{

@@ -39,7 +39,10 @@ func brokerMistake(ctx context.Context, env *Env, in mistakeInputs) (mistakeOutp
 	start := time.Now()
 	bounded, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
+	env.turn.Lock()
+	underWay(ctx)
 	got, err := cluster.Mistake(bounded, in.Broker, setups.Mistake(in.Mistake))
+	env.turn.Unlock()
 	out := mistakeOutputs{Refused: err == nil, ExitCode: int64(got.Exit.Code), Says: strings.TrimSpace(got.Says), TookMS: since(start)}
 	if err != nil && bounded.Err() != nil && ctx.Err() == nil && got.Exit.Signal != "" {
 		return out, nil // it went on: that is for the criteria to judge

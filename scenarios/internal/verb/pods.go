@@ -65,11 +65,11 @@ func orchestrate(ctx context.Context, env *Env, within time.Duration, change fun
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	start, last := time.Now(), ""
-	if err := change(c); err != nil {
+	if err := env.inTurn(ctx, func() error { return change(c) }); err != nil {
 		return out, err
 	}
 	err := poll(ctx, lookEvery, func() (bool, string, error) {
-		why, err := c.Settled(ctx)
+		why, err := valueInTurn(ctx, env, func() (string, error) { return c.Settled(ctx) })
 		if why != last {
 			last = why
 			out.Steps++

@@ -108,7 +108,7 @@ func clusterRoll(ctx context.Context, env *Env, in rollInputs) (rollOutputs, err
 // restart gives one broker a new process, and waits until nobody would miss the next one.
 func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rollInputs) error {
 	stopping := time.Now()
-	exit, err := env.Cluster.Stop(ctx, name, in.Grace)
+	exit, err := env.stopBroker(ctx, name, in.Grace)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rol
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
-	if early, err := env.Cluster.Start(ctx, name); err != nil {
+	if early, err := env.startBroker(ctx, name); err != nil {
 		return err
 	} else if early != nil {
 		return fmt.Errorf("it ended with exit code %d: %s", early.Code, env.lastLine(name))

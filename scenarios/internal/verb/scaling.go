@@ -85,7 +85,7 @@ func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
 		env.forgetNodes()
 	}
 	for range in.Brokers {
-		b, err := joiner.Join(ctx, how)
+		b, err := env.joinBroker(ctx, joiner, how)
 		if err != nil {
 			return out, &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 		}
@@ -182,6 +182,7 @@ func decommission(ctx context.Context, env *Env, in decommissionInputs) (decommi
 			return out, fmt.Errorf("decommission %s: %w", strings.Join(in.Brokers, ", "), err)
 		}
 	}
+	underWay(ctx)
 	wait, cancel := context.WithTimeout(ctx, in.Within)
 	defer cancel()
 	switch {

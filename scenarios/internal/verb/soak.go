@@ -210,13 +210,11 @@ func (s *soak) window(ctx context.Context, end time.Time) error {
 func (s *soak) disturb(ctx context.Context, window *history.Recorder) (string, error) {
 	d := s.pick()
 	number := s.out.Disturbances + 1
-	step := s.env.step
-	s.env.step = fmt.Sprintf("%s#%d", step, number) // faults that last are recorded under it
-	defer func() { s.env.step = step }()
+	ctx = WithStep(ctx, fmt.Sprintf("%s#%d", stepOf(ctx), number), spanOf(ctx)) // faults that last are recorded under it
 	ctx, cancel := context.WithTimeout(ctx, s.in.Within)
 	defer cancel()
-	handle := window.BeginDisturbance(s.env.step, "chaos.soak", d.name)
-	seen := s.env.Recorder.BeginDisturbance(s.env.step, "chaos.soak", d.name)
+	handle := window.BeginDisturbance(stepOf(ctx), "chaos.soak", d.name)
+	seen := s.env.Recorder.BeginDisturbance(stepOf(ctx), "chaos.soak", d.name)
 	target, err := d.do(ctx, s)
 	healing := time.Now()
 	if err == nil {

@@ -28,7 +28,7 @@ func soakKill(ctx context.Context, s *soak) (string, error) {
 	if err != nil {
 		return name, err
 	}
-	if err := s.env.Cluster.Kill(ctx, name); err != nil {
+	if err := s.env.killBroker(ctx, name); err != nil {
 		return name, err
 	}
 	if err := sleep.For(ctx, s.some(soakDown)); err != nil {
@@ -42,14 +42,14 @@ func soakRestart(ctx context.Context, s *soak) (string, error) {
 	if err != nil {
 		return name, err
 	}
-	if _, err := s.env.Cluster.Stop(ctx, name, soakGrace); err != nil {
+	if _, err := s.env.stopBroker(ctx, name, soakGrace); err != nil {
 		return name, err
 	}
 	return name, s.start(ctx, name)
 }
 
 func (s *soak) start(ctx context.Context, name string) error {
-	exit, err := s.env.Cluster.Start(ctx, name)
+	exit, err := s.env.startBroker(ctx, name)
 	if err == nil && exit != nil {
 		err = fmt.Errorf("%s did not come back: exit code %d; its log ends with: %s", name, exit.Code, s.env.lastLine(name))
 	}

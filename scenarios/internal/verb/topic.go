@@ -312,7 +312,7 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 		return out, fmt.Errorf("move topic %s: %w", in.Name, err)
 	}
 	out.Operation = int64(answer.GetOperation().GetOperationId())
-	_, out.State, err = env.finish(ctx, answer.GetOperation())
+	_, out.State, err = env.finish(ctx, start, answer.GetOperation())
 	out.TookMS = since(start)
 	if err != nil {
 		return out, err

@@ -297,19 +297,19 @@ func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutp
 	out.WasController, out.Leaders = holds.GetController(), int64(holds.GetLeaders())
 
 	stopping := time.Now()
-	exit, err := env.Cluster.Stop(ctx, in.Broker, in.Grace)
+	exit, err := env.stopBroker(ctx, in.Broker, in.Grace)
 	out.ExitCode = int64(exit.Code)
 	if err != nil {
 		return out, err
 	}
 	out.look(ctx, env)
-	if err := upgrader.Upgrade(ctx, in.Broker, target.Path); err != nil {
+	if err := env.inTurn(ctx, func() error { return upgrader.Upgrade(ctx, in.Broker, target.Path) }); err != nil {
 		return out, fmt.Errorf("give %s the build %s: %w", in.Broker, target.Path, err)
 	}
 	after, cancelAfter := context.WithTimeout(ctx, in.Within)
 	defer cancelAfter()
 	starting := time.Now()
-	early, err := env.Cluster.Start(after, in.Broker)
+	early, err := env.startBroker(after, in.Broker)
 	if err != nil {
 		return out, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 
@@ -82,6 +83,7 @@ func define[In, Out any](m meta, run func(context.Context, *Env, In) (Out, error
 		Signature: spec.Signature{Name: m.name, Doc: m.doc, Risk: m.risk, Inputs: spec.TypeOf(in), Outputs: spec.TypeOf(out), Pollable: m.risk == spec.ReadOnly || poll != nil},
 		Command:   m.command, note: m.note, Disturbs: m.disturbs, Needs: m.needs,
 	}
+	v.Alone = slices.Contains(alone, m.name)
 	for _, name := range outputsOf(m.note) {
 		if _, ok := v.Outputs.Field(name); !ok {
 			panic("verb: the note of " + m.name + " names " + name + ", which is no output of it")
@@ -141,6 +143,9 @@ func (v *Verb) NewCall(env *Env, with map[string]any) (*Call, error) {
 // Run does it, and returns the outputs. Outputs are set also with an error, as
 // far as there are any.
 func (c *Call) Run(ctx context.Context) (map[string]any, error) {
+	if c.verb.underWayAtOnce() {
+		spanOf(ctx).open(false)
+	}
 	out, err := c.verb.run(ctx, c.env, c.with)
 	c.last = out
 	return outputs(out), err

@@ -47,7 +47,7 @@ func clusterStop(ctx context.Context, env *Env, in wholeStopInputs) (wholeOutput
 		if !b.Running {
 			continue
 		}
-		if _, err := env.Cluster.Stop(ctx, b.Name, in.Grace); err != nil {
+		if _, err := env.stopBroker(ctx, b.Name, in.Grace); err != nil {
 			return out, err
 		}
 		out.ended(b.Name, start)
@@ -66,7 +66,7 @@ func clusterKill(ctx context.Context, env *Env, _ none) (wholeOutputs, error) {
 		if !b.Running {
 			continue
 		}
-		if err := env.Cluster.Kill(ctx, b.Name); err != nil {
+		if err := env.killBroker(ctx, b.Name); err != nil {
 			return out, err
 		}
 		out.ended(b.Name, start)
@@ -83,7 +83,7 @@ func clusterRestart(ctx context.Context, env *Env, in wholeStartInputs) (wholeOu
 		if b.Running {
 			continue
 		}
-		if exit, err := env.Cluster.Start(ctx, b.Name); err != nil {
+		if exit, err := env.startBroker(ctx, b.Name); err != nil {
 			return out, err
 		} else if exit != nil {
 			return out, fmt.Errorf("%s ended while starting, exit code %d: %s", b.Name, exit.Code, env.lastLine(b.Name))

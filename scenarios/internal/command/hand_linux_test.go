@@ -1,0 +1,35 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
+)
+
+func TestWhatHandRunLeavesInTheBackgroundLastsAsLongAsTheRun(t *testing.T) {
+	t.Parallel()
+	pids := filepath.Join(t.TempDir(), "pids")
+	step := "      - {id: %s, use: hand.run, with: {command: '%s', watch: 1ms, topics: \"${topic.kafka_names}\"}}\n"
+	steps := fmt.Sprintf(step, "begin", "sleep 600 & a=$!; setsid sleep 600 & echo $a $! >"+pids) +
+		fmt.Sprintf(step, "still", "kill -0 $(cat "+pids+")")
+	r, log := ran(t, fakecluster.Setup{}, smallFile(t, steps, "1"))
+	if r.Verdict != runfile.Pass || recordOf(t, r, "still").Outputs["exit_code"] != 0.0 {
+		t.Fatalf("%s\n%s", r.Verdict, log)
+	}
+	text, err := os.ReadFile(pids)
+	if err != nil || len(strings.Fields(string(text))) != 2 {
+		t.Fatalf("%q, %v", text, err)
+	}
+	for word := range strings.FieldsSeq(string(text)) {
+		if pid, _ := strconv.Atoi(word); platform.StartTime(pid) != "" {
+			t.Errorf("process %d has outlived the run", pid)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+apiVersion: scenario/v1
+id: kill-in-group-rebalance
+title: Consumer groups rebalance while the controller dies
+description: A member joins each group, and the controller is killed while partitions are being revoked.
+risk: destructive
+setups: [process]
+cluster: {brokers: 3}
+setup:
+  - {id: cluster, use: cluster.start}
+  - {id: topic, use: topic.create, with: {name: /default/orders, partitions: 6}}
+  - {id: load, use: load.start, with: {id: orders, topics: "${topic.kafka_names}", rate: 60}}
+  - {id: groups, use: groups.start, with: {load: orders, kinds: [eager, cooperative, consumer], members: 2, partitions: 6}}
+aspects:
+  - id: main
+    title: Every group gets every record
+    steps:
+      - {id: controller, use: broker.pick, with: {role: controller}}
+      - id: rebalance
+        use: groups.rebalance
+        with: {load: orders}
+        meanwhile:
+          - {id: kill, use: broker.kill, with: {broker: "${controller.name}"}}
+      - {id: stop, use: load.stop, with: {load: orders}}
+      - {id: read, use: groups.wait, with: {load: orders}}
+      - {id: verify, use: load.verify, with: {load: orders}}
+    criteria:
+      - {id: safe, title: violations, metric: verify.violations, op: "==", value: 0}

@@ -141,6 +141,12 @@ type Run struct {
 	Runner     Process           `json:"runner"`
 	Repro      string            `json:"repro"`
 	Directory  string            `json:"directory"`
+	// What the evidence shows, once the run has ended. Both lists are bounded, and the counts say what they leave out.
+	Programs          []Program   `json:"programs,omitempty"`
+	Timeline          []Incident  `json:"timeline,omitempty"`
+	TimelineOmitted   int         `json:"timeline_omitted,omitempty"`
+	Violations        []Violation `json:"violations,omitempty"`
+	ViolationsOmitted int         `json:"violations_omitted,omitempty"`
 }
 
 // exitOf maps a verdict to its exit code.

@@ -1,17 +1,22 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"sort"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
@@ -44,34 +49,41 @@ func (c *common) selfTest(out io.Writer, legal int) error {
 	if legal < 1 {
 		return &usageError{fmt.Errorf("--legal %d: at least one legal history must be judged", legal), ""}
 	}
-	result := verdict.SelfTest(legal)
+	result := struct {
+		verdict.SelfTestResult
+		Program verdict.SelfTestResult `json:"program"`
+	}{verdict.SelfTest(legal), effect.SelfTest(legal)}
 	if c.json() {
 		if err := printJSON(out, result); err != nil {
 			return err
 		}
 	} else {
-		caught := 0
-		for _, row := range result.Rows {
-			mark := "caught"
-			if row.Caught {
-				caught++
-			} else {
-				mark = "MISSED"
-			}
-			fmt.Fprintf(out, "%s  %-48s %s\n", mark, row.Anomaly, row.Want)
-		}
-		fmt.Fprintf(out, "%d of %d planted anomalies caught; %d of %d legal histories raised an alarm; %d client duplicates told apart\n", caught, len(result.Rows),
-			len(result.FalseAlarms), result.Legal, result.ClientDuplicates)
-		for i, alarm := range result.FalseAlarms {
-			if i < 5 {
-				fmt.Fprintln(out, "false alarm: "+alarm)
-			}
-		}
+		printSelfTest(out, result.Program, "runs of a correct program raised an alarm")
+		printSelfTest(out, result.SelfTestResult, fmt.Sprintf("legal histories raised an alarm; %d client duplicates told apart", result.ClientDuplicates))
 	}
-	if !result.Passed() {
+	if !result.Passed() || !result.Program.Passed() {
 		return &exitError{code: runfile.ExitFail, err: errors.New("the judge is not to be trusted"), silent: c.json()}
 	}
 	return nil
+}
+
+func printSelfTest(out io.Writer, result verdict.SelfTestResult, alarms string) {
+	caught := 0
+	for _, row := range result.Rows {
+		mark := "caught"
+		if row.Caught {
+			caught++
+		} else {
+			mark = "MISSED"
+		}
+		fmt.Fprintf(out, "%s  %-48s %s\n", mark, row.Anomaly, row.Want)
+	}
+	fmt.Fprintf(out, "%d of %d planted anomalies caught; %d of %d %s\n", caught, len(result.Rows), len(result.FalseAlarms), result.Legal, alarms)
+	for i, alarm := range result.FalseAlarms {
+		if i < 5 {
+			fmt.Fprintln(out, "false alarm: "+alarm)
+		}
+	}
 }
 
 func (c *common) verify(out io.Writer, name string) error {
@@ -98,8 +110,12 @@ func (c *common) verify(out io.Writer, name string) error {
 		verdicts = append(verdicts, v)
 	}
 	sort.SliceStable(verdicts, func(i, j int) bool { return verdicts[i].Load < verdicts[j].Load })
+	programs, err := judgePrograms(dir)
+	if err != nil {
+		return environment(err)
+	}
 	violations := 0
-	if !c.json() {
+	if !c.json() && (len(h.Sends) > 0 || len(programs) == 0) {
 		fmt.Fprintf(out, "%d sends, %d deliveries, %d disturbances, %d complete reads\n", len(h.Sends), len(h.Receives), len(h.Disturbances), len(h.Reads))
 		if h.Partial {
 			fmt.Fprintln(out, "the history is partial: its runner ended before the run did")
@@ -115,18 +131,62 @@ func (c *common) verify(out io.Writer, name string) error {
 			fmt.Fprintf(out, "  %s: %s\n", f.Check, f.Message)
 		}
 	}
+	all, doubt := []any{}, ""
+	for _, v := range verdicts {
+		all = append(all, v)
+	}
+	for _, p := range programs {
+		all, violations, doubt = append(all, p), violations+len(p.Violations), cmp.Or(doubt, p.Doubt)
+		if !c.json() {
+			printProgram(out, p)
+		}
+	}
 	if c.json() {
-		if err := printJSON(out, verdicts); err != nil {
+		if err := printJSON(out, all); err != nil {
 			return err
 		}
 	}
 	switch {
 	case violations > 0:
 		return &exitError{code: runfile.ExitFail, err: fmt.Errorf("%d violations", violations), silent: c.json()}
-	case len(verdicts) == 0:
+	case doubt != "":
+		return &exitError{code: runfile.ExitInconclusive, err: errors.New("no violation, but no pass: " + doubt)}
+	case len(all) == 0:
 		return &exitError{code: runfile.ExitInconclusive, err: errors.New("the history holds no complete read: nothing can be judged")}
 	case h.Partial:
 		return &exitError{code: runfile.ExitInconclusive, err: errors.New("no violation in what there is of the history: that is no pass, since it is partial")}
 	}
 	return nil
+}
+
+// judgePrograms judges the evidence of users' programs. A file that the run wrote must still be there, unchanged.
+func judgePrograms(dir string) ([]report.Judged, error) {
+	programs, err := report.JudgePrograms(os.DirFS(dir))
+	if err != nil {
+		return nil, err
+	}
+	var steps []string
+	for _, p := range programs {
+		steps = append(steps, p.Step)
+	}
+	if r, err := runfile.LoadRun(dir); err == nil { // a runner that was killed may have left no record
+		for _, p := range r.Programs {
+			steps = append(steps, p.Step)
+		}
+	}
+	for _, step := range steps {
+		if err := run.CheckSum(dir, effect.FileName(step)); err != nil {
+			return nil, err
+		}
+	}
+	return programs, nil
+}
+
+// printProgram names every violation, where reports are bounded.
+func printProgram(out io.Writer, p report.Judged) {
+	_, _ = fmt.Fprintf(out, "%s: %d inputs, %d outputs, %d duplicates (%d allowed by %s), %d violations\n",
+		text.Line(p.Step), p.Inputs, p.Outputs, p.Duplicates, p.Excused, p.Expect, len(p.Violations))
+	for _, x := range p.Violations {
+		_, _ = fmt.Fprintf(out, "  %s\n", report.ViolationLine(x))
+	}
 }

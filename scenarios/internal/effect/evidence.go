@@ -119,7 +119,7 @@ const (
 	// Outage: a broker fault or a scaling step, which may hit every copy.
 	Outage Class = "outage"
 	// Rejection: a produce request failed with an error that clients do not retry. Later requests may have succeeded
-	// before the program learnt of it, so it excuses reordering too, except under ExactlyOnce.
+	// before the program learnt of it, so it also excuses the reordering of an input that is delivered again.
 	Rejection Class = "rejection"
 	// ProduceError: a produce request failed with a retriable error, or lost its response.
 	ProduceError Class = "produce-error"

@@ -117,8 +117,13 @@ func (j *judge) unavoidable(input int32) bool {
 	return j.exposed(input, Crash, Interruption, Outage, Rejection)
 }
 
-// rejected reports whether a correct program could have written an input's output late, after a rejected attempt.
+// rejected reports whether a correct program could have written an input's output late: it starts over after a
+// rejected attempt, when later outputs may have been appended already. One that retries behind later records, without
+// fetching the input again, is at fault.
 func (j *judge) rejected(input int32) bool {
+	if deliveries, known := j.holders(&j.Inputs[input]); known && len(deliveries) == 1 {
+		return false
+	}
 	return j.Expect != ExactlyOnce && j.exposed(input, Rejection)
 }
 

@@ -7,14 +7,10 @@ import (
 	"strconv"
 	"testing"
 	"time"
-
-	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
 
 func TestSelfTestPasses(t *testing.T) {
-	var result verdict.SelfTestResult
-	SelfTest(600, &result)
-	if !result.Passed() {
+	if result := SelfTest(600); !result.Passed() {
 		t.Errorf("%+v", result)
 	}
 }

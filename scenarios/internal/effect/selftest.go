@@ -26,12 +26,12 @@ var anomalies = []anomaly{
 }
 
 // SelfTest plants each bug into a model program, where it must be caught and blamed on the fault that made it show.
-// It also judges so many runs of the correct program, which must pass. It adds both to the result.
-func SelfTest(legal int, result *verdict.SelfTestResult) {
+// It also judges so many runs of the correct program, which must pass.
+func SelfTest(legal int) verdict.SelfTestResult {
+	result := verdict.SelfTestResult{Legal: legal}
 	for _, a := range anomalies {
 		result.Rows = append(result.Rows, a.try(0))
 	}
-	result.Legal += legal
 	for seed := range uint64(legal) {
 		m := model{seed: seed, inputs: 100, faults: 5, expect: Expectations[seed%3], rows: seed%4 == 0, blind: seed%5 == 0}
 		v, err := Judge(m.run().Evidence)
@@ -42,6 +42,7 @@ func SelfTest(legal int, result *verdict.SelfTestResult) {
 			result.FalseAlarms = append(result.FalseAlarms, fmt.Sprintf("program, seed %d: %s", seed, v.Summary()))
 		}
 	}
+	return result
 }
 
 func (a anomaly) try(seed uint64) verdict.SelfTestRow {

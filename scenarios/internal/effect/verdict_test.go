@@ -125,7 +125,8 @@ func TestStories(t *testing.T) {
 		{"outputs that cannot be told apart", exact, "in 1 some; out a 0 0; commit a 1", "duplicates cannot be told"},
 
 		{"any duplicate is allowed", least, "in 1; fetch a 0 0; out a 0 0; commit a 1", ""},
-		{"none is allowed", exact, "in 1; fetch a 0 0; out a 0; crash a; fetch b 0 0; out b 0; running", "duplicated 0 crash@3"},
+		{"none is allowed", exact,
+			"in 1; fetch a 0 0; out a 0; crash a; fetch b 0 0; out b 0; running", "duplicated 0 crash@3"},
 		{"killed before the commit", minimal, "in 1; fetch a 0 0; out a 0; crash a; fetch b 0 0; out b 0; commit b 1", ""},
 		{"killed after the commit", minimal,
 			"in 1; fetch a 0 0; out a 0; commit a 1; crash a; fetch b 0 0; out b 0", "duplicated 0 crash@4"},
@@ -155,7 +156,10 @@ func TestStories(t *testing.T) {
 		{"a retry that reorders", least,
 			"ordered; in 3; fetch a 0 2; produce-error a; out a 2 0 1; running",
 			"reordered 0 produce-error@3, reordered 1 produce-error@3"},
-		{"after a rejection", least, "ordered; in 2; fetch a 0 1; rejection a; out a 1 0; commit a 2", ""},
+		{"starting over after a rejection", least,
+			"ordered; in 2; fetch a 0 1; rejection a; out a 1; fetch a 0 1; out a 0 1; commit a 2", ""},
+		{"retrying after a rejection", least,
+			"ordered; in 2; fetch a 0 1; rejection a; out a 1 0; commit a 2", "reordered 0 rejection@3"},
 		{"nothing to compare", least, "ordered; in 1; out a 0; commit a 1", "no two inputs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package intern finds the equal strings of a long list in linear time.
 //
 // A map would do the same, but once it outgrows the processor's cache each look-up misses, and ten times the records
-// take twenty times as long. This is a radix-partitioned hash join: it sorts the hashes into buckets that fit the cache.
+// take twenty times as long. This is a radix-partitioned hash join: its buckets of hashes each fit the cache.
 package intern
 
 import (

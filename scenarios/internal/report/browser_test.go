@@ -51,7 +51,7 @@ var measureJS string
 // BROWSER_SHOTS.
 func TestPageInABrowser(t *testing.T) {
 	c := chromium.Start(t)
-	for _, name := range []string{"recorded", "recorded-failed", "lost"} {
+	for _, name := range []string{"recorded", "recorded-failed", "lost", "program"} {
 		path := filepath.Join(t.TempDir(), name+".html")
 		if err := os.WriteFile(path, pageOf(t, name), 0o644); err != nil {
 			t.Fatal(err)
@@ -67,6 +67,9 @@ func TestPageInABrowser(t *testing.T) {
 			var s shown
 			c.Evaluate(measureJS, &s)
 			checkShown(t, title, s, look.scheme)
+			if name != "program" && (len(s.Charts) < 6 || s.Bars < 10) {
+				t.Errorf("%s: %d charts and %d bars", title, len(s.Charts), s.Bars)
+			}
 			boxes[fmt.Sprint(look.width)] = shown{Charts: s.Charts, Sections: s.Sections}
 			shoot(t, c, title)
 		}
@@ -84,6 +87,10 @@ func TestPageInABrowser(t *testing.T) {
 // pageOf renders a recorded run; "lost" is one with a record lost.
 func pageOf(t *testing.T, name string) []byte {
 	t.Helper()
+	if name == "program" {
+		r, dir := programRun(t, 3)
+		return mustHTML(t, r, dir)
+	}
 	from := name
 	if name == "lost" {
 		from = "recorded"
@@ -92,7 +99,7 @@ func pageOf(t *testing.T, name string) []byte {
 	if name == "lost" {
 		lose(h)
 	}
-	data, err := HTML(r, h, events)
+	data, err := HTML(r, h, events, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,9 +132,6 @@ func checkShown(t *testing.T, title string, s shown, scheme string) {
 				t.Errorf("%s: %s %s", title, name, what)
 			}
 		}
-	}
-	if len(s.Charts) < 6 || s.Bars < 10 {
-		t.Errorf("%s: %d charts and %d bars", title, len(s.Charts), s.Bars)
 	}
 	if dark := s.Back < 0.1; s.Back > 0.1 && s.Back < 0.8 || dark != (scheme == "dark") {
 		t.Errorf("%s: the background has a luminance of %.2f", title, s.Back)
@@ -200,5 +204,33 @@ func shoot(t *testing.T, c *chromium.Browser, title string) {
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The verdict and the timeline are on the first screen, and a click on a violation shows its history and the log.
+func TestAViolationUnfolds(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "report.html")
+	if err := os.WriteFile(path, pageOf(t, "program"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	c := chromium.Start(t)
+	c.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1280, "height": 720, "deviceScaleFactor": 1, "mobile": false}, nil)
+	c.Open("file://" + path)
+	var got struct {
+		Bottom         float64
+		Folded, Opened string
+	}
+	c.Evaluate(`(() => {
+		const second = document.querySelectorAll('.violation')[1], Folded = second.innerText;
+		second.querySelector('summary').click();
+		return {Bottom: document.querySelector('#timeline').getBoundingClientRect().bottom, Folded, Opened: second.innerText};
+	})()`, &got)
+	if got.Bottom > 720 {
+		t.Errorf("the timeline ends %.0f pixels down", got.Bottom)
+	}
+	for _, want := range []string{"fetched by app-1", hostileLog} {
+		if strings.Contains(got.Folded, want) || !strings.Contains(got.Opened, want) {
+			t.Errorf("%q must show only after the click:\n%s\n\n%s", want, got.Folded, got.Opened)
+		}
 	}
 }

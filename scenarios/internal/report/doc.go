@@ -9,6 +9,10 @@
 //	view.go      View: what the live view shows, as lines
 //	live.go      Live: the view on a terminal
 //	html.go      report.html, from page.tmpl
+//	account.go   what the evidence shows: verdicts on programs, violations, the timeline
+//	logs.go      the brokers' logs at the moment of a violation
+//	timeline.go  the timeline in report.html
+//	opening.go   the verdict, timeline and violations as text and Markdown
 //	charts.go    plots over time, bars
 //	traffic.go   what clients saw: over the run, and around each disturbance
 //	balance.go   leaders, replicas and moves: before, after and over time

@@ -21,6 +21,8 @@ type Excerpt struct {
 	Where   string // the partition
 	Entries []Entry
 	Left    int // entries left out
+
+	finding verdict.Finding
 }
 
 // Entry is one line of a history. Texts are empty where it has no such thing.
@@ -45,6 +47,7 @@ func violations(h *history.History) (excerpts []Excerpt, left int, err error) {
 		if err != nil {
 			return nil, 0, fmt.Errorf("judge for the report: %w", err)
 		}
+		left += v.Violations() - len(v.Findings)
 		for _, f := range v.Findings {
 			if len(excerpts) == excerptsMax {
 				left++
@@ -52,6 +55,7 @@ func violations(h *history.History) (excerpts []Excerpt, left int, err error) {
 			}
 			e := Excerpt{Message: fmt.Sprintf("%s: %s", f.Check, f.Message), Where: fmt.Sprintf("%s/%d, offsets %d to %d, as of %s", f.Slot.Topic, f.Slot.Partition, max(0, f.Offset-aroundOffsets), f.Offset+aroundOffsets, read.ID)}
 			e.Entries, e.Left = around(h, read, f)
+			e.finding = f
 			excerpts = append(excerpts, e)
 		}
 	}

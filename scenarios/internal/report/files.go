@@ -28,6 +28,7 @@ type junitSuite struct {
 	Timestamp  string          `xml:"timestamp,attr"`
 	Properties []junitProperty `xml:"properties>property"`
 	Cases      []junitCase     `xml:"testcase"`
+	Out        string          `xml:"system-out,omitempty"`
 }
 
 type junitProperty struct {
@@ -57,6 +58,14 @@ func JUnit(r *runfile.Run) ([]byte, error) {
 	suite := junitSuite{
 		Name: r.Scenario + "/" + r.Setup, Time: seconds(r.TookMS), Timestamp: r.StartedAt.UTC().Format(time.RFC3339),
 		Properties: []junitProperty{{"run_id", r.ID}, {"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"repro", r.Repro}},
+	}
+	suite.Out = junitOpening(r)
+	if len(r.Violations) > 0 && r.Verdict == runfile.Fail {
+		// Most readers show only a failure's own text, so the violations are a case, and the first.
+		summary := strings.Join(headlines(r.Programs, r.Violations, r.ViolationsOmitted), "; ")
+		problem := &junitProblem{"violations", summary, suite.Out + "\nrepro: " + r.Repro}
+		suite.Cases = append(suite.Cases, junitCase{Class: r.Scenario + ".run", Name: "violations", Time: "0", Failure: problem})
+		suite.Failures, suite.Out = 1, ""
 	}
 	for _, c := range r.Criteria {
 		tc := junitCase{Class: r.Scenario + "." + c.Aspect, Name: c.ID + ": " + c.Title, Time: "0", Out: "observed " + c.Observed + ", want " + c.Op + " " + c.Expected}
@@ -134,15 +143,15 @@ func firstLine(text string) string {
 func Markdown(r *runfile.Run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s: %s\n\n", r.Scenario, strings.ToUpper(string(r.Verdict)))
-	fmt.Fprintf(&b, "%s\n\n", r.Title)
+	fmt.Fprintf(&b, "%s\n\n", text.Markdown(r.Title))
+	for _, headline := range headlines(r.Programs, r.Violations, r.ViolationsOmitted) {
+		fmt.Fprintf(&b, "**%s**\n\n", text.Markdown(headline))
+	}
 	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, runTook(r),
 		r.StartedAt.UTC().Format(time.RFC3339))
+	markdownOpening(&b, r)
 	for _, f := range r.Failures {
-		lines, fence := text.Lines(strings.Join(failureLines(f), "\n")), "```"
-		for strings.Contains(lines, fence) {
-			fence += "`"
-		}
-		fmt.Fprintf(&b, "\n%s\n%s\n%s\n", fence, lines, fence)
+		b.WriteString(fenced(failureLines(f)))
 	}
 	for _, aspect := range aspectsOf(r) {
 		fmt.Fprintf(&b, "\n## %s\n\n| | criterion | observed | want |\n|---|---|---|---|\n", aspect)
@@ -158,7 +167,7 @@ func Markdown(r *runfile.Run) string {
 			if c.Detail != "" {
 				observed += "<br>" + text.Markdown(c.Detail)
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s %s |\n", c.Status, cell(title), observed, cell(c.Op), cell(c.Expected))
+			fmt.Fprintf(&b, "| %s | %s | %s | %s %s |\n", c.Status, text.Markdown(title), observed, cell(c.Op), cell(c.Expected))
 		}
 	}
 	b.WriteString("\n## Steps\n\n| stage | step | took | result |\n|---|---|---|---|\n")
@@ -173,7 +182,10 @@ func Markdown(r *runfile.Run) string {
 		}
 		fmt.Fprintf(&b, "| %s | %s (`%s`) | %.1f s | %s |\n", s.Stage, s.ID, s.Use, float64(s.TookMS)/1000, text.Markdown(result))
 	}
-	fmt.Fprintf(&b, "\nAgain: `%s`\n", r.Repro)
+	if strings.ContainsAny(r.Repro, "`\r\n") { // a user's command line can hold anything
+		return b.String() + "\nAgain:\n" + fenced([]string{r.Repro})
+	}
+	fmt.Fprintf(&b, "\nAgain: `%s`\n", text.Line(r.Repro))
 	return b.String()
 }
 

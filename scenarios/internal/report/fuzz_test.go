@@ -33,7 +33,7 @@ func FuzzRunFile(f *testing.F) {
 		if _, err := JUnit(r); err != nil {
 			t.Logf("no JUnit: %v", err)
 		}
-		if _, err := HTML(r, nil, nil); err != nil {
+		if _, err := HTML(r, nil, nil, nil); err != nil {
 			t.Logf("no HTML: %v", err)
 		}
 	})

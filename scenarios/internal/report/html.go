@@ -5,8 +5,8 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
+	"io/fs"
 	"path/filepath"
-	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -19,7 +19,6 @@ import (
 const (
 	stepsMax     = 500
 	failuresMax  = 30
-	movesMax     = 60
 	leftoversMax = 50
 )
 
@@ -35,6 +34,9 @@ type page struct {
 	// Contradicted: the record says pass, and the history holds violations.
 	Contradicted bool
 
+	*account
+	Chart timelineChart
+
 	Started  string
 	Took     string
 	Tiles    []tile
@@ -48,10 +50,8 @@ type page struct {
 
 	Balances                 []*balanced
 	Leaders, Replicas, Moves template.HTML
-	Moved                    []pageMove
 	Stages                   []pageStage
 
-	Excerpts   []Excerpt
 	Unanswered []Entry
 	Unsampled  string
 	Params     []pair
@@ -78,19 +78,12 @@ type pageStage struct {
 type pageStep struct {
 	runfile.Step
 	At, Lasted string
-	Bar        template.HTML
-}
-
-type pageMove struct {
-	runfile.Step
-	At, Lasted string
-	Bar        template.HTML
 }
 
 // HTML renders a run, what its clients saw and the samples among its events as
 // one page. It refers to nothing outside of itself and has no script. h may be
-// nil: then there is nothing about the traffic.
-func HTML(r *runfile.Run, h *history.History, events []runfile.Event) ([]byte, error) {
+// nil: then there is nothing about the traffic. dir is the run's directory, or nil.
+func HTML(r *runfile.Run, h *history.History, events []runfile.Event, dir fs.FS) ([]byte, error) {
 	p := page{
 		Run: r, Good: r.Verdict == runfile.Pass, Took: runTook(r), Started: r.StartedAt.UTC().Format("2 January 2006, 15:04:05 UTC"), More: map[string]int{},
 		Params: pairs(r.Params), Versions: pairs(r.Versions),
@@ -108,15 +101,18 @@ func HTML(r *runfile.Run, h *history.History, events []runfile.Event) ([]byte, e
 	if h == nil {
 		h = &history.History{}
 	}
-	if err := p.traffic(h); err != nil {
+	var err error
+	if p.account, err = accountOf(r, h, dir, true); err != nil {
 		return nil, err
 	}
+	p.Chart = chartOf(r, h, p.account)
+	p.traffic(h)
 	p.Balances = balances(r, samples, p.Disturbed)
 	p.Leaders, p.Replicas, p.Moves = overTime(r, samples, marksOf(p.Disturbed))
 	if p.Leaders == "" {
 		p.Unsampled = whyUnsampled(samples)
 	}
-	if p.Contradicted = p.Good && len(p.Excerpts) > 0; p.Contradicted {
+	if p.Contradicted = p.Good && len(p.Violations) > 0; p.Contradicted {
 		p.Good = false
 	}
 	p.steps(r)
@@ -164,9 +160,9 @@ func within(r *runfile.Run, path string) string {
 }
 
 // traffic fills in what the history tells.
-func (p *page) traffic(h *history.History) error {
+func (p *page) traffic(h *history.History) {
 	if len(h.Sends) == 0 {
-		return nil
+		return
 	}
 	end := endOf(h)
 	p.Disturbed = disturbances(h, end)
@@ -180,15 +176,7 @@ func (p *page) traffic(h *history.History) error {
 		}
 	}
 	p.Rate, p.Wait = overview(h, end, marksOf(p.Disturbed))
-	var err error
-	var left int
-	if p.Excerpts, left, err = violations(h); err != nil {
-		return err
-	}
-	p.More["violations"] = left
-	p.Unanswered, left = unanswered(h)
-	p.More["unanswered"] = left
-	return nil
+	p.Unanswered, p.More["unanswered"] = unanswered(h)
 }
 
 // whyUnsampled is why the charts of balance are not there.
@@ -201,38 +189,16 @@ func whyUnsampled(samples []runfile.Event) string {
 	return "The run left no samples of the cluster: it ended before the first."
 }
 
-// steps fills in the tables of steps, and the timeline of what moved or
-// disturbed.
+// steps fills in the tables of steps.
 func (p *page) steps(r *runfile.Run) {
-	end := int64(1)
-	for i := range r.Steps {
-		end = max(end, r.Steps[i].StartMS+r.Steps[i].TookMS)
-	}
-	begin := min(r.PreparedMS, end-1)
-	disturbs := map[string]bool{}
-	for _, d := range p.Disturbed {
-		disturbs[d.Step] = true
-	}
 	for _, s := range bounded(r.Steps, stepsMax, p.More, "steps") {
-		share := func(ms int64) float64 {
-			return min(1, max(0, float64(ms-begin)/float64(end-begin)))
-		}
-		class := "s1"
-		if s.Status == runfile.StepFailed {
-			class = "bad"
-		}
 		row := pageStep{Step: s, At: seconds1(float64(s.StartMS-r.PreparedMS)/1000, 60), Lasted: duration(float64(s.TookMS))}
-		row.Bar = span(class, share(s.StartMS), share(s.StartMS+s.TookMS), s.Title+": "+row.Lasted)
 		if n := len(p.Stages); n == 0 || p.Stages[n-1].ID != s.Stage {
 			p.Stages = append(p.Stages, pageStage{ID: s.Stage})
 		}
 		stage := &p.Stages[len(p.Stages)-1]
 		stage.Steps = append(stage.Steps, row)
-		if s.Outputs["state"] != "planned" && (disturbs[s.ID] || slices.Contains([]string{"brokers.rebalance", "broker.unload", "topic.move"}, s.Use)) {
-			p.Moved = append(p.Moved, pageMove{s, row.At, row.Lasted, row.Bar})
-		}
 	}
-	p.Moved = bounded(p.Moved, movesMax, p.More, "moves")
 	for i := range p.Stages {
 		total := int64(0)
 		for _, s := range p.Stages[i].Steps {
@@ -256,12 +222,15 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 				unknown++
 			}
 		}
-		violated := len(p.Excerpts) + p.More["violations"]
+		violated := p.ofBrokers
 		all = append(all, tile{"records acknowledged", count(acked), fmt.Sprintf("%s sent, %s of unknown outcome", count(len(h.Sends)), count(unknown)), ""},
 			tile{"violations found", count(violated), fmt.Sprintf("in %s complete reads", count(len(h.Reads))), classOf(violated == 0)})
 		if len(h.Reads) == 0 {
 			all[2].Class, all[2].Value, all[2].Note = "", "not judged", "the history holds no complete read"
 		}
+	}
+	for _, program := range p.Programs {
+		all = append(all, programTiles(program)...)
 	}
 	var worst *disturbed
 	for _, d := range p.Disturbed {
@@ -276,6 +245,18 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 		all = append(all, tile{"left behind", count(len(r.Leftovers)), "by the cleanup", "bad"})
 	}
 	return all
+}
+
+func programTiles(p runfile.Program) []tile {
+	violated := 0
+	for _, n := range p.Counts {
+		violated += n
+	}
+	return []tile{
+		{"outputs of " + p.Name, count(p.Outputs), "for " + count(p.Inputs) + " inputs", ""},
+		{"duplicates", count(p.Duplicates), count(p.Excused) + " allowed by " + p.Expect, ""},
+		{"violations of " + p.Expect, count(violated), "", classOf(violated == 0)},
+	}
 }
 
 func classOf(good bool) string {
@@ -332,3 +313,9 @@ var meanings = map[runfile.Verdict]string{
 
 // Meaning is the verdict in a sentence.
 func (p *page) Meaning() string { return meanings[p.Run.Verdict] }
+
+// Time is a moment of a history or a log, for people.
+func (p *page) Time(ms *int64) string { return sinceFirstStep(p.Run, ms) }
+
+// Cause says which fault came before a violation.
+func (p *page) Cause(v runfile.Violation) string { return causeOf(v) }

@@ -96,7 +96,7 @@ func parts(t *testing.T, data []byte) map[string]int {
 func TestHTMLOfARecordedRun(t *testing.T) {
 	r, h, events := recorded(t, "recorded")
 	r.Title = `<script src="x">`
-	data, err := HTML(r, h, events)
+	data, err := HTML(r, h, events, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestHTMLOfARecordedRun(t *testing.T) {
 func TestHTMLShowsALostRecord(t *testing.T) {
 	r, h, events := recorded(t, "recorded")
 	uid := lose(h)
-	data, err := HTML(r, h, events)
+	data, err := HTML(r, h, events, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestHTMLShowsALostRecord(t *testing.T) {
 	if !strings.Contains(text, `<tr class="subject">`) {
 		t.Error("the record's own lines are not marked")
 	}
-	for _, want := range []string{"acked_lost: " + uid, "no record here", "The run was recorded as passed", "send by move", "ok after", "delivered to"} {
+	for _, want := range []string{uid + " was acknowledged", "acked_lost", "no record here", "The run was recorded as passed", "send by move", "ok after", "delivered to"} {
 		if !strings.Contains(text, html.EscapeString(want)) {
 			t.Errorf("%q is not there", want)
 		}
@@ -138,7 +138,7 @@ func TestHTMLShowsALostRecord(t *testing.T) {
 
 func TestHTMLOfARunThatFailed(t *testing.T) {
 	r, h, events := recorded(t, "recorded-failed")
-	data, err := HTML(r, h, events)
+	data, err := HTML(r, h, events, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestHTMLOfARunThatFailed(t *testing.T) {
 }
 
 func TestHTMLWithoutHistoryOrSamples(t *testing.T) {
-	data, err := HTML(sample(), nil, nil)
+	data, err := HTML(sample(), nil, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +189,7 @@ func TestHTMLOfALongRunStaysSmall(t *testing.T) {
 		events = append(events, runfile.Event{Kind: runfile.Sampled, MS: int64(i) * 2000, Sample: s})
 	}
 	began := time.Now()
-	data, err := HTML(r, h, events)
+	data, err := HTML(r, h, events, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

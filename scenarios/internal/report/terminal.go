@@ -153,6 +153,7 @@ func (t *Terminal) Close() {}
 // Summary writes the tables of a finished run and its last lines.
 func (t *Terminal) Summary(r *runfile.Run) {
 	t.line("")
+	t.opening(r)
 	for _, aspect := range aspectsOf(r) {
 		t.line("%s", t.paint(bold, aspect))
 		for _, c := range r.Guards {
@@ -214,10 +215,7 @@ func pad(text string, width int) string {
 }
 
 func (t *Terminal) verdict(r *runfile.Run) {
-	code := map[runfile.Verdict]string{runfile.Pass: green, runfile.Inconclusive: yellow, runfile.Interrupted: yellow}[r.Verdict]
-	if code == "" {
-		code = red
-	}
+	code := colorOf(r.Verdict)
 	passed, judged := r.Passed()
 	for _, f := range r.Failures {
 		t.line("%s", strings.Join(failureLines(f), "\n"))

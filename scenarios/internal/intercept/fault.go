@@ -33,7 +33,8 @@ const (
 	// KillBeforeCommit kills a copy whose commit is on its way, and drops the commit.
 	KillBeforeCommit Kind = "kill-before-commit"
 	// KillAfterCommit delays a copy's produce requests, and kills it when a commit has taken effect meanwhile, or
-	// when one is overdue. The produce requests are dropped.
+	// when one is overdue. The produce requests are dropped. A copy that produces nothing is killed right after a
+	// commit, before which it was given a backlog.
 	KillAfterCommit Kind = "kill-after-commit"
 	// KillAfterProduce kills a copy after the broker has appended its produce request.
 	KillAfterProduce Kind = "kill-after-produce"

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -15,7 +17,9 @@ const (
 	autoCommitInterval = 5 * time.Second
 	// commitSlack is how late a commit may be before it is overdue.
 	commitSlack = 700 * time.Millisecond
-	// holdMax bounds how long produce requests are held. It is far below the clients' request timeouts.
+	// backlogFor is the least time for which fetches are delayed, and commitLead how long before a commit they go on.
+	backlogFor, commitLead = 300 * time.Millisecond, 80 * time.Millisecond
+	// holdMax bounds how long produces or fetches are held. It is far below the clients' request timeouts.
 	holdMax = 10 * time.Second
 )
 
@@ -93,13 +97,50 @@ func (in *injection) killAfterCommit(ctx context.Context) error {
 	if read(p, func() bool { return p.anyCopy(writes) }) {
 		return in.killWithOutputHeld(ctx)
 	}
-	// The output goes elsewhere and cannot be held, so the copy dies before it learns that its commit took effect.
-	c := in.first(ctx, atResponse, hasCommitted)
-	if c == nil {
+	return in.killWhileBusy(ctx)
+}
+
+// killWhileBusy is for output that goes elsewhere and cannot be held. The copy's fetches are delayed until just before
+// its next commit, so that it has a backlog to work on when that takes effect, and dies before it gets the response.
+func (in *injection) killWhileBusy(ctx context.Context) error {
+	p := in.proxy
+	var only *Endpoint
+	backlog := map[Partition]int64{} // where it begins
+	fetches := in.trap(atResponse, func(x *exchange) bool {
+		fetched := x.copy().fetched(x)
+		if len(fetched) == 0 || only != nil && x.copy() != only {
+			return false
+		}
+		only = x.copy()
+		for _, s := range fetched {
+			backlog[s.Partition] = s.To
+		}
+		return true
+	})
+	held := fetches.next(ctx, in.deadline)
+	if held == nil {
 		return nil
 	}
-	in.hit(c.copy(), c.advance, "killed %s right after its commit of %s", c.copy().name, describeSpans(c.advance))
-	return in.kill(ctx, c.copy())
+	e, began := held.copy(), time.Now()
+	living, cancel := during(ctx, e)
+	defer cancel()
+	_ = sleep.For(living, read(p, func() time.Duration { return e.untilCommit(began) })) // the next wait ends too
+	fetches.close()
+	in.deadline = in.deadline.Add(time.Since(began))
+	c := in.first(living, atResponse, func(x *exchange) bool {
+		return x.copy() == e && hasCommitted(x) && slices.ContainsFunc(x.advance, func(s Span) bool {
+			from, ok := backlog[s.Partition]
+			return ok && s.To > from
+		})
+	})
+	if c == nil {
+		if e.ended() {
+			in.miss("%s ended before it committed", e.name)
+		}
+		return nil
+	}
+	in.hit(e, c.advance, "killed %s right after its commit of %s", e.name, describeSpans(c.advance))
+	return in.kill(ctx, e)
 }
 
 // killWithOutputHeld loses records if the copy commits an input before the output is acknowledged, whether that commit
@@ -125,7 +166,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	})
 	holding, cancel := during(ctx, e)
 	defer cancel()
-	c := premature.next(holding, read(p, func() time.Time { return e.commitOverdue(began) }))
+	c := premature.next(holding, began.Add(min(read(p, e.commitInterval)+commitSlack, holdMax)))
 	switch {
 	case holding.Err() != nil:
 		in.miss("%s ended while its output was held", e.name)
@@ -141,16 +182,28 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	return in.kill(ctx, e)
 }
 
-// commitOverdue is when a copy that commits at its usual pace would have done so again. The caller holds proxy.mu.
-func (e *Endpoint) commitOverdue(now time.Time) time.Time {
-	var interval time.Duration
+// commitInterval is the longest of the copy's latest. The caller holds proxy.mu.
+func (e *Endpoint) commitInterval() (interval time.Duration) {
 	if len(e.commits) < commitsKept {
-		interval = autoCommitInterval
+		return autoCommitInterval
 	}
 	for i := 1; i < len(e.commits); i++ {
 		interval = max(interval, e.commits[i].Sub(e.commits[i-1]))
 	}
-	return now.Add(min(interval+commitSlack, holdMax))
+	return interval
+}
+
+// untilCommit is the time until just before a commit is due, and at least backlogFor. The caller holds proxy.mu.
+func (e *Endpoint) untilCommit(now time.Time) time.Duration {
+	interval := e.commitInterval()
+	if len(e.commits) == 0 || interval < backlogFor {
+		return backlogFor
+	}
+	wait := e.commits[len(e.commits)-1].Sub(now) - commitLead
+	for wait < backlogFor {
+		wait += interval
+	}
+	return min(wait, holdMax)
 }
 
 func (in *injection) timeOutTransaction(ctx context.Context) error {

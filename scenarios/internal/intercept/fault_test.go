@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -129,6 +130,28 @@ func TestEachFaultShowsItsBug(t *testing.T) {
 				t.Errorf("%s: %d lost, %d duplicated", o.Detail, lost, duplicated)
 			}
 		})
+	}
+}
+
+func TestKillAfterCommitNeedsNoOutputTopic(t *testing.T) {
+	r := newRig(t)
+	r.feed()
+	var stored sync.Map
+	r.start(func(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error {
+		if err := c.CommitRecords(ctx, inputs...); err != nil {
+			return err
+		}
+		for _, in := range inputs {
+			stored.Store(Span{Partition{in.Topic, in.Partition}, in.Offset, in.Offset + 1}, true)
+		}
+		return nil
+	})
+	o := r.hit(KillAfterCommit)
+	r.awaitRecovery()
+	first := o.Spans[0]
+	first.To = first.From + 1
+	if _, ok := stored.Load(first); ok {
+		t.Errorf("%s, but %v was stored", o.Detail, first)
 	}
 }
 

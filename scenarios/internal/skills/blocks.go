@@ -95,7 +95,7 @@ func (tree *Tree) checkBlocks(s skill) spec.Problems {
 }
 
 // nested is <a <b> c>, which reads as <a b c>.
-var nested = regexp.MustCompile(`<([^<>]*)<([^<>]*)>([^<>]*)>`)
+var nested = regexp.MustCompile(`<([^<>]*)<([^<>]*)>`)
 
 var expression = regexp.MustCompile(`\$\{([^}]*)\}`)
 
@@ -246,7 +246,10 @@ func stepCommand(s *spec.Scenario, step *spec.Step) string {
 		}
 		return "", false
 	})
-	return nested.ReplaceAllString(line, "<$1$2$3>")
+	for nested.MatchString(line) {
+		line = nested.ReplaceAllString(line, "<$1$2")
+	}
+	return line
 }
 
 // expectations are what the step waits for, and what the checks want of it.

@@ -38,7 +38,7 @@ type killOutputs struct {
 func init() {
 	define(meta{
 		name: "chaos.kill", needs: []setups.Ability{setups.AbilityKill, setups.AbilityStart, setups.AbilityAdmin}, risk: spec.Destructive, doc: "Kill a broker under load, see that writing goes on, restart it, wait until everything is in sync; again and again. The seed picks leader, controller or follower.",
-		command: "kill -KILL <pid>; <restart it>; ister admin cluster status",
+		command: "for i in $(seq {rounds}); do kill -KILL <pid>; <restart it>; ister admin cluster status; done",
 		note:    "rounds {rounds}, worst unavailability ms {worst_unavailability_ms}",
 	}, chaosKill, nil)
 }

@@ -98,7 +98,7 @@ type statusOutputs struct {
 func init() {
 	define(meta{
 		name: "cluster.start", risk: spec.Additive, doc: "Start the brokers that form the cluster, and wait until each is ready.",
-		command: "ister broker --seed-nodes <raft addresses> --data-dir <dir> --broker-addr <addr> --admin-addr <addr> --raft-addr <addr>",
+		command: "ister broker --seed-nodes <raft addresses> --data-dir <dir of each broker> --broker-addr <addr> --admin-addr <addr> --raft-addr <addr>",
 		note:    "{names}",
 	}, clusterStart, nil)
 	define(meta{

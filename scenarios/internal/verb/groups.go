@@ -66,7 +66,8 @@ type coordinatorOutputs struct {
 func init() {
 	define(meta{
 		name: "groups.start", risk: spec.Additive, doc: "Have consumer groups read a load, and commit as they go.",
-		command: "kcat -b <broker> -G <group> <topic>", note: "took ms {took_ms}",
+		command: "for i in $(seq {members}); do kcat -b <broker> -G <each group of {kinds}> <topics> & done",
+		note:    "took ms {took_ms}",
 	}, groupsStart, nil)
 	define(meta{
 		name: "groups.wait", risk: spec.ReadOnly, doc: "Wait until consumer groups have settled, or have read everything.",

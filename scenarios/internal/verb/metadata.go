@@ -70,7 +70,8 @@ func init() {
 		name: "namespace.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete an empty namespace.", command: "ister admin namespaces delete {name}",
 	}, namespaceDelete, nil)
 	define(meta{
-		name: "topic.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete topics with their records.", command: "ister admin topics delete {name}",
+		name: "topic.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete topics with their records.",
+		command: "for i in $(seq {count}); do ister admin topics delete {name}$i; done",
 	}, topicDelete, nil)
 }
 

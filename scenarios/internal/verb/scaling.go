@@ -50,15 +50,19 @@ type decommissionOutputs struct {
 func init() {
 	define(meta{
 		name: "broker.join", needs: []setups.Ability{setups.AbilityJoin, setups.AbilityAdmin}, risk: spec.Additive, disturbs: true,
-		doc:     "Make a join token, start brokers that join with it by themselves, and wait until they serve.",
-		command: "ister admin cluster join-tokens create --uses {brokers} >join-token; ister broker --auto-join --seed-nodes <raft addresses> --join-token-file join-token --data-dir <dir> --broker-addr <addr> --admin-addr <addr> --raft-addr <addr>",
-		note:    "{names} serve after {took_ms} ms",
+		doc: "Make a join token, start brokers that join with it by themselves, and wait until they serve.",
+		command: "ister admin cluster join-tokens create --uses {brokers} >join-token; for i in $(seq {brokers}); do " +
+			"ister broker --auto-join[ --replace <id of {replaces}>] --seed-nodes <raft addresses> " +
+			"--join-token-file join-token --data-dir <dir> --broker-addr <addr> --admin-addr <addr> --raft-addr <addr> & done",
+		note: "{names} serve after {took_ms} ms",
 	}, join, nil)
 	define(meta{
 		name: "cluster.decommission", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, disturbs: true,
-		doc:     "Have the controller drain brokers and remove them for ever, and wait until their processes have ended; or take that back.",
-		command: "ister admin cluster decommission <ids of {brokers}>[ --cancel?cancel] --wait",
-		note:    "removed {removed}, voters {voters}, {took_ms} ms",
+		doc: "Have the controller drain brokers and remove them for ever, and wait until their processes have ended; or take that back.",
+		command: "[for i in $(seq {flips}); do ister admin cluster decommission <ids of {brokers}>; " +
+			"ister admin cluster decommission <ids of {brokers}> --cancel; done;] " +
+			"ister admin cluster decommission <ids of {brokers}>[ --cancel?cancel][ --wait?!begin]",
+		note: "removed {removed}, voters {voters}, {took_ms} ms",
 	}, decommission, nil)
 }
 

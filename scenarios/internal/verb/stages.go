@@ -63,12 +63,14 @@ func init() {
 	needs := []setups.Ability{setups.AbilityAdmin}
 	define(meta{
 		name: "cluster.preflight", needs: needs, risk: spec.ReadOnly, doc: "Tell what stands in the way of a change of members, by the code that makes it.",
-		command: "ister admin cluster preflight {change} {nodes}", note: "ready {ready}, blockers {blockers}, {first}",
+		command: "ister admin cluster preflight {change}[ {nodes}]", note: "ready {ready}, blockers {blockers}, {first}",
 	}, preflight, nil)
 	define(meta{
 		name: "cluster.onboard", needs: needs, risk: spec.Disruptive, disturbs: true,
-		doc:     "Give a new broker its share in small batches: show a plan, start exactly that, wait, and go on until nothing is left to move.",
-		command: "ister admin cluster onboarding advance --node-id {node_id} --max-moves {max_moves} --wait", note: "batches {batches}, moves {moves}, replicas {replicas}",
+		doc: "Give a new broker its share in small batches: show a plan, start exactly that, wait, and go on until nothing is left to move.",
+		command: "ister admin cluster onboarding advance --node-id {node_id} --max-moves {max_moves} --wait; " +
+			"<again until it has its share>",
+		note: "batches {batches}, moves {moves}, replicas {replicas}",
 	}, onboard, nil)
 	define(meta{
 		name: "cluster.scale_in", needs: needs, risk: spec.Destructive, disturbs: true, doc: "Take the next step of a broker's way out, and wait until it is done; or take the broker back.",

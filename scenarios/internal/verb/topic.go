@@ -98,8 +98,10 @@ type moveOutputs struct {
 func init() {
 	define(meta{
 		name: "topic.create", risk: spec.Additive, doc: "Create topics.",
-		command: "ister admin topics create {name} --dispatch-strategy {dispatch}[ --partitions {partitions}][ --replication-factor {replication_factor}]",
-		note:    "count {count}",
+		command: "for i in $(seq {count}); do ister admin topics create {name}$i --dispatch-strategy {dispatch}" +
+			"[ --partitions {partitions}][ --replication-factor {replication_factor}]" +
+			"[ --config retention.bytes={retention_bytes}][ --config segment.bytes={segment_bytes}]; done",
+		note: "count {count}",
 	}, topicCreate, nil)
 	define(meta{
 		name: "topic.list", risk: spec.ReadOnly, doc: "List topics, and count partitions without a leader.", command: "ister admin topics list --namespace {namespace}",

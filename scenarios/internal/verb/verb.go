@@ -205,7 +205,7 @@ func (v *Verb) Note(outputs map[string]any) string {
 // CommandLine renders the equivalent command. value gives the text of an input and
 // whether it is given.
 func (v *Verb) CommandLine(value func(name string) (string, bool)) string {
-	return renderCommand(v.Command, value)
+	return unrolled(renderCommand(v.pattern(value), v.asWords(value)))
 }
 
 func renderCommand(pattern string, value func(string) (string, bool)) string {

@@ -27,7 +27,7 @@ func TestVerbsAreDescribed(t *testing.T) {
 		if v.Disturbs && v.Risk == spec.ReadOnly {
 			t.Errorf("%s disturbs and is read-only", name)
 		}
-		v.CommandLine(func(input string) (string, bool) {
+		renderCommand(v.Command+variants[name].pattern, func(input string) (string, bool) {
 			if _, ok := v.Inputs.Field(input); !ok {
 				t.Errorf("%s: its command has {%s}, which is no input", name, input)
 			}

@@ -55,7 +55,7 @@ var layers = [][]string{
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
-	{"scenarios/internal/intercept"},
+	{"scenarios/internal/intercept", "scenarios/internal/driver"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"internal/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},

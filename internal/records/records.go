@@ -1,0 +1,262 @@
+// Package records reads a bounded page of a topic's records, for tools that show them. It reads as a read_committed
+// consumer does, joins no group, and commits nothing.
+package records
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/userinput"
+)
+
+// The values of Query.From, besides an offset and a time.
+const (
+	Earliest = "earliest"
+	Latest   = "latest" // the newest records
+)
+
+// AllPartitions is the Query.Partition for all of them.
+const AllPartitions = -1
+
+const (
+	fetchMaxBytes = 1 << 20
+	// unpackedMaxBytes bounds one batch: anybody can write one that decompresses to gigabytes.
+	unpackedMaxBytes = 16 << 20
+	// scanMaxBytes bounds what one Read fetches while it searches.
+	scanMaxBytes = 64 << 20
+)
+
+// ErrQuery is in the error of a query that cannot be answered as it is.
+var ErrQuery = errors.New("invalid query")
+
+// Query says which records are wanted.
+type Query struct {
+	Topic     string // as Kafka clients name it
+	Partition int32
+	From      string
+	// Contains keeps the records that have this text in their key, their value or a header. It does not go with Latest.
+	Contains string
+	Limit    int // at least 1
+	// Resume is the Next of the page before, for the same query.
+	Resume *Position
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	Partition int32
+	Offset    int64
+}
+
+// Page is the answer to a query.
+type Page struct {
+	// Records are by partition and offset. Those of Latest are by time.
+	Records []*kgo.Record
+	// Next is where the next page begins; nil after the last one, and for Latest.
+	Next *Position
+	// Offsets is how many the partitions hold, and Unstable how many of them an open transaction hides.
+	Offsets, Unstable int64
+}
+
+// span is what can be read of a partition.
+type span struct {
+	partition, leader int32
+	start, end        int64 // The end is the last stable offset.
+}
+
+type reader struct {
+	client  *kgo.Client
+	query   Query
+	topicID [16]byte
+	fetched int // bytes
+}
+
+// Read answers a query with a client of these options. A partition that cannot be read is an error, never a gap.
+func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
+	if q.From == Latest && (q.Contains != "" || q.Resume != nil) {
+		return Page{}, fmt.Errorf("%w: a search or a next page begins at earliest, an offset or a time", ErrQuery)
+	}
+	client, err := kgo.NewClient(append(slices.Clip(options), kgo.MaxDecompressBatchBytes(unpackedMaxBytes))...)
+	if err != nil {
+		return Page{}, err
+	}
+	defer client.Close()
+	r, page := &reader{client: client, query: q}, Page{}
+	spans, err := r.spans(ctx, &page)
+	switch {
+	case err != nil:
+	case q.From == Latest:
+		err = r.newest(ctx, spans, &page)
+	default:
+		err = r.forward(ctx, spans, &page)
+	}
+	return page, err
+}
+
+// spans lists the partitions that are asked for, each from where the query begins.
+func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
+	admin, q := kadm.NewClient(r.client), r.query
+	topics, err := admin.ListTopicsWithInternal(ctx, q.Topic)
+	if err = cmp.Or(err, topics[q.Topic].Err); err != nil {
+		return nil, fmt.Errorf("find the topic %s: %w", q.Topic, err)
+	}
+	topic := topics[q.Topic]
+	if _, ok := topic.Partitions[q.Partition]; !ok && q.Partition != AllPartitions {
+		return nil, fmt.Errorf("%w: partition: got %d, expected 0 to %d", ErrQuery, q.Partition, len(topic.Partitions)-1)
+	}
+	r.topicID = topic.ID
+	// Each call gives what it has when some partitions fail. Only those that are to be read matter.
+	// The ends come before the stable offsets, so that a record written in between does not count as unstable.
+	starts, startsErr := admin.ListStartOffsets(ctx, q.Topic)
+	ends, endsErr := admin.ListEndOffsets(ctx, q.Topic)
+	stable, stableErr := admin.ListCommittedOffsets(ctx, q.Topic)
+	begins, beginsErr := starts, error(nil)
+	offset, notOffset := strconv.ParseUint(q.From, 10, 63)
+	if notOffset != nil && q.From != Earliest && q.From != Latest {
+		at, err := userinput.Time(q.From, time.UTC)
+		if err != nil {
+			const expected = "earliest, latest, an offset, or a time such as 2026-01-31T12:00:00Z"
+			return nil, fmt.Errorf("%w: from: got %.40q, expected %s", ErrQuery, q.From, expected)
+		}
+		offset = 0
+		begins, beginsErr = admin.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), q.Topic)
+	}
+	var spans []span
+	for _, p := range topic.Partitions.Sorted() {
+		if q.Partition != AllPartitions && p.Partition != q.Partition {
+			continue
+		}
+		var failed error
+		of := func(listed kadm.ListedOffsets, err error) int64 {
+			o, ok := listed.Lookup(q.Topic, p.Partition)
+			if !ok || o.Err != nil {
+				failed = cmp.Or(failed, o.Err, err, error(kerr.LeaderNotAvailable))
+			}
+			return o.Offset
+		}
+		s := span{p.Partition, p.Leader, max(of(begins, beginsErr), int64(offset)), of(stable, stableErr)}
+		page.Offsets += of(ends, endsErr) - of(starts, startsErr)
+		page.Unstable += max(0, of(ends, endsErr)-s.end)
+		if failed != nil {
+			return nil, fmt.Errorf("list the offsets of partition %d: %w", p.Partition, failed)
+		}
+		spans = append(spans, s)
+	}
+	return spans, nil
+}
+
+// forward reads partition after partition until the page is full or enough was searched.
+func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
+	for _, s := range spans {
+		if at := r.query.Resume; at != nil && s.partition < at.Partition {
+			continue
+		} else if at != nil && s.partition == at.Partition {
+			s.start = max(s.start, at.Offset)
+		}
+		for s.start < s.end {
+			if len(page.Records) == r.query.Limit || r.fetched > scanMaxBytes {
+				page.Next = &Position{s.partition, s.start}
+				return nil
+			}
+			fetched, err := r.fetch(ctx, &s)
+			if err != nil {
+				return err
+			}
+			for _, record := range slices.DeleteFunc(fetched, r.isFiltered) {
+				if len(page.Records) == r.query.Limit {
+					page.Next = &Position{s.partition, record.Offset}
+					return nil
+				}
+				page.Records = append(page.Records, record)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *reader) isFiltered(record *kgo.Record) bool {
+	text := []byte(r.query.Contains)
+	inHeader := func(h kgo.RecordHeader) bool {
+		return bytes.Contains([]byte(h.Key), text) || bytes.Contains(h.Value, text)
+	}
+	return !bytes.Contains(record.Key, text) && !bytes.Contains(record.Value, text) &&
+		!slices.ContainsFunc(record.Headers, inHeader)
+}
+
+// newest takes the last records of each partition, and keeps the newest of them.
+func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
+	limit := r.query.Limit
+	for _, s := range spans {
+		var tail []*kgo.Record
+		// Markers, aborted transactions and compaction leave offsets without a record, so the window may have to grow.
+		for width := int64(limit); len(tail) < limit && s.end > s.start; width *= 2 {
+			window := span{s.partition, s.leader, max(s.start, s.end-width), s.end}
+			s.end = window.start
+			var older []*kgo.Record
+			for window.start < window.end {
+				fetched, err := r.fetch(ctx, &window)
+				if err != nil {
+					return err
+				}
+				older = last(append(older, fetched...), limit)
+			}
+			tail = last(append(older, tail...), limit)
+		}
+		page.Records = append(page.Records, tail...)
+		slices.SortStableFunc(page.Records, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+		page.Records = last(page.Records, limit)
+	}
+	return nil
+}
+
+func last(records []*kgo.Record, n int) []*kgo.Record {
+	return slices.Delete(records, 0, max(0, len(records)-n))
+}
+
+// fetch returns the next records of a span, and moves its start past them. A consumer cannot be used here: it does
+// not tell an empty response from a late one.
+func (r *reader) fetch(ctx context.Context, s *span) ([]*kgo.Record, error) {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.partition, s.start, fetchMaxBytes
+	request := kmsg.NewPtrFetchRequest()
+	request.MaxBytes, request.IsolationLevel = fetchMaxBytes, 1 // read_committed
+	request.Topics = []kmsg.FetchRequestTopic{
+		{Topic: r.query.Topic, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	}
+	failed := func(err error) error {
+		return fmt.Errorf("read partition %d at offset %d: %w", s.partition, s.start, err)
+	}
+	response, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
+	switch {
+	case err != nil:
+		return nil, failed(err)
+	case response.ErrorCode != 0:
+		return nil, failed(kerr.ErrorForCode(response.ErrorCode))
+	case len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1:
+		return nil, failed(kerr.ThrottlingQuotaExceeded) // A throttled fetch gets a response without partitions.
+	}
+	raw := &response.Topics[0].Partitions[0]
+	r.fetched += len(raw.RecordBatches)
+	decompressor, _ := r.client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Offset: s.start, IsolationLevel: kgo.ReadCommitted(), Topic: r.query.Topic, Partition: s.partition,
+	}, raw, decompressor, nil)
+	if got.Err != nil {
+		return nil, failed(got.Err)
+	}
+	if next <= s.start { // Compaction has left nothing up to the end.
+		next = s.end
+	}
+	s.start = next
+	return slices.DeleteFunc(got.Records, func(record *kgo.Record) bool { return record.Offset >= s.end }), nil
+}

@@ -31,13 +31,16 @@ var plausible = map[string]map[string]any{
 	"groups_reset_offsets": {"group_id": "billing", "to": "earliest"},
 }
 
+// needsMore are the tools that need more than the stub of the admin API. They have tests of their own.
+var needsMore = map[string]bool{"records_read": true, "records_write": true, "scenario_write": true, "program_test": true}
+
 // TestNothingIsChangedWithoutAPlan calls every tool of the admin API: read-only
 // and planned ones change nothing, and planned ones act once they have a plan_id.
 func TestNothingIsChangedWithoutAPlan(t *testing.T) {
 	cluster := newStub(t)
 	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints, c.Filter.Toolsets = []string{cluster.url}, Toolsets }), revisions[2])
 	for _, row := range table() {
-		if row.toolset == toolsetScenario || row.name == "diagnose_machine" {
+		if !row.isAdmin() || needsMore[row.name] {
 			continue
 		}
 		before := len(cluster.made())
@@ -137,7 +140,7 @@ func TestTheClusterRefusesALatePlan(t *testing.T) {
 	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints, c.Filter.Toolsets = []string{cluster.url}, Toolsets }), revisions[1])
 	tried := 0
 	for _, row := range table() {
-		if !row.planned() || restsOnNoPlacement[row.name] {
+		if !row.planned() || !row.isAdmin() || restsOnNoPlacement[row.name] {
 			continue
 		}
 		args := map[string]any{"plan_id": c.ok(row.name, plausible[row.name])["plan_id"]}

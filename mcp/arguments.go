@@ -37,6 +37,9 @@ type argument struct {
 	bytesMax int      // of a string; 0: textMax
 	min, max int64    // of an integer, both inclusive; max 0: no bound
 	fallback any      // the value when it is left out
+	// plain lists only the type: the name says the rest, or the instructions do. Every model reads the whole list.
+	plain      bool
+	mayBeEmpty bool // a string, although it is required
 }
 
 // The bounds of arguments.
@@ -89,18 +92,23 @@ func (a argument) schema() map[string]any {
 		if a.min > 0 {
 			out["minimum"] = a.min
 		}
-		if a.max > 0 {
+		if a.max > 0 && a.max < nodeIDMax {
 			out["maximum"] = a.max
 		}
 	case kindBoolean:
 		out["type"] = "boolean"
 	case kindStrings:
-		out["type"], out["items"], out["maxItems"] = "array", one, listMax
+		out["type"], out["items"] = "array", one
 	case kindMap:
-		out["type"], out["additionalProperties"], out["maxProperties"] = "object", map[string]any{"type": "string"}, listMax
+		out["type"], out["additionalProperties"] = "object", map[string]any{"type": "string"}
 	}
 	if a.fallback != nil && a.fallback != false && a.fallback != int64(0) {
 		out["default"] = a.fallback
+	}
+	if a.plain {
+		maps.DeleteFunc(out, func(key string, _ any) bool {
+			return slices.Contains([]string{"description", "default", "minimum", "maximum"}, key)
+		})
 	}
 	return out
 }
@@ -174,7 +182,7 @@ func validate(t *tool, raw json.RawMessage) (input, error) {
 		value, isThere := given[a.name]
 		if !isThere || bytes.Equal(bytes.TrimSpace(value), []byte("null")) {
 			if a.required {
-				return in, &failure{Code: codeMissingArgument, Message: fmt.Sprintf("%s needs the argument %s", t.name, a.name), Got: "nothing", Expected: fmt.Sprintf("%s (%s): %s", a.name, a.kind, a.doc)}
+				return in, &failure{Code: codeMissingArgument, Message: fmt.Sprintf("%s needs the argument %s", t.name, a.name), Got: "nothing", Expected: strings.TrimSuffix(fmt.Sprintf("%s (%s): %s", a.name, a.kind, a.doc), ": ")}
 			}
 			if a.fallback != nil {
 				in.values[a.name] = a.fallback
@@ -296,7 +304,7 @@ func (a argument) checkText(text string) string {
 	switch most := cmp.Or(a.bytesMax, textMax); {
 	case len(text) > most:
 		return fmt.Sprintf("is longer than %d bytes", most)
-	case a.required && text == "":
+	case a.required && text == "" && !a.mayBeEmpty:
 		return "is empty"
 	case len(a.oneOf) > 0 && !slices.Contains(a.oneOf, text):
 		return "is not known" + didYouMean(text, a.oneOf)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 )
@@ -49,6 +50,9 @@ func (l *auditLog) write(e entry) {
 // secretName matches argument and config names whose values are not logged.
 var secretName = regexp.MustCompile(`(?i)token|secret|passw|credential|key$`)
 
+// payloads are the arguments with the content of records, which is not logged either.
+var payloads = []string{"values", "keys", "headers"}
+
 // redacted copies arguments for the log: secrets and a plan's seal are left out,
 // and long texts are cut.
 func redacted(values map[string]any) map[string]any {
@@ -64,7 +68,7 @@ func redacted(values map[string]any) map[string]any {
 			}
 			value = redacted(pairs)
 		}
-		if secretName.MatchString(name) || name == "plan_id" && value != "" {
+		if secretName.MatchString(name) || slices.Contains(payloads, name) || name == "plan_id" && value != "" {
 			value = "(left out)"
 		}
 		out[name] = value

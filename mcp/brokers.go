@@ -11,6 +11,7 @@ import (
 
 func brokerTools() []tool {
 	broker := nodeArgument("broker_id", "node id of the broker")
+	broker.plain = true
 	return []tool{
 		{
 			name: "brokers_list", title: "List brokers", toolset: toolsetBrokers, risk: ReadOnly, list: "brokers",

@@ -18,6 +18,9 @@ const anonymous = "User:ANONYMOUS"
 // principalKey is the key of the caller's principal in a context, where the cluster has named one.
 type principalKey struct{}
 
+// tokenKey is the key of the caller's token of the cluster, for Kafka's port.
+type tokenKey struct{}
+
 // authenticate checks the bearer token of a request, and returns the context in which its tools run. When it returns
 // false, it has answered the request.
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOptions) (context.Context, bool) {
@@ -28,7 +31,7 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOpti
 		return nil, false
 	}
 	if s.config.ClusterTokens {
-		return s.askCluster(client.WithToken(r.Context(), token), w)
+		return s.askCluster(context.WithValue(client.WithToken(r.Context(), token), tokenKey{}, token), w)
 	}
 	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(o.Token))
 	if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {

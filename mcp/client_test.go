@@ -205,7 +205,7 @@ func TestEveryRevisionOverEveryTransport(t *testing.T) {
 			t.Run(name+" "+revision, func(t *testing.T) {
 				c := open(t)
 				list, err := c.ListTools(t.Context(), protocol.ListToolsRequest{})
-				if err != nil || len(list.Tools) == 0 || len(list.Tools) > 40 || list.NextCursor != "" {
+				if err != nil || len(list.Tools) == 0 || len(list.Tools) > 40+len(listedLast) || list.NextCursor != "" {
 					t.Fatalf("%d tools, next %q, %v", len(list.Tools), list.NextCursor, err)
 				}
 				c.ok("scenario_list", nil)

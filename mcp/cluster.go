@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	dryRunArgument    = argument{name: "dry_run", kind: kindBoolean, doc: "only say what would be done", fallback: false}
+	dryRunArgument    = argument{name: "dry_run", kind: kindBoolean, plain: true, fallback: false}
 	operationArgument = argument{name: "operation_id", kind: kindString, doc: "id of an operation, such as op-17", required: true, pattern: patternOperation}
 	reasonArgument    = argument{name: "reason", kind: kindString, doc: "why, for the record"}
 )

@@ -47,6 +47,9 @@
 //	brokers.go        broker tools
 //	topics.go         topic and namespace tools
 //	groups.go         consumer group tools
+//	lag.go            groups_lag; lag_reasons.go says why a group lags
+//	records.go        reading and writing records
+//	target.go         which cluster an admin tool talks to
 //	scaling.go        brokers that join and leave by themselves, and upgrades
 //	stages.go         brokers that a person brings in and out by stages
 //	moves.go          how fast replicas are moved, and whether they agree

@@ -76,6 +76,13 @@ type failure struct {
 	Fix   *fix `json:"fix,omitempty"`
 	// Plan is what would be done, where a plan_id is asked for.
 	Plan map[string]any `json:"plan,omitempty"`
+	// Cluster is the one that an admin tool talked to.
+	Cluster *target `json:"cluster,omitempty"`
+}
+
+// invalid is the failure of an argument that is well formed, and wrong all the same.
+func invalid(message string, got any, expected string) *failure {
+	return &failure{Code: codeInvalidArgument, Message: message, Got: abridge(fmt.Sprint(got)), Expected: expected}
 }
 
 // Error implements error.

@@ -123,7 +123,7 @@ type drive struct {
 
 func (d drive) run(t *testing.T) {
 	f := d.stdio()
-	if n := len(f.tools()); n > 40 {
+	if n := len(f.tools()); n > 40+len(listedLast) {
 		t.Fatalf("%d tools", n)
 	}
 	if steps := f.ok("scenario_plan", map[string]any{"scenario": d.scenario})["steps"].([]any); len(steps) == 0 {

@@ -29,6 +29,7 @@ type answer struct {
 	body    any // encodes to a JSON object
 	summary string
 	next    []step
+	cluster *target // of an admin tool
 }
 
 // message makes the answer out of one of the admin API, as the CLI prints it.
@@ -64,6 +65,9 @@ func (s *Server) result(t *tool, in input, a *answer) (*protocol.CallToolResult,
 		return nil, err
 	}
 	out["summary"] = a.summary
+	if a.cluster != nil {
+		out["cluster"] = a.cluster
+	}
 	next := []step{}
 	for _, n := range a.next {
 		if call, ok := s.offered(n); ok {

@@ -180,6 +180,7 @@ func (s *Server) startRun(ctx context.Context, id string, args []string) error {
 	select {
 	case err := <-ended:
 		if err == nil {
+			s.lastRun.Store(&id)
 			return nil
 		}
 		text := strings.TrimPrefix(strings.TrimSpace(said.String()), "Error: ")

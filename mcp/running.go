@@ -33,7 +33,7 @@ const (
 	logBytes   = 6 << 10
 )
 
-var runArgument = argument{name: "run_id", kind: kindString, doc: "run_id that scenario_start returned, or last", required: true, pattern: patternRun}
+var runArgument = argument{name: "run_id", kind: kindString, doc: "a run, or last", required: true, pattern: patternRun}
 
 // runSummary is a run in few words.
 type runSummary struct {
@@ -62,6 +62,7 @@ func summaryOf(info scenarios.RunInfo) runSummary {
 	if r.Verdict == runfile.Running && !info.Live {
 		out.Verdict, out.Ended = verdictAbandoned, true
 	}
+	out.Live, out.Paused = out.Live && !out.Ended, out.Paused && !out.Ended // After the verdict, the runner only exits.
 	return out
 }
 
@@ -184,7 +185,7 @@ func (w *waiting) take(e runfile.Event) bool {
 		return true
 	}
 	if e.Kind == "step_started" {
-		if e.Step != nil {
+		if e.Step != nil && e.Step.During == "" {
 			w.out.Doing = e.Step.Stage + "/" + e.Step.ID + ": " + e.Step.Title
 		}
 		w.out.LastSeq = e.Seq
@@ -209,7 +210,7 @@ func (w *waiting) take(e runfile.Event) bool {
 	w.bytes += size
 	w.out.Events, w.out.LastSeq = append(w.out.Events, row), e.Seq
 	switch {
-	case e.Kind == "step_ended":
+	case e.Kind == "step_ended" && (e.Step == nil || e.Step.During == ""):
 		w.out.Doing = ""
 	case e.Kind == "run_ended":
 		w.reason = true
@@ -235,7 +236,8 @@ func waitScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	ticker := time.NewTicker(waitPoll)
 	defer ticker.Stop()
 	var asked time.Time
-	var final *runSummary // how it ended, by its runner being gone
+	var events []runfile.Event // read, and not yet taken
+	var final *runSummary      // how it ended, by its runner being gone
 	for over := false; ; {
 		// The record and the state are read before the events: what they call ended
 		// or paused has written them.
@@ -248,8 +250,14 @@ func waitScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 		if !w.out.Ended && final != nil {
 			w.out.Verdict, w.out.Ended = final.Verdict, true
 		}
-		for _, e := range at.events {
-			if e.Seq > after && !w.take(e) {
+		// The runner tells its verdict in an event, then writes the reports, which may change it, and then the record.
+		// Until then the event is held back: no result says both pass and running.
+		for events = append(events, at.events...); len(events) > 0; events = events[1:] {
+			e := events[0]
+			if e.Kind == runfile.RunEnded {
+				e.Text = w.out.Verdict
+			}
+			if e.Kind == runfile.RunEnded && !w.out.Ended || e.Seq > after && !w.take(e) {
 				break
 			}
 		}
@@ -318,7 +326,7 @@ func (w *waiting) answer() *answer {
 	case w.out.More:
 		a.summary, a.next = "More events are there already", []step{again}
 	case w.out.Ended:
-		a.summary = "The run has ended: " + w.out.Verdict
+		a.summary, w.out.Doing = "The run has ended: "+w.out.Verdict, ""
 		a.next = []step{{"scenario_report", map[string]any{"run_id": w.out.RunID}, "see the verdict"}}
 		if w.out.Verdict == verdictAbandoned {
 			a.next = append(a.next, step{"scenario_stop", map[string]any{"run_id": w.out.RunID}, "its runner is gone: end what it left"})
@@ -355,7 +363,7 @@ func statusScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	for _, info := range infos {
 		if only == "" || info.Run.ID == only {
 			rows = append(rows, summaryOf(info))
-			if info.Live {
+			if summaryOf(info).Live {
 				live++
 			}
 		}
@@ -542,5 +550,5 @@ func stopScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: summaryOf(info), summary: "The run has ended: " + string(info.Run.Verdict), next: nextOfRun(summaryOf(info))}, nil
+	return &answer{body: summaryOf(info), summary: "The run has ended: " + summaryOf(info).Verdict, next: nextOfRun(summaryOf(info))}, nil
 }

@@ -27,6 +27,9 @@ func (t *tool) outputSchema() json.RawMessage {
 	}
 	properties["summary"] = map[string]any{"type": "string", "description": "the result in one line"}
 	properties["next"] = map[string]any{"type": "array", "items": map[string]any{"type": "object"}, "description": "calls that make sense now: tool, args, why"}
+	if t.isAdmin() {
+		properties["cluster"] = typeSchema[target]()
+	}
 	if t.list != "" {
 		properties["total"] = map[string]any{"type": "integer", "description": "rows of " + t.list}
 		properties["next_cursor"] = map[string]any{"type": "string", "description": "there are more rows: pass it as cursor"}

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
@@ -77,17 +78,25 @@ type Server struct {
 	// stepTable has the steps of the shipped scenarios, by scenario and step.
 	stepTable map[string]map[string]scenarios.StepTool
 
+	*mutable
+}
+
+// mutable is what changes in a Server. Its copies for the clusters of runs share it.
+type mutable struct {
+	lastRun atomic.Pointer[string] // the id of the run that was started last
+
 	mu    sync.RWMutex
 	tools map[string]*tool // guarded by mu: those that are offered
 	told  map[string]int64 // guarded by mu: by client and run, the last event that scenario_wait returned
 }
 
 // instructions are what a client tells its model about all of it.
-const instructions = `Ister is a Kafka-protocol message broker. Scenarios start their own brokers on this machine, run steps under load and judge what clients saw; the other tools administer the cluster at the admin endpoint.
-To mend or change a cluster: diagnose_health, then the calls in next of each result. What only a person can do is in person: ask for it.
-To prove something: scenario_list with about, in words; then the calls in next. A run goes on without you: come back with its run_id at any time. Step by step: scenario_start with pause each, then scenario_step.
-Tools that can disturb or destroy show a plan and a plan_id when called without one; call again with it to act.
-Every error says code, got, expected, and often fix: the call that repairs.`
+const instructions = `Ister is a Kafka-protocol message broker and a test runner. Each result has next: the calls that lead on. Each error says code, got, expected, and often fix: the call that repairs.
+To mend or change a cluster: diagnose_health. What only a person can do is in person: ask for it. Why a consumer group lags: groups_lag.
+To prove something: scenario_list with about, in words. If none fits, scenario_verbs teaches how to write one. To test the user's own program under faults: program_test.
+A run starts its own brokers on this machine and goes on without you: come back with its run_id at any time. Step by step: scenario_start with pause each, then scenario_step.
+The other tools talk to the cluster at the admin endpoint, or with run_id to that of a live or kept run; cluster in each result says which answered.
+Tools that can disturb or destroy show a plan and a plan_id when called without one; call again with it to act. For more of a list, pass next_cursor as cursor.`
 
 // New makes a server; it connects to nothing yet.
 func New(config Config) (*Server, error) {
@@ -102,9 +111,7 @@ func New(config Config) (*Server, error) {
 		return nil, fmt.Errorf("find the runs directory: %w", err)
 	}
 	config.RunsDir = runsDir
-	options := config.client()
-	options.RetryFor, options.ChangeTimeout = 8*time.Second, 20*time.Second
-	admin, err := client.New(options)
+	admin, err := newAdmin(config)
 	if err != nil {
 		return nil, err
 	}
@@ -113,8 +120,8 @@ func New(config Config) (*Server, error) {
 		return nil, fmt.Errorf("make a key for plans: %w", err)
 	}
 	s := &Server{
-		config: config, admin: admin, plans: &planner{key: key, now: config.Now}, audit: &auditLog{out: config.Audit, fault: config.Warn}, tools: map[string]*tool{}, told: map[string]int64{},
-		stepTable: map[string]map[string]scenarios.StepTool{},
+		config: config, admin: admin, plans: &planner{key: key, now: config.Now}, audit: &auditLog{out: config.Audit, fault: config.Warn},
+		stepTable: map[string]map[string]scenarios.StepTool{}, mutable: &mutable{tools: map[string]*tool{}, told: map[string]int64{}},
 	}
 	if s.skills, err = readSkills(); err != nil {
 		return nil, err
@@ -122,7 +129,7 @@ func New(config Config) (*Server, error) {
 	serving := []server.ServerOption{
 		server.WithTitle("Ister"), server.WithInstructions(instructions), server.WithToolCapabilities(true), server.WithResourceCapabilities(false, false),
 		server.WithPromptCapabilities(false), server.WithCompletions(), server.WithResourceRecovery(), server.WithRecovery(),
-		server.WithCacheHints(0, protocol.CacheScopePrivate), server.WithPaginationLimit(100),
+		server.WithCacheHints(0, protocol.CacheScopePrivate), server.WithPaginationLimit(toolsPage), server.WithToolFilter(commonFirst),
 	}
 	if !config.ClusterTokens {
 		serving = append(serving,
@@ -167,6 +174,9 @@ func (s *Server) addTools() error {
 		}
 		if row.name == startName && s.config.Filter.commands() {
 			row = withCommands(row)
+		}
+		if row.isAdmin() && !s.config.ClusterTokens {
+			row.arguments = append(slices.Clip(row.arguments), targetArgument)
 		}
 		if !slices.Contains(toolsets, row.toolset) {
 			toolsets = append(toolsets, row.toolset)
@@ -230,7 +240,12 @@ func (s *Server) handle(ctx context.Context, in input) (result *protocol.CallToo
 	if in.tool.planned() {
 		run = func(ctx context.Context, s *Server, in input) (*answer, error) { return s.planned(ctx, in) }
 	}
-	a, err := run(ctx, s, in)
+	var a *answer
+	if in.tool.isAdmin() {
+		a, err = s.handleAdmin(ctx, in, run)
+	} else {
+		a, err = run(ctx, s, in)
+	}
 	if err != nil {
 		return nil, err
 	}

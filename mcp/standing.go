@@ -71,7 +71,8 @@ func (w *watcher) look() (*standing, error) {
 	at := &standing{state: state, record: record}
 	w.offset, err = runfile.ReadEvents(w.dir, w.offset, func(e runfile.Event) bool {
 		switch {
-		case e.Kind == runfile.StepStarted && e.Step != nil:
+		case e.Step == nil || e.Step.During != "": // A step and those beside it are one unit.
+		case e.Kind == runfile.StepStarted:
 			w.doing = e.Step.ID
 		case e.Kind == runfile.StepEnded:
 			w.doing = ""

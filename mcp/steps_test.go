@@ -72,7 +72,7 @@ func TestStepByStepThroughBrokerScaling(t *testing.T) {
 	dir := t.TempDir()
 	s := onFakeCluster(t, func(c *Config) { c.RunsDir = dir })
 	c, _ := overHTTP(t, s, revisions[2])
-	if n := len(c.tools()); n > 40 || slices.Contains(c.tools(), "broker_scaling_cluster") {
+	if n := len(c.tools()); n > 40+len(listedLast) || slices.Contains(c.tools(), "broker_scaling_cluster") {
 		t.Fatalf("%d tools by default", n)
 	}
 	plan := c.ok("scenario_plan", map[string]any{"scenario": "broker-scaling", "limit": 500})

@@ -62,11 +62,13 @@ type tool struct {
 	// also takes limit and cursor.
 	list string
 	// run does it. With a plan it is called only with a valid plan_id.
-	run func(ctx context.Context, s *Server, in input) (*answer, error)
+	run handler
 	// plan says what run would do now. Set exactly for the planned risks, except
 	// that steps of a run have plans of their own; see steps.go.
 	plan func(ctx context.Context, s *Server, in input) (*effect, error)
 }
+
+type handler func(ctx context.Context, s *Server, in input) (*answer, error)
 
 // planned reports whether the tool shows a plan and acts only with its plan_id.
 func (t *tool) planned() bool { return t.plan != nil }
@@ -76,6 +78,7 @@ func table() []tool {
 	return slices.Concat(
 		scenarioTools(), runTools(), stepByNameTools(), toolsetTools(), clusterTools(), scalingTools(), stageTools(), movesTools(),
 		operationTools(), brokerTools(), topicTools(), topicChangeTools(), namespaceTools(), groupTools(), diagnoseTools(),
+		recordTools(), lagTools(),
 	)
 }
 
@@ -115,11 +118,11 @@ func (t *tool) allArguments() []argument {
 	args := slices.Clone(t.arguments)
 	if t.list != "" {
 		args = append(args,
-			argument{name: "limit", kind: kindInteger, doc: "rows at most", min: 1, max: limitMax, fallback: limitDefault},
-			argument{name: "cursor", kind: kindString, doc: "next_cursor of the last result"})
+			argument{name: "limit", kind: kindInteger, plain: true, min: 1, max: limitMax, fallback: limitDefault},
+			argument{name: "cursor", kind: kindString, plain: true})
 	}
 	if t.planned() {
-		args = append(args, argument{name: "plan_id", kind: kindString, doc: "of the plan that the same call without it shows"})
+		args = append(args, argument{name: "plan_id", kind: kindString, plain: true})
 	}
 	return args
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // toolsMaxBytes bounds the default list of tools.
-const toolsMaxBytes = 25 << 10
+const toolsMaxBytes = 25_000
 
 // TestToolsAreWellFormed holds each row of the table to what clients bear.
 func TestToolsAreWellFormed(t *testing.T) {
@@ -31,8 +31,9 @@ func TestToolsAreWellFormed(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := append(table(), steps...)
-	if n := len(newTestServer(t, nil).tools); n > 40 {
-		t.Errorf("%d tools by default: some clients take the first 40 only", n)
+	c, _ := overPipes(t, newTestServer(t, nil), revisions[1])
+	if names := c.tools(); slices.Index(names, listedLast[0]) > 40 || !slices.Equal(names[len(names)-len(listedLast):], listedLast) {
+		t.Errorf("some clients take the first 40 tools only, which must leave out no more than %v: %v", listedLast, names)
 	}
 	var listed []protocol.Tool
 	for _, row := range newTestServer(t, nil).tools {
@@ -66,7 +67,7 @@ func TestToolsAreWellFormed(t *testing.T) {
 			t.Errorf("%s: the row is not complete", row.name)
 		}
 		for _, arg := range row.allArguments() {
-			if arg.doc == "" {
+			if arg.doc == "" && !arg.plain {
 				t.Errorf("%s: argument %s has no words", row.name, arg.name)
 			}
 		}

@@ -34,6 +34,22 @@ var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolset
 // scenarios: some clients take the first 40 tools only.
 var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, toolsetGroups}
 
+// toolsPage is how many entries one page of a list has.
+const toolsPage = 100
+
+// listedLast are the default tools that a client misses which takes only the first 40.
+var listedLast = []string{"brokers_certificate", "brokers_cordon", "brokers_uncordon", "cluster_promote_node", "cluster_transfer_leadership"}
+
+// commonFirst orders a list of one page. A longer one stays sorted by name, which the library's cursor relies on.
+func commonFirst(_ context.Context, tools []protocol.Tool) []protocol.Tool {
+	if len(tools) < toolsPage {
+		slices.SortStableFunc(tools, func(a, b protocol.Tool) int {
+			return slices.Index(listedLast, a.Name) - slices.Index(listedLast, b.Name)
+		})
+	}
+	return tools
+}
+
 func isDefault(name string) bool {
 	return slices.Contains(Toolsets, name) && !slices.Contains(optional, name)
 }
@@ -55,7 +71,7 @@ type toolsetRow struct {
 
 var toolsetDocs = map[string]string{
 	toolsetScenario: "run scenarios and read their verdicts", toolsetCluster: "members of the cluster, and operations", toolsetScaling: "brokers that join and leave, by themselves or by stages, and upgrades", toolsetBrokers: "brokers: balance, unload, cordon",
-	toolsetTopics: "topics", toolsetChanges: "change topics that are used: settings, partitions, replicas, records", toolsetNamespaces: "groups of topics", toolsetDiagnose: "what is wrong, and what is in the way",
+	toolsetTopics: "topics and their records", toolsetChanges: "change topics that are used: settings, partitions, replicas, records", toolsetNamespaces: "groups of topics", toolsetDiagnose: "what is wrong, and what is in the way",
 	toolsetGroups: "consumer groups: lag, offsets, deletion",
 }
 
@@ -64,7 +80,7 @@ var toolsetDocs = map[string]string{
 func toolsetTools() []tool {
 	return []tool{{
 		name: "toolsets_enable", title: "List toolsets, and switch one on", toolset: toolsetScenario, risk: ReadOnly,
-		doc:       "List the toolsets, or switch one on: its tools join the list of tools, for all clients of this server and until it ends. Each scenario has a toolset with one tool for each of its steps. Changes nothing but that list; scenario_step does the same steps by name.",
+		doc:       "List the toolsets, or add the tools of one to the list, for all clients of this server. Each scenario has a toolset with a tool for each step.",
 		arguments: []argument{{name: "toolset", kind: kindString, doc: "the one to switch on; left out: only list them", pattern: patternScenario}},
 		result: typeSchema[struct {
 			Toolsets []toolsetRow `json:"toolsets"`

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	topicArgument     = argument{name: "name", kind: kindString, doc: "/namespace/topic, or a bare topic of the default namespace", required: true, pattern: patternTopic}
+	topicArgument     = argument{name: "name", kind: kindString, doc: "topic, or /namespace/topic", required: true, pattern: patternTopic}
 	namespaceArgument = argument{name: "name", kind: kindString, doc: "name of the namespace", required: true, pattern: patternNamespace}
 )
 

@@ -6,6 +6,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/command"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/skills"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -19,6 +20,12 @@ type (
 	PlannedStep = command.PlannedStep
 	// RunInfo is the record of a run, and what of it still runs.
 	RunInfo = run.Info
+)
+
+// The files in the directory of a run with TLS: its CA, and the certificate of its clients.
+const (
+	CAFile          = verb.CAFile
+	CertificateFile = verb.CertificateFile
 )
 
 // List lists the shipped scenarios.

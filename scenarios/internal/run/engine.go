@@ -333,7 +333,7 @@ func (e *engine) prepare(ctx context.Context) bool {
 		UpgradeBinary: e.options.UpgradeBinary, Versions: e.record.Versions,
 		Say: func(text string) { e.log.Add(runfile.Event{Kind: runfile.StepSays, Text: text}) },
 	}
-	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{tls: secure, token: token, nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
+	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{dir: e.dir, tls: secure, token: token, nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
 	e.sampler.see(cluster.Brokers())
 	e.machine = startMachine(func() cpuTime { return cpuTimeOf(cluster.Brokers()) })
 	return true

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -43,6 +44,7 @@ type sampler struct {
 	progress func() history.Progress
 	add      func(runfile.Event)
 	actor    string
+	dir      string // of the run, where other tools find the endpoints; "": they are not told
 	cancel   context.CancelFunc
 	done     chan struct{}
 
@@ -74,8 +76,12 @@ func (s *sampler) see(brokers []setups.Broker) {
 		}
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	changed := !slices.Equal(s.endpoints, endpoints)
 	s.brokers, s.endpoints = len(brokers), endpoints
+	s.mu.Unlock()
+	if changed && s.dir != "" {
+		_ = runfile.Endpoints{Admin: endpoints}.Save(s.dir) // No verdict rests on it.
+	}
 }
 
 func (s *sampler) reach() (brokers int, endpoints []string) {

@@ -1,0 +1,133 @@
+package mcp
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+)
+
+// withKafka is a cluster with the topic orders, whose users may read it from anywhere, and write it from nowhere.
+type withKafka struct {
+	adminv1connect.UnimplementedTopicsServiceHandler
+	adminv1connect.UnimplementedAccessServiceHandler
+	kafka, url string
+	guarded    bool
+}
+
+func newWithKafka(t *testing.T, guarded bool, options ...kfake.Opt) *withKafka {
+	kafka := kfake.MustCluster(append(options, kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))...)
+	t.Cleanup(kafka.Close)
+	c, mux := &withKafka{kafka: kafka.ListenAddrs()[0], guarded: guarded}, http.NewServeMux()
+	mux.Handle(adminv1connect.NewTopicsServiceHandler(c))
+	mux.Handle(adminv1connect.NewAccessServiceHandler(c))
+	h := httptest.NewServer(mux)
+	t.Cleanup(h.Close)
+	c.url = h.URL
+	return c
+}
+
+func (c *withKafka) DescribeTopic(context.Context,
+	*adminv1.DescribeTopicRequest) (*adminv1.DescribeTopicResponse, error) {
+	topic := &adminv1.Topic{Name: "/default/orders", KafkaName: "orders", PartitionCount: 2}
+	return &adminv1.DescribeTopicResponse{Topic: topic}, nil
+}
+
+func (c *withKafka) GetAccess(context.Context, *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
+	return &adminv1.GetAccessResponse{Enabled: c.guarded, Principal: "User:anna", KafkaAddress: c.kafka}, nil
+}
+
+func (c *withKafka) Explain(_ context.Context, r *adminv1.ExplainRequest) (*adminv1.ExplainResponse, error) {
+	return &adminv1.ExplainResponse{Allowed: r.GetAction() == "read"}, nil
+}
+
+// firstNext is the first call that a result suggests.
+func firstNext(body map[string]any) (string, map[string]any) {
+	next, _ := body["next"].([]any)
+	if len(next) == 0 {
+		return "", nil
+	}
+	call := next[0].(map[string]any)
+	return call["tool"].(string), call["args"].(map[string]any)
+}
+
+func TestRecordsAreWrittenAndReadBack(t *testing.T) {
+	t.Parallel()
+	cluster := newWithKafka(t, false)
+	var audit strings.Builder
+	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints, c.Audit = []string{cluster.url}, &audit }), revisions[1])
+	wrote := c.ok("records_write", map[string]any{
+		"name": "orders", "partition": 1, "values": []string{"private", ""}, "keys": []string{"k"},
+		"headers": map[string]string{"h": "\x1b[2J"},
+	})
+	if got := fmt.Sprint(wrote["written"]); got != "[1:0 1:1]" || strings.Contains(audit.String(), "private") {
+		t.Errorf("wrote %s; audit log: %s", got, &audit)
+	}
+	got := string(mustJSON(c.ok(firstNext(wrote))["records"]))
+	if !strings.Contains(got, `"headers":[["h","\u001b[2J"]],"key":"k","offset":1`) || !strings.Contains(got, `"value":""`) {
+		t.Errorf("read %s", got)
+	}
+	for tool, wrong := range map[string][]map[string]any{
+		"records_write": {{"values": []string{}}, {"values": []string{"a"}, "keys": []string{"a", "b"}}},
+		"records_read":  {{"partition": 2}, {"from": "soon"}, {"from": "latest", "contains": "a"}, {"cursor": "7"}},
+	} {
+		for _, args := range wrong {
+			args["name"] = "orders"
+			c.fails(tool, args, codeInvalidArgument)
+		}
+	}
+}
+
+func TestPagesOfLargeRecordsLeaveNoneOut(t *testing.T) {
+	t.Parallel()
+	cluster := newWithKafka(t, false)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.kafka), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	var written []*kgo.Record
+	for i := range 60 {
+		filler := []string{"a", "\xff", "\x01"}[i%3]
+		written = append(written, &kgo.Record{Topic: "orders", Value: []byte(strings.Repeat(filler, 20_000))})
+	}
+	if err := producer.ProduceSync(t.Context(), written...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints = []string{cluster.url} }), revisions[1])
+	seen, count := map[string]bool{}, 0
+	for tool, args := "records_read", map[string]any{"name": "orders", "from": "earliest", "limit": 50}; tool != ""; {
+		page := c.ok(tool, args)
+		for _, one := range page["records"].([]any) {
+			r := one.(map[string]any)
+			seen[fmt.Sprint(r["partition"], ":", r["offset"])], count = true, count+1
+			if r["cut_from_bytes"] != 20_000.0 || page["shortened"] != nil {
+				t.Fatalf("%.300v", page)
+			}
+		}
+		tool, args = firstNext(page)
+	}
+	if len(seen) != 60 || count != 60 {
+		t.Errorf("%d records, %d different ones", count, len(seen))
+	}
+}
+
+func TestCallersReachRecordsAsThemselves(t *testing.T) {
+	t.Parallel()
+	cluster := newWithKafka(t, true, kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "a-token-for-tests", "only"))
+	s := newTestServer(t, func(c *Config) {
+		c.Endpoints, c.Token, c.ClusterTokens = []string{cluster.url}, "of-the-server", true
+	})
+	c, _ := overHTTP(t, s, revisions[1])
+	c.ok("records_read", map[string]any{"name": "orders"})
+	c.fails("records_write", map[string]any{"name": "orders", "values": []string{"a"}}, "NOT_AUTHORIZED")
+	c.fails("records_read", map[string]any{"name": "orders", "run_id": "last"}, codeUnknownArgument)
+}

@@ -1,0 +1,145 @@
+package mcp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/scenarios"
+)
+
+// An admin tool talks to the server's cluster, or with run_id to that of a run. Both may be up at once and look alike,
+// so every result names its cluster, and the calls that it suggests stay on that one.
+
+// identifyMax bounds the question for a cluster's id, which runs beside the call.
+const identifyMax = 2 * time.Second
+
+var targetArgument = argument{name: "run_id", kind: kindString, pattern: patternRun, plain: true}
+
+// target is the cluster that a call talks to.
+type target struct {
+	ID    string   `json:"id,omitempty"` // left out where the cluster did not say
+	RunID string   `json:"run_id,omitempty"`
+	Admin []string `json:"admin"`
+}
+
+// isAdmin reports whether a tool talks to a cluster.
+func (t *tool) isAdmin() bool {
+	return t.toolset != toolsetScenario && slices.Contains(Toolsets, t.toolset) && t.name != "diagnose_machine"
+}
+
+func newAdmin(config Config) (*client.Client, error) {
+	options := config.client()
+	options.RetryFor, options.ChangeTimeout = 8*time.Second, 20*time.Second
+	return client.New(options)
+}
+
+// handleAdmin runs an admin tool on the cluster that the call is for.
+func (s *Server) handleAdmin(ctx context.Context, in input, run handler) (*answer, error) {
+	on, at := s, &target{Admin: s.config.Endpoints}
+	if id := in.text(targetArgument.name); id != "" {
+		var err error
+		if on, at, err = s.onRun(id); err != nil {
+			return nil, err
+		}
+		defer on.Close()
+		in.values[targetArgument.name] = at.RunID // "last" may be another run by the next call.
+	}
+	identified := make(chan string, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, identifyMax)
+		defer cancel()
+		status, _ := on.admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{}) // Not every user may ask.
+		identified <- status.GetClusterId()
+	}()
+	a, err := run(ctx, on, in)
+	at.ID = <-identified
+	if err != nil {
+		f := failureOf(err, in)
+		if f.Cluster = at; f.Fix != nil {
+			f.Fix.Args = s.aimed(f.Fix.Tool, f.Fix.Args, at)
+		}
+		f.Message += s.caveat(at)
+		return nil, f
+	}
+	for i, call := range a.next {
+		a.next[i].Args = s.aimed(call.Tool, call.Args, at)
+	}
+	a.cluster, a.summary = at, a.summary+s.caveat(at)
+	return a, nil
+}
+
+// aimed keeps a suggested call on a run's cluster.
+func (s *Server) aimed(name string, args map[string]any, at *target) map[string]any {
+	if at.RunID == "" || !slices.ContainsFunc(s.known, func(t tool) bool { return t.name == name && t.isAdmin() }) {
+		return args
+	}
+	out := map[string]any{targetArgument.name: at.RunID}
+	maps.Copy(out, args)
+	return out
+}
+
+// caveat says which cluster answered, wherever two could be confused.
+func (s *Server) caveat(at *target) string {
+	if at.RunID != "" {
+		return " (cluster of run " + at.RunID + ")"
+	}
+	if run := s.lastRun.Load(); run != nil {
+		return fmt.Sprintf(" (cluster at %s, NOT that of run %s: for that, pass run_id)", strings.Join(at.Admin, ","), *run)
+	}
+	return ""
+}
+
+// onRun is this server with a run's cluster in place of its own, and without its login. The caller closes it.
+func (s *Server) onRun(id string) (*Server, *target, error) {
+	dir, record, err := s.findRun(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if shared(record.Setup) {
+		return nil, nil, s.contained(record)
+	}
+	info, err := s.runInfoOf(record.ID)
+	if err != nil {
+		return nil, nil, err
+	}
+	args := map[string]any{"run_id": record.ID}
+	if !info.Run.Kept && summaryOf(info).Ended || info.Run.Kept && info.Run.Setup == "process" && info.Processes == 0 {
+		return nil, nil, &failure{
+			Code: codeRunEnded, Message: "the cluster of run " + record.ID + " is gone", Got: summaryOf(info).Verdict,
+			Expected: "a live run, or one that was started with keep always",
+			Fix:      &fix{Tool: "scenario_report", Args: args, Why: "has what the run measured"},
+		}
+	}
+	endpoints, err := runfile.LoadEndpoints(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	if len(endpoints.Admin) == 0 {
+		return nil, nil, &failure{
+			Code: codeUnreachable, Message: "no broker of run " + record.ID + " is up", Got: "none", Expected: "a broker",
+			Retry: true, Fix: &fix{Tool: "scenario_wait", Args: args, Why: "says where the run is"},
+		}
+	}
+	on := *s
+	on.config.Endpoints, on.config.TLS, on.config.Token = endpoints.Admin, nil, ""
+	authority := filepath.Join(dir, scenarios.CAFile)
+	if _, err := os.Stat(authority); err == nil {
+		if on.config.TLS, err = certs.ClientConfig(authority, filepath.Join(dir, scenarios.CertificateFile)); err != nil {
+			return nil, nil, err
+		}
+	}
+	on.admin, err = newAdmin(on.config)
+	return &on, &target{RunID: record.ID, Admin: endpoints.Admin}, err
+}

@@ -51,7 +51,7 @@ var layers = [][]string{
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build", "setups/porttest"},
-	{"internal/ops", "scenarios/internal/effect"},
+	{"internal/ops", "internal/records", "scenarios/internal/effect"},
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes

@@ -32,3 +32,6 @@ func ExitCode(err error) int { return command.ExitCode(err) }
 
 // Failed prints the error of a command of this package, unless all was said, and gives its exit status.
 func Failed(errOut io.Writer, err error) int { return command.Failed(errOut, err) }
+
+// NewTestCommand is `ister test`, which tests a user's program under faults. Its errors carry exit codes; see Failed.
+func NewTestCommand() *cobra.Command { return command.NewTestCommand() }

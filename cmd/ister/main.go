@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	case within(command, "admin"), within(command, "produce"), within(command, "consume"), within(command, "top"):
 		return cli.PrintError(stderr, command, args, err)
-	case within(command, "prove"):
+	case within(command, "prove"), within(command, "test"):
 		return scenarios.Failed(stderr, err)
 	case errors.Is(err, errUnhealthy): // what is wrong was printed
 		return broker.ExitFault
@@ -79,12 +79,14 @@ func newCommand() *cobra.Command {
 		Long: `Ister is a replicated log broker that speaks the Kafka protocol.
 
 Start a cluster of one with "ister broker", look at it with "ister admin cluster
-status", and see it scale under load with "ister scenario run broker-scaling".`,
+status", and see it scale under load with "ister scenario run broker-scaling".
+Test your own Kafka program under faults with "ister test".`,
 		SilenceErrors: true, SilenceUsage: true, Version: versionText(),
 	}
 	root.SetVersionTemplate(versionLine())
 	root.AddCommand(newBrokerCommand(), newHealthCommand(), newCertsCommand(), cli.NewCommand(), scenarios.NewCommand(), scenarios.NewProveCommand(), mcp.NewCommand(), operate.NewCommand(), newVersionCommand())
 	root.AddCommand(cli.NewRecordCommands()...)
+	root.AddCommand(scenarios.NewTestCommand())
 	userinput.AdoptFlags(root)
 	return root
 }

@@ -25,7 +25,7 @@ import (
 const announceFD = 3
 
 // notForSupervisor are flags of `run` that are about the command that was typed.
-var notForSupervisor = map[string]bool{"detach": true, "progress": true, "output": true, "supervisor": true, "quiet": true}
+var notForSupervisor = map[string]bool{"detach": true, "progress": true, "supervisor": true, "quiet": true}
 
 // supervise starts a supervisor: this command again, in a session of its own, so
 // that the run and its brokers outlive the shell. It returns once the run has a
@@ -106,7 +106,7 @@ func wordsOf(cmd *cobra.Command, typed []string) []string {
 func flagsOf(cmd *cobra.Command) []string {
 	var words []string
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if notForSupervisor[flag.Name] {
+		if notForSupervisor[flag.Name] || flag.Shorthand == "o" { // --output of `ister test` is a topic
 			return
 		}
 		if list, ok := flag.Value.(pflag.SliceValue); ok {

@@ -11,6 +11,7 @@
 //	kubernetes.go       the flags of the setup kubernetes, and its command for pods
 //	running.go          run
 //	prove.go            prove: delivery-check as people type it
+//	apptest*.go         ister test: flags, faults, the generated scenario, shrinking
 //	runs.go             runs
 //	ending.go           stop, clean
 //	interrupts.go       signals

@@ -64,6 +64,10 @@ type Options struct {
 	// Hurry, when it is closed, ends the cleanup's waiting: what is left of always
 	// is given up, and brokers are killed. nil: never.
 	Hurry <-chan struct{}
+	// Repro is the command that runs the same again; "": one of `scenario run`.
+	Repro string
+	// Tie has the brokers die with this process, even when it is killed. It does not go with Keep.
+	Tie bool
 }
 
 // The bounds of what happens after the steps.
@@ -101,7 +105,8 @@ type engine struct {
 	cut     bool     // ended after options.Until
 	ended   error    // why a pause ended the run
 
-	unwritten error // why the history is not whole
+	unwritten error  // why the history is not whole
+	untie     func() // nil unless the brokers are tied to this process
 }
 
 // Execute runs a scenario. The error is for runs that could not even begin; from
@@ -135,6 +140,9 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 		judged = runfile.Inconclusive
 	}
 	e.aftermath(ctx, judged)
+	if e.untie != nil {
+		e.untie()
+	}
 	e.finish(ctx, judged)
 	return e.record, nil
 }
@@ -237,6 +245,9 @@ func versions() map[string]string {
 
 // repro is the command that runs the same again.
 func repro(o Options) string {
+	if o.Repro != "" {
+		return o.Repro
+	}
 	name := o.Named
 	if name == "" {
 		name = o.Scenario.ID
@@ -319,7 +330,10 @@ func (e *engine) prepare(ctx context.Context) bool {
 	if guarded, ok := cluster.(setups.Guarded); ok {
 		secure, token = guarded.Login()
 	}
-	if err := e.limit(cluster); err != nil {
+	if err = e.limit(cluster); err == nil && e.options.Tie {
+		e.untie, err = process.Tie(cluster, "")
+	}
+	if err != nil {
 		e.record.Leftovers = append(e.record.Leftovers, cluster.Close(context.WithoutCancel(ctx))...)
 		return e.unfit(err)
 	}
@@ -421,6 +435,10 @@ func (e *engine) steps(ctx context.Context) {
 // stepList runs steps until one fails, or the run is to end.
 func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step) bool {
 	for _, step := range steps {
+		if why := e.env.Skip(step.Use); why != "" && e.options.Until != step.ID {
+			e.skip(stage, step, why)
+			continue
+		}
 		if e.pausesBefore(step) {
 			if _, e.ended = e.pauseAt(ctx, step, runfile.Pause{Stage: stage, Message: "paused before step " + step.ID + ": " + titleOf(step)}); e.ended != nil {
 				return false
@@ -446,6 +464,22 @@ func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step)
 		}
 	}
 	return true
+}
+
+// skip records a step, and those beside it, as left out.
+func (e *engine) skip(stage string, step *spec.Step, why string) {
+	e.left = e.left[1:]
+	if e.goTo == step.ID {
+		e.goTo = ""
+	}
+	for _, s := range spec.Flatten([]*spec.Step{step}) {
+		record := runfile.Step{
+			ID: s.ID, Stage: stage, Use: s.Use, Title: titleOf(s), During: s.During, Status: runfile.StepSkipped,
+			StartMS: time.Since(e.start).Milliseconds(), Note: "skipped: " + why,
+		}
+		e.record.Steps = append(e.record.Steps, record)
+		e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: stage, Step: &record})
+	}
 }
 
 // attempt does a step. Where it fails the run may pause, and be told to do it

@@ -1,0 +1,200 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/scenarios/internal/effect"
+)
+
+// BootstrapVariable has the address of a copy's endpoint, unless the user names another variable.
+const BootstrapVariable = "KAFKA_BOOTSTRAP_SERVERS"
+
+// Config describes a program and what is expected of it. The inputs of the verb app.start document its fields.
+type Config struct {
+	Name         string
+	Command      []string
+	Copies       int
+	BootstrapEnv string
+	Env          []string // NAME=VALUE
+
+	Input            string
+	ID, Key          string
+	Template, Sample string
+	Keys             int // 0: two for each partition
+	Rate             int // inputs a second, at most
+	FirstID          int64
+	Seed             int64
+
+	Output, OutputCommand string
+	OutputFormat          string
+	OutputID, OutputPart  string
+	FanOut                string
+	Where                 []string
+	Expect                effect.Expectation
+	Ordered               bool
+
+	StartTimeout, StallTimeout, Settle time.Duration
+}
+
+// SettingError is a mistake in one setting, which is named as an input of app.start.
+type SettingError struct {
+	Setting string
+	Err     error
+}
+
+// Error implements error.
+func (e *SettingError) Error() string { return e.Setting + ": " + e.Err.Error() }
+
+// Unwrap gives the cause.
+func (e *SettingError) Unwrap() error { return e.Err }
+
+func mistake(setting, format string, args ...any) error {
+	return &SettingError{setting, fmt.Errorf(format, args...)}
+}
+
+// Check returns the first mistake as a *SettingError. It reads the sample file and looks for the program.
+func (c Config) Check() error {
+	_, _, err := c.compile()
+	return err
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+// CheckTopic returns a *SettingError for a name that Kafka does not allow.
+func CheckTopic(setting, name string) error {
+	if !topicName.MatchString(name) || name == "." || name == ".." {
+		return mistake(setting, "%q is not a topic name: expected 1 to 249 letters, digits, dots, underscores or hyphens",
+			name)
+	}
+	return nil
+}
+
+func (c Config) compile() (*source, extractor, error) {
+	x := extractor{format: cmp.Or(c.OutputFormat, "auto"), named: c.OutputID != ""}
+	if err := cmp.Or(c.checkTopics(), c.checkEnvironment(), c.checkTimes()); err != nil {
+		return nil, x, err
+	}
+	s, err := newSource(c)
+	if err != nil {
+		return nil, x, err
+	}
+	if c.Ordered && s.id.kind == inKey {
+		return nil, x, mistake("ordered", "order is judged by key, and with the id in the key no two inputs share one")
+	}
+	if x.id, err = c.outputPlace("output_id", cmp.Or(c.OutputID, c.ID), x.named); err != nil {
+		return nil, x, err
+	}
+	if c.OutputPart != "" {
+		part, err := c.outputPlace("output_part", c.OutputPart, true)
+		if err != nil {
+			return nil, x, err
+		}
+		x.part = &part
+	}
+	_, err = c.isShellLine()
+	return s, x, err
+}
+
+// outputPlace reads a place in an output. What a command prints has no key and no headers.
+func (c Config) outputPlace(setting, given string, named bool) (place, error) {
+	p, err := parsePlace(given)
+	switch {
+	case err != nil:
+		return p, &SettingError{setting, err}
+	case c.OutputCommand == "" || p.kind == inField || p.kind == inValue:
+		return p, nil
+	case named && p.kind == inHeader:
+		return p, mistake(setting, "what a command prints has no headers: expected a field, a column, or value")
+	case named:
+		return place{name: given}, nil
+	}
+	return place{name: "id"}, nil
+}
+
+func (c Config) checkTopics() error {
+	switch {
+	case c.Input == "":
+		return mistake("input", "it is missing: name the topic that the program reads")
+	case c.Output == "" && strings.TrimSpace(c.OutputCommand) == "":
+		return mistake("output", "it is missing: name the topic that the program writes, "+
+			"or give an output command that prints its effects")
+	case c.Output != "" && c.OutputCommand != "":
+		return mistake("output_command", "an output topic is given too: effects are read from one of them")
+	case c.Output == c.Input:
+		return mistake("output", "%s is the input too: inputs would count as their own effects", text.Show(c.Output))
+	case c.Output == "":
+		return CheckTopic("input", c.Input)
+	case c.OutputFormat != "" && c.OutputFormat != "auto":
+		return mistake("output_format", "it is the format of an output command, and the output is a topic")
+	}
+	return cmp.Or(CheckTopic("input", c.Input), CheckTopic("output", c.Output))
+}
+
+// placeholders are those of the program's arguments and variables.
+var placeholders = []string{"bootstrap", "copy", "dir", "input", "output"}
+
+func (c Config) checkEnvironment() error {
+	if strings.ContainsAny(c.BootstrapEnv, "=$ \t") {
+		return mistake("bootstrap_env", "%q is not the name of a variable, such as KAFKA_BROKERS", c.BootstrapEnv)
+	}
+	for _, entry := range c.Env {
+		if name, _, ok := strings.Cut(entry, "="); !ok || name == "" {
+			return mistake("env", "%q is not NAME=VALUE", entry)
+		}
+		for _, match := range placeholder.FindAllStringSubmatch(entry, -1) {
+			if !slices.Contains(placeholders, match[1]) {
+				return mistake("env", "%s is not known: expected one of {{%s}}", match[0], strings.Join(placeholders, "}}, {{"))
+			}
+		}
+	}
+	return nil
+}
+
+func (c Config) checkTimes() error {
+	for _, limit := range []struct {
+		setting string
+		value   time.Duration
+	}{{"start_timeout", c.StartTimeout}, {"stall_timeout", c.StallTimeout}, {"settle", c.Settle}} {
+		if limit.value <= 0 {
+			return mistake(limit.setting, "%s is not a time above zero, such as 30s", limit.value)
+		}
+	}
+	return nil
+}
+
+// isShellLine reports a command that is one word with spaces and no file: a line for the shell. Any other command
+// must begin with a program.
+func (c Config) isShellLine() (bool, error) {
+	if len(c.Command) == 0 || strings.TrimSpace(c.Command[0]) == "" {
+		return false, mistake("command", "there is no program to test")
+	}
+	program := c.Command[0]
+	_, err := exec.LookPath(program)
+	if err == nil {
+		return false, nil
+	}
+	if len(c.Command) == 1 && strings.ContainsAny(program, " \t\n") {
+		return true, nil
+	}
+	shown := text.Show(program)
+	switch info, statErr := os.Stat(program); {
+	case statErr == nil && info.IsDir():
+		return false, mistake("command", "%s is a directory: expected a program", shown)
+	case statErr == nil && (errors.Is(err, os.ErrPermission) || info.Mode()&0o111 == 0):
+		return false, mistake("command", "%s is not executable: put its interpreter first, as in python3 %[1]s", shown)
+	case statErr == nil:
+		return false, mistake("command", "%s is not on PATH: write ./%[1]s for the file in this directory", shown)
+	case strings.Contains(program, "="):
+		return false, mistake("command", "%s is not a program: to set a variable, begin with env %[1]s", shown)
+	}
+	return false, mistake("command", "the program %s is not found: expected a name on PATH, or a path", shown)
+}

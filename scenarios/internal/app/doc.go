@@ -1,0 +1,27 @@
+// Package app tests a user's own program. It runs copies of the program behind a protocol proxy, feeds them inputs,
+// reads their outputs, injects faults, and gathers the evidence that package effect judges.
+//
+// A correct program must never fail here, however slow it or the machine is. So inputs are fed only as fast as they
+// are processed, every wait ends on a condition, and a time limit counts from the last progress. An input is lost only
+// if its offset was committed and no output came before the program had exited; otherwise the program has stalled.
+//
+// File map:
+//
+//	doc.go       this page
+//	config.go    what the user says about the program, and its checks
+//	app.go       App: start and close
+//	copy.go      the processes of one copy, and their restarts
+//	log.go       what a copy prints, bounded
+//	place.go     where a record has its id
+//	source.go    input records, from a template or samples
+//	sample.go    the user's sample file
+//	want.go      how many outputs an input must have
+//	feed.go      the producer of inputs
+//	output.go    the readers of outputs: a topic or a command
+//	rows.go      outputs in what a command printed
+//	ledger.go    inputs, outputs and progress by partition
+//	observe.go   the proxy's events as evidence
+//	startup.go   the wait for the first output, and what is wrong if none comes
+//	wait.go      the waits for recovery and for the end, and the verdict
+//	fault.go     faults
+package app

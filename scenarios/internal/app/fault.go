@@ -1,0 +1,156 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// The faults that act on a process at once, without waiting for a moment in the protocol.
+const (
+	// Kill sends SIGKILL.
+	Kill intercept.Kind = "kill"
+	// Restart sends SIGTERM, as a deployment does.
+	Restart intercept.Kind = "restart"
+)
+
+// classes says what each fault can do to a program. Any other is an interruption, which excuses the most.
+var classes = map[intercept.Kind]effect.Class{
+	Kill:                          effect.Crash,
+	Restart:                       effect.Rebalance,
+	intercept.KillBeforeCommit:    effect.Crash,
+	intercept.KillAfterCommit:     effect.Crash,
+	intercept.KillAfterProduce:    effect.Crash,
+	intercept.LoseProduceResponse: effect.ProduceError,
+	intercept.FailProduce:         effect.ProduceError,
+	intercept.RejectProduce:       effect.Rejection,
+	intercept.Rebalance:           effect.Rebalance,
+}
+
+// Attempt is one fault that was asked for, and what came of it.
+type Attempt struct {
+	Step string
+	intercept.Outcome
+}
+
+// record notes a fault that hit.
+func (a *App) record(f effect.Fault) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.faults = append(a.faults, f)
+	return len(a.faults) - 1
+}
+
+// Inject injects one fault while inputs flow, and waits as Recover does. f.Copy is a name such as "copy 1", or "" for
+// any. A fault that hits nothing is no error; the verdict tells of it.
+func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome, error) {
+	out := intercept.Outcome{Kind: f.Kind, Detail: "the program had stalled before"}
+	target, err := a.copyNamed(f.Copy)
+	if err != nil {
+		return out, err
+	}
+	a.feeder.setPaused(false)
+	if err := a.awaitStable(ctx); err != nil {
+		return out, err
+	}
+	class, known := classes[f.Kind]
+	if !known {
+		class = effect.Interruption
+	}
+	if !a.hasStalled() {
+		if out, err = a.strike(ctx, f, target, &class); err != nil {
+			return out, err
+		}
+	}
+	out.Copy, out.Detail = withoutProcess(out.Copy), withoutProcess(out.Detail)
+	step := a.host.StepOf(ctx)
+	a.mu.Lock()
+	a.attempts = append(a.attempts, Attempt{step, out})
+	a.mu.Unlock()
+	if out.Inapplicable {
+		return out, nil
+	}
+	if out.Hit {
+		i := a.record(effect.Fault{
+			Step: step, Kind: string(f.Kind), Class: class, Copy: out.Copy, Start: out.At, End: out.Until, Hit: out.Detail,
+		})
+		if err := a.awaitStable(ctx); err != nil {
+			return out, err
+		}
+		// An expelled member works on until it learns of that, and a rebalance lasts until the group is stable.
+		if class == effect.Interruption || class == effect.Rebalance {
+			a.mu.Lock()
+			a.faults[i].End = time.Now()
+			a.mu.Unlock()
+		}
+	}
+	return out, a.Recover(ctx)
+}
+
+// copyNamed returns nil for "".
+func (a *App) copyNamed(name string) (*replica, error) {
+	i := slices.IndexFunc(a.copies, func(r *replica) bool { return r.name == name || fmt.Sprint(r.number) == name })
+	switch {
+	case i >= 0:
+		return a.copies[i], nil
+	case name != "":
+		return nil, fmt.Errorf("there is no %s: expected copy 1 to copy %d", excerpt(name), len(a.copies))
+	}
+	return nil, nil
+}
+
+// strike does the fault itself. It changes the class where the fault did more than was meant.
+func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica, class *effect.Class) (
+	intercept.Outcome, error,
+) {
+	direct := f.Kind == Kill || f.Kind == Restart
+	if target == nil && direct {
+		target = a.chooseCopy()
+	}
+	var p *process
+	if target != nil {
+		if err := a.poll(ctx, func() bool { p = target.process(); return p != nil }); err != nil {
+			return intercept.Outcome{}, err
+		}
+		f.Copy = p.name
+	}
+	if !direct {
+		if f.Topic == "" {
+			f.Topic = a.config.Output
+		}
+		return a.proxy.Inject(ctx, f)
+	}
+	out := intercept.Outcome{Kind: f.Kind, Hit: true, Copy: target.name, At: time.Now(), Detail: "killed " + target.name}
+	if f.Kind == Kill {
+		err := p.Kill()
+		out.Until = time.Now()
+		return out, err
+	}
+	if err := p.stop(ctx); err != nil {
+		return out, err
+	}
+	out.Until, out.Detail = time.Now(), "stopped "+target.name+" with SIGTERM"
+	if !p.left { // It has no handler, or ran out of time: that is a kill.
+		*class = effect.Crash
+		out.Detail += "; it did not leave its group"
+	}
+	return out, nil
+}
+
+// chooseCopy chooses by the seed, among the copies that have work if there are any.
+func (a *App) chooseCopy() *replica {
+	busy := slices.DeleteFunc(slices.Clone(a.copies), func(r *replica) bool {
+		p := r.process()
+		return p == nil || len(p.endpoint.Status().Assigned) == 0
+	})
+	if len(busy) == 0 {
+		busy = a.copies
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return busy[a.random.IntN(len(busy))]
+}

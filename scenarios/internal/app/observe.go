@@ -1,0 +1,186 @@
+package app
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// observed is what the ledger keeps of the proxy's events, beside the evidence. The ledger's lock guards it.
+type observed struct {
+	committed  map[string]map[int32]int64 // offsets in the input topic, by group and partition
+	group      string                     // that committed last
+	pending    map[string][]groupCommit   // offsets in an open transaction, by endpoint
+	left       map[string]bool            // endpoints that left their group
+	ended      map[string]bool            // endpoints whose process has ended
+	expulsions []effect.Fault             // that no fault asked for
+	staged     bool                       // the program reads other topics too
+}
+
+type groupCommit struct {
+	group string
+	effect.Commit
+}
+
+func newObserved() observed {
+	return observed{
+		committed: map[string]map[int32]int64{}, pending: map[string][]groupCommit{},
+		left: map[string]bool{}, ended: map[string]bool{},
+	}
+}
+
+// processNumber ends the name of an endpoint, which is one process's. Users see only the name of the copy.
+var processNumber = regexp.MustCompile(`(copy \d+)#\d+`)
+
+func withoutProcess(s string) string { return processNumber.ReplaceAllString(s, "$1") }
+
+// committedOf is the committed offset of a partition, or 0. Of several groups the slowest counts. It needs mu.
+func (l *ledger) committedOf(partition int32) int64 {
+	least := l.committed[l.group][partition]
+	for _, offsets := range l.committed {
+		if offset, ok := offsets[partition]; ok && (least == 0 || offset < least) {
+			least = offset
+		}
+	}
+	return least
+}
+
+// observe takes an event of the proxy.
+func (l *ledger) observe(e intercept.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	name, ev := withoutProcess(e.Copy), &l.evidence
+	switch e.Kind {
+	case intercept.Delivered:
+		for _, s := range e.Spans {
+			ev.Deliveries = append(ev.Deliveries, effect.Delivery{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
+			l.noteDelivery(s)
+		}
+	case intercept.Produced:
+		for _, s := range e.Spans {
+			if e.Err == "" {
+				ev.Writes = append(ev.Writes, effect.Write{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
+			}
+		}
+	case intercept.Committed:
+		for _, s := range e.Spans {
+			c := groupCommit{e.Group, effect.Commit{Position: startOf(s), Copy: name}}
+			if c.Offset = s.To; e.Transactional && e.Err == "" {
+				l.pending[e.Copy] = append(l.pending[e.Copy], c)
+			} else {
+				l.noteCommit(c, e, e.Err)
+			}
+		}
+	case intercept.TxnCommitted, intercept.TxnAborted:
+		failure := e.Err
+		if e.Kind == intercept.TxnAborted {
+			failure = "its transaction was aborted"
+		}
+		for _, c := range l.pending[e.Copy] {
+			l.noteCommit(c, e, failure)
+		}
+		if e.Err == "" || e.Kind == intercept.TxnAborted { // A commit that failed may be retried.
+			delete(l.pending, e.Copy)
+		}
+	case intercept.Assigned:
+		a := effect.Assignment{Copy: name, At: e.At, Partitions: map[string][]int32{}}
+		for _, s := range e.Spans {
+			a.Partitions[s.Topic] = append(a.Partitions[s.Topic], s.Index)
+		}
+		ev.Assignments = append(ev.Assignments, a)
+	case intercept.Left:
+		l.left[e.Copy] = true
+	case intercept.Expelled:
+		if !e.Injected && !l.ended[e.Copy] && !l.left[e.Copy] {
+			l.expulsions = append(l.expulsions, effect.Fault{
+				Kind: "expelled", Class: effect.Interruption, Copy: name, Start: e.At, End: e.At,
+				Hit: "the coordinator removed " + name + " from its group",
+			})
+		}
+	}
+}
+
+func startOf(s intercept.Span) effect.Position {
+	return effect.Position{Topic: s.Topic, Partition: s.Index, Offset: s.From}
+}
+
+// noteDelivery excuses the inputs before a partition's first delivery: with auto.offset.reset=latest, the default of
+// most clients, a new group begins at whatever is the end when it first asks.
+func (l *ledger) noteDelivery(s intercept.Span) {
+	if s.Topic != l.topic {
+		l.staged = true
+		return
+	}
+	if int(s.Index) >= len(l.partitions) || l.partitions[s.Index].delivered {
+		return
+	}
+	l.partitions[s.Index].delivered = true
+	for i := range l.evidence.Inputs {
+		if in := &l.evidence.Inputs[i]; in.Partition == s.Index && in.Offset >= 0 && in.Offset < s.From {
+			in.Want.Min = 0
+			l.release(i)
+		}
+	}
+}
+
+func (l *ledger) noteCommit(c groupCommit, e intercept.Event, failure string) {
+	c.At, c.Applied, c.Error = e.At, failure == "", failure
+	if e.Lost && failure == "" {
+		c.Error = "no response"
+	}
+	l.evidence.Commits = append(l.evidence.Commits, c.Commit)
+	if !c.Applied || c.Topic != l.topic {
+		return
+	}
+	if l.committed[c.group] == nil {
+		l.committed[c.group] = map[int32]int64{}
+	}
+	l.committed[c.group][c.Partition], l.group = c.Offset, c.group
+}
+
+// end notes that an endpoint's process has ended, and reports whether it had left its group.
+func (l *ledger) end(endpoint string) (left bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ended[endpoint] = true
+	return l.left[endpoint]
+}
+
+func (l *ledger) isStaged() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.staged
+}
+
+// groups are those that have committed offsets of the input topic.
+func (l *ledger) groups() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.committed))
+}
+
+// snapshot is the evidence so far, with these faults and the expulsions that none of them explains.
+func (l *ledger) snapshot(faults []effect.Fault) *effect.Evidence {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.evidence // Entries of the other lists never change once they are there.
+	e.Inputs, e.Faults = slices.Clone(e.Inputs), faults
+	for _, x := range l.expulsions {
+		explains := func(f effect.Fault) bool {
+			removes := f.Class == effect.Outage || f.Class == effect.Interruption && f.Copy == x.Copy
+			return removes && !x.Start.Before(f.Start) && (f.End.IsZero() || !x.Start.After(f.End))
+		}
+		if !slices.ContainsFunc(faults, explains) {
+			e.Faults = append(e.Faults, x)
+		}
+	}
+	for index := range int32(len(l.partitions)) {
+		if offset := l.committedOf(index); offset > 0 {
+			e.Committed = append(e.Committed, effect.Position{Topic: l.topic, Partition: index, Offset: offset})
+		}
+	}
+	return &e
+}

@@ -1,0 +1,160 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/ister-mq/ister/scenarios/internal/app"
+	"github.com/ister-mq/ister/scenarios/internal/run"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
+)
+
+// startField is an input of app.start with the flag that gives it. The verb defines each once, for both.
+type startField struct {
+	spec.Field
+	flag string
+}
+
+func startFields() []startField {
+	start, _ := verb.Lookup("app.start")
+	var fields []startField
+	for _, f := range start.Inputs.Fields {
+		if !slices.Contains([]string{"app", "command", "stop_early"}, f.Name) {
+			fields = append(fields, startField{f, flagOfSetting(f.Name)})
+		}
+	}
+	return fields
+}
+
+func flagOfSetting(name string) string {
+	if name == "topics" {
+		return "topic"
+	}
+	return strings.ReplaceAll(name, "_", "-")
+}
+
+// addStartFlags returns what each flag is stored in, by the name of its input.
+func addStartFlags(flags *pflag.FlagSet) map[string]any {
+	values := map[string]any{}
+	for _, f := range startFields() {
+		doc := f.Doc
+		if len(f.Enum) > 0 {
+			doc += ": " + spec.Choice(f.Enum)
+		}
+		switch f.Type.Kind {
+		case spec.KindList:
+			values[f.Name] = flags.StringArray(f.flag, nil, doc+"; may be repeated")
+		case spec.KindBool:
+			values[f.Name] = flags.Bool(f.flag, false, doc)
+		case spec.KindInt:
+			values[f.Name] = flags.Int64(f.flag, f.Default.(int64), doc)
+		case spec.KindDuration:
+			values[f.Name] = flags.Duration(f.flag, f.Default.(time.Duration), doc)
+		default:
+			initial, _ := f.Default.(string)
+			values[f.Name] = flags.String(f.flag, initial, doc)
+		}
+	}
+	return values
+}
+
+// startInputs are the checked inputs of app.start: the command, and the flags that were given.
+func startInputs(cmd *cobra.Command, values map[string]any, command []string) (map[string]any, error) {
+	with := map[string]any{"command": anys(command)}
+	texts := slices.Clone(command)
+	for _, f := range startFields() {
+		if !cmd.Flags().Changed(f.flag) {
+			continue
+		}
+		switch value := values[f.Name].(type) {
+		case *[]string:
+			with[f.Name], texts = anys(*value), append(texts, *value...)
+		case *bool:
+			with[f.Name] = *value
+		case *int64:
+			with[f.Name] = *value
+		case *time.Duration:
+			with[f.Name] = *value
+		case *string:
+			if *value == "" {
+				return nil, &usageError{fmt.Errorf("--%s is empty", f.flag), "give it a value, or leave it out"}
+			}
+			if len(f.Enum) > 0 {
+				if err := oneOf(f.flag, *value, f.Enum...); err != nil {
+					return nil, err
+				}
+			}
+			with[f.Name], texts = *value, append(texts, *value)
+		}
+		if err := f.CheckBounds(with[f.Name]); err != nil {
+			return nil, &usageError{err: fmt.Errorf("--%s: %w", f.flag, err)}
+		}
+	}
+	if i := slices.IndexFunc(texts, func(s string) bool { return !utf8.ValidString(s) }); i >= 0 {
+		return nil, &usageError{fmt.Errorf("the argument %q is not UTF-8", texts[i]), "a scenario holds only text: put it in a script"}
+	}
+	var mistake *app.SettingError
+	switch err := verb.CheckApp(with); {
+	case err == nil:
+		return with, nil
+	case !errors.As(err, &mistake):
+		return nil, &usageError{err: err}
+	case mistake.Setting == "command":
+		return nil, &usageError{err: mistake.Err}
+	}
+	return nil, &usageError{fmt.Errorf("--%s: %w", flagOfSetting(mistake.Setting), mistake.Err), helpOf(cmd)}
+}
+
+func anys(words []string) []any {
+	list := make([]any, len(words))
+	for i, word := range words {
+		list[i] = word
+	}
+	return list
+}
+
+// notInRepro are flags that do not change what is tested, and those that testRepro writes itself.
+var notInRepro = []string{
+	"seed", "faults", "format", "quiet", "progress", "no-color", "run-id", "detach", "supervisor", "no-shrink",
+}
+
+// testRepro is the command that repeats a test with a seed and faults.
+func testRepro(cmd *cobra.Command, command []string, seed int64, faults string) string {
+	words := []string{"ister", "test"}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			switch {
+			case slices.Contains(notInRepro, f.Name):
+			case f.Value.Type() != "bool":
+				words = append(words, "--"+f.Name, value)
+			case value == "true":
+				words = append(words, "--"+f.Name)
+			}
+		}
+	})
+	if faults != "default" {
+		words = append(words, "--faults", faults)
+	}
+	words = append(append(words, "--seed", fmt.Sprint(seed), "--"), command...)
+	return shellLine(words)
+}
+
+func shellLine(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = run.ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
+}

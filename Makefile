@@ -123,6 +123,10 @@ pictures: build ## make the pictures of the console in docs/operate/images again
 mcp-e2e: ## an MCP client drives a scenario on real brokers, step by step
 	go test -tags e2e -count=1 -timeout 5m -run ForeignClient ./mcp
 
+.PHONY: mcp-sdk
+mcp-sdk: build ## the official TypeScript and Python SDKs against the MCP server (needs Node.js, Python)
+	mcp/sdktest/run.sh bin/ister
+
 .PHONY: containers
 containers: ## conformance of every setup, with Docker and root
 	CGO_ENABLED=0 go test -tags containers -count=1 -timeout 40m ./setups/setuptest ./setups/netns

@@ -1,4 +1,4 @@
-// Package catalog has the scenarios that ship with Ister.
+// Package catalog has the scenarios that ship with Ister, and finds those of the user's repository.
 package catalog
 
 import (
@@ -31,8 +31,8 @@ func Names() []string {
 
 // Source is the file of a shipped scenario.
 func Source(name string) ([]byte, error) {
-	// A path that leads out of the directory and back, such as ../scenarios/soak, is a user's file.
-	return fs.ReadFile(ister.Skills(), directory+"/"+path.Join(name, spec.File))
+	// The path is not cleaned: ./soak and ../scenarios/soak are a user's files.
+	return fs.ReadFile(ister.Skills(), directory+"/"+name+"/"+spec.File)
 }
 
 // parsed has the shipped scenarios by name, each a function that parses it once. An MCP server asks for all of them

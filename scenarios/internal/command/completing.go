@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/internal/runfile"
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -22,7 +21,7 @@ func nothingMore() ([]cobra.Completion, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeScenario offers the shipped scenarios, and files.
+// completeScenario offers the scenarios, and files.
 func completeScenario(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nothingMore()
@@ -36,12 +35,20 @@ func completeScenarios(*cobra.Command, []string, string) ([]cobra.Completion, co
 
 func scenarioWords() []cobra.Completion {
 	var words []cobra.Completion
-	for _, name := range catalog.Names() {
-		if s, err := load(name); err == nil {
-			words = append(words, cobra.CompletionWithDesc(name, s.Title))
+	all, _, _ := allKnown(false) // an error completes nothing
+	for _, k := range all {
+		if k.scenario != nil {
+			words = append(words, cobra.CompletionWithDesc(k.argument(), k.Title))
 		}
 	}
 	return words
+}
+
+// scenarioIDs offers the ids of scenarios in the manner of list or words. It searches only when it is asked.
+func scenarioIDs(offer func(...string) completer) completer {
+	return func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return offer(knownIDs()...)(cmd, args, begun)
+	}
 }
 
 // completeRuns offers the runs that a command can do something with, newest first,
@@ -207,7 +214,7 @@ func (c *common) complete(root *cobra.Command) {
 		"--pause": words(pauseWords...),
 
 		"doctor --setup": words(c.setupNames()...), "runs --setup": list(spec.Setups...), "runs --verdict": list(stateWords()...),
-		"runs --scenario": list(catalog.Names()...), "table --scenario": words(catalog.Names()...),
+		"runs --scenario": scenarioIDs(list), "table --scenario": scenarioIDs(words),
 		"report --format": words(append([]string{"text"}, run.Formats...)...), "lint --format": words("text", "json", "sarif"),
 		"matrix --format": words("github", "json"), "schema --format": words("json", "markdown"), "table --format": words("text", "md", "json"),
 	}

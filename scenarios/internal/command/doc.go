@@ -19,6 +19,7 @@
 //	pausing.go          step, resume, runs that pause
 //	layout.go           text within its columns
 //	listing.go          list, show, plan
+//	own.go              the scenarios of the user's repository
 //	reporting.go        report
 //	doctor.go           doctor
 //	verifying.go        verify

@@ -4,19 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
-	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
 
 // lintFilesMax bounds how many files one lint reads.
@@ -25,10 +23,12 @@ const lintFilesMax = 1000
 func (c *common) lintCommand() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
-		Use: "lint [SCENARIO|FILE|DIRECTORY...]", Short: "Check scenario files (default: the shipped ones)",
+		Use: "lint [SCENARIO|FILE|DIRECTORY...]", Short: "Check scenario files (default: those of this repository)",
 		Long: `Check scenario files completely, without running anything: unknown keys and verbs, references that lead
 nowhere, values of the wrong type, polls that would repeat a change. A directory stands for every
-scenario.yaml below it.
+scenario below it. Without arguments it checks those of this repository, or the shipped ones if it has none.
+
+` + whereOwn + `
 
 Exit codes: 0 nothing found, 2 something was found or a file cannot be read.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,23 +38,12 @@ Exit codes: 0 nothing found, 2 something was found or a file cannot be read.`,
 			if err := oneOf("format", format, "text", "json", "sarif"); err != nil {
 				return err
 			}
-			sources, err := lintSources(args)
+			sources, remarks, err := lintSources(args)
 			if err != nil {
 				return err
 			}
-			problems := spec.Problems{}
-			for _, s := range sources {
-				parsed, err := spec.Parse(s.file, s.data, verb.Registry{})
-				var found spec.Problems
-				switch {
-				case err == nil:
-					problems = append(problems, c.lintAbilities(parsed)...)
-				case errors.As(err, &found):
-					problems = append(problems, found...)
-				default:
-					return err
-				}
-			}
+			note(cmd.ErrOrStderr(), remarks...)
+			problems := c.lint(sources)
 			if err := printProblems(cmd.OutOrStdout(), format, len(sources), problems); err != nil {
 				return err
 			}
@@ -72,17 +61,17 @@ Exit codes: 0 nothing found, 2 something was found or a file cannot be read.`,
 // configured. A setup that this build does not have says nothing.
 func (c *common) lintAbilities(s *spec.Scenario) spec.Problems {
 	lines := map[string]int{}
-	note := func(steps []*spec.Step) {
+	add := func(steps []*spec.Step) {
 		for _, step := range spec.Flatten(steps) {
 			lines[step.ID] = step.Line
 		}
 	}
-	note(s.Setup)
+	add(s.Setup)
 	for _, a := range s.Aspects {
-		note(a.Steps)
+		add(a.Steps)
 	}
-	note(s.OnFailure)
-	note(s.Always)
+	add(s.OnFailure)
+	add(s.Always)
 	var problems spec.Problems
 	for _, name := range s.Setups {
 		setup, err := c.setupOf(s, name)
@@ -100,84 +89,77 @@ func (c *common) lintAbilities(s *spec.Scenario) spec.Problems {
 	return problems
 }
 
-// lintSource is one file to check. Its name is as a person gave it, with
-// slashes.
-type lintSource struct {
-	file string
-	data []byte
+// lint lists the problems of files.
+func (c *common) lint(files []catalog.File) spec.Problems {
+	problems := spec.Problems{}
+	for _, f := range files {
+		problems = append(problems, f.Problems...)
+		if f.Scenario != nil {
+			problems = append(problems, c.lintAbilities(f.Scenario)...)
+		}
+	}
+	return problems
 }
 
-// lintSources reads what the arguments stand for, each file once, in order.
-func lintSources(args []string) ([]lintSource, error) {
+// lintSources reads what the arguments stand for, each file once, in order. remarks are worth telling, and are no
+// problem of any one file.
+func lintSources(args []string) (files []catalog.File, remarks []string, err error) {
 	if len(args) == 0 {
-		args = catalog.Names()
+		own := catalog.Own()
+		for _, f := range own.Files {
+			if clash := clashOf(own, f); clash != "" && !slices.Contains(remarks, clash) {
+				remarks = append(remarks, clash)
+			}
+		}
+		if remarks = append(remarks, own.Gaps...); len(own.Files) > 0 {
+			return own.Files, remarks, nil
+		}
+		args, remarks = catalog.Names(), append(remarks, "found no scenario of this repository, so these are the shipped ones")
 	}
-	var sources []lintSource
 	seen := map[string]bool{}
-	add := func(file string, data []byte) error {
-		if file = filepath.ToSlash(filepath.Clean(file)); seen[file] {
-			return nil
-		}
-		seen[file] = true
-		sources = append(sources, lintSource{file, data})
-		if len(sources) > lintFilesMax {
-			return &usageError{fmt.Errorf("more than %d files", lintFilesMax), "name fewer"}
-		}
-		return nil
-	}
 	for _, arg := range args {
-		if data, err := catalog.Source(arg); err == nil {
-			if err := add("scenarios/"+arg+"/"+spec.File, data); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		files, err := scenarioFiles(arg)
+		named, err := filesOf(arg)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		for _, file := range files {
-			data, err := readScenario(file)
-			if err != nil {
-				return nil, err
+		for _, f := range named {
+			key := arg
+			if !isShipped(arg) {
+				key, _ = filepath.Abs(f.Path)
 			}
-			if err := add(file, data); err != nil {
-				return nil, err
+			if !seen[key] {
+				seen[key], files = true, append(files, f)
 			}
+		}
+		if len(files) > lintFilesMax {
+			return nil, nil, &usageError{fmt.Errorf("more than %d files", lintFilesMax), "name fewer"}
 		}
 	}
-	return sources, nil
+	return files, remarks, nil
 }
 
-// scenarioFiles is the file itself, or every scenario.yaml below a directory.
-func scenarioFiles(arg string) ([]string, error) {
-	info, err := os.Stat(arg)
-	if err != nil {
-		return nil, noScenario(arg, err)
+// filesOf is the scenario that an argument names, or every scenario below a directory.
+func filesOf(arg string) ([]catalog.File, error) {
+	if source, err := catalog.Source(arg); err == nil {
+		return []catalog.File{catalog.Parse("scenarios/"+arg+"/"+spec.File, source)}, nil
 	}
-	if !info.IsDir() {
-		return []string{arg}, nil
-	}
-	var files []string
-	err = filepath.WalkDir(arg, func(name string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && name != arg && strings.HasPrefix(entry.Name(), "."):
-			return filepath.SkipDir
-		case !entry.IsDir() && entry.Name() == spec.File:
-			files = append(files, name)
+	var below catalog.Found
+	if info, err := os.Stat(arg); err == nil && info.IsDir() {
+		if below = catalog.Below(arg); len(below.Gaps) > 0 {
+			return nil, &usageError{errors.New(text.Lines(below.Gaps[0])), ""}
 		}
-		return nil
-	})
-	if err != nil {
-		return nil, &usageError{fmt.Errorf("look for scenarios: %w", err), ""}
 	}
-	if len(files) == 0 {
+	if len(below.Files) > 0 {
+		return below.Files, nil
+	}
+	file, err := locate(arg)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(file); err == nil && info.IsDir() {
 		return nil, &usageError{fmt.Errorf("there is no %s below %s", spec.File, arg), ""}
 	}
-	sort.Strings(files)
-	return files, nil
+	return []catalog.File{catalog.Read(filepath.Clean(file))}, nil
 }
 
 func printProblems(out io.Writer, format string, files int, problems spec.Problems) error {
@@ -188,7 +170,7 @@ func printProblems(out io.Writer, format string, files int, problems spec.Proble
 		return printJSON(out, sarifOf(problems))
 	}
 	for _, p := range problems {
-		fmt.Fprintln(out, p)
+		fmt.Fprintln(out, text.Lines(p.String()))
 	}
 	if len(problems) == 0 {
 		fmt.Fprintln(out, fine(files, "scenario"))

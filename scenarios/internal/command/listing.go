@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -23,10 +24,18 @@ type Listed struct {
 	Aspects []string `json:"aspects"`
 	// NeedsRoot are the setups on which it needs root.
 	NeedsRoot []string `json:"needs_root,omitempty"`
+	// File is the path of a scenario of the user's repository; a shipped one has none.
+	File string `json:"file,omitempty"`
+	// Problems are those of a broken file, of which only ID and File are known.
+	Problems spec.Problems `json:"problems,omitempty"`
+	// Note says why ID does not stand for File.
+	Note string `json:"note,omitempty"`
 }
 
 func listedOf(s *spec.Scenario) Listed {
-	return Listed{s.ID, s.Title, string(s.Risk), s.Setups, s.AspectIDs(), rootSetups(s)}
+	return Listed{
+		ID: s.ID, Title: s.Title, Risk: string(s.Risk), Setups: s.Setups, Aspects: s.AspectIDs(), NeedsRoot: rootSetups(s),
+	}
 }
 
 // setupsText names the setups, and marks those on which the scenario needs root.
@@ -41,22 +50,48 @@ func (l Listed) setupsText() string {
 }
 
 func (c *common) listCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List the shipped scenarios", Args: exactly(),
+	var onlyOwn bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the shipped scenarios and those of this repository", Args: exactly(),
+		Long: "List the shipped scenarios, and then those of this repository. A broken file is listed as broken.\n\n" + whereOwn,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := List()
+			all, gaps, err := allKnown(onlyOwn)
 			if err != nil {
 				return err
 			}
+			note(cmd.ErrOrStderr(), gaps...)
 			if c.json() {
-				return printJSON(cmd.OutOrStdout(), all)
+				return printJSON(cmd.OutOrStdout(), listedAll(all))
 			}
-			for _, l := range all {
-				fold(cmd.OutOrStdout(), padded(l.ID, 18)+" ", l.Title, "")
-				fold(cmd.OutOrStdout(), padded("", 19), fmt.Sprintf("aspects: %s; setups: %s; %s", strings.Join(l.Aspects, ", "), l.setupsText(), l.Risk), "")
+			if len(all) == 0 {
+				note(cmd.ErrOrStderr(), errNoOwn.Error())
+			}
+			for i, k := range all {
+				if i > 0 && k.File != "" && all[i-1].File == "" {
+					_, _ = fmt.Fprintln(cmd.OutOrStdout(), "\nin this repository")
+				}
+				k.print(cmd.OutOrStdout())
 			}
 			return nil
 		},
+	}
+	cmd.Flags().BoolVar(&onlyOwn, "own", false, "only the scenarios of this repository")
+	return cmd
+}
+
+func (l Listed) print(out io.Writer) {
+	below := func(line string) { fold(out, padded("", 19), text.Lines(line), "") }
+	fold(out, padded(spec.Named(l.ID), 18)+" ", l.Title, "")
+	if len(l.Problems) > 0 {
+		below(l.Problems[0].String())
+	} else {
+		below(fmt.Sprintf("aspects: %s; setups: %s; %s", strings.Join(l.Aspects, ", "), l.setupsText(), l.Risk))
+		if l.File != "" {
+			below("file: " + l.File)
+		}
+	}
+	if l.Note != "" {
+		below("note: " + l.Note)
 	}
 }
 
@@ -151,6 +186,7 @@ func (c *common) showCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			noteShadowed(cmd.ErrOrStderr(), args[0])
 			criteria, guards := checksOf(s)
 			if c.json() {
 				return printJSON(cmd.OutOrStdout(), shownOf(s))
@@ -208,6 +244,7 @@ func (c *common) planCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			noteShadowed(cmd.ErrOrStderr(), args[0])
 			plan, err := checkedPlan(s, aspects)
 			if err != nil {
 				return err

@@ -7,54 +7,111 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
-	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
 
-// load finds a scenario: a shipped one by name, or a file, or a directory with a
+// load finds a scenario: a shipped one or one of the repository by its id, or a file, or a directory with a
 // scenario.yaml. Mistakes in it are spec.Problems.
 func load(name string) (*spec.Scenario, error) {
-	if _, err := catalog.Source(name); err == nil {
+	if isShipped(name) {
 		return catalog.Shipped(name)
 	}
-	file := name
-	info, err := os.Stat(file)
-	switch {
-	case err != nil:
-		return nil, noScenario(name, err)
-	case info.IsDir():
-		file = filepath.Join(file, spec.File)
-	}
-	source, err := readScenario(file)
+	file, err := locate(name)
 	if err != nil {
 		return nil, err
 	}
-	return spec.Parse(filepath.ToSlash(file), source, verb.Registry{})
+	if info, err := os.Stat(file); err == nil && info.IsDir() {
+		missing := fmt.Errorf("there is no %s in %s", spec.File, filepath.Clean(file))
+		return nil, &usageError{missing, "name a scenario, its file, or its directory"}
+	}
+	f := catalog.Read(file)
+	if f.Scenario == nil {
+		return nil, f.Problems
+	}
+	return f.Scenario, nil
+}
+
+func isShipped(name string) bool { return slices.Contains(catalog.Names(), name) }
+
+// locate is the path that a name stands for. The id of a scenario comes before a file or directory that happens to
+// have that name, unless that is a scenario's directory.
+func locate(name string) (string, error) {
+	if inside := filepath.Join(name, spec.File); name != "" {
+		if _, err := os.Stat(inside); err == nil {
+			return inside, nil
+		}
+	}
+	var own catalog.Found
+	if !strings.ContainsAny(name, `/\.`) {
+		own = catalog.Own()
+	}
+	switch files := own.Named(name); len(files) {
+	case 0:
+	case 1:
+		return files[0].Path, nil
+	default:
+		return "", &usageError{errors.New(sameID(files)), "name one by its path, or give each an id of its own"}
+	}
+	if _, err := os.Stat(name); err != nil {
+		return "", noScenario(name, err, own)
+	}
+	return name, nil
 }
 
 // noScenario is the error of a name that stands for nothing.
-func noScenario(name string, err error) error {
+func noScenario(name string, err error, own catalog.Found) error {
 	if name != "" && !errors.Is(err, fs.ErrNotExist) {
 		return &usageError{fmt.Errorf("read scenario: %w", err), ""}
 	}
-	return &usageError{fmt.Errorf("no scenario %s: neither shipped nor a file", spec.Named(name)), spec.Suggest(name, catalog.Names())}
+	names := catalog.Names()
+	for _, f := range own.Files {
+		names = append(names, f.ID)
+	}
+	hints := slices.DeleteFunc(append([]string{spec.Suggest(name, names)}, own.Gaps...), func(h string) bool { return h == "" })
+	missing := fmt.Errorf("no scenario %s: neither shipped nor a file", spec.Named(name))
+	return &usageError{missing, text.Lines(strings.Join(hints, "; "))}
 }
 
-// readScenario reads a file no further than where it is too large to be parsed.
-func readScenario(file string) ([]byte, error) {
-	opened, err := os.Open(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &usageError{fmt.Errorf("there is no %s in %s", filepath.Base(file), filepath.Dir(file)), "name a scenario, its file, or its directory"}
+// sameID says that several files have one id.
+func sameID(files []catalog.File) string {
+	paths := make([]string, len(files))
+	for i, f := range files {
+		paths[i] = spec.Named(f.Path)
 	}
-	if err != nil {
-		return nil, &usageError{fmt.Errorf("read scenario: %w", err), ""}
+	return fmt.Sprintf("%s have the same id %s", strings.Join(paths, " and "), spec.Named(files[0].ID))
+}
+
+// clashOf says why the id of a file of the repository does not stand for it, and is "" when it does.
+func clashOf(own catalog.Found, f catalog.File) string {
+	if isShipped(f.ID) && !f.Copy {
+		return fmt.Sprintf("the name %s stands for the shipped scenario, not for %s: give that another id, or name it by its path",
+			f.ID, spec.Named(f.Path))
 	}
-	defer opened.Close()
-	source, err := io.ReadAll(io.LimitReader(opened, spec.SourceBytesMax+1))
-	if err != nil {
-		return nil, &usageError{fmt.Errorf("read scenario: %w", err), ""}
+	if files := own.Named(f.ID); len(files) > 1 {
+		return sameID(files) + ": give each its own, or name them by their paths"
 	}
-	return source, nil
+	return ""
+}
+
+// noteShadowed tells a user who names a shipped scenario that the repository has one of that id too.
+func noteShadowed(errOut io.Writer, name string) {
+	if !isShipped(name) {
+		return
+	}
+	own := catalog.Own()
+	for _, f := range own.Named(name) {
+		note(errOut, clashOf(own, f))
+	}
+}
+
+// note prints remarks that are no part of a command's result.
+func note(errOut io.Writer, remarks ...string) {
+	for _, remark := range remarks {
+		_, _ = fmt.Fprintln(errOut, "Note: "+text.Lines(remark))
+	}
 }

@@ -2,13 +2,13 @@ package command
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -60,21 +60,23 @@ type matrixCell struct {
 	Risk           string   `json:"risk"`
 	TimeoutMinutes int      `json:"timeout_minutes"` // the scenario's deadline, and time for starting and cleaning
 	Command        string   `json:"command"`
+	// File is the path of a scenario of the repository.
+	File string `json:"file,omitempty"`
 }
 
 // matrixSlackMinutes is for what the deadline of a scenario does not bound:
 // building, starting and cleaning up.
 const matrixSlackMinutes = 10
 
-// matrix lists every shipped scenario with every setup that it runs on and this
+// matrix lists each scenario with every setup that it runs on and this
 // build has, in a fixed order. A cell has the aspects that the setup can do, and
 // is left out when there are none. It does not depend on who asks.
-func (c *common) matrix() ([]matrixCell, error) {
+func (c *common) matrix(all []known) ([]matrixCell, error) {
 	cells := []matrixCell{}
-	for _, name := range catalog.Names() {
-		s, err := load(name)
-		if err != nil {
-			return nil, err
+	for _, k := range all {
+		s := k.scenario
+		if s == nil { // A CI that left it out would pass without having run it.
+			return nil, k.Problems
 		}
 		for _, setup := range s.Setups {
 			found, err := c.setupOf(s, setup)
@@ -87,7 +89,7 @@ func (c *common) matrix() ([]matrixCell, error) {
 			}
 			cell := matrixCell{
 				Scenario: s.ID, Setup: setup, Needs: needsOf(s, setup), Risk: string(s.Risk), TimeoutMinutes: int(s.Deadline.Minutes()) + matrixSlackMinutes,
-				Command: fmt.Sprintf("scenario run %s --setup %s", s.ID, setup),
+				Command: fmt.Sprintf("scenario run %s --setup %s", run.ShellWord(k.argument()), setup), File: k.File,
 			}
 			if len(aspects) < len(s.Aspects) {
 				cell.Aspects = aspects
@@ -101,9 +103,11 @@ func (c *common) matrix() ([]matrixCell, error) {
 
 func (c *common) matrixCommand() *cobra.Command {
 	var format string
+	var onlyOwn bool
 	cmd := &cobra.Command{
 		Use: "matrix", Short: "List every scenario with every setup, for a CI",
-		Long: `List every shipped scenario with every setup that it runs on, what the setup needs, and the bound on its time.
+		Long: `List every scenario, shipped or of this repository, with every setup that it runs on, what the setup needs, and
+the bound on its time. A broken scenario is an error.
 With --format github it is one line for fromJSON in a workflow; what needs a cluster that is there already
 is left out; a cell whose needs name root is for sudo.`,
 		Args: exactly(),
@@ -111,10 +115,21 @@ is left out; a cell whose needs name root is for sudo.`,
 			if err := oneOf("format", format, "github", "json"); err != nil {
 				return err
 			}
-			cells, err := c.matrix()
-			switch {
+			all, gaps, err := allKnown(onlyOwn)
+			if err != nil {
+				return err
+			}
+			note(cmd.ErrOrStderr(), gaps...)
+			cells, err := c.matrix(all)
+			switch jobs := len(forCI(cells)); {
 			case err != nil:
 				return err
+			case len(all) == 0:
+				return errNoOwn
+			case format == "github" && jobs == 0:
+				return &usageError{errors.New("every scenario needs a cluster that is there already"), "add process to setups"}
+			case format == "github" && jobs > matrixCellsMax:
+				return &usageError{fmt.Errorf("%d jobs, and GitHub takes %d", jobs, matrixCellsMax), "use --own, or fewer setups"}
 			case format == "github":
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string][]matrixCell{"include": forCI(cells)})
 			}
@@ -122,13 +137,13 @@ is left out; a cell whose needs name root is for sudo.`,
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "json", "github or json")
+	cmd.Flags().BoolVar(&onlyOwn, "own", false, "only the scenarios of this repository")
 	return cmd
 }
 
-// forCI keeps what a CI machine can run, as many as its matrix takes.
+// forCI keeps what a CI machine can run.
 func forCI(cells []matrixCell) []matrixCell {
-	kept := slices.DeleteFunc(slices.Clone(cells), func(cell matrixCell) bool {
+	return slices.DeleteFunc(slices.Clone(cells), func(cell matrixCell) bool {
 		return slices.Contains(cell.Needs, needCluster)
 	})
-	return kept[:min(len(kept), matrixCellsMax)]
 }

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/skills"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
@@ -112,8 +110,10 @@ Exit codes: 0 written, 2 the name is taken or not allowed, 4 the directory canno
 			if err != nil {
 				return err
 			}
-			if slices.Contains(catalog.Names(), args[0]) {
-				return &usageError{fmt.Errorf("%s is shipped: its name would stand for that one", args[0]), "choose another name"}
+			if taken, err := OwnPath(args[0]); err != nil {
+				return err
+			} else if _, err := os.Stat(taken); err == nil {
+				return &usageError{fmt.Errorf("%s exists", taken), "choose another name"}
 			}
 			target := filepath.Join(dir, args[0])
 			if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -147,10 +147,9 @@ func scaffoldFiles(dir, name string) ([]scaffoldFile, error) {
 	if err != nil {
 		return nil, &exitError{code: runfile.ExitEnvironment, err: err}
 	}
-	source := strings.NewReplacer("SCHEMA", schemaLine(address), "/ID", "/"+name, ": ID", ": "+name).Replace(scaffold)
-	s, err := spec.Parse(name+"/"+spec.File, []byte(source), verb.Registry{})
+	s, err := scaffoldOf(name, address)
 	if err != nil {
-		return nil, &usageError{fmt.Errorf("%q cannot be the name of a scenario", name), "lower-case words joined by single hyphens, such as broker-scaling"}
+		return nil, err
 	}
 	blocks := func(name string) string { return skills.BlockBegin(name) + "\n" + skills.BlockEnd(name) }
 	text := strings.NewReplacer("ID", name, "FILE", filepath.ToSlash(filepath.Join(dir, name)), "CRITERIA", blocks("criteria"), "STEPS", blocks("steps")).Replace(scaffoldSkill)
@@ -158,5 +157,15 @@ func scaffoldFiles(dir, name string) ([]scaffoldFile, error) {
 	if len(problems) > 0 {
 		return nil, problems
 	}
-	return []scaffoldFile{{spec.File, source}, {skills.File, text}}, nil
+	return []scaffoldFile{{spec.File, string(s.Source)}, {skills.File, text}}, nil
+}
+
+// scaffoldOf is a new scenario, whose first line tells editors the address of the schema.
+func scaffoldOf(name, schema string) (*spec.Scenario, error) {
+	source := strings.NewReplacer("SCHEMA", schemaLine(schema), "/ID", "/"+name, ": ID", ": "+name).Replace(scaffold)
+	s, err := spec.Parse(name+"/"+spec.File, []byte(source), verb.Registry{})
+	if err != nil || s.ID != name {
+		return nil, &usageError{fmt.Errorf("%q cannot be the name of a scenario", name), "lower-case words joined by single hyphens, such as broker-scaling"}
+	}
+	return s, nil
 }

@@ -3,22 +3,22 @@ package command
 import (
 	"context"
 
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/setups"
 )
 
-// List lists the shipped scenarios.
+// List lists the shipped scenarios, and then those of the repository around the working directory.
 func List() ([]Listed, error) {
-	var all []Listed
-	for _, name := range catalog.Names() {
-		s, err := load(name)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, listedOf(s))
+	all, _, err := allKnown(false)
+	return listedAll(all), err
+}
+
+func listedAll(all []known) []Listed {
+	listed := make([]Listed, len(all))
+	for i, k := range all {
+		listed[i] = k.Listed
 	}
-	return all, nil
+	return listed
 }
 
 // Show describes a scenario.

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -62,6 +61,7 @@ The evidence is in runs/<id>/; "scenario report last" shows the result again.
 ` + exitCodes,
 		Example: "  scenario run broker-scaling\n  scenario run broker-scaling --aspect scale-up --seed 7\n  scenario run kill-and-recover --param rounds=20\n  scenario watch $(scenario run broker-scaling --detach)",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			noteShadowed(cmd.ErrOrStderr(), args[0])
 			pauses := f.pause != string(run.PauseNever) || f.from != ""
 			if err := errors.Join(above(cmd, "timeout", f.timeout), above(cmd, "pause-max", f.pauseMax)); err != nil {
 				return err
@@ -157,8 +157,12 @@ func (c *common) run(cmd *cobra.Command, name string, f *runFlags) error {
 		begun = announce
 	}
 	named := ""
-	if !slices.Contains(catalog.Names(), name) {
-		if named, err = filepath.Abs(name); err != nil {
+	if !isShipped(name) {
+		file := s.File
+		if filepath.Join(name, spec.File) == filepath.FromSlash(file) {
+			file = name // the directory, as it was typed
+		}
+		if named, err = filepath.Abs(file); err != nil {
 			return environment(err)
 		}
 	}

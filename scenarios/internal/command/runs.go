@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
-	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -70,7 +69,10 @@ abandoned (its runner is gone: scenario clean RUN) and unreadable (a folder with
 
 // known refuses words that no run could have.
 func (f *runFilter) known(infos []run.Info) error {
-	names := catalog.Names()
+	var names []string
+	if len(f.scenarios) > 0 {
+		names = knownIDs()
+	}
 	for _, info := range infos {
 		names = append(names, info.Run.Scenario)
 	}

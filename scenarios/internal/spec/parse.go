@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -30,7 +29,7 @@ var (
 )
 
 // Parse reads one scenario file. The error is Problems: every mistake with its
-// place. file is <directory>/scenario.yaml; the directory must be the id.
+// place. file only names it: the result does not depend on where a file is.
 func Parse(file string, source []byte, verbs Verbs) (*Scenario, error) {
 	r := &reader{file: file, verbs: verbs, steps: map[string]*Step{}}
 	root := r.document(source)
@@ -39,9 +38,6 @@ func Parse(file string, source []byte, verbs Verbs) (*Scenario, error) {
 	}
 	s := r.scenario(root)
 	s.File, s.Source = file, source
-	if dir := path.Base(path.Dir(file)); s.ID != "" && dir != "." && dir != s.ID {
-		r.problem(r.field(root, "id"), RuleName, fmt.Sprintf("id %s is not the directory name %s", s.ID, dir), "")
-	}
 	if len(r.problems) > 0 {
 		return nil, r.problems.sorted()
 	}
@@ -128,15 +124,6 @@ func (r *reader) members(node *yaml.Node, what string, known ...string) map[stri
 		}
 	}
 	return out
-}
-
-func (r *reader) field(node *yaml.Node, key string) *yaml.Node {
-	for i := 0; i+1 < len(node.Content); i += 2 {
-		if node.Content[i].Value == key {
-			return node.Content[i+1]
-		}
-	}
-	return node
 }
 
 func (r *reader) text(node *yaml.Node) string {

@@ -154,7 +154,6 @@ func TestParseRefusesMistakesWithTheirPlace(t *testing.T) {
 		{"missing key", "title: A sample\n", "", `:1:1: scenario: key "title" is missing`},
 		{"repeated key", "title: A sample", "title: A\ntitle: B", `:4:1: scenario: key "title" is repeated`},
 		{"other version", "scenario/v1", "scenario/v2", `:1:13: apiVersion scenario/v2 is not supported (this build reads scenario/v1)`},
-		{"id is not the directory", "id: sample", "id: other", `:2:5: id other is not the directory name sample`},
 		{"bad id", "id: sample", "id: Sample_1", `id "Sample_1" must be lower-case words`},
 		{"unknown risk", "risk: additive", "risk: aditive", `:5:7: "aditive" is not allowed here (did you mean additive?)`},
 		{"bad duration", "deadline: 2m", "deadline: 2", `:7:11: "2" is not a duration: it has no unit`},

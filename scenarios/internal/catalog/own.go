@@ -1,0 +1,233 @@
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
+)
+
+// The bounds of a search.
+const (
+	entriesMax    = 200_000 // directory entries that are looked at
+	yamlCost      = 20      // a look into a YAML file counts as so many entries
+	headBytes     = 64 << 10
+	looseDepthMax = 3 // of directories outside a repository, where the working directory may be a home directory
+)
+
+// skipped are directories of dependencies, build output, fixtures and evidence.
+var skipped = []string{"node_modules", "vendor", "venv", "target", "build", "testdata", "runs"}
+
+var (
+	scenarioName = regexp.MustCompile(`(?i)(^|\.)scenario\.ya?ml$`)
+	yamlName     = regexp.MustCompile(`(?i)\.ya?ml$`)
+	// These are read without a parser, so that a file with broken YAML is still found, and by its id.
+	apiVersionLine = regexp.MustCompile(`(?m)^\{?["']?apiVersion["']?\s*:\s*["']?(\S*)`)
+	idLine         = regexp.MustCompile(`(?m)^id\s*:\s*["']?([a-z0-9-]+)["']?\s*(#|$)`)
+)
+
+// File is a scenario file of the user.
+type File struct {
+	// ID is the scenario's id. For a broken file it is a guess.
+	ID string
+	// Path leads to it from the working directory, with slashes.
+	Path string
+	// Scenario is nil if and only if there are Problems.
+	Scenario *spec.Scenario
+	Problems spec.Problems
+	// Copy: it is byte for byte a shipped scenario, as in Ister's own source tree.
+	Copy bool
+}
+
+// Found is the result of a search.
+type Found struct {
+	Files []File // by id
+	// Gaps say what was not searched, and why.
+	Gaps []string
+}
+
+// Root is the top of the Git repository around the working directory, as a path from there. Outside a repository it
+// is the working directory.
+func Root() (root string, isRepository bool) {
+	dir, err := os.Getwd()
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir) // ".." leads to the physical parent
+	}
+	for root = "."; err == nil; root, dir = filepath.Join(root, ".."), filepath.Dir(dir) {
+		if isRoot(dir) {
+			return root, true
+		}
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	return ".", false
+}
+
+func isRoot(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, ".git"))
+	return err == nil
+}
+
+// Own finds the scenarios of the repository around the working directory.
+func Own() Found {
+	root, isRepository := Root()
+	s := &search{left: entriesMax, depthMax: looseDepthMax, prune: true}
+	if isRepository {
+		s.depthMax = entriesMax
+	}
+	return s.below(root)
+}
+
+// Below finds the scenarios below a directory that the user has named. Only hidden directories are left out.
+func Below(dir string) Found {
+	return (&search{left: entriesMax, depthMax: entriesMax}).below(dir)
+}
+
+// Named are the files with an id, copies of shipped scenarios excepted.
+func (f Found) Named(id string) []File {
+	return slices.DeleteFunc(slices.Clone(f.Files), func(file File) bool { return file.ID != id || file.Copy })
+}
+
+// search goes through a tree breadth first, so that a bound cuts off the deepest directories. It follows no link to
+// a directory.
+type search struct {
+	left, depthMax int
+	prune          bool // leave out skipped directories and other repositories
+	queue          []place
+	found          Found
+}
+
+type place struct {
+	dir   string
+	depth int
+}
+
+func (s *search) below(root string) Found {
+	for s.queue = []place{{root, 0}}; len(s.queue) > 0; {
+		next := s.queue[0]
+		s.queue = s.queue[1:]
+		if err := s.visit(next); err != nil {
+			s.found.Gaps = append(s.found.Gaps, fmt.Sprintf("not searched for scenarios: %v", err))
+		}
+		if s.left <= 0 {
+			s.found.Gaps = append(s.found.Gaps, fmt.Sprintf("the tree is too large to be searched for scenarios: "+
+				"stopped in %s; keep them in %s, or name them by path", next.dir, filepath.Join(root, directory)))
+			break
+		}
+	}
+	slices.SortFunc(s.found.Files, func(a, b File) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Path, b.Path))
+	})
+	return s.found
+}
+
+func (s *search) visit(at place) error {
+	dir, err := os.Open(at.dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	entries, err := dir.ReadDir(s.left)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	s.left -= len(entries)
+	isGit := func(e fs.DirEntry) bool { return e.Name() == ".git" }
+	if s.prune && at.depth > 0 && slices.ContainsFunc(entries, isGit) {
+		return nil
+	}
+	var first []place
+	for _, entry := range entries {
+		name := entry.Name()
+		path := filepath.Join(at.dir, name)
+		switch {
+		case strings.HasPrefix(name, "."):
+		case !entry.IsDir():
+			if yamlName.MatchString(name) && s.left > 0 {
+				s.left -= yamlCost
+				s.consider(path)
+			}
+		case at.depth >= s.depthMax:
+		case s.prune && slices.Contains(skipped, name) && filepath.Base(at.dir) != directory: // There it is an id.
+		case slices.Contains(strings.Split(filepath.ToSlash(path), "/"), directory):
+			// The usual place is searched first, whatever else there is.
+			first = append(first, place{path, at.depth + 1})
+		default:
+			s.queue = append(s.queue, place{path, at.depth + 1})
+		}
+	}
+	s.queue = slices.Insert(s.queue, 0, first...)
+	return nil
+}
+
+// consider adds a YAML file if its apiVersion says that it is a scenario, or if its name does and it has none.
+func (s *search) consider(path string) {
+	isMeant := scenarioName.MatchString(filepath.Base(path))
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return // Reading a pipe would never end.
+	}
+	head, _ := readUpTo(path, headBytes) // Read says so if it is a scenario.
+	if version := apiVersionLine.FindSubmatch(decoded(head)); version != nil {
+		isMeant = bytes.HasPrefix(bytes.ToLower(version[1]), []byte("scenario"))
+	}
+	if isMeant {
+		s.found.Files = append(s.found.Files, Read(path))
+	}
+}
+
+// decoded is as much of a file's text as can be decoded.
+func decoded(raw []byte) []byte {
+	text, _ := io.ReadAll(userinput.NewReader(bytes.NewReader(raw)))
+	return text
+}
+
+func readUpTo(path string, limit int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return io.ReadAll(io.LimitReader(file, limit))
+}
+
+// Read reads and parses a file. That it cannot be read is one of its Problems.
+func Read(path string) File {
+	source, err := readUpTo(path, spec.SourceBytesMax+1) // Parse refuses one that is too large.
+	f := Parse(filepath.ToSlash(path), source)
+	if err != nil {
+		f.Scenario, f.Problems = nil, spec.Problems{{File: f.Path, Rule: spec.RuleYAML, Message: "read scenario: " + err.Error()}}
+	}
+	return f
+}
+
+// Parse parses the source of a file. The path only names it in Problems.
+func Parse(path string, source []byte) File {
+	f := File{Path: path}
+	var err error
+	if f.Scenario, err = spec.Parse(path, source, verb.Registry{}); err == nil {
+		f.ID = f.Scenario.ID
+		shipped, _ := Source(f.ID)
+		f.Copy = bytes.Equal(shipped, source)
+		return f
+	}
+	f.Problems, _ = errors.AsType[spec.Problems](err) // Parse has no other error.
+	if id := idLine.FindSubmatch(decoded(source)); id != nil {
+		f.ID = string(id[1])
+	} else if f.ID = yamlName.ReplaceAllString(scenarioName.ReplaceAllString(filepath.Base(path), ""), ""); f.ID == "" {
+		whole, _ := filepath.Abs(path)
+		f.ID = filepath.Base(filepath.Dir(whole))
+	}
+	return f
+}

@@ -65,7 +65,7 @@ var layers = [][]string{
 	{"scenarios/internal/command", "scenarios/internal/fakecluster"},
 	{"scenarios"},
 	{"scenarios/scenariotest", "istertest"},
-	{"mcp"},
+	{"mcp", "cmd/internal/brokercmd"},
 	{"cmd/ister", "cmd/scenario", "clients/go"},
 	{"cmd/internal/archtest", "cmd/internal/dist", "cmd/internal/bench", "cmd/internal/abuse", "cmd/internal/conformance", "cmd/internal/differential", "cmd/internal/promises"},
 }

@@ -25,6 +25,8 @@ const (
 	restartFirst, restartLast = 100 * time.Millisecond, 2 * time.Second
 	// stopGrace is how long a copy has after SIGTERM.
 	stopGrace = 10 * time.Second
+	// freezeMax bounds the wait for a thread that is stuck in the kernel, and does nothing either.
+	freezeMax = 2 * time.Second
 	// Ending a dead process's sessions may take expireMax, or lastExpireMax at the end of the run.
 	expireMax, lastExpireMax = 10 * time.Second, 2 * time.Second
 	drainMax                 = time.Second
@@ -81,6 +83,11 @@ func (p *process) Freeze() error {
 	}
 	p.log.note("SIGSTOP")
 	p.signal(platform.SIGSTOP)
+	ctx, cancel := context.WithTimeout(context.Background(), freezeMax)
+	defer cancel()
+	for p.child != nil && !p.child.Stopped() && sleep.For(ctx, lookEvery) == nil {
+		p.signal(platform.SIGSTOP) // It may have forked meanwhile.
+	}
 	return nil
 }
 
@@ -119,6 +126,14 @@ func (r *replica) retire() *process {
 	defer r.mu.Unlock()
 	r.retired = true
 	return r.current
+}
+
+// isStopped reports that the copies have been stopped for good.
+func (a *App) isStopped() bool {
+	r := a.copies[0]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.retired
 }
 
 // exits tells of the processes that exited by themselves.

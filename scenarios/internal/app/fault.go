@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +18,8 @@ const (
 	// Restart sends SIGTERM, as a deployment does.
 	Restart intercept.Kind = "restart"
 )
+
+func isDirect(kind intercept.Kind) bool { return kind == Kill || kind == Restart }
 
 // classes says what each fault can do to a program. Any other is an interruption, which excuses the most.
 var classes = map[intercept.Kind]effect.Class{
@@ -54,12 +57,17 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 		return out, err
 	}
 	a.feeder.setPaused(false)
-	if err := a.awaitStable(ctx); err != nil {
-		return out, err
+	if !isDirect(f.Kind) { // A direct one may be meant to hit a rebalance.
+		if err := a.awaitStable(ctx); err != nil {
+			return out, err
+		}
 	}
 	class, known := classes[f.Kind]
 	if !known {
 		class = effect.Interruption
+	}
+	if a.isStopped() {
+		return out, errors.New("the program no longer runs: it was stopped for its verdict, since outputs were missing")
 	}
 	if !a.hasStalled() {
 		if out, err = a.strike(ctx, f, target, &class); err != nil {
@@ -107,7 +115,7 @@ func (a *App) copyNamed(name string) (*replica, error) {
 func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica, class *effect.Class) (
 	intercept.Outcome, error,
 ) {
-	direct := f.Kind == Kill || f.Kind == Restart
+	direct := isDirect(f.Kind)
 	if target == nil && direct {
 		target = a.chooseCopy()
 	}

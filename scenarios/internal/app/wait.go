@@ -95,7 +95,7 @@ func (a *App) awaitStable(ctx context.Context) error {
 // Recover waits until the group is stable, and all inputs so far and some new ones have had their effects. It also
 // returns when they never will, or another violation is certain: see Halted.
 func (a *App) Recover(ctx context.Context) error {
-	if a.hasStalled() {
+	if a.hasStalled() || a.isStopped() {
 		return nil
 	}
 	a.feeder.setPaused(false)
@@ -117,15 +117,15 @@ func (a *App) Recover(ctx context.Context) error {
 
 // catchUp waits until the first n inputs have their outputs, or the program makes no more progress on them.
 func (a *App) catchUp(ctx context.Context, n int) error {
-	least, since := debt{math.MaxInt, math.MaxInt}, time.Now()
+	leastWaiting, leastOwed, since := math.MaxInt, math.MaxInt, time.Now()
 	var unread error
 	err := a.poll(ctx, func() bool {
 		d := a.ledger.debtBefore(n)
 		if d == (debt{}) || a.hasStalled() {
 			return true
 		}
-		if owed := d.waiting + d.overdue; d.waiting < least.waiting || owed < least.overdue {
-			least, since = debt{min(least.waiting, d.waiting), min(least.overdue, owed)}, time.Now()
+		if owed := d.waiting + d.overdue; d.waiting < leastWaiting || owed < leastOwed {
+			leastWaiting, leastOwed, since = min(leastWaiting, d.waiting), min(leastOwed, owed), time.Now()
 		}
 		// A program with stages commits an input long before its output, which still comes after a restart.
 		patience := a.config.StallTimeout

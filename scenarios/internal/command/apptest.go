@@ -86,7 +86,7 @@ func NewTestCommand() *cobra.Command {
 	flags.IntVar(&t.brokers, "brokers", 3, "brokers of the cluster that is started")
 	flags.StringSliceVar(&f.attach.bootstrap, flagname.Kafka, nil, "attach to a running cluster, such as Apache Kafka")
 	flags.StringSliceVar(&f.attach.admin, flagname.Admin, nil, "attach to a running Ister: admin addresses of all brokers")
-	flags.StringVar(&f.attach.command, "broker-command", "", "an executable that starts and ends an attached cluster's brokers")
+	flags.StringVar(&f.attach.command, "broker-command", "", "an executable that starts and ends attached brokers")
 	flags.DurationVar(&f.timeout, "timeout", 15*time.Minute, "bound on one run")
 	flags.StringVarP(&t.output, "format", "o", "text", "text or json")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show the result only")
@@ -95,7 +95,7 @@ func NewTestCommand() *cobra.Command {
 	flags.StringVar(&t.runsDir, "runs-dir", runfile.DefaultRunsDir, "directory of the evidence")
 	flags.StringVar(&f.runID, "run-id", "", "name of the run, which must be free")
 	flags.StringVar(&f.binary, "ister-bin", "", "ister binary of the brokers (default: this one)")
-	flags.BoolVar(&f.detach, "detach", false, "print the run's id and return; the run goes on by itself, without shrinking")
+	flags.BoolVar(&f.detach, "detach", false, "print the run's id and return; it goes on, without shrinking")
 	flags.BoolVar(&f.supervisor, "supervisor", false, "")
 	_ = flags.MarkHidden("supervisor") // It exists.
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
@@ -135,7 +135,8 @@ func (t *appTest) run(cmd *cobra.Command, command []string) error {
 	defer stop()
 	options := run.Options{
 		Seed: t.flags.seed, Setup: setup, Binary: t.flags.binary, RunsDir: t.runsDir, RunID: t.flags.runID, Show: show,
-		Keep: run.KeepNever, Tie: true, Hurry: hurry, Repro: testRepro(cmd, command, t.flags.seed, strings.Join(t.faults, ",")),
+		Keep: run.KeepNever, Tie: true, Hurry: hurry,
+		Repro: testRepro(cmd, command, t.flags.seed, strings.Join(t.faults, ",")),
 	}
 	if t.flags.supervisor {
 		options.Begun = announce

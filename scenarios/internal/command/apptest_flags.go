@@ -99,7 +99,7 @@ func startInputs(cmd *cobra.Command, values map[string]any, command []string) (m
 		}
 	}
 	if i := slices.IndexFunc(texts, func(s string) bool { return !utf8.ValidString(s) }); i >= 0 {
-		return nil, &usageError{fmt.Errorf("the argument %q is not UTF-8", texts[i]), "a scenario holds only text: put it in a script"}
+		return nil, &usageError{fmt.Errorf("the argument %q is not UTF-8", texts[i]), "put it in a script"}
 	}
 	var mistake *app.SettingError
 	switch err := verb.CheckApp(with); {

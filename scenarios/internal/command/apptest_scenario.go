@@ -43,7 +43,8 @@ func (p *testPlan) chooseFaults(names []string, setup setups.Setup) error {
 		known = append(known, f.name)
 	}
 	if len(names) == 0 || len(names) > 1 && slices.Contains(names, "none") {
-		return &usageError{fmt.Errorf("--faults %q names no plan", strings.Join(names, ",")), "expected names, default, all or none"}
+		err := fmt.Errorf("--faults %q names no plan", strings.Join(names, ","))
+		return &usageError{err, "expected names of faults, default, all, or none alone"}
 	}
 	for _, name := range names {
 		name = strings.ReplaceAll(strings.TrimSpace(name), "_", "-")
@@ -104,7 +105,8 @@ func (p *testPlan) stepIDs() []string {
 // faultOf is the index of the fault that a step belongs to, or -1.
 func (p *testPlan) faultOf(step string) int {
 	for i, id := range p.stepIDs() {
-		if slices.ContainsFunc(p.faults[i].steps, func(s testStep) bool { return strings.ReplaceAll(s.id, "@", id) == step }) {
+		isStep := func(s testStep) bool { return strings.ReplaceAll(s.id, "@", id) == step }
+		if slices.ContainsFunc(p.faults[i].steps, isStep) {
 			return i
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -180,6 +181,11 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	if err := ensureTopics(ctx, env, in); err != nil {
 		return out, &EnvironmentError{err}
 	}
+	if _, attached := env.Cluster.(setups.Borrowed); !attached {
+		if err := shortenInitialRebalance(ctx, env); err != nil {
+			return out, &EnvironmentError{err}
+		}
+	}
 	host, err := hostOf(env)
 	if err != nil {
 		return out, err
@@ -209,6 +215,24 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 		out.Summary += ", idempotent producer"
 	}
 	return out, nil
+}
+
+// shortenInitialRebalance spares each run up to 6 s in which a new group would only wait for more members.
+func shortenInitialRebalance(ctx context.Context, env *Env) error {
+	const setting = "group.initial.rebalance.delay.ms"
+	admin, err := env.kafkaAdmin()
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	responses, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: setting, Value: new("400")}})
+	for _, response := range responses {
+		err = errors.Join(err, response.Err)
+	}
+	if err != nil {
+		return fmt.Errorf("set %s: %w", setting, err)
+	}
+	return nil
 }
 
 func hostOf(env *Env) (app.Host, error) {
@@ -247,7 +271,8 @@ func ensureTopics(ctx context.Context, env *Env, in appStartInputs) error {
 	names := append([]string{in.Input, in.Output}, in.Topics...)
 	names = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(names, func(s string) bool { return s == "" }))))
 	note := func(string, setups.TopicState) error { return nil }
-	if borrowed, ok := env.Cluster.(setups.Borrowed); ok {
+	borrowed, attached := env.Cluster.(setups.Borrowed)
+	if attached {
 		existing, err := borrowed.Existing(ctx, names)
 		if err != nil {
 			return err
@@ -272,8 +297,8 @@ func ensureTopics(ctx context.Context, env *Env, in appStartInputs) error {
 		if err := note(name, setups.TopicMaking); err != nil {
 			return err
 		}
-		_, _, refused, err := createOnKafka(ctx, env, name, createInputs{Partitions: in.Partitions, Dispatch: dispatchReliable})
-		_, attached := env.Cluster.(setups.Borrowed)
+		shape := createInputs{Partitions: in.Partitions, Dispatch: dispatchReliable}
+		_, _, refused, err := createOnKafka(ctx, env, name, shape)
 		switch {
 		case err == nil:
 			err = note(name, setups.TopicMade)

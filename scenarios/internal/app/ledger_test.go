@@ -1,0 +1,69 @@
+package app
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// ledgerOf has n acknowledged inputs on one partition, whose ids are their offsets.
+func ledgerOf(n int) *ledger {
+	l := newLedger("in", 1)
+	for i := range n {
+		l.sent(l.send(input{&kgo.Record{}, strconv.Itoa(i), effect.One}, effect.Unknown), int64(i), nil)
+	}
+	return l
+}
+
+func event(kind intercept.EventKind, from, to int64) intercept.Event {
+	span := intercept.Span{Partition: intercept.Partition{Topic: "in"}, From: from, To: to}
+	return intercept.Event{Kind: kind, Copy: "copy 1#1", Group: "g", Spans: []intercept.Span{span}}
+}
+
+func expectDebt(t *testing.T, l *ledger, want debt) {
+	t.Helper()
+	if got := l.debtBefore(l.tally().inputs); got != want {
+		t.Errorf("the debt is %+v, expected %+v", got, want)
+	}
+}
+
+func TestAnInputIsOverdueOnlyOnceItsOffsetIsCommitted(t *testing.T) {
+	l := ledgerOf(4)
+	l.observe(event(intercept.Committed, 0, 1))
+	l.add([]effect.Output{{ID: "0"}, {ID: "3"}})
+	expectDebt(t, l, debt{waiting: 2})
+
+	inTransaction := event(intercept.Committed, 0, 3)
+	inTransaction.Transactional = true
+	l.observe(inTransaction)
+	l.observe(event(intercept.TxnAborted, 0, 0))
+	l.observe(event(intercept.TxnCommitted, 0, 0))
+	expectDebt(t, l, debt{waiting: 2})
+
+	l.observe(inTransaction)
+	l.observe(event(intercept.TxnCommitted, 0, 0))
+	expectDebt(t, l, debt{overdue: 2})
+}
+
+func TestInputsBeforeTheFirstFetchAreNotOwed(t *testing.T) {
+	l := ledgerOf(4)
+	l.observe(event(intercept.Delivered, 2, 3))
+	l.observe(event(intercept.Delivered, 4, 5)) // Only the first counts.
+	expectDebt(t, l, debt{waiting: 2})
+}
+
+func TestTheWindowClosesOnAProgramThatIsBehind(t *testing.T) {
+	l := ledgerOf(3 * windowMin)
+	l.add([]effect.Output{{ID: "0"}})
+	if l.hasRoom(0) {
+		t.Error("there is room behind a backlog")
+	}
+	l.observe(event(intercept.Committed, 0, 3*windowMin))
+	if !l.hasRoom(0) {
+		t.Error("inputs that are lost take room")
+	}
+}

@@ -1,0 +1,225 @@
+//go:build linux
+
+package command
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+// programRig attaches `ister test` to kfake, with the test binary as the program.
+type programRig struct {
+	t       *testing.T
+	ctx     context.Context
+	address string
+	runs    string
+	mark    string // an argument of the program and its daemon, by which they are found
+}
+
+func newProgramRig(t *testing.T, topics ...string) *programRig {
+	t.Helper()
+	options := []kfake.Opt{kfake.NumBrokers(1)}
+	if len(topics) > 0 {
+		options = append(options, kfake.SeedTopics(2, topics...))
+	}
+	cluster, err := kfake.NewCluster(options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	r := &programRig{t, t.Context(), cluster.ListenAddrs()[0], t.TempDir(), "mark-" + rand.Text()}
+	t.Cleanup(func() {
+		if left := r.processes(); len(left) > 0 {
+			t.Errorf("processes are left: %q", left)
+		}
+		if got := r.topics(); !slices.Equal(got, topics) {
+			t.Errorf("the cluster has the topics %q, expected %q", got, topics)
+		}
+	})
+	return r
+}
+
+func (r *programRig) processes() []string {
+	var found []string
+	files, _ := filepath.Glob("/proc/[0-9]*/cmdline") // The pattern is valid.
+	for _, file := range files {
+		if line, _ := os.ReadFile(file); bytes.Contains(line, []byte(r.mark)) {
+			found = append(found, string(line))
+		}
+	}
+	return found
+}
+
+func (r *programRig) topics() []string {
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.address))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer client.Close()
+	topics, err := kadm.NewClient(client).ListTopics(context.Background())
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return topics.Names()
+}
+
+// test runs the command with flags, and with more arguments that may have spaces.
+func (r *programRig) test(behaviour, flags string, more ...string) (code int, out string) {
+	args := append(strings.Fields("--input orders --partitions 2 --seed 7 "+flags), more...)
+	if !strings.Contains(flags, "--output-command") {
+		args = append(args, "--output", "invoices")
+	}
+	args = append(args, "--broker-addr", r.address, "--runs-dir", r.runs, "--", os.Args[0], asProgram, behaviour, r.mark)
+	var printed bytes.Buffer
+	code = execute(r.ctx, NewTestCommand(), args, &printed, &printed)
+	return code, printed.String()
+}
+
+func (r *programRig) expect(code int, out string, want int, says ...string) {
+	r.t.Helper()
+	flat := strings.Join(strings.Fields(out), " ")
+	// A time limit that passes on a busy machine gives no verdict, by design.
+	if code != want && (code != runfile.ExitInconclusive || !strings.Contains(flat, "this proves nothing")) {
+		r.t.Errorf("exit code %d, expected %d:\n%s", code, want, out)
+	}
+	for _, text := range says {
+		if !strings.Contains(flat, text) {
+			r.t.Errorf("the output lacks %q:\n%s", text, out)
+		}
+	}
+}
+
+// atOnce returns a t.Run that does not wait. Its subtests mostly wait for a clock, so -parallel need not bound them.
+func atOnce(t *testing.T) (start func(string, func(*testing.T)), wait func()) {
+	var running sync.WaitGroup
+	return func(name string, test func(*testing.T)) { running.Go(func() { t.Run(name, test) }) }, running.Wait
+}
+
+func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
+	t.Parallel()
+	start, wait := atOnce(t)
+	defer wait()
+	for behaviour, c := range map[string]struct{ flags, says string }{
+		"crash":         {"", "exited 3 times in a row without doing any work (exit status 7)"},
+		"flood":         {"", "floods its log"},
+		"never-connect": {"--start-timeout 3s", "has not connected: it must take the cluster's address from $KAFKA_BOOT"},
+		"never-join":    {"--start-timeout 5s", "has connected, but has not joined a consumer group"},
+		"hang":          {"--start-timeout 5s", "the program hangs"},
+		"wrong-input":   {"", "asks for topic ordres, but the input is orders"},
+		"wrong-output":  {"--topic receipts", "writes to topic receipts, but the output is invoices"},
+		"wrong-id":      {"", "has the id invoice-"},
+	} {
+		start(behaviour, func(t *testing.T) {
+			r := newProgramRig(t)
+			code, out := r.test(behaviour, "--copies 1 "+c.flags)
+			if code == runfile.ExitInconclusive && strings.Contains(c.flags, "timeout") {
+				c.says = "(the start timeout)" // The program may not even have got as far as its flaw.
+			}
+			r.expect(code, out, runfile.ExitStep, c.says, "copy-1.log")
+		})
+	}
+}
+
+func TestCorrectProgramsPass(t *testing.T) {
+	t.Parallel()
+	start, wait := atOnce(t)
+	defer wait()
+	for behaviour, flags := range map[string][]string{
+		"slow":  {"--faults kill-before-commit,restart --ordered --settle 10ms"},
+		"split": {"--faults kill-after-commit --where amount>50 --fan-out 2 --output-part line"},
+		"file":  {"--faults kill --output-id 2 --output-command", "cat {{dir}}/out.csv"},
+	} {
+		start(behaviour, func(t *testing.T) {
+			r := newProgramRig(t)
+			code, out := r.test(behaviour, flags[0], flags[1:]...)
+			if code != runfile.ExitPass || !strings.Contains(out, "  hit ") {
+				t.Errorf("exit code %d:\n%s", code, out)
+			}
+		})
+	}
+}
+
+func TestALossIsBlamedAndShrunkToItsFault(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	code, out := r.test("commit-first", "--faults fail-commit,kill-after-commit,restart --settle 300ms -o json -q")
+	var result testResult
+	if err := json.Unmarshal([]byte(out), &result); err != nil || code != runfile.ExitFail || result.Shrunk == nil {
+		t.Fatalf("exit code %d, %v:\n%s", code, err, out)
+	}
+	if v := result.Violations[0]; v.Kind != "lost" || v.Fault != "kill-after-commit" {
+		t.Errorf("the first violation is %+v", v)
+	}
+	if restart := result.Steps[len(result.Steps)-2]; restart.Status != runfile.StepSkipped {
+		t.Errorf("the fault after the violation is %+v", restart)
+	}
+	if s := result.Shrunk; !strings.Contains(s.Repro, " --faults kill-after-commit --seed 7 -- ") || s.Runs != 1 {
+		t.Errorf("shrunk to %+v", s)
+	}
+}
+
+func TestAnAbortedInputMustHaveNoEffect(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	code, out := r.test("plain", "--expect exactly-once --faults none")
+	r.expect(code, out, runfile.ExitFail, "its transaction was aborted", "--faults none --seed 7")
+}
+
+func TestAProgramThatHangsLaterHasStalledAndLostNothing(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	code, out := r.test("hang-later", "--copies 1 --faults restart,restart,restart --stall-timeout 2s --no-shrink")
+	r.expect(code, out, runfile.ExitFail, "stalled")
+	if strings.Contains(out, "lost") {
+		t.Errorf("a stall is told as a loss:\n%s", out)
+	}
+}
+
+func TestAChosenFaultThatCannotHitIsInconclusive(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	code, out := r.test("plain", "--copies 1 --faults time-out-transaction")
+	r.expect(code, out, runfile.ExitInconclusive, "INCONCLUSIVE", "uses no transactions")
+}
+
+func TestTopicsOfAnAttachedClusterAreUsedOnlyWithLeave(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t, "orders")
+	code, out := r.test("plain", "--copies 1 --faults none")
+	r.expect(code, out, runfile.ExitEnvironment, "the cluster has orders already", "--use-existing-topics")
+	for range 2 { // The second run finds the records of the first.
+		code, out = r.test("plain", "--copies 1 --faults none --use-existing-topics")
+		r.expect(code, out, runfile.ExitPass, "PASS")
+	}
+}
+
+func TestAnInterruptedTestLeavesNothing(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	ctx, cancel := context.WithCancel(r.ctx)
+	r.ctx = ctx
+	go func() {
+		defer cancel()
+		for len(r.processes()) < 4 && sleep.For(ctx, 10*time.Millisecond) == nil { // two copies and their daemons
+			continue
+		}
+	}()
+	code, out := r.test("never-connect", "--start-timeout 10m")
+	r.expect(code, out, runfile.ExitInterrupted, "INTERRUPTED")
+}

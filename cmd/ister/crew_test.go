@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/cmd/internal/brokercmd"
 	"github.com/ister-mq/ister/setups/porttest"
 )
 
@@ -89,7 +90,7 @@ func (c *crew) member() *member {
 func (m *member) start(t *testing.T) {
 	config, err := broker.Load(broker.Sources{Flag: func(name string) (string, bool) { v, ok := m.flags[name]; return v, ok }})
 	if err == nil {
-		m.run, err = broker.New(config, broker.Options{Version: "test", LogLevel: new(slog.LevelVar), Console: newConsole})
+		m.run, err = broker.New(config, broker.Options{Version: "test", LogLevel: new(slog.LevelVar), Console: brokercmd.NewConsole})
 	}
 	if err != nil {
 		t.Errorf("start the broker: %v", err)

@@ -16,17 +16,14 @@ import (
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/operate"
 	"github.com/ister-mq/ister/broker"
-	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/cmd/internal/brokercmd"
 	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/mcp"
 	"github.com/ister-mq/ister/scenarios"
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "broker" {
-		relaxTimers() // before a signal can be taken and then be lost
-		platform.AbortOnCrash()
-	}
+	brokercmd.PrepareProcess(os.Args)
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -36,7 +33,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(args) > 0 && args[0] == "scenario" {
-		return scenarios.Main(ctx, args[1:], stdout, stderr, scenarios.Mounted{Name: "ister scenario", Further: []*cobra.Command{mcp.NewCommand()}, Binary: newCommand})
+		return scenarios.Main(ctx, args[1:], stdout, stderr, scenarios.Mounted{Name: "ister scenario", Further: []*cobra.Command{mcp.NewCommand()}, Binary: newCommand, Version: versionLine()})
 	}
 	root := newCommand()
 	root.SetArgs(args)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ister-mq/ister/cmd/internal/brokercmd"
 )
 
 // isRewrite reports the flag -rewrite, which package datadriven declares.
@@ -24,7 +26,7 @@ const (
 )
 
 func TestReferenceHasEveryCommand(t *testing.T) {
-	t.Setenv(configFileVariable, "") // It is the default of a flag.
+	t.Setenv(brokercmd.ConfigFileVariable, "") // It is the default of a flag.
 	page := referenceHead + reference(newCommand())
 	if isRewrite() {
 		if err := os.WriteFile(referenceFile, []byte(page), 0o644); err != nil {

@@ -1,4 +1,5 @@
-// Command scenario runs scenarios; it is the same as `ister scenario`.
+// Command scenario runs scenarios; it is the same as `ister scenario`. It holds the broker too, as a hidden command,
+// which it runs when there is neither an ister beside it nor a source tree to build one from.
 package main
 
 import (
@@ -9,19 +10,35 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/cmd/internal/brokercmd"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/mcp"
 	"github.com/ister-mq/ister/scenarios"
 )
 
+// version is set by the release build; otherwise the build information tells.
+var version string
+
 func main() {
+	brokercmd.PrepareProcess(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := scenarios.Main(ctx, os.Args[1:], os.Stdout, os.Stderr, scenarios.Mounted{Further: []*cobra.Command{mcp.NewCommand()}, Binary: newCommand})
+	mounted := scenarios.Mounted{Further: further(), Binary: newCommand, Version: versionLine()}
+	code := scenarios.Main(ctx, os.Args[1:], os.Stdout, os.Stderr, mounted)
 	stop()
 	os.Exit(code)
 }
 
+func versionLine() string { return brokercmd.VersionLine("scenario", version) }
+
+func further() []*cobra.Command {
+	broker := brokercmd.New(brokercmd.Version(version))
+	broker.Hidden = true
+	userinput.AdoptFlags(broker)
+	return []*cobra.Command{mcp.NewCommand(), brokercmd.NewVersionCommand(versionLine()), broker}
+}
+
 func newCommand() *cobra.Command {
 	root := scenarios.NewCommand()
-	root.AddCommand(mcp.NewCommand())
+	root.AddCommand(further()...)
 	return root
 }

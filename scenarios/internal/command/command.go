@@ -92,6 +92,9 @@ func Main(ctx context.Context, args []string, out, errOut io.Writer, mounted Mou
 	if mounted.Name != "" {
 		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: mounted.Name}
 	}
+	if root.Version = mounted.Version; root.Version != "" {
+		root.SetVersionTemplate("{{.Version}}")
+	}
 	return execute(ctx, root, args, out, errOut)
 }
 
@@ -104,6 +107,8 @@ type Mounted struct {
 	// Binary makes the whole command tree of the binary, which skills are checked
 	// against. It may be nil.
 	Binary func() *cobra.Command
+	// Version is the line that --version prints; "": there is no such flag.
+	Version string
 }
 
 func execute(ctx context.Context, cmd *cobra.Command, args []string, out, errOut io.Writer) int {

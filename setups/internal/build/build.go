@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -78,9 +79,16 @@ func (t Target) Find(ctx context.Context, explicit string) (path, digest string,
 	return t.Accept(path)
 }
 
-// self is this very executable when it is ister, or the ister beside it, and why it cannot be used there.
+// self is this very executable when it is ister, or the ister beside it, and why it cannot be used there. With
+// neither, nor a source tree, the binary scenario runs the broker that it holds.
 func (t Target) self() (path string, unusable error) {
-	if path = setups.InstalledIster(); path == "" {
+	path = setups.InstalledIster()
+	if info, ok := debug.ReadBuildInfo(); path == "" && ok && info.Path == modulePath+"/cmd/scenario" {
+		if _, err := sourceRoot(); err != nil {
+			path, _ = os.Executable()
+		}
+	}
+	if path == "" {
 		return "", nil
 	}
 	return path, t.Usable(path)
@@ -136,7 +144,7 @@ func (t Target) describe(ctx context.Context, path string) (setups.Build, error)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, path, "version").Output(); err == nil {
-		if words := strings.Fields(string(out)); len(words) >= 2 && words[0] == "ister" {
+		if words := strings.Fields(string(out)); len(words) >= 2 && (words[0] == "ister" || words[0] == "scenario") {
 			b.Version = words[1]
 		}
 	}

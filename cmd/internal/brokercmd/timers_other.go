@@ -1,6 +1,6 @@
 //go:build !linux
 
-package main
+package brokercmd
 
 // relaxTimers has nothing to do where timers have no slack to set.
 func relaxTimers() {}

@@ -1,4 +1,4 @@
-package main
+package brokercmd
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ func withDefaultHost(sources broker.Sources, host string) broker.Sources {
 			return slices.Contains(names, s.Name) && (isFlag || isSet && value != "")
 		})
 	}
-	file, hasFile := sources.Env(configFileVariable)
+	file, hasFile := sources.Env(ConfigFileVariable)
 	if host == "" || sources.File != "" || hasFile && file != "" ||
 		given("broker-addr", "admin-addr", "raft-addr", "prom-exporter", "listeners") {
 		return sources

@@ -1,4 +1,5 @@
-package main
+// Package brokercmd is the command `broker` and the version, which the binaries ister and scenario share.
+package brokercmd
 
 import (
 	"crypto/tls"
@@ -14,12 +15,23 @@ import (
 
 	"github.com/ister-mq/ister/admin/console"
 	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/text"
 )
 
-const configFileVariable = "ISTER_CONFIG_FILE"
+// ConfigFileVariable is the default of --config-file.
+const ConfigFileVariable = "ISTER_CONFIG_FILE"
 
-func newBrokerCommand() *cobra.Command {
+// PrepareProcess sets the process up if its arguments are those of a broker. It comes first in main.
+func PrepareProcess(args []string) {
+	if len(args) > 1 && args[1] == "broker" {
+		relaxTimers() // before a signal can be taken and then be lost
+		platform.AbortOnCrash()
+	}
+}
+
+// New makes the command. Its brokers report version.
+func New(version string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "broker",
 		Short: "Run a broker",
@@ -50,7 +62,7 @@ not read.`,
   ister broker --data-dir d4 --broker-addr 6653 --admin-addr 50054 --raft-addr 7653 --join`,
 		Args: cobra.NoArgs,
 	}
-	file := c.Flags().String("config-file", os.Getenv(configFileVariable), "YAML file with settings (environment "+configFileVariable+")")
+	file := c.Flags().String("config-file", os.Getenv(ConfigFileVariable), "YAML file with settings (environment "+ConfigFileVariable+")")
 	c.Flags().String(defaultHostFlag, "", defaultHostHelp)
 	for _, s := range broker.Settings() {
 		if s.Type == "true or false" {
@@ -60,7 +72,7 @@ not read.`,
 		}
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		err := runBroker(c, *file)
+		err := runBroker(c, *file, version)
 		if err == nil {
 			return nil
 		}
@@ -71,7 +83,7 @@ not read.`,
 	return c
 }
 
-func runBroker(c *cobra.Command, file string) error {
+func runBroker(c *cobra.Command, file, version string) error {
 	if runtime.GOOS == "windows" {
 		return &broker.UsageError{Text: "a broker runs on Linux and macOS, not on Windows: start it in WSL or in a container"}
 	}
@@ -101,10 +113,11 @@ func runBroker(c *cobra.Command, file string) error {
 		os.Exit(broker.ExitFault)
 	})
 	defer ended()
-	return broker.Run(c.Context(), config, broker.Options{Version: versionText(), Logger: logger, LogLevel: &level, Console: newConsole})
+	return broker.Run(c.Context(), config, broker.Options{Version: version, Logger: logger, LogLevel: &level, Console: NewConsole})
 }
 
-func newConsole(admin, kafka string, secure func() *tls.Config) http.Handler {
+// NewConsole is the web console of a broker.
+func NewConsole(admin, kafka string, secure func() *tls.Config) http.Handler {
 	return console.Handler(console.Options{Admin: admin, Kafka: kafka, TLS: secure})
 }
 

@@ -1,0 +1,85 @@
+name: Ister scenarios
+description: Run a repository's Kafka fault scenarios on real brokers, or list them as a job matrix.
+branding:
+  icon: activity
+  color: blue
+inputs:
+  matrix:
+    description: "true: run nothing; lint the repository's scenarios and set the output `matrix`."
+    default: "false"
+  scenario:
+    description: Id or path of the scenario to run. Default is every scenario of the repository, on each of its setups.
+    default: ""
+  setup:
+    description: Where the brokers run, such as process or container. Default is the scenario's first.
+    default: ""
+  aspects:
+    description: Aspects of the scenario to run, separated by spaces. Default is all.
+    default: ""
+  params:
+    description: Parameters of the scenario, one name=value on each line.
+    default: ""
+  seed:
+    description: Seed of random choices; 0 picks one.
+    default: "0"
+  tries:
+    description: How often to run at most while the verdict is inconclusive.
+    default: "3"
+  sudo:
+    description: "true: run as root, for network namespaces and small disks."
+    default: "false"
+  ister-bin:
+    description: An ister binary to use. Default is one built from the action's own version.
+    default: ""
+  working-directory:
+    description: Directory in the repository to run in.
+    default: .
+outputs:
+  matrix:
+    description: With `matrix`, a job for each scenario and setup, for fromJSON.
+    value: ${{ steps.run.outputs.matrix }}
+  evidence:
+    description: Directory of the runs, each with report.html and junit.xml.
+    value: ${{ steps.prepare.outputs.evidence }}
+runs:
+  using: composite
+  steps:
+    - if: inputs.ister-bin == ''
+      uses: actions/setup-go@v6
+      with:
+        go-version-file: ${{ github.action_path }}/go.mod
+        cache: false
+    - id: prepare
+      shell: bash
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        INPUT_ISTER_BIN: ${{ inputs.ister-bin }}
+      run: bash "$GITHUB_ACTION_PATH/scenarios/action.sh" prepare
+    - id: run
+      shell: bash
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        ACTION_ISTER: ${{ steps.prepare.outputs.ister }}
+        ACTION_EVIDENCE: ${{ steps.prepare.outputs.evidence }}
+        INPUT_MATRIX: ${{ inputs.matrix }}
+        INPUT_SCENARIO: ${{ inputs.scenario }}
+        INPUT_SETUP: ${{ inputs.setup }}
+        INPUT_ASPECTS: ${{ inputs.aspects }}
+        INPUT_PARAMS: ${{ inputs.params }}
+        INPUT_SEED: ${{ inputs.seed }}
+        INPUT_TRIES: ${{ inputs.tries }}
+        INPUT_SUDO: ${{ inputs.sudo }}
+      run: bash "$GITHUB_ACTION_PATH/scenarios/action.sh" run
+    - if: always() && steps.prepare.outcome == 'success' && inputs.matrix != 'true'
+      shell: bash
+      env:
+        ACTION_ISTER: ${{ steps.prepare.outputs.ister }}
+        ACTION_EVIDENCE: ${{ steps.prepare.outputs.evidence }}
+        INPUT_SUDO: ${{ inputs.sudo }}
+      run: bash "$GITHUB_ACTION_PATH/scenarios/action.sh" finish
+    - if: always() && steps.prepare.outcome == 'success' && inputs.matrix != 'true'
+      uses: actions/upload-artifact@v6
+      with:
+        name: ${{ steps.prepare.outputs.artifact }}
+        path: ${{ steps.prepare.outputs.evidence }}
+        if-no-files-found: ignore

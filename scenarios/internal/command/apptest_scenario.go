@@ -164,14 +164,14 @@ func (p *testPlan) scenario() []byte {
 	for i, id := range p.stepIDs() {
 		filled := strings.NewReplacer("@", id, inputTopic, fmt.Sprint("/default/", p.start["input"]))
 		for _, s := range p.faults[i].steps {
-			title, with := "", ""
-			if s.id == "@" {
-				title = ", title: " + p.faults[i].name
+			title, with := p.faults[i].name, ""
+			if part, ok := strings.CutPrefix(s.id, "@_"); ok {
+				title += " (" + part + ")"
 			}
 			if s.with != "" {
 				with = ", with: {" + filled.Replace(s.with) + "}"
 			}
-			line("      - {id: %s%s, use: %s%s, timeout: %s}", filled.Replace(s.id), title, s.use, with, p.deadline)
+			line("      - {id: %s, title: %s, use: %s%s, timeout: %s}", filled.Replace(s.id), title, s.use, with, p.deadline)
 		}
 	}
 	line("      - {id: %s, title: Judge the outputs, use: app.verify, timeout: %s}", verifyStep, p.deadline)

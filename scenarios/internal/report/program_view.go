@@ -76,6 +76,8 @@ func (v *ProgramView) stepEnded(row ProgramRow, s *runfile.Step) {
 		detail, _ = cmp.Or(s.Outputs["detail"], any(s.Note)).(string)
 	}
 	switch {
+	case s.Status == runfile.StepFailed && strings.Contains(s.Error, "interrupted"):
+		mark, color, detail = "stop", yellow, ""
 	case s.Status == runfile.StepFailed:
 		mark, color, detail = "FAIL", red, ""
 	case row.Doc == "":
@@ -105,7 +107,7 @@ func (v *ProgramView) Summary(r *runfile.Run) {
 		v.display.Summary(r)
 		return
 	}
-	if len(v.plan.LeftOut) > 0 && !t.quiet {
+	if len(v.plan.LeftOut) > 0 && len(r.Programs) > 0 && !t.quiet {
 		t.line("  %s", t.paint(dim, "left out, since this cluster cannot do them: "+strings.Join(v.plan.LeftOut, ", ")))
 	}
 	if !t.quiet {

@@ -3,7 +3,10 @@ module github.com/ister-mq/ister
 go 1.26.0
 
 // A package of npm has Go source.
-ignore ./clients/node/node_modules
+ignore (
+	./clients/node/node_modules
+	./mcp/sdktest/node_modules
+)
 
 require (
 	connectrpc.com/connect v1.21.1

@@ -30,6 +30,7 @@ type flags struct {
 	adminAddr     string
 	given         client.Given
 	runsDir       string
+	workDir       string
 	auditLog      string
 	listTools     bool
 	format        string
@@ -47,7 +48,7 @@ or with --http over streamable HTTP. Runs that a tool starts go on when the clie
 Tools that can disturb or destroy something in a cluster show a plan first and act only with its plan_id.
 --read-only leaves only tools that change nothing; --no-destructive leaves out those that can disturb or
 destroy. A tool may do in the cluster what the user may whose login the server has: make one for it with
-ister admin users create and tokens create. Commands of a client are run by no shell, unless --allow-commands is
+ister admin users create and tokens create. No program or command of a client runs unless --allow-commands is
 given: then with a plan_id. HTTP always needs a bearer token: --token-file, or ` + TokenVariable + `.
 With --cluster-tokens each caller shows a token of the cluster instead, and may do what its user may.`,
 		Example: `  ister mcp                                        # stdio, for an agent on this machine
@@ -64,7 +65,7 @@ With --cluster-tokens each caller shows a token of the cluster instead, and may 
 	c.Flags().StringSliceVar(&f.hosts, "allow-host", nil, "host name that requests may call this by, besides loopback names and IP addresses; may be repeated")
 	c.Flags().BoolVar(&f.readOnly, "read-only", false, "only tools that change nothing")
 	c.Flags().BoolVar(&f.noDestructive, "no-destructive", false, "no tools that can disturb or destroy something in a cluster")
-	c.Flags().BoolVar(&f.allowCommands, "allow-commands", false, "let a run have a shell of this machine run a client's command, such as params.during of delivery-check; not with the two above")
+	c.Flags().BoolVar(&f.allowCommands, "allow-commands", false, "let a client run programs on this machine: program_test, app.* and hand.run in scenarios; not with the two above")
 	c.Flags().StringSliceVar(&f.toolsets, "toolsets", nil, "only these: "+strings.Join(Toolsets, ", ")+", a scenario's name for its step tools, default, or all (default: all but namespaces and step tools, and clients may switch those on)")
 	c.Flags().StringVar(&f.adminAddr, flagname.Admin, "", "admin addresses of the cluster, comma-separated (default: "+client.EndpointVariable+", the context's, or "+client.DefaultEndpoint+")")
 	c.Flags().StringVar(&f.given.Context, "context", "", "a cluster and a login that ister admin context add has stored (default: "+client.ContextVariable+", or the one in use)")
@@ -72,6 +73,7 @@ With --cluster-tokens each caller shows a token of the cluster instead, and may 
 	c.Flags().StringVar(&f.given.CertificateFile, "certificate-file", "", "PEM file with a certificate and its key, for the cluster (default: "+client.CertificateVariable+")")
 	c.Flags().StringVar(&f.given.TokenFile, "admin-token-file", "", "file with a token for the cluster, in place of the context's (default: "+client.TokenVariable+")")
 	c.Flags().StringVar(&f.runsDir, "runs-dir", "runs", "directory of the runs of scenarios")
+	c.Flags().StringVar(&f.workDir, "work-dir", "", "change to this directory first: the project, with its scenarios and programs")
 	c.Flags().StringVar(&f.auditLog, "audit-log", "", "file that gets one line of JSON for each call; - is standard error")
 	c.Flags().BoolVar(&f.listTools, "list-tools", false, "print the tools with their schemas, and end")
 	c.Flags().StringVar(&f.format, "format", "json", "of --list-tools: json, or markdown for a page to read")
@@ -86,6 +88,11 @@ func (f *flags) run(c *cobra.Command) error {
 	}
 	if f.clusterTokens && (f.http == "" && !f.listTools || f.tokenFile != "" || f.allowCommands) {
 		return errors.New("--cluster-tokens needs --http, and goes with neither --token-file nor --allow-commands")
+	}
+	if f.workDir != "" {
+		if err := os.Chdir(f.workDir); err != nil {
+			return fmt.Errorf("--work-dir: %w", err)
+		}
 	}
 	config, closeAudit, err := f.config(c)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 // destroy, and says so.
 func withCommands(start tool) tool {
 	start.risk = Destructive
-	start.doc += " A call with a parameter that a shell runs (scenario_show marks them) needs the plan_id of its plan."
-	start.arguments = append(slices.Clone(start.arguments), argument{name: "plan_id", kind: kindString, doc: "where a shell runs a parameter: the call without it is refused, shows the command, and gives one"})
+	start.doc += " A run that starts a command is refused with a plan_id: call again with it."
+	start.arguments = append(slices.Clone(start.arguments), argument{name: "plan_id", kind: kindString, plain: true})
 	return start
 }
 
@@ -41,6 +41,9 @@ func (s *Server) commandsOf(scenario string, params map[string]string) (map[stri
 // commandsHold refuses to start a run that has a shell run something, unless it is
 // allowed and planned.
 func (s *Server) commandsHold(found *scenarios.Listed, in input) error {
+	if found.File != "" {
+		return s.ownCommandsHold(found, in)
+	}
 	commands, err := s.commandsOf(found.ID, in.pairs("params"))
 	if err != nil || len(commands) == 0 {
 		return err
@@ -60,17 +63,45 @@ func (s *Server) commandsHold(found *scenarios.Listed, in input) error {
 	for _, name := range names {
 		summary = append(summary, fmt.Sprintf("a shell of this machine runs params.%s: %s", name, commands[name]))
 	}
-	// The newest run is part of it, so that a plan starts one run.
-	ids, err := s.runIDs()
+	now, err := s.startsOneRun(map[string]any{"starts": found.ID, "a_shell_runs": commands}, strings.Join(summary, "; "))
 	if err != nil {
 		return err
 	}
-	newest := ""
-	if len(ids) > 0 {
-		newest = ids[0]
-	}
-	now := &effect{what: map[string]any{"starts": found.ID, "a_shell_runs": commands, "newest_run": newest}, summary: strings.Join(summary, "; ")}
 	return s.plans.held(in, in, now, "this run has a shell run a command, and needs the plan_id of its plan; nothing was started")
+}
+
+// ownCommandsHold is the same for a scenario of the repository, which a client may have written: whatever in it
+// reaches beyond the run's cluster counts as the client's command.
+func (s *Server) ownCommandsHold(found *scenarios.Listed, in input) error {
+	outside, err := scenarios.Outside(found.ID)
+	if err != nil || len(outside) == 0 {
+		return runnerFailure(err)
+	}
+	inputs := strings.Join(slices.Sorted(maps.Keys(outside)), ", ")
+	if !s.config.Filter.commands() {
+		f := s.commandsRefused("this scenario runs a program or reaches another server, by "+inputs, abridge(string(mustJSON(outside))))
+		f.Advice = "a person runs it: scenario run " + found.ID
+		return f
+	}
+	source, err := readBounded(found.File, resourceMax)
+	if err != nil {
+		return err
+	}
+	what := map[string]any{"starts": found.File, "content_hash": hash(source), "outside_its_cluster": outside}
+	now, err := s.startsOneRun(what, "this machine runs or reaches what "+inputs+" say")
+	if err != nil {
+		return err
+	}
+	return s.plans.held(in, in, now, "this run acts outside its cluster, and needs the plan_id of its plan; nothing was started")
+}
+
+// startsOneRun is the effect of a start. The newest run is part of it, so that a plan starts one run.
+func (s *Server) startsOneRun(what map[string]any, summary string) (*effect, error) {
+	ids, err := s.runIDs()
+	if what["newest_run"] = ""; len(ids) > 0 {
+		what["newest_run"] = ids[0]
+	}
+	return &effect{what: what, summary: summary}, err
 }
 
 func (s *Server) commandsRefused(message, got string) *failure {

@@ -37,6 +37,9 @@
 //	reference.go      docs/reference/tools.md
 //	audit.go          one line per call
 //	scenario.go       scenario tools that read
+//	verbs.go          scenario_verbs: the format, an example, the verbs
+//	writing.go        scenario_write
+//	program.go        program_test
 //	starting.go       scenario_start
 //	running.go        scenario tools about runs: wait, status, report, logs, stop
 //	commands.go       runs in which a shell runs what a client says

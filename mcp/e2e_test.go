@@ -20,10 +20,7 @@ import (
 // brokers: over stdio up to the rebalance, then over HTTP with another server.
 func TestAForeignClientScalesRealBrokers(t *testing.T) {
 	dir := t.TempDir()
-	bin := filepath.Join(t.TempDir(), "ister")
-	if out, err := exec.Command("go", "build", "-o", bin, "../cmd/ister").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	bin := build(t, "../cmd/ister")
 	t.Cleanup(func() { // also of a test that failed in the middle
 		_ = exec.Command(bin, "scenario", "stop", "last", "--runs-dir", dir).Run()
 	})

@@ -40,6 +40,7 @@ const (
 	codeCommands        = "COMMANDS_NOT_ALLOWED"
 	codeScenario        = "SCENARIO_REFUSED"
 	codeScenarioUnknown = "SCENARIO_UNKNOWN"
+	codeScenarioInvalid = "SCENARIO_INVALID"
 	codeTimeout         = "TIMEOUT"
 	codeUnreachable     = "UNREACHABLE"
 	codeNotAdmin        = "NOT_ADMIN_API"
@@ -229,16 +230,21 @@ func refused(r *client.Refusal, in input) *failure {
 
 // actions are the tools for the next actions of refusals and findings.
 var actions = map[string]repair{
-	"ADD":            {tool: "cluster_add_node", takes: "node_addr", why: "brings it into service, if it is wanted"},
-	"ACTIVATE":       {tool: "brokers_activate", takes: "broker_id", why: "if it is to take partitions"},
-	"UNCORDON":       {tool: "brokers_uncordon", takes: "broker_id", why: "lets it take the replicas"},
-	"DRAIN":          {tool: "brokers_unload", takes: "broker_id", why: "move its replicas away first"},
-	"DECOMMISSION":   {tool: "cluster_decommission", takes: "node_id", why: "removes it without its answer"},
-	"REPLACE":        {tool: "cluster_members", why: "see whether a broker waits that could take its place"},
-	"PROMOTE":        {tool: "cluster_promote_node", takes: "node_id", why: "if it is to vote"},
-	"REBALANCE":      {tool: "brokers_rebalance", why: "spreads them evenly; shows the plan first"},
-	"SHOW_OPERATION": {tool: "operations_show", takes: "operation_id", why: "see what it waits for"},
-	"SHOW_TOPIC":     {tool: "topics_describe", takes: "name", why: "see which brokers hold its replicas"},
+	"ADD":             {tool: "cluster_add_node", takes: "node_addr", why: "brings it into service, if it is wanted"},
+	"ACTIVATE":        {tool: "brokers_activate", takes: "broker_id", why: "if it is to take partitions"},
+	"UNCORDON":        {tool: "brokers_uncordon", takes: "broker_id", why: "lets it take the replicas"},
+	"DRAIN":           {tool: "brokers_unload", takes: "broker_id", why: "move its replicas away first"},
+	"DECOMMISSION":    {tool: "cluster_decommission", takes: "node_id", why: "removes it without its answer"},
+	"REPLACE":         {tool: "cluster_members", why: "see whether a broker waits that could take its place"},
+	"PROMOTE":         {tool: "cluster_promote_node", takes: "node_id", why: "if it is to vote"},
+	"REBALANCE":       {tool: "brokers_rebalance", why: "spreads them evenly; shows the plan first"},
+	"SHOW_OPERATION":  {tool: "operations_show", takes: "operation_id", why: "see what it waits for"},
+	"SHOW_GROUP":      {tool: lagName, why: "lists the groups with their members"},
+	"LIST_GROUPS":     {tool: lagName, why: "see which groups there are"},
+	"LIST_TOPICS":     {tool: "topics_list", why: "see which topics there are"},
+	"LIST_BROKERS":    {tool: "brokers_list", why: "see which brokers there are"},
+	"LIST_OPERATIONS": {tool: "operations_list", why: "see which operations there are"},
+	"SHOW_TOPIC":      {tool: "topics_describe", takes: "name", why: "see which brokers hold its replicas"},
 }
 
 // callFor is a next action as a call. It is nil without a tool for it, or without the subject that the tool needs.

@@ -48,7 +48,7 @@ func (s *Server) addPrompts() error {
 // checkPrompt says what is wrong with the arguments of a prompt. One that is not offered is left to the library.
 func (s *Server) checkPrompt(ctx context.Context, name string, raw json.RawMessage) error {
 	id, isPrompt := strings.CutPrefix(name, promptPrefix)
-	if !isPrompt || !s.offers(startName) {
+	if !isPrompt || !s.offers(startName) || s.stepTable[id] == nil {
 		return nil
 	}
 	found, err := s.scenario(id)

@@ -161,10 +161,11 @@ func (s *Server) newRunID(scenario string) string {
 	return fmt.Sprintf("%s-%s-%s", at, strings.TrimRight(scenario[:min(len(scenario), scenarioInID)], "-"), hex.EncodeToString(chance))
 }
 
-// startRun has the scenario command start a run of this id, which then belongs to
-// a supervisor: it outlives this process and the client.
-func (s *Server) startRun(ctx context.Context, id string, args []string) error {
-	words := slices.Concat(s.config.Runner, args, []string{"--detach", "--run-id", id, "--no-color", "--runs-dir", s.config.RunsDir})
+// startRun has a command start a run of this id, which then belongs to a supervisor: it outlives this process and the
+// client. usage is the call that shows what the command takes. The caller holds scenarioFiles for reading.
+func (s *Server) startRun(ctx context.Context, id string, command []string, usage *fix) error {
+	flagsEnd := slices.Index(slices.Concat(command, []string{"--"}), "--")
+	words := slices.Insert(slices.Clone(command), flagsEnd, "--detach", "--run-id", id, "--no-color", "--runs-dir", s.config.RunsDir)
 	starter := exec.Command(words[0], words[1:]...)
 	var said bytes.Buffer
 	starter.Stderr = &said
@@ -174,7 +175,7 @@ func (s *Server) startRun(ctx context.Context, id string, args []string) error {
 		return fmt.Errorf("start the runner: %w", err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- starter.Wait() }() // it ends soon, whoever still waits for it
+	s.starters.Go(func() { ended <- starter.Wait() }) // it ends soon, whoever still waits for it
 	deadline := time.NewTimer(startMax)
 	defer deadline.Stop()
 	select {
@@ -184,7 +185,7 @@ func (s *Server) startRun(ctx context.Context, id string, args []string) error {
 			return nil
 		}
 		text := strings.TrimPrefix(strings.TrimSpace(said.String()), "Error: ")
-		return &failure{Code: codeRunnerEnded, Message: abridgeTo(text, 600), Got: fmt.Sprintf("the runner ended (%v) before it made a run", err), Expected: "arguments that the scenario takes", Fix: &fix{Tool: "scenario_show", Args: map[string]any{}, Why: "see what it takes"}}
+		return &failure{Code: codeRunnerEnded, Message: abridgeTo(text, 600), Got: fmt.Sprintf("the runner ended (%v) before it made a run", err), Expected: "arguments that it takes", Fix: usage}
 	case <-deadline.C:
 		return &failure{Code: codeTimeout, Message: "the runner has been started, but has not made its run yet", Got: "no run " + id, Expected: "a run within " + startMax.String(), Advice: "do not start another one: look for it", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	case <-ctx.Done():

@@ -107,9 +107,12 @@ type reported struct {
 	Unmet    int               `json:"guards_unmet"`
 	Failures []runfile.Failure `json:"failures"`
 	Left     []string          `json:"leftovers"`
-	Rows     any               `json:"rows" doc:"what section asked for: checks (failed ones first) or steps"`
-	Repro    string            `json:"repro" doc:"the command that runs the same again"`
-	Dir      string            `json:"directory" doc:"the evidence"`
+	// Programs and Violations are those of a user's program, or of the run's own clients.
+	Programs   []runfile.Program   `json:"programs,omitempty"`
+	Violations []runfile.Violation `json:"violations,omitempty" doc:"the first ones; report.html has more"`
+	Rows       any                 `json:"rows" doc:"what section asked for: checks (failed ones first) or steps"`
+	Repro      string              `json:"repro" doc:"the command that runs the same again"`
+	Dir        string              `json:"directory" doc:"the evidence"`
 }
 
 type logged struct {
@@ -151,10 +154,10 @@ func runTools() []tool {
 		},
 		{
 			name: "scenario_logs", title: "Logs of a run", toolset: toolsetScenario, risk: ReadOnly,
-			doc: "Read a log of a run: of the runner or of one of its brokers. Without a cursor the last lines.",
+			doc: "Read a log of a run. Without a cursor the last lines.",
 			arguments: []argument{
 				runArgument,
-				{name: "source", kind: kindString, doc: "runner, events, or a broker such as b1", fallback: "runner", pattern: `^[a-z0-9][a-z0-9-]{0,63}$`},
+				{name: "source", kind: kindString, doc: "runner, events, a broker (b1) or a program (app-copy-1)", fallback: "runner", pattern: `^[a-z0-9][a-z0-9-]{0,63}$`},
 				{name: "lines", kind: kindInteger, doc: "so many lines at most", min: 1, max: 200, fallback: int64(50)},
 				{name: "cursor", kind: kindString, doc: "next_cursor of the result before", pattern: `^[0-9]{1,18}$`},
 			},
@@ -401,6 +404,7 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		RunID: r.ID, Scenario: r.Scenario, Aspects: listOf(r.Aspects), Setup: r.Setup, Seed: r.Seed, Verdict: string(r.Verdict), ExitCode: r.ExitCode, TookMS: r.TookMS,
 		Failures: listOf(r.Failures[:min(len(r.Failures), 3)]), Left: listOf(r.Leftovers), Repro: r.Repro, Dir: dir,
 	}
+	out.Programs, out.Violations = r.Programs, firstViolations(r.Violations)
 	checks := []runCheck{}
 	for _, c := range slices.Concat(r.Criteria, r.Guards) {
 		switch {
@@ -424,13 +428,40 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		out.Rows = steps
 	}
 	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
+	for _, p := range r.Programs {
+		a.summary += "; " + abridgeTo(p.Summary, 300)
+	}
 	switch {
 	case r.Verdict == runfile.Running:
 		a.next = []step{{"scenario_wait", map[string]any{"run_id": r.ID}, "it has not ended"}}
 	case r.Verdict != "pass":
 		a.next = []step{{"scenario_report", map[string]any{"run_id": r.ID, "section": "steps"}, "what the steps did"}, {"scenario_logs", map[string]any{"run_id": r.ID, "source": "b1"}, "what a broker said"}}
+		if logs, _ := filepath.Glob(filepath.Join(dir, programLogs)); len(logs) > 0 {
+			a.next = slices.Insert(a.next, 0, step{"scenario_logs", map[string]any{"run_id": r.ID, "source": programSource(logs[0])}, "what the program printed"})
+		}
 	}
 	return a, nil
+}
+
+// firstViolations are as many as a result has room for. Only the first has its history.
+func firstViolations(all []runfile.Violation) []runfile.Violation {
+	const most, linesMost = 4, 10
+	first := all[:min(len(all), most)]
+	for i := range first {
+		v := &first[i]
+		if v.Log, v.History = nil, v.History[:min(len(v.History), linesMost)]; i > 0 {
+			v.History = nil
+		}
+	}
+	return first
+}
+
+// programLogs matches the logs of the copies of a user's program, in a run's directory.
+const programLogs = "apps/*/copy-*.log"
+
+// programSource names such a log: app-copy-1.
+func programSource(path string) string {
+	return strings.ReplaceAll(filepath.Base(filepath.Dir(path)), "_", "-") + "-" + strings.TrimSuffix(filepath.Base(path), ".log")
 }
 
 // order puts what failed first.
@@ -448,6 +479,10 @@ func logsScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	}
 	for _, path := range found {
 		paths[filepath.Base(filepath.Dir(path))] = path
+	}
+	found, _ = filepath.Glob(filepath.Join(dir, programLogs)) // The directory was fit for a pattern above.
+	for _, path := range found {
+		paths[programSource(path)] = path
 	}
 	sources := slices.Sorted(maps.Keys(paths))
 	if err := oneOf("source", in.text("source"), sources); err != nil {

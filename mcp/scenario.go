@@ -49,7 +49,7 @@ func scenarioTools() []tool {
 	return []tool{
 		{
 			name: "scenario_list", title: "List scenarios", toolset: toolsetScenario, risk: ReadOnly, list: "scenarios",
-			doc:       "List the scenarios that can be run, with their aspects (parts that run alone). With about, those that prove it, the best first.",
+			doc:       "List the shipped scenarios and the project's, with their aspects (parts that run alone). With about, those that prove it, the best first.",
 			arguments: []argument{{name: "about", kind: kindString, doc: "what is to be proven, in a few words"}},
 			result: typeSchema[struct {
 				Scenarios []scenarios.Listed `json:"scenarios"`
@@ -77,18 +77,28 @@ func scenarioTools() []tool {
 	}
 }
 
-// scenario finds a shipped scenario; a path is never one.
+// scenario finds a scenario that is shipped, or else one of the repository; a path is never one.
 func (s *Server) scenario(id string) (*scenarios.Listed, error) {
-	all, err := scenarios.List()
+	list := scenarios.ListWithOwn
+	if s.stepTable[id] != nil {
+		list = scenarios.List
+	}
+	all, err := list()
 	if err != nil {
 		return nil, err
 	}
 	ids := []string{}
-	for i := range all {
-		if all[i].ID == id {
+	for i, l := range all {
+		switch {
+		case l.ID != id:
+			ids = append(ids, l.ID)
+		case len(l.Problems) > 0:
+			return nil, lintFailure(l.File, l.Problems)
+		case l.Note != "":
+			return nil, invalid(l.File+": "+l.Note, id, "an id that one scenario has")
+		default:
 			return &all[i], nil
 		}
-		ids = append(ids, all[i].ID)
 	}
 	f := &failure{Code: codeScenarioUnknown, Message: fmt.Sprintf("no scenario is called %s%s", id, didYouMean(id, ids)), Got: id, Expected: "one of: " + strings.Join(ids, ", "), Fix: &fix{Tool: "scenario_list", Args: map[string]any{}}}
 	if right := closest(id, ids); right != "" {
@@ -118,9 +128,12 @@ func aspectWords(l *scenarios.Listed, aspects []string) ([]string, error) {
 }
 
 func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
-	all, err := scenarios.List()
+	all, err := scenarios.ListWithOwn()
 	if err != nil {
 		return nil, err
+	}
+	for i := range all {
+		all[i].Problems = nil // Its title says that it is broken, and scenario_show says how.
 	}
 	if in.text("about") == "" {
 		return &answer{body: map[string]any{"scenarios": all}, summary: plural(len(all), "scenario", "scenarios")}, nil
@@ -133,7 +146,12 @@ func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
 	for _, l := range found {
 		a.next = append(a.next, step{startName, map[string]any{"scenario": l.ID, "aspects": l.Aspects}, "runs it: " + l.Title})
 	}
+	a.next = append(a.next, step{verbsName, map[string]any{"about": in.text("about")}, "if none fits: write a scenario"})
 	return a, nil
+}
+
+func wordsOf(text string) []string {
+	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r < 'a' || r > 'z' })
 }
 
 // aboutMax bounds the scenarios that are found by words.
@@ -144,13 +162,13 @@ const aboutMax = 3
 func about(all []scenarios.Listed, text string) []scenarios.Listed {
 	const beginning = 3
 	var words []string
-	for _, word := range strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r < 'a' || r > 'z' }) {
+	for _, word := range wordsOf(text) {
 		if len(word) > beginning {
 			words = append(words, word[:beginning])
 		}
 	}
 	score := func(text string) (n int) {
-		parts := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r < 'a' || r > 'z' })
+		parts := wordsOf(text)
 		for _, word := range words {
 			if slices.ContainsFunc(parts, func(part string) bool { return strings.HasPrefix(part, word) }) {
 				n++

@@ -85,6 +85,12 @@ type Server struct {
 type mutable struct {
 	lastRun atomic.Pointer[string] // the id of the run that was started last
 
+	// scenarioFiles is held for writing by scenario_write, and for reading from the check of a scenario until its runner
+	// has read it: what runs is what was checked.
+	scenarioFiles sync.RWMutex
+	starters      sync.WaitGroup    // the commands that start runs; they may outlast their calls
+	wrote         map[string]string // guarded by scenarioFiles: the hash of each file that was saved
+
 	mu    sync.RWMutex
 	tools map[string]*tool // guarded by mu: those that are offered
 	told  map[string]int64 // guarded by mu: by client and run, the last event that scenario_wait returned
@@ -121,7 +127,7 @@ func New(config Config) (*Server, error) {
 	}
 	s := &Server{
 		config: config, admin: admin, plans: &planner{key: key, now: config.Now}, audit: &auditLog{out: config.Audit, fault: config.Warn},
-		stepTable: map[string]map[string]scenarios.StepTool{}, mutable: &mutable{tools: map[string]*tool{}, told: map[string]int64{}},
+		stepTable: map[string]map[string]scenarios.StepTool{}, mutable: &mutable{tools: map[string]*tool{}, told: map[string]int64{}, wrote: map[string]string{}},
 	}
 	if s.skills, err = readSkills(); err != nil {
 		return nil, err
@@ -170,6 +176,9 @@ func (s *Server) addTools() error {
 	toolsets, on := []string{}, []string{}
 	for _, row := range append(table(), rows...) {
 		if s.config.ClusterTokens && (row.toolset == toolsetScenario || !slices.Contains(Toolsets, row.toolset)) {
+			continue
+		}
+		if row.name == programName && len(s.config.Runner) < 2 { // The binary `scenario` has no command test.
 			continue
 		}
 		if row.name == startName && s.config.Filter.commands() {

@@ -2,7 +2,6 @@ package mcp
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -28,7 +27,7 @@ const startName = "scenario_start"
 func startTool() tool {
 	return tool{
 		name: startName, title: "Start a scenario", toolset: toolsetScenario, risk: Contained,
-		doc: "Start a run and return its run_id at once. It starts brokers of its own on this machine and touches no other cluster; it goes on whatever becomes of the client. With pause each it waits before every step, for scenario_step.",
+		doc: "Start a run on brokers of its own, and return its run_id at once. It goes on without the client. With pause each it waits before every step, for scenario_step.",
 		arguments: []argument{
 			scenarioArgument, aspectsArgument,
 			{name: "params", kind: kindMap, doc: "parameters by name, values as text; scenario_show has them"},
@@ -45,6 +44,8 @@ func startTool() tool {
 }
 
 func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
+	s.scenarioFiles.RLock()
+	defer s.scenarioFiles.RUnlock()
 	found, err := s.scenario(in.text("scenario"))
 	if err != nil {
 		return nil, err
@@ -70,11 +71,8 @@ func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err := s.roomForARun(); err != nil {
 		return nil, err
 	}
-	if err := s.startRun(ctx, id, words); err != nil {
-		var f *failure
-		if errors.As(err, &f) && f.Fix != nil && f.Fix.Tool == "scenario_show" {
-			f.Fix.Args["scenario"] = found.ID
-		}
+	usage := &fix{Tool: "scenario_show", Args: map[string]any{"scenario": found.ID}, Why: "see what it takes"}
+	if err := s.startRun(ctx, id, slices.Concat(s.config.Runner, words), usage); err != nil {
 		return nil, err
 	}
 	out := startedRun{RunID: id, Command: "scenario " + strings.Join(words, " "), Dir: filepath.Join(s.config.RunsDir, id)}
@@ -95,7 +93,14 @@ func (s *Server) runWords(found *scenarios.Listed, in input) ([]string, error) {
 		return nil, err
 	}
 	words := append([]string{"run", found.ID}, aspects...)
-	if setup := in.text("setup"); setup != "" {
+	setup := in.text("setup")
+	if own := ownClusters(found.Setups); setup == "" && found.File != "" && len(own) < len(found.Setups) {
+		if len(own) == 0 {
+			return nil, &failure{Code: codeRunNotContained, Message: found.ID + " runs only on a cluster that others use", Got: strings.Join(found.Setups, ", "), Expected: "a setup such as process", Advice: "a person runs it: scenario run " + found.ID}
+		}
+		setup = own[0] // The runner must not choose.
+	}
+	if setup != "" {
 		if err := oneOf("setup", setup, ownClusters(found.Setups)); err != nil {
 			return nil, err
 		}

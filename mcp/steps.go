@@ -146,7 +146,7 @@ func stepByNameTools() []tool {
 	return []tool{
 		{
 			name: "scenario_step", title: "Do a step of a paused run", toolset: toolsetScenario, risk: Contained, repeatable: true,
-			doc: "Do exactly the step that a paused run comes to next, and pause again; the run was started by scenario_start with pause each. Steps go in their order. A step that is done answers with its recorded result. A destructive one needs a plan_id.",
+			doc: "Do the step that a paused run comes to next, and pause again. A step that is done answers with its recorded result. A destructive one needs a plan_id.",
 			arguments: []argument{
 				runArgument, {name: "step", kind: kindString, doc: "id of the step, from next_step or scenario_plan", required: true, pattern: patternStep}, againArgument, waitArgument, planIDArgument,
 			},

@@ -262,7 +262,7 @@ func TestSkillIsTrue(t *testing.T) {
 	for _, row := range table() {
 		tools[row.name] = true
 	}
-	for _, name := range regexp.MustCompile("`((?:scenario|cluster|operations|brokers|topics|namespaces|groups|diagnose|toolsets)_[a-z_]+)`").FindAllStringSubmatch(text, -1) {
+	for _, name := range regexp.MustCompile("`((?:scenario|cluster|operations|brokers|topics|namespaces|groups|diagnose|toolsets|records|program)_[a-z_]+)`").FindAllStringSubmatch(text, -1) {
 		if !tools[name[1]] {
 			t.Errorf("the skill names %s, which is no tool", name[1])
 		}

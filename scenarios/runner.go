@@ -6,6 +6,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/command"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/skills"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
 )
@@ -20,6 +21,10 @@ type (
 	PlannedStep = command.PlannedStep
 	// RunInfo is the record of a run, and what of it still runs.
 	RunInfo = run.Info
+	// VerbSummary is a verb in few words, for whoever writes a scenario.
+	VerbSummary = command.VerbSummary
+	// Problems are the mistakes in a scenario's file.
+	Problems = spec.Problems
 )
 
 // The files in the directory of a run with TLS: its CA, and the certificate of its clients.
@@ -29,7 +34,27 @@ const (
 )
 
 // List lists the shipped scenarios.
-func List() ([]Listed, error) { return command.List() }
+func List() ([]Listed, error) { return command.Shipped() }
+
+// ListWithOwn lists the shipped scenarios, and then those of the repository around the working directory.
+func ListWithOwn() ([]Listed, error) { return command.List() }
+
+// OwnDir is the directory in which new scenarios of that repository are saved.
+func OwnDir() string { return command.OwnDir() }
+
+// OwnPath is the file of the repository's scenario with an id, or where to save a new one.
+func OwnPath(id string) (string, error) { return command.OwnPath(id) }
+
+// LintSource checks the text of a scenario, and describes it if there is no problem. file only names it in problems.
+func LintSource(file string, source []byte) (*Shown, Problems) {
+	return command.LintSource(file, source)
+}
+
+// Verbs lists the verbs that steps can use, by name.
+func Verbs() []VerbSummary { return command.Verbs() }
+
+// Outside lists the inputs by which a scenario acts beyond its run's own cluster, by STEP.INPUT.
+func Outside(name string) (map[string]string, error) { return command.Outside(name) }
 
 // Show describes a scenario: a shipped one by its name, a file, or a directory with a scenario.yaml.
 func Show(name string) (*Shown, error) { return command.Show(name) }

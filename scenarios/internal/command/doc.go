@@ -6,6 +6,7 @@
 //	load.go             finding a scenario by name or path
 //	command.go          the command tree, flags, exit codes
 //	runner.go           what the commands do, for programs
+//	authoring.go        verbs in few words, and what a scenario does outside its cluster
 //	completing.go       words for a shell's completion
 //	attaching.go        the flags of a cluster that runs already
 //	kubernetes.go       the flags of the setup kubernetes, and its command for pods

@@ -11,7 +11,7 @@ import (
 //go:embed references scenarios/*/references
 //go:embed setups/compose/compose.yaml setups/compose/Dockerfile
 //go:embed clients/*/SKILL.md clients/*/*.sh clients/*/*.py clients/go/main.go docs/reference/*.md
-//go:embed clients/java/RoundTrip.java clients/java/pom.xml clients/rust/src/main.rs clients/node/roundtrip.ts
+//go:embed clients/java/*.java clients/java/pom.xml clients/rust/Cargo.* clients/rust/src clients/node/roundtrip.ts
 var skills embed.FS
 
 // Skills are the skills and their files, each where it is in the source tree.

@@ -18,6 +18,7 @@ params:
   rate: {type: int, default: 20, min: 1, max: 1000, doc: "records per second on each topic"}
   messages: {type: int, default: 200, min: 40, max: 100000, doc: "records of the topic that is moved"}
   move_rate: {type: int, default: 50, min: 5, max: 1000, doc: "records per second on that topic"}
+  client: {type: string, default: go, enum: [go, python, java, rust], doc: "language of that topic's producer and consumer; also --client"}
   cv_max: {type: float, default: 0.25, doc: "bound on the coefficient of variation of leaders per broker"}
   gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
 
@@ -163,7 +164,7 @@ aspects:
       - id: sending
         title: Start the producer and the consumer
         use: load.start
-        with: {id: move, topics: "${topic.kafka_names}", rate: "${params.move_rate}", messages: "${params.messages}", hold_at: ["${params.messages / 2}", "${params.messages * 4 / 5}"]}
+        with: {id: move, client: "${params.client}", topics: "${topic.kafka_names}", rate: "${params.move_rate}", messages: "${params.messages}", hold_at: ["${params.messages / 2}", "${params.messages * 4 / 5}"]}
       - {id: half, title: Wait for half of the acknowledgements, use: load.wait, with: {load: "${sending.id}", acked: "${params.messages / 2}"}}
       - {id: go_on, title: "Let the producer send on, into the hand-over", use: load.release, with: {load: "${sending.id}", with_disturbance: true}}
       - {id: handed, title: "Hand the topic to another broker", use: topic.move, with: {name: "${topic.name}"}, otherwise: "`ister admin topics describe` shows who leads"}
@@ -189,7 +190,7 @@ aspects:
       - {id: went_on, title: sends went on after the hand-over, metric: during_handed.acked_after, op: ">=", value: 1}
       - {id: had_none, title: the new broker had no copy before, metric: relocated.replicas_before, op: excludes, value: "${spare_added.node_id}"}
     criteria:
-      - {id: acked, title: records acknowledged, metric: verify_move.acked, op: "==", value: "${params.messages}"}
+      - {id: acked, title: records acknowledged, metric: verify_move.acked, op: "==", value: "${params.messages}", detail: "client: ${sending.client}"}
       - {id: received, title: records received by the reader that follows, metric: verify_move.received, op: ">=", value: "${params.messages}"}
       - {id: offsets, title: offsets, metric: verify_move.offsets, op: "==", value: "0..${params.messages - 1}"}
       - {id: lost, title: acknowledged records lost, metric: verify_move.acked_missing, op: "==", value: 0}

@@ -22,6 +22,7 @@ import (
 type runFlags struct {
 	aspects []string
 	params  []string
+	client  string
 	seed    int64
 	setup   string
 	runID   string
@@ -87,6 +88,8 @@ The evidence is in runs/<id>/; "scenario report last" shows the result again.
 	}
 	cmd.Flags().StringArrayVar(&f.aspects, "aspect", nil, "only this aspect, with what it needs; may be repeated")
 	cmd.Flags().StringArrayVarP(&f.params, "param", "p", nil, "name=value; may be repeated")
+	cmd.Flags().StringVar(&f.client, "client", "",
+		"produce and consume with the library of go, python, java or rust: sets the scenario's parameter client")
 	cmd.Flags().Int64Var(&f.seed, "seed", 0, "seed of random choices; 0 picks one")
 	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose, pods, kubernetes or attach (default: the scenario's first)")
 	cmd.Flags().StringVar(&f.runID, "run-id", "", "name of the run, which must be free (default: one of the time and the scenario)")
@@ -124,6 +127,9 @@ func (c *common) run(cmd *cobra.Command, name string, f *runFlags) error {
 		return err
 	}
 	params, err := paramsOf(f.params)
+	if err == nil && cmd.Flags().Changed("client") {
+		err = setClient(s, f.aspects, f.client, params)
+	}
 	if err != nil {
 		return err
 	}
@@ -168,6 +174,9 @@ func (c *common) run(cmd *cobra.Command, name string, f *runFlags) error {
 	}
 	ctx, hurry, stop := interruptible(cmd.Context(), cmd.ErrOrStderr())
 	defer stop()
+	if err := prepareClient(ctx, s, f.aspects, params[clientParam], cmd.ErrOrStderr()); err != nil {
+		return err
+	}
 	options := run.Options{
 		Hurry:    hurry,
 		Scenario: s, Named: named, Aspects: f.aspects, Params: params, Seed: f.seed, Setup: setup, Binary: f.binary, Secure: f.secure, UpgradeBinary: f.upgrade, RunsDir: c.runsDir, RunID: f.runID, Keep: keep, Deadline: f.timeout, Show: show, Begun: begun,

@@ -9,6 +9,7 @@
 //	doc.go          this page
 //	load.go         Config, Load, sending
 //	client.go       options of the Kafka clients
+//	driver.go       a producer and a reader in another language
 //	read.go         the following reader and the complete read
 //	group.go        consumer groups that read a load
 //	group_share.go  the same for share groups

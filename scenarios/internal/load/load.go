@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/scenarios/internal/driver"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -38,6 +39,9 @@ type Config struct {
 	// batches and gives up on a record, since it may never get through. "": it
 	// reaches all.
 	Only string
+	// Driver is the program that produces and follows, with its logs below RunDir; nil: franz-go does, in this process.
+	Driver *driver.Program
+	RunDir string
 }
 
 // Shape is the traffic of one topic.
@@ -81,7 +85,7 @@ func (t *turns) next() (topic int, seq int64, size int) {
 type Load struct {
 	config   Config
 	recorder *history.Recorder
-	producer *kgo.Client
+	producer producer
 	follower *follower // nil without Consume
 	acker    *acker
 	turns    *turns              // only the sender's
@@ -97,6 +101,10 @@ type Load struct {
 	// suspend has the sender wait until the channel that it gets is closed. That is resume, which is nil while it sends.
 	suspend chan chan struct{}
 	resume  chan struct{}
+
+	failOnce sync.Once
+	failed   chan struct{} // closed when a driver has ended by itself
+	failure  error         // why; valid after failed
 
 	released atomic.Int64 // how often Release was called; at most once for each hold
 	pending  atomic.Int64
@@ -118,6 +126,7 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		resumed:  make(chan struct{}, len(config.Holds)),
 		early:    make(chan chan struct{}),
 		suspend:  make(chan chan struct{}),
+		failed:   make(chan struct{}),
 	}
 	producer, err := l.connect(ctx, config.Bootstrap)
 	if err != nil {
@@ -128,7 +137,12 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		return nil, err
 	}
 	l.producer = producer
-	if config.Consume {
+	if config.Driver != nil {
+		defer producer.Close()
+		if err := l.startDrivers(ctx, producer); err != nil {
+			return nil, err
+		}
+	} else if config.Consume {
 		if l.follower, err = follow(config, recorder, false); err != nil {
 			producer.Close()
 			return nil, err
@@ -330,6 +344,8 @@ func (l *Load) WaitAcked(ctx context.Context, n int64) error {
 	select {
 	case <-done:
 		return nil
+	case <-l.failed:
+		return l.failure
 	case <-ctx.Done():
 		_, now = l.recorder.Acked(l.config.ID, n)
 		return fmt.Errorf("load %s: %d of %d acknowledged, %d sent, %d waiting: %w", l.config.ID, now, n, l.Sent(), l.pending.Load(), context.Cause(ctx))
@@ -346,6 +362,8 @@ func (l *Load) WaitMore(ctx context.Context, n int64) error {
 		return nil
 	case <-l.sending:
 		return l.WaitAcked(ctx, before+n)
+	case <-l.failed:
+		return l.failure
 	case <-ctx.Done():
 		return fmt.Errorf("load %s: %d new records are not acknowledged; %d acknowledged meanwhile, %d waiting: %w",
 			l.config.ID, n, l.Acked()-before, l.pending.Load(), context.Cause(ctx))

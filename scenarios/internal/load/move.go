@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/scenarios/internal/driver"
 )
 
 // Applications move to another cluster by stopping, and starting again with its addresses. They keep their names and
@@ -34,6 +36,9 @@ func (l *Load) Suspend(ctx context.Context) error {
 func (l *Load) Move(ctx context.Context, to Bootstrap) error {
 	if l.resume == nil || l.stopped {
 		return fmt.Errorf("load %s has to be suspended before it moves, and neither running nor ended", l.ID())
+	}
+	if l.config.Driver != nil {
+		return fmt.Errorf("load %s cannot move to another cluster: only the client %s can", l.ID(), driver.Builtin)
 	}
 	producer, err := l.connect(ctx, to)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/scenarios/internal/driver"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -29,6 +30,7 @@ func receiveOf(load string, r *kgo.Record) history.Receive {
 // change of leader.
 type follower struct {
 	client   *kgo.Client
+	driver   *driver.Consumer // reads in place of client, if not nil
 	recorder *history.Recorder
 	load     string
 	// committed: it reads committed records alone.
@@ -129,6 +131,10 @@ func (f *follower) waitFor(ctx context.Context, marks []history.Mark) error {
 }
 
 func (f *follower) close() {
+	if f.driver != nil {
+		f.driver.Close()
+		return
+	}
 	f.client.Close()
 	<-f.done
 }
@@ -163,6 +169,9 @@ func (l *Load) ReadRestored(ctx context.Context, bootstrap Bootstrap, moment int
 		read.Drained = true
 		// One that is late is judged as it is: what it did not get shows there.
 		_ = l.follower.waitFor(ctx, read.Marks)
+	}
+	if err := l.driverError(); err != nil {
+		return "", err
 	}
 	read.End = l.recorder.Now()
 	l.recorder.Read(read)

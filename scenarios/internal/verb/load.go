@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/scenarios/internal/driver"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
@@ -23,6 +24,8 @@ type loadStartInputs struct {
 	Consume  bool     `json:"consume" default:"true" doc:"a reader follows the load"`
 	Only     string   `json:"only" doc:"name of a broker: the clients of this load reach it alone, as clients on its side of a partition do, and give up on a record after 3s; default: all"`
 
+	Client string `json:"client" default:"go" enum:"go|python|java|rust" doc:"library of the producer and of the reader that follows: franz-go, confluent-kafka, kafka-clients or rdkafka; all but go need their toolchain"`
+
 	InKafka bool `json:"in_kafka" doc:"its clients, groups and processors use the Apache Kafka of kafka.start"`
 }
 
@@ -30,6 +33,7 @@ type loadOutputs struct {
 	ID     string `json:"id" doc:"name of the load"`
 	Topics int64  `json:"topics" doc:"how many topics"`
 	Rate   int64  `json:"rate" doc:"records per second on all topics together"`
+	Client string `json:"client" doc:"the client library that it uses"`
 }
 
 type loadInputs struct {
@@ -167,16 +171,35 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		env.inKafka[in.ID] = bootstrap
 		env.mu.Unlock()
 	}
+	program, err := driverOf(ctx, env, in)
+	if err != nil {
+		return loadOutputs{}, err
+	}
 	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
 	l, err := load.Start(ctx, load.Config{
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
-		Holds: in.HoldAt, Consume: in.Consume,
+		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir,
 	}, env.Recorder)
 	if err != nil {
 		return loadOutputs{}, fmt.Errorf("start load %s: %w", in.ID, err)
 	}
 	env.addLoad(l)
-	return loadOutputs{ID: in.ID, Topics: int64(len(in.Topics)), Rate: int64(l.Rate())}, nil
+	return loadOutputs{ID: in.ID, Topics: int64(len(in.Topics)), Rate: int64(l.Rate()), Client: l.Library()}, nil
+}
+
+// driverOf is the program that runs a load's clients; nil for the runner's own.
+func driverOf(ctx context.Context, env *Env, in loadStartInputs) (*driver.Program, error) {
+	switch {
+	case in.Client == driver.Builtin || in.Client == "":
+		return nil, nil
+	case in.Only != "":
+		return nil, fmt.Errorf("only does not go with the client %s: leave out one of them", in.Client)
+	}
+	program, err := driver.Prepare(ctx, in.Client, env.Say)
+	if err != nil {
+		return nil, &EnvironmentError{err}
+	}
+	return program, nil
 }
 
 func loadRelease(ctx context.Context, env *Env, in loadReleaseInputs) (loadCounts, error) {

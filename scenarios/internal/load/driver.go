@@ -1,0 +1,85 @@
+package load
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/scenarios/internal/driver"
+	"github.com/ister-mq/ister/scenarios/internal/history"
+)
+
+// producer is what a load sends with: franz-go, or a driver.
+type producer interface {
+	Produce(context.Context, *kgo.Record, func(*kgo.Record, error))
+	Flush(context.Context) error
+	Close()
+}
+
+// Library names the client library of the load's producer and of the reader that follows it.
+func (l *Load) Library() string {
+	if p, ok := l.producer.(*driver.Producer); ok {
+		return p.Library()
+	}
+	return "franz-go"
+}
+
+// startDrivers starts the load's producer and reader as programs. metadata is only asked for the partitions.
+func (l *Load) startDrivers(ctx context.Context, metadata *kgo.Client) error {
+	topics, err := kadm.NewClient(metadata).ListTopics(ctx, l.config.Topics...)
+	if err == nil {
+		err = topics.Error()
+	}
+	if err != nil {
+		return fmt.Errorf("list the partitions of %v: %w", l.config.Topics, err)
+	}
+	bootstrap := l.config.Bootstrap
+	config := driver.Config{
+		Cluster:    driver.Cluster{Addresses: bootstrap.Addresses, TLS: bootstrap.TLS},
+		Partitions: map[string]int{}, RunDir: l.config.RunDir, Name: l.config.ID, Failed: l.fail,
+	}
+	config.Cluster.User, config.Cluster.Password, _ = client.KafkaLogin(bootstrap.Token)
+	for name, topic := range topics {
+		config.Partitions[name] = len(topic.Partitions)
+	}
+	if l.producer, err = l.config.Driver.Producer(ctx, config); err != nil || !l.config.Consume {
+		return err
+	}
+	f := &follower{recorder: l.recorder, load: l.config.ID, next: map[history.Slot]int64{}, moved: make(chan struct{})}
+	f.driver, err = l.config.Driver.Consumer(ctx, config, func(r *kgo.Record) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		partition := kgo.FetchPartition{Partition: r.Partition, Records: []*kgo.Record{r}}
+		f.receive(kgo.FetchTopicPartition{Topic: r.Topic, FetchPartition: partition}, 1)
+		close(f.moved)
+		f.moved = make(chan struct{})
+	})
+	if err != nil {
+		l.producer.Close()
+		return err
+	}
+	f.done, l.follower = f.driver.Done(), f
+	return nil
+}
+
+// fail notes that a driver has ended by itself. Waits end with the first such error, and so does the complete read: a
+// history without the driver's part would blame the cluster.
+func (l *Load) fail(err error) {
+	l.failOnce.Do(func() {
+		l.failure = fmt.Errorf("load %s: %w", l.config.ID, err)
+		close(l.failed)
+	})
+}
+
+// driverError is what fail was given, or nil.
+func (l *Load) driverError() error {
+	select {
+	case <-l.failed:
+		return l.failure
+	default:
+		return nil
+	}
+}

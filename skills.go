@@ -8,7 +8,7 @@ import (
 )
 
 //go:embed SKILL.md mcp/SKILL.md scenarios/*/SKILL.md scenarios/*/scenario.yaml setups/*/SKILL.md setups/*/*.sh
-//go:embed references scenarios/*/references
+//go:embed references scenarios/*/references scenarios/*/scripts skills
 //go:embed setups/compose/compose.yaml setups/compose/Dockerfile
 //go:embed clients/*/SKILL.md clients/*/*.sh clients/*/*.py clients/go/main.go docs/reference/*.md
 //go:embed clients/java/*.java clients/java/pom.xml clients/rust/Cargo.* clients/rust/src clients/node/roundtrip.ts

@@ -190,7 +190,7 @@ func stepsBlock(s *spec.Scenario) []string {
 	}
 	add("setup", s.Setup)
 	for _, a := range s.Aspects {
-		add(a.ID, a.Steps)
+		add(a.ID, spec.Flatten(a.Steps))
 	}
 	return lines
 }
@@ -198,6 +198,7 @@ func stepsBlock(s *spec.Scenario) []string {
 // kindOf is equal for steps that may share a row, and empty for one that may not.
 func kindOf(s *spec.Scenario, step *spec.Step) string {
 	switch {
+	case step.During != "" || len(step.Meanwhile) > 0:
 	case runnerOnly(step):
 		return "runner"
 	case step.Otherwise == "" && len(expectations(s, step)) == 0:
@@ -219,7 +220,12 @@ func stepRow(s *spec.Scenario, group []*spec.Step) string {
 		if step.Title != "" {
 			title += ": " + step.Title
 		}
-		names, tools = append(names, Cell(title)), append(tools, Code(stepTool(s.ID, step.ID)))
+		if step.During != "" {
+			title += " (during " + step.During + ")" // The tool of that step runs it.
+		} else {
+			tools = append(tools, Code(stepTool(s.ID, step.ID)))
+		}
+		names = append(names, Cell(title))
 		if !runnerOnly(step) {
 			commands = append(commands, Code(Cell(stepCommand(s, step))))
 		}

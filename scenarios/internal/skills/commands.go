@@ -17,7 +17,7 @@ import (
 
 // mounted are subcommands of ister and scenario that are put in by the binaries;
 // the tree that this package makes does not have them.
-var mounted = []string{"broker", "prove", "top", "certs", "health", "mcp", "operate", "version", "help", "completion"}
+var mounted = []string{"broker", "prove", "top", "certs", "health", "mcp", "operate", "test", "dev", "version", "help", "completion"}
 
 var (
 	placeholder = regexp.MustCompile(`<[a-zA-Z][^<>|` + "`" + `]*>`)
@@ -99,7 +99,7 @@ func (tree *Tree) CheckWords(words []string, groupsToo bool) string {
 	if root == nil || len(words) == 0 || slices.Contains([]string{"help", "completion"}, words[0]) || root.Name() == "scenario" && slices.Contains(mounted, words[0]) {
 		return ""
 	}
-	return checkTree(root, words, groupsToo)
+	return tree.checkTree(root, words, groupsToo)
 }
 
 // own is the tree of the binary that checks, for a command that is one of its
@@ -129,7 +129,7 @@ func (tree *Tree) checkMake(words []string) string {
 
 // checkTree resolves a command, its flags with their values, and the number of
 // its arguments.
-func checkTree(root *cobra.Command, words []string, groupsToo bool) string {
+func (tree *Tree) checkTree(root *cobra.Command, words []string, groupsToo bool) string {
 	line := root.Name() + " " + strings.Join(words, " ")
 	cmd, rest, err := root.Find(words)
 	if err != nil || cmd.HasSubCommands() && !(groupsToo && len(rest) == 0) {
@@ -178,10 +178,16 @@ func checkTree(root *cobra.Command, words []string, groupsToo bool) string {
 	if err := cmd.ValidateArgs(arguments); err != nil {
 		return err.Error()
 	}
-	if root.Name() == "scenario" && slices.Contains([]string{"run", "show", "plan"}, cmd.Name()) && plainWord.MatchString(arguments[0]) && !slices.Contains(catalog.Names(), arguments[0]) {
+	if root.Name() == "scenario" && slices.Contains([]string{"run", "show", "plan"}, cmd.Name()) && plainWord.MatchString(arguments[0]) && !tree.hasScenario(arguments[0]) {
 		return fmt.Sprintf("`%s`: there is no scenario %s", line, arguments[0])
 	}
 	return ""
+}
+
+// hasScenario reports that a scenario of this id is shipped, or in the tree.
+func (tree *Tree) hasScenario(id string) bool {
+	own := func(s skill) bool { return s.scenario != nil && s.scenario.ID == id }
+	return slices.Contains(catalog.Names(), id) || slices.ContainsFunc(tree.skills, own)
 }
 
 func lookupFlag(cmd *cobra.Command, word, name string) *pflag.Flag {

@@ -50,6 +50,9 @@ func (tree *Tree) checkCoverage() spec.Problems {
 	return problems
 }
 
+// fixtures are the directories below clients that start a cluster for a test framework, and are no Kafka clients.
+var fixtures = []string{"junit", "pytest"}
+
 // findDirectories notes which setups and clients there are.
 func (tree *Tree) findDirectories(files fs.FS) {
 	sources, _ := fs.Glob(files, "setups/*/*.go") // the patterns are constant
@@ -61,7 +64,7 @@ func (tree *Tree) findDirectories(files fs.FS) {
 	}
 	entries, _ := fs.ReadDir(files, "clients") // none: there are no clients
 	for _, e := range entries {
-		if e.IsDir() {
+		if e.IsDir() && !slices.Contains(fixtures, e.Name()) {
 			tree.clients = append(tree.clients, path.Join("clients", e.Name()))
 		}
 	}

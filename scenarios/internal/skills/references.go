@@ -50,7 +50,7 @@ func (tree *Tree) tables(s skill) []table {
 			{"criteria", "Criteria of " + s.name, "Bounds are for the default parameters.", criteriaBlock(s.scenario)},
 			{
 				"steps", "Steps of " + s.name,
-				"`<...>` is the output of an earlier step. `ister mcp --toolsets " + s.name + "` serves the MCP tools.",
+				"`<...>` is the output of an earlier step. `ister mcp --toolsets " + s.scenario.ID + "` serves the MCP tools.",
 				stepsBlock(s.scenario),
 			},
 		}

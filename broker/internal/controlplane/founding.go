@@ -36,6 +36,10 @@ func (p *Plane) awaitFormerCluster() bool {
 	if id.State != StateForming || len(id.Forming) != 1 || id.Followed || p.atStart.Load().revision > 0 {
 		return true
 	}
+	if p.cfg.NewCluster {
+		p.quorum.Load().Campaign()
+		return true
+	}
 	if sleep.For(p.lifetime, foundingQuiet-time.Since(p.born)) != nil {
 		return false
 	}

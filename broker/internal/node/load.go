@@ -80,6 +80,8 @@ func (c *Config) check() error {
 	switch {
 	case c.AutoJoin && c.Join:
 		return usage("--join and --auto-join exclude each other: --join waits for `ister admin brokers add`, --auto-join asks by itself; drop one of them")
+	case c.NewCluster && (c.Join || c.AutoJoin):
+		return usage("--new-cluster founds a cluster, while --join and --auto-join enter one that exists; drop one of them")
 	case c.AutoJoin && (len(c.SeedNodes) == 0 || c.JoinTokenFile == ""):
 		return usage("--auto-join needs --seed-nodes, which are asked, and --join-token-file, with what `ister admin cluster join-tokens create` printed")
 	case c.JoinTokenFile != "" && !c.AutoJoin:

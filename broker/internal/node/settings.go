@@ -43,6 +43,8 @@ type Config struct {
 
 	SeedNodes []string // raft addresses of the nodes that form the cluster together
 	Join      bool     // wait to be added
+	// NewCluster promises that an empty data directory is no wiped disk, so that a cluster of one starts at once.
+	NewCluster bool
 	// AutoJoin has a node that is none of the seed nodes ask them to be let in, with the token in
 	// JoinTokenFile.
 	AutoJoin      bool
@@ -164,6 +166,9 @@ var Settings = []Setting{
 	{"seed-nodes", TypeList, "", "raft addresses of the nodes that form the cluster together, this one included", seeds},
 	{"join", TypeBool, "false", "wait to be added to a running cluster, with ister admin brokers add; --seed-nodes, if given, are told that it waits", boolean(func(c *Config) *bool { return &c.Join })},
 	{"auto-join", TypeBool, "false", "join the cluster of the seed nodes without a hand; a seed node itself forms it", boolean(func(c *Config) *bool { return &c.AutoJoin })},
+	{"new-cluster", TypeBool, "false",
+		"for tests: found a cluster of one at once, without first checking that the empty data directory is no wiped member",
+		boolean(func(c *Config) *bool { return &c.NewCluster })},
 	{"join-token-file", TypeString, "", "file with the token to join with, from ister admin cluster join-tokens create", text(func(c *Config) *string { return &c.JoinTokenFile })},
 	{"voters", TypeInteger, "0", "how many voters a new cluster keeps by itself: 1, 3, 5 or 7; 0: chosen by hand", voters},
 	{"node-id", TypeInteger, "0", "wanted node id, 1 or more; 0: the controller gives one", nodeID(func(c *Config) *model.NodeID { return &c.NodeID })},

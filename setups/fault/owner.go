@@ -7,9 +7,8 @@ import (
 )
 
 // owners tells which process dialled a connection between two addresses of this
-// machine. One look at the machine's connections costs as much as there are, thousands on
-// a busy one, so that there is one look at a time, and all who ask while it goes on share
-// the next.
+// machine. One look at the processes' sockets costs as much as there are, so that there
+// is one look at a time, and all who ask while it goes on share the next.
 type owners struct {
 	// processes lists who may have dialled, by process id.
 	processes func() map[int]string
@@ -25,6 +24,7 @@ type look struct {
 	once    sync.Once
 	sockets map[string]string // the socket of a connection, by its two ends
 	names   map[string]string // who has a socket
+	listed  sync.Once         // fills sockets, on systems where take does not
 }
 
 // of names the process that dialled a connection. False: none of them has its far end,
@@ -52,6 +52,6 @@ func (o *owners) of(conn net.Conn) (string, bool) {
 		o.mu.Unlock()
 		l.take(o.processes())
 	})
-	name, there := l.names[l.sockets[connectionKey(far, near)]]
+	name, there := l.names[l.socket(far, near)]
 	return name, there
 }

@@ -2,20 +2,43 @@ package fault
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+
+	"github.com/vishvananda/netlink"
 )
 
 const canTellOwners = true
 
+// hasSockDiag is set once the kernel has found a socket by sock_diag.
+var hasSockDiag atomic.Bool
+
 // connectionKey names a connection by the address of its dialling end, which its line in /proc/net/tcp has first.
 func connectionKey(far, near netip.AddrPort) string { return hexAddress(far) + " " + hexAddress(near) }
 
-func (l *look) take(processes map[int]string) {
-	l.sockets, l.names = make(map[string]string), make(map[string]string)
+// socket names the dialling end of a connection. It asks the kernel for that one socket: to list all of them, thousands
+// on a busy machine, can take longer than brokers wait for a handshake. The list serves kernels without sock_diag.
+func (l *look) socket(far, near netip.AddrPort) string {
+	s, err := netlink.SocketGet(net.TCPAddrFromAddrPort(far), net.TCPAddrFromAddrPort(near))
+	if err == nil {
+		hasSockDiag.Store(true)
+		return fmt.Sprintf("socket:[%d]", s.INode)
+	}
+	if hasSockDiag.Load() && !errors.Is(err, netlink.ErrDumpInterrupted) {
+		return "" // The caller has reset the connection.
+	}
+	l.listed.Do(l.listSockets)
+	return l.sockets[connectionKey(far, near)]
+}
+
+func (l *look) listSockets() {
+	l.sockets = make(map[string]string)
 	data, err := os.ReadFile("/proc/net/tcp")
 	if err != nil {
 		return
@@ -26,6 +49,10 @@ func (l *look) take(processes map[int]string) {
 			l.sockets[fields[1]+" "+fields[2]] = "socket:[" + fields[9] + "]"
 		}
 	}
+}
+
+func (l *look) take(processes map[int]string) {
+	l.names = make(map[string]string)
 	for pid, name := range processes {
 		dir := fmt.Sprintf("/proc/%d/fd", pid)
 		entries, err := os.ReadDir(dir)

@@ -17,6 +17,8 @@ var canTellOwners = errNoLsof == nil
 // connectionKey names a connection as lsof does for its dialling end.
 func connectionKey(far, near netip.AddrPort) string { return far.String() + "->" + near.String() }
 
+func (l *look) socket(far, near netip.AddrPort) string { return l.sockets[connectionKey(far, near)] }
+
 func (l *look) take(processes map[int]string) {
 	l.sockets, l.names = make(map[string]string), make(map[string]string)
 	var pids []string

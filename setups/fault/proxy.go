@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -29,6 +30,9 @@ const (
 	connectionsMax = 1024
 	// earlyBytes bounds what is read from a caller whose link is still cut.
 	earlyBytes = 64 << 10
+	// originAfter is the age at which the origin of a connection is looked up although nothing is hindered yet, so that
+	// a later cut does not wait for it. Dials that brokers give up are gone before, and cost no lookup.
+	originAfter = 3 * time.Second
 	// acceptPause is how long a proxy that got no connection waits, since the usual
 	// reason is that this process has no file descriptor left.
 	acceptPause = 50 * time.Millisecond
@@ -218,13 +222,25 @@ func (p *Proxy) carry(near net.Conn) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	defer near.Close()
-	from, there := p.from(near)
-	if !there {
-		return
-	}
-	near, there = p.network.open(ctx, near, from, p.to)
-	if !there {
-		return
+	// Finding the origin can take longer than brokers wait for a handshake, so only a hindered network waits for it.
+	caller := near
+	origin := sync.OnceValue(func() string {
+		from, there := p.from(caller)
+		if !there {
+			cancel()
+		}
+		return from
+	})
+	p.wait.Go(func() {
+		if sleep.For(ctx, originAfter) == nil {
+			origin()
+		}
+	})
+	if p.network.isHindered() {
+		var there bool
+		if near, there = p.network.open(ctx, near, origin(), p.to); !there {
+			return
+		}
 	}
 	address, err := p.target(ctx)
 	if err != nil {
@@ -239,17 +255,29 @@ func (p *Proxy) carry(near net.Conn) {
 	stop := context.AfterFunc(ctx, func() { near.Close(); far.Close() })
 	defer stop()
 	var pumps sync.WaitGroup
-	carry := func(w way, source, sink net.Conn) {
+	carry := func(w func() way, source, sink net.Conn) {
 		pumps.Go(func() {
-			link := func() (bool, setups.Link, <-chan struct{}) { return p.network.state(w) }
+			link := func() (bool, setups.Link, <-chan struct{}) {
+				if !p.network.isHindered() {
+					return false, setups.Link{}, nil // Only the pump of a cut link waits for a change.
+				}
+				return p.network.state(w())
+			}
 			if err := pump(ctx, sink, source, link, &p.network.held); err != nil {
 				cancel() // a broken direction ends both
 			}
 		})
 	}
-	carry(way{from, p.to, true}, near, far)
-	carry(way{p.to, from, false}, far, near)
+	carry(func() way { return way{origin(), p.to, true} }, near, far)
+	carry(func() way { return way{p.to, origin(), false} }, far, near)
 	pumps.Wait()
+}
+
+// isHindered reports whether any link is cut or slow.
+func (n *Network) isHindered() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.cuts) > 0 || len(n.links) > 0
 }
 
 func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {

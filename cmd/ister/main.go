@@ -84,6 +84,7 @@ Test your own Kafka program under faults with "ister test".`,
 	root.AddCommand(newBrokerCommand(), newHealthCommand(), newCertsCommand(), cli.NewCommand(), scenarios.NewCommand(), scenarios.NewProveCommand(), mcp.NewCommand(), operate.NewCommand(), newVersionCommand())
 	root.AddCommand(cli.NewRecordCommands()...)
 	root.AddCommand(scenarios.NewTestCommand())
+	root.AddCommand(newDevCommand())
 	userinput.AdoptFlags(root)
 	return root
 }

@@ -1,6 +1,9 @@
 package process
 
-import "net"
+import (
+	"net"
+	"os/exec"
+)
 
 // Place is where one broker listens and its process lives.
 type Place struct {
@@ -10,6 +13,10 @@ type Place struct {
 	// InnerAdmin is the admin address for other brokers, where that is another
 	// one; the broker then listens on all its addresses.
 	InnerAdmin string
+	// AdvertisedKafka is the address for Kafka clients, where a proxy stands in front of Kafka; "": none does.
+	AdvertisedKafka string
+	// Adjust may change the command before each start; nil: it stays as it is.
+	Adjust func(*exec.Cmd)
 	// Within starts the process in its place; nil: here.
 	Within func(start func() error) error
 }

@@ -26,7 +26,10 @@ import (
 )
 
 // Setup implements setups.Setup.
-type Setup struct{}
+type Setup struct {
+	// NoDigest leaves the binary's SHA-256 empty. Reading all of it would be much of a short-lived cluster's start.
+	NoDigest bool
+}
 
 // Name implements setups.Setup.
 func (Setup) Name() string { return "process" }
@@ -50,12 +53,12 @@ func target(options setups.Options) build.Target {
 }
 
 // New implements setups.Setup.
-func (Setup) New(ctx context.Context, options setups.Options) (setups.Cluster, error) {
+func (s Setup) New(ctx context.Context, options setups.Options) (setups.Cluster, error) {
 	if options.Say == nil {
 		options.Say = func(string) {}
 	}
 	binaries := target(options)
-	path, digest, err := binaries.Find(ctx, options.Binary)
+	path, digest, err := s.binary(ctx, binaries, options.Binary)
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +78,16 @@ func (Setup) New(ctx context.Context, options setups.Options) (setups.Cluster, e
 		c.scheme, c.secure = "https://", []string{"--secure", "--ca-file", options.CAFile}
 	}
 	return c, nil
+}
+
+func (s Setup) binary(ctx context.Context, binaries build.Target, explicit string) (path, digest string, err error) {
+	if !s.NoDigest || explicit == "" {
+		return binaries.Find(ctx, explicit)
+	}
+	if path, err = filepath.Abs(explicit); err != nil {
+		return "", "", fmt.Errorf("find the ister binary: %w", err)
+	}
+	return path, "", binaries.Usable(path)
 }
 
 // Flagged is a cluster of processes whose brokers take further flags of `ister broker`.
@@ -318,6 +331,9 @@ func (c *cluster) prepare() (*broker, error) {
 	b.args = append([]string{"broker", "--data-dir", filepath.Join(c.dir, home, "data"), "--broker-addr", b.Kafka,
 		"--raft-addr", b.Raft, "--prom-exporter", b.Metrics, "--admin-addr"}, place.admin()...)
 	b.args = slices.Concat(b.args, c.secure, c.flags)
+	if place.AdvertisedKafka != "" {
+		b.args, b.Kafka = append(b.args, "--advertised-broker-addr", place.AdvertisedKafka), place.AdvertisedKafka
+	}
 	if len(c.racks) > 0 {
 		b.args = append(b.args, "--rack", c.racks[len(c.brokers)%len(c.racks)])
 	}
@@ -350,6 +366,9 @@ func (c *cluster) launch(b *broker) error {
 	cmd := exec.Command(b.path, b.args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, log, log
 	cmd.Env = environment(len(c.secure) > 0)
+	if b.place.Adjust != nil {
+		b.place.Adjust(cmd)
+	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -400,7 +419,7 @@ func (r *running) wait(cmd *exec.Cmd, ledger *Ledger) {
 // await polls a path of the broker's admin port until it answers 200, or the
 // broker ends.
 func (c *cluster) await(ctx context.Context, b *broker, path string) (*setups.Exit, error) {
-	ticker := time.NewTicker(25 * time.Millisecond)
+	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
 	last := "no answer"
 	for {
@@ -484,14 +503,23 @@ func StartReady(ctx context.Context, of setups.Cluster, name string) error {
 	if !ok {
 		return fmt.Errorf("%s is no broker of the setup process", name)
 	}
+	if _, err := c.Start(ctx, name); err != nil {
+		return err
+	}
+	return AwaitReady(ctx, of, name) // It reports a broker that has ended.
+}
+
+// AwaitReady returns when a started broker of a cluster of this setup is ready to serve.
+func AwaitReady(ctx context.Context, of setups.Cluster, name string) error {
+	c, ok := setups.As[*cluster](of)
+	if !ok {
+		return fmt.Errorf("%s is no broker of the setup process", name)
+	}
 	b, err := c.find(name)
 	if err != nil {
 		return err
 	}
-	exit, err := c.Start(ctx, name)
-	if err == nil && exit == nil {
-		exit, err = c.await(ctx, b, "/readyz")
-	}
+	exit, err := c.await(ctx, b, "/readyz")
 	if exit != nil {
 		return c.early(b, *exit)
 	}

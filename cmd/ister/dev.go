@@ -1,0 +1,238 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ister-mq/ister/broker"
+	"github.com/ister-mq/ister/internal/devcluster"
+	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/userinput"
+)
+
+// devWatchEvery is how often `ister dev` checks that its parent and its brokers are alive.
+const devWatchEvery = 100 * time.Millisecond
+
+const devHelp = `Start a cluster on this machine, print its addresses, and run until Ctrl-C. It is ready when they are
+printed. No broker outlives this command, even after SIGKILL, and the command stops when its parent process ends.
+
+The data is deleted at the end, unless --data-dir names a directory to keep and continue on. Flags after -- go to each
+broker (see ister broker --help). Unlike there, --group-initial-delay is 0s.
+
+With --control, a test fixture disturbs the cluster. After the line with the addresses, each JSON line on standard input
+gets one line, {"ok":true} or {"ok":false,"error":"..."}, and the end of the input stops the cluster:
+
+  {"op":"kill","broker":2}      SIGKILL; broker ids start at 1
+  {"op":"restart","broker":2}   on the same data and ports; a running broker is stopped cleanly first
+  {"op":"cut_off","broker":2}   traffic with Kafka clients and other brokers stalls; the admin port stays open
+  {"op":"heal","broker":2}      restart and heal wait until the broker is ready, if a majority is reachable
+  {"op":"create_topic","topic":"orders","partitions":6}
+  {"op":"leader","topic":"orders","partition":0}    adds "broker" to the response; waits for a failover
+
+Exit status: 0 stopped as asked, 1 the cluster failed, 2 wrong usage.`
+
+// dev is what `ister dev` was asked.
+type dev struct {
+	options                   devcluster.Options
+	topics                    []string
+	output                    string
+	isControl, outlivesParent bool
+}
+
+// devInfo is what `ister dev -o json` prints once the cluster is ready.
+type devInfo struct {
+	BootstrapServers string              `json:"bootstrap_servers"`
+	AdminAddr        string              `json:"admin_addr"`
+	Brokers          []devcluster.Broker `json:"brokers"`
+	DataDir          string              `json:"data_dir"`
+	ReadyMS          int64               `json:"ready_ms"`
+}
+
+func newDevCommand() *cobra.Command {
+	var d dev
+	c := &cobra.Command{
+		Use:   "dev [flags] [-- BROKER FLAGS]",
+		Short: "Run a throwaway cluster on this machine, for development and tests",
+		Long:  devHelp,
+		Example: `  ister dev
+  ister dev --brokers 3 --topic orders:6 --topic invoices
+  ister dev --data-dir .ister -- --auto-create-topics=false
+  ister dev --port 0 -o json`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := d.complete(c, args); err != nil {
+				return err
+			}
+			err := d.run(c)
+			if err == nil || errors.As(err, new(devcluster.UsageError)) {
+				return err
+			}
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "Error:", text.Lines(err.Error()))
+			return errUnhealthy
+		},
+	}
+	f := c.Flags()
+	f.IntVar(&d.options.Brokers, "brokers", 1, fmt.Sprintf("number of brokers, at most %d", devcluster.BrokersMax))
+	f.IntVar(&d.options.Port, "port", 0,
+		"Kafka port of broker 1, which the others follow; 0: any free ports (default 9092 if it is free, else any)")
+	f.StringVar(&d.options.DataDir, "data-dir", "", "directory that keeps the data (default: a temporary one)")
+	f.StringSliceVar(&d.topics, "topic", nil, "topic to create, as NAME or NAME:PARTITIONS; repeatable")
+	f.StringVarP(&d.output, "output", "o", "text", "text or json")
+	f.BoolVar(&d.isControl, "control", false, "take commands as JSON lines on standard input; implies -o json")
+	f.BoolVar(&d.outlivesParent, "outlive-parent", false,
+		"keep running when the parent process ends, as from one CI step to the next")
+	return c
+}
+
+// complete turns the command line into options.
+func (d *dev) complete(c *cobra.Command, args []string) (err error) {
+	if len(args) > 0 && c.ArgsLenAtDash() != 0 {
+		return fmt.Errorf("got the argument %q, expected only flags, such as --brokers 3 or --topic orders", args[0])
+	}
+	if err := checkBrokerFlags(args); err != nil {
+		return fmt.Errorf("broker flags after --: %w", err)
+	}
+	if d.output != "text" && d.output != "json" {
+		return fmt.Errorf("got --output %q, expected text or json", d.output)
+	}
+	if !c.Flags().Changed("port") {
+		d.options.Port = devcluster.UsualPort
+	} else if d.options.Port < 0 {
+		return fmt.Errorf("got --port %d, expected a port number, or 0 for any free port", d.options.Port)
+	}
+	if d.options.DataDir == "" && c.Flags().Changed("data-dir") {
+		return errors.New("got an empty --data-dir, expected a directory; without the flag the data is not kept")
+	}
+	if d.options.DataDir != "" && !c.Flags().Changed("brokers") {
+		d.options.Brokers = max(1, devcluster.BrokersIn(d.options.DataDir))
+	}
+	for _, given := range d.topics {
+		topic, err := devcluster.ParseTopic(given)
+		if err != nil {
+			return err
+		}
+		d.options.Topics = append(d.options.Topics, topic)
+	}
+	d.options.BrokerFlags, d.options.CanCutOff = args, d.isControl
+	d.options.Binary, err = os.Executable()
+	return err
+}
+
+// checkBrokerFlags finds a mistake here, where it is a usage error, and not in the log of a broker that has exited.
+func checkBrokerFlags(args []string) error {
+	c := newBrokerCommand()
+	if err := c.ParseFlags(args); err != nil {
+		return err
+	}
+	if rest := c.Flags().Args(); len(rest) > 0 {
+		return fmt.Errorf("got %q, expected a flag of ister broker", rest[0])
+	}
+	_, err := broker.Load(broker.Sources{Flag: func(name string) (string, bool) {
+		return c.Flags().Lookup(name).Value.String(), c.Flags().Changed(name)
+	}})
+	return err
+}
+
+func (d *dev) run(c *cobra.Command) (err error) {
+	parent, began := os.Getppid(), time.Now()
+	cluster, err := devcluster.Start(c.Context(), d.options)
+	if err != nil {
+		if c.Context().Err() != nil {
+			return nil // It was asked to stop.
+		}
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	if err := d.announce(c.OutOrStdout(), cluster, time.Since(began)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	if d.isControl {
+		// Nobody waits for this goroutine, since a read of standard input cannot be interrupted.
+		go func() { ended <- serveControl(ctx, cluster, c.InOrStdin(), c.OutOrStdout()) }()
+	}
+	ticker := time.NewTicker(devWatchEvery)
+	defer ticker.Stop()
+	for running := cluster.Brokers(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-ended:
+			return err
+		case <-ticker.C:
+		}
+		if !d.outlivesParent && os.Getppid() != parent {
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "ister dev: stopping, since the parent process has ended "+
+				"(--outlive-parent keeps the cluster running)")
+			return nil
+		}
+		if d.isControl {
+			continue // The fixture kills brokers, and restarts them.
+		}
+		if running = dropExited(c.ErrOrStderr(), running, cluster.Brokers()); len(running) == 0 {
+			return errors.New("every broker has exited; with --data-dir, their logs are kept")
+		}
+	}
+}
+
+// dropExited reports those of the running brokers that have exited by now, and returns the others.
+func dropExited(w io.Writer, running, now []devcluster.Broker) []devcluster.Broker {
+	return slices.DeleteFunc(running, func(b devcluster.Broker) bool {
+		hasExited := now[b.ID-1].PID == 0
+		if hasExited {
+			_, _ = fmt.Fprintf(w, "ister dev: broker %d has exited; its log is %s\n", b.ID, text.Line(b.LogFile))
+		}
+		return hasExited
+	})
+}
+
+func (d *dev) announce(w io.Writer, cluster *devcluster.Cluster, took time.Duration) error {
+	brokers := cluster.Brokers()
+	info := devInfo{
+		BootstrapServers: strings.Join(cluster.Addrs(), ","), AdminAddr: brokers[0].Admin,
+		Brokers: brokers, DataDir: cluster.Dir(), ReadyMS: took.Milliseconds(),
+	}
+	if d.output == "json" || d.isControl {
+		return json.NewEncoder(w).Encode(info)
+	}
+	fate := "and deletes its data"
+	if d.options.DataDir != "" {
+		fate = "and keeps its data in " + text.Line(d.options.DataDir)
+	}
+	lines := []string{fmt.Sprintf("The cluster is ready after %.1f s. Ctrl-C stops it %s.\n", took.Seconds(), fate)}
+	for _, b := range brokers {
+		lines = append(lines, fmt.Sprintf("  broker %d  %s  pid %d  log %s", b.ID, b.Kafka, b.PID, text.Line(b.LogFile)))
+	}
+	lines = append(lines, "  console   http://"+info.AdminAddr+"/ui/", "",
+		"export KAFKA_BOOTSTRAP_SERVERS="+info.BootstrapServers, "export ISTER_ADMIN_ENDPOINT="+info.AdminAddr)
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+// serveControl answers each line of the input until that ends.
+func serveControl(ctx context.Context, cluster *devcluster.Cluster, in io.Reader, out io.Writer) error {
+	lines := bufio.NewScanner(userinput.NewReader(in))
+	for lines.Scan() {
+		if line := bytes.TrimSpace(lines.Bytes()); len(line) > 0 {
+			if err := json.NewEncoder(out).Encode(cluster.Control(ctx, line)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("read a command: %w", err)
+	}
+	return nil
+}

@@ -1,5 +1,3 @@
-//go:build unix
-
 package main
 
 import (
@@ -23,15 +21,6 @@ import (
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/setups/porttest"
 )
-
-// asIster makes this test binary the ister binary, in `ister dev` and in the brokers that it starts.
-const asIster = "TEST_BINARY_IS_ISTER"
-
-func init() {
-	if os.Getenv(asIster) != "" {
-		main()
-	}
-}
 
 // devProcess is an `ister dev` whose cluster is ready.
 type devProcess struct {

@@ -125,7 +125,7 @@ func (a *App) connect(ctx, life context.Context, source *source) error {
 		return fmt.Errorf("create the producer of inputs: %w", err)
 	}
 	f := &feeder{
-		source: source, client: client, options: producing, rate: c.Rate, paused: true, number: max(1, c.FirstID),
+		source: source, client: client, options: producing, rate: c.Rate, number: max(1, c.FirstID),
 		random: mathrand.New(mathrand.NewPCG(uint64(c.Seed), 2)), seqs: map[string]int{}, sinceAbort: abortAfter,
 	}
 	a.feeder = f

@@ -56,7 +56,7 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 	if err != nil {
 		return out, err
 	}
-	a.feeder.setPaused(false)
+	a.feeder.resume()
 	if !isDirect(f.Kind) { // A direct one may be meant to hit a rebalance.
 		if err := a.awaitStable(ctx); err != nil {
 			return out, err

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,9 +34,10 @@ type feeder struct {
 	keys    []string
 	abortAs string // the transactional id for aborted inputs; "": there are none
 
-	// mu is held while a burst is written, also across I/O, so that pause returns only between two bursts.
+	flowing atomic.Bool
+
+	// mu is held while a burst is written, also across I/O, so that pause can wait for its end.
 	mu         sync.Mutex
-	paused     bool
 	random     *rand.Rand
 	turn       int
 	number     int64 // of the next input
@@ -66,7 +68,7 @@ func (f *feeder) run(ctx context.Context) error {
 func (f *feeder) burst(ctx context.Context, n int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.paused {
+	if !f.flowing.Load() {
 		return nil
 	}
 	for range n {
@@ -157,10 +159,12 @@ func (f *feeder) closeAborter() {
 
 // pause stops feeding, and returns when every input has its response.
 func (f *feeder) pause(ctx context.Context) error {
+	f.flowing.Store(false)
 	paused := make(chan struct{})
 	go func() { // It ends with the burst that is under way, at the latest when the feeder does.
-		defer close(paused)
-		f.setPaused(true)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		close(paused)
 	}()
 	select {
 	case <-paused:
@@ -170,11 +174,7 @@ func (f *feeder) pause(ctx context.Context) error {
 	}
 }
 
-func (f *feeder) setPaused(paused bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.paused = paused
-}
+func (f *feeder) resume() { f.flowing.Store(true) }
 
 // close is called after run has returned.
 func (f *feeder) close() {

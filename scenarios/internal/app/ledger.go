@@ -10,12 +10,16 @@ import (
 )
 
 // A partition may have windowMin inputs outstanding, and as many more as the program finished in the last windowSpan.
-// So a slow program has little to catch up on after a fault. Until the partition's first progress the window grows by
-// one each windowGrowEvery, for programs that wait for a full batch.
+// So a slow program has little to catch up on after a fault.
+//
+// A copy that finishes nothing may be waiting for a full batch, so its windows grow by one each windowGrowEvery. What
+// a window gains before its first progress it keeps. Later it gains only after windowIdle, which is longer than a
+// rebalance, and only until the next progress.
 const (
 	windowMin       = 6
 	windowSpan      = time.Second
 	windowGrowEvery = 250 * time.Millisecond
+	windowIdle      = 5 * time.Second
 )
 
 // ledger is all that is known of a program's work. Its lock is taken last, also under the proxy's.
@@ -29,7 +33,8 @@ type ledger struct {
 	parts      map[[2]string]bool
 	open       map[int]bool // inputs that lack outputs, and were or may still be acknowledged
 	partitions []partition
-	known      int // outputs that name an input
+	known      int                  // outputs that name an input
+	progressAt map[string]time.Time // when a copy last finished an input
 	// foreign reports an id that no input has and that is not the program's fault, since it is older than the run.
 	foreign func(id string) bool
 
@@ -38,19 +43,20 @@ type ledger struct {
 
 // partition is the progress on one partition of the input topic.
 type partition struct {
-	queue     []int       // inputs that may have outputs, and that the program has not passed; oldest first
-	finished  []time.Time // when inputs left the queue, within windowSpan
-	window    int
-	grownAt   time.Time
-	moved     bool  // an input has left the queue
-	last      int64 // offset after the last acknowledged input
-	reached   int64 // offset after the last input that has an output
-	delivered bool
+	queue         []int       // inputs that may have outputs, and that the program has not passed; oldest first
+	finished      []time.Time // when inputs left the queue, within windowSpan
+	window, extra int
+	owner         string // the copy that it was last delivered to; "" before the first delivery
+	grownAt       time.Time
+	moved         bool  // an input has left the queue
+	last          int64 // offset after the last acknowledged input
+	reached       int64 // offset after the last input that has an output
 }
 
 func newLedger(topic string, partitions int) *ledger {
 	l := &ledger{
 		topic: topic, index: map[string]int{}, parts: map[[2]string]bool{}, open: map[int]bool{},
+		progressAt: map[string]time.Time{},
 		partitions: make([]partition, partitions), foreign: func(string) bool { return false }, observed: newObserved(),
 	}
 	for i := range l.partitions {
@@ -67,10 +73,17 @@ func (l *ledger) hasRoom(index int32) bool {
 	for len(p.finished) > 0 && now.Sub(p.finished[0]) > windowSpan {
 		p.finished = p.finished[1:]
 	}
-	if !p.moved && now.Sub(p.grownAt) > windowGrowEvery {
-		p.window, p.grownAt = p.window+1, now
+	if len(p.queue) < p.window+p.extra+len(p.finished) {
+		return true
 	}
-	return len(p.queue) < p.window+len(p.finished)
+	switch idle := now.Sub(l.progressAt[p.owner]); {
+	case now.Sub(p.grownAt) < windowGrowEvery:
+	case !p.moved && idle > windowSpan:
+		p.window, p.grownAt = p.window+1, now
+	case idle > windowIdle:
+		p.extra, p.grownAt = p.extra+1, now
+	}
+	return false
 }
 
 // advance takes the inputs that the program has passed off a partition's queue. It needs mu.
@@ -82,6 +95,7 @@ func (l *ledger) advance(index int32) *partition {
 			break
 		}
 		p.queue, p.finished, p.moved = p.queue[1:], append(p.finished, time.Now()), true
+		p.extra, l.progressAt[p.owner] = 0, time.Now()
 	}
 	return p
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -54,6 +55,17 @@ func TestInputsBeforeTheFirstFetchAreNotOwed(t *testing.T) {
 	l.observe(event(intercept.Delivered, 2, 3))
 	l.observe(event(intercept.Delivered, 4, 5)) // Only the first counts.
 	expectDebt(t, l, debt{waiting: 2})
+}
+
+func TestOnlyAnIdleCopyGetsALargerWindow(t *testing.T) {
+	for idle, want := range map[time.Duration]int{-time.Hour: windowMin, time.Hour: windowMin + 1} {
+		l := ledgerOf(windowMin)
+		l.observe(event(intercept.Delivered, 0, 1))
+		l.progressAt["copy 1"] = time.Now().Add(-idle) // on another partition
+		if l.hasRoom(0) || l.partitions[0].window != want {
+			t.Errorf("idle for %s: the window is %d, expected %d", idle, l.partitions[0].window, want)
+		}
+	}
 }
 
 func TestTheWindowClosesOnAProgramThatIsBehind(t *testing.T) {

@@ -57,7 +57,7 @@ func (l *ledger) observe(e intercept.Event) {
 	case intercept.Delivered:
 		for _, s := range e.Spans {
 			ev.Deliveries = append(ev.Deliveries, effect.Delivery{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
-			l.noteDelivery(s)
+			l.noteDelivery(s, name)
 		}
 	case intercept.Produced:
 		for _, s := range e.Spans {
@@ -109,15 +109,19 @@ func startOf(s intercept.Span) effect.Position {
 
 // noteDelivery excuses the inputs before a partition's first delivery: with auto.offset.reset=latest, the default of
 // most clients, a new group begins at whatever is the end when it first asks.
-func (l *ledger) noteDelivery(s intercept.Span) {
+func (l *ledger) noteDelivery(s intercept.Span, to string) {
 	if s.Topic != l.topic {
 		l.staged = true
 		return
 	}
-	if int(s.Index) >= len(l.partitions) || l.partitions[s.Index].delivered {
+	if int(s.Index) >= len(l.partitions) {
 		return
 	}
-	l.partitions[s.Index].delivered = true
+	p := &l.partitions[s.Index]
+	isFirst := p.owner == ""
+	if p.owner = to; !isFirst {
+		return
+	}
 	for i := range l.evidence.Inputs {
 		if in := &l.evidence.Inputs[i]; in.Partition == s.Index && in.Offset >= 0 && in.Offset < s.From {
 			in.Want.Min = 0

@@ -48,7 +48,7 @@ func (a *App) AwaitOutput(ctx context.Context) error {
 	if err := a.awaitStartup(ctx, a.notConsuming); err != nil {
 		return err
 	}
-	a.feeder.setPaused(false)
+	a.feeder.resume()
 	if err := a.awaitStartup(ctx, a.noOutput); err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (a *App) noOutput() *finding {
 		return &finding{what: what, suspicious: true}
 	case passed:
 		return &finding{suspicious: true, what: fmt.Sprintf("the program commits offsets, but nothing appears in %s%s: "+
-			"does it skip the inputs, as malformed or as seen in an earlier run", a.sink, lastError(all))}
+			"it may skip the inputs, as malformed or as seen in an earlier run", a.sink, lastError(all))}
 	case all.Delivered == 0:
 		return &finding{what: "the program has fetched none of the inputs" + lastError(all)}
 	}

@@ -98,11 +98,11 @@ func (a *App) Recover(ctx context.Context) error {
 	if a.hasStalled() || a.isStopped() {
 		return nil
 	}
-	a.feeder.setPaused(false)
+	a.feeder.resume()
 	if err := a.awaitStable(ctx); err != nil {
 		return err
 	}
-	if err := a.catchUp(ctx, a.ledger.tally().inputs+2*len(a.ledger.partitions)); err != nil {
+	if err := a.catchUp(ctx, a.ledger.tally().inputs+2*len(a.ledger.partitions), ""); err != nil {
 		return err
 	}
 	a.mu.Lock()
@@ -115,8 +115,9 @@ func (a *App) Recover(ctx context.Context) error {
 	return err
 }
 
-// catchUp waits until the first n inputs have their outputs, or the program makes no more progress on them.
-func (a *App) catchUp(ctx context.Context, n int) error {
+// catchUp waits until the first n inputs have their outputs, or the program makes no more progress on them. hint
+// ends the message of a stall.
+func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 	leastWaiting, leastOwed, since := math.MaxInt, math.MaxInt, time.Now()
 	var unread error
 	err := a.poll(ctx, func() bool {
@@ -143,7 +144,7 @@ func (a *App) catchUp(ctx context.Context, n int) error {
 			a.halt("inputs are lost")
 		} else if ctx.Err() == nil {
 			what := fmt.Sprintf("no progress for %s on %d inputs", patience, d.waiting+d.overdue)
-			a.stalled(what, a.ownerOfOldest())
+			a.stalled(what+hint, a.ownerOfOldest())
 		}
 		return true
 	})
@@ -214,7 +215,7 @@ func (a *App) finish(ctx context.Context) error {
 		return fmt.Errorf("write the last inputs: %w", err)
 	}
 	n := a.ledger.tally().inputs
-	if err := a.catchUp(ctx, n); err != nil {
+	if err := a.catchUp(ctx, n, ", the last ones: it may be waiting for a full batch"); err != nil {
 		return err
 	}
 	// What is not committed may still be processed again.

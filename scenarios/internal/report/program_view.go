@@ -157,6 +157,12 @@ func reasonsOf(r *runfile.Run) []string {
 			reasons = append(reasons, fmt.Sprintf("%s: %s %s; %s", c.ID, c.Observed, c.Title, c.Detail))
 		}
 	}
+	for _, s := range r.Steps { // On a busy machine the criterion has that in place of its detail.
+		if stall, _ := s.Outputs["stall"].(string); stall != "" && len(reasons) > 0 && r.Verdict == runfile.Inconclusive {
+			reasons = append(reasons, stall)
+		}
+	}
+	judged = judged && len(reasons) == 0 // A stall explains its own doubts.
 	for _, c := range r.Guards {
 		if judged && c.Status != runfile.CheckPass && r.Verdict == runfile.Inconclusive {
 			reasons = append(reasons, fmt.Sprintf("%s: %s", c.Title, c.Detail))

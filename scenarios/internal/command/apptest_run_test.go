@@ -105,15 +105,15 @@ func (r *programRig) expect(code int, out string, want int, says ...string) {
 	}
 }
 
-// atOnce returns a t.Run that does not wait. Its subtests mostly wait for a clock, so -parallel need not bound them.
-func atOnce(t *testing.T) (start func(string, func(*testing.T)), wait func()) {
+// unbounded returns a t.Run that does not wait. Its subtests mostly wait for a clock, so -parallel need not bound them.
+func unbounded(t *testing.T) (start func(string, func(*testing.T)), wait func()) {
 	var running sync.WaitGroup
 	return func(name string, test func(*testing.T)) { running.Go(func() { t.Run(name, test) }) }, running.Wait
 }
 
 func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 	t.Parallel()
-	start, wait := atOnce(t)
+	start, wait := unbounded(t)
 	defer wait()
 	for behaviour, c := range map[string]struct{ flags, says string }{
 		"crash":         {"", "exited 3 times in a row without doing any work (exit status 7)"},
@@ -138,7 +138,7 @@ func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 
 func TestCorrectProgramsPass(t *testing.T) {
 	t.Parallel()
-	start, wait := atOnce(t)
+	start, wait := unbounded(t)
 	defer wait()
 	for behaviour, flags := range map[string][]string{
 		"slow":  {"--faults kill-before-commit,restart --ordered --settle 10ms"},

@@ -4,14 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-
-	"github.com/vishvananda/netlink"
 )
 
 const canTellOwners = true
@@ -25,12 +22,12 @@ func connectionKey(far, near netip.AddrPort) string { return hexAddress(far) + "
 // socket names the dialling end of a connection. It asks the kernel for that one socket: to list all of them, thousands
 // on a busy machine, can take longer than brokers wait for a handshake. The list serves kernels without sock_diag.
 func (l *look) socket(far, near netip.AddrPort) string {
-	s, err := netlink.SocketGet(net.TCPAddrFromAddrPort(far), net.TCPAddrFromAddrPort(near))
+	inode, err := socketInode(far, near)
 	if err == nil {
 		hasSockDiag.Store(true)
-		return fmt.Sprintf("socket:[%d]", s.INode)
+		return fmt.Sprintf("socket:[%d]", inode)
 	}
-	if hasSockDiag.Load() && !errors.Is(err, netlink.ErrDumpInterrupted) {
+	if hasSockDiag.Load() && errors.Is(err, os.ErrNotExist) {
 		return "" // The caller has reset the connection.
 	}
 	l.listed.Do(l.listSockets)

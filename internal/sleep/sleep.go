@@ -3,6 +3,7 @@ package sleep
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
@@ -18,5 +19,24 @@ func For(ctx context.Context, d time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// Every yields once for each tick of a ticker, until ctx ends. The first tick is one interval after the loop begins,
+// and ticks that a slow loop misses are dropped.
+func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-ticker.C:
+				if !yield(now) {
+					return
+				}
+			}
+		}
 	}
 }

@@ -2,9 +2,11 @@ package access
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Decision is the answer to the question whether somebody may do something.
@@ -140,12 +142,7 @@ func (s *State) isFor(rules, p Principal) bool {
 	if rules.Type != TypeRole || p.Type != TypeUser || u == nil {
 		return false
 	}
-	for _, role := range u.Roles {
-		if role == rules.Name {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(u.Roles, rules.Name)
 }
 
 // Refusal says no for a decision that does not allow something.
@@ -165,11 +162,7 @@ func (d Decision) Refusal(p Principal, a Action, r Resource) *refusal.Refusal {
 // password: tokens expire, and nobody knows here which certificates there are. It judges as if
 // authorization were on.
 func (s *State) Admins() []string {
-	var out []string
-	for _, name := range sortedKeys(s.Users) {
-		if len(s.Users[name].Scram) > 0 && s.Judge(User(name), AnyHost, Alter, AccessPart).Allowed {
-			out = append(out, name)
-		}
-	}
-	return out
+	return xslices.Filter(sortedKeys(s.Users), func(name string) bool {
+		return len(s.Users[name].Scram) > 0 && s.Judge(User(name), AnyHost, Alter, AccessPart).Allowed
+	})
 }

@@ -1,6 +1,10 @@
 package access
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/ister-mq/ister/internal/xslices"
+)
 
 // Permission is what a request needs: an action on a resource. Where the name is empty it is the resource
 // that the request is about.
@@ -37,9 +41,5 @@ func (e Entry) Words() string {
 	if len(e.Needs) == 0 {
 		return "nothing"
 	}
-	words := make([]string, len(e.Needs))
-	for i, p := range e.Needs {
-		words[i] = p.String()
-	}
-	return strings.Join(words, ", ")
+	return strings.Join(xslices.Map(e.Needs, Permission.String), ", ")
 }

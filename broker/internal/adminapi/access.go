@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type accessService struct{ *service }
@@ -42,10 +43,8 @@ func (s accessService) GetAccess(ctx context.Context, _ *adminv1.GetAccessReques
 // SwitchAccess has the rules count, or not any more.
 func (s accessService) SwitchAccess(ctx context.Context, request *adminv1.SwitchAccessRequest) (*adminv1.SwitchAccessResponse, error) {
 	command := &metadata.SwitchAccess{Enabled: request.GetEnabled(), By: callerOf(ctx).principal.String()}
-	if _, err := s.backend.Propose(ctx, command); err != nil {
-		return nil, err
-	}
-	return &adminv1.SwitchAccessResponse{Enabled: request.GetEnabled()}, nil
+	_, err := s.backend.Propose(ctx, command)
+	return &adminv1.SwitchAccessResponse{Enabled: request.GetEnabled()}, err
 }
 
 // Explain decides as if the rules counted.
@@ -160,43 +159,35 @@ func credentials(password string) (map[access.Mechanism]access.Scram, string, er
 // CreateUser makes a user.
 func (s accessService) CreateUser(ctx context.Context, request *adminv1.CreateUserRequest) (*adminv1.CreateUserResponse, error) {
 	command := &metadata.ChangeUser{Name: request.GetName(), New: true, Grant: request.GetRoles()}
-	out := &adminv1.CreateUserResponse{}
-	if !request.GetWithoutPassword() {
-		var err error
-		if command.Set, out.Password, err = credentials(request.GetPassword()); err != nil {
-			return nil, err
-		}
-	}
-	if _, err := s.backend.Propose(ctx, command); err != nil {
-		return nil, err
-	}
-	out.User = userMessage(s.backend.Access().Users[request.GetName()])
-	return out, nil
+	user, password, err := s.changeUser(ctx, command, !request.GetWithoutPassword(), request.GetPassword())
+	return &adminv1.CreateUserResponse{User: user, Password: password}, err
 }
 
 // AlterUser changes a password or roles.
 func (s accessService) AlterUser(ctx context.Context, request *adminv1.AlterUserRequest) (*adminv1.AlterUserResponse, error) {
 	command := &metadata.ChangeUser{Name: request.GetName(), Existing: true, Grant: request.GetGrant(), Revoke: request.GetRevoke()}
-	out := &adminv1.AlterUserResponse{}
-	if request.GetPassword() != "" || request.GetNewPassword() {
-		var err error
-		if command.Set, out.Password, err = credentials(request.GetPassword()); err != nil {
-			return nil, err
-		}
+	setsPassword := request.GetPassword() != "" || request.GetNewPassword()
+	user, password, err := s.changeUser(ctx, command, setsPassword, request.GetPassword())
+	return &adminv1.AlterUserResponse{User: user, Password: password}, err
+}
+
+// changeUser returns the user as the command left it, and the password if one was made.
+func (s accessService) changeUser(
+	ctx context.Context, command *metadata.ChangeUser, setsPassword bool, password string,
+) (user *adminv1.User, made string, err error) {
+	if setsPassword {
+		command.Set, made, err = credentials(password)
 	}
-	if _, err := s.backend.Propose(ctx, command); err != nil {
-		return nil, err
+	if err == nil {
+		_, err = s.backend.Propose(ctx, command)
 	}
-	out.User = userMessage(s.backend.Access().Users[request.GetName()])
-	return out, nil
+	return userMessage(s.backend.Access().Users[command.Name]), made, err
 }
 
 // DeleteUser ends a user.
 func (s accessService) DeleteUser(ctx context.Context, request *adminv1.DeleteUserRequest) (*adminv1.DeleteUserResponse, error) {
-	if _, err := s.backend.Propose(ctx, &metadata.RemoveUser{Name: request.GetName()}); err != nil {
-		return nil, err
-	}
-	return &adminv1.DeleteUserResponse{}, nil
+	_, err := s.backend.Propose(ctx, &metadata.RemoveUser{Name: request.GetName()})
+	return &adminv1.DeleteUserResponse{}, err
 }
 
 // ListRoles lists all roles, those that exist always first.
@@ -212,18 +203,14 @@ func (s accessService) ListRoles(context.Context, *adminv1.ListRolesRequest) (*a
 	}
 	for _, b := range access.BuiltInRoles {
 		add(b.Name, b.Summary)
-		for _, r := range b.Rules {
-			at[b.Name].Rules = append(at[b.Name].Rules, ruleMessage(r))
-		}
+		at[b.Name].Rules = xslices.Map(b.Rules, ruleMessage)
 	}
 	for _, name := range state.Roles() {
 		add(name, "")
 		of := access.Role(name)
 		filter := access.Everything
 		filter.Principal = &of
-		for _, r := range state.Rules(filter) {
-			at[name].Rules = append(at[name].Rules, ruleMessage(r))
-		}
+		at[name].Rules = append(at[name].Rules, xslices.Map(state.Rules(filter), ruleMessage)...)
 	}
 	for _, user := range slices.Sorted(maps.Keys(state.Users)) {
 		for _, role := range state.Users[user].Roles {
@@ -250,11 +237,7 @@ func (s accessService) ListRules(_ context.Context, request *adminv1.ListRulesRe
 		}
 		filter.Type, filter.Name, filter.Pattern = r.Type, &r.Name, access.Match
 	}
-	out := &adminv1.ListRulesResponse{}
-	for _, r := range s.backend.Access().Rules(filter) {
-		out.Rules = append(out.Rules, ruleMessage(r))
-	}
-	return out, nil
+	return &adminv1.ListRulesResponse{Rules: xslices.Map(s.backend.Access().Rules(filter), ruleMessage)}, nil
 }
 
 // ChangeRules adds and removes rules.
@@ -281,10 +264,13 @@ func (s accessService) ChangeRules(ctx context.Context, request *adminv1.ChangeR
 		}
 		command.Remove, out.Removed = append(command.Remove, r), append(out.Removed, ruleMessage(r))
 	}
-	if _, err := s.backend.Propose(ctx, command); err != nil {
-		return nil, err
-	}
-	return out, nil
+	_, err := s.backend.Propose(ctx, command)
+	return out, err
+}
+
+// lifetime is how long a token is to be good. Its bounds are judged later.
+func lifetime(seconds int64, usual time.Duration) time.Duration {
+	return cmp.Or(time.Duration(max(min(seconds, math.MaxInt32), math.MinInt32))*time.Second, usual)
 }
 
 // loginValid is how long a token is good unless the request says.
@@ -298,10 +284,7 @@ func (s accessService) CreateToken(ctx context.Context, request *adminv1.CreateT
 	if request.GetUser() == "" && who.principal == access.Anonymous {
 		return nil, refusal.New(refusal.LoginRequired, "token", "a token is for a user, and nobody has logged in", "name the user, or log in: `ister admin login NAME`")
 	}
-	valid := loginValid
-	if v := request.GetValidSeconds(); v != 0 {
-		valid = time.Duration(max(min(v, math.MaxInt32), math.MinInt32)) * time.Second // its bounds are judged later
-	}
+	valid := lifetime(request.GetValidSeconds(), loginValid)
 	now := s.now().UTC()
 	random := make([]byte, 24)
 	_, _ = rand.Read(random) // never fails
@@ -346,10 +329,8 @@ func (s accessService) RevokeToken(ctx context.Context, request *adminv1.RevokeT
 			return nil, d.Refusal(who.principal, access.Alter, access.AccessPart)
 		}
 	}
-	if _, err := s.backend.Propose(ctx, &metadata.RevokeToken{ID: request.GetId()}); err != nil {
-		return nil, err
-	}
-	return &adminv1.RevokeTokenResponse{}, nil
+	_, err := s.backend.Propose(ctx, &metadata.RevokeToken{ID: request.GetId()})
+	return &adminv1.RevokeTokenResponse{}, err
 }
 
 // auditUsual is how many changes are listed unless the request says.

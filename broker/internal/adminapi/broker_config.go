@@ -18,24 +18,12 @@ type Started interface {
 
 type brokerConfigService struct{ *service }
 
-// configuredNode reads the id of a broker that exists, or 0 for the cluster.
-func configuredNode(im *metadata.Image, id int32) (model.NodeID, error) {
-	if id == 0 {
-		return model.NoNode, nil
-	}
-	node, err := nodeID("broker_id", id)
-	if err == nil {
-		_, err = registered(im, node)
-	}
-	return node, err
-}
-
 // GetBrokerConfig gives what is set for the cluster or for one broker.
 func (s brokerConfigService) GetBrokerConfig(
 	_ context.Context, request *adminv1.GetBrokerConfigRequest,
 ) (*adminv1.GetBrokerConfigResponse, error) {
 	im := s.backend.Image()
-	node, err := configuredNode(im, request.GetBrokerId())
+	node, err := s.optionalMember("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +35,7 @@ func (s brokerConfigService) AlterBrokerConfig(
 	ctx context.Context, request *adminv1.AlterBrokerConfigRequest,
 ) (*adminv1.AlterBrokerConfigResponse, error) {
 	im := s.backend.Image()
-	node, err := configuredNode(im, request.GetBrokerId())
+	node, err := s.optionalMember("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
 	}

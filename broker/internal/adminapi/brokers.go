@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type brokersService struct{ *service }
@@ -43,15 +44,11 @@ func (s brokersService) ListBrokers(ctx context.Context, _ *adminv1.ListBrokersR
 
 func (s *service) brokers(ctx context.Context) []*adminv1.Broker {
 	im, quorum, sizes := s.backend.Image(), s.backend.Status(ctx), s.backend.World().Bytes
-	roles := make(map[model.NodeID]membership.Member, len(quorum.Members))
-	for _, m := range quorum.Members {
-		roles[m.Node] = m
-	}
 	loads := make(map[model.NodeID]*adminv1.Broker, len(im.Nodes))
 	var out []*adminv1.Broker
 	for _, n := range im.SortedNodes() {
 		b := &adminv1.Broker{
-			BrokerId: int32(n.ID), State: nodeStates[n.State], Fenced: n.Fenced, Controller: n.ID == quorum.Controller, Role: role(n.ID, roles),
+			BrokerId: int32(n.ID), State: nodeStates[n.State], Fenced: n.Fenced, Controller: n.ID == quorum.Controller, Role: role(n.ID, quorum),
 			Endpoints: endpoints(n.Endpoints), Rack: n.Rack, Version: n.Version, Incarnation: string(n.Incarnation), Epoch: int64(n.Epoch), Reason: n.Reason,
 		}
 		loads[n.ID] = b
@@ -77,12 +74,8 @@ func (s *service) brokers(ctx context.Context) []*adminv1.Broker {
 
 // broker returns one broker as ListBrokers has it.
 func (s *service) broker(ctx context.Context, id model.NodeID) *adminv1.Broker {
-	for _, b := range s.brokers(ctx) {
-		if b.GetBrokerId() == int32(id) {
-			return b
-		}
-	}
-	return nil
+	found, _ := xslices.Find(s.brokers(ctx), func(b *adminv1.Broker) bool { return b.GetBrokerId() == int32(id) })
+	return found
 }
 
 // GetLeaderBroker returns the controller.
@@ -180,13 +173,11 @@ func (s *service) setState(ctx context.Context, c stateChange) (broker *adminv1.
 	}
 	command := &metadata.SetNodeState{ID: id, State: c.to, Reason: c.reason}
 	if c.dryRun {
-		if err := s.tryState(ctx, node, command); err != nil {
-			return nil, false, err
-		}
-	} else if err := s.changeState(ctx, command); err != nil {
-		return nil, false, err
+		err = s.tryState(ctx, node, command)
+	} else {
+		err = s.changeState(ctx, command)
 	}
-	return s.broker(ctx, id), false, nil
+	return s.broker(ctx, id), false, err
 }
 
 // tryState decides a change of state as it would be decided, and changes nothing.
@@ -220,19 +211,13 @@ func (s *service) decide(command metadata.Command) (metadata.Decision, error) {
 // Activate lets a broker take replicas.
 func (s brokersService) Activate(ctx context.Context, request *adminv1.ActivateRequest) (*adminv1.ActivateResponse, error) {
 	b, already, err := s.setState(ctx, stateChange{broker: request.GetBrokerId(), to: metadata.NodeActive, reason: request.GetReason(), dryRun: request.GetDryRun()})
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.ActivateResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, nil
+	return &adminv1.ActivateResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, err
 }
 
 // Cordon keeps new replicas off a broker.
 func (s brokersService) Cordon(ctx context.Context, request *adminv1.CordonRequest) (*adminv1.CordonResponse, error) {
 	b, already, err := s.setState(ctx, stateChange{broker: request.GetBrokerId(), to: metadata.NodeCordoned, reason: request.GetReason(), dryRun: request.GetDryRun()})
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.CordonResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, nil
+	return &adminv1.CordonResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, err
 }
 
 // Uncordon takes a cordon back.
@@ -240,8 +225,5 @@ func (s brokersService) Uncordon(ctx context.Context, request *adminv1.UncordonR
 	b, already, err := s.setState(ctx, stateChange{
 		broker: request.GetBrokerId(), to: metadata.NodeActive, from: metadata.NodeCordoned, reason: request.GetReason(), dryRun: request.GetDryRun(),
 	})
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.UncordonResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, nil
+	return &adminv1.UncordonResponse{Broker: b, Already: already, DryRun: request.GetDryRun()}, err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type clusterService struct{ *service }
@@ -154,15 +155,10 @@ func (s *service) voters(ctx context.Context) []int32 {
 // ListMembers lists the quorum's members, and registered nodes that are in none.
 func (s clusterService) ListMembers(ctx context.Context, _ *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
 	im, quorum := s.backend.Image(), s.backend.Status(ctx)
-	roles := make(map[model.NodeID]membership.Member, len(quorum.Members))
-	var order []model.NodeID
+	order := slices.Collect(maps.Keys(im.Nodes))
 	for _, m := range quorum.Members {
-		roles[m.Node] = m
-		order = append(order, m.Node)
-	}
-	for _, n := range im.SortedNodes() {
-		if _, ok := roles[n.ID]; !ok {
-			order = append(order, n.ID)
+		if im.Nodes[m.Node] == nil {
+			order = append(order, m.Node)
 		}
 	}
 	out := &adminv1.ListMembersResponse{MembershipChangePending: quorum.Pending}
@@ -170,14 +166,14 @@ func (s clusterService) ListMembers(ctx context.Context, _ *adminv1.ListMembersR
 		out.Waiting = append(out.Waiting, &adminv1.WaitingBroker{Endpoints: endpoints(w.Endpoints), Rack: w.Rack, Version: w.Version})
 	}
 	for _, id := range model.SortNodes(order) {
-		out.Members = append(out.Members, member(id, roles, im, quorum))
+		out.Members = append(out.Members, member(id, im, quorum))
 	}
 	return out, nil
 }
 
-func member(id model.NodeID, roles map[model.NodeID]membership.Member, im *metadata.Image, quorum membership.QuorumStatus) *adminv1.Member {
-	out := &adminv1.Member{NodeId: int32(id), Role: role(id, roles), Controller: quorum.Controller == id}
-	if m, ok := roles[id]; ok {
+func member(id model.NodeID, im *metadata.Image, quorum membership.QuorumStatus) *adminv1.Member {
+	out := &adminv1.Member{NodeId: int32(id), Role: role(id, quorum), Controller: quorum.Controller == id}
+	if m, ok := xslices.Find(quorum.Members, func(m membership.Member) bool { return m.Node == id }); ok {
 		out.Incarnation, out.RaftAddress = string(m.Incarnation), m.Address
 	}
 	if n := im.Nodes[id]; n != nil {
@@ -190,15 +186,14 @@ func member(id model.NodeID, roles map[model.NodeID]membership.Member, im *metad
 	return out
 }
 
-func role(id model.NodeID, roles map[model.NodeID]membership.Member) adminv1.Member_Role {
-	m, ok := roles[id]
+func role(id model.NodeID, quorum membership.QuorumStatus) adminv1.Member_Role {
 	switch {
-	case !ok:
-		return adminv1.Member_NONE
-	case m.Voter:
+	case quorum.Has(id, true):
 		return adminv1.Member_VOTER
+	case quorum.Has(id, false):
+		return adminv1.Member_LEARNER
 	}
-	return adminv1.Member_LEARNER
+	return adminv1.Member_NONE
 }
 
 // AddNode admits a node as a learner, and with serve has the controller bring it into service.
@@ -255,51 +250,38 @@ func hostPort(field, text string) (string, error) {
 
 // PromoteNode makes a learner a voter.
 func (s clusterService) PromoteNode(ctx context.Context, request *adminv1.PromoteNodeRequest) (*adminv1.PromoteNodeResponse, error) {
-	id, err := s.member("node_id", request.GetNodeId())
-	if err != nil {
-		return nil, err
-	}
-	quorum := s.backend.Status(ctx)
-	out := &adminv1.PromoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
-	switch {
-	case quorum.Has(id, true):
-		out.Already = true
-	case request.GetDryRun():
-		err = s.try(ctx, membership.ChangeJoin, "promote", id)
-	default:
-		err = s.backend.PromoteNode(ctx, id)
-	}
-	out.Voters = s.voters(ctx)
-	return out, err
+	already, err := s.setRole(ctx, request.GetNodeId(), true, request.GetDryRun())
+	return &adminv1.PromoteNodeResponse{
+		NodeId: request.GetNodeId(), DryRun: request.GetDryRun(), Already: already, Voters: s.voters(ctx),
+	}, err
 }
 
-// try is the dry run of a change of one member.
-func (s *service) try(ctx context.Context, change membership.Change, verb string, id model.NodeID) error {
+// setRole makes a member a voter or a learner, unless it is that already.
+func (s *service) setRole(ctx context.Context, given int32, isVoter, dryRun bool) (already bool, err error) {
+	id, err := s.member("node_id", given)
+	if err != nil || s.backend.Status(ctx).Has(id, isVoter) {
+		return err == nil, err
+	}
+	change, verb, carryOut := membership.ChangeDemote, "demote", s.backend.DemoteNode
+	if isVoter {
+		change, verb, carryOut = membership.ChangeJoin, "promote", s.backend.PromoteNode
+	}
+	if !dryRun {
+		return false, carryOut(ctx, id)
+	}
 	check, err := s.backend.Check(ctx, change.Of(id))
 	if blockers := check.Blockers(); len(blockers) > 0 {
-		return refusal.Blocked(refusal.OfNode(id), fmt.Sprintf("%s node %d", verb, id), blockers)
+		err = refusal.Blocked(refusal.OfNode(id), fmt.Sprintf("%s node %d", verb, id), blockers)
 	}
-	return err
+	return false, err
 }
 
 // DemoteNode makes a voter a learner.
 func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
-	id, err := s.member("node_id", request.GetNodeId())
-	if err != nil {
-		return nil, err
-	}
-	quorum := s.backend.Status(ctx)
-	out := &adminv1.DemoteNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
-	switch {
-	case quorum.Has(id, false):
-		out.Already = true
-	case request.GetDryRun():
-		err = s.try(ctx, membership.ChangeDemote, "demote", id)
-	default:
-		err = s.backend.DemoteNode(ctx, id)
-	}
-	out.Voters = s.voters(ctx)
-	return out, err
+	already, err := s.setRole(ctx, request.GetNodeId(), false, request.GetDryRun())
+	return &adminv1.DemoteNodeResponse{
+		NodeId: request.GetNodeId(), DryRun: request.GetDryRun(), Already: already, Voters: s.voters(ctx),
+	}, err
 }
 
 // RemoveNode removes an empty node for ever.
@@ -339,16 +321,11 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 
 // TransferLeadership hands the controller role over.
 func (s clusterService) TransferLeadership(ctx context.Context, request *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) {
-	to := model.NodeID(request.GetToNodeId())
-	if to != model.NoNode {
-		if _, err := s.member("to_node_id", request.GetToNodeId()); err != nil {
-			return nil, err
-		}
-	}
-	self, _ := s.backend.Self()
-	controller, err := s.backend.TransferLeadership(ctx, membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
+	to, err := s.optionalMember("to_node_id", request.GetToNodeId())
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.TransferLeadershipResponse{FromNodeId: int32(self), ControllerId: int32(controller)}, nil
+	self, _ := s.backend.Self()
+	controller, err := s.backend.TransferLeadership(ctx, membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
+	return &adminv1.TransferLeadershipResponse{FromNodeId: int32(self), ControllerId: int32(controller)}, err
 }

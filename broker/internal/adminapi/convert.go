@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 var nodeStates = map[metadata.NodeState]adminv1.Node_State{
@@ -65,15 +66,13 @@ var dispatches = map[metadata.Dispatch]adminv1.Dispatch{
 	metadata.NonReliable: adminv1.Dispatch_NON_RELIABLE,
 }
 
-func findings(in []placement.Finding) []*adminv1.Finding {
-	out := make([]*adminv1.Finding, 0, len(in))
-	for _, f := range in {
-		out = append(out, &adminv1.Finding{
-			Code: string(f.Code), Severity: severities[f.Severity], Object: f.Object, Message: f.Message, Remedy: f.Remedy,
-			Count: int32(f.Count), Sample: f.Sample, About: subjectOf(f.About), Next: nextOf(f.Next),
-		})
+func findings(in []refusal.Finding) []*adminv1.Finding { return xslices.Map(in, finding) }
+
+func finding(f refusal.Finding) *adminv1.Finding {
+	return &adminv1.Finding{
+		Code: string(f.Code), Severity: severities[f.Severity], Object: f.Object, Message: f.Message, Remedy: f.Remedy,
+		Count: int32(f.Count), Sample: f.Sample, About: subjectOf(f.About), Next: nextOf(f.Next),
 	}
-	return out
 }
 
 // subjectOf is nil for a subject that has only a name.
@@ -98,11 +97,7 @@ func nextOf(n refusal.Next) *adminv1.NextAction {
 }
 
 func ids(in []model.NodeID) []int32 {
-	out := make([]int32, len(in))
-	for i, n := range in {
-		out[i] = int32(n)
-	}
-	return out
+	return xslices.Map(in, func(n model.NodeID) int32 { return int32(n) })
 }
 
 func endpoints(e metadata.Endpoints) *adminv1.Endpoints {
@@ -115,6 +110,14 @@ func timestamp(t time.Time) *timestamppb.Timestamp {
 		return nil
 	}
 	return timestamppb.New(t)
+}
+
+// offset is nil for an unknown one.
+func offset(o *model.Offset) *wrapperspb.Int64Value {
+	if o == nil {
+		return nil
+	}
+	return wrapperspb.Int64(int64(*o))
 }
 
 // number is nil for an unknown value.
@@ -170,6 +173,14 @@ func (s *service) member(field string, given int32) (model.NodeID, error) {
 		_, err = registered(s.backend.Image(), id)
 	}
 	return id, err
+}
+
+// optionalMember is member for a field that may be left out. Then it gives model.NoNode.
+func (s *service) optionalMember(field string, given int32) (model.NodeID, error) {
+	if given == 0 {
+		return model.NoNode, nil
+	}
+	return s.member(field, given)
 }
 
 // registered finds a node, or says why it is not there.

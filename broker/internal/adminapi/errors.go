@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -30,22 +31,6 @@ var codes = map[refusal.Kind]connect.Code{
 	refusal.Denied:          connect.CodePermissionDenied,
 }
 
-// kinds is the same set as messages.
-var kinds = map[refusal.Kind]adminv1.Refusal_Kind{
-	refusal.Invalid:      adminv1.Refusal_INVALID,
-	refusal.NotFound:     adminv1.Refusal_NOT_FOUND,
-	refusal.Exists:       adminv1.Refusal_EXISTS,
-	refusal.Precondition: adminv1.Refusal_PRECONDITION,
-	refusal.Stale:        adminv1.Refusal_STALE,
-	refusal.Redirect:     adminv1.Refusal_REDIRECT,
-	refusal.Exhausted:    adminv1.Refusal_EXHAUSTED,
-	refusal.Unavailable:  adminv1.Refusal_UNAVAILABLE,
-	refusal.Internal:     adminv1.Refusal_INTERNAL,
-
-	refusal.Unauthenticated: adminv1.Refusal_UNAUTHENTICATED,
-	refusal.Denied:          adminv1.Refusal_DENIED,
-}
-
 // connectError is how every error leaves the API. A refusal keeps its words and
 // becomes the error's detail; a fault becomes an INTERNAL one. controller is the
 // hint given with a redirect.
@@ -53,8 +38,7 @@ func connectError(err error, controller model.NodeID) error {
 	if err == nil {
 		return nil
 	}
-	var already *connect.Error
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[*connect.Error](err); ok {
 		return already
 	}
 	r := refusal.As(err)
@@ -67,13 +51,11 @@ func connectError(err error, controller model.NodeID) error {
 	default:
 		r = refusal.New(refusal.InternalInconsistency, "", err.Error(), "see the log of the node")
 	}
-	detail := &adminv1.Refusal{Kind: kinds[r.Kind], Reason: string(r.Reason), Message: text.Line(r.Message), Advice: text.Line(r.Advice)}
-	detail.About, detail.Next = subjectOf(r.About), nextOf(r.Next)
+	kind := adminv1.Refusal_Kind(adminv1.Refusal_Kind_value[strings.ToUpper(string(r.Kind))])
+	detail := &adminv1.Refusal{Kind: kind, Reason: string(r.Reason), Message: text.Line(r.Message), Advice: text.Line(r.Advice)}
+	detail.About, detail.Next, detail.Blockers = subjectOf(r.About), nextOf(r.Next), findings(r.Blockers)
 	if r.Kind == refusal.Redirect {
 		detail.Controller = int32(controller)
-	}
-	if len(r.Blockers) > 0 {
-		detail.Blockers = findings(r.Blockers)
 	}
 	text.EncodeMessage(detail)
 	detail.Subject = text.Show(r.Subject) // Connect writes errors as JSON by itself, without text.JSON.

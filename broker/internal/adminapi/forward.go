@@ -20,6 +20,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // forwardedHeader marks a request that was sent on, with the node that did.
@@ -107,8 +108,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, release, err := readBody(w, r, f.memory)
 	defer release()
 	if err != nil {
-		var tooLarge *http.MaxBytesError
-		if errors.As(err, &tooLarge) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			err = invalid("request", "a body of more than 1 MiB", "at most 1 MiB")
 		}
 		f.refuse(w, r, err)
@@ -207,7 +207,7 @@ const lostMax = 5
 // RoundTrip sends a request to the controller, whichever node that is by the time
 // it gets there.
 func (f *forwarder) RoundTrip(request *http.Request) (*http.Response, error) {
-	level := idempotency(request.URL.Path)
+	level := idempotencyLevels[request.URL.Path]
 	repeatable := level != descriptorpb.MethodOptions_IDEMPOTENCY_UNKNOWN
 	var lost error      // of an attempt that may have been carried out
 	var unreached error // of one that was not
@@ -338,22 +338,9 @@ func (f *forwarder) refuse(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 // look waits one interval.
-func look(ctx context.Context) error {
-	timer := time.NewTimer(lookInterval)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}
+func look(ctx context.Context) error { return sleep.For(ctx, lookInterval) }
 
-// idempotency of the method behind a path, as its .proto file declares it.
-func idempotency(path string) descriptorpb.MethodOptions_IdempotencyLevel {
-	return idempotencyLevels[path]
-}
-
+// idempotencyLevels has the idempotency of the method behind each path, as its .proto file declares it.
 var idempotencyLevels = readIdempotencyLevels(adminv1.File_admin_adminv1_cluster_proto.Package())
 
 func readIdempotencyLevels(api protoreflect.FullName) map[string]descriptorpb.MethodOptions_IdempotencyLevel {

@@ -66,9 +66,7 @@ func (s groupsService) DescribeGroup(ctx context.Context,
 			Partition: p.Partition,
 			MemberId:  string(p.Member),
 			Lag:       records(p.Lag()),
-		}
-		if p.End != nil {
-			one.LogEnd = wrapperspb.Int64(int64(*p.End))
+			LogEnd:    offset(p.End),
 		}
 		if c := p.Committed; c != nil {
 			one.Committed, one.Metadata = wrapperspb.Int64(int64(c.Offset)), c.Metadata
@@ -117,10 +115,7 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 	out := &adminv1.ResetOffsetsResponse{DryRun: request.GetDryRun()}
 	im := s.backend.Image()
 	for _, c := range changes {
-		one := &adminv1.ResetPosition{Topic: fullName(im, c.Topic), Partition: c.Partition, To: int64(c.To)}
-		if c.From != nil {
-			one.From = wrapperspb.Int64(int64(*c.From))
-		}
+		one := &adminv1.ResetPosition{Topic: fullName(im, c.Topic), Partition: c.Partition, To: int64(c.To), From: offset(c.From)}
 		out.Positions = append(out.Positions, one)
 	}
 	return out, nil
@@ -188,8 +183,6 @@ func (s groupsService) AlterGroup(ctx context.Context,
 // DeleteGroup forgets a group.
 func (s groupsService) DeleteGroup(ctx context.Context,
 	request *adminv1.DeleteGroupRequest) (*adminv1.DeleteGroupResponse, error) {
-	if err := s.backend.Remove(ctx, group.ID(request.GetGroupId()), request.GetDryRun()); err != nil {
-		return nil, err
-	}
-	return &adminv1.DeleteGroupResponse{GroupId: request.GetGroupId(), DryRun: request.GetDryRun()}, nil
+	err := s.backend.Remove(ctx, group.ID(request.GetGroupId()), request.GetDryRun())
+	return &adminv1.DeleteGroupResponse{GroupId: request.GetGroupId(), DryRun: request.GetDryRun()}, err
 }

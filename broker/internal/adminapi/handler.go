@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -75,9 +76,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	if config.ControllerWait == 0 {
-		config.ControllerWait = 3 * time.Second
-	}
+	config.ControllerWait = cmp.Or(config.ControllerWait, 3*time.Second)
 	if config.Now == nil {
 		config.Now = time.Now
 	}

@@ -1,12 +1,12 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -19,19 +19,13 @@ const tokenValid = time.Hour
 
 // CreateJoinToken makes a token. Only its hash is kept.
 func (s clusterService) CreateJoinToken(ctx context.Context, request *adminv1.CreateJoinTokenRequest) (*adminv1.CreateJoinTokenResponse, error) {
-	valid := tokenValid
-	if v := request.GetValidSeconds(); v != 0 {
-		valid = time.Duration(max(min(v, math.MaxInt32), math.MinInt32)) * time.Second // its bounds are judged later
-	}
+	valid := lifetime(request.GetValidSeconds(), tokenValid)
 	id := make([]byte, 4)
 	_, _ = rand.Read(id) // never fails
 	secret := rand.Text()
 	token := metadata.JoinToken{
 		ID: hex.EncodeToString(id), Hash: metadata.HashJoinSecret(secret), CreatedAt: s.now().UTC(), ExpiresAt: s.now().UTC().Add(valid),
-		Uses: int(request.GetUses()), Actor: actor(ctx),
-	}
-	if token.Uses == 0 {
-		token.Uses = 1
+		Uses: cmp.Or(int(request.GetUses()), 1), Actor: actor(ctx),
 	}
 	if _, err := s.backend.Propose(ctx, &metadata.CreateJoinToken{Token: token}); err != nil {
 		return nil, err
@@ -68,10 +62,8 @@ func (s clusterService) ListJoinTokens(context.Context, *adminv1.ListJoinTokensR
 
 // RevokeJoinToken ends a token.
 func (s clusterService) RevokeJoinToken(ctx context.Context, request *adminv1.RevokeJoinTokenRequest) (*adminv1.RevokeJoinTokenResponse, error) {
-	if _, err := s.backend.Propose(ctx, &metadata.RevokeJoinToken{ID: request.GetId()}); err != nil {
-		return nil, err
-	}
-	return &adminv1.RevokeJoinTokenResponse{}, nil
+	_, err := s.backend.Propose(ctx, &metadata.RevokeJoinToken{ID: request.GetId()})
+	return &adminv1.RevokeJoinTokenResponse{}, err
 }
 
 // SetVoters sets how many voters the controller keeps.

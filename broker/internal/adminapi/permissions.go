@@ -39,15 +39,20 @@ func on(a access.Action, part access.Resource) permission {
 	return permission{needs: access.On(a, part)}
 }
 
-// onTopic needs an action on the topic that the request names.
-func onTopic(a access.Action) permission {
-	return permission{needs: access.OnAny(a, access.Topic), of: func(request any) string {
-		r, ok := request.(interface{ GetName() string })
+// onNamed needs an action on the resource whose name is in the request.
+func onNamed[Request any](a access.Action, t access.ResourceType, name func(Request) string) permission {
+	return permission{needs: access.OnAny(a, t), of: func(request any) string {
+		r, ok := request.(Request)
 		if !ok {
 			return ""
 		}
-		return kafkaName(r.GetName())
+		return name(r)
 	}}
+}
+
+// onTopic needs an action on the topic that the request names.
+func onTopic(a access.Action) permission {
+	return onNamed(a, access.Topic, func(r interface{ GetName() string }) string { return kafkaName(r.GetName()) })
 }
 
 // kafkaName is how rules name a topic, whatever way a request names it.
@@ -59,23 +64,11 @@ func kafkaName(text string) string {
 }
 
 func onGroup(a access.Action) permission {
-	return permission{needs: access.OnAny(a, access.Group), of: func(request any) string {
-		r, ok := request.(interface{ GetGroupId() string })
-		if !ok {
-			return ""
-		}
-		return r.GetGroupId()
-	}}
+	return onNamed(a, access.Group, interface{ GetGroupId() string }.GetGroupId)
 }
 
 func onTransaction(a access.Action) permission {
-	return permission{needs: access.OnAny(a, access.TransactionalID), of: func(request any) string {
-		r, ok := request.(interface{ GetTransactionalId() string })
-		if !ok {
-			return ""
-		}
-		return r.GetTransactionalId()
-	}}
+	return onNamed(a, access.TransactionalID, interface{ GetTransactionalId() string }.GetTransactionalId)
 }
 
 // listing is a method whose answer has only what the caller may describe.

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -104,10 +105,8 @@ func (p *promotion) carryGroups(ctx context.Context) error {
 func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
 	for deadline := time.Now().Add(catchUpWait); isAlive(status); {
 		before := status
-		select {
-		case <-time.After(quietFor):
-		case <-ctx.Done():
-			return status, ctx.Err()
+		if err := sleep.For(ctx, quietFor); err != nil {
+			return status, err
 		}
 		t, err := p.reload()
 		if err != nil {

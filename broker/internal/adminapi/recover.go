@@ -96,7 +96,7 @@ func (s clusterService) RecoverCluster(ctx context.Context, request *adminv1.Rec
 		}
 		return s.remote.RecoverCluster(context.WithValue(ctx, statusAddressKey{}, newest.Endpoints.Admin), request)
 	}
-	out := recoverResponse(plan)
+	out := &adminv1.RecoverClusterResponse{NodeId: int32(plan.Node), Survivors: ids(plan.Survivors)}
 	out.DryRun, out.Confirmation = request.GetDryRun(), plan.confirmation()
 	out.Revision, out.Partitions = uint64(im.Revision), int32(im.PartitionCount())
 	for _, id := range plan.Lost {
@@ -118,12 +118,4 @@ func (s clusterService) RecoverCluster(ctx context.Context, request *adminv1.Rec
 		return nil, refusal.New(refusal.StaleRevision, "confirmation", "other brokers or partitions are lost than those that were confirmed", "look at a dry run again")
 	}
 	return out, s.backend.RecoverCluster(ctx, plan)
-}
-
-func recoverResponse(plan ClusterRecovery) *adminv1.RecoverClusterResponse {
-	out := &adminv1.RecoverClusterResponse{NodeId: int32(plan.Node)}
-	for _, id := range plan.Survivors {
-		out.Survivors = append(out.Survivors, int32(id))
-	}
-	return out
 }

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type scalingService struct{ *service }
@@ -58,10 +60,7 @@ var verdicts = map[membership.Verdict]adminv1.Gate_Verdict{
 
 // codesOf reads codes of findings. What is no code is refused.
 func codesOf(words []string) ([]refusal.Reason, error) {
-	out := make([]refusal.Reason, len(words))
-	for i, w := range words {
-		out[i] = refusal.Reason(w)
-	}
+	out := xslices.Map(words, func(w string) refusal.Reason { return refusal.Reason(w) })
 	return out, membership.CheckSkip(out)
 }
 
@@ -124,9 +123,7 @@ func (s scalingService) step(ctx context.Context, kind membership.StepKind, node
 	if err != nil {
 		return membership.StageRequest{}, err
 	}
-	if maxMoves == 0 {
-		maxMoves = 1
-	}
+	maxMoves = cmp.Or(maxMoves, 1)
 	if maxMoves < 1 || maxMoves > membership.BatchMovesMax {
 		return membership.StageRequest{}, invalid("max_moves", fmt.Sprint(maxMoves), fmt.Sprintf("1 to %d", membership.BatchMovesMax))
 	}
@@ -138,23 +135,21 @@ func (s scalingService) step(ctx context.Context, kind membership.StepKind, node
 
 // GetOnboarding tells how far a broker has got its share.
 func (s scalingService) GetOnboarding(ctx context.Context, request *adminv1.GetOnboardingRequest) (*adminv1.Onboarding, error) {
-	step, err := s.step(ctx, membership.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
-	if err != nil {
-		return nil, err
-	}
-	return s.onboard(ctx, step)
+	return s.onboard(ctx, membership.StepLook, request.GetNodeId(), request.GetMaxMoves(), 0)
 }
 
 // Onboard starts the next batch, or cancels the one under way.
 func (s scalingService) Onboard(ctx context.Context, request *adminv1.OnboardRequest) (*adminv1.Onboarding, error) {
-	step, err := s.step(ctx, onboardingSteps[request.GetStep()], request.GetNodeId(), request.GetMaxMoves(), request.GetPlacementRevision())
+	return s.onboard(ctx, onboardingSteps[request.GetStep()], request.GetNodeId(), request.GetMaxMoves(), request.GetPlacementRevision())
+}
+
+func (s scalingService) onboard(
+	ctx context.Context, kind membership.StepKind, node, maxMoves int32, revision uint64,
+) (*adminv1.Onboarding, error) {
+	step, err := s.step(ctx, kind, node, maxMoves, revision)
 	if err != nil {
 		return nil, err
 	}
-	return s.onboard(ctx, step)
-}
-
-func (s scalingService) onboard(ctx context.Context, step membership.StageRequest) (*adminv1.Onboarding, error) {
 	o, err := s.backend.Onboard(ctx, step)
 	if err != nil {
 		return nil, err

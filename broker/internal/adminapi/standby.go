@@ -83,17 +83,10 @@ func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowT
 	if n := request.GetReplicationFactor(); n < 0 {
 		return nil, refusal.New(refusal.InvalidReplicas, name.String(), fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
 	}
-	result, err := s.backend.Propose(ctx, &metadata.CreateTopic{
+	made, err := s.changeTopic(ctx, &metadata.CreateTopic{
 		Name: name, Replicas: int(request.GetReplicationFactor()), Config: request.GetConfig(), Follows: source, ValidateOnly: request.GetDryRun(),
 	})
-	if err != nil {
-		return nil, err
-	}
-	made, err := topicResult(result)
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.FollowTopicResponse{Topic: topic(made, seen{}, true), DryRun: request.GetDryRun()}, nil
+	return &adminv1.FollowTopicResponse{Topic: made, DryRun: request.GetDryRun()}, err
 }
 
 // GetStandby tells how far a standby topic is.
@@ -114,12 +107,6 @@ func (s *service) standby(name string) (*metadata.Topic, error) {
 }
 
 func standby(t *metadata.Topic, status StandbyStatus) *adminv1.Standby {
-	offset := func(o *model.Offset) *wrapperspb.Int64Value {
-		if o == nil {
-			return nil
-		}
-		return wrapperspb.Int64(int64(*o))
-	}
 	out := &adminv1.Standby{Name: t.Name.String(), Source: source(t.Follows), GroupsProblem: status.GroupsProblem}
 	for _, p := range status.Partitions {
 		one := &adminv1.StandbyPartition{

@@ -56,25 +56,17 @@ func (s topicsService) CreateTopic(ctx context.Context, request *adminv1.CreateT
 	if command.Dispatch, err = dispatch(request.GetDispatch()); err != nil {
 		return nil, err
 	}
+	made, err := s.changeTopic(ctx, command)
+	return &adminv1.CreateTopicResponse{Topic: made, DryRun: request.GetDryRun()}, err
+}
+
+// changeTopic proposes a command that creates or alters a topic, and returns the topic as it is afterwards.
+func (s *service) changeTopic(ctx context.Context, command metadata.Command) (*adminv1.Topic, error) {
 	result, err := s.backend.Propose(ctx, command)
 	if err != nil {
 		return nil, err
 	}
-	made, err := topicResult(result)
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.CreateTopicResponse{Topic: topic(made, seen{}, true), DryRun: request.GetDryRun()}, nil
-}
-
-func topicResult(result any) (*metadata.Topic, error) {
-	switch r := result.(type) {
-	case metadata.TopicResult:
-		return r.Topic, nil
-	case *metadata.TopicResult:
-		return r.Topic, nil
-	}
-	return nil, fmt.Errorf("change topic: result %T, expected metadata.TopicResult", result)
+	return topic(result.(*metadata.TopicResult).Topic, seen{}, true), nil
 }
 
 func dispatch(d adminv1.Dispatch) (metadata.Dispatch, error) {
@@ -92,15 +84,9 @@ func dispatch(d adminv1.Dispatch) (metadata.Dispatch, error) {
 // ListTopics lists topics by name.
 func (s topicsService) ListTopics(_ context.Context, request *adminv1.ListTopicsRequest) (*adminv1.ListTopicsResponse, error) {
 	im := s.backend.Image()
-	broker := model.NodeID(request.GetBrokerId())
-	if broker != model.NoNode {
-		id, err := nodeID("broker_id", request.GetBrokerId())
-		if err != nil {
-			return nil, err
-		}
-		if _, err := registered(im, id); err != nil {
-			return nil, err
-		}
+	broker, err := s.optionalMember("broker_id", request.GetBrokerId())
+	if err != nil {
+		return nil, err
 	}
 	if ns := request.GetNamespace(); ns != "" && im.Namespaces[ns] == nil {
 		return nil, refusal.New(refusal.NamespaceNotFound, ns, fmt.Sprintf("no namespace has the name %q", ns), "see `namespaces list` for the namespaces there are")
@@ -143,15 +129,8 @@ func (s topicsService) DeleteTopic(ctx context.Context, request *adminv1.DeleteT
 	}
 	// By id, so that a topic made anew under the name in between is not meant.
 	command := &metadata.DeleteTopic{ID: t.ID, PlacementRevision: model.Revision(request.GetPlacementRevision())}
-	if request.GetDryRun() {
-		_, err = s.decide(command)
-	} else {
-		_, err = s.backend.Propose(ctx, command)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.DeleteTopicResponse{Name: t.Name.String(), TopicId: t.ID.String(), DryRun: request.GetDryRun()}, nil
+	err = s.proposeUnless(ctx, request.GetDryRun(), command)
+	return &adminv1.DeleteTopicResponse{Name: t.Name.String(), TopicId: t.ID.String(), DryRun: request.GetDryRun()}, err
 }
 
 // AlterTopic changes settings of a topic.
@@ -163,17 +142,10 @@ func (s topicsService) AlterTopic(ctx context.Context, request *adminv1.AlterTop
 	if err := judgeDeleted(request); err != nil {
 		return nil, err
 	}
-	result, err := s.backend.Propose(ctx, &metadata.AlterTopic{
+	changed, err := s.changeTopic(ctx, &metadata.AlterTopic{
 		ID: t.ID, Set: request.GetConfig(), Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
 	})
-	if err != nil {
-		return nil, err
-	}
-	changed, err := topicResult(result)
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.AlterTopicResponse{Topic: topic(changed, seen{}, true), DryRun: request.GetDryRun()}, nil
+	return &adminv1.AlterTopicResponse{Topic: changed, DryRun: request.GetDryRun()}, err
 }
 
 // judgeDeleted refuses to delete what is misspelt, or is set by the same request.
@@ -195,15 +167,8 @@ func (s topicsService) AddPartitions(ctx context.Context, request *adminv1.AddPa
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.backend.Propose(ctx, &metadata.AddPartitions{ID: t.ID, Partitions: int(request.GetPartitions()), ValidateOnly: request.GetDryRun()})
-	if err != nil {
-		return nil, err
-	}
-	changed, err := topicResult(result)
-	if err != nil {
-		return nil, err
-	}
-	return &adminv1.AddPartitionsResponse{Topic: topic(changed, seen{}, true), DryRun: request.GetDryRun()}, nil
+	changed, err := s.changeTopic(ctx, &metadata.AddPartitions{ID: t.ID, Partitions: int(request.GetPartitions()), ValidateOnly: request.GetDryRun()})
+	return &adminv1.AddPartitionsResponse{Topic: changed, DryRun: request.GetDryRun()}, err
 }
 
 // MoveTopic plans the move of a topic, and starts it unless on a dry run.
@@ -212,14 +177,9 @@ func (s topicsService) MoveTopic(ctx context.Context, request *adminv1.MoveTopic
 	if err != nil {
 		return nil, err
 	}
-	to := model.NodeID(request.GetToBrokerId())
-	if to != model.NoNode {
-		if _, err := nodeID("to_broker_id", request.GetToBrokerId()); err != nil {
-			return nil, err
-		}
-		if _, err := registered(s.backend.Image(), to); err != nil {
-			return nil, err
-		}
+	to, err := s.optionalMember("to_broker_id", request.GetToBrokerId())
+	if err != nil {
+		return nil, err
 	}
 	started, err := s.backend.StartOperation(ctx, operation.Request{
 		Kind: metadata.OpMoveTopic, Topic: t.Name, To: to, Replicas: request.GetReplicas(), Actor: actor(ctx), DryRun: request.GetDryRun(),
@@ -308,19 +268,15 @@ func (s namespacesService) CreateNamespace(ctx context.Context, request *adminv1
 	if err := model.CheckNamespace(request.GetName()); err != nil {
 		return nil, refusal.New(refusal.InvalidName, request.GetName(), err.Error(), "give a name such as payments")
 	}
-	if err := s.proposeUnless(ctx, request.GetDryRun(), &metadata.CreateNamespace{Name: request.GetName()}); err != nil {
-		return nil, err
-	}
-	return &adminv1.CreateNamespaceResponse{Name: request.GetName(), DryRun: request.GetDryRun()}, nil
+	err := s.proposeUnless(ctx, request.GetDryRun(), &metadata.CreateNamespace{Name: request.GetName()})
+	return &adminv1.CreateNamespaceResponse{Name: request.GetName(), DryRun: request.GetDryRun()}, err
 }
 
 // DeleteNamespace deletes an empty namespace.
 func (s namespacesService) DeleteNamespace(ctx context.Context, request *adminv1.DeleteNamespaceRequest) (*adminv1.DeleteNamespaceResponse, error) {
 	command := &metadata.DeleteNamespace{Name: request.GetName(), PlacementRevision: model.Revision(request.GetPlacementRevision())}
-	if err := s.proposeUnless(ctx, request.GetDryRun(), command); err != nil {
-		return nil, err
-	}
-	return &adminv1.DeleteNamespaceResponse{Name: request.GetName(), DryRun: request.GetDryRun()}, nil
+	err := s.proposeUnless(ctx, request.GetDryRun(), command)
+	return &adminv1.DeleteNamespaceResponse{Name: request.GetName(), DryRun: request.GetDryRun()}, err
 }
 
 // proposeUnless has a command decided, without writing on a dry run.

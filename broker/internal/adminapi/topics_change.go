@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // SetReplication plans another number of replicas, and starts it unless on a dry run.
@@ -58,9 +59,7 @@ func (s topicsService) DeleteRecords(ctx context.Context, request *adminv1.Delet
 	}
 	partitions := slices.Compact(slices.Sorted(slices.Values(request.GetPartitions())))
 	if len(partitions) == 0 {
-		for _, p := range t.Partitions {
-			partitions = append(partitions, p.ID.Index)
-		}
+		partitions = xslices.Map(t.Partitions, func(p *metadata.Partition) int32 { return p.ID.Index })
 	}
 	deletions := make([]Deletion, len(partitions))
 	for i, index := range partitions {
@@ -104,12 +103,9 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 	s.backend.Recover(ctx, recoveries, request.GetDryRun())
 	out := &adminv1.RecoverTopicResponse{DryRun: request.GetDryRun()}
 	for _, r := range recoveries {
-		one := &adminv1.RecoveredPartition{Partition: r.Partition.Index, Leader: int32(r.Leader)}
+		one := &adminv1.RecoveredPartition{Partition: r.Partition.Index, Leader: int32(r.Leader), KnownEndOffset: offset(r.KnownEnd)}
 		if r.Leader != model.NoNode {
 			one.LogEndOffset = wrapperspb.Int64(int64(r.End))
-		}
-		if r.KnownEnd != nil {
-			one.KnownEndOffset = wrapperspb.Int64(int64(*r.KnownEnd))
 		}
 		if r.Refusal != nil {
 			one.Error = r.Refusal.Error()

@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/txn"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Transactions is the transactional ids of the whole cluster. Any node can answer.
@@ -29,22 +29,13 @@ type transactionsService struct{ *service }
 func (s transactionsService) ListTransactions(ctx context.Context,
 	_ *adminv1.ListTransactionsRequest) (*adminv1.ListTransactionsResponse, error) {
 	all, err := s.backend.AllTransactions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out := &adminv1.ListTransactionsResponse{}
-	for _, t := range all {
-		out.Transactions = append(out.Transactions, listedTransaction(t))
-	}
-	return out, nil
+	return &adminv1.ListTransactionsResponse{Transactions: xslices.Map(all, listedTransaction)}, err
 }
 
 func listedTransaction(t txn.Listed) *adminv1.Transaction {
-	out := &adminv1.Transaction{TransactionalId: string(t.ID), State: string(t.Phase), ProducerId: int64(t.Producer)}
-	if !t.Started.IsZero() {
-		out.StartedAt = timestamppb.New(t.Started)
+	return &adminv1.Transaction{
+		TransactionalId: string(t.ID), State: string(t.Phase), ProducerId: int64(t.Producer), StartedAt: timestamp(t.Started),
 	}
-	return out
 }
 
 func (s transactionsService) find(ctx context.Context, id string) (*adminv1.Transaction, error) {
@@ -79,11 +70,9 @@ func (s transactionsService) AbortTransaction(ctx context.Context,
 		return nil, txn.NothingToAbort(txn.ID(t.GetTransactionalId()))
 	}
 	if !request.GetDryRun() {
-		if err := s.backend.AbortTransaction(ctx, txn.ID(request.GetTransactionalId())); err != nil {
-			return nil, err
-		}
+		err = s.backend.AbortTransaction(ctx, txn.ID(request.GetTransactionalId()))
 	}
-	return &adminv1.AbortTransactionResponse{Transaction: t, DryRun: request.GetDryRun()}, nil
+	return &adminv1.AbortTransactionResponse{Transaction: t, DryRun: request.GetDryRun()}, err
 }
 
 // HoldCommits begins a short time in which no transaction is committed.

@@ -128,7 +128,7 @@ func partitionCheck(t *metadata.Topic, c Comparison) *adminv1.PartitionCheck {
 		}
 		out.Problems = append(out.Problems, &adminv1.ReplicaProblem{
 			NodeId: int32(p.Node), Unknown: !p.Known(), FromOffset: int64(p.From), ToOffset: int64(p.To),
-			Finding: findings([]placement.Finding{{Code: p.Code, Severity: severity, Object: object, Message: p.Message, Remedy: p.Remedy}})[0],
+			Finding: finding(refusal.Finding{Code: p.Code, Severity: severity, Object: object, Message: p.Message, Remedy: p.Remedy}),
 		})
 	}
 	if c.Stale {

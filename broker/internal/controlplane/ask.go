@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -91,9 +92,7 @@ func (a *attempts) failed(err error, name string, repeatable func() bool) error 
 	case !repeatable():
 		return refusal.New(refusal.OutcomeUnknown, name, fmt.Sprintf("it is unknown whether %s was carried out: %v", name, err), "look at the present state before you repeat it")
 	}
-	if a.doubt == nil {
-		a.doubt = err
-	}
+	a.doubt = cmp.Or(a.doubt, err)
 	return nil
 }
 

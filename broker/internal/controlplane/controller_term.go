@@ -37,7 +37,7 @@ type controllerTerm struct {
 	done  <-chan struct{} // closed when the term ends
 
 	suspects chan model.NodeID // nodes to probe at once
-	reported signal            // a report came
+	reported sleep.Signal      // a report came
 
 	mu       sync.Mutex // guards the fields below
 	contacts map[model.NodeID]*contact

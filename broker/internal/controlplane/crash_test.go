@@ -299,7 +299,7 @@ func TestIdentityV1IsRead(t *testing.T) {
 	got, err := decodeIdentity(b)
 	want := identity{Cluster: "5f0c7b3e-0b5e-4c57-9a5e-1d2a6b0f7c11", Node: 3, Incarnation: "0e9d4c0a-6b0c-4f7e-8b7e-3a1f5c2d9e42", State: StateMember,
 		OtherNodes: []otherNode{{Node: 1, Address: "10.0.0.1:7650"}, {Node: 2, Address: "10.0.0.2:7651"}}}
-	if err != nil || got.Cluster != want.Cluster || got.Node != want.Node || got.Incarnation != want.Incarnation || got.State != want.State || !equalNodes(got.OtherNodes, want.OtherNodes) {
+	if err != nil || got.Cluster != want.Cluster || got.Node != want.Node || got.Incarnation != want.Incarnation || got.State != want.State || !slices.Equal(got.OtherNodes, want.OtherNodes) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }

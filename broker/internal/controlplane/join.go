@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // How a node joins by itself. It asks the seed nodes in turn to be let in, and shows a join token. Any
@@ -139,11 +140,6 @@ func (p *Plane) handleJoin(ctx context.Context, _ peer.Identity, r joinRequest) 
 
 // votersNow is how many voters the controller keeps when it is first left to it.
 func votersNow(m quorum.Members) int {
-	n := 0
-	for _, one := range m.All {
-		if one.Voter {
-			n++
-		}
-	}
+	n := xslices.Count(m.All, func(one quorum.Member) bool { return one.Voter })
 	return metadata.VotersKept(n)
 }

@@ -8,40 +8,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
-
-// signal wakes everybody who waits for a change. A waiter takes C before it
-// looks at the state, so that no change is missed.
-type signal struct {
-	mu sync.Mutex // guards ch
-	ch chan struct{}
-}
-
-// C is closed at the next Fire.
-func (s *signal) C() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch == nil {
-		s.ch = make(chan struct{})
-	}
-	return s.ch
-}
-
-// Fire wakes the waiters.
-func (s *signal) Fire() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch != nil {
-		close(s.ch)
-		s.ch = nil
-	}
-}
 
 // machine applies committed batches to the image. It is the quorum's state
 // machine: Apply and Restore come from one goroutine.
 type machine struct {
 	current atomic.Pointer[metadata.Image]
-	changed signal
+	changed sleep.Signal
 
 	levels metadata.Levels // that this build reads
 	// failed is called once, when the metadata cannot be followed any further.
@@ -145,7 +119,7 @@ func (m *machine) set(im *metadata.Image) {
 type listeners struct {
 	mu    sync.Mutex // guards all
 	all   []*listener
-	added signal
+	added sleep.Signal
 }
 
 type listener struct {

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -354,9 +355,7 @@ func (term *controllerTerm) finishRemoval(ctx context.Context, n *metadata.Node,
 	if err != nil {
 		return err
 	}
-	if reason == "" {
-		reason = n.Reason
-	}
+	reason = cmp.Or(reason, n.Reason)
 	for unfinished := true; unfinished; {
 		out := term.submit(ctx, &metadata.RemoveNode{ID: n.ID, Reason: reason})
 		if out.err != nil {

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -52,12 +54,9 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 
 // hasGoals reports a node that is on its way somewhere.
 func hasGoals(im *metadata.Image) bool {
-	for _, n := range im.Nodes {
-		if n.Goal != "" || n.Replaces != model.NoNode {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(im.Nodes), func(n *metadata.Node) bool {
+		return n.Goal != "" || n.Replaces != model.NoNode
+	})
 }
 
 // take carries out one step that was decided at a placement revision. A step may wait for its turn, and the

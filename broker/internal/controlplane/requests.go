@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // planAttempts bounds how often a plan is made again because the placement
@@ -51,12 +52,8 @@ func (term *controllerTerm) start(ctx context.Context, r operation.Request) (ope
 }
 
 func (term *controllerTerm) underWay(key string) *metadata.Operation {
-	for _, op := range term.plane.Image().LiveOperations() {
-		if op.Key == key {
-			return op
-		}
-	}
-	return nil
+	op, _ := xslices.Find(term.plane.Image().LiveOperations(), func(op *metadata.Operation) bool { return op.Key == key })
+	return op
 }
 
 func attachedPlan(op *metadata.Operation) placement.Plan {

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -131,9 +132,7 @@ func ready(nodes []metadata.NodeSecurity, now, after *metadata.Security) error {
 		if problem == "" {
 			continue
 		}
-		if first == model.NoNode {
-			first = n.Node
-		}
+		first = cmp.Or(first, n.Node)
 		why = append(why, fmt.Sprintf("node %v: %s", n.Node, problem))
 	}
 	if len(why) == 0 {

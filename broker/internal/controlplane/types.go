@@ -73,7 +73,6 @@ const (
 	CodeDataDirDamaged = "DATA_DIR_DAMAGED"
 	CodeDataDirForeign = "DATA_DIR_FOREIGN"
 	CodeSeedMismatch   = "SEED_MISMATCH"
-	CodeAddressInUse   = "ADDRESS_IN_USE"
 )
 
 // Error is why a node cannot start or go on, with advice and an exit status.

@@ -12,6 +12,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/internal/recordage"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Fetched batches come with their age. Those that a follower has already may look younger than they are: its clock
@@ -78,15 +80,8 @@ type ageing struct {
 
 // agesLoop saves the ages that copies have brought, and asks leaders for the others.
 func (p *Plane) agesLoop() {
-	tick := time.NewTicker(agesInterval)
-	defer tick.Stop()
 	failed := map[model.NodeID]time.Time{}
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Every(p.ctx, agesInterval) {
 		for _, l := range p.snapshot() {
 			if log, _ := l.committed(); log != nil && p.ctx.Err() == nil {
 				l.noteAgeError(log.SaveCopiedAge())
@@ -125,10 +120,7 @@ func (p *Plane) ageingFollowers() map[model.NodeID][]ageing {
 }
 
 func (p *Plane) askAges(leader model.NodeID, list []ageing) error {
-	questions := make([]leaderQuestion, len(list))
-	for i, a := range list {
-		questions[i] = leaderQuestion{a.local.id, a.epoch}
-	}
+	questions := xslices.Map(list, func(a ageing) leaderQuestion { return leaderQuestion{a.local.id, a.epoch} })
 	var answers []agesAnswer
 	if err := p.call(p.ctx, leader, methodAges, questions, &answers); err != nil {
 		return err

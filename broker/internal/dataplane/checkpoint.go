@@ -3,6 +3,7 @@ package dataplane
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"maps"
 	"path"
 	"slices"
 
@@ -54,10 +55,7 @@ func (p *Plane) readMarks() map[model.Partition]model.Offset {
 }
 
 func encodeMarks(marks map[model.Partition]model.Offset) []byte {
-	ids := make([]model.Partition, 0, len(marks))
-	for id := range marks {
-		ids = append(ids, id)
-	}
+	ids := slices.Collect(maps.Keys(marks))
 	slices.SortFunc(ids, model.Partition.Compare)
 	b := append(make([]byte, 0, marksHead+len(ids)*marksEntry+4), marksMagic...)
 	b = binary.BigEndian.AppendUint16(b, marksVersion)

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/replica"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A tombstone may go once no copy holds an older record of its key. Otherwise a follower that was away
@@ -121,10 +122,7 @@ func (p *Plane) compareClean() {
 func (p *Plane) askClean(id model.NodeID, list []*comparison) {
 	var answer cleanAnswer
 	if n := p.control.Image().Nodes[id]; n != nil && !n.Fenced {
-		questions := make([]cleanQuestion, len(list))
-		for i, c := range list {
-			questions[i] = c.cleanQuestion
-		}
+		questions := xslices.Map(list, func(c *comparison) cleanQuestion { return c.cleanQuestion })
 		_ = p.call(p.ctx, id, methodClean, questions, &answer) // without an answer tombstones stay a while longer
 	}
 	for i, c := range list {

@@ -12,19 +12,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // compactLoop compacts the logs of compacted topics, one at a time: leaders and followers alike,
 // each node its own copies. What copies hold below the high watermark then differs, but not the last record of a key.
 func (p *Plane) compactLoop() {
-	tick := time.NewTicker(p.cfg.CompactionInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Every(p.ctx, p.cfg.CompactionInterval) {
 		p.compareClean() // first: by now the others are as far as this node was at the last round
 		for _, l := range p.dirty() {
 			if p.ctx.Err() != nil {
@@ -64,11 +59,7 @@ func (p *Plane) dirty() []*local {
 		}
 	}
 	slices.SortFunc(found, func(a, b due) int { return cmp.Or(cmp.Compare(b.ratio, a.ratio), a.id.Compare(b.id)) })
-	out := make([]*local, len(found))
-	for i, f := range found {
-		out[i] = f.local
-	}
-	return out
+	return xslices.Map(found, func(f due) *local { return f.local })
 }
 
 // committed is the log, and up to where nothing in it will change; nil when the replica does not work.
@@ -155,12 +146,5 @@ func (p *pace) spend(ctx context.Context, bytes int) error {
 	if wait < paceStep {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, wait)
 }

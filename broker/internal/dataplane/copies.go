@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // condition is what the controller has to know of a copy before the copy may lead: its
@@ -141,7 +142,7 @@ func (p *Plane) proposeReport(command metadata.ReportCopies, owners []*local) {
 	}
 	// The image may have been carried out before this answer came.
 	p.again.add(owners)
-	kick(p.imageKick)
+	sleep.Wake(p.imageKick)
 }
 
 // again are replicas that reconcile has to look at although their metadata is as it was.

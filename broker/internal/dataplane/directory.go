@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -282,26 +284,15 @@ func (l *local) closeLog() {
 
 // forEach runs f for 0..n-1 on at most parallel goroutines and waits.
 func forEach(parallel, n int, f func(i int)) {
-	var next sync.Mutex
-	at := 0
-	var wait sync.WaitGroup
-	for range min(parallel, n) {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
-			for {
-				next.Lock()
-				i := at
-				at++
-				next.Unlock()
-				if i >= n {
-					return
-				}
-				f(i)
-			}
-		}()
+	var workers errgroup.Group
+	workers.SetLimit(parallel)
+	for i := range n {
+		workers.Go(func() error {
+			f(i)
+			return nil
+		})
 	}
-	wait.Wait()
+	_ = workers.Wait() // None fails.
 }
 
 // markDeleted renames a log's directory, if there is one, and takes off its

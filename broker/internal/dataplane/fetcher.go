@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Waits of a fetcher.
@@ -105,7 +106,7 @@ func (f *fetcher) queue(m *member) {
 	}
 	m.queued = true
 	f.pending = append(f.pending, m)
-	kick(f.kicked)
+	sleep.Wake(f.kicked)
 	if f.client != nil && len(f.pending) == 1 {
 		number := f.request
 		time.AfterFunc(interruptAfter, func() { f.interruptRequest(number) })

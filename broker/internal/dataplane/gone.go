@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // A node without a lease tells clients of the nodes that it knows as fenced, since they may have come back. Each one
@@ -19,14 +20,7 @@ const goneEvery = 500 * time.Millisecond
 
 // goneLoop keeps p.gone up to date.
 func (p *Plane) goneLoop() {
-	tick := time.NewTicker(goneEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Every(p.ctx, goneEvery) {
 		var gone []model.NodeID
 		if p.ready.Load() && !p.control.LeaseValid() {
 			gone = p.probeFenced()

@@ -18,6 +18,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A backup holds compaction, and each pass asks whether it may begin. The controller answers that. Without one, the
@@ -242,10 +244,8 @@ func (p *Plane) awaitLeaders(ctx context.Context, id string, topics []model.Topi
 		default:
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, wait) != nil {
 			return err
-		case <-time.After(wait):
 		}
 	}
 }
@@ -335,10 +335,7 @@ func (m *memoryHolds) cover(topic model.TopicID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.expire()
-	for _, h := range m.byID {
-		if slices.Contains(h.Topics, topic) {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(m.byID), func(h metadata.CompactionHold) bool {
+		return slices.Contains(h.Topics, topic)
+	})
 }

@@ -7,21 +7,15 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // clockLoop does what time brings and no disk may hold up: request timeouts, syncs that
 // are due, and leaders whose syncs do not end.
 func (p *Plane) clockLoop() {
-	tick := time.NewTicker(tickInterval)
-	defer tick.Stop()
 	stalled := stalls{lockedSince: map[*local]time.Time{}}
-	for {
-		var now time.Time
-		select {
-		case <-p.ctx.Done():
-			return
-		case now = <-tick.C:
-		}
+	for now := range sleep.Every(p.ctx, tickInterval) {
 		p.expireWaiters(now)
 		p.expireEarly(now)
 		p.flushIntervals(now)
@@ -33,17 +27,9 @@ func (p *Plane) clockLoop() {
 // housekeepingLoop does what can wait for the disk: free space, checkpoints,
 // marks, and the end of grace periods.
 func (p *Plane) housekeepingLoop() {
-	tick := time.NewTicker(tickInterval)
-	defer tick.Stop()
 	var gauges, noted time.Time
 	marks := time.Now() // what was read at the start still holds
-	for {
-		var now time.Time
-		select {
-		case <-p.ctx.Done():
-			return
-		case now = <-tick.C:
-		}
+	for now := range sleep.Every(p.ctx, tickInterval) {
 		if now.Sub(gauges) >= time.Second {
 			gauges = now
 			p.checkDisk()
@@ -111,15 +97,10 @@ func (p *Plane) checkDisk() {
 
 // openAgain has reconcile open the logs again that may recover.
 func (p *Plane) openAgain() {
-	var some []*local
-	for _, l := range p.snapshot() {
-		if l.mayRecover() {
-			some = append(some, l)
-		}
-	}
+	some := xslices.Filter(p.snapshot(), (*local).mayRecover)
 	if len(some) > 0 {
 		p.again.add(some)
-		kick(p.imageKick)
+		sleep.Wake(p.imageKick)
 	}
 }
 

@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // isrQueue are the replicas whose leader may want another ISR, or whose copy the
@@ -26,16 +28,13 @@ func (q *isrQueue) add(l *local) {
 	}
 	q.set[l] = struct{}{}
 	q.mu.Unlock()
-	kick(q.kick)
+	sleep.Wake(q.kick)
 }
 
 func (q *isrQueue) take() []*local {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	out := make([]*local, 0, len(q.set))
-	for l := range q.set {
-		out = append(out, l)
-	}
+	out := slices.Collect(maps.Keys(q.set))
 	clear(q.set)
 	slices.SortFunc(out, func(a, b *local) int { return a.id.Compare(b.id) })
 	return out

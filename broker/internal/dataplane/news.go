@@ -2,36 +2,10 @@ package dataplane
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 )
-
-// news tells those who wait that another image was carried out.
-type news struct {
-	mu sync.Mutex // guards ch
-	ch chan struct{}
-}
-
-// next is closed when the next image has been carried out.
-func (n *news) next() <-chan struct{} {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.ch == nil {
-		n.ch = make(chan struct{})
-	}
-	return n.ch
-}
-
-func (n *news) tell() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.ch != nil {
-		close(n.ch)
-		n.ch = nil
-	}
-}
 
 // awaitEpochs returns when this node has heard of the leader epochs that n
 // queries name, or has waited long enough. A client that another node sent here
@@ -74,7 +48,7 @@ func (p *Plane) isUnknownEpoch(id model.Partition, epoch model.LeaderEpoch) bool
 func (p *Plane) awaitImages(ctx context.Context, limit time.Duration, n int, isPending func(i int) bool) {
 	var timeout <-chan time.Time
 	for {
-		next := p.news.next()
+		next := p.news.C()
 		pending := false
 		for i := 0; i < n && !pending; i++ {
 			pending = isPending(i)

@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Control is the control plane as the data plane uses it.
@@ -113,9 +116,7 @@ func (c Config) withDefaults() Config {
 	orDuration(&c.CheckpointInterval, 5*time.Second)
 	orDuration(&c.RetentionInterval, 30*time.Second)
 	orDuration(&c.CompactionInterval, 15*time.Second)
-	if c.CompactionMemoryBytes == 0 {
-		c.CompactionMemoryBytes = 64 << 20
-	}
+	c.CompactionMemoryBytes = cmp.Or(c.CompactionMemoryBytes, 64<<20)
 	orDuration(&c.StallAfter, 3*time.Second)
 	if c.Metrics == nil {
 		c.Metrics = telemetry.NewMetrics()
@@ -160,7 +161,7 @@ type Plane struct {
 	early     early
 	resting   atomic.Int32  // polls over many partitions, between two looks
 	unpacking chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
-	news      news
+	news      sleep.Signal  // fires when another image was carried out
 	throttle  throttle
 	pace      movePace
 	quotas    atomic.Pointer[replicaQuotas]
@@ -219,17 +220,11 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.retentionLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
 	p.start(p.agesLoop)
-	control.OnImage(func(_, _ *metadata.Image) { kick(p.imageKick) })
+	control.OnImage(func(_, _ *metadata.Image) { sleep.Wake(p.imageKick) })
 }
 
 // start runs f until it returns; Close waits for it.
-func (p *Plane) start(f func()) {
-	p.workers.Add(1)
-	go func() {
-		defer p.workers.Done()
-		f()
-	}()
-}
+func (p *Plane) start(f func()) { p.workers.Go(f) }
 
 // callTimeout bounds a question to another node.
 const callTimeout = 5 * time.Second
@@ -252,13 +247,7 @@ func (p *Plane) Ready() bool { return p.ready.Load() }
 
 // LeaderCount is how many partitions this node leads now.
 func (p *Plane) LeaderCount() int {
-	n := 0
-	for _, l := range p.snapshot() {
-		if l.leads.Load() {
-			n++
-		}
-	}
-	return n
+	return xslices.Count(p.snapshot(), func(l *local) bool { return l.leads.Load() })
 }
 
 // Close stops everything and closes the logs. When everything could be synced it
@@ -331,14 +320,5 @@ func (p *Plane) relist() {
 
 func (p *Plane) log(e telemetry.Event) { telemetry.Log(p.cfg.Logger, e) }
 
-func (p *Plane) logsDir() string       { return path.Join(p.cfg.Dir, "logs") }
-func (p *Plane) quarantineDir() string { return path.Join(p.cfg.Dir, "quarantine") }
-func (p *Plane) journalDir() string    { return path.Join(p.cfg.Dir, "journal") }
-
-// kick wakes the owner of a channel of capacity one.
-func kick(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (p *Plane) logsDir() string    { return path.Join(p.cfg.Dir, "logs") }
+func (p *Plane) journalDir() string { return path.Join(p.cfg.Dir, "journal") }

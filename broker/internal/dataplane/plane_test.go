@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 func TestProduceIsOnEveryReplicaAndReadBack(t *testing.T) {
@@ -824,7 +825,7 @@ func TestCopyIsReportedRetiredOnlyOnceItsDirectoryIsRenamed(t *testing.T) {
 	failed := make(chan struct{}, 1)
 	c.nodes[0].fs.Fail(func(called vfs.Op, name string) error {
 		if called == vfs.OpRename && strings.Contains(name, id.String()) {
-			kick(failed)
+			sleep.Wake(failed)
 			return syscall.EIO
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -36,7 +37,7 @@ func restOf(took time.Duration, n, resting int) time.Duration {
 // poll is one consumer fetch that waits for high watermarks to move.
 type poll struct{ wake chan struct{} }
 
-func (q *poll) notify() { kick(q.wake) }
+func (q *poll) notify() { sleep.Wake(q.wake) }
 
 // Fetch implements kafka.Backend.
 func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // reconcileLoop carries images out, one at a time, always the newest: states
@@ -118,7 +119,7 @@ func (p *Plane) reconcile(old, im *metadata.Image) {
 		p.retargetFetchers(im)
 	}
 	p.image.Store(im)
-	p.news.tell()
+	p.news.Fire()
 	p.metrics.NodeRevision.Set(float64(im.Revision))
 	p.ready.Store(true)
 }
@@ -370,7 +371,7 @@ func (p *Plane) giveUpAgain() {
 	some := len(p.undone) > 0
 	p.mu.RUnlock()
 	if some {
-		kick(p.imageKick)
+		sleep.Wake(p.imageKick)
 	}
 }
 
@@ -465,10 +466,7 @@ func (p *Plane) follow(l *local, leader model.NodeID, renewed bool) {
 // unfollow stops copying l.
 func (p *Plane) unfollow(l *local) {
 	p.mu.RLock()
-	fetchers := make([]*fetcher, 0, len(p.fetchers))
-	for _, f := range p.fetchers {
-		fetchers = append(fetchers, f)
-	}
+	fetchers := slices.Collect(maps.Values(p.fetchers))
 	p.mu.RUnlock()
 	for _, f := range fetchers {
 		f.remove(l)
@@ -497,8 +495,7 @@ func (p *Plane) retargetFetchers(im *metadata.Image) {
 	p.mu.Unlock()
 	var wait sync.WaitGroup
 	for _, f := range ended {
-		wait.Add(1)
-		go func() { defer wait.Done(); f.stop() }()
+		wait.Go(f.stop)
 	}
 	wait.Wait()
 }

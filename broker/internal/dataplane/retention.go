@@ -6,19 +6,13 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // retentionLoop does what depends on the age of records. It has a goroutine of its own because a round takes long when
 // many partitions expire together.
 func (p *Plane) retentionLoop() {
-	tick := time.NewTicker(max(p.cfg.RetentionInterval, tickInterval))
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Every(p.ctx, max(p.cfg.RetentionInterval, tickInterval)) {
 		for _, l := range p.snapshot() {
 			if p.ctx.Err() != nil {
 				return

@@ -3,6 +3,8 @@ package dataplane
 import (
 	"context"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -20,10 +22,8 @@ func (p *Plane) SeeOff(ctx context.Context) {
 	defer cancel()
 	for before := int64(-1); before != p.redirected.Load(); {
 		before = p.redirected.Load()
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, seeOffQuiet) != nil {
 			return
-		case <-time.After(seeOffQuiet):
 		}
 	}
 }

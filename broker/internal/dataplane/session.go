@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // session is the leader's side of one follower node. It remembers where the
@@ -73,7 +74,7 @@ func (s *session) mark(f *follow, urgent bool) {
 	}
 	s.mu.Unlock()
 	if urgent {
-		kick(s.wake)
+		sleep.Wake(s.wake)
 	}
 }
 

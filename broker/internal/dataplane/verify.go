@@ -46,7 +46,7 @@ func (p *Plane) Sums(ctx context.Context, questions []verify.Question) []verify.
 			break
 		}
 		a := verify.Answer{Partition: q.Partition}
-		if log := p.logOf(q.Partition); log == nil {
+		if log := p.LogOf(q.Partition); log == nil {
 			a.Fault = "the node has not opened it"
 		} else {
 			var err error
@@ -69,18 +69,4 @@ func (p *Plane) Sums(ctx context.Context, questions []verify.Question) []verify.
 		out = append(out, a)
 	}
 	return out
-}
-
-// logOf is the log of a replica that can be read; else nil.
-func (p *Plane) logOf(id model.Partition) *segment.Log {
-	l := p.local(id)
-	if l == nil {
-		return nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.dropped || l.offline != nil {
-		return nil
-	}
-	return l.log
 }

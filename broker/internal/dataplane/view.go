@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 var (
@@ -54,14 +55,7 @@ const sparePause = time.Second
 
 // spareLoop keeps a spare block of producer ids.
 func (p *Plane) spareLoop() {
-	tick := time.NewTicker(sparePause)
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Every(p.ctx, sparePause) {
 		if !p.ready.Load() || !p.control.LeaseValid() || len(p.control.Image().Topics) == 0 {
 			continue
 		}

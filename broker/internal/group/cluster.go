@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"iter"
 	"time"
 
@@ -90,12 +91,8 @@ func (s *State) resolveAll(g *group) {
 // settings are those of a group, with the defaults for what is not set.
 func (s *State) settings(g *group) Settings {
 	set := s.cluster.Settings(g.id, g.kind())
-	if set.Session == 0 {
-		set.Session = s.limits.Session
-	}
-	if set.Heartbeat == 0 {
-		set.Heartbeat = s.limits.Heartbeat
-	}
+	set.Session = cmp.Or(set.Session, s.limits.Session)
+	set.Heartbeat = cmp.Or(set.Heartbeat, s.limits.Heartbeat)
 	if set.Heartbeat >= set.Session { // Members would time out between two heartbeats.
 		set.Heartbeat = set.Session / 3
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The versions of Kafka's record formats that are written and read.
@@ -265,20 +266,14 @@ func (c *cursor) partitions() []TopicPartition {
 
 // writeAssignment encodes what a member of the classic protocol is assigned.
 func writeAssignment(version int16, list []TopicPartition) []byte {
-	var topics []byte
-	n := 0
-	for rest := list; len(rest) > 0; n++ {
-		run := 1
-		for run < len(rest) && rest[run].Topic == rest[0].Topic {
-			run++
+	topics := xslices.Runs(list, func(at TopicPartition) string { return at.Topic })
+	b := appendInt32(appendInt16(nil, version), int32(len(topics)))
+	for _, run := range topics {
+		b = appendInt32(appendString(b, run[0].Topic), int32(len(run)))
+		for _, at := range run {
+			b = appendInt32(b, at.Partition)
 		}
-		topics = appendInt32(appendString(topics, rest[0].Topic), int32(run))
-		for _, at := range rest[:run] {
-			topics = appendInt32(topics, at.Partition)
-		}
-		rest = rest[run:]
 	}
-	b := append(appendInt32(appendInt16(nil, version), int32(n)), topics...)
 	return appendInt32(b, -1) // no bytes of the assignor's own
 }
 

@@ -2,11 +2,13 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // canUpgrade reports whether a group of the classic protocol can become one whose partitions the
@@ -169,10 +171,7 @@ func (g *modern) isAllClassic() bool {
 // assigns. It is answered at once, and learns its partitions when it syncs.
 func (s *State) joinModern(now time.Time, t Ticket, g *group, r *JoinRequest, protocols []Protocol) {
 	said, isReadable := readSubscription(protocols[0].Metadata)
-	id := r.Member
-	if id == "" {
-		id = r.NewMember
-	}
+	id := cmp.Or(r.Member, r.NewMember)
 	former := g.modern.members[g.modern.instances[r.Instance]]
 	current := g.modern.members[r.Member]
 	switch {
@@ -224,11 +223,9 @@ func (s *State) joinModern(now time.Time, t Ticket, g *group, r *JoinRequest, pr
 
 // copied keeps protocols beyond their request.
 func copied(protocols []Protocol) []Protocol {
-	out := make([]Protocol, len(protocols))
-	for i, p := range protocols {
-		out[i] = Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)}
-	}
-	return out
+	return xslices.Map(protocols, func(p Protocol) Protocol {
+		return Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)}
+	})
 }
 
 // shares reports whether all other members of the classic protocol support one of these, so that

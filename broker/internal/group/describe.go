@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Listed is a group in a list.
@@ -49,11 +50,7 @@ type Owned struct {
 
 // List lists the groups, by id.
 func (s *State) List() []Listed {
-	out := make([]Listed, 0, len(s.groups))
-	for _, id := range s.IDs() {
-		out = append(out, s.groups[id].listed())
-	}
-	return out
+	return xslices.Map(s.IDs(), func(id ID) Listed { return s.groups[id].listed() })
 }
 
 func (g *group) listed() Listed {

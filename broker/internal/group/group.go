@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Phase is where a group stands, by Kafka's names.
@@ -99,23 +101,15 @@ func (g *group) phase() Phase {
 func (m *member) isKept() bool { return m.join != 0 && !m.isNew || m.sync != 0 }
 
 func (m *member) metadata(protocol string) []byte {
-	for _, p := range m.protocols {
-		if p.Name == protocol {
-			return p.Metadata
-		}
-	}
-	return nil
+	p, _ := xslices.Find(m.protocols, func(p Protocol) bool { return p.Name == protocol })
+	return p.Metadata
 }
 
 // matches reports whether a member that joins again says what it said before.
 func (m *member) matches(protocols []Protocol, chosen string) bool {
 	if m.isPartial {
-		for _, p := range protocols {
-			if p.Name == chosen {
-				return bytes.Equal(p.Metadata, m.metadata(chosen))
-			}
-		}
-		return false
+		p, ok := xslices.Find(protocols, func(p Protocol) bool { return p.Name == chosen })
+		return ok && bytes.Equal(p.Metadata, m.metadata(chosen))
 	}
 	return slices.EqualFunc(m.protocols, protocols, Protocol.equal)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Epochs with a meaning of their own in a Beat.
@@ -371,12 +372,9 @@ func (s *State) maybeAssign(now time.Time, g *group) {
 
 // tickModern ends the sessions of silent members, and of those that do not do as told.
 func (s *State) tickModern(now time.Time, g *group) {
-	var dead []*subscriber
-	for _, m := range g.modern.sorted() {
-		if !now.Before(m.deadline) || !m.actBy.IsZero() && !now.Before(m.actBy) {
-			dead = append(dead, m)
-		}
-	}
+	dead := xslices.Filter(g.modern.sorted(), func(m *subscriber) bool {
+		return !now.Before(m.deadline) || !m.actBy.IsZero() && !now.Before(m.actBy)
+	})
 	if len(dead) > 0 {
 		s.expel(now, g, dead...)
 	}

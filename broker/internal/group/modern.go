@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Kind is the protocol by which a group shares its partitions, by Kafka's names.
@@ -147,11 +148,7 @@ func holds(sorted []held, p model.Partition) (held, bool) {
 }
 
 func partitionsOf(list []held) []model.Partition {
-	out := make([]model.Partition, len(list))
-	for i, h := range list {
-		out[i] = h.Partition
-	}
-	return out
+	return xslices.Map(list, func(h held) model.Partition { return h.Partition })
 }
 
 // sorted lists the members by id.

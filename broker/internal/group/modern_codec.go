@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // part is what a record of a group tells about.
@@ -128,25 +129,11 @@ func memberValue(m *subscriber, kind Kind) []byte {
 	return appendTag(b, 0, append(words, 0))
 }
 
-// topicRun is how many partitions at the start of a sorted list are of one topic.
-func topicRun(list []held) int {
-	n := 1
-	for n < len(list) && list[n].Topic == list[0].Topic {
-		n++
-	}
-	return n
-}
-
 // appendHeld writes partitions by topic. With epochs, a tag says since when each is held (KIP-1251).
 func appendHeld(b []byte, list []held, hasEpochs bool) []byte {
-	topics := 0
-	for rest := list; len(rest) > 0; rest = rest[topicRun(rest):] {
-		topics++
-	}
-	b = appendCount(b, topics)
-	for rest := list; len(rest) > 0; {
-		run := rest[:topicRun(rest)]
-		rest = rest[len(run):]
+	topics := xslices.Runs(list, func(h held) model.TopicID { return h.Topic })
+	b = appendCount(b, len(topics))
+	for _, run := range topics {
 		b = append(b, run[0].Topic[:]...)
 		b = appendCount(b, len(run))
 		epochs := appendCount(nil, len(run))

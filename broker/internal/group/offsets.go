@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // consumerProtocol is the protocol type of groups that read topics.
@@ -173,11 +174,9 @@ func (s *State) Offsets(id ID) []Commit {
 	if g == nil {
 		return nil
 	}
-	out := make([]Commit, 0, len(g.offsets))
-	for _, at := range g.positions() {
-		out = append(out, Commit{TopicPartition: at, Offset: g.offsets[at]})
-	}
-	return out
+	return xslices.Map(g.positions(), func(at TopicPartition) Commit {
+		return Commit{TopicPartition: at, Offset: g.offsets[at]}
+	})
 }
 
 // positions lists the partitions with an offset, sorted.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Task is the work of one subtopology on one partition of each of its inputs.
@@ -55,12 +57,7 @@ func (s Tasks) Runs() []TaskRun {
 }
 
 func (s Tasks) overlaps(other Tasks) bool {
-	for t := range s {
-		if other.Has(t) {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Keys(s), other.Has)
 }
 
 // TaskAssignment is the tasks of one member. An active task processes records. A standby task only follows the
@@ -90,10 +87,7 @@ func (a TaskAssignment) Overlaps(other TaskAssignment) bool {
 
 // String lists the active tasks, and the standby tasks in parentheses.
 func (a TaskAssignment) String() string {
-	var words []string
-	for _, t := range a.Active.Sorted() {
-		words = append(words, t.String())
-	}
+	words := xslices.Map(a.Active.Sorted(), Task.String)
 	for _, t := range a.Standby.Sorted() {
 		words = append(words, "("+t.String()+")")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Topology is what the members of a group say about their application. It does not change once Normalize has run.
@@ -72,11 +73,7 @@ func (s *Subtopology) Inputs() []string {
 }
 
 func topicNames(topics []InternalTopic) []string {
-	out := make([]string, len(topics))
-	for i, t := range topics {
-		out[i] = t.Name
-	}
-	return out
+	return xslices.Map(topics, func(t InternalTopic) string { return t.Name })
 }
 
 // Inputs lists the topics that the application reads, sorted.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,11 +60,7 @@ func alterReassignments(ctx context.Context, l *listener, req *kmsg.AlterPartiti
 			case p.Replicas != nil && len(p.Replicas) == 0:
 				refuseReassignment(answer, kerr.InvalidReplicaAssignment, "the list of replicas is empty; null takes a reassignment back")
 			default:
-				change := metadata.Reassignment{Partition: topic.Partitions[p.Partition].ID}
-				for _, id := range p.Replicas {
-					change.To = append(change.To, model.NodeID(id))
-				}
-				r.add(change, answer)
+				r.add(metadata.Reassignment{Partition: topic.Partitions[p.Partition].ID, To: nodesOf(p.Replicas)}, answer)
 			}
 		}
 	}
@@ -71,9 +68,7 @@ func alterReassignments(ctx context.Context, l *listener, req *kmsg.AlterPartiti
 }
 
 func refuseReassignment(answer *kmsg.AlterPartitionAssignmentsResponseTopicPartition, err *kerr.Error, message string) {
-	if message == "" {
-		message = err.Description
-	}
+	message = cmp.Or(message, err.Description)
 	answer.ErrorCode, answer.ErrorMessage = err.Code, errorMessage(message)
 }
 

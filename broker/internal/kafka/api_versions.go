@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -49,9 +50,7 @@ func apiVersions(_ context.Context, l *listener, req *kmsg.ApiVersionsRequest, r
 		resp.ErrorCode = err.Code
 		return
 	}
-	for _, v := range apis {
-		resp.ApiKeys = append(resp.ApiKeys, apiKey(v))
-	}
+	resp.ApiKeys = xslices.Map(apis, apiKey)
 	addFeatures(resp, l.backend.View().Image)
 }
 

@@ -8,7 +8,9 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -36,9 +38,7 @@ func consumerGroupDescribe(_ context.Context, l *listener, req *kmsg.ConsumerGro
 		if err == nil {
 			out.State, out.Epoch, out.AssignmentEpoch = string(d.Phase), int32(d.Generation), int32(d.Assigned)
 			out.AssignorName = d.Protocol
-			for _, m := range d.Members {
-				out.Members = append(out.Members, describedConsumer(m))
-			}
+			out.Members = xslices.Map(d.Members, describedConsumer)
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
@@ -74,15 +74,11 @@ func describedConsumer(m group.MemberDescription) kmsg.ConsumerGroupDescribeResp
 
 func assignmentOf(list []group.Owned) kmsg.Assignment {
 	var out kmsg.Assignment
-	for _, p := range list {
-		if n := len(out.TopicPartitions); n == 0 || out.TopicPartitions[n-1].TopicID != p.Partition.Topic {
-			out.TopicPartitions = append(
-				out.TopicPartitions,
-				kmsg.AssignmentTopicPartition{TopicID: p.Partition.Topic, Topic: p.Topic},
-			)
-		}
-		last := &out.TopicPartitions[len(out.TopicPartitions)-1]
-		last.Partitions = append(last.Partitions, p.Index)
+	for _, run := range xslices.Runs(list, func(p group.Owned) model.TopicID { return p.Partition.Topic }) {
+		out.TopicPartitions = append(out.TopicPartitions, kmsg.AssignmentTopicPartition{
+			TopicID: run[0].Partition.Topic, Topic: run[0].Topic,
+			Partitions: xslices.Map(run, func(p group.Owned) int32 { return p.Index }),
+		})
 	}
 	return out
 }

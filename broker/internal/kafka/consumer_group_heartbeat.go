@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -44,12 +45,8 @@ func consumerGroupHeartbeat(_ context.Context, k *call, req *kmsg.ConsumerGroupH
 	if req.RebalanceTimeoutMillis >= 0 {
 		b.RebalanceTimeout = milliseconds(max(1, req.RebalanceTimeoutMillis)) // Zero would mean that it was not sent.
 	}
-	if req.RackID != nil {
-		b.Rack = *req.RackID
-	}
-	if req.ServerAssignor != nil {
-		b.Assignor = *req.ServerAssignor
-	}
+	b.Rack = orEmpty(req.RackID)
+	b.Assignor = orEmpty(req.ServerAssignor)
 	if req.Topics != nil {
 		b.Owned = []model.Partition{}
 		for _, t := range req.Topics {
@@ -65,18 +62,21 @@ func consumerGroupHeartbeat(_ context.Context, k *call, req *kmsg.ConsumerGroupH
 			resp.HeartbeatIntervalMillis = int32(a.Interval.Milliseconds())
 		}
 		if a.IsAssigned {
-			resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-			for _, p := range a.Assigned {
-				topics := &resp.Assignment.Topics
-				if n := len(*topics); n == 0 || (*topics)[n-1].TopicID != p.Topic { // they come sorted
-					*topics = append(*topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: p.Topic})
-				}
-				last := &(*topics)[len(*topics)-1]
-				last.Partitions = append(last.Partitions, p.Index)
-			}
+			resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: assignedTopics(a.Assigned)}
 		}
 		answered()
 	})
+}
+
+type assignedTopic = kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic
+
+// assignedTopics groups sorted partitions by topic. It serves share groups too.
+func assignedTopics(sorted []model.Partition) (topics []assignedTopic) {
+	for _, run := range xslices.Runs(sorted, func(p model.Partition) model.TopicID { return p.Topic }) {
+		indexes := xslices.Map(run, func(p model.Partition) int32 { return p.Index })
+		topics = append(topics, assignedTopic{TopicID: run[0].Topic, Partitions: indexes})
+	}
+	return topics
 }
 
 // maySubscribe: members may name only topics that they may see. It serves share groups too.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -32,9 +33,7 @@ func createACLs(ctx context.Context, k *call, req *kmsg.CreateACLsRequest, resp 
 		failed = k.change(ctx, &change)
 	}
 	for _, err := range errs {
-		if err == nil {
-			err = failed
-		}
+		err = cmp.Or(err, failed)
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)})
 	}
 }

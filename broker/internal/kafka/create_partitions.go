@@ -8,7 +8,6 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
-	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -59,11 +58,7 @@ func (l *listener) addPartitions(ctx context.Context, t kmsg.CreatePartitionsReq
 	}
 	cmd := &metadata.AddPartitions{ID: topic.ID, Partitions: int(t.Count), ValidateOnly: validateOnly}
 	for _, a := range t.Assignment {
-		replicas := make([]model.NodeID, len(a.Replicas))
-		for i, id := range a.Replicas {
-			replicas[i] = model.NodeID(id)
-		}
-		cmd.Assignment = append(cmd.Assignment, replicas)
+		cmd.Assignment = append(cmd.Assignment, nodesOf(a.Replicas))
 	}
 	_, err := l.backend.Propose(ctx, cmd)
 	if len(t.Assignment) > 0 && refusal.Is(err, refusal.InvalidReplicas) {

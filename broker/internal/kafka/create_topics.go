@@ -138,9 +138,7 @@ func (l *listener) createTopicCommand(v View, t kmsg.CreateTopicsRequestTopic) (
 			if a.Partition < 0 || int(a.Partition) >= len(cmd.Assignment) || cmd.Assignment[a.Partition] != nil || len(a.Replicas) == 0 {
 				return nil, errAssignment
 			}
-			for _, id := range a.Replicas {
-				cmd.Assignment[a.Partition] = append(cmd.Assignment[a.Partition], model.NodeID(id))
-			}
+			cmd.Assignment[a.Partition] = nodesOf(a.Replicas)
 		}
 		cmd.Partitions = len(cmd.Assignment)
 		return cmd, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -79,10 +80,7 @@ func hasValidCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 
 // askedNames are the topics from the cursor on, by name, each once.
 func askedNames(im *metadata.Image, req *kmsg.DescribeTopicPartitionsRequest) []string {
-	var names []string
-	for _, t := range req.Topics {
-		names = append(names, t.Topic)
-	}
+	names := xslices.Map(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) string { return t.Topic })
 	if len(req.Topics) == 0 {
 		for _, t := range im.Topics {
 			names = append(names, t.Name.Kafka())

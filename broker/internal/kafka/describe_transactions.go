@@ -6,7 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/txn"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -27,14 +29,10 @@ func describeTransactions(_ context.Context, l *listener, req *kmsg.DescribeTran
 		if !d.LastStarted.IsZero() {
 			one.StartTimestamp = d.LastStarted.UnixMilli()
 		}
-		for _, at := range d.Partitions {
-			if n := len(one.Topics); n == 0 || one.Topics[n-1].Topic != at.Topic {
-				t := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-				t.Topic = at.Topic
-				one.Topics = append(one.Topics, t)
-			}
-			last := &one.Topics[len(one.Topics)-1]
-			last.Partitions = append(last.Partitions, at.Partition)
+		for _, run := range xslices.Runs(d.Partitions, func(at model.TopicPartition) string { return at.Topic }) {
+			one.Topics = append(one.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{
+				Topic: run[0].Topic, Partitions: xslices.Map(run, func(at model.TopicPartition) int32 { return at.Partition }),
+			})
 		}
 		resp.TransactionStates = append(resp.TransactionStates, one)
 	}

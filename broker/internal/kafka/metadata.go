@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -208,9 +209,7 @@ func describeMetadata(ctx context.Context, l *listener, req *kmsg.MetadataReques
 	seen := make(map[kmsgTopic]bool, len(req.Topics))
 	for _, t := range req.Topics {
 		asked := kmsgTopic{id: t.TopicID}
-		if t.Topic != nil {
-			asked.name = *t.Topic
-		}
+		asked.name = orEmpty(t.Topic)
 		if !seen[asked] {
 			seen[asked] = true
 			t := describeAskedTopic(v, asked)
@@ -295,11 +294,12 @@ func describePartition(v View, p *metadata.Partition) kmsg.MetadataResponseTopic
 }
 
 func nodeIDs(ids []model.NodeID) []int32 {
-	out := make([]int32, len(ids))
-	for i, id := range ids {
-		out[i] = int32(id)
-	}
-	return out
+	return xslices.Map(ids, func(id model.NodeID) int32 { return int32(id) })
+}
+
+// nodesOf reads the ids of nodes in a request.
+func nodesOf(ids []int32) []model.NodeID {
+	return convertEach(ids, func(id int32) model.NodeID { return model.NodeID(id) })
 }
 
 // isListed reports whether clients may be sent to a node: registered, alive, and

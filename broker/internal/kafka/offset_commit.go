@@ -58,9 +58,7 @@ func offsetCommit(_ context.Context, k *call, req *kmsg.OffsetCommitRequest, res
 					TopicID:     topic.ID,
 				},
 			}
-			if p.Metadata != nil {
-				c.Metadata = *p.Metadata
-			}
+			c.Metadata = orEmpty(p.Metadata)
 			r.Offsets, targets = append(r.Offsets, c), append(targets, &parts[j])
 		}
 	}

@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"sync"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // queue holds the open calls of one connection in request order. The reader
@@ -83,7 +85,7 @@ func (q *queue) complete(k *call) {
 	isHead := q.count > 0 && q.ring[q.head] == k
 	q.mu.Unlock()
 	if isHead {
-		signal(q.wake)
+		sleep.Wake(q.wake)
 	}
 }
 
@@ -98,7 +100,7 @@ func (q *queue) leave(k *call, finish func(*call)) {
 	}
 	k.left = true
 	q.mu.Unlock()
-	signal(q.wake)
+	sleep.Wake(q.wake)
 }
 
 // next returns the head if it was left to the writer, which then has to complete it.
@@ -126,7 +128,7 @@ func (q *queue) end() {
 	q.mu.Lock()
 	q.ended = true
 	q.mu.Unlock()
-	signal(q.wake)
+	sleep.Wake(q.wake)
 }
 
 // take moves the answered calls at the head to out, at most its free capacity.
@@ -144,7 +146,7 @@ func (q *queue) take(out []*call) (taken []*call, done bool) {
 	q.writing = len(out) > 0
 	q.mu.Unlock()
 	if wasFull && len(out) > 0 {
-		signal(q.space)
+		sleep.Wake(q.space)
 	}
 	return out, done
 }
@@ -164,13 +166,5 @@ func (q *queue) drop(finish func(*call)) {
 	q.mu.Unlock()
 	for _, k := range answered {
 		finish(k)
-	}
-}
-
-// signal wakes the one goroutine that waits on a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -186,13 +187,11 @@ func (c *connection) sitOut(ctx context.Context) error {
 	if until == 0 {
 		return nil
 	}
-	select {
-	case <-time.After(time.Until(time.Unix(0, until))):
-		c.mutedUntil.CompareAndSwap(until, 0)
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := sleep.For(ctx, time.Until(time.Unix(0, until))); err != nil {
+		return err
 	}
+	c.mutedUntil.CompareAndSwap(until, 0)
+	return nil
 }
 
 // tellPause puts the pause into a response that has a field for it.

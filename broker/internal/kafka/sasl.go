@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // mechanismPlain sends the password itself. It is offered over TLS only.
@@ -77,10 +78,7 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 	if err != nil {
 		// A stranger chooses the name, which may be as long as his message.
 		c.cfg.Logger.Warn("kafka login refused", "peer", c.nc.RemoteAddr().String(), "user", fmt.Sprintf("%.80s", user), "reason", err.Error())
-		select {
-		case <-time.After(failurePause):
-		case <-ctx.Done():
-		}
+		_ = sleep.For(ctx, failurePause)
 		return nil, err
 	}
 	c.login.principal, c.login.name, c.login.isRaw, c.login.expires = principal, user, false, until

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Serve answers Kafka clients on ln until ctx ends or ln fails. At the end of ctx
@@ -79,10 +82,7 @@ func (l *listener) accept(ctx context.Context, ln net.Listener) error {
 			return err
 		default:
 			l.cfg.Logger.Warn("kafka connection not accepted", "reason", err.Error())
-			select {
-			case <-time.After(acceptPause):
-			case <-ctx.Done():
-			}
+			_ = sleep.For(ctx, acceptPause)
 		}
 	}
 }
@@ -93,12 +93,10 @@ const acceptPause = 50 * time.Millisecond
 // passes reports an error of Accept that the listener survives: the connection
 // broke while it was accepted, or the process is out of descriptors or memory.
 func passes(err error) bool {
-	for _, errno := range []syscall.Errno{syscall.ECONNABORTED, syscall.ECONNRESET, syscall.EINTR, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
-		if errors.Is(err, errno) {
-			return true
-		}
+	passing := []error{
+		syscall.ECONNABORTED, syscall.ECONNRESET, syscall.EINTR, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM,
 	}
-	return false
+	return slices.ContainsFunc(passing, func(errno error) bool { return errors.Is(err, errno) })
 }
 
 // start serves a new connection, or closes it when there are too many.

@@ -29,9 +29,7 @@ func shareGroupHeartbeat(_ context.Context, k *call, req *kmsg.ShareGroupHeartbe
 		Caller: callerOf(req.GroupID, req.MemberEpoch, req.MemberID, nil), Kind: group.Share,
 		ClientID: k.clientID(), ClientHost: k.clientHost(), Topics: req.SubscribedTopicNames,
 	}
-	if req.RackID != nil {
-		b.Rack = *req.RackID
-	}
+	b.Rack = orEmpty(req.RackID)
 	k.connection.backend.Beat(b, func(a group.Beaten, err error) {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
 		if err == nil {
@@ -40,13 +38,9 @@ func shareGroupHeartbeat(_ context.Context, k *call, req *kmsg.ShareGroupHeartbe
 		}
 		if a.IsAssigned {
 			resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
-			for _, p := range a.Assigned {
-				topics := &resp.Assignment.TopicPartitions
-				if n := len(*topics); n == 0 || (*topics)[n-1].TopicID != p.Topic { // they come sorted
-					*topics = append(*topics, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: p.Topic})
-				}
-				last := &(*topics)[len(*topics)-1]
-				last.Partitions = append(last.Partitions, p.Index)
+			for _, t := range assignedTopics(a.Assigned) {
+				one := kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t)
+				resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, one)
 			}
 		}
 		answered()

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/share"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // shareSessions are the sessions of members of share groups. In a session a member names only what
@@ -92,10 +94,7 @@ func (s *shareSessions) end(who ShareMember, one *shareSession, backend Shares) 
 	}
 	one.detach()
 	delete(s.open, who)
-	used := make([]model.Partition, 0, len(one.used))
-	for id := range one.used {
-		used = append(used, id)
-	}
+	used := slices.Collect(maps.Keys(one.used))
 	s.mu.Unlock()
 	backend.EndShares(who, used)
 }
@@ -140,12 +139,7 @@ func (s *shareSessions) touch(one *shareSession, all []ShareAcknowledgement) {
 func (s *shareSessions) tell(one *shareSession) []model.Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []model.Partition
-	for _, id := range one.partitions {
-		if one.untold[id] {
-			out = append(out, id)
-		}
-	}
+	out := xslices.Filter(one.partitions, func(id model.Partition) bool { return one.untold[id] })
 	clear(one.untold)
 	return out
 }

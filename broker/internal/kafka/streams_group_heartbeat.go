@@ -134,12 +134,8 @@ func (k *call) streamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *group.S
 		Offsets: convertEach(req.TaskOffsets, taskOffset), EndOffsets: convertEach(req.TaskEndOffsets, taskOffset),
 		EndpointEpoch: req.EndpointInformationEpoch, Shutdown: req.ShutdownApplication,
 	}
-	if req.RackID != nil {
-		h.Rack = *req.RackID
-	}
-	if req.ProcessID != nil {
-		h.Process = *req.ProcessID
-	}
+	h.Rack = orEmpty(req.RackID)
+	h.Process = orEmpty(req.ProcessID)
 	if e := req.UserEndpoint; e != nil {
 		h.Endpoint = &group.Endpoint{Host: e.Host, Port: e.Port}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // StreamsGroups is the part of Groups that serves the groups of Kafka Streams (KIP-1071).
@@ -49,18 +50,12 @@ func convertEach[From, To any](list []From, one func(From) To) []To {
 	if list == nil {
 		return nil
 	}
-	out := make([]To, len(list))
-	for i, element := range list {
-		out[i] = one(element)
-	}
-	return out
+	return xslices.Map(list, one)
 }
 
 // taskIDs is never nil, which would say that the tasks have not changed.
 func taskIDs(tasks group.Tasks) []kmsg.TaskIDs {
-	out := []kmsg.TaskIDs{}
-	for _, run := range tasks.Runs() {
-		out = append(out, kmsg.TaskIDs{SubtopologyID: run.Subtopology, Partitions: run.Partitions})
-	}
-	return out
+	return xslices.Map(tasks.Runs(), func(run group.TaskRun) kmsg.TaskIDs {
+		return kmsg.TaskIDs{SubtopologyID: run.Subtopology, Partitions: run.Partitions}
+	})
 }

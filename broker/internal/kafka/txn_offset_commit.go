@@ -62,9 +62,7 @@ func txnOffsetCommit(ctx context.Context, k *call, req *kmsg.TxnOffsetCommitRequ
 				TopicPartition: group.TopicPartition{Topic: topic.Name.Kafka(), Partition: p.Partition},
 				Offset:         group.Offset{Offset: model.Offset(p.Offset), LeaderEpoch: epoch(p.LeaderEpoch), TopicID: topic.ID},
 			}
-			if p.Metadata != nil {
-				c.Metadata = *p.Metadata
-			}
+			c.Metadata = orEmpty(p.Metadata)
 			r.Offsets, targets = append(r.Offsets, c), append(targets, &parts[j])
 		}
 	}

@@ -33,9 +33,7 @@ func updateFeatures(
 					"see `ister admin cluster upgrade`", update.Feature, level, update.MaxVersionLevel))
 			return
 		}
-		result := kmsg.NewUpdateFeaturesResponseResult()
-		result.Feature = update.Feature
-		resp.Results = append(resp.Results, result)
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: update.Feature})
 	}
 }
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"unsafe"
@@ -185,3 +186,6 @@ func appendNoTags(b []byte, flexible bool) []byte {
 	}
 	return b
 }
+
+// orEmpty reads a nullable string for which null means the same as "".
+func orEmpty(s *string) string { return *cmp.Or(s, new("")) }

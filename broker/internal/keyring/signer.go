@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Signer is the CA that signs for the cluster, with its key; nil on a node that lacks it.
@@ -26,13 +27,9 @@ func (s *state) signer() *certs.Authority {
 func (k *Keyring) Signers() []*certs.Authority { return k.state.Load().trustedSigners() }
 
 func (s *state) trustedSigners() []*certs.Authority {
-	var out []*certs.Authority
-	for _, a := range s.signers {
-		if slices.ContainsFunc(s.trusted, a.Certificate.Equal) {
-			out = append(out, a)
-		}
-	}
-	return out
+	return xslices.Filter(s.signers, func(a *certs.Authority) bool {
+		return slices.ContainsFunc(s.trusted, a.Certificate.Equal)
+	})
 }
 
 // LacksSigner reports that the node does not have the key of every trusted CA.

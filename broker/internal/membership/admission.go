@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,9 +13,7 @@ import (
 // NewNode is the node as it would be admitted.
 func (info NodeInfo) NewNode() metadata.NewNode {
 	node := metadata.NewNode{ID: info.Node, Incarnation: info.Incarnation, Endpoints: info.Endpoints, Rack: info.Rack, Version: info.Version, Levels: info.Levels, Key: info.Key, Replaces: info.Replaces}
-	if node.ID == 0 {
-		node.ID = info.Wanted
-	}
+	node.ID = cmp.Or(node.ID, info.Wanted)
 	return node
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Certificate counts what a node still has. It is taken from one image.
@@ -43,11 +44,9 @@ func CertificateOf(im *metadata.Image, node model.NodeID) Certificate {
 		}
 	}
 	for _, o := range im.LiveOperations() {
-		for _, m := range o.Moves {
-			if !m.State.Done() && touches(im, m, node) {
-				c.Moves++
-			}
-		}
+		c.Moves += xslices.Count(o.Moves, func(m *metadata.Move) bool {
+			return !m.State.Done() && touches(im, m, node)
+		})
 	}
 	if c.Replicas > 0 {
 		c.Movable = len(placement.Movable(placement.World{Image: im}, node))

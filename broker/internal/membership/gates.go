@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -141,10 +142,7 @@ func (g *gates) storage(r NodeReport) {
 }
 
 func levelWords(im *metadata.Image, n *metadata.Node) string {
-	version := n.Version
-	if version == "" {
-		version = "unknown"
-	}
+	version := cmp.Or(n.Version, "unknown")
 	return fmt.Sprintf("version %s reads level %s, the cluster writes %d", version, n.Levels, im.Level)
 }
 

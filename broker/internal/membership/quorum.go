@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // QuorumView is what the controller knows about the metadata quorum. The zero
@@ -43,12 +44,7 @@ func quorum(n int) int { return n/2 + 1 }
 func (m MemberView) alive() bool { return m.Known && m.Alive && m.LastContact <= contactAgeMax }
 
 func find(members []MemberView, node model.NodeID) (MemberView, bool) {
-	for _, m := range members {
-		if m.Node == node {
-			return m, true
-		}
-	}
-	return MemberView{}, false
+	return xslices.Find(members, func(m MemberView) bool { return m.Node == node })
 }
 
 // IsVoter reports whether a node votes.

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A person can bring a node in by batches of moves (Onboarding), and out by stages (ScaleIn). Each step is
@@ -87,10 +88,6 @@ func (r StageRequest) unknown(expected string) error {
 
 // batchOf is the live operation with a key, or nil.
 func batchOf(im *metadata.Image, key string) *metadata.Operation {
-	for _, o := range im.LiveOperations() {
-		if o.Key == key {
-			return o
-		}
-	}
-	return nil
+	found, _ := xslices.Find(im.LiveOperations(), func(o *metadata.Operation) bool { return o.Key == key })
+	return found
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The names of the settings of brokers that code speaks of.
@@ -221,11 +223,7 @@ func hasBrokerDefault(k ConfigKey) bool {
 }
 
 var brokerNames = func() []string {
-	names := make([]string, len(BrokerKeys))
-	for i, k := range BrokerKeys {
-		names[i] = k.Name
-	}
-	return names
+	return xslices.Map(BrokerKeys, func(k BrokerKey) string { return k.Name })
 }()
 
 // LookupBrokerKey finds a setting of brokers by name.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -31,10 +32,7 @@ func (c *FormCluster) decide(im *Image, env Env) (Decision, error) {
 		return Decision{}, refusal.New(refusal.WrongCluster, string(im.Cluster),
 			fmt.Sprintf("this is cluster %s, it cannot be formed again as %s", im.Cluster, c.Cluster), "check --seed-nodes and --data-dir")
 	}
-	level := c.Level
-	if level == 0 {
-		level = LevelNewest
-	}
+	level := cmp.Or(c.Level, LevelNewest)
 	d := Decision{Records: []Record{&ClusterFormed{Cluster: c.Cluster, Level: level}}}
 	for _, n := range c.Nodes {
 		d.Records = append(d.Records, &NodeChanged{Node: &Node{

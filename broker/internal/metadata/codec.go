@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The framing of everything this package writes: magic (4 bytes), version (2),
@@ -233,10 +235,5 @@ func (im *Image) complete() error {
 }
 
 func hasNil[K comparable, V any](m map[K]*V) bool {
-	for _, v := range m {
-		if v == nil {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(m), func(v *V) bool { return v == nil })
 }

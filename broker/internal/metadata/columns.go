@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -211,9 +212,6 @@ func unpack(r Record) ([]Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]Record, len(partitions))
-	for i, p := range partitions {
-		out[i] = &PartitionChanged{Partition: p}
-	}
+	out := xslices.Map(partitions, func(p *Partition) Record { return &PartitionChanged{Partition: p} })
 	return out, nil
 }

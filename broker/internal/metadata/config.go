@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/spelling"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // ConfigType is the type of a topic setting, by Kafka's names.
@@ -68,11 +69,7 @@ func LookupConfig(name string) (ConfigKey, bool) {
 }
 
 var settingNames = func() []string {
-	names := make([]string, len(ConfigKeys))
-	for i, k := range ConfigKeys {
-		names[i] = k.Name
-	}
-	return names
+	return xslices.Map(ConfigKeys, func(k ConfigKey) string { return k.Name })
 }()
 
 var configIndex = func() map[string]int {

@@ -24,13 +24,8 @@ type ReplicaRetired struct {
 }
 
 func (c *ReplicaRetired) decide(im *Image, _ Env) (Decision, error) {
-	n := im.Nodes[c.Node]
-	if n == nil {
-		return Decision{}, nodeNotFound(c.Node)
-	}
-	if n.Epoch != c.Epoch {
-		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.Node.String(),
-			fmt.Sprintf("node %d is at epoch %d, got %d", c.Node, n.Epoch, c.Epoch), "register again")
+	if err := im.checkEpoch(c.Node, c.Epoch); err != nil {
+		return Decision{}, err
 	}
 	var d Decision
 	done := map[model.Partition]bool{}
@@ -73,13 +68,8 @@ type ReportCopies struct {
 }
 
 func (c *ReportCopies) decide(im *Image, _ Env) (Decision, error) {
-	n := im.Nodes[c.Node]
-	if n == nil {
-		return Decision{}, nodeNotFound(c.Node)
-	}
-	if n.Epoch != c.Epoch {
-		return Decision{}, refusal.New(refusal.StaleNodeEpoch, c.Node.String(),
-			fmt.Sprintf("node %d is at epoch %d, got %d", c.Node, n.Epoch, c.Epoch), "register again")
+	if err := im.checkEpoch(c.Node, c.Epoch); err != nil {
+		return Decision{}, err
 	}
 	var d Decision
 	result := &ReportResult{Decided: make([]model.PartitionEpoch, len(c.Copies))}
@@ -122,4 +112,17 @@ func (im *Image) afterReport(p *Partition, id model.NodeID, report CopyReport) *
 		im.lead(c)
 	}
 	return im.tidy(c)
+}
+
+// checkEpoch refuses a report of a node that is not a member, or that has registered again since.
+func (im *Image) checkEpoch(id model.NodeID, epoch model.NodeEpoch) error {
+	n := im.Nodes[id]
+	if n == nil {
+		return nodeNotFound(id)
+	}
+	if n.Epoch != epoch {
+		return refusal.New(refusal.StaleNodeEpoch, id.String(),
+			fmt.Sprintf("node %d is at epoch %d, got %d", id, n.Epoch, epoch), "register again")
+	}
+	return nil
 }

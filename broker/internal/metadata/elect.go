@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -82,13 +83,7 @@ func (p *Partition) mayLead(id model.NodeID) bool { return id == p.Leader || p.I
 // InSync is how many members of the ISR count towards min ISR: the leader, and those
 // that hold everything committed and can be written.
 func (p *Partition) InSync() int {
-	n := 0
-	for _, id := range p.ISR {
-		if p.inSync(id) {
-			n++
-		}
-	}
-	return n
+	return xslices.Count(p.ISR, p.inSync)
 }
 
 // inSync reports whether a member of the ISR counts towards min ISR.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -127,13 +128,7 @@ func (n *Node) Stays() bool { return n.Goal != GoalLeave && n.State != NodeLeavi
 
 // staying are the nodes that are not on their way out.
 func (im *Image) staying() []*Node {
-	var out []*Node
-	for _, n := range im.SortedNodes() {
-		if n.Stays() {
-			out = append(out, n)
-		}
-	}
-	return out
+	return xslices.Filter(im.SortedNodes(), (*Node).Stays)
 }
 
 // PursueGoal takes the next step of a node towards its goal, if From is still the goal.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -184,12 +185,7 @@ func ResetAge(value string) (time.Duration, bool) {
 
 // GroupKey finds a setting of groups by name.
 func GroupKey(name string) (ConfigKey, bool) {
-	for _, k := range GroupKeys {
-		if k.Name == name {
-			return k, true
-		}
-	}
-	return ConfigKey{}, false
+	return xslices.Find(GroupKeys, func(k ConfigKey) bool { return k.Name == name })
 }
 
 // boundedSuffixes are the settings that brokers bound for each type of groups, without the type.

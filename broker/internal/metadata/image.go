@@ -324,10 +324,5 @@ func (m *Move) ReplicasChange() bool {
 	if len(m.From) != len(m.To) {
 		return true
 	}
-	for _, n := range m.To {
-		if !model.HasNode(m.From, n) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.To, func(n model.NodeID) bool { return !model.HasNode(m.From, n) })
 }

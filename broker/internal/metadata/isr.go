@@ -6,6 +6,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -90,11 +91,7 @@ func (c *AlterISR) decide(im *Image, _ Env) (Decision, error) {
 }
 
 func memberIDs(members []ISRMember) []model.NodeID {
-	ids := make([]model.NodeID, len(members))
-	for i, m := range members {
-		ids[i] = m.Node
-	}
-	return model.SortNodes(ids)
+	return model.SortNodes(xslices.Map(members, func(m ISRMember) model.NodeID { return m.Node }))
 }
 
 // judgeISR says why an ISR change is refused, or "".

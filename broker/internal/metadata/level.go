@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -201,10 +202,7 @@ type RaiseLevel struct {
 // decide raises the level of the cluster. There is no way back, since members may have
 // written what older builds do not read.
 func (c *RaiseLevel) decide(im *Image, _ Env) (Decision, error) {
-	to := c.To
-	if to == 0 {
-		to = LevelNewest
-	}
+	to := cmp.Or(c.To, LevelNewest)
 	switch {
 	case to > LevelNewest || to < Level1:
 		return Decision{}, refusal.New(refusal.InvalidArgument, "level",
@@ -232,10 +230,7 @@ func (c *RaiseLevel) decide(im *Image, _ Env) (Decision, error) {
 }
 
 func orUnknown(s string) string {
-	if s == "" {
-		return "unknown"
-	}
-	return s
+	return cmp.Or(s, "unknown")
 }
 
 // LevelResult is the level that the cluster writes, or would on a dry run.

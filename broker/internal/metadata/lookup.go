@@ -130,15 +130,6 @@ func count(loads map[model.NodeID]Load, partitions []*Partition, by int) {
 // PartitionCount is how many partitions there are.
 func (im *Image) PartitionCount() int { return im.partitions }
 
-// NodeEpochs maps each node to its current epoch.
-func (im *Image) NodeEpochs() map[model.NodeID]model.NodeEpoch {
-	out := make(map[model.NodeID]model.NodeEpoch, len(im.Nodes))
-	for id, n := range im.Nodes {
-		out[id] = n.Epoch
-	}
-	return out
-}
-
 // MinISR is the in-sync count that a partition of this topic needs before it
 // commits: the topic's min.insync.replicas, lowered to the number of replicas
 // that the partition has had before any running move adds to it.

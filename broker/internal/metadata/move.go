@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -160,10 +161,7 @@ func switchOver(im *Image, m *Move, p *Partition) (*Partition, error) {
 		}
 	}
 	np.Target, np.Adding, np.Removing, np.Operation = nil, nil, nil, 0
-	leader := m.Leader
-	if leader == model.NoNode {
-		leader = p.Leader
-	}
+	leader := cmp.Or(m.Leader, p.Leader)
 	if !model.HasNode(isr, leader) || !im.Unfenced(leader) || !p.mayLead(leader) {
 		leader = im.ChooseLeader(np)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -42,12 +43,8 @@ func (c *ReplaceNode) decide(im *Image, _ Env) (Decision, error) {
 
 // Successor is the node that is to take the place of another whose decommission has not begun, or nil.
 func (im *Image) Successor(old model.NodeID) *Node {
-	for _, n := range im.SortedNodes() {
-		if n.Replaces == old {
-			return n
-		}
-	}
-	return nil
+	found, _ := xslices.Find(im.SortedNodes(), func(n *Node) bool { return n.Replaces == old })
+	return found
 }
 
 // endReplacements forgets the replacements that a decommission begins, takes back, or makes impossible.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -77,10 +78,6 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 
 // LiveUnload is the unload of a node that has not ended, or nil.
 func (im *Image) LiveUnload(id model.NodeID) *Operation {
-	for _, o := range im.LiveOperations() {
-		if o.Kind == OpUnload && o.Node == id {
-			return o
-		}
-	}
-	return nil
+	found, _ := xslices.Find(im.LiveOperations(), func(o *Operation) bool { return o.Kind == OpUnload && o.Node == id })
+	return found
 }

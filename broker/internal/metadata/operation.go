@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -209,12 +210,8 @@ func sameNodes(a, b []model.NodeID) bool {
 }
 
 func (o *Operation) move(p model.Partition) *Move {
-	for _, m := range o.Moves {
-		if m.Partition == p {
-			return m
-		}
-	}
-	return nil
+	found, _ := xslices.Find(o.Moves, func(m *Move) bool { return m.Partition == p })
+	return found
 }
 
 func operationNotFound(id model.OperationID) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -149,10 +150,7 @@ func (im *Image) withoutKey() []*Node {
 }
 
 func someNodes(nodes []*Node) string {
-	names := make([]string, len(nodes))
-	for i, n := range nodes {
-		names[i] = n.ID.String()
-	}
+	names := xslices.Map(nodes, func(n *Node) string { return n.ID.String() })
 	if len(names) == 1 {
 		return "node " + names[0]
 	}

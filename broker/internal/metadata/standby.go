@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -115,9 +116,7 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 	if im.Level >= Level3 {
 		taken.Follows = s.withID(source.ID)
 	}
-	if taken.Dispatch == "" {
-		taken.Dispatch = source.Dispatch
-	}
+	taken.Dispatch = cmp.Or(taken.Dispatch, source.Dispatch)
 	if taken.Replicas == 0 && taken.DesiredReplicas == 0 {
 		taken.DesiredReplicas = source.DesiredReplicas
 	}

@@ -2,9 +2,11 @@ package metadata
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -64,12 +66,9 @@ func (r *MovesThrottled) apply(d *draft) { d.image.MoveThrottle = r.Throttle }
 
 // HasReplicationRate reports whether one of Kafka's replication throttles is set for any broker.
 func (im *Image) HasReplicationRate() bool {
-	for _, config := range im.BrokerConfig {
-		if config[BrokerLeaderRate] != "" || config[BrokerFollowerRate] != "" {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(im.BrokerConfig), func(config map[string]string) bool {
+		return config[BrokerLeaderRate] != "" || config[BrokerFollowerRate] != ""
+	})
 }
 
 // IsThrottled reports whether one of Kafka's replication throttles counts for a replica that catches up.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -96,10 +97,7 @@ func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
-	dispatch := c.Dispatch
-	if dispatch == "" {
-		dispatch = Reliable
-	}
+	dispatch := cmp.Or(c.Dispatch, Reliable)
 	if dispatch != Reliable && dispatch != NonReliable {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "dispatch strategy",
 			fmt.Sprintf("dispatch strategy is %q, expected reliable or non_reliable", dispatch), "")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func init() {
@@ -113,11 +114,9 @@ func (im *Image) underMinISR(changed *Topic) []Record {
 	after := *im
 	after.Topics = maps.Clone(im.Topics)
 	after.Topics[changed.ID] = changed
-	out := make([]Record, len(changed.Partitions))
-	for i, p := range changed.Partitions {
-		out[i] = &PartitionChanged{Partition: after.tidy(p.clone())}
-	}
-	return out
+	return xslices.Map(changed.Partitions, func(p *Partition) Record {
+		return &PartitionChanged{Partition: after.tidy(p.clone())}
+	})
 }
 
 // AddPartitions gives a topic more partitions, placed as those of a new topic are. Result:

@@ -6,7 +6,7 @@ package model
 import (
 	"encoding/hex"
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -70,15 +70,6 @@ type OperationID uint64
 
 // String prints the id as people see it: op-17.
 func (o OperationID) String() string { return "op-" + strconv.FormatUint(uint64(o), 10) }
-
-// ParseOperationID reads "op-17" or "17".
-func ParseOperationID(s string) (OperationID, error) {
-	n, err := strconv.ParseUint(strings.TrimPrefix(s, "op-"), 10, 64)
-	if err != nil || n == 0 {
-		return 0, fmt.Errorf("operation id %q: expected op-N with N of 1 or more, as printed by `cluster operations list`", s)
-	}
-	return OperationID(n), nil
-}
 
 // TopicID is the UUID of a topic. A topic deleted and created again under the
 // same name has another id.
@@ -159,27 +150,16 @@ func (p Partition) Compare(q Partition) int {
 
 // SortNodes sorts ids in place, ascending, and returns them.
 func SortNodes(ids []NodeID) []NodeID {
-	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
+	slices.Sort(ids)
 	return ids
 }
 
 // HasNode reports whether ids holds id.
 func HasNode(ids []NodeID, id NodeID) bool {
-	for _, n := range ids {
-		if n == id {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(ids, id)
 }
 
 // WithoutNode returns a copy of ids without id.
 func WithoutNode(ids []NodeID, id NodeID) []NodeID {
-	out := make([]NodeID, 0, len(ids))
-	for _, n := range ids {
-		if n != id {
-			out = append(out, n)
-		}
-	}
-	return out
+	return slices.DeleteFunc(append(make([]NodeID, 0, len(ids)), ids...), func(n NodeID) bool { return n == id })
 }

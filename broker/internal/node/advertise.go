@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -23,9 +24,7 @@ func parseListen(s string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if host == "" {
-		host = "0.0.0.0"
-	}
+	host = cmp.Or(host, "0.0.0.0")
 	return net.JoinHostPort(host, port), nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -43,10 +44,7 @@ func (b *backend) DeleteRecords(ctx context.Context, deletions []adminapi.Deleti
 	}
 	var asked sync.WaitGroup
 	for leader, positions := range at {
-		some := make([]adminapi.Deletion, len(positions))
-		for i, position := range positions {
-			some[i] = deletions[position]
-		}
+		some := xslices.Map(positions, func(position int) adminapi.Deletion { return deletions[position] })
 		asked.Go(func() {
 			switch node := im.Nodes[leader]; {
 			case node == nil:

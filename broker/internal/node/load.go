@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Sources are where settings come from, strongest first: a flag that was given,
@@ -158,12 +159,7 @@ func parseFile(path string, data []byte) (map[string]fileValue, error) {
 }
 
 func lookupKey(key string) (Setting, bool) {
-	for _, s := range Settings {
-		if s.Key() == key {
-			return s, true
-		}
-	}
-	return Setting{}, false
+	return xslices.Find(Settings, func(s Setting) bool { return s.Key() == key })
 }
 
 // scalar returns a value as it was typed. YAML's own guess of its type is ignored, so that `rack: 1` and `rack: 01`
@@ -209,9 +205,5 @@ func suggestion(key string) string {
 	if best != "" {
 		return fmt.Sprintf("did you mean %q?", best)
 	}
-	keys := make([]string, len(Settings))
-	for i, s := range Settings {
-		keys[i] = s.Key()
-	}
-	return "expected one of " + strings.Join(keys, ", ")
+	return "expected one of " + strings.Join(xslices.Map(Settings, Setting.Key), ", ")
 }

@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // HeldImage implements adminapi.Backend.
@@ -26,9 +28,7 @@ func (b *backend) PlanRecovery(ctx context.Context) (adminapi.ClusterRecovery, e
 		return adminapi.ClusterRecovery{}, err
 	}
 	out := adminapi.ClusterRecovery{Node: survey.Survivors[0].Node, Lost: survey.Lost, Image: survey.Image}
-	for _, one := range survey.Survivors {
-		out.Survivors = append(out.Survivors, one.Node)
-	}
+	out.Survivors = xslices.Map(survey.Survivors, func(one controlplane.Survivor) model.NodeID { return one.Node })
 	slices.Sort(out.Survivors)
 	if self, _ := b.Self(); self != out.Node {
 		return out, nil

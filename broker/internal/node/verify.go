@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/verify"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -58,10 +59,7 @@ func (b *backend) Verify(ctx context.Context, comparisons []adminapi.Comparison)
 // compare compares once, and returns what has to be looked at again.
 func (b *backend) compare(ctx context.Context, comparisons []*adminapi.Comparison) (again []*adminapi.Comparison) {
 	im := b.Image()
-	var ids []model.Partition
-	for _, c := range comparisons {
-		ids = append(ids, c.Partition)
-	}
+	ids := xslices.Map(comparisons, func(c *adminapi.Comparison) model.Partition { return c.Partition })
 	extents := b.extents(ctx, im, ids)
 	checks := map[model.Partition]*verify.Check{}
 	for _, c := range comparisons {

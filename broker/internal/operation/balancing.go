@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // BalancingMoves bounds a rebalance that the controller begins because the nodes have become uneven. What is left waits
@@ -34,11 +35,9 @@ func BalancingWaits(im *metadata.Image, now time.Time) string {
 	}
 	missing := 0
 	for _, t := range im.Topics {
-		for _, p := range t.Partitions {
-			if len(p.ISR) < len(p.Replicas) {
-				missing++
-			}
-		}
+		missing += xslices.Count(t.Partitions, func(p *metadata.Partition) bool {
+			return len(p.ISR) < len(p.Replicas)
+		})
 	}
 	if missing > 0 {
 		if missing == 1 {

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // step is what comes next for one move. At most one of command and wait is set;
@@ -141,12 +142,9 @@ func (v *mover) endangers(m *metadata.Move, p *metadata.Partition) bool {
 	if len(p.ISR) == len(p.Replicas) || len(p.ISR) > v.image.MinISR(p) {
 		return false
 	}
-	for _, id := range m.From {
-		if !model.HasNode(m.To, id) && model.HasNode(p.ISR, id) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.From, func(id model.NodeID) bool {
+		return !model.HasNode(m.To, id) && model.HasNode(p.ISR, id)
+	})
 }
 
 // waitsInCircle reports that a move would wait for dead nodes which are being unloaded, while their unload waits for
@@ -212,12 +210,7 @@ func (v *mover) stalls(p *metadata.Partition, id model.NodeID) bool {
 
 // switchable is metadata's condition of the switch, apart from fenced nodes.
 func switchable(im *metadata.Image, p *metadata.Partition) bool {
-	staying := 0
-	for _, id := range p.ISR {
-		if !model.HasNode(p.Removing, id) {
-			staying++
-		}
-	}
+	staying := xslices.Count(p.ISR, func(id model.NodeID) bool { return !model.HasNode(p.Removing, id) })
 	for _, id := range p.Adding {
 		if !model.HasNode(p.ISR, id) || !im.Unfenced(id) {
 			return false
@@ -269,32 +262,14 @@ func mayTakeOver(s metadata.NodeState) bool {
 }
 
 func arriving(m *metadata.Move) []model.NodeID {
-	var out []model.NodeID
-	for _, id := range m.To {
-		if !model.HasNode(m.From, id) {
-			out = append(out, id)
-		}
-	}
-	return out
+	return xslices.Filter(m.To, func(id model.NodeID) bool { return !model.HasNode(m.From, id) })
 }
 
 // nodesOf names nodes in a sentence.
 func nodesOf(ids []model.NodeID) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = nodeObject(id)
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(xslices.Map(ids, nodeObject), ", ")
 }
 
 func sameNodes(a, b []model.NodeID) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for _, id := range a {
-		if !model.HasNode(b, id) {
-			return false
-		}
-	}
-	return true
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(id model.NodeID) bool { return !model.HasNode(b, id) })
 }

@@ -1,12 +1,14 @@
 package operation
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A node that joined by itself, or that is being decommissioned, has a goal in the metadata. Pursue
@@ -87,23 +89,15 @@ func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursui
 
 // newcomer reports whether another node will be active in a moment: then one balancing does for both.
 func newcomer(im *metadata.Image) bool {
-	for _, n := range im.Nodes {
-		if n.Goal == metadata.GoalServe && n.Epoch != 0 && !n.Fenced {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(im.Nodes), func(n *metadata.Node) bool {
+		return n.Goal == metadata.GoalServe && n.Epoch != 0 && !n.Fenced
+	})
 }
 
 // isAnyJoining reports whether a node is on its way into service. An unload that began before it is active would find
 // no room for the replicas, and the next one would have to wait for unloadPause.
 func isAnyJoining(im *metadata.Image) bool {
-	for _, n := range im.Nodes {
-		if n.Goal == metadata.GoalServe {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(im.Nodes), func(n *metadata.Node) bool { return n.Goal == metadata.GoalServe })
 }
 
 // leave drains a node, and removes it once it is empty.

@@ -1,8 +1,11 @@
 package operation
 
 import (
+	"maps"
+
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // DiskState says whether a node takes records.
@@ -23,12 +26,7 @@ type Disks map[model.NodeID]DiskState
 
 // anyBad reports that some node takes no records.
 func (d Disks) anyBad() bool {
-	for _, state := range d {
-		if state.takesNothing() {
-			return true
-		}
-	}
-	return false
+	return xslices.Any(maps.Values(d), DiskState.takesNothing)
 }
 
 // Relief lists the hand-overs that take partitions off leaders whose disk is full or

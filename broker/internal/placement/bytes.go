@@ -3,6 +3,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Bytes are evened out last, and without making replicas or leaders less even: a partition
@@ -112,12 +114,9 @@ func (s *state) bestExchange(from, to *node) exchange {
 // bySize lists what one node holds and the other could, the smallest first.
 func (s *state) bySize(from, to *node) []*part {
 	s.looks += len(from.held)
-	var out []*part
-	for _, p := range from.held {
-		if p.movable() && s.mayHold(p, from.ID, to.ID) == allowed {
-			out = append(out, p)
-		}
-	}
+	out := xslices.Filter(from.held, func(p *part) bool {
+		return p.movable() && s.mayHold(p, from.ID, to.ID) == allowed
+	})
 	slices.SortStableFunc(out, func(a, b *part) int { return cmp.Compare(a.bytes, b.bytes) })
 	return out
 }

@@ -10,17 +10,15 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // plan turns the changed partitions into ordered moves, bounded by maxMoves
 // (0: no bound), and the notes taken on the way into findings.
 func (s *state) plan(kind metadata.OperationKind, subject string, about model.NodeID, order orderBy, maxMoves int) Plan {
-	var changed []*part
-	for _, p := range s.parts {
-		if !p.locked && (p.relocated() || p.leader != p.Leader) {
-			changed = append(changed, p)
-		}
-	}
+	changed := xslices.Filter(s.parts, func(p *part) bool {
+		return !p.locked && (p.relocated() || p.leader != p.Leader)
+	})
 	o := newOrderer(s)
 	chosen := o.order(changed, order, maxMoves)
 	kept := make(map[*part]bool, len(chosen))
@@ -140,11 +138,7 @@ func (o *orderer) of(id model.NodeID) *load {
 }
 
 func (o *orderer) all(ids []model.NodeID) []*load {
-	out := make([]*load, len(ids))
-	for i, id := range ids {
-		out[i] = o.of(id)
-	}
-	return out
+	return xslices.Map(ids, o.of)
 }
 
 // order picks moves one after the other. With a bound it stops there and drops

@@ -64,12 +64,7 @@ func (p Plan) Empty() bool { return len(p.Moves) == 0 }
 
 // Has reports whether a finding of this severity is in the plan.
 func (p Plan) Has(s Severity) bool {
-	for _, f := range p.Findings {
-		if f.Severity == s {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Severity == s })
 }
 
 // Severity says how much a finding matters.

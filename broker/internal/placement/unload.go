@@ -3,11 +3,13 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Unload plans to empty a node: every replica that has another home moves
@@ -174,12 +176,9 @@ func Movable(w World, id model.NodeID) []model.Partition {
 }
 
 func (s *state) anyLeaves(id model.NodeID) bool {
-	for _, p := range s.parts {
-		if !p.locked && model.HasNode(p.Replicas, id) && !p.on(id) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.parts, func(p *part) bool {
+		return !p.locked && model.HasNode(p.Replicas, id) && !p.on(id)
+	})
 }
 
 // obstacle is the goal that keeps p's replica on node id: a full disk when that
@@ -196,12 +195,7 @@ func (s *state) obstacle(p *part, id model.NodeID) refusal.Reason {
 // homesLeft says how many nodes beside id could take replicas, and why they do
 // not take this one.
 func (s *state) homesLeft(id model.NodeID) string {
-	n := 0
-	for _, t := range s.targets() {
-		if t.ID != id {
-			n++
-		}
-	}
+	n := xslices.Count(s.targets(), func(t *node) bool { return t.ID != id })
 	if n == 0 {
 		return "no other node can take replicas now"
 	}

@@ -3,6 +3,8 @@ package refusal
 import (
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Finding is one thing that a check made before a change noticed. One of severity error blocks the
@@ -64,10 +66,7 @@ const SampleMax = 3
 // Blocked is one refusal for every finding that blocks a change, of which there must be one. The first
 // gives the reason and the advice. What names the change, as in "promote node 4".
 func Blocked[S Named](subject S, what string, blockers []Finding) *Refusal {
-	messages := make([]string, len(blockers))
-	for i, b := range blockers {
-		messages[i] = b.Message
-	}
+	messages := xslices.Map(blockers, func(b Finding) string { return b.Message })
 	message := strings.Join(messages, "; ")
 	if what != "" {
 		message = "cannot " + what + ": " + message

@@ -5,9 +5,11 @@
 package refusal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 )
 
 // Kind groups reasons by what a caller can do about them.
@@ -69,11 +71,8 @@ func New[S Named](reason Reason, subject S, message, advice string) *Refusal {
 
 // As returns the refusal in err's chain, or nil.
 func As(err error) *Refusal {
-	var r *Refusal
-	if errors.As(err, &r) {
-		return r
-	}
-	return nil
+	r, _ := errors.AsType[*Refusal](err)
+	return r
 }
 
 // Is reports whether err is a refusal with this reason.
@@ -83,19 +82,7 @@ func Is(err error, reason Reason) bool {
 }
 
 // Reasons lists every reason, sorted.
-func Reasons() []Reason {
-	out := make([]Reason, 0, len(kinds))
-	for r := range kinds {
-		out = append(out, r)
-	}
-	sort.Slice(out, func(i, j int) bool { return out[i] < out[j] })
-	return out
-}
+func Reasons() []Reason { return slices.Sorted(maps.Keys(kinds)) }
 
 // KindOf returns the kind of a reason, Internal when it is unknown.
-func KindOf(reason Reason) Kind {
-	if k, ok := kinds[reason]; ok {
-		return k
-	}
-	return Internal
-}
+func KindOf(reason Reason) Kind { return cmp.Or(kinds[reason], Internal) }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -75,12 +76,8 @@ type Replica struct {
 
 // New makes a replica over an open log. It has no role until Assign.
 func New(cfg Config, id model.Partition, log *segment.Log) *Replica {
-	if cfg.LagMax == 0 {
-		cfg.LagMax = DefaultLagMax
-	}
-	if cfg.MaxBatchBytes == 0 {
-		cfg.MaxBatchBytes = DefaultMaxBatchBytes
-	}
+	cfg.LagMax = cmp.Or(cfg.LagMax, DefaultLagMax)
+	cfg.MaxBatchBytes = cmp.Or(cfg.MaxBatchBytes, DefaultMaxBatchBytes)
 	cfg.MinISR = max(1, cfg.MinISR)
 	if cfg.Change == nil {
 		cfg.Change = func(change func() error) error { return change() }

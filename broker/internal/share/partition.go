@@ -415,17 +415,6 @@ func (p *Partition) advance() {
 	p.runs = slices.Delete(p.runs, 0, n)
 }
 
-// Deadline is when the next lock ends; zero when there is none.
-func (p *Partition) Deadline() time.Time {
-	var out time.Time
-	for _, r := range p.runs {
-		if r.member != "" && (out.IsZero() || r.until.Before(out)) {
-			out = r.until
-		}
-	}
-	return out
-}
-
 // IsChanged reports whether State gives another one than before.
 func (p *Partition) IsChanged() bool { return p.changed }
 

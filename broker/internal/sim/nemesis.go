@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // beginNemesis schedules faults until the cluster is healed. How wild a run is
@@ -27,12 +28,7 @@ func (s *Sim) beginNemesis() {
 
 func (s *Sim) strike(downMax int) {
 	running := func(n *node) bool { return n.running() }
-	down := 0
-	for _, n := range s.nodes {
-		if !n.running() && !n.removed && n.life > 0 {
-			down++
-		}
-	}
+	down := xslices.Count(s.nodes, func(n *node) bool { return !n.running() && !n.removed && n.life > 0 })
 	switch s.random.IntN(10) {
 	case 0, 1, 2:
 		if n := s.anyNode(running); n != nil && down < downMax {

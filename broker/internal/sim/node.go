@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -416,10 +417,7 @@ func (n *node) maintain() {
 
 // sorted lists the replicas in an order that does not change between runs.
 func (n *node) sorted() []*local {
-	out := make([]*local, 0, len(n.replicas))
-	for _, l := range n.replicas {
-		out = append(out, l)
-	}
+	out := slices.Collect(maps.Values(n.replicas))
 	slices.SortFunc(out, func(a, b *local) int { return a.replica.Partition().Compare(b.replica.Partition()) })
 	return out
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"hash/fnv"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Config bounds a run. The zero value takes the defaults.
@@ -105,12 +107,8 @@ func newSim(seed uint64, cfg Config) *Sim {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3 + random.IntN(2)
 	}
-	if cfg.Faults == 0 {
-		cfg.Faults = 8 * time.Second
-	}
-	if cfg.Live == 0 {
-		cfg.Live = 60 * time.Second
-	}
+	cfg.Faults = cmp.Or(cfg.Faults, 8*time.Second)
+	cfg.Live = cmp.Or(cfg.Live, 60*time.Second)
 	h := fnv.New64a()
 	start := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := &Sim{
@@ -242,22 +240,13 @@ func (s *Sim) between(low, high time.Duration) time.Duration {
 func (s *Sim) oneIn(n int) bool { return s.random.IntN(n) == 0 }
 
 func (s *Sim) node(id model.NodeID) *node {
-	for _, n := range s.nodes {
-		if n.id == id {
-			return n
-		}
-	}
-	return nil
+	found, _ := xslices.Find(s.nodes, func(n *node) bool { return n.id == id })
+	return found
 }
 
 // anyNode draws a node that satisfies ok, or nil.
 func (s *Sim) anyNode(ok func(*node) bool) *node {
-	var fit []*node
-	for _, n := range s.nodes {
-		if ok(n) {
-			fit = append(fit, n)
-		}
-	}
+	fit := xslices.Filter(s.nodes, ok)
 	if len(fit) == 0 {
 		return nil
 	}

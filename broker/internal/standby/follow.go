@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -135,19 +136,11 @@ func (f *follower) look(ctx context.Context) (err error) {
 
 // hasOrphans reports that a partition waits for an election at the source.
 func (f *follower) hasOrphans() bool {
-	for _, p := range f.parts {
-		if f.layout.leaderOf(p.id.Index) == model.NoNode {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.parts, func(p *part) bool { return f.layout.leaderOf(p.id.Index) == model.NoNode })
 }
 
 func (f *follower) askForLook() {
-	select {
-	case f.doubt <- struct{}{}:
-	default:
-	}
+	sleep.Wake(f.doubt)
 }
 
 var errNoStandby = errors.New("the topic follows no other one any more")

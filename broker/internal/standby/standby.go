@@ -63,10 +63,7 @@ func Start(cfg Config) *Standbys {
 	s.work.Go(s.run)
 	cfg.Control.OnImage(func(old, new *metadata.Image) {
 		if old == nil || old.Revision != new.Revision {
-			select {
-			case s.kick <- struct{}{}:
-			default:
-			}
+			sleep.Wake(s.kick)
 		}
 	})
 	return s

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -78,9 +79,7 @@ func (c *confirmations) confirmMarker(number uint64) {
 // fail answers all that wait; nothing is confirmed afterwards.
 func (c *confirmations) fail(why error) {
 	c.mu.Lock()
-	if c.failed == nil {
-		c.failed = why
-	}
+	c.failed = cmp.Or(c.failed, why)
 	waiting := c.waiting
 	c.waiting = nil
 	c.mu.Unlock()

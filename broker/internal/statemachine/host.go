@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Control is the control plane as a host uses it.
@@ -113,9 +115,7 @@ func Start[M Machine](cfg Config[M]) *Host[M] {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.SnapshotBytes == 0 {
-		cfg.SnapshotBytes = 8 << 20
-	}
+	cfg.SnapshotBytes = cmp.Or(cfg.SnapshotBytes, 8<<20)
 	h := &Host[M]{cfg: cfg, kick: make(chan struct{}, 1), partitions: map[int32]*Partition[M]{}}
 	h.work.idle.L = &h.work.mu
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -166,10 +166,7 @@ func (w *workers) Wait() {
 }
 
 func (h *Host[M]) wake() {
-	select {
-	case h.kick <- struct{}{}:
-	default:
-	}
+	sleep.Wake(h.kick)
 }
 
 // now is the time that machines are told, and may write to their logs.
@@ -259,11 +256,7 @@ func (h *Host[M]) reconcile(old, im *metadata.Image) {
 func (h *Host[M]) Partitions() []*Partition[M] {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	out := make([]*Partition[M], 0, len(h.partitions))
-	for _, p := range h.partitions {
-		out = append(out, p)
-	}
-	return out
+	return slices.Collect(maps.Values(h.partitions))
 }
 
 // PartitionOf is the index of a key's partition: Java's String.hashCode modulo the
@@ -362,9 +355,7 @@ const (
 func (h *Host[M]) Find(key string) (*Partition[M], error) {
 	p, err := h.find(key)
 	for until := time.Now().Add(loadWait); err == ErrLoading && time.Now().Before(until); {
-		select {
-		case <-time.After(loadPoll):
-		case <-h.ctx.Done():
+		if sleep.For(h.ctx, loadPoll) != nil {
 			return nil, ErrNotCoordinator
 		}
 		p, err = h.find(key)

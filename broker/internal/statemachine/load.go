@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -45,12 +46,7 @@ func (p *Partition[M]) load() {
 }
 
 // pause waits between two attempts, or until the partition is given up.
-func (p *Partition[M]) pause() {
-	select {
-	case <-p.ctx.Done():
-	case <-time.After(reloadPause):
-	}
-}
+func (p *Partition[M]) pause() { _ = sleep.For(p.ctx, reloadPause) }
 
 // begin serves what was replayed.
 func (p *Partition[M]) begin(machine M, size int) {

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The versions of Kafka's record formats that are written and read.
@@ -66,26 +67,16 @@ func millis(t time.Time) int64 {
 }
 
 func (t *transaction) appendPartitions(b []byte) []byte {
-	sorted := partitionsOf(t)
-	topics := 0
-	for i, at := range sorted {
-		if i == 0 || sorted[i-1].Topic != at.Topic {
-			topics++
-		}
-	}
-	b = binary.AppendUvarint(b, uint64(topics+1))
-	for len(sorted) > 0 {
-		n := 0
-		for n < len(sorted) && sorted[n].Topic == sorted[0].Topic {
-			n++
-		}
-		b = binary.AppendUvarint(b, uint64(len(sorted[0].Topic)+1))
-		b = append(b, sorted[0].Topic...)
-		b = binary.AppendUvarint(b, uint64(n+1))
-		for _, at := range sorted[:n] {
+	topics := xslices.Runs(partitionsOf(t), func(at model.TopicPartition) string { return at.Topic })
+	b = binary.AppendUvarint(b, uint64(len(topics)+1))
+	for _, run := range topics {
+		b = binary.AppendUvarint(b, uint64(len(run[0].Topic)+1))
+		b = append(b, run[0].Topic...)
+		b = binary.AppendUvarint(b, uint64(len(run)+1))
+		for _, at := range run {
 			b = binary.BigEndian.AppendUint32(b, uint32(at.Partition))
 		}
-		b, sorted = append(b, 0), sorted[n:]
+		b = append(b, 0)
 	}
 	return b
 }

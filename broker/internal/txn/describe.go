@@ -6,15 +6,12 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // List describes every transactional id, sorted.
 func (s *State) List() []Listed {
-	out := make([]Listed, 0, len(s.byID))
-	for _, id := range s.IDs() {
-		out = append(out, s.byID[id].listed())
-	}
-	return out
+	return xslices.Map(s.IDs(), func(id ID) Listed { return s.byID[id].listed() })
 }
 
 func (t *transaction) listed() Listed {

@@ -1,8 +1,9 @@
 package vfs
 
 import (
+	"maps"
 	"math/rand/v2"
-	"sort"
+	"slices"
 )
 
 // sector is the unit in which an unsynced write survives or not.
@@ -61,11 +62,7 @@ func (c *cloner) clone(n *memoryNode) *memoryNode {
 			}
 		}
 	}
-	sorted := make([]string, 0, len(names))
-	for name := range names {
-		sorted = append(sorted, name)
-	}
-	sort.Strings(sorted)
+	sorted := slices.Sorted(maps.Keys(names))
 	for _, name := range sorted {
 		node := c.clone(names[name])
 		out.names[name], out.durableNames[name] = node, node

@@ -1,11 +1,13 @@
 package vfs
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -250,11 +252,7 @@ func (m *Memory) List(dir string) ([]string, error) {
 	if !node.dir {
 		return nil, pathError("readdir", dir, fmt.Errorf("not a directory"))
 	}
-	names := make([]string, 0, len(node.names))
-	for name := range node.names {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(node.names))
 	return names, nil
 }
 
@@ -345,17 +343,10 @@ func (f *memoryFile) ReadAt(b []byte, at int64) (int, error) {
 	if at < 0 {
 		return 0, pathError("read", f.name, fs.ErrInvalid)
 	}
-	if at >= int64(len(f.node.data)) {
-		if len(b) == 0 {
-			return 0, nil
-		}
-		return 0, io.EOF
+	if len(b) == 0 {
+		return 0, nil
 	}
-	n := copy(b, f.node.data[at:])
-	if n < len(b) {
-		return n, io.EOF
-	}
-	return n, nil
+	return bytes.NewReader(f.node.data).ReadAt(b, at)
 }
 
 func (f *memoryFile) WriteAt(b []byte, at int64) (int, error) {

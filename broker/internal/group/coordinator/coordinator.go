@@ -94,9 +94,8 @@ func (c *Coordinator) Close() {
 }
 
 var (
-	errNotCoordinator = statemachine.ErrNotCoordinator
-	errUnavailable    = statemachine.ErrUnavailable
-	errLongGroup      = refusal.New(refusal.InvalidGroup, "group", "the name of the group has more than 32767 bytes", "use a shorter group id")
+	errUnavailable = statemachine.ErrUnavailable
+	errLongGroup   = refusal.New(refusal.InvalidGroup, "group", "the name of the group has more than 32767 bytes", "use a shorter group id")
 )
 
 // GroupCoordinator implements kafka.Groups.

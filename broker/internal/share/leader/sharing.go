@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // Control is the control plane as share groups use it.
@@ -174,26 +175,19 @@ func (s *Sharing) forget(p *partition) {
 
 // tick ends locks whose time is over, while there are any partitions.
 func (s *Sharing) tick() {
-	tick := time.NewTicker(tickInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case now := <-tick.C:
-			for _, p := range s.all() {
-				if p.err != nil {
-					s.forgetUnused(p)
-					continue
-				}
-				limits := p.limits()
-				_ = p.do(func(state *share.Partition) (bool, error) {
-					state.Configure(limits)
-					return state.Tick(now), nil
-				})
-				if p.save() == nil {
-					s.forgetUnused(p)
-				}
+	for now := range sleep.Every(s.ctx, tickInterval) {
+		for _, p := range s.all() {
+			if p.err != nil {
+				s.forgetUnused(p)
+				continue
+			}
+			limits := p.limits()
+			_ = p.do(func(state *share.Partition) (bool, error) {
+				state.Configure(limits)
+				return state.Tick(now), nil
+			})
+			if p.save() == nil {
+				s.forgetUnused(p)
 			}
 		}
 		if !s.goesOn() {

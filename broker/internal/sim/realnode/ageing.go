@@ -175,13 +175,10 @@ func (a *ageing) judge() {
 	older, younger := a.tolerance()
 	var ages recordage.Ages
 	var asked time.Time
-	if !c.until("tell the ages of records", healBound, func() string {
-		var err error
+	if !c.retry("tell the ages of records", healBound, func() (err error) {
 		asked = time.Now()
-		if _, ages, err = a.look(agedTopic); err != nil {
-			return err.Error()
-		}
-		return ""
+		_, ages, err = a.look(agedTopic)
+		return err
 	}) {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const backupPart = "backup"
@@ -105,11 +106,8 @@ func (b *backups) command(c *cluster, isTroubled bool, do func(context.Context, 
 
 // adminClient is the product's client, on the machine of the clients.
 func (c *cluster) adminClient() *client.Client {
-	options := client.Options{Dial: c.net.PowerOn(clientHost).Dial}
-	for _, m := range c.all() {
-		options.Endpoints = append(options.Endpoints, m.config.AdminAddr)
-	}
-	admin, err := client.New(options)
+	endpoints := xslices.Map(c.all(), func(m *machine) string { return m.config.AdminAddr })
+	admin, err := client.New(client.Options{Endpoints: endpoints, Dial: c.net.PowerOn(clientHost).Dial})
 	if err != nil {
 		panic(err) // The addresses are well-formed.
 	}

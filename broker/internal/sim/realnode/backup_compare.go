@@ -117,14 +117,11 @@ func readLogs(c *cluster, topics []string) map[string][]*partitionLog {
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{}))
 	defer cl.Close()
 	var starts, ends kadm.ListedOffsets
-	if !c.until("list the offsets", readBound, func() string {
+	if !c.retry("list the offsets", readBound, func() error {
 		var err1, err2 error
 		starts, err1 = kadm.NewClient(cl).ListStartOffsets(ctx, topics...)
 		ends, err2 = kadm.NewClient(cl).ListCommittedOffsets(ctx, topics...)
-		if err := errors.Join(err1, err2, starts.Error(), ends.Error()); err != nil {
-			return err.Error()
-		}
-		return ""
+		return errors.Join(err1, err2, starts.Error(), ends.Error())
 	}) {
 		return nil
 	}
@@ -232,14 +229,11 @@ func (e *evidence) compareMetadata(restored *metadata.Image) error {
 
 func (e *evidence) comparePositions(target *cluster, m *backup.Manifest) error {
 	var got map[position]kadm.Offset
-	target.until("read the positions of groups", readBound, func() string {
+	target.retry("read the positions of groups", readBound, func() (err error) {
 		ctx, cancel := context.WithTimeout(target.ctx, callTimeout)
 		defer cancel()
-		var err error
-		if got, err = readPositions(ctx, target); err != nil {
-			return err.Error()
-		}
-		return ""
+		got, err = readPositions(ctx, target)
+		return err
 	})
 	topics := map[string]backup.Topic{}
 	for _, t := range m.Topics {

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Bounds of a run, in virtual time unless they say otherwise.
@@ -192,9 +193,7 @@ func run(setup Setup) Result {
 	c.end()
 	r := Result{Seed: setup.Seed, Violation: c.violation, Counts: c.counts, Traffic: c.net.Checksum()}
 	r.Counts.Virtual = time.Since(c.trace.begin) - graveTime
-	for _, f := range c.plan.faults {
-		r.Faults = append(r.Faults, f.String())
-	}
+	r.Faults = xslices.Map(c.plan.faults, fault.String)
 	if c.violation != nil || setup.Traced {
 		r.Trace = c.trace.all()
 	}
@@ -294,11 +293,7 @@ func (c *cluster) all() []*machine {
 
 // brokerAddrs are where the clients find the brokers.
 func (c *cluster) brokerAddrs() []string {
-	var out []string
-	for _, m := range c.all() {
-		out = append(out, m.config.BrokerAddr)
-	}
-	return out
+	return xslices.Map(c.all(), func(m *machine) string { return m.config.BrokerAddr })
 }
 
 // machine by its number.
@@ -411,4 +406,14 @@ func (c *cluster) settled() string {
 		}
 	}
 	return c.operator.missing()
+}
+
+// retry is until for a call that has to succeed.
+func (c *cluster) retry(what string, bound time.Duration, try func() error) bool {
+	return c.until(what, bound, func() string {
+		if err := try(); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 }

@@ -270,7 +270,7 @@ func (g *consumers) goesOn() bool {
 }
 
 // ask sends one request, whose answer is waited for at most for its own time and a bit.
-func ask[Response any](c *cluster, client requester, request kmsg.Request, within time.Duration) (Response, error) {
+func ask[Response any](c *cluster, client kmsg.Requestor, request kmsg.Request, within time.Duration) (Response, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, within+requestTimeout)
 	defer cancel()
 	answer, err := client.Request(ctx, request)
@@ -279,11 +279,6 @@ func ask[Response any](c *cluster, client requester, request kmsg.Request, withi
 		return none, err
 	}
 	return answer.(Response), nil
-}
-
-// requester is a client that finds the right broker, or a broker.
-type requester interface {
-	Request(ctx context.Context, request kmsg.Request) (kmsg.Response, error)
 }
 
 // groupResource is the type of a group's settings.

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // kind is one kind of fault.
@@ -289,12 +290,8 @@ func aim(content []byte, random *rand.Rand) int {
 }
 
 func kindNamed(name string) *kind {
-	for _, k := range slices.Concat(kinds, identityKinds) {
-		if k.name == name {
-			return k
-		}
-	}
-	return nil
+	found, _ := xslices.Find(slices.Concat(kinds, identityKinds), func(k *kind) bool { return k.name == name })
+	return found
 }
 
 // KnownKinds reports whether there is a kind of each name.

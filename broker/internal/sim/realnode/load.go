@@ -17,6 +17,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // steadyTopic exists from the beginning to the end of a run.
@@ -319,12 +320,8 @@ func numberOf(r *kgo.Record) int {
 }
 
 func (l *load) stream(topic string, partition int32) *stream {
-	for _, s := range l.streams {
-		if s.topic == topic && s.partition == partition {
-			return s
-		}
-	}
-	return nil
+	found, _ := xslices.Find(l.streams, func(s *stream) bool { return s.topic == topic && s.partition == partition })
+	return found
 }
 
 // follow reads what is committed while it comes. What a consumer was given must never
@@ -336,8 +333,7 @@ func (l *load) follow() {
 			return
 		}
 		fetches.EachError(func(topic string, partition int32, err error) {
-			var lost *kgo.ErrDataLoss
-			if errors.As(err, &lost) {
+			if lost, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
 				l.toldOfLoss(l.stream(topic, partition), lost)
 			}
 		})

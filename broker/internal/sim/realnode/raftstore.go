@@ -1,6 +1,7 @@
 package realnode
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -133,9 +134,7 @@ func (s *raftStore) apply(c change) {
 	defer s.mu.Unlock()
 	for _, l := range c.Logs {
 		s.logs[l.Index] = l
-		if s.first == 0 {
-			s.first = l.Index
-		}
+		s.first = cmp.Or(s.first, l.Index)
 		s.last = l.Index
 	}
 	for k, v := range c.Keys {

@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"os"
@@ -113,9 +114,7 @@ func (c *conn) expectReset() {
 
 // fail makes this end useless; network.mu is held.
 func (c *conn) fail(err error) {
-	if c.err == nil {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, err)
 	c.readable.Broadcast()
 	c.writable.Broadcast()
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 type address struct{ host, port string }
@@ -117,12 +119,8 @@ func (m *Machine) Dial(ctx context.Context, _, to string) (net.Conn, error) {
 		if wait == 0 {
 			return nil, dialError(host, port, syscall.ENETUNREACH)
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return nil, dialError(host, port, ctx.Err())
+		if err := sleep.For(ctx, wait); err != nil {
+			return nil, dialError(host, port, err)
 		}
 		if !heard {
 			continue

@@ -2,6 +2,7 @@ package simnet
 
 import (
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -145,10 +146,7 @@ func (n *Network) Reset(a, b string) {
 
 // sorted lists the connections by age; n.mu is held.
 func (n *Network) sorted() []*conn {
-	out := make([]*conn, 0, len(n.conns))
-	for c := range n.conns {
-		out = append(out, c)
-	}
+	out := slices.Collect(maps.Keys(n.conns))
 	slices.SortFunc(out, func(a, b *conn) int { return a.order - b.order })
 	return out
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/txn"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -29,9 +30,7 @@ func (c *Coordinator) writeMarkers(ctx context.Context, e txn.Ending) bool {
 		if left = c.tryMarkers(ctx, e.Marker, left); len(left) == 0 {
 			return true
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/txn"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // partition is the transactional ids of one partition of the internal topic, as a state machine that statemachine.Host runs.
@@ -134,11 +135,7 @@ func (p *partition) TopicsChanged(time.Time, *metadata.Image, statemachine.Write
 // Keys implements statemachine.Machine.
 func (p *partition) Keys() []string {
 	ids := p.state.IDs()
-	out := make([]string, len(ids))
-	for i, id := range ids {
-		out[i] = string(id)
-	}
-	return out
+	return xslices.Map(ids, func(id txn.ID) string { return string(id) })
 }
 
 // Snapshot implements statemachine.Machine.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // LoadToRestore is LoadToRestoreTopics for all topics.
@@ -70,10 +71,7 @@ func loadLatest(ctx context.Context, store Store, id string, topics []string) (*
 	case len(candidates) == 1:
 		return newestWith(candidates[0], topics)
 	}
-	var newest []*Manifest
-	for _, recent := range candidates {
-		newest = append(newest, recent[0])
-	}
+	newest := xslices.Map(candidates, func(recent []*Manifest) *Manifest { return recent[0] })
 	return nil, ambiguous(newest)
 }
 

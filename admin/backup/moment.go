@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -82,10 +83,7 @@ func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.KafkaName
-	}
+	names := xslices.Map(topics, func(t Topic) string { return t.KafkaName })
 	// The ends come last, so that they lie behind the markers of all records before the stable offsets.
 	starts, err1 := c.admin.ListStartOffsets(ctx, names...)
 	stables, err2 := c.admin.ListCommittedOffsets(ctx, names...)

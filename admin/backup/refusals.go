@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The reasons that this package gives beside those of the cluster.
@@ -128,10 +129,7 @@ func nameTaken(aside, topic string) error {
 }
 
 func busyGroups(groups []string) error {
-	shown := make([]string, len(groups))
-	for i, g := range groups {
-		shown[i] = text.Show(g)
-	}
+	shown := xslices.Map(groups, text.Show)
 	return &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: "GROUP_NOT_EMPTY", Subject: shown[0],
 		Message: "the topics stay closed, because these groups have members and a coordinator of an older release, " +

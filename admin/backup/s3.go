@@ -121,8 +121,7 @@ func (b *bucket) Get(ctx context.Context, name string, buf []byte) ([]byte, erro
 	if err == nil {
 		buf, err = readInto(buf, object, info.Size)
 	}
-	var answer minio.ErrorResponse
-	if errors.As(err, &answer) && answer.Code == minio.NoSuchKey {
+	if answer, ok := errors.AsType[minio.ErrorResponse](err); ok && answer.Code == minio.NoSuchKey {
 		return nil, fmt.Errorf("read backup from bucket %s: %s: %w", b.name, b.prefix+name, ErrNotFound)
 	}
 	if err != nil {

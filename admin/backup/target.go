@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -47,11 +48,7 @@ type target struct {
 }
 
 func topicsOf(targets []*target) []Topic {
-	out := make([]Topic, len(targets))
-	for i, t := range targets {
-		out[i] = t.Topic
-	}
-	return out
+	return xslices.Map(targets, func(t *target) Topic { return t.Topic })
 }
 
 func (t *target) hasChunks() bool {

@@ -1,11 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -42,10 +42,7 @@ func (a *app) accessStatusCommand() *cobra.Command {
 					} else {
 						fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
 					}
-					roles := "no role"
-					if len(r.GetRoles()) > 0 {
-						roles = strings.Join(r.GetRoles(), ", ")
-					}
+					roles := cmp.Or(strings.Join(r.GetRoles(), ", "), "no role")
 					fmt.Fprintf(w, "You are %s, with %s, and may call %d admin methods.\n", r.GetPrincipal(), roles, len(r.GetMay()))
 					if len(r.GetAdmins()) > 0 {
 						fmt.Fprintf(w, "Admins: %s\n", strings.Join(r.GetAdmins(), ", "))
@@ -108,7 +105,7 @@ func (a *app) accessExplainCommand() *cobra.Command {
 func arguments(names, example string) cobra.PositionalArgs {
 	return func(command *cobra.Command, args []string) error {
 		if want := len(strings.Fields(names)); len(args) != want {
-			return &usageError{message: fmt.Sprintf("%d arguments, expected %d: %s", len(args), want, names), advice: fmt.Sprintf("for example: %s %s", command.CommandPath(), example), command: command.CommandPath()}
+			return misuse(command, fmt.Sprintf("%d arguments, expected %d: %s", len(args), want, names), fmt.Sprintf("for example: %s %s", command.CommandPath(), example))
 		}
 		return nil
 	}
@@ -143,9 +140,7 @@ func (a *app) aclsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List the rules", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Access.ListRules, &request, func(w io.Writer, r *adminv1.ListRulesResponse) {
-				printRules(w, r.GetRules())
-			})
+			return show(c, c.Access.ListRules, &request, printRules)
 		}),
 	}
 	c.Flags().StringVar(&request.Principal, "user", "", "only rules for this user, or Role:NAME")
@@ -153,9 +148,9 @@ func (a *app) aclsListCommand() *cobra.Command {
 	return c
 }
 
-func printRules(w io.Writer, rules []*adminv1.Rule) {
+func printRules(w io.Writer, listed *adminv1.ListRulesResponse) {
 	t := newTable("EFFECT", "WHO", "ACTION", "RESOURCE", "FROM")
-	for _, r := range rules {
+	for _, r := range listed.GetRules() {
 		t.row(r.GetEffect(), r.GetPrincipal(), r.GetAction(), r.GetResource(), orDash(r.GetHost()))
 	}
 	t.print(w)
@@ -181,7 +176,7 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 
 func (a *app) aclsRemoveCommand() *cobra.Command {
 	rule := &adminv1.Rule{}
-	return withFrom(&cobra.Command{
+	c := &cobra.Command{
 		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove a rule, given as acls list shows it", Long: "Remove a rule, given as acls list shows it.\n\n" + ruleHelp,
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
@@ -191,10 +186,7 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 					fmt.Fprintf(w, "This rule is gone: %s.\n", ruleWords(r.GetRemoved()[0]))
 				})
 		}),
-	}, rule)
-}
-
-func withFrom(c *cobra.Command, rule *adminv1.Rule) *cobra.Command {
+	}
 	c.Flags().StringVar(&rule.Host, "from", "", "IP address or range of the rule, if it has one")
 	return c
 }
@@ -218,17 +210,14 @@ Every broker remembers the last 1000 since its start, and writes all of them to 
 			return c.print(r, func(w io.Writer) {
 				t := newTable("TIME", "WHO", "FROM", "OUTCOME", "METHOD", "REQUEST")
 				for _, e := range r.GetEntries() {
-					outcome := e.GetOutcome()
-					if e.GetReason() != "" {
-						outcome = e.GetReason()
-					}
+					outcome := cmp.Or(e.GetReason(), e.GetOutcome())
 					who := e.GetPrincipal()
 					if who == "User:ANONYMOUS" {
 						who = "(" + e.GetClient() + ")"
 					}
 					request := e.GetRequest()
 					if e.GetOperationId() != 0 {
-						request = "op-" + strconv.FormatUint(e.GetOperationId(), 10) + " " + request
+						request = operationName(e.GetOperationId()) + " " + request
 					}
 					t.row(e.GetAt().AsTime().Local().Format(time.DateTime), who, e.GetHost(), outcome, e.GetMethod(), request)
 				}

@@ -59,11 +59,7 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 		return c.unreadable("--rate", o.rate, err)
 	}
 	return c.withStore(func(with backup.Options) error {
-		brokers, err := c.kafka()
-		if err != nil {
-			return err
-		}
-		if with.Kafka, err = brokers.connect(); err != nil {
+		if with.Kafka, err = c.kafkaClient(); err != nil {
 			return err
 		}
 		defer with.Kafka.Close()

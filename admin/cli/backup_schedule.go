@@ -106,10 +106,9 @@ func (s backupSchedule) run(ctx context.Context) error {
 
 // isPermanent reports an error that lasts until a person changes the command, a permission or the store.
 func isPermanent(err error) bool {
-	var notAdmin *client.NotAdmin
 	status := ExitStatus(err)
 	return status == ExitUsage || status == ExitMissing || status == ExitDenied ||
-		client.IsReason(err, backup.ReasonStoreUnusable) || errors.As(err, &notAdmin)
+		client.IsReason(err, backup.ReasonStoreUnusable) || errors.As(err, new(*client.NotAdmin))
 }
 
 func (c *call) pruneBackups(o backupOptions, keep int) error {

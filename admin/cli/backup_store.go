@@ -14,7 +14,7 @@ func (c *call) store() (backup.Store, error) {
 	store, err := backup.Open(c.args[0])
 	if err != nil {
 		advice := "for example " + placeExample + ", or 's3://backups/ister?endpoint=HOST:PORT'"
-		return nil, &usageError{message: err.Error(), advice: advice, command: c.command.CommandPath()}
+		return nil, c.misuse(err.Error(), advice)
 	}
 	return store, nil
 }

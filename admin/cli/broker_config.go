@@ -54,24 +54,19 @@ func (a *app) alterBrokersCommand(
 		if len(args) > 0 {
 			return nil
 		}
-		return &usageError{
-			message: "no setting was given", advice: "see `ister admin config list` for their names",
-			command: command.CommandPath(),
-		}
+		return misuse(command, "no setting was given", "see `ister admin config list` for their names")
 	}
 	command.RunE = a.run(func(c *call) error {
 		if err := fill(c, &request); err != nil {
-			return err
-		}
-		r, err := c.BrokerConfig.AlterBrokerConfig(c.context, &request)
-		if err != nil {
 			return err
 		}
 		subject := "The cluster"
 		if request.BrokerId != 0 {
 			subject = fmt.Sprintf("Broker %d", request.BrokerId)
 		}
-		return c.print(r, func(w io.Writer) { printSettings(w, subject, r.GetConfig(), r.GetDryRun()) })
+		return show(c, c.BrokerConfig.AlterBrokerConfig, &request, func(w io.Writer, r *adminv1.AlterBrokerConfigResponse) {
+			printSettings(w, subject, r.GetConfig(), r.GetDryRun())
+		})
 	})
 	brokerFlag(command, &request.BrokerId)
 	dryRunFlag(command, &request.DryRun)

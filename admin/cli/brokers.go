@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -21,15 +22,14 @@ func (a *app) brokersListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List brokers with what they hold", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Brokers.ListBrokers, &adminv1.ListBrokersRequest{},
-				func(w io.Writer, r *adminv1.ListBrokersResponse) { printBrokers(w, r.GetBrokers()) })
+			return show(c, c.Brokers.ListBrokers, &adminv1.ListBrokersRequest{}, printBrokers)
 		}),
 	}
 }
 
-func printBrokers(w io.Writer, brokers []*adminv1.Broker) {
+func printBrokers(w io.Writer, r *adminv1.ListBrokersResponse) {
 	t := newTable("BROKER", "STATE", "ALIVE", "ROLE", "KAFKA ADDRESS", "ADMIN ADDRESS", "LEADERS", "REPLICAS", "BYTES")
-	for _, b := range brokers {
+	for _, b := range r.GetBrokers() {
 		role := lower(b.GetRole())
 		if b.GetController() {
 			role = "controller"
@@ -44,12 +44,8 @@ func (a *app) leaderBrokerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "leader-broker", Short: "Show the broker that is the controller", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Brokers.GetLeaderBroker(c.context, &adminv1.GetLeaderBrokerRequest{})
-			if err != nil {
-				return err
-			}
-			b := r.GetBroker()
-			return c.print(b, func(w io.Writer) {
+			request, part := &adminv1.GetLeaderBrokerRequest{}, (*adminv1.GetLeaderBrokerResponse).GetBroker
+			return showPart(c, c.Brokers.GetLeaderBroker, request, part, func(w io.Writer, b *adminv1.Broker) {
 				var f fields
 				f.add("Leader Broker", number(b.GetBrokerId()))
 				f.add("State", lower(b.GetState()))
@@ -71,11 +67,8 @@ per active broker, divided by their mean: 0 is even. It has no value (null in
 JSON) while nothing is placed.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			r, err := c.Brokers.GetBalance(c.context, &adminv1.GetBalanceRequest{})
-			if err != nil {
-				return err
-			}
-			return c.print(r.GetBalance(), func(w io.Writer) { printBalance(w, r.GetBalance()) })
+			return showPart(c, c.Brokers.GetBalance, &adminv1.GetBalanceRequest{},
+				(*adminv1.GetBalanceResponse).GetBalance, printBalance)
 		}),
 	}
 }
@@ -135,15 +128,12 @@ broker still holds. The same request attaches to an unload that is running.`,
 				waitErr = c.ops().WaitDrained(c.context, request.GetBrokerId(), r)
 			}
 			s := started{fmt.Sprintf("unload of broker %d", request.GetBrokerId()), r.GetPlan(), r.GetOperation(), r.GetAttached(), r.GetDryRun(), waited, explains}
-			if err := c.print(r, func(w io.Writer) {
+			return cmp.Or(c.print(r, func(w io.Writer) {
 				s.print(w)
 				if waited {
 					printCertificate(w, r.GetCertificate())
 				}
-			}); err != nil {
-				return err
-			}
-			return waitErr
+			}), waitErr)
 		}),
 	}
 	a.brokerIDFlag(c, &request.BrokerId)

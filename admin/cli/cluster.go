@@ -154,7 +154,7 @@ an admitted node changes nothing and shows its id.`,
 		PreRunE: required("node-addr", "http://127.0.0.1:50054"),
 		RunE: a.run(func(c *call) error {
 			if _, err := client.ParseEndpoint(request.GetNodeAddr()); err != nil {
-				return &usageError{message: "--node-addr: " + err.Error(), advice: "give the admin address of the node to add", command: c.command.CommandPath()}
+				return c.misuse("--node-addr: "+err.Error(), "give the admin address of the node to add")
 			}
 			return show(c, c.Cluster.AddNode, &request, func(w io.Writer, r *adminv1.AddNodeResponse) {
 				switch {

@@ -103,7 +103,7 @@ func (a *app) runFor(usual time.Duration, do func(*call) error) func(*cobra.Comm
 		if f := command.Flags().Lookup("watch"); f != nil && f.Changed {
 			every, err := command.Flags().GetDuration("watch")
 			if err != nil || every <= 0 {
-				return &usageError{message: fmt.Sprintf("--watch: got %s, expected more than 0", f.Value), advice: "give a time such as --watch=5s", command: command.CommandPath()}
+				return misuse(command, fmt.Sprintf("--watch: got %s, expected more than 0", f.Value), "give a time such as --watch=5s")
 			}
 			return watch(command, args, every, once)
 		}
@@ -116,7 +116,7 @@ func (a *app) once(usual time.Duration, do func(*call) error) func(*cobra.Comman
 	return func(command *cobra.Command, args []string) error {
 		timeout := a.timeout
 		if command.Flags().Changed("timeout") && timeout <= 0 {
-			return &usageError{message: fmt.Sprintf("--timeout: got %s, expected more than 0", timeout), advice: "give a time such as 30s, 5m or 1h", command: command.CommandPath()}
+			return misuse(command, fmt.Sprintf("--timeout: got %s, expected more than 0", timeout), "give a time such as 30s, 5m or 1h")
 		}
 		if timeout == 0 {
 			timeout = usual
@@ -126,12 +126,12 @@ func (a *app) once(usual time.Duration, do func(*call) error) func(*cobra.Comman
 		}
 		as, options, err := a.options()
 		if err != nil {
-			return &usageError{message: err.Error(), advice: "correct the flag, the variable or the context that says so", command: command.CommandPath()}
+			return misuse(command, err.Error(), "correct the flag, the variable or the context that says so")
 		}
 		options.RetryFor = min(10*time.Second, timeout)
 		admin, err := client.New(options)
 		if err != nil {
-			return &usageError{message: err.Error(), advice: "give it with --admin-addr or " + client.EndpointVariable, command: command.CommandPath()}
+			return misuse(command, err.Error(), "give it with --admin-addr or "+client.EndpointVariable)
 		}
 		defer admin.Close()
 		ctx, cancel := context.WithTimeout(command.Context(), timeout)

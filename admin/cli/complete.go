@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // completeFor bounds how long a shell waits for names.
@@ -39,74 +40,42 @@ func (a *app) complete(ask func(context.Context, *client.Client) []string) compl
 	}
 }
 
+// The functions that follow ignore errors: without a response there are no words.
+
 func topicNames(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
-	if err != nil {
-		return nil
-	}
-	for _, t := range answer.GetTopics() {
-		out = append(out, t.GetName())
-	}
-	return out
+	answer, _ := admin.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
+	return xslices.Map(answer.GetTopics(), (*adminv1.Topic).GetName)
 }
 
 func groupIDs(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Groups.ListGroups(ctx, &adminv1.ListGroupsRequest{})
-	if err != nil {
-		return nil
-	}
-	for _, g := range answer.GetGroups() {
-		out = append(out, shown(g.GetGroupId())+"\t"+g.GetState())
-	}
-	return out
+	answer, _ := admin.Groups.ListGroups(ctx, &adminv1.ListGroupsRequest{})
+	return xslices.Map(answer.GetGroups(), func(g *adminv1.Group) string {
+		return shown(g.GetGroupId()) + "\t" + g.GetState()
+	})
 }
 
 func transactionalIDs(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Transactions.ListTransactions(ctx, &adminv1.ListTransactionsRequest{})
-	if err != nil {
-		return nil
-	}
-	for _, t := range answer.GetTransactions() {
-		out = append(out, shown(t.GetTransactionalId())+"\t"+t.GetState())
-	}
-	return out
+	answer, _ := admin.Transactions.ListTransactions(ctx, &adminv1.ListTransactionsRequest{})
+	return xslices.Map(answer.GetTransactions(), func(t *adminv1.Transaction) string {
+		return shown(t.GetTransactionalId()) + "\t" + t.GetState()
+	})
 }
 
 func namespaceNames(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
-	if err != nil {
-		return nil
-	}
-	for _, n := range answer.GetNamespaces() {
-		out = append(out, n.GetName())
-	}
-	return out
+	answer, _ := admin.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
+	return xslices.Map(answer.GetNamespaces(), (*adminv1.Namespace).GetName)
 }
 
 func nodeIDs(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
-	if err != nil {
-		return nil
-	}
-	for _, m := range answer.GetMembers() {
-		out = append(out, number(m.GetNodeId())+"\t"+lower(m.GetRole())+", "+lower(m.GetState()))
-	}
-	return out
+	answer, _ := admin.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
+	return xslices.Map(answer.GetMembers(), func(m *adminv1.Member) string {
+		return number(m.GetNodeId()) + "\t" + lower(m.GetRole()) + ", " + lower(m.GetState())
+	})
 }
 
 func liveOperations(ctx context.Context, admin *client.Client) []string {
-	var out []string
-	answer, err := admin.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
-	if err != nil {
-		return nil
-	}
-	for _, op := range answer.GetOperations() {
-		out = append(out, operationName(op.GetOperationId())+"\t"+lower(op.GetKind())+" "+op.GetSubject())
-	}
-	return out
+	answer, _ := admin.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
+	return xslices.Map(answer.GetOperations(), func(op *adminv1.Operation) string {
+		return operationName(op.GetOperationId()) + "\t" + lower(op.GetKind()) + " " + op.GetSubject()
+	})
 }

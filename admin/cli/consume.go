@@ -78,10 +78,7 @@ func (c *call) consume(o consumeOptions) error {
 		return c.wrong("--count", strconv.Itoa(o.count), "0 or more")
 	}
 	if o.group != "" && (o.untilEnd || o.partition >= 0) {
-		return &usageError{
-			message: "--group goes with neither --partition nor --until-end: the group says who reads which partition",
-			advice:  "leave one of them out; --count ends a member of a group", command: c.command.CommandPath(),
-		}
+		return c.misuse("--group goes with neither --partition nor --until-end: the group says who reads which partition", "leave one of them out; --count ends a member of a group")
 	}
 	start, err := parseStart(o.from, c.started)
 	if err != nil {
@@ -91,11 +88,8 @@ func (c *call) consume(o consumeOptions) error {
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%p %o %v\\n'")
 	}
-	t, err := c.target(c.args[0])
+	t, err := c.partitionTarget(c.args[0], o.partition)
 	if err != nil {
-		return err
-	}
-	if err := c.checkPartition(t, o.partition); err != nil {
 		return err
 	}
 	heard := &fetchAnswers{}

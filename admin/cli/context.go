@@ -31,7 +31,7 @@ func (a *app) stored(do func(command *cobra.Command, all *client.Contexts, args 
 		}
 		all, err := client.ReadContexts(file)
 		if err != nil {
-			return &usageError{message: err.Error(), advice: "correct the file", command: command.CommandPath()}
+			return misuse(command, err.Error(), "correct the file")
 		}
 		changed, err := do(command, &all, args)
 		if err != nil || !changed {
@@ -42,7 +42,7 @@ func (a *app) stored(do func(command *cobra.Command, all *client.Contexts, args 
 }
 
 func noContext(command *cobra.Command, name string) error {
-	return &usageError{message: fmt.Sprintf("there is no context %q", name), advice: "see `ister admin context list`", command: command.CommandPath()}
+	return misuse(command, fmt.Sprintf("there is no context %q", name), "see `ister admin context list`")
 }
 
 func (a *app) contextAddCommand() *cobra.Command {
@@ -91,7 +91,7 @@ cluster asks for it.`,
 				_, err = client.New(options)
 			}
 			if err != nil {
-				return false, &usageError{message: err.Error(), advice: "correct it, and repeat", command: command.CommandPath()}
+				return false, misuse(command, err.Error(), "correct it, and repeat")
 			}
 			all.Put(one)
 			all.Current = one.Name

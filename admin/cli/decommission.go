@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -30,7 +31,7 @@ moves. Until a broker is empty, --cancel takes it back.`,
   ister admin cluster decommission 5 --cancel`,
 		Args: func(command *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return &usageError{message: "missing argument ID", advice: "give the ids of the brokers, such as: " + command.CommandPath() + " 4 5", command: command.CommandPath()}
+				return misuse(command, "missing argument ID", "give the ids of the brokers, such as: "+command.CommandPath()+" 4 5")
 			}
 			return nil
 		},
@@ -59,13 +60,10 @@ moves. Until a broker is empty, --cancel takes it back.`,
 					r.Departures = last
 				}
 			}
-			if err := c.print(r, func(w io.Writer) { printDepartures(w, &request, r) }); err != nil {
-				return err
-			}
 			if waitErr == nil && len(r.GetObstacles()) > 0 {
-				return ops.Blocked("the brokers cannot be decommissioned now", r.GetObstacles())
+				waitErr = ops.Blocked("the brokers cannot be decommissioned now", r.GetObstacles())
 			}
-			return waitErr
+			return cmp.Or(c.print(r, func(w io.Writer) { printDepartures(w, &request, r) }), waitErr)
 		}),
 	}
 	c.Flags().BoolVar(&request.Cancel, "cancel", false, "take brokers back that have not left yet")
@@ -82,7 +80,7 @@ func (c *call) ids(args []string) ([]int32, error) {
 	for _, text := range args {
 		var id int32
 		if err := (idValue{&id}).Set(text); err != nil {
-			return nil, &usageError{message: fmt.Sprintf("ID %q: %v", text, err), advice: "see `cluster members`", command: c.command.CommandPath()}
+			return nil, c.misuse(fmt.Sprintf("ID %q: %v", text, err), "see `cluster members`")
 		}
 		out = append(out, id)
 	}

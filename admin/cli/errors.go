@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,6 +28,13 @@ type usageError struct {
 }
 
 func (e *usageError) Error() string { return e.message }
+
+// misuse is the usageError of a command.
+func misuse(command *cobra.Command, message, advice string) *usageError {
+	return &usageError{message: message, advice: advice, command: command.CommandPath()}
+}
+
+func (c *call) misuse(message, advice string) error { return misuse(c.command, message, advice) }
 
 // unfinishedError: the wait ended before the operation did.
 type unfinishedError struct {
@@ -106,10 +114,8 @@ func reportOf(err error) report {
 			r.Advice = fmt.Sprintf("it goes on by itself: watch it with `cluster operations show %s`, stop it with `cluster operations cancel %s`", name, name)
 		}
 	case errors.As(err, &ended):
-		r.Kind, r.Reason, r.Subject = "PRECONDITION", ended.operation.GetReason(), operationName(ended.operation.GetOperationId())
-		if r.Reason == "" {
-			r.Reason = "OPERATION_" + ended.operation.GetState().String()
-		}
+		r.Kind, r.Subject = "PRECONDITION", operationName(ended.operation.GetOperationId())
+		r.Reason = cmp.Or(ended.operation.GetReason(), "OPERATION_"+ended.operation.GetState().String())
 		r.Advice = fmt.Sprintf("see `cluster operations show %s` for each move; then ask again, which plans anew", r.Subject)
 	case errors.As(err, &verify):
 		r.Kind, r.Reason, r.Advice = "UNAVAILABLE", "REPLICAS_UNKNOWN", "see above what each replica waits for, then verify again"
@@ -188,8 +194,7 @@ func printReport(w io.Writer, r report, err error) {
 		}
 		fmt.Fprintf(w, "What to do: %s%s\n", r.Advice, end)
 	}
-	var usage *usageError
-	if errors.As(err, &usage) && usage.command != "" {
+	if usage, ok := errors.AsType[*usageError](err); ok && usage.command != "" {
 		fmt.Fprintf(w, "Help: %s --help\n", usage.command)
 	}
 }

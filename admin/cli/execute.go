@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/spelling"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Execute runs root, which is NewCommand's or a tree that holds it, with args,
@@ -102,12 +103,7 @@ func group(command *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return command.Help()
 	}
-	var names []string
-	for _, c := range command.Commands() {
-		if c.IsAvailableCommand() {
-			names = append(names, c.Name())
-		}
-	}
+	names := xslices.Map(xslices.Filter(command.Commands(), (*cobra.Command).IsAvailableCommand), (*cobra.Command).Name)
 	out := &usageError{message: fmt.Sprintf("unknown command %q of %q", args[0], command.CommandPath()), command: command.CommandPath()}
 	if near := nearest(args[0], names); near != "" {
 		out.advice = fmt.Sprintf("did you mean %q?", command.CommandPath()+" "+near)
@@ -139,7 +135,7 @@ func oneArgument(name, example string) cobra.PositionalArgs {
 	return func(command *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
-			return &usageError{message: fmt.Sprintf("missing argument %s", name), advice: fmt.Sprintf("give it, such as: %s %s", command.CommandPath(), example), command: command.CommandPath()}
+			return misuse(command, fmt.Sprintf("missing argument %s", name), fmt.Sprintf("give it, such as: %s %s", command.CommandPath(), example))
 		case len(args) > 1:
 			return &usageError{message: fmt.Sprintf("unexpected argument %q: %q takes one %s", args[1], command.CommandPath(), name), command: command.CommandPath()}
 		}

@@ -61,20 +61,17 @@ func isDenied(err error) bool {
 
 // ExitStatus of an error that a command returned.
 func ExitStatus(err error) int {
-	var usage *usageError
 	var unfinished *unfinishedError
-	var ended *endedError
 	var verify *verifyError
-	var unreachable *client.Unreachable
 	refusal := client.AsRefusal(err)
 	switch {
 	case err == nil:
 		return ExitOK
-	case errors.As(err, &usage):
+	case errors.As(err, new(*usageError)):
 		return ExitUsage
 	case errors.As(err, &unfinished):
 		return unfinished.exit
-	case errors.As(err, &ended):
+	case errors.As(err, new(*endedError)):
 		return ExitPrecondition
 	case errors.As(err, &verify):
 		return verify.exit()
@@ -84,7 +81,7 @@ func ExitStatus(err error) int {
 		return ExitDenied
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted
-	case errors.As(err, &unreachable), errors.Is(err, context.DeadlineExceeded):
+	case errors.As(err, new(*client.Unreachable)), errors.Is(err, context.DeadlineExceeded):
 		return ExitUnavailable
 	}
 	return ExitFault

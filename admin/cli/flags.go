@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -52,11 +53,9 @@ func (v choiceValue) String() string {
 func (v choiceValue) Type() string { return strings.Join(v.allowed, "|") }
 
 func (v choiceValue) Set(text string) error {
-	for _, a := range v.allowed {
-		if text == a {
-			*v.value = text
-			return nil
-		}
+	if slices.Contains(v.allowed, text) {
+		*v.value = text
+		return nil
 	}
 	message := "expected " + strings.Join(v.allowed, ", ")
 	if near := nearest(text, v.allowed); near != "" {
@@ -70,7 +69,7 @@ func requireFlag(command *cobra.Command, name, example string) error {
 	if command.Flags().Changed(name) {
 		return nil
 	}
-	return &usageError{message: fmt.Sprintf("missing flag --%s", name), advice: fmt.Sprintf("give it, such as: %s --%s %s", command.CommandPath(), name, example), command: command.CommandPath()}
+	return misuse(command, fmt.Sprintf("missing flag --%s", name), fmt.Sprintf("give it, such as: %s --%s %s", command.CommandPath(), name, example))
 }
 
 // required is requireFlag as a command's PreRunE.
@@ -85,28 +84,23 @@ func settings(command *cobra.Command, pairs []string) (map[string]string, error)
 		key, value, ok := strings.Cut(pair, "=")
 		key = strings.TrimSpace(key)
 		if !ok || key == "" {
-			return nil, &usageError{message: fmt.Sprintf("--config: got %q, expected key=value", pair), advice: "for example --config retention.ms=86400000", command: command.CommandPath()}
+			return nil, misuse(command, fmt.Sprintf("--config: got %q, expected key=value", pair), "for example --config retention.ms=86400000")
 		}
 		if _, twice := out[key]; twice {
-			return nil, &usageError{message: fmt.Sprintf("--config: %s is given twice", key), advice: "give each setting once", command: command.CommandPath()}
+			return nil, misuse(command, fmt.Sprintf("--config: %s is given twice", key), "give each setting once")
 		}
 		out[key] = value
 	}
 	out, err := userinput.KafkaSettings(out)
 	if err != nil {
-		return nil, &usageError{
-			message: "--config: " + err.Error(), advice: "correct the value", command: command.CommandPath(),
-		}
+		return nil, misuse(command, "--config: "+err.Error(), "correct the value")
 	}
 	return out, nil
 }
 
 // unreadable is the error for a value that one of userinput's parsers refused.
 func (c *call) unreadable(what, text string, cause error) error {
-	return &usageError{
-		message: fmt.Sprintf("%s: got %q: %v", what, text, cause), advice: "correct " + what,
-		command: c.command.CommandPath(),
-	}
+	return c.misuse(fmt.Sprintf("%s: got %q: %v", what, text, cause), "correct "+what)
 }
 
 // orTime is the cause for a value that may be one of some forms or a time, and that userinput refused as a time.
@@ -121,7 +115,7 @@ func orTime(forms string, cause error) error {
 func operationID(command *cobra.Command, text string) (uint64, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(text, "op-"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, &usageError{message: fmt.Sprintf("operation id: got %q, expected op-N with N of 1 or more", text), advice: "see `cluster operations list` for the operations there are", command: command.CommandPath()}
+		return 0, misuse(command, fmt.Sprintf("operation id: got %q, expected op-N with N of 1 or more", text), "see `cluster operations list` for the operations there are")
 	}
 	return id, nil
 }

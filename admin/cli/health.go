@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The values of --fail-on.
@@ -65,14 +66,9 @@ func sick(r health.Report, failOn string) error {
 	case r.Status == health.NotKnown:
 		out.Kind, out.Message = adminv1.Refusal_UNAVAILABLE, "nothing bad was seen, and not everything could be read"
 	}
-	for _, f := range r.Findings {
-		if f.Severity == health.Info {
-			continue
-		}
-		if out.Reason == "" {
-			out.Reason, out.Subject, out.Advice = f.Code, f.Object, f.Remedy
-			out.Message += ": " + f.Message
-		}
+	if f, ok := xslices.Find(r.Findings, func(f health.Finding) bool { return f.Severity != health.Info }); ok {
+		out.Reason, out.Subject, out.Advice = f.Code, f.Object, f.Remedy
+		out.Message += ": " + f.Message
 	}
 	return out
 }

@@ -34,7 +34,7 @@ that --join-token-file names.`,
 		Args:    noArguments,
 		RunE: a.run(func(c *call) error {
 			if valid < time.Second {
-				return &usageError{message: fmt.Sprintf("--valid: got %s, expected a second or more", valid), advice: "give a time such as 30m or 24h", command: c.command.CommandPath()}
+				return c.misuse(fmt.Sprintf("--valid: got %s, expected a second or more", valid), "give a time such as 30m or 24h")
 			}
 			request.ValidSeconds = int64(valid / time.Second)
 			r, err := c.Cluster.CreateJoinToken(c.context, &request)
@@ -63,11 +63,7 @@ func (a *app) listTokensCommand() *cobra.Command {
 				func(w io.Writer, r *adminv1.ListJoinTokensResponse) {
 					t := newTable("ID", "USES LEFT", "EXPIRES", "JOINED", "MADE BY")
 					for _, k := range r.GetTokens() {
-						expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
-						if k.GetExpired() {
-							expires = "expired"
-						}
-						t.row(k.GetId(), number(k.GetUsesLeft()), expires, list(k.GetNodeIds()), orDash(k.GetActor()))
+						t.row(k.GetId(), number(k.GetUsesLeft()), expiry(k.GetExpiresAt(), k.GetExpired()), list(k.GetNodeIds()), orDash(k.GetActor()))
 					}
 					t.print(w)
 				})
@@ -99,7 +95,7 @@ voters are chosen by hand.`,
 		RunE: a.run(func(c *call) error {
 			n, err := strconv.ParseInt(c.args[0], 10, 32)
 			if err != nil {
-				return &usageError{message: fmt.Sprintf("N: got %q, expected a number", c.args[0]), advice: "give 1, 3, 5 or 7, or 0", command: c.command.CommandPath()}
+				return c.misuse(fmt.Sprintf("N: got %q, expected a number", c.args[0]), "give 1, 3, 5 or 7, or 0")
 			}
 			return show(c, c.Cluster.SetVoters, &adminv1.SetVotersRequest{Voters: int32(n)},
 				func(w io.Writer, r *adminv1.SetVotersResponse) {

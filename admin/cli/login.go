@@ -83,7 +83,7 @@ func (a *app) logoutCommand() *cobra.Command {
 		Use: "logout", Short: "Log out, and delete the stored login", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			if c.as.Token == "" {
-				return &usageError{message: "nobody is logged in", advice: "see `ister admin context list`", command: c.command.CommandPath()}
+				return c.misuse("nobody is logged in", "see `ister admin context list`")
 			}
 			id, _, _ := strings.Cut(strings.TrimPrefix(c.as.Token, "ister-admin-"), "-")
 			_, revoked := c.Access.RevokeToken(c.context, &adminv1.RevokeTokenRequest{Id: id})
@@ -123,13 +123,16 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 	return one.Name, all.Write(file)
 }
 
-// password reads a new password from a file, the terminal or the standard input.
-func (c *call) password(file string) (string, error) {
-	password, _, err := c.readPassword(file)
-	if err == nil && !utf8.ValidString(password) {
-		return "", c.wrong("--password-file", "text in another encoding", "UTF-8 or UTF-16")
+// password reads a new password, if a file is named: from it, or with "-" from the terminal or the standard input.
+func (c *call) password(file string, into *string) (err error) {
+	c.warnOfPlainText()
+	if file == "" {
+		return nil
 	}
-	return password, err
+	if *into, _, err = c.readPassword(file); err == nil && !utf8.ValidString(*into) {
+		return c.wrong("--password-file", "text in another encoding", "UTF-8 or UTF-16")
+	}
+	return err
 }
 
 // readPassword returns the first line of the input as text, and its bytes as they were saved. Spaces count.
@@ -152,10 +155,7 @@ func (c *call) readPassword(file string) (password, asSaved string, err error) {
 	var raw strings.Builder
 	password, err = userinput.FirstLine(io.TeeReader(input, &raw))
 	if errors.Is(err, userinput.ErrContent) {
-		return "", "", &usageError{
-			message: "read the password: " + err.Error(), advice: "give a text file whose first line is the password",
-			command: c.command.CommandPath(),
-		}
+		return "", "", c.misuse("read the password: "+err.Error(), "give a text file whose first line is the password")
 	}
 	if err != nil {
 		return "", "", fmt.Errorf("read the password: %w", err)

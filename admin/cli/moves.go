@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func (a *app) movesCommand() *cobra.Command {
@@ -51,7 +52,7 @@ meanwhile is not counted, so that a copy always catches up.`,
 					return c.unreadable("RATE", text, err)
 				}
 				if n == 0 || n > 1<<50 {
-					return &usageError{message: fmt.Sprintf("RATE: got %q, expected auto, off or bytes per second", text), advice: "give a rate such as 20MiB", command: c.command.CommandPath()}
+					return c.misuse(fmt.Sprintf("RATE: got %q, expected auto, off or bytes per second", text), "give a rate such as 20MiB")
 				}
 				request.Mode, request.BytesPerSecond = adminv1.MoveThrottle_FIXED, n
 			}
@@ -82,7 +83,6 @@ func printUnderWay(w io.Writer, r *adminv1.ListMovesResponse) {
 		return
 	}
 	t := newTable("OPERATION", "PARTITION", "MOVE", "PHASE", "COPIED", "RATE", "LEFT", "TRY")
-	waits := 0
 	for _, m := range r.GetMoves() {
 		copied, rate, left := "-", "-", "-"
 		if total := m.GetBytesTotal(); total > 0 {
@@ -91,25 +91,15 @@ func printUnderWay(w io.Writer, r *adminv1.ListMovesResponse) {
 		if m.GetBytesPerSecond() != nil {
 			rate, left = size(m.GetBytesPerSecond().GetValue())+"/s", (time.Duration(m.GetSecondsLeft().GetValue()) * time.Second).String()
 		}
-		phase := lower(m.GetState())
-		if m.GetReason() != "" {
-			phase += " " + m.GetReason()
-		}
-		t.row(operationName(m.GetOperationId()), fmt.Sprintf("%s-%d", m.GetTopic(), m.GetPartition()), changes(m), phase, copied, rate, left, number(m.GetAttempts()))
-		if m.GetWaitsFor() != "" {
-			waits++
-		}
+		t.row(operationName(m.GetOperationId()), fmt.Sprintf("%s-%d", m.GetTopic(), m.GetPartition()), changes(m), movePhase(m), copied, rate, left, number(m.GetAttempts()))
 	}
 	t.print(w)
-	shown := 0
-	for _, m := range r.GetMoves() {
-		if m.GetWaitsFor() != "" && shown < waitsShown {
-			shown++
-			fmt.Fprintf(w, "Waiting: %s.\n", m.GetWaitsFor())
-		}
+	waiting := xslices.Filter(r.GetMoves(), func(m *adminv1.Move) bool { return m.GetWaitsFor() != "" })
+	for _, m := range waiting[:min(len(waiting), waitsShown)] {
+		fmt.Fprintf(w, "Waiting: %s.\n", m.GetWaitsFor())
 	}
-	if waits > shown {
-		fmt.Fprintf(w, "... and %d more wait; --output json has all.\n", waits-shown)
+	if more := len(waiting) - waitsShown; more > 0 {
+		fmt.Fprintf(w, "... and %d more wait; --output json has all.\n", more)
 	}
 	fmt.Fprintln(w, throttleLine(r.GetThrottle()))
 	for _, n := range r.GetThrottle().GetNodes() {

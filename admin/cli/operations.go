@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -20,9 +21,7 @@ func (a *app) operationsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List operations, newest first", Args: noArguments,
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Operations.ListOperations, &request, func(w io.Writer, r *adminv1.ListOperationsResponse) {
-				printOperations(w, r.GetOperations())
-			})
+			return show(c, c.Operations.ListOperations, &request, printOperations)
 		}),
 	}
 	c.Flags().BoolVar(&request.Live, "live", false, "only those that have not ended")
@@ -47,10 +46,7 @@ func (a *app) operationsShowCommand() *cobra.Command {
 			if waits {
 				op, waitErr = c.wait(op)
 			}
-			if err := c.print(op, func(w io.Writer) { printOperation(w, op) }); err != nil {
-				return err
-			}
-			return waitErr
+			return cmp.Or(c.print(op, func(w io.Writer) { printOperation(w, op) }), waitErr)
 		}),
 	}
 	waitFlag(c, &waits)

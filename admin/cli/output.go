@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The values of --output.
@@ -44,6 +46,17 @@ func show[Request any, Response proto.Message](
 		return err
 	}
 	return c.print(r, func(w io.Writer) { forPeople(w, r) })
+}
+
+// showPart is show for a response whose result is one of its fields.
+func showPart[Request, Response any, Part proto.Message](
+	c *call, method func(context.Context, Request) (Response, error), request Request,
+	part func(Response) Part, forPeople func(io.Writer, Part),
+) error {
+	return show(c, func(ctx context.Context, request Request) (Part, error) {
+		r, err := method(ctx, request)
+		return part(r), err
+	}, request, forPeople)
 }
 
 // printPlain is print for what is no message of the API.
@@ -137,11 +150,7 @@ func list(ids []int32) string {
 	if len(ids) == 0 {
 		return "none"
 	}
-	words := make([]string, len(ids))
-	for i, id := range ids {
-		words[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(words, ", ")
+	return strings.Join(xslices.Map(ids, number), ", ")
 }
 
 // set prints ids as 1,2,3 for a table's cell.
@@ -152,14 +161,8 @@ func set(ids []int32) string {
 	return strings.ReplaceAll(list(ids), ", ", ",")
 }
 
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
-
-func number(n int32) string { return strconv.Itoa(int(n)) }
+func orDash(s string) string { return cmp.Or(s, "-") }
+func number(n int32) string  { return strconv.Itoa(int(n)) }
 
 // idOrNone prints the absent id as a word.
 func idOrNone(id int32) string {
@@ -189,6 +192,14 @@ func knownSize(v *wrapperspb.Int64Value) string {
 	return size(v.GetValue())
 }
 
+// perSecond prints a rate that may not be known.
+func perSecond(value *float64, unit func(int64) string) string {
+	if value == nil {
+		return "-"
+	}
+	return unit(int64(*value)) + "/s"
+}
+
 // variation prints a coefficient, or that there is none.
 func variation(v *wrapperspb.DoubleValue) string {
 	if v == nil {
@@ -202,6 +213,14 @@ func moment(t *timestamppb.Timestamp) string {
 		return "-"
 	}
 	return t.AsTime().UTC().Format(time.RFC3339)
+}
+
+// expiry is until when a token is good.
+func expiry(at *timestamppb.Timestamp, isOver bool) string {
+	if isOver {
+		return "expired"
+	}
+	return at.AsTime().Local().Format(time.DateTime)
 }
 
 func round(d time.Duration) time.Duration {

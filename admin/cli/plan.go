@@ -113,15 +113,11 @@ func printMoves(w io.Writer, moves []*adminv1.Move, withState bool) {
 		}
 		row := []string{m.GetTopic(), number(m.GetPartition()), set(m.GetFrom()), set(m.GetTo()), leader}
 		if withState {
-			state := lower(m.GetState())
-			if m.GetReason() != "" {
-				state += " " + m.GetReason()
-			}
 			copied := "-"
 			if m.GetBytesTotal() > 0 {
 				copied = size(m.GetBytesDone()) + " of " + size(m.GetBytesTotal())
 			}
-			row = append(row, state, copied)
+			row = append(row, movePhase(m), copied)
 		} else if m.GetReplicasChange() {
 			row = append(row, "replicas")
 		} else {
@@ -130,6 +126,11 @@ func printMoves(w io.Writer, moves []*adminv1.Move, withState bool) {
 		t.row(row...)
 	}
 	t.print(w)
+}
+
+// movePhase is the state of a move, with the reason for it if there is one.
+func movePhase(m *adminv1.Move) string {
+	return strings.TrimSpace(lower(m.GetState()) + " " + m.GetReason())
 }
 
 // findingsAlike is how many findings of one code are printed one by one.
@@ -188,13 +189,13 @@ func printOperation(w io.Writer, op *adminv1.Operation) {
 	}
 }
 
-func printOperations(w io.Writer, operations []*adminv1.Operation) {
-	if len(operations) == 0 {
+func printOperations(w io.Writer, r *adminv1.ListOperationsResponse) {
+	if len(r.GetOperations()) == 0 {
 		fmt.Fprintln(w, "There are no operations.")
 		return
 	}
 	t := newTable("OPERATION", "KIND", "SUBJECT", "STATE", "MOVES", "STARTED", "ACTOR")
-	for _, op := range operations {
+	for _, op := range r.GetOperations() {
 		state := lower(op.GetState())
 		if op.GetReason() != "" && !slices.Contains([]adminv1.Operation_State{adminv1.Operation_SUCCEEDED, adminv1.Operation_CANCELLED}, op.GetState()) {
 			state += " " + op.GetReason()

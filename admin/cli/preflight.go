@@ -34,7 +34,7 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 		Use: use, Short: short, Long: long, ValidArgsFunction: a.complete(nodeIDs),
 		Args: func(command *cobra.Command, args []string) error {
 			if len(args) == 0 && example != "" {
-				return &usageError{message: "missing argument NODE", advice: fmt.Sprintf("give it, such as: %s %s", command.CommandPath(), example), command: command.CommandPath()}
+				return misuse(command, "missing argument NODE", fmt.Sprintf("give it, such as: %s %s", command.CommandPath(), example))
 			}
 			return nil
 		},
@@ -47,7 +47,7 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 				}
 				var id int32
 				if err := (idValue{&id}).Set(text); err != nil {
-					return &usageError{message: fmt.Sprintf("NODE %q: %v", text, err), advice: "see cluster members", command: c.command.CommandPath()}
+					return c.misuse(fmt.Sprintf("NODE %q: %v", text, err), "see cluster members")
 				}
 				request.NodeIds = append(request.NodeIds, id)
 			}

@@ -109,11 +109,8 @@ func (c *call) produce(o produceOptions) error {
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%k:%v\\n'")
 	}
-	t, err := c.target(c.args[0])
+	t, err := c.partitionTarget(c.args[0], o.partition)
 	if err != nil {
-		return err
-	}
-	if err := c.checkPartition(t, o.partition); err != nil {
 		return err
 	}
 	client, err := c.producer(t, o)

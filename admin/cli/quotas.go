@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // everyOther is how a command line names those that have no quota of their own.
@@ -48,11 +49,7 @@ that has no quota of its own. Kafka's tools for quotas show and change the same 
 
 // quotas does something with the quotas, which Kafka's port knows.
 func (c *call) quotas(do func(*kadm.Client) error) error {
-	brokers, err := c.kafka()
-	if err != nil {
-		return err
-	}
-	kafka, err := brokers.connect()
+	kafka, err := c.kafkaClient()
 	if err != nil {
 		return err
 	}
@@ -69,10 +66,7 @@ func (a *app) quotasListCommand() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("list quotas: %w", err)
 				}
-				out := make([]quota, len(found))
-				for i, q := range found {
-					out[i] = quotaOf(q)
-				}
+				out := xslices.Map(found, quotaOf)
 				slices.SortFunc(out, func(a, b quota) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.ClientID, b.ClientID)) })
 				return c.printPlain(out, func(w io.Writer) { printQuotas(w, out) })
 			})
@@ -112,19 +106,13 @@ func printQuotas(w io.Writer, all []quota) {
 		fmt.Fprintln(w, "There are no quotas.")
 		return
 	}
-	rate := func(v *float64) string {
-		if v == nil {
-			return "-"
-		}
-		return size(int64(*v)) + "/s"
-	}
 	t := newTable("USER", "CLIENT ID", "WRITES", "READS", "REQUESTS")
 	for _, q := range all {
 		percent := "-"
 		if q.Percent != nil {
 			percent = strconv.FormatFloat(*q.Percent, 'f', -1, 64) + " %"
 		}
-		t.row(orDash(text.Show(q.User)), orDash(text.Show(q.ClientID)), rate(q.Writes), rate(q.Reads), percent)
+		t.row(orDash(text.Show(q.User)), orDash(text.Show(q.ClientID)), perSecond(q.Writes, size), perSecond(q.Reads, size), percent)
 	}
 	t.print(w)
 }
@@ -170,7 +158,7 @@ func (c *call) changeQuota(q quota, ops []kadm.AlterClientQuotaOp) error {
 func (a *app) quotasSetCommand() *cobra.Command {
 	var q quota
 	writes, reads, percent := "", "", 0.0
-	return quotaFor(withLimits(&cobra.Command{
+	c := &cobra.Command{
 		Use: "set", Short: "Set limits of a user or of a client id", Args: noArguments,
 		Long: "Set limits of a user or of a client id. Limits that are not named stay as they are.",
 		Example: `  ister admin quotas set --user billing --writes 10MB --reads 50MB
@@ -208,14 +196,11 @@ func (a *app) quotasSetCommand() *cobra.Command {
 			}
 			return c.printPlain(q, func(w io.Writer) { printQuotas(w, []quota{q}) })
 		}),
-	}, &writes, &reads, &percent), &q)
-}
-
-func withLimits(c *cobra.Command, writes, reads *string, percent *float64) *cobra.Command {
-	c.Flags().StringVar(writes, "writes", "", "most bytes to write in a second, such as 10MB")
-	c.Flags().StringVar(reads, "reads", "", "most bytes to read in a second")
-	c.Flags().Float64Var(percent, "requests", 0, "most time that requests take of one processor, in percent")
-	return c
+	}
+	c.Flags().StringVar(&writes, "writes", "", "most bytes to write in a second, such as 10MB")
+	c.Flags().StringVar(&reads, "reads", "", "most bytes to read in a second")
+	c.Flags().Float64Var(&percent, "requests", 0, "most time that requests take of one processor, in percent")
+	return quotaFor(c, &q)
 }
 
 func (a *app) quotasRemoveCommand() *cobra.Command {

@@ -90,6 +90,15 @@ func (c *call) kafka() (target, error) {
 	return out, err
 }
 
+// kafkaClient connects to the brokers that serve. The caller closes the client.
+func (c *call) kafkaClient() (*kgo.Client, error) {
+	brokers, err := c.kafka()
+	if err != nil {
+		return nil, err
+	}
+	return brokers.connect()
+}
+
 // listedBrokers asks the controller for the brokers.
 func (c *call) listedBrokers() (target, error) {
 	var who *adminv1.GetAccessResponse
@@ -140,16 +149,18 @@ func (t target) connect(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(t.seeds...), kgo.ClientID("ister-cli")}, append(t.login, options...)...)...)
 }
 
-// checkPartition refuses a partition that the topic does not have; -1 stands for any.
-func (c *call) checkPartition(t target, partition int32) error {
-	if count := t.topic.GetPartitionCount(); partition < -1 || partition >= count {
-		return c.wrong("--partition", number(partition), "0 to "+number(count-1))
+// partitionTarget is target for a command with --partition. It refuses a partition that the topic does not have; -1
+// stands for any.
+func (c *call) partitionTarget(name string, partition int32) (target, error) {
+	t, err := c.target(name)
+	if count := t.topic.GetPartitionCount(); err == nil && (partition < -1 || partition >= count) {
+		err = c.wrong("--partition", number(partition), "0 to "+number(count-1))
 	}
-	return nil
+	return t, err
 }
 
 func (c *call) wrong(flag, got, expected string) error {
-	return &usageError{message: flag + ": got " + got + ", expected " + expected, advice: "correct " + flag, command: c.command.CommandPath()}
+	return c.misuse(flag+": got "+got+", expected "+expected, "correct "+flag)
 }
 
 // notServed is the error for partitions whose leader does not answer, or that have none.

@@ -31,10 +31,8 @@ lost, and which confirmation to give.`,
 		Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			if !unsafe {
-				return &usageError{
-					message: "recovering a cluster can lose changes and records", command: c.command.CommandPath(),
-					advice: "start the lost voters again if that is possible; else see what is lost with: " + c.command.CommandPath() + " --unsafe --dry-run",
-				}
+				return c.misuse("recovering a cluster can lose changes and records",
+					"start the lost voters again if that is possible; else see what is lost with: "+c.command.CommandPath()+" --unsafe --dry-run")
 			}
 			unconfirmed := request.GetConfirmation() == "" && !request.GetDryRun()
 			request.DryRun = request.GetDryRun() || unconfirmed

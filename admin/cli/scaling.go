@@ -57,7 +57,7 @@ its share of leaders and replicas. Repeating the command is fine, also after a f
 
 func (c *call) checkAddress(address string) error {
 	if _, err := client.ParseEndpoint(address); err != nil {
-		return &usageError{message: "ADDRESS: " + err.Error(), advice: "give the admin address of the broker to add; `cluster members` lists those that wait", command: c.command.CommandPath()}
+		return c.misuse("ADDRESS: "+err.Error(), "give the admin address of the broker to add; `cluster members` lists those that wait")
 	}
 	return nil
 }

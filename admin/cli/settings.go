@@ -36,9 +36,7 @@ func askBrokers[T any](c *call, id int32, ask func(context.Context, *client.Clie
 	}
 	brokers := slices.DeleteFunc(listed.GetBrokers(), func(b *adminv1.Broker) bool { return id != 0 && b.GetBrokerId() != id })
 	if len(brokers) == 0 && id != 0 {
-		return nil, &usageError{
-			message: fmt.Sprintf("there is no broker %d", id), advice: "see `ister admin brokers list`", command: c.command.CommandPath(),
-		}
+		return nil, c.misuse(fmt.Sprintf("there is no broker %d", id), "see `ister admin brokers list`")
 	}
 	out := make([]answer[T], len(brokers))
 	var asked sync.WaitGroup
@@ -124,9 +122,7 @@ func brokerFlag(c *cobra.Command, id *int32) {
 
 func (c *call) wantedLevel(word string, keep time.Duration) (*adminv1.SetLogLevelRequest, error) {
 	if err := (choiceValue{new(string), logLevels}).Set(word); err != nil {
-		return nil, &usageError{
-			message: fmt.Sprintf("LEVEL %q: %v", word, err), advice: "correct it", command: c.command.CommandPath(),
-		}
+		return nil, c.misuse(fmt.Sprintf("LEVEL %q: %v", word, err), "correct it")
 	}
 	if keep < 0 || keep%time.Second != 0 {
 		return nil, c.wrong("--for", keep.String(), "whole seconds, such as 30s or 10m")
@@ -204,10 +200,7 @@ are flags of ister broker, and change with a restart. For what it logs, see log-
 			if len(c.args) == 1 {
 				all = slices.DeleteFunc(all, func(s brokerSetting) bool { return !strings.Contains(s.Name, strings.ToLower(c.args[0])) })
 				if len(all) == 0 {
-					return &usageError{
-						message: fmt.Sprintf("no setting of brokers is called %s", c.args[0]), advice: "see `ister admin config list` for all",
-						command: c.command.CommandPath(),
-					}
+					return c.misuse(fmt.Sprintf("no setting of brokers is called %s", c.args[0]), "see `ister admin config list` for all")
 				}
 			}
 			if changed {
@@ -216,9 +209,7 @@ are flags of ister broker, and change with a restart. For what it logs, see log-
 			err = c.printPlain(map[string][]brokerSetting{"settings": all}, func(w io.Writer) {
 				for _, s := range all {
 					fmt.Fprintf(w, "%s = %s  (%s; brokers %s)\n", s.Name, cmp.Or(s.Value, `""`), s.Source, list(s.Brokers))
-					for _, line := range wrapped(s.Meaning, maxColumns-4) {
-						fmt.Fprintf(w, "    %s\n", line)
-					}
+					printIndented(w, s.Meaning)
 				}
 			})
 			var silent error

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // maxColumns is the width that tables fit.
@@ -20,13 +21,7 @@ type table struct {
 
 func newTable(header ...string) *table { return &table{header: header} }
 
-func (t *table) row(cells ...string) {
-	row := make([]string, len(cells))
-	for i, cell := range cells {
-		row[i] = oneLine(cell)
-	}
-	t.rows = append(t.rows, row)
-}
+func (t *table) row(cells ...string) { t.rows = append(t.rows, xslices.Map(cells, oneLine)) }
 
 // oneLine quotes a value that would break its line or drive a terminal.
 func oneLine(value string) string {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // traffic is what a broker has done since its start.
@@ -28,13 +29,10 @@ Rates are those between two looks, so the first has none.`,
 		Args: noArguments,
 		RunE: func(command *cobra.Command, args []string) error {
 			if every <= 0 {
-				return &usageError{message: fmt.Sprintf("--every: got %s, expected more than 0", every), advice: "give a time such as 2s", command: command.CommandPath()}
+				return misuse(command, fmt.Sprintf("--every: got %s, expected more than 0", every), "give a time such as 2s")
 			}
 			if looks < 0 {
-				return &usageError{
-					message: fmt.Sprintf("--looks: got %d, expected 0 or more", looks),
-					advice:  "correct --looks", command: command.CommandPath(),
-				}
+				return misuse(command, fmt.Sprintf("--looks: got %d, expected 0 or more", looks), "correct --looks")
 			}
 			before := map[int32]traffic{}
 			left := looks
@@ -55,15 +53,8 @@ Rates are those between two looks, so the first has none.`,
 				if err := show(command, args); err != nil {
 					return err
 				}
-				if left == 1 {
+				if left == 1 || sleep.For(command.Context(), every) != nil {
 					break
-				}
-				timer := time.NewTimer(every)
-				select {
-				case <-timer.C:
-				case <-command.Context().Done():
-					timer.Stop()
-					return nil
 				}
 			}
 			return nil
@@ -126,19 +117,13 @@ func topOf(f health.Facts, before, now map[int32]traffic) topView {
 
 func printTop(w io.Writer, v topView) {
 	fmt.Fprintf(w, "The cluster is %s.\n\n", v.Status)
-	rate := func(value *float64, unit func(int64) string) string {
-		if value == nil {
-			return "-"
-		}
-		return unit(int64(*value)) + "/s"
-	}
 	t := newTable("BROKER", "ALIVE", "LEADERS", "REPLICAS", "WRITES", "IN", "OUT", "DISK FREE")
 	for _, b := range v.Brokers {
 		free := "-"
 		if b.DiskFree != nil {
 			free = fmt.Sprintf("%.0f %%", *b.DiskFree)
 		}
-		t.row(number(b.Broker), yesNo(b.Alive), number(b.Leaders), number(b.Replicas), rate(b.Writes, func(n int64) string { return fmt.Sprint(n) }), rate(b.In, size), rate(b.Out, size), free)
+		t.row(number(b.Broker), yesNo(b.Alive), number(b.Leaders), number(b.Replicas), perSecond(b.Writes, func(n int64) string { return fmt.Sprint(n) }), perSecond(b.In, size), perSecond(b.Out, size), free)
 	}
 	t.print(w)
 	for _, m := range v.Moves {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,7 +51,7 @@ same offsets, and clients only read it, until "topics promote".`,
 		RunE: a.run(func(c *call) error {
 			for name, value := range map[string]int32{"partitions": request.GetPartitions(), "replication-factor": request.GetReplicationFactor()} {
 				if c.command.Flags().Changed(name) && value < 1 {
-					return &usageError{message: fmt.Sprintf("--%s: got %d, expected 1 or more", name, value), advice: "leave it out for the default", command: c.command.CommandPath()}
+					return c.misuse(fmt.Sprintf("--%s: got %d, expected 1 or more", name, value), "leave it out for the default")
 				}
 			}
 			var err error
@@ -67,11 +68,7 @@ same offsets, and clients only read it, until "topics promote".`,
 					return follow.create(c, &request)
 				}
 			}
-			r, err := create(c.context, &request)
-			if err != nil {
-				return err
-			}
-			return c.print(r, func(w io.Writer) {
+			return show(c, create, &request, func(w io.Writer, r *adminv1.CreateTopicResponse) {
 				t := r.GetTopic()
 				verb := "Created"
 				if r.GetDryRun() {
@@ -144,10 +141,7 @@ func topicHealth(t *adminv1.Topic) string {
 	if n := t.GetUndersizedPartitions(); n > 0 && len(words) == 0 { // the gravest have to fit
 		words = append(words, fmt.Sprintf("%d undersized", n))
 	}
-	if len(words) == 0 {
-		return "ok"
-	}
-	return strings.Join(words, ", ")
+	return cmp.Or(strings.Join(words, ", "), "ok")
 }
 
 func (a *app) topicsDescribeCommand() *cobra.Command {
@@ -155,11 +149,8 @@ func (a *app) topicsDescribeCommand() *cobra.Command {
 		Use: "describe NAME", Short: "Show a topic with its partitions", Args: oneArgument("NAME", topicExample),
 		ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r.GetTopic(), func(w io.Writer) { printTopic(w, r.GetTopic()) })
+			return showPart(c, c.Topics.DescribeTopic, &adminv1.DescribeTopicRequest{Name: c.args[0]},
+				(*adminv1.DescribeTopicResponse).GetTopic, printTopic)
 		}),
 	}
 }

@@ -29,7 +29,7 @@ named stay as they are. flush.policy is given when a topic is created, and stays
 				return err
 			}
 			if len(request.Config)+len(request.DeleteConfig) == 0 {
-				return &usageError{message: "no setting was given", advice: "give --config key=value or --delete-config key", command: c.command.CommandPath()}
+				return c.misuse("no setting was given", "give --config key=value or --delete-config key")
 			}
 			request.Name = c.args[0]
 			return show(c, c.Topics.AlterTopic, &request, func(w io.Writer, r *adminv1.AlterTopicResponse) {
@@ -73,7 +73,7 @@ Partitions are never taken away.`,
 		Args:    oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			if request.Partitions < 1 {
-				return &usageError{message: "--partitions: expected how many the topic is to have in all", advice: "for example --partitions 24", command: c.command.CommandPath()}
+				return c.misuse("--partitions: expected how many the topic is to have in all", "for example --partitions 24")
 			}
 			request.Name = c.args[0]
 			return show(c, c.Topics.AddPartitions, &request, func(w io.Writer, r *adminv1.AddPartitionsResponse) {

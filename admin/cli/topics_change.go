@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func (a *app) topicsSetReplicationCommand() *cobra.Command {
@@ -34,7 +36,7 @@ running; "cluster operations cancel" takes back what is not done yet.`,
 					return nil
 				}
 			}
-			return &usageError{message: "expected a topic and how many replicas it is to have", advice: "for example " + topicExample + " 3", command: c.CommandPath()}
+			return misuse(c, "expected a topic and how many replicas it is to have", "for example "+topicExample+" 3")
 		},
 		ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
@@ -78,10 +80,7 @@ Records that were written as one batch go together, once all of them may go.`,
 			if err != nil {
 				return err
 			}
-			if err := c.print(r, func(w io.Writer) { printDeletedRecords(w, r) }); err != nil {
-				return err
-			}
-			return unansweredDeletions(r)
+			return cmp.Or(c.print(r, func(w io.Writer) { printDeletedRecords(w, r) }), unansweredDeletions(r))
 		}),
 	}
 	c.Flags().StringVar(&before, "before", "", "the first record that stays: latest, an offset or a time")
@@ -129,18 +128,12 @@ func printDeletedRecords(w io.Writer, r *adminv1.DeleteRecordsResponse) {
 
 // unansweredDeletions is an error when a partition did not say that its records are gone.
 func unansweredDeletions(r *adminv1.DeleteRecordsResponse) error {
-	failed, first := 0, ""
-	for _, p := range r.GetPartitions() {
-		if p.GetError() != "" {
-			if failed++; failed == 1 {
-				first = fmt.Sprintf("partition %d: %s", p.GetPartition(), p.GetError())
-			}
-		}
-	}
-	if failed == 0 {
+	failed := xslices.Filter(r.GetPartitions(), func(p *adminv1.DeletedRecords) bool { return p.GetError() != "" })
+	if len(failed) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s not deleted from: %s", plural(failed, "partition was", "partitions were"), first)
+	return fmt.Errorf("%s not deleted from: partition %d: %s",
+		plural(len(failed), "partition was", "partitions were"), failed[0].GetPartition(), failed[0].GetError())
 }
 
 func (a *app) topicsRecoverCommand() *cobra.Command {
@@ -182,13 +175,8 @@ would be lost.`,
 }
 
 // unrecovered counts the partitions that stay without a leader.
-func unrecovered(r *adminv1.RecoverTopicResponse) (n int) {
-	for _, p := range r.GetPartitions() {
-		if p.GetError() != "" {
-			n++
-		}
-	}
-	return n
+func unrecovered(r *adminv1.RecoverTopicResponse) int {
+	return xslices.Count(r.GetPartitions(), func(p *adminv1.RecoveredPartition) bool { return p.GetError() != "" })
 }
 
 // withoutCopies is the advice for a partition that cannot be recovered.

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // setting is a row of the page that the broker's table of settings makes.
@@ -58,13 +60,10 @@ A value in brackets is the default of non_reliable topics.`,
 				return err
 			}
 			if len(args) == 1 {
-				var names []string
-				for _, s := range all {
-					names = append(names, s.Name)
-				}
+				names := xslices.Map(all, func(s setting) string { return s.Name })
 				all = slices.DeleteFunc(all, func(s setting) bool { return !strings.Contains(s.Name, strings.ToLower(args[0])) })
 				if len(all) == 0 {
-					out := &usageError{message: fmt.Sprintf("no setting is called %s", args[0]), advice: "see `topics settings` for all", command: command.CommandPath()}
+					out := misuse(command, fmt.Sprintf("no setting is called %s", args[0]), "see `topics settings` for all")
 					if near := nearest(args[0], names); near != "" {
 						out.advice = "did you mean " + near + "?"
 					}
@@ -75,27 +74,23 @@ A value in brackets is the default of non_reliable topics.`,
 			return c.printPlain(map[string][]setting{"settings": all}, func(w io.Writer) {
 				for _, s := range all {
 					fmt.Fprintf(w, "%s = %s  (%s)\n", s.Name, s.Default, s.Values)
-					for _, line := range wrapped(s.Meaning, maxColumns-4) {
-						fmt.Fprintf(w, "    %s\n", line)
-					}
+					printIndented(w, s.Meaning)
 				}
 			})
 		},
 	}
 }
 
-// wrapped breaks a text into lines of at most width bytes.
-func wrapped(text string, width int) []string {
-	var out []string
-	line := ""
+// printIndented prints a text below its heading, in lines that fit maxColumns.
+func printIndented(w io.Writer, text string) {
+	const indent = "   " // Each word brings a space of its own.
+	line := indent
 	for _, word := range strings.Fields(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			out, line = append(out, line), ""
+		if line != indent && len(line)+1+len(word) > maxColumns {
+			_, _ = fmt.Fprintln(w, line)
+			line = indent
 		}
-		if line != "" {
-			line += " "
-		}
-		line += word
+		line += " " + word
 	}
-	return append(out, line)
+	_, _ = fmt.Fprintln(w, line)
 }

@@ -29,7 +29,7 @@ func (f *followFlags) add(c *cobra.Command) {
 func (f *followFlags) create(c *call, asked *adminv1.CreateTopicRequest) (*adminv1.CreateTopicResponse, error) {
 	for _, name := range []string{"partitions", "dispatch-strategy"} {
 		if c.command.Flags().Changed(name) {
-			return nil, &usageError{message: "--" + name + " is taken from the topic that is followed", advice: "leave it out", command: c.command.CommandPath()}
+			return nil, c.misuse("--"+name+" is taken from the topic that is followed", "leave it out")
 		}
 	}
 	if f.delay != 0 {
@@ -45,7 +45,7 @@ func (f *followFlags) create(c *call, asked *adminv1.CreateTopicRequest) (*admin
 func (f *followFlags) check(c *call) error {
 	for _, name := range []string{"source-cluster", "delay", "filter"} {
 		if f.source.Topic == "" && c.command.Flags().Changed(name) {
-			return &usageError{message: "--" + name + " needs --follow", advice: "name the topic to follow", command: c.command.CommandPath()}
+			return c.misuse("--"+name+" needs --follow", "name the topic to follow")
 		}
 	}
 	return nil
@@ -61,11 +61,8 @@ during the command; when it does not answer, LACKS is unknown. BEHIND is for how
 everything has been there that was due.`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Topics.GetStandby(c.context, &adminv1.GetStandbyRequest{Name: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r.GetStandby(), func(w io.Writer) { printStandby(w, r.GetStandby()) })
+			return showPart(c, c.Topics.GetStandby, &adminv1.GetStandbyRequest{Name: c.args[0]},
+				(*adminv1.GetStandbyResponse).GetStandby, printStandby)
 		}),
 	}
 }

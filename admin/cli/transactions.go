@@ -51,11 +51,9 @@ func (a *app) transactionsDescribeCommand() *cobra.Command {
 		Use: "describe ID", Short: "Show a transactional id with its open transaction",
 		Args: oneArgument("ID", transactionExample), ValidArgsFunction: a.complete(transactionalIDs),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Transactions.DescribeTransaction(c.context, &adminv1.DescribeTransactionRequest{TransactionalId: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r.GetTransaction(), func(w io.Writer) { printTransaction(w, r.GetTransaction()) })
+			request := &adminv1.DescribeTransactionRequest{TransactionalId: c.args[0]}
+			return showPart(c, c.Transactions.DescribeTransaction, request,
+				(*adminv1.DescribeTransactionResponse).GetTransaction, printTransaction)
 		}),
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -32,13 +33,9 @@ checked against.`,
 		Example: "  ister admin users create anna --role admin\n  ister admin users create billing --password-file billing.txt",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			c.warnOfPlainText()
 			request.Name = c.args[0]
-			if passwordFile != "" {
-				var err error
-				if request.Password, err = c.password(passwordFile); err != nil {
-					return err
-				}
+			if err := c.password(passwordFile, &request.Password); err != nil {
+				return err
 			}
 			r, err := c.Access.CreateUser(c.context, &request)
 			if err != nil {
@@ -53,12 +50,7 @@ checked against.`,
 	return c
 }
 
-func rolesOf(u *adminv1.User) string {
-	if len(u.GetRoles()) == 0 {
-		return "no role"
-	}
-	return strings.Join(u.GetRoles(), ", ")
-}
+func rolesOf(u *adminv1.User) string { return cmp.Or(strings.Join(u.GetRoles(), ", "), "no role") }
 
 // printPassword puts a new password alone on the standard output, so that it can go to a file.
 func (c *call) printPassword(r proto.Message, password, words string) error {
@@ -97,13 +89,9 @@ func (a *app) usersAlterCommand() *cobra.Command {
 		Example: "  ister admin users alter anna --new-password\n  ister admin users alter anna --grant operator --revoke admin",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			c.warnOfPlainText()
 			request.Name = c.args[0]
-			if passwordFile != "" {
-				var err error
-				if request.Password, err = c.password(passwordFile); err != nil {
-					return err
-				}
+			if err := c.password(passwordFile, &request.Password); err != nil {
+				return err
 			}
 			r, err := c.Access.AlterUser(c.context, &request)
 			if err != nil {
@@ -204,11 +192,7 @@ func (a *app) tokensListCommand() *cobra.Command {
 				func(w io.Writer, r *adminv1.ListTokensResponse) {
 					t := newTable("ID", "USER", "EXPIRES", "NOTE")
 					for _, k := range r.GetTokens() {
-						expires := k.GetExpiresAt().AsTime().Local().Format(time.DateTime)
-						if k.GetExpired() {
-							expires = "expired"
-						}
-						t.row(k.GetId(), k.GetUser(), expires, orDash(k.GetNote()))
+						t.row(k.GetId(), k.GetUser(), expiry(k.GetExpiresAt(), k.GetExpired()), orDash(k.GetNote()))
 					}
 					t.print(w)
 				})

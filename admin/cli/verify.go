@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -71,12 +72,8 @@ func verified(checks []*adminv1.PartitionCheck) verification {
 	v := verification{Compared: len(checks)}
 	for _, check := range checks {
 		v.Bytes += check.GetBytes()
-		differs := false
-		for _, p := range check.GetProblems() {
-			differs = differs || !p.GetUnknown()
-		}
 		switch {
-		case differs:
+		case slices.ContainsFunc(check.GetProblems(), func(p *adminv1.ReplicaProblem) bool { return !p.GetUnknown() }):
 			v.Differing++
 		case len(check.GetProblems()) > 0:
 			v.Unknown++

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // watched are the commands with --watch. Each only reads.
@@ -44,8 +46,7 @@ func watch(command *cobra.Command, args []string, every time.Duration, once func
 			fmt.Fprint(out, "\x1b[H\x1b[2J") // the whole screen
 		}
 		if err := once(command, args); err != nil && ctx.Err() == nil {
-			var usage *usageError
-			if errors.As(err, &usage) {
+			if _, ok := errors.AsType[*usageError](err); ok {
 				return err
 			}
 			PrintError(command.ErrOrStderr(), command, args, err)
@@ -53,11 +54,7 @@ func watch(command *cobra.Command, args []string, every time.Duration, once func
 		if !isTerminal {
 			_, _ = io.WriteString(out, "\n")
 		}
-		timer := time.NewTimer(every)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if sleep.For(ctx, every) != nil {
 			return nil
 		}
 	}

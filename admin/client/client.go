@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -95,12 +96,10 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	setDefault(&options.RetryFor, 10*time.Second)
-	setDefault(&options.ReadTimeout, 5*time.Second)
-	setDefault(&options.ChangeTimeout, 30*time.Second)
-	if options.Actor == "" {
-		options.Actor = "api"
-	}
+	options.RetryFor = cmp.Or(options.RetryFor, 10*time.Second)
+	options.ReadTimeout = cmp.Or(options.ReadTimeout, 5*time.Second)
+	options.ChangeTimeout = cmp.Or(options.ChangeTimeout, 30*time.Second)
+	options.Actor = cmp.Or(options.Actor, "api")
 	if options.Dial == nil {
 		options.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
 	}
@@ -197,10 +196,7 @@ func (c *Client) NodeInfo(ctx context.Context) (NodeInfo, error) {
 	if err != nil {
 		return info, err
 	}
-	if status != http.StatusOK {
-		return info, &NotAdmin{Endpoint: c.endpoints.urls[0].String(), Status: status}
-	}
-	if err := json.Unmarshal(body, &info); err != nil {
+	if status != http.StatusOK || json.Unmarshal(body, &info) != nil {
 		return info, &NotAdmin{Endpoint: c.endpoints.urls[0].String(), Status: status}
 	}
 	return info, nil
@@ -300,10 +296,4 @@ func ParseEndpoint(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("endpoint %q: has more than a host and a port; expected http://host:port", text)
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
-}
-
-func setDefault(d *time.Duration, value time.Duration) {
-	if *d == 0 {
-		*d = value
-	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -162,9 +163,9 @@ func Resolve(given Given) (Context, error) {
 	if len(out.Endpoints) == 0 {
 		out.Endpoints = []string{DefaultEndpoint}
 	}
-	out.CAFile = first(given.CAFile, os.Getenv(CAVariable), out.CAFile)
-	out.CertificateFile = first(given.CertificateFile, os.Getenv(CertificateVariable), out.CertificateFile)
-	out.Token = first(userinput.Token(os.Getenv(TokenVariable)), out.Token)
+	out.CAFile = cmp.Or(given.CAFile, os.Getenv(CAVariable), out.CAFile)
+	out.CertificateFile = cmp.Or(given.CertificateFile, os.Getenv(CertificateVariable), out.CertificateFile)
+	out.Token = cmp.Or(userinput.Token(os.Getenv(TokenVariable)), out.Token)
 	if given.TokenFile != "" {
 		if out.Token, err = userinput.ReadToken(given.TokenFile); err != nil {
 			return out, fmt.Errorf("read the token: %w", err)
@@ -189,25 +190,13 @@ func readContext(name string) (Context, error) {
 	if err != nil {
 		return Context{}, err
 	}
-	if name == "" {
-		name = all.Current
-	}
-	if name == "" {
+	if name = cmp.Or(name, all.Current); name == "" {
 		return Context{}, nil
 	}
 	if found := all.Find(name); found != nil {
 		return *found, nil
 	}
 	return Context{}, fmt.Errorf("there is no context %q in %s; see `ister admin context list`", name, file)
-}
-
-func first(texts ...string) string {
-	for _, t := range texts {
-		if t != "" {
-			return t
-		}
-	}
-	return ""
 }
 
 // Options are those of a Client for the context's cluster.

@@ -40,11 +40,8 @@ func (r *Refusal) Error() string {
 
 // AsRefusal returns the refusal in err's chain, or nil.
 func AsRefusal(err error) *Refusal {
-	var r *Refusal
-	if errors.As(err, &r) {
-		return r
-	}
-	return nil
+	r, _ := errors.AsType[*Refusal](err)
+	return r
 }
 
 // IsReason reports whether err is a refusal with this reason code.
@@ -132,8 +129,7 @@ func refusalOf(err *connect.Error) *Refusal {
 
 // plainCause shortens a network error to what a person needs.
 func plainCause(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Err != nil {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		switch {
 		case op.Op == "dial" && op.Addr == nil: // a name that has no address
 			return op.Err.Error()
@@ -153,14 +149,12 @@ var errWantsTLS = errors.New("the broker speaks TLS only")
 
 // isUntrusted reports a broker whose certificate is not of a CA that the client knows.
 func isUntrusted(err error) bool {
-	var unverified *tls.CertificateVerificationError
-	return errors.As(err, &unverified)
+	return errors.As(err, new(*tls.CertificateVerificationError))
 }
 
 // speaksOther reports an endpoint that answered a TLS greeting with something else.
 func speaksOther(err error) bool {
-	var other tls.RecordHeaderError
-	return errors.As(err, &other) || err != nil && strings.Contains(err.Error(), "server gave HTTP response to HTTPS client")
+	return errors.As(err, new(tls.RecordHeaderError)) || err != nil && strings.Contains(err.Error(), "server gave HTTP response to HTTPS client")
 }
 
 // refusesCertificate reports a broker that ended the TLS handshake, as it does for a client certificate that it does not
@@ -176,10 +170,8 @@ func neverSent(err error) bool {
 	if isUntrusted(err) || speaksOther(err) {
 		return true
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op == "dial" || op.Op == "remote error"
 	}
-	var dns *net.DNSError
-	return errors.As(err, &dns)
+	return errors.As(err, new(*net.DNSError))
 }

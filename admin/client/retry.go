@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // endpoints remembers which endpoint worked last, and when.
@@ -44,11 +45,7 @@ func (e *endpoints) get() (uint32, *url.URL) {
 func (e *endpoints) next(i uint32) { e.current.CompareAndSwap(i, i+1) }
 
 func (e *endpoints) names() []string {
-	out := make([]string, len(e.urls))
-	for i, u := range e.urls {
-		out[i] = u.String()
-	}
-	return out
+	return xslices.Map(e.urls, (*url.URL).String)
 }
 
 type endpointKey struct{}

@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // verifyTimeout bounds one part of a comparison: the brokers read their logs for it.
@@ -42,15 +44,9 @@ func appendCheck(all []*adminv1.PartitionCheck, part *adminv1.PartitionCheck) []
 		return append(all, part)
 	}
 	last.ToOffset, last.Bytes = part.GetToOffset(), last.GetBytes()+part.GetBytes()
-	agreeing := last.Agreeing[:0]
-	for _, id := range last.GetAgreeing() { // in every part
-		for _, other := range part.GetAgreeing() {
-			if id == other {
-				agreeing = append(agreeing, id)
-			}
-		}
-	}
-	last.Agreeing = agreeing
+	last.Agreeing = xslices.Filter(last.GetAgreeing(), func(id int32) bool { // in every part
+		return slices.Contains(part.GetAgreeing(), id)
+	})
 	for _, p := range part.GetProblems() {
 		if !sameProblem(last.GetProblems(), p) {
 			last.Problems = append(last.Problems, p)
@@ -61,10 +57,7 @@ func appendCheck(all []*adminv1.PartitionCheck, part *adminv1.PartitionCheck) []
 
 // sameProblem reports that a replica is unknown for the same reason as in an earlier part.
 func sameProblem(known []*adminv1.ReplicaProblem, p *adminv1.ReplicaProblem) bool {
-	for _, k := range known {
-		if k.GetNodeId() == p.GetNodeId() && k.GetFinding().GetCode() == p.GetFinding().GetCode() && p.GetUnknown() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(known, func(k *adminv1.ReplicaProblem) bool {
+		return k.GetNodeId() == p.GetNodeId() && k.GetFinding().GetCode() == p.GetFinding().GetCode() && p.GetUnknown()
+	})
 }

@@ -71,8 +71,7 @@ func Ended(s adminv1.Operation_State) bool {
 
 // transient reports an error after which the next look may succeed.
 func transient(err error) bool {
-	var down *Unreachable
-	if errors.As(err, &down) {
+	if _, ok := errors.AsType[*Unreachable](err); ok {
 		return true
 	}
 	r := AsRefusal(err)

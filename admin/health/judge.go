@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The limits of what is fine.
@@ -112,10 +114,7 @@ var actions = map[string]adminv1.NextAction_Action{
 
 // unread notes that a question had no answer.
 func (j *judge) unread(question string) string {
-	why := j.facts.Unread[question]
-	if why == "" {
-		why = "it was not asked"
-	}
+	why := cmp.Or(j.facts.Unread[question], "it was not asked")
 	if strings.HasPrefix(why, "NO_CONTROLLER") {
 		why = "there is no controller"
 	}
@@ -229,10 +228,7 @@ func (j *judge) controller() string {
 func said[K int32 | string](groups map[K][]int32) string {
 	var parts []string
 	for key, ids := range groups {
-		var names []string
-		for _, id := range sortedIDs(ids) {
-			names = append(names, fmt.Sprint(id))
-		}
+		names := xslices.Map(sortedIDs(ids), func(id int32) string { return fmt.Sprint(id) })
 		parts = append(parts, fmt.Sprintf("%v (says node %s)", key, strings.Join(names, ", ")))
 	}
 	sort.Strings(parts)

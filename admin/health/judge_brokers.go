@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -128,8 +129,5 @@ func (j *judge) state(b *adminv1.Broker) {
 }
 
 func orUnknown(text string) string {
-	if text == "" {
-		return "an address that is not known"
-	}
-	return text
+	return cmp.Or(text, "an address that is not known")
 }

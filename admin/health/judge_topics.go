@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // partitions checks that each has a leader and all its copies in sync.
@@ -95,13 +96,8 @@ func (j *judge) whyOffline(t *adminv1.Topic) string {
 	return ""
 }
 
-func number(t *adminv1.Topic, is func(*adminv1.Partition) bool) (n int) {
-	for _, p := range t.GetPartitions() {
-		if is(p) {
-			n++
-		}
-	}
-	return n
+func number(t *adminv1.Topic, is func(*adminv1.Partition) bool) int {
+	return xslices.Count(t.GetPartitions(), is)
 }
 
 // partitionsNamed bounds the partitions that one finding names.

@@ -8,6 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -112,10 +114,7 @@ func (a *answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			v = verdict{Leaves: true, Why: "the operator has not seen this pod yet, or cannot read the Kubernetes API"}
 		}
 		a.mu.Unlock()
-		select {
-		case a.asked <- struct{}{}:
-		default:
-		}
+		sleep.Wake(a.asked)
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(v) // a pod that is gone needs no answer
 	default:

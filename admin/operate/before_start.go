@@ -22,6 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ister-mq/ister/internal/atomicfile"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -71,10 +72,8 @@ func (b *beginning) run(ctx context.Context) error {
 			b.say("waits: " + why)
 			said = why
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, beginEvery) != nil {
 			return ctx.Err()
-		case <-time.After(beginEvery):
 		}
 	}
 }

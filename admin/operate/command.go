@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // NewCommand is `ister operate`.
@@ -99,9 +102,7 @@ while it is not certain which of them is right, and says for what.`,
 			}
 			b.pod = os.Getenv("POD_NAME")
 			b.say = func(words string) { fmt.Fprintln(c.OutOrStdout(), words) }
-			if b.joinSecret == "" {
-				b.joinSecret = b.set + "-join"
-			}
+			b.joinSecret = cmp.Or(b.joinSecret, b.set+"-join")
 			return b.run(c.Context())
 		},
 	}
@@ -122,14 +123,7 @@ while it is not certain which of them is right, and says for what.`,
 }
 
 func newBeforeStop() *cobra.Command {
-	e := ending{client: http.DefaultClient, now: time.Now, pause: func(ctx context.Context, d time.Duration) error {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(d):
-			return nil
-		}
-	}}
+	e := ending{client: http.DefaultClient, now: time.Now, pause: sleep.For}
 	c := &cobra.Command{
 		Use: "before-stop", Short: "Wait until a broker's pod may end",
 		Long: `Wait until a broker's pod may end. It is the preStop hook of the pod: the broker serves on meanwhile.

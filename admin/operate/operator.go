@@ -18,6 +18,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -223,10 +224,7 @@ func (o *operator) readClaims(ctx context.Context, now *look, standings map[int]
 
 // readCluster asks whichever broker answers. Without an answer the View has no brokers.
 func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int]string) {
-	var all []string
-	for _, ordinal := range slices.Sorted(maps.Keys(addresses)) {
-		all = append(all, addresses[ordinal])
-	}
+	all := xslices.Map(slices.Sorted(maps.Keys(addresses)), func(ordinal int) string { return addresses[ordinal] })
 	c, err := o.access.client(all...)
 	if err != nil {
 		o.tell(ctx, now.set, "Warning", "Login", err.Error())

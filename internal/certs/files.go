@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A PEM file has certificates, a private key, or both, in any order.
@@ -178,10 +179,7 @@ func ReadAuthority(name string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	var bundle []*x509.Certificate
-	for _, a := range found {
-		bundle = append(bundle, a.Certificate)
-	}
+	bundle := xslices.Map(found, func(a *Authority) *x509.Certificate { return a.Certificate })
 	at := slices.IndexFunc(found, func(a *Authority) bool { return a.Key != nil })
 	if own, _ := SplitIssuers(bundle); at < 0 && len(own) > 0 {
 		at = slices.Index(bundle, own[0])

@@ -4,6 +4,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // lookEvery is the time between two looks at the cluster.
@@ -30,8 +33,6 @@ type Cluster struct {
 func (c Cluster) Until(
 	ctx context.Context, unfinished string, look func() (isDone bool, waitsFor string, err error),
 ) error {
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
 	for told := ""; ; {
 		isDone, waitsFor, err := look()
 		if waitsFor != told && waitsFor != "" && c.Tell != nil {
@@ -40,12 +41,8 @@ func (c Cluster) Until(
 		if told = waitsFor; isDone || err != nil {
 			return err
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			if unfinished == "" {
-				unfinished = "still " + waitsFor
-			}
+		if sleep.For(ctx, lookEvery) != nil {
+			unfinished = cmp.Or(unfinished, "still "+waitsFor)
 			return fmt.Errorf("%s: %w", unfinished, ctx.Err())
 		}
 	}
@@ -89,10 +86,6 @@ func Blocked(message string, found []*adminv1.Finding) *client.Refusal {
 
 // FirstError is the first finding that blocks, or nil.
 func FirstError(found []*adminv1.Finding) *adminv1.Finding {
-	for _, f := range found {
-		if f.GetSeverity() == adminv1.Finding_ERROR {
-			return f
-		}
-	}
-	return nil
+	first, _ := xslices.Find(found, func(f *adminv1.Finding) bool { return f.GetSeverity() == adminv1.Finding_ERROR })
+	return first
 }

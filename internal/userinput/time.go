@@ -1,6 +1,7 @@
 package userinput
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -36,12 +37,8 @@ func Time(text string, zone *time.Location) (time.Time, error) {
 	if clock == "" && strings.HasPrefix(offset, "-") { // 2026-01-31-12 is more likely an hour than a zone.
 		return time.Time{}, ErrNoTime
 	}
-	if clock == "" {
-		clock = "00:00"
-	}
-	if seconds == "" {
-		seconds = ":00"
-	}
+	clock = cmp.Or(clock, "00:00")
+	seconds = cmp.Or(seconds, ":00")
 	layout, value := "2006-1-2 15:04:05", strings.Join(parts[1:4], "-")+" "+clock+seconds
 	switch offset {
 	case "":

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // PortLow and PortHigh bound the ports that Ports takes. They are below the range
@@ -78,10 +80,7 @@ func (p *Ports) TakeRange(n int) (int, error) {
 // TakeAddresses is Take, as addresses to listen on.
 func (p *Ports) TakeAddresses(n int) ([]string, error) {
 	ports, err := p.Take(n)
-	addresses := make([]string, len(ports))
-	for i, port := range ports {
-		addresses[i] = fmt.Sprintf("127.0.0.1:%d", port)
-	}
+	addresses := xslices.Map(ports, func(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) })
 	return addresses, err
 }
 

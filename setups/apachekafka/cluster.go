@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -110,11 +111,7 @@ func newClusterID() string {
 
 // Nodes lists the nodes by id, whether they run or not.
 func (c *Cluster) Nodes() []Node {
-	nodes := make([]Node, len(c.nodes))
-	for i, node := range c.nodes {
-		nodes[i] = *node
-	}
-	return nodes
+	return xslices.Map(c.nodes, func(node *Node) Node { return *node })
 }
 
 // Addresses are those of the nodes that run, for bootstrap.servers.

@@ -1,6 +1,7 @@
 package attach
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -102,9 +104,7 @@ func (c *cluster) Form(ctx context.Context, n int) ([]setups.Broker, error) {
 		case stateRemoved:
 			return nil, fmt.Errorf("the broker at %s was removed from its cluster: leave it out of --admin-addr", address)
 		}
-		if first == "" {
-			first = info.Cluster
-		}
+		first = cmp.Or(first, info.Cluster)
 		if info.Cluster != first {
 			return nil, fmt.Errorf("the broker at %s belongs to cluster %s, the one at %s to %s: attach to one cluster", address, info.Cluster, c.setup.Admin[0], first)
 		}
@@ -128,9 +128,7 @@ func (c *cluster) remember(members []string, found []setups.Broker) error {
 	defer c.mu.Unlock()
 	c.journal.Admin = members
 	if len(c.journal.Bootstrap) == 0 {
-		for _, b := range found {
-			c.journal.Bootstrap = append(c.journal.Bootstrap, b.Kafka)
-		}
+		c.journal.Bootstrap = xslices.Map(found, func(b setups.Broker) string { return b.Kafka })
 	}
 	return c.journal.save()
 }

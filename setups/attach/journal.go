@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/ister-mq/ister/internal/atomicfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -95,12 +96,8 @@ func (j *journal) note(name string, state setups.TopicState) error {
 
 // broker is the entry of a broker that joined, or nil.
 func (j *journal) broker(name string) *joined {
-	for _, b := range j.Joined {
-		if b.Name == name {
-			return b
-		}
-	}
-	return nil
+	found, _ := xslices.Find(j.Joined, func(b *joined) bool { return b.Name == name })
+	return found
 }
 
 // running notes whether a broker that joined runs; of others nothing is noted.

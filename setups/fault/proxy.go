@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,10 +96,7 @@ func (n *Network) CutOff(name string) { n.Cut(setups.Cut{Broker: name}) }
 
 // Cut stalls a part of an end's links.
 func (n *Network) Cut(c setups.Cut) {
-	peer := c.Peer
-	if peer == "" {
-		peer = anyEnd
-	}
+	peer := cmp.Or(c.Peer, anyEnd)
 	n.change(func() {
 		if c.Direction == setups.Port {
 			n.cuts[way{peer, c.Broker, true}] = true

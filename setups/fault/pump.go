@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -148,17 +149,4 @@ func closeWrite(conn net.Conn) error {
 	return conn.Close()
 }
 
-func sleepUntil(ctx context.Context, t time.Time) error {
-	wait := time.Until(t)
-	if wait <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func sleepUntil(ctx context.Context, t time.Time) error { return sleep.For(ctx, time.Until(t)) }

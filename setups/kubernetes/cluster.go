@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/internal/chart"
 )
@@ -219,13 +220,10 @@ func (c *cluster) enter(b *broker, kafka string, port int) error {
 func (c *cluster) nextName() string { return chart.BrokerName(len(c.Brokers())) }
 
 // Brokers implements setups.Cluster.
-func (c *cluster) Brokers() (all []setups.Broker) {
+func (c *cluster) Brokers() []setups.Broker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, b := range c.brokers {
-		all = append(all, b.Broker)
-	}
-	return all
+	return xslices.Map(c.brokers, func(b *broker) setups.Broker { return b.Broker })
 }
 
 // find returns a broker, and an error unless it runs or does not run as the caller expects.

@@ -1,6 +1,7 @@
 package netns
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/ister-mq/ister/setups"
@@ -20,10 +21,7 @@ type cuts struct {
 
 // add cuts a part of what an end hears and says.
 func (c *cuts) add(cut setups.Cut) {
-	peer := cut.Peer
-	if peer == "" {
-		peer = everyone
-	}
+	peer := cmp.Or(cut.Peer, everyone)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ways == nil {

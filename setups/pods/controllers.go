@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups/internal/chart"
 )
 
@@ -19,8 +20,6 @@ const controlEvery = 100 * time.Millisecond
 
 // control does what the controllers of Kubernetes do, until ctx ends.
 func (c *cluster) control(ctx context.Context) {
-	ticker := time.NewTicker(controlEvery)
-	defer ticker.Stop()
 	for {
 		for _, o := range c.store.list("deployments") {
 			c.keepPod(o, text(o, "metadata", "name"), "", nil)
@@ -30,10 +29,8 @@ func (c *cluster) control(ctx context.Context) {
 		}
 		c.releaseClaims()
 		c.startPods(ctx)
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, controlEvery) != nil {
 			return
-		case <-ticker.C:
 		}
 	}
 }

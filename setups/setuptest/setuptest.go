@@ -21,6 +21,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -179,17 +180,13 @@ func (s *suite) until(what string, cond func(context.Context) (bool, string)) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), wait)
 	defer cancel()
-	ticker := time.NewTicker(poll)
-	defer ticker.Stop()
 	for {
 		ok, seen := cond(ctx)
 		if ok {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, poll) != nil {
 			s.Fatalf("%s: not within %s; last seen: %s", what, wait, seen)
-		case <-ticker.C:
 		}
 	}
 }

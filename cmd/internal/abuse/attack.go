@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -98,21 +99,55 @@ func connect(ctx context.Context, address string) (net.Conn, error) {
 	return c, nil
 }
 
+// behaviour is what a client does on a connection that it has opened.
+type behaviour func(ctx context.Context, v *victim, c net.Conn) error
+
+// on is a client that connects to a port of the victim.
+func on(port func(*victim) string, do behaviour) func(context.Context, *victim) error {
+	return func(ctx context.Context, v *victim) error {
+		c, err := connect(ctx, port(v))
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return do(ctx, v, c)
+	}
+}
+
+func kafkaPort(v *victim) string { return v.kafka }
+func adminPort(v *victim) string { return v.admin }
+func nodePort(v *victim) string  { return v.raft }
+func anyPort(v *victim) string   { return []string{v.kafka, v.admin, v.raft}[rand.IntN(3)] }
+
+// stall sends the head of a request and n more bytes, which are not all of it, and holds the connection.
+func stall(ctx context.Context, c net.Conn, head []byte, n int) error {
+	if _, err := c.Write(head); err != nil {
+		return err
+	}
+	if err := pour(c, n); err != nil {
+		return err
+	}
+	return hold(ctx, c)
+}
+
+// repeat sends requests in turn and reads their responses, until the connection ends.
+func repeat(c net.Conn, requests ...[]byte) error {
+	for i := 0; ; i++ {
+		if _, err := ask(c, requests[i%len(requests)]); err != nil {
+			return err
+		}
+	}
+}
+
 // hold keeps a connection open, without reading, until ctx ends or it is closed by the
 // other side.
 func hold(ctx context.Context, c net.Conn) error {
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-			if closed(c) {
-				return io.EOF
-			}
+	for range sleep.Every(ctx, 500*time.Millisecond) {
+		if closed(c) {
+			return io.EOF
 		}
 	}
+	return ctx.Err()
 }
 
 // frame is a request of the Kafka protocol with its length.

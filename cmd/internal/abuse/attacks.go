@@ -28,24 +28,24 @@ var attacks = []attack{
 	{name: "crowd", what: "10,000 clients that behave: they wait for records, and ask again",
 		descriptors: 3 * (crowdSize + 10), peakBytes: aloneBytes + int64(crowdSize)*crowdCost/10_000, prepare: gather},
 	{name: "bomb", what: "batches of 70 KB that unpack to gigabytes, and look-ups by time that unpack them",
-		prepare: plantBombs, attackers: 20, client: lookUpBombs},
-	{name: "unread-records", what: "fetches whose answers nobody reads", prepare: fill, attackers: 200, client: fetchUnread},
-	{name: "unread-metadata", what: "pipelined requests whose answers are large and not read", prepare: manyPartitions, attackers: 100, client: metadataUnread},
-	{name: "half-requests", what: "large requests that are sent but for their last byte", attackers: 40, client: halfRequest},
-	{name: "claims", what: "requests that say they are long and never come", attackers: 1000, client: claimOnly},
-	{name: "same-partition", what: "fetches that name one partition over and over", attackers: 10, client: fetchRepeated},
-	{name: "wide-polls", what: "long polls over all partitions that every record wakes", prepare: manyPartitions, attackers: 20, client: pollEverything},
-	{name: "same-topic", what: "requests that name the same or missing topics 100,000 times", attackers: 20, client: nameTopics},
-	{name: "idle-admin", what: "idle connections on the admin port, more than the broker may have files", descriptors: 1024, attackers: 1500, client: idleOn(func(v *victim) string { return v.admin })},
-	{name: "idle-kafka", what: "the same on the port of Kafka clients", descriptors: 1024, attackers: 1500, client: idleOn(func(v *victim) string { return v.kafka })},
-	{name: "idle-node", what: "the same on the node-to-node port", descriptors: 1024, attackers: 1500, client: idleOn(func(v *victim) string { return v.raft })},
-	{name: "admin-bodies", what: "admin requests whose bodies never end", attackers: 300, client: adminBody},
-	{name: "node-calls", what: "large calls of a caller that passes as a member, not finished", prepare: passes, attackers: 100, client: nodeCall},
-	{name: "node-positions", what: "replication sessions whose long requests are not finished", prepare: passes, attackers: 40, client: nodePositions},
-	{name: "node-fetches", what: "replication sessions that ask for everything, over and over, and read nothing", prepare: fillAndPass, attackers: 40, client: nodeFetch},
-	{name: "node-raft", what: "messages of the metadata quorum that say they are long and never come", prepare: passes, attackers: 100, client: nodeRaft},
-	{name: "new-topics", what: "clients that create topics as fast as they can", attackers: 10, client: createWithoutEnd},
-	{name: "noise", what: "random bytes on every port", attackers: 60, client: noise},
+		prepare: plantBombs, attackers: 20, client: on(kafkaPort, lookUpBombs)},
+	{name: "unread-records", what: "fetches whose answers nobody reads", prepare: fill, attackers: 200, client: on(kafkaPort, fetchUnread)},
+	{name: "unread-metadata", what: "pipelined requests whose answers are large and not read", prepare: manyPartitions, attackers: 100, client: on(kafkaPort, metadataUnread)},
+	{name: "half-requests", what: "large requests that are sent but for their last byte", attackers: 40, client: on(kafkaPort, halfRequest)},
+	{name: "claims", what: "requests that say they are long and never come", attackers: 1000, client: on(kafkaPort, claimOnly)},
+	{name: "same-partition", what: "fetches that name one partition over and over", attackers: 10, client: on(kafkaPort, fetchRepeated)},
+	{name: "wide-polls", what: "long polls over all partitions that every record wakes", prepare: manyPartitions, attackers: 20, client: on(kafkaPort, pollEverything)},
+	{name: "same-topic", what: "requests that name the same or missing topics 100,000 times", attackers: 20, client: on(kafkaPort, nameTopics)},
+	{name: "idle-admin", what: "idle connections on the admin port, more than the broker may have files", descriptors: 1024, attackers: 1500, client: on(adminPort, idle)},
+	{name: "idle-kafka", what: "the same on the port of Kafka clients", descriptors: 1024, attackers: 1500, client: on(kafkaPort, idle)},
+	{name: "idle-node", what: "the same on the node-to-node port", descriptors: 1024, attackers: 1500, client: on(nodePort, idle)},
+	{name: "admin-bodies", what: "admin requests whose bodies never end", attackers: 300, client: on(adminPort, adminBody)},
+	{name: "node-calls", what: "large calls of a caller that passes as a member, not finished", prepare: passes, attackers: 100, client: asMember(nodeControl, nodeCall)},
+	{name: "node-positions", what: "replication sessions whose long requests are not finished", prepare: passes, attackers: 40, client: asMember(nodeFetches, nodePositions)},
+	{name: "node-fetches", what: "replication sessions that ask for everything, over and over, and read nothing", prepare: fillAndPass, attackers: 40, client: asMember(nodeFetches, nodeFetch)},
+	{name: "node-raft", what: "messages of the metadata quorum that say they are long and never come", prepare: passes, attackers: 100, client: asMember(nodeRaftStream, nodeRaft)},
+	{name: "new-topics", what: "clients that create topics as fast as they can", attackers: 10, client: on(kafkaPort, createWithoutEnd)},
+	{name: "noise", what: "random bytes on every port", attackers: 60, client: on(anyPort, noise)},
 }
 
 // zeros are what long requests consist of. They are made once: the machine's time is for
@@ -123,75 +123,31 @@ func fetchRequest(topic string, partitions ...int32) *kmsg.FetchRequest {
 	return req
 }
 
-func fetchUnread(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func fetchUnread(_ context.Context, _ *victim, c net.Conn) error {
 	return flood(c, frame(fetchRequest(bigTopic, 0, 1, 2, 3, 4, 5, 6, 7), 11))
 }
 
-func metadataUnread(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func metadataUnread(_ context.Context, _ *victim, c net.Conn) error {
 	return flood(c, frame(kmsg.NewPtrMetadataRequest(), 9))
 }
 
-func halfRequest(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func halfRequest(ctx context.Context, _ *victim, c net.Conn) error {
 	const size = 90 << 20
 	head := frame(kmsg.NewPtrProduceRequest(), 9)
-	if _, err := c.Write(claim(head, size)); err != nil {
-		return err
-	}
-	if err := pour(c, size-1); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+	return stall(ctx, c, claim(head, size), size-1)
 }
 
-func claimOnly(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if _, err := c.Write(claim(frame(kmsg.NewPtrProduceRequest(), 9), 90<<20)); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+func claimOnly(ctx context.Context, _ *victim, c net.Conn) error {
+	return stall(ctx, c, claim(frame(kmsg.NewPtrProduceRequest(), 9), 90<<20), 0)
 }
 
 var sameOverAndOver = sync.OnceValue(func() []byte { return frame(fetchRequest(honestTopic, make([]int32, 60_000)...), 11) })
 
-func fetchRepeated(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	request := sameOverAndOver()
-	for {
-		if _, err := ask(c, request); err != nil {
-			return err
-		}
-	}
+func fetchRepeated(_ context.Context, _ *victim, c net.Conn) error {
+	return repeat(c, sameOverAndOver())
 }
 
-func pollEverything(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func pollEverything(_ context.Context, _ *victim, c net.Conn) error {
 	all := make([]int32, 200)
 	for i := range all {
 		all[i] = int32(i)
@@ -202,12 +158,7 @@ func pollEverything(ctx context.Context, v *victim) error {
 	}
 	req.Topics = append(req.Topics, fetchRequest(honestTopic, 0).Topics...)
 	req.MinBytes, req.MaxWaitMillis = math.MaxInt32, math.MaxInt32
-	request := frame(req, 11)
-	for {
-		if _, err := ask(c, request); err != nil {
-			return err
-		}
-	}
+	return repeat(c, frame(req, 11))
 }
 
 // namings are requests of about a megabyte, made once.
@@ -217,9 +168,7 @@ var namings = sync.OnceValue(func() [][]byte {
 	configs := kmsg.NewPtrDescribeConfigsRequest()
 	deletes := kmsg.NewPtrDeleteTopicsRequest()
 	for i := range 100_000 {
-		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(fmt.Sprint(i))
-		topics.Topics = append(topics.Topics, topic)
+		topics.Topics = append(topics.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprint(i))})
 		if i < 50_000 {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Timestamp = 0
@@ -233,56 +182,19 @@ var namings = sync.OnceValue(func() [][]byte {
 	return [][]byte{frame(topics, 9), frame(offsets, 5), frame(configs, 2), frame(deletes, 3)}
 })
 
-func nameTopics(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	for {
-		for _, request := range namings() {
-			if _, err := ask(c, request); err != nil {
-				return err
-			}
-		}
-	}
+func nameTopics(_ context.Context, _ *victim, c net.Conn) error {
+	return repeat(c, namings()...)
 }
 
-func idleOn(port func(*victim) string) func(context.Context, *victim) error {
-	return func(ctx context.Context, v *victim) error {
-		c, err := connect(ctx, port(v))
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return hold(ctx, c)
-	}
-}
-
-func adminBody(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.admin)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func idle(ctx context.Context, _ *victim, c net.Conn) error { return hold(ctx, c) }
+func adminBody(ctx context.Context, _ *victim, c net.Conn) error {
 	const size = 1 << 20
 	head := "POST /ister.admin.v1.TopicsService/ListTopics HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n"
-	if _, err := fmt.Fprintf(c, head, size); err != nil {
-		return err
-	}
-	if err := pour(c, size-1); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+	return stall(ctx, c, fmt.Appendf(nil, head, size), size-1)
 }
 
 // createWithoutEnd asks for 100 topics of 10 partitions at a time, under new names.
-func createWithoutEnd(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func createWithoutEnd(_ context.Context, _ *victim, c net.Conn) error {
 	for {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.TimeoutMillis = 30_000
@@ -297,13 +209,7 @@ func createWithoutEnd(ctx context.Context, v *victim) error {
 	}
 }
 
-func noise(ctx context.Context, v *victim) error {
-	address := []string{v.kafka, v.admin, v.raft}[rand.IntN(3)]
-	c, err := connect(ctx, address)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func noise(_ context.Context, _ *victim, c net.Conn) error {
 	b := make([]byte, 1+rand.IntN(100_000))
 	for i := range b {
 		b[i] = byte(rand.Uint32())
@@ -311,7 +217,7 @@ func noise(ctx context.Context, v *victim) error {
 	if rand.IntN(2) == 0 {
 		copy(b, []byte{0, 0, 1, 0, 0, byte(rand.IntN(70)), 0, byte(rand.IntN(14))}) // a request of some API
 	}
-	_, err = c.Write(b)
+	_, err := c.Write(b)
 	return err
 }
 
@@ -325,8 +231,7 @@ func bomb(unpacked int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, _ = packer.Write(append(length, head...)) // into memory
-	zeros := make([]byte, 1<<20)
+	_, _ = packer.Write(append(length, head...))             // into memory
 	for left := unpacked + 1; left > 0; left -= len(zeros) { // the last one: no headers
 		_, _ = packer.Write(zeros[:min(left, len(zeros))])
 	}
@@ -380,12 +285,7 @@ func plantBombs(ctx context.Context, v *victim) error {
 	return nil
 }
 
-func lookUpBombs(ctx context.Context, v *victim) error {
-	c, err := connect(ctx, v.kafka)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func lookUpBombs(_ context.Context, _ *victim, c net.Conn) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: bombTopic}}
 	for i := range int32(4) {
@@ -393,10 +293,5 @@ func lookUpBombs(ctx context.Context, v *victim) error {
 		p.Partition, p.Timestamp = i, 1000
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 	}
-	request := frame(req, 5)
-	for {
-		if _, err := ask(c, request); err != nil {
-			return err
-		}
-	}
+	return repeat(c, frame(req, 5))
 }

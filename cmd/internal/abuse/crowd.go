@@ -6,10 +6,10 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -44,21 +44,17 @@ func gather(ctx context.Context, v *victim) error {
 	if err := createTopic(ctx, v.kafka, quiet, 1, nil); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	places := make(chan struct{}, arriving)
-	var here sync.WaitGroup
+	here, ctx := errgroup.WithContext(ctx)
+	here.SetLimit(arriving)
 	for i := range crowdSize {
-		places <- struct{}{}
-		here.Go(func() {
-			defer func() { <-places }()
+		here.Go(func() error {
 			if err := behave(ctx, v.kafka, byte(2+i%crowdAddresses)); err != nil {
-				cancel(fmt.Errorf("client %d: %w", i, err))
+				return fmt.Errorf("client %d: %w", i, err)
 			}
+			return nil
 		})
 	}
-	here.Wait()
-	return context.Cause(ctx)
+	return here.Wait()
 }
 
 // behave connects a client from 127.0.0.last and does what clients do at first. Then the
@@ -70,9 +66,7 @@ func behave(ctx context.Context, address string, last byte) error {
 		return err
 	}
 	metadata := kmsg.NewPtrMetadataRequest()
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr(quiet)
-	metadata.Topics = append(metadata.Topics, topic)
+	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: new(quiet)}}
 	for _, request := range [][]byte{frame(kmsg.NewPtrApiVersionsRequest(), 2), frame(metadata, 9)} {
 		if _, err := ask(c, request); err != nil {
 			c.Close()
@@ -83,11 +77,7 @@ func behave(ctx context.Context, address string, last byte) error {
 	poll.MaxWaitMillis = 30_000
 	go func() {
 		defer c.Close()
-		for request := frame(poll, 11); ; {
-			if _, err := ask(c, request); err != nil {
-				return // the broker has ended
-			}
-		}
+		_ = repeat(c, frame(poll, 11)) // until the broker has ended
 	}()
 	return nil
 }

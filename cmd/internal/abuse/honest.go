@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const honestTopic = "honest"
@@ -42,9 +45,7 @@ func createTopic(ctx context.Context, address, topic string, partitions int32, c
 	}
 	defer c.Close()
 	answer, err := kadm.NewClient(c).CreateTopic(ctx, partitions, 1, config, topic)
-	if err == nil {
-		err = answer.Err
-	}
+	err = cmp.Or(err, answer.Err)
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}
@@ -78,11 +79,7 @@ func (h *honest) serve(ctx context.Context) {
 			return
 		}
 		h.took = append(h.took, time.Since(started))
-		pause := time.NewTimer(10 * time.Millisecond)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-		}
+		_ = sleep.For(ctx, 10*time.Millisecond) // The loop ends with ctx.
 	}
 }
 

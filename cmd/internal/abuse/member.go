@@ -71,6 +71,18 @@ func nodeConnect(ctx context.Context, v *victim, kind byte) (net.Conn, error) {
 	return c, err
 }
 
+// asMember is a client that opens a connection of a kind with nodeConnect.
+func asMember(kind byte, do behaviour) func(context.Context, *victim) error {
+	return func(ctx context.Context, v *victim) error {
+		c, err := nodeConnect(ctx, v, kind)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return do(ctx, v, c)
+	}
+}
+
 // passes learns whom to pass for, and makes sure that it works.
 func passes(ctx context.Context, v *victim) error {
 	c, answer, err := greet(ctx, v, nodeControl, json.RawMessage("{}"))
@@ -85,20 +97,9 @@ func passes(ctx context.Context, v *victim) error {
 	return c.Close()
 }
 
-func nodeCall(ctx context.Context, v *victim) error {
-	c, err := nodeConnect(ctx, v, nodeControl)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func nodeCall(ctx context.Context, _ *victim, c net.Conn) error {
 	const size = 16 << 20
-	if _, err := c.Write(binary.BigEndian.AppendUint32(nil, size)); err != nil {
-		return err
-	}
-	if err := pour(c, size-1); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+	return stall(ctx, c, binary.BigEndian.AppendUint32(nil, size), size-1)
 }
 
 // fetchHead opens a request of a replication session with a number of bytes of entries.
@@ -106,20 +107,9 @@ func fetchHead(entries int) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(entries)), make([]byte, fetchHeadSize-4)...)
 }
 
-func nodePositions(ctx context.Context, v *victim) error {
-	c, err := nodeConnect(ctx, v, nodeFetches)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func nodePositions(ctx context.Context, _ *victim, c net.Conn) error {
 	const entries = 60 << 20
-	if _, err := c.Write(fetchHead(entries)); err != nil {
-		return err
-	}
-	if err := pour(c, entries-1); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+	return stall(ctx, c, fetchHead(entries), entries-1)
 }
 
 // fillAndPass also makes the request for everything from the start. The one node has no
@@ -156,29 +146,13 @@ func fillAndPass(ctx context.Context, v *victim) error {
 	return nil
 }
 
-func nodeFetch(ctx context.Context, v *victim) error {
-	c, err := nodeConnect(ctx, v, nodeFetches)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func nodeFetch(_ context.Context, v *victim, c net.Conn) error {
 	return flood(c, v.everything)
 }
 
 // nodeRaft begins a message to the raft library: entries for the log, whose leader's
 // name says to be 2 GiB long.
-func nodeRaft(ctx context.Context, v *victim) error {
-	c, err := nodeConnect(ctx, v, nodeRaftStream)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func nodeRaft(ctx context.Context, _ *victim, c net.Conn) error {
 	message := append([]byte{0, 0x81, 0xa6}, "Leader"...)
-	if _, err := c.Write(append(message, 0xc6, 0x7f, 0xff, 0xff, 0xff)); err != nil {
-		return err
-	}
-	if err := pour(c, 16<<20); err != nil {
-		return err
-	}
-	return hold(ctx, c)
+	return stall(ctx, c, append(message, 0xc6, 0x7f, 0xff, 0xff, 0xff), 16<<20)
 }

@@ -45,7 +45,7 @@ func backupFigures(ctx context.Context, c *cluster) error {
 		return err
 	}
 	defer admin.Close()
-	copier, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
+	copier, err := c.kafka()
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func capacityFigures(ctx context.Context, like *cluster) error {
 		return err
 	}
 	defer c.stop()
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DefaultProduceTopic(plannedTopic),
+	producer, err := c.kafka(kgo.DefaultProduceTopic(plannedTopic),
 		kgo.ProducerBatchCompression(kgo.SnappyCompression()))
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (c *cluster) runPlanned(ctx context.Context, producer *kgo.Client) (used ca
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	for range plannedReaders {
-		reader, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.ConsumeTopics(plannedTopic),
+		reader, err := c.kafka(kgo.ConsumeTopics(plannedTopic),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 		if err != nil {
 			return used, err

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
 )
@@ -79,25 +82,22 @@ func (c *cluster) stop() {
 }
 
 func (c *cluster) seeds() []string {
-	var out []string
-	for _, n := range c.Brokers() {
-		out = append(out, n.Kafka)
-	}
-	return out
+	return xslices.Map(c.Brokers(), func(n setups.Broker) string { return n.Kafka })
 }
 
 func (c *cluster) admins() []string {
-	var out []string
-	for _, n := range c.Brokers() {
-		out = append(out, n.Admin)
-	}
-	return out
+	return xslices.Map(c.Brokers(), func(n setups.Broker) string { return n.Admin })
+}
+
+// kafka is a client of the brokers. The caller closes it.
+func (c *cluster) kafka(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))...)
 }
 
 // createTopic makes a reliable topic and waits until every broker knows a leader
 // of each partition.
 func (c *cluster) createTopic(ctx context.Context, name string, partitions int32) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
+	cl, err := c.kafka()
 	if err != nil {
 		return err
 	}
@@ -108,10 +108,8 @@ func (c *cluster) createTopic(ctx context.Context, name string, partitions int32
 	}
 	for _, broker := range cl.SeedBrokers() {
 		for !knowsLeaders(ctx, broker, name, partitions) {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("topic %s: %w", name, ctx.Err())
-			case <-time.After(20 * time.Millisecond):
+			if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
+				return fmt.Errorf("topic %s: %w", name, err)
 			}
 		}
 	}
@@ -121,9 +119,7 @@ func (c *cluster) createTopic(ctx context.Context, name string, partitions int32
 // knowsLeaders reports whether this broker names a leader of every partition.
 func knowsLeaders(ctx context.Context, broker *kgo.Broker, topic string, partitions int32) bool {
 	req := kmsg.NewPtrMetadataRequest()
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(topic)
-	req.Topics = append(req.Topics, t)
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	resp, err := broker.Request(ctx, req)
 	if err != nil {
 		return false
@@ -132,12 +128,9 @@ func knowsLeaders(ctx context.Context, broker *kgo.Broker, topic string, partiti
 	if len(got.Topics) != 1 || int32(len(got.Topics[0].Partitions)) != partitions {
 		return false
 	}
-	for _, p := range got.Topics[0].Partitions {
-		if p.Leader < 0 || p.ErrorCode != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(got.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader < 0 || p.ErrorCode != 0
+	})
 }
 
 // cpu is the processor time that all brokers used so far.

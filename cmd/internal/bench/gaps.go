@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -84,7 +85,7 @@ func (c *cluster) killLeader(ctx context.Context, topic string) (time.Duration, 
 
 // waitInSync waits until every replica of the topic is in sync.
 func (c *cluster) waitInSync(ctx context.Context, topic string) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
+	cl, err := c.kafka()
 	if err != nil {
 		return err
 	}
@@ -99,10 +100,8 @@ func (c *cluster) waitInSync(ctx context.Context, topic string) error {
 				return nil
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("topic %s did not get in sync: %w", topic, ctx.Err())
-		case <-time.After(50 * time.Millisecond):
+		if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
+			return fmt.Errorf("topic %s did not get in sync: %w", topic, err)
 		}
 	}
 }
@@ -111,7 +110,7 @@ func (c *cluster) waitInSync(ctx context.Context, topic string) error {
 // returns the longest time between two acks from just before the disturbance
 // until two seconds after acks flow again.
 func gapAround(ctx context.Context, c *cluster, topic string, disturb func() error) (time.Duration, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
+	cl, err := c.kafka(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }), kgo.MetadataMinAge(20*time.Millisecond))
 	if err != nil {
 		return 0, err

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -16,8 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -66,7 +66,7 @@ func (p protocol) figures(ctx context.Context, c, like *cluster) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
+	cl, err := c.kafka()
 	if err != nil {
 		return err
 	}
@@ -104,10 +104,8 @@ func (p protocol) figures(ctx context.Context, c, like *cluster) error {
 		}
 	}
 	joined.Wait()
-	select { // those that came late make their groups begin again
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(5 * p.every):
+	if err := sleep.For(ctx, 5*p.every); err != nil { // those that came late make their groups begin again
+		return err
 	}
 	used, err := c.load(ctx, groupsFor)
 	if err != nil {
@@ -133,10 +131,8 @@ func (p protocol) figures(ctx context.Context, c, like *cluster) error {
 // load is how many cores the brokers use for some time.
 func (c *cluster) load(ctx context.Context, during time.Duration) (float64, error) {
 	before, began := c.cpu(), time.Now()
-	select {
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	case <-time.After(during):
+	if err := sleep.For(ctx, during); err != nil {
+		return 0, err
 	}
 	return (c.cpu() - before).Seconds() / time.Since(began).Seconds(), nil
 }
@@ -252,15 +248,8 @@ func (m *member) join() error {
 
 // stay sends heartbeats until ctx ends.
 func (m *member) stay(ctx context.Context) error {
-	tick := time.NewTicker(heartbeatEvery)
-	defer tick.Stop()
 	beat := kmsg.NewPtrHeartbeatRequest()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range sleep.Every(ctx, heartbeatEvery) {
 		beat.Group, beat.MemberID, beat.Generation = m.group, m.id, m.generation
 		resp, err := m.request(beat, 2)
 		if err != nil {
@@ -276,6 +265,7 @@ func (m *member) stay(ctx context.Context) error {
 			return fmt.Errorf("heartbeat: %w", kerr.ErrorForCode(code))
 		}
 	}
+	return nil
 }
 
 // subscribe enters a group whose partitions the broker assigns.
@@ -290,16 +280,12 @@ func (m *member) subscribe() error {
 
 // staySubscribed sends heartbeats until ctx ends.
 func (m *member) staySubscribed(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(m.interval):
-		}
+	for sleep.For(ctx, m.interval) == nil {
 		if err := m.beat(); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // beat sends one heartbeat of KIP-848.
@@ -334,18 +320,6 @@ func (m *member) request(req kmsg.Request, version int16) (kmsg.Response, error)
 	if _, err := m.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 1)); err != nil {
 		return nil, err
 	}
-	var head [4]byte
-	if _, err := io.ReadFull(m, head[:]); err != nil {
-		return nil, err
-	}
-	body := make([]byte, binary.BigEndian.Uint32(head[:]))
-	if _, err := io.ReadFull(m, body); err != nil {
-		return nil, err
-	}
 	resp := req.ResponseKind()
-	body = body[4:] // after the correlation id
-	if resp.IsFlexible() {
-		body = body[1:] // and after the header's empty tags
-	}
-	return resp, resp.ReadFrom(body)
+	return resp, readResponse(m, new([]byte), resp)
 }

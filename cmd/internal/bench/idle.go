@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -18,23 +20,14 @@ func idleFigures(ctx context.Context, c *cluster) error {
 	if err := c.createTopic(ctx, "bench-idle", idlePartitions); err != nil {
 		return err
 	}
-	settle := time.NewTimer(5 * time.Second)
-	defer settle.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-settle.C:
+	if err := sleep.For(ctx, 5*time.Second); err != nil {
+		return err
 	}
-	before := c.cpu()
-	window := time.NewTimer(idleFor)
-	defer window.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-window.C:
+	cores, err := c.load(ctx, idleFor)
+	if err != nil {
+		return err
 	}
-	used := c.cpu() - before
-	share := used.Seconds() / idleFor.Seconds() / float64(len(c.Brokers())) * 100
+	share := cores / float64(len(c.Brokers())) * 100
 	c.row(fmt.Sprintf("idle CPU of one broker, %d partitions RF 3", idlePartitions), fmt.Sprintf("%.1f %%", share), "of one core")
 	return nil
 }

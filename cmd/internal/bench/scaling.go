@@ -11,6 +11,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -105,7 +107,7 @@ func (c *cluster) join(ctx context.Context, admin *client.Client) error {
 
 // fill writes scaledBytes to each partition of a topic.
 func (c *cluster) fill(ctx context.Context, topic string) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	cl, err := c.kafka(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return err
@@ -131,21 +133,15 @@ func (c *cluster) until(ctx context.Context, admin *client.Client, wanted func([
 		if err == nil && wanted(answer.GetBrokers()) {
 			return time.Now(), nil
 		}
-		select {
-		case <-ctx.Done():
-			return time.Time{}, ctx.Err()
-		case <-time.After(lookEvery):
+		if err := sleep.For(ctx, lookEvery); err != nil {
+			return time.Time{}, err
 		}
 	}
 }
 
 func replicasOf(brokers []*adminv1.Broker, id int32) int {
-	for _, b := range brokers {
-		if b.GetBrokerId() == id {
-			return int(b.GetReplicas())
-		}
-	}
-	return 0
+	b, _ := xslices.Find(brokers, func(b *adminv1.Broker) bool { return b.GetBrokerId() == id })
+	return int(b.GetReplicas())
 }
 
 // settled reports that every replica is in sync and nothing is left to move.

@@ -9,12 +9,12 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // shape is how one-record requests are sent.
@@ -58,7 +58,7 @@ func singleFigures(ctx context.Context, c *cluster) error {
 
 // leaders gives the Kafka address of each partition's leader.
 func (c *cluster) leaders(ctx context.Context, topic string, n int) ([]string, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
+	cl, err := c.kafka()
 	if err != nil {
 		return nil, err
 	}
@@ -81,30 +81,19 @@ func (c *cluster) leaders(ctx context.Context, topic string, n int) ([]string, e
 // singles sends pre-encoded requests of one 100-byte record each, keeping depth
 // in flight on every connection.
 func singles(topic string, leaders []string, s shape, requests int) (time.Duration, []time.Duration, error) {
-	var (
-		mu        sync.Mutex
-		latencies []time.Duration
-		firstErr  error
-		wg        sync.WaitGroup
-	)
+	var pumps errgroup.Group
+	latencies := make([][]time.Duration, s.connections)
 	each := max(1, requests/s.connections)
 	began := time.Now()
-	for i := 0; i < s.connections; i++ {
+	for i := range s.connections {
 		partition := i % s.partitions
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			got, err := pump(leaders[partition], produceRequest(topic, int32(partition)), each, s.depth)
-			mu.Lock()
-			defer mu.Unlock()
-			latencies = append(latencies, got...)
-			if err != nil && firstErr == nil {
-				firstErr = err
-			}
-		}()
+		pumps.Go(func() (err error) {
+			latencies[i], err = pump(leaders[partition], produceRequest(topic, int32(partition)), each, s.depth)
+			return err
+		})
 	}
-	wg.Wait()
-	return time.Since(began), latencies, firstErr
+	err := pumps.Wait()
+	return time.Since(began), slices.Concat(latencies...), err
 }
 
 func produceRequest(topic string, partition int32) []byte {
@@ -122,12 +111,9 @@ func produceRequest(topic string, partition int32) []byte {
 
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, 30_000
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic = topic
-	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition, p.Records = partition, raw
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: raw}}},
+	}
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 1)
 }
 
@@ -155,8 +141,12 @@ func pump(addr string, request []byte, n, depth int) ([]time.Duration, error) {
 	latencies := make([]time.Duration, 0, n)
 	buf := make([]byte, 4096)
 	for at := range sent {
-		if err := readResponse(conn, &buf); err != nil {
+		resp := &kmsg.ProduceResponse{Version: 9}
+		if err := readResponse(conn, &buf, resp); err != nil {
 			return latencies, err
+		}
+		if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
+			return latencies, fmt.Errorf("produce answered error code %d", code)
 		}
 		latencies = append(latencies, time.Since(at))
 		<-room
@@ -169,7 +159,8 @@ func pump(addr string, request []byte, n, depth int) ([]time.Duration, error) {
 	}
 }
 
-func readResponse(conn net.Conn, buf *[]byte) error {
+// readResponse reads the next response into resp, through a buffer that it grows as needed.
+func readResponse(conn net.Conn, buf *[]byte, resp kmsg.Response) error {
 	var head [4]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
 		return err
@@ -182,13 +173,9 @@ func readResponse(conn net.Conn, buf *[]byte) error {
 	if _, err := io.ReadFull(conn, body); err != nil {
 		return err
 	}
-	resp := kmsg.NewPtrProduceResponse()
-	resp.Version = 9
-	if err := resp.ReadFrom(body[5:]); err != nil { // correlation id, empty tags
-		return err
+	body = body[4:] // after the correlation id
+	if resp.IsFlexible() {
+		body = body[1:] // and after the header's empty tags
 	}
-	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
-		return fmt.Errorf("produce answered error code %d", code)
-	}
-	return nil
+	return resp.ReadFrom(body)
 }

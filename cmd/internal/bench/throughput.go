@@ -5,13 +5,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 )
 
 const partitions = 6
@@ -33,7 +34,7 @@ var rounds = 3
 var onlyBytes int
 
 func (c *cluster) producer(topic string) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls), kgo.DefaultProduceTopic(topic),
+	return c.kafka(kgo.DefaultProduceTopic(topic),
 		kgo.ProducerLinger(5*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MaxBufferedRecords(200_000), kgo.ProducerBatchMaxBytes(1<<20), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 }
@@ -109,8 +110,8 @@ func measureLoads(ctx context.Context, clusters []*cluster, name string, s size,
 	}
 	for _, l := range loads {
 		l.cluster.row(name+" "+s.name+", batched, 6 partitions", fmt.Sprintf("%.0f/s", median(l.rates)),
-			fmt.Sprintf("min %.0f max %.0f", minimum(l.rates), maximum(l.rates)),
-			fmt.Sprintf("broker CPU %.2f s/M, min %.2f", median(l.cpu), minimum(l.cpu)))
+			fmt.Sprintf("min %.0f max %.0f", slices.Min(l.rates), slices.Max(l.rates)),
+			fmt.Sprintf("broker CPU %.2f s/M, min %.2f", median(l.cpu), slices.Min(l.cpu)))
 	}
 	return loads, nil
 }
@@ -143,28 +144,24 @@ func produceAndConsume(ctx context.Context, l *load) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(l.cluster.seeds()...), kgo.DialTLSConfig(l.cluster.tls), kgo.ConsumePartitions(ends.KOffsets()),
+	reader, err := l.cluster.kafka(kgo.ConsumePartitions(ends.KOffsets()),
 		kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return 0, err
 	}
 	defer reader.Close()
-	var wg sync.WaitGroup
-	var readErr error
+	var reading errgroup.Group
 	began := time.Now()
-	wg.Go(func() {
-		for got := 0; got < l.size.records; {
+	reading.Go(func() (err error) {
+		for got := 0; got < l.size.records && err == nil; {
 			fetches := reader.PollFetches(ctx)
-			if err := fetches.Err0(); err != nil {
-				readErr = err
-				return
-			}
-			got += fetches.NumRecords()
+			got, err = got+fetches.NumRecords(), fetches.Err0()
 		}
+		return err
 	})
 	if _, err := produce(ctx, l.client, l.size.records, l.size.bytes); err != nil {
 		return 0, err
 	}
-	wg.Wait()
-	return time.Since(began), readErr
+	err = reading.Wait()
+	return time.Since(began), err
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	adminclient "github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/apachekafka"
 	"github.com/ister-mq/ister/setups/process"
@@ -67,10 +69,7 @@ func startIster(ctx context.Context, o options, by *login, dir string) (_ cluste
 	if err != nil {
 		return nil, err
 	}
-	var endpoints []string
-	for _, b := range formed {
-		endpoints = append(endpoints, b.Admin)
-	}
+	endpoints := xslices.Map(formed, func(b setups.Broker) string { return b.Admin })
 	if by != nil {
 		// Such a cluster is neither disturbed nor asked, so it needs no admin clients.
 		return c, by.admit(ctx, c.addresses(), endpoints)
@@ -103,11 +102,8 @@ func (c *isterCluster) enroll(ctx context.Context, b setups.Broker) (id int, err
 	return id, err
 }
 
-func (c *isterCluster) addresses() (all []string) {
-	for _, b := range c.setup.Brokers() {
-		all = append(all, b.Kafka)
-	}
-	return all
+func (c *isterCluster) addresses() []string {
+	return xslices.Map(c.setup.Brokers(), func(b setups.Broker) string { return b.Kafka })
 }
 
 func (c *isterCluster) join(ctx context.Context) error {
@@ -244,9 +240,5 @@ func (c kafkaCluster) join(ctx context.Context) error {
 const kafkaPropagation = time.Second
 
 func (c kafkaCluster) propagate(ctx context.Context) error {
-	select {
-	case <-time.After(kafkaPropagation):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
+	return sleep.For(ctx, kafkaPropagation)
 }

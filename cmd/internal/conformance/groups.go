@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // lookEvery is how often members are asked what they were given.
@@ -46,8 +49,6 @@ func (c *crew) leave(ctx context.Context, member string) error {
 
 // until looks at all members, until there is nothing to wait for.
 func (c *crew) until(ctx context.Context, waitingFor func() string) error {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
 	missing := "the members have told nothing yet"
 	for {
 		for _, m := range c.members {
@@ -74,9 +75,7 @@ func (c *crew) until(ctx context.Context, waitingFor func() string) error {
 		if missing == "" {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if sleep.For(ctx, lookEvery) != nil {
 			return fmt.Errorf("still waiting: %s", missing)
 		}
 	}
@@ -100,12 +99,7 @@ func (c *crew) read(ctx context.Context, records []record) error {
 		return err
 	}
 	return c.until(ctx, func() string {
-		missing := 0
-		for _, r := range records {
-			if c.got[string(r.Value)] == 0 {
-				missing++
-			}
-		}
+		missing := xslices.Count(records, func(r record) bool { return c.got[string(r.Value)] == 0 })
 		if missing == 0 {
 			return ""
 		}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type jvmOptions struct {
@@ -40,11 +42,7 @@ func jvmParts() []part {
 }
 
 func partNames() string {
-	var names []string
-	for _, p := range jvmParts() {
-		names = append(names, p.name)
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(xslices.Map(jvmParts(), func(p part) string { return p.name }), ", ")
 }
 
 func javaName(version string) string { return "java-" + version[:strings.LastIndex(version, ".")] }

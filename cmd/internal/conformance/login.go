@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	adminclient "github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 // The ways in which clients can connect to a cluster that speaks TLS.
@@ -141,9 +142,7 @@ func (l *login) refusesStrangers(ctx context.Context, kafka []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for stranger.Ping(ctx) == nil { // the other brokers hear of the change a moment later
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return errors.New("a client that does not log in is served")
 		}
 	}

@@ -3,25 +3,23 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // eventually repeats a look until there is nothing to wait for: brokers hear of changes of
 // topics a moment after the client does.
 func eventually(ctx context.Context, look func() (waitingFor string, err error)) error {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
 	for {
 		waitingFor, err := look()
 		if err != nil || waitingFor == "" {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if sleep.For(ctx, lookEvery) != nil {
 			return fmt.Errorf("still waiting: %s", waitingFor)
 		}
 	}
@@ -121,10 +119,7 @@ func compacted(ctx context.Context, t *trial) error {
 	if err != nil {
 		return err
 	}
-	want := make([]record, len(left))
-	for i, r := range left {
-		want[i] = record{Key: r.Key, Value: r.Value}
-	}
+	want := xslices.Map(left, func(r *kgo.Record) record { return record{Key: r.Key, Value: r.Value} })
 	return compare(got.Records, want)
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // api is an "api" line: the versions that are probed, and what a request has unless a step says otherwise.
@@ -180,11 +182,8 @@ func expand(lines []string, macros map[string][]string) (out []string) {
 	return out
 }
 
-func substitute(lines []string, name, value string) (out []string) {
-	for _, l := range lines {
-		out = append(out, strings.ReplaceAll(l, name, value))
-	}
-	return out
+func substitute(lines []string, name, value string) []string {
+	return xslices.Map(lines, func(l string) string { return strings.ReplaceAll(l, name, value) })
 }
 
 // split cuts at spaces that are outside quotes and brackets. Brackets in a step's options do not count.

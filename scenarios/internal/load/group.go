@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -223,14 +225,7 @@ func (g *Group) watchCommits(ctx context.Context) {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	tick := time.NewTicker(commitsEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for range sleep.Every(ctx, commitsEvery) {
 		g.mu.Lock()
 		acked := maps.Clone(g.acked)
 		g.mu.Unlock()
@@ -324,8 +319,6 @@ func (g *Group) done(slot history.Slot) int64 {
 
 // await looks, under mu, until there is nothing to wait for.
 func (g *Group) await(ctx context.Context, look func() (waitingFor string)) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		g.mu.Lock()
 		waitingFor := look()
@@ -333,9 +326,7 @@ func (g *Group) await(ctx context.Context, look func() (waitingFor string)) erro
 		if waitingFor == "" {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("group %s: %s: %w", g.id, waitingFor, ctx.Err())
 		}
 	}
@@ -345,13 +336,7 @@ func (g *Group) await(ctx context.Context, look func() (waitingFor string)) erro
 func (g *Group) Changes(from, to int64) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n := 0
-	for _, at := range g.changes {
-		if at >= from && at <= to {
-			n++
-		}
-	}
-	return n
+	return xslices.Count(g.changes, func(at int64) bool { return at >= from && at <= to })
 }
 
 // Close has every member leave. It may be called again.

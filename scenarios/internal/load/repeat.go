@@ -104,9 +104,7 @@ func (p *numbered) begin(ctx context.Context) error {
 	}
 	p.id, p.epoch = answer.ProducerID, answer.ProducerEpoch+1
 	metadata := kmsg.NewPtrMetadataRequest()
-	wanted := kmsg.NewMetadataRequestTopic()
-	wanted.Topic = kmsg.StringPtr(p.topic)
-	metadata.Topics = append(metadata.Topics, wanted)
+	metadata.Topics = append(metadata.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(p.topic)})
 	found, err := metadata.RequestWith(ctx, p.client)
 	if err == nil && len(found.Topics) == 1 {
 		err = kerr.ErrorForCode(found.Topics[0].ErrorCode)

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -182,15 +183,12 @@ func (out *Sent) count(outcome history.Outcome, r *kgo.Record, err error) {
 	}
 	name := errorName(err)
 	out.Errors[name]++
-	if out.FirstError == "" {
-		out.FirstError = name
-	}
+	out.FirstError = cmp.Or(out.FirstError, name)
 }
 
 // errorName is a Kafka error's own name, or the text of another one.
 func errorName(err error) string {
-	var known *kerr.Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
 		return known.Message
 	}
 	return err.Error()

@@ -3,10 +3,13 @@ package load
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -136,19 +139,12 @@ func (s *Stream) Positions(reader string) []int64 {
 	if at == nil {
 		return nil
 	}
-	slots := make([]history.Slot, 0, len(at.next))
-	for slot := range at.next {
-		slots = append(slots, slot)
-	}
+	slots := slices.Collect(maps.Keys(at.next))
 	sort.Slice(slots, func(a, b int) bool {
 		if slots[a].Topic != slots[b].Topic {
 			return slots[a].Topic < slots[b].Topic
 		}
 		return slots[a].Partition < slots[b].Partition
 	})
-	out := make([]int64, len(slots))
-	for i, slot := range slots {
-		out[i] = at.next[slot]
-	}
-	return out
+	return xslices.Map(slots, func(slot history.Slot) int64 { return at.next[slot] })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -123,12 +124,8 @@ func (e *Engine) remove(ctx context.Context, try func() error) error {
 		if attempt == 50 {
 			return err
 		}
-		timer := time.NewTimer(removePause)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return errors.Join(err, ctx.Err())
-		case <-timer.C:
+		if ended := sleep.For(ctx, removePause); ended != nil {
+			return errors.Join(err, ended)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -137,8 +138,6 @@ func (d *double) ready(ctx context.Context, box *Box) error {
 	if _, err := d.engine.API.ExecStart(ctx, made.ID, client.ExecStartOptions{Detach: true}); err != nil {
 		return fmt.Errorf("look into the container: %w", err)
 	}
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	for {
 		look, err := d.engine.API.ExecInspect(ctx, made.ID, client.ExecInspectOptions{})
 		switch {
@@ -149,9 +148,7 @@ func (d *double) ready(ctx context.Context, box *Box) error {
 		case !look.Running:
 			return nil
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if sleep.For(ctx, pollInterval) != nil {
 			return ctx.Err()
 		}
 	}

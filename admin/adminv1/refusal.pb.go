@@ -113,6 +113,11 @@ const (
 	NextAction_REBALANCE          NextAction_Action = 9
 	NextAction_SET_VOTERS         NextAction_Action = 10
 	NextAction_SHOW_TOPIC         NextAction_Action = 11
+	NextAction_LIST_TOPICS        NextAction_Action = 12
+	NextAction_SHOW_GROUP         NextAction_Action = 13
+	NextAction_LIST_GROUPS        NextAction_Action = 14
+	NextAction_LIST_OPERATIONS    NextAction_Action = 15
+	NextAction_LIST_BROKERS       NextAction_Action = 16
 )
 
 // Enum value maps for NextAction_Action.
@@ -130,6 +135,11 @@ var (
 		9:  "REBALANCE",
 		10: "SET_VOTERS",
 		11: "SHOW_TOPIC",
+		12: "LIST_TOPICS",
+		13: "SHOW_GROUP",
+		14: "LIST_GROUPS",
+		15: "LIST_OPERATIONS",
+		16: "LIST_BROKERS",
 	}
 	NextAction_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -144,6 +154,11 @@ var (
 		"REBALANCE":          9,
 		"SET_VOTERS":         10,
 		"SHOW_TOPIC":         11,
+		"LIST_TOPICS":        12,
+		"SHOW_GROUP":         13,
+		"LIST_GROUPS":        14,
+		"LIST_OPERATIONS":    15,
+		"LIST_BROKERS":       16,
 	}
 )
 
@@ -766,6 +781,7 @@ type Subject struct {
 	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	Topic         string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	OperationId   uint64                 `protobuf:"varint,3,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	GroupId       string                 `protobuf:"bytes,4,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +835,13 @@ func (x *Subject) GetOperationId() uint64 {
 		return x.OperationId
 	}
 	return 0
+}
+
+func (x *Subject) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
 }
 
 // NextAction is advice as a request, which a front end can offer as a tool call or a button.
@@ -1058,15 +1081,16 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x0fUNAUTHENTICATED\x10\n" +
 	"\x12\n" +
 	"\n" +
-	"\x06DENIED\x10\v\"_\n" +
+	"\x06DENIED\x10\v\"z\n" +
 	"\aSubject\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12!\n" +
-	"\foperation_id\x18\x03 \x01(\x04R\voperationId\"\xb2\x02\n" +
+	"\foperation_id\x18\x03 \x01(\x04R\voperationId\x12\x19\n" +
+	"\bgroup_id\x18\x04 \x01(\tR\agroupId\"\x8b\x03\n" +
 	"\n" +
 	"NextAction\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.ister.admin.v1.NextAction.ActionR\x06action\x12'\n" +
-	"\x02on\x18\x02 \x01(\v2\x17.ister.admin.v1.SubjectR\x02on\"\xbf\x01\n" +
+	"\x02on\x18\x02 \x01(\v2\x17.ister.admin.v1.SubjectR\x02on\"\x98\x02\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\a\n" +
 	"\x03ADD\x10\x01\x12\f\n" +
@@ -1082,7 +1106,13 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"SET_VOTERS\x10\n" +
 	"\x12\x0e\n" +
 	"\n" +
-	"SHOW_TOPIC\x10\v\"\xfa\x02\n" +
+	"SHOW_TOPIC\x10\v\x12\x0f\n" +
+	"\vLIST_TOPICS\x10\f\x12\x0e\n" +
+	"\n" +
+	"SHOW_GROUP\x10\r\x12\x0f\n" +
+	"\vLIST_GROUPS\x10\x0e\x12\x13\n" +
+	"\x0fLIST_OPERATIONS\x10\x0f\x12\x10\n" +
+	"\fLIST_BROKERS\x10\x10\"\xfa\x02\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12<\n" +
 	"\bseverity\x18\x02 \x01(\x0e2 .ister.admin.v1.Finding.SeverityR\bseverity\x12\x16\n" +

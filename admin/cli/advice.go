@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/flagname"
 	"github.com/ister-mq/ister/internal/text"
 )
@@ -43,6 +45,19 @@ func typed(sentences []byte, command *cobra.Command) []byte {
 	return []byte(text.Lines(withProgram(string(sentences), command)))
 }
 
+// connectionFlags are the flags of a command line that said how to reach the cluster and who asks.
+func connectionFlags(command *cobra.Command) (where string) {
+	if command == nil {
+		return ""
+	}
+	for _, name := range []string{flagname.Admin, "context", "ca-file", "certificate-file", "token-file"} {
+		if f := command.Flag(name); f != nil && f.Changed {
+			where += " --" + name + " " + text.Word(f.Value.String())
+		}
+	}
+	return where
+}
+
 // withProgram renders the markup of advice. The cluster writes commands short and in backquotes, such as
 // `cluster members`, since it does not know how it is asked. Quotations stay as they are: what is in them is somebody's
 // name, whatever it looks like.
@@ -50,14 +65,9 @@ func withProgram(sentences string, command *cobra.Command) string {
 	if !strings.Contains(sentences, "`") {
 		return sentences
 	}
-	where, given := "", []string(nil)
+	where, given := connectionFlags(command), []string(nil)
 	if command != nil {
 		given = command.Flags().Args()
-		for _, name := range []string{flagname.Admin, "context", "ca-file", "certificate-file", "token-file"} {
-			if f := command.Flag(name); f != nil && f.Changed {
-				where += " --" + name + " " + text.Word(f.Value.String())
-			}
-		}
 	}
 	var out strings.Builder
 	for sentences != "" {
@@ -77,6 +87,45 @@ func withProgram(sentences string, command *cobra.Command) string {
 		sentences = sentences[n:]
 	}
 	return out.String()
+}
+
+// nextCommands are the commands for the next actions of refusals. %s stands for the subject of the action.
+var nextCommands = map[adminv1.NextAction_Action]string{
+	adminv1.NextAction_ADD:             "brokers add ADDRESS --wait",
+	adminv1.NextAction_ACTIVATE:        "brokers activate --broker-id %s",
+	adminv1.NextAction_UNCORDON:        "brokers uncordon --broker-id %s",
+	adminv1.NextAction_DRAIN:           "brokers unload --broker-id %s --wait",
+	adminv1.NextAction_DECOMMISSION:    "brokers remove %s --wait",
+	adminv1.NextAction_REPLACE:         "brokers replace %s --with ADDRESS --wait",
+	adminv1.NextAction_SHOW_OPERATION:  "cluster operations show %s",
+	adminv1.NextAction_SHOW_TOPIC:      "topics describe %s",
+	adminv1.NextAction_SHOW_GROUP:      "groups describe %s",
+	adminv1.NextAction_LIST_OPERATIONS: "cluster operations list",
+	adminv1.NextAction_LIST_TOPICS:     "topics list",
+	adminv1.NextAction_LIST_GROUPS:     "groups list",
+	adminv1.NextAction_LIST_BROKERS:    "brokers list",
+}
+
+// nextCommand is a next action as a command line that reaches the cluster as command did. It is "" for an action that
+// this release does not know, or that lacks its subject.
+func nextCommand(next *adminv1.NextAction, command *cobra.Command) string {
+	on := next.GetOn()
+	subject := cmp.Or(on.GetTopic(), text.Decode(on.GetGroupId()))
+	if on.GetBrokerId() != 0 {
+		subject = number(on.GetBrokerId())
+	} else if on.GetOperationId() != 0 {
+		subject = operationName(on.GetOperationId())
+	}
+	line, where := nextCommands[next.GetAction()], connectionFlags(command)
+	switch {
+	case line == "" || subject == "" && strings.Contains(line, "%s"):
+		return ""
+	case strings.HasPrefix(subject, "-"): // A group may have a name that looks like a flag.
+		if verb, isLast := strings.CutSuffix(line, " %s"); isLast {
+			return "ister admin " + verb + where + " -- " + text.Word(subject)
+		}
+	}
+	return "ister admin " + strings.Replace(line, "%s", text.Word(subject), 1) + where
 }
 
 // adviceKeys are the fields of results that hold our own sentences. All others may hold what clients chose.

@@ -40,3 +40,57 @@ func TestAdviceReachesTheClusterAsTheCommandDid(t *testing.T) {
 		t.Errorf("got %s, expected %s", got, want)
 	}
 }
+
+func TestNextCommandIsBuiltFromTheTypedAction(t *testing.T) {
+	command := NewCommand()
+	if err := command.ParseFlags([]string{"--admin-addr=h:1"}); err != nil {
+		t.Fatal(err)
+	}
+	const show = adminv1.NextAction_SHOW_GROUP
+	for _, c := range []struct {
+		action adminv1.NextAction_Action
+		on     *adminv1.Subject
+		want   string
+	}{
+		{adminv1.NextAction_DRAIN, &adminv1.Subject{BrokerId: 4},
+			"brokers unload --broker-id 4 --wait --admin-addr h:1"},
+		{adminv1.NextAction_SHOW_OPERATION, &adminv1.Subject{OperationId: 7},
+			"cluster operations show op-7 --admin-addr h:1"},
+		{adminv1.NextAction_LIST_TOPICS, &adminv1.Subject{Topic: "/default/a"}, "topics list --admin-addr h:1"},
+		{show, &adminv1.Subject{GroupId: "a b; %s"}, "groups describe 'a b; %s' --admin-addr h:1"},
+		{show, &adminv1.Subject{GroupId: "--help"}, "groups describe --admin-addr h:1 -- --help"},
+		{show, nil, ""},
+		{1000, &adminv1.Subject{BrokerId: 4}, ""},
+	} {
+		got := nextCommand(&adminv1.NextAction{Action: c.action, On: c.on}, command)
+		if strings.TrimPrefix(got, "ister admin ") != c.want {
+			t.Errorf("%v on %v: got %q, expected %q", c.action, c.on, got, c.want)
+		}
+	}
+}
+
+func TestEveryNextCommandExists(t *testing.T) {
+	for action, line := range nextCommands {
+		command, rest, err := NewCommand().Find(strings.Fields(strings.Replace(line, "%s", "4", 1)))
+		if err == nil {
+			err = command.ParseFlags(rest)
+		}
+		if err == nil {
+			err = command.ValidateArgs(command.Flags().Args())
+		}
+		if err != nil || command.HasSubCommands() {
+			t.Errorf("%v: %q is no command: %v", action, line, err)
+		}
+	}
+}
+
+func TestNextCommandIsPrintedOnce(t *testing.T) {
+	next := &adminv1.NextAction{Action: adminv1.NextAction_SHOW_GROUP, On: &adminv1.Subject{GroupId: "billing"}}
+	for _, advice := range []string{"stop its clients", "see `groups describe`", "see `groups describe billing`"} {
+		var out bytes.Buffer
+		PrintError(&out, nil, nil, &client.Refusal{Reason: "GROUP_NOT_EMPTY", Advice: advice, Next: next})
+		if strings.Count(out.String(), "ister admin groups describe billing") != 1 {
+			t.Errorf("with the advice %q: %s", advice, &out)
+		}
+	}
+}

@@ -80,6 +80,7 @@ type report struct {
 	Advice   string          `json:"advice,omitempty"`
 	About    json.RawMessage `json:"about,omitempty"`
 	Next     json.RawMessage `json:"next,omitempty"`
+	Command  string          `json:"command,omitempty"` // Next as a command line
 	Blockers []reportBlocker `json:"blockers,omitempty"`
 	Exit     int             `json:"exit_status"`
 }
@@ -164,9 +165,15 @@ func printError(w io.Writer, err error, format string) int { return writeError(w
 func writeError(w io.Writer, err error, format string, command *cobra.Command) int {
 	r := reportOf(err)
 	r.Message = text.Lines(r.Message)
+	if refusal := client.AsRefusal(err); refusal != nil {
+		r.Command = nextCommand(refusal.Next, command)
+	}
 	var sentences bytes.Buffer
 	printReport(&sentences, r, err)
 	out := typed(sentences.Bytes(), command)
+	if r.Command != "" && !bytes.Contains(out, []byte("`"+r.Command+"`")) { // The advice may spell it out already.
+		out = fmt.Appendf(out, "Next: %s\n", r.Command)
+	}
 	if format == formatJSON || format == formatYAML {
 		if raw, marshalErr := json.MarshalIndent(map[string]report{"error": r}, "", "  "); marshalErr == nil {
 			out = append(text.JSON(typedJSON(raw, command)), '\n')

@@ -80,7 +80,7 @@ func subjectOf(s refusal.Subject) *adminv1.Subject {
 	if s == (refusal.Subject{}) {
 		return nil
 	}
-	out := &adminv1.Subject{BrokerId: int32(s.Broker), OperationId: uint64(s.Operation)}
+	out := &adminv1.Subject{BrokerId: int32(s.Broker), OperationId: uint64(s.Operation), GroupId: s.Group}
 	if s.Topic != (model.TopicName{}) {
 		out.Topic = s.Topic.String()
 	}

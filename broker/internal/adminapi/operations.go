@@ -45,7 +45,8 @@ func (s *service) findOperation(id uint64) (*metadata.Operation, error) {
 	if op := s.backend.Image().Operations[model.OperationID(id)]; op != nil {
 		return op, nil
 	}
-	return nil, refusal.New(refusal.OperationNotFound, model.OperationID(id).String(), fmt.Sprintf("no operation has the id %d", id), "see `cluster operations list` for the operations there are")
+	return nil, refusal.New(refusal.OperationNotFound, model.OperationID(id), fmt.Sprintf("no operation has the id %d", id),
+		"see `cluster operations list` for the operations there are").Then(refusal.ListOperations)
 }
 
 // GetOperation shows one operation with its moves.

@@ -86,7 +86,7 @@ func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbySt
 	if len(late) == 0 || acceptsLoss {
 		return status, nil
 	}
-	return status, refusal.New(refusal.SourceAlive, p.topic.Name.String(),
+	return status, refusal.New(refusal.SourceAlive, p.topic.Name,
 		fmt.Sprintf("%s is promoted, but %s took records meanwhile, which may be missing here: %s",
 			p.topic.Name, p.topic.Follows, someOf(late)),
 		"stop the producers of the source and copy these records, or delete the topic and follow anew")
@@ -113,13 +113,13 @@ func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyS
 			return status, err
 		}
 		if t.ID != p.topic.ID {
-			return status, refusal.New(refusal.TopicNotFound, t.Name.String(), "the standby was deleted meanwhile",
-				"see `topics list`")
+			return status, refusal.New(refusal.TopicNotFound, t.Name, "the standby was deleted meanwhile",
+				"see `topics list`").Then(refusal.ListTopics)
 		}
 		p.topic = t
 		if status = p.backend.StandbyStatus(ctx, t); !isAlive(status) {
 			// A planned change must not turn into a failover by itself: the source may only be slow.
-			return status, refusal.New(refusal.NotInSync, t.Name.String(),
+			return status, refusal.New(refusal.NotInSync, t.Name,
 				fmt.Sprintf("%s has stopped answering, so the standby may lack records", t.Follows),
 				"repeat when it answers again; if it is lost, repeat without --force")
 		}
@@ -128,7 +128,7 @@ func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyS
 				status.GroupsProblem = ""
 				break
 			}
-			err = refusal.New(refusal.NotInSync, t.Name.String(),
+			err = refusal.New(refusal.NotInSync, t.Name,
 				fmt.Sprintf("the positions of groups have not all arrived: %v", err),
 				"repeat, or give --accept-data-loss to go on with the positions that are here")
 		}
@@ -154,7 +154,7 @@ func judgeLoss(t *metadata.Topic, status StandbyStatus) error {
 			message = fmt.Sprintf("%s is not known to be lost, and its producers would write to two topics (%s)",
 				t.Follows, first.Problem)
 		}
-		return refusal.New(refusal.SourceAlive, t.Name.String(), message,
+		return refusal.New(refusal.SourceAlive, t.Name, message,
 			"if it is lost, repeat in some seconds; otherwise stop its producers and repeat with --force")
 	}
 	for _, p := range status.Partitions {
@@ -194,13 +194,13 @@ func judgeWhole(t *metadata.Topic, before, now StandbyStatus) error {
 		if len(missing) > 0 {
 			message += ": " + someOf(missing)
 		}
-		return refusal.New(refusal.SourceAlive, t.Name.String(), message, "stop its producers and repeat; "+accept)
+		return refusal.New(refusal.SourceAlive, t.Name, message, "stop its producers and repeat; "+accept)
 	case len(missing) > 0:
-		return refusal.New(refusal.NotInSync, t.Name.String(),
+		return refusal.New(refusal.NotInSync, t.Name,
 			fmt.Sprintf("the standby does not have all of %s: %s", t.Follows, someOf(missing)),
 			"repeat when `topics standby` shows that nothing is lacking; "+accept)
 	case !isQuiet:
-		return refusal.New(refusal.NotInSync, t.Name.String(),
+		return refusal.New(refusal.NotInSync, t.Name,
 			fmt.Sprintf("it is not known yet whether %s still takes records", t.Follows), "repeat in some seconds")
 	}
 	return nil

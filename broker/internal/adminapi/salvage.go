@@ -140,7 +140,7 @@ func (s salvageService) ReadReplica(_ context.Context,
 	}
 	log := s.logOf(model.Partition{Topic: t.ID, Index: request.GetPartition()})
 	if log == nil || t.ID.String() != request.GetTopicId() {
-		return nil, refusal.New(refusal.TopicNotFound, t.Name.String(),
+		return nil, refusal.New(refusal.TopicNotFound, t.Name,
 			fmt.Sprintf("this node holds no replica of partition %d of that topic", request.GetPartition()),
 			"ask a node that DescribeHoldings names")
 	}

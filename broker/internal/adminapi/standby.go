@@ -81,7 +81,7 @@ func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowT
 		}
 	}
 	if n := request.GetReplicationFactor(); n < 0 {
-		return nil, refusal.New(refusal.InvalidReplicas, name.String(), fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
+		return nil, refusal.New(refusal.InvalidReplicas, name, fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
 	}
 	made, err := s.changeTopic(ctx, &metadata.CreateTopic{
 		Name: name, Replicas: int(request.GetReplicationFactor()), Config: request.GetConfig(), Follows: source, ValidateOnly: request.GetDryRun(),
@@ -101,7 +101,8 @@ func (s topicsService) GetStandby(ctx context.Context, request *adminv1.GetStand
 func (s *service) standby(name string) (*metadata.Topic, error) {
 	t, err := s.topic(name)
 	if err == nil && t.Follows == nil {
-		err = refusal.New(refusal.InvalidArgument, t.Name.String(), "the topic follows no other one", "see `topics list` for those that do")
+		err = refusal.New(refusal.InvalidArgument, t.Name, "the topic follows no other one",
+			"see `topics list` for those that do").Then(refusal.ListTopics)
 	}
 	return t, err
 }

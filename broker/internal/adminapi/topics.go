@@ -34,7 +34,8 @@ func (s *service) topic(text string) (*metadata.Topic, error) {
 	if t := s.backend.Image().Topic(name); t != nil {
 		return t, nil
 	}
-	return nil, refusal.New(refusal.TopicNotFound, name.String(), fmt.Sprintf("no topic has the name %s", name), "see `topics list` for the topics there are")
+	return nil, refusal.New(refusal.TopicNotFound, name, fmt.Sprintf("no topic has the name %s", name),
+		"see `topics list` for the topics there are").Then(refusal.ListTopics)
 }
 
 // CreateTopic makes a topic.
@@ -44,10 +45,10 @@ func (s topicsService) CreateTopic(ctx context.Context, request *adminv1.CreateT
 		return nil, err
 	}
 	if n := request.GetPartitions(); n < 0 {
-		return nil, refusal.New(refusal.InvalidPartition, name.String(), fmt.Sprintf("partitions: got %d, expected 1 or more", n), "correct partitions")
+		return nil, refusal.New(refusal.InvalidPartition, name, fmt.Sprintf("partitions: got %d, expected 1 or more", n), "correct partitions")
 	}
 	if n := request.GetReplicationFactor(); n < 0 {
-		return nil, refusal.New(refusal.InvalidReplicas, name.String(), fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
+		return nil, refusal.New(refusal.InvalidReplicas, name, fmt.Sprintf("replication_factor: got %d, expected 1 or more", n), "correct replication_factor")
 	}
 	command := &metadata.CreateTopic{
 		Name: name, Partitions: int(request.GetPartitions()), Replicas: int(request.GetReplicationFactor()),
@@ -139,7 +140,7 @@ func (s topicsService) AlterTopic(ctx context.Context, request *adminv1.AlterTop
 	if err != nil {
 		return nil, err
 	}
-	if err := judgeDeleted(request); err != nil {
+	if err := judgeDeleted(t.Name, request); err != nil {
 		return nil, err
 	}
 	changed, err := s.changeTopic(ctx, &metadata.AlterTopic{
@@ -149,10 +150,12 @@ func (s topicsService) AlterTopic(ctx context.Context, request *adminv1.AlterTop
 }
 
 // judgeDeleted refuses to delete what is misspelt, or is set by the same request.
-func judgeDeleted(request *adminv1.AlterTopicRequest) error {
+func judgeDeleted(topic model.TopicName, request *adminv1.AlterTopicRequest) error {
 	for _, name := range request.GetDeleteConfig() {
 		if _, known := metadata.LookupConfig(name); !known {
-			return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name), "see `topics describe` for what is set")
+			show := refusal.Next{Do: refusal.ShowTopic, On: refusal.Subject{Topic: topic}}
+			return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is not known", name),
+				"see `topics describe` for what is set").ThenDo(show)
 		}
 		if _, set := request.GetConfig()[name]; set {
 			return refusal.New(refusal.InvalidConfig, name, fmt.Sprintf("setting %q is to be set and deleted", name), "ask for one of the two")

@@ -48,7 +48,7 @@ func (s topicsService) DeleteRecords(ctx context.Context, request *adminv1.Delet
 		return nil, err
 	}
 	if t.Name.IsInternal() {
-		return nil, refusal.New(refusal.TopicProtected, t.Name.String(), "the cluster keeps its own state in this topic", "")
+		return nil, refusal.New(refusal.TopicProtected, t.Name, "the cluster keeps its own state in this topic", "")
 	}
 	if t.Restoring() {
 		return nil, metadata.ErrRestoring(t)
@@ -64,7 +64,7 @@ func (s topicsService) DeleteRecords(ctx context.Context, request *adminv1.Delet
 	deletions := make([]Deletion, len(partitions))
 	for i, index := range partitions {
 		if index < 0 || int(index) >= len(t.Partitions) {
-			return nil, refusal.New(refusal.PartitionNotFound, t.Name.String(),
+			return nil, refusal.New(refusal.PartitionNotFound, t.Name,
 				fmt.Sprintf("the topic has no partition %d", index), fmt.Sprintf("it has partitions 0 to %d", len(t.Partitions)-1))
 		}
 		deletions[i] = which
@@ -91,7 +91,7 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 		return nil, err
 	}
 	if !request.GetDryRun() && !request.GetAcceptDataLoss() {
-		return nil, refusal.New(refusal.UncleanRefused, t.Name.String(),
+		return nil, refusal.New(refusal.UncleanRefused, t.Name,
 			"a copy that takes over may lack acknowledged records, which are lost then", "see what is lost on a dry run; then accept the loss")
 	}
 	var recoveries []Recovery

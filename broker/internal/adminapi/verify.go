@@ -120,7 +120,7 @@ func partitionCheck(t *metadata.Topic, c Comparison) *adminv1.PartitionCheck {
 		Topic: t.Name.String(), Partition: c.Partition.Index, LeaderId: int32(r.Leader), FromOffset: int64(r.From), ToOffset: int64(r.To),
 		Bytes: r.Bytes, ByKey: r.ByKey, Agreeing: ids(r.Agree),
 	}
-	object := fmt.Sprintf("partition %s-%d", t.Name, c.Partition.Index)
+	object := refusal.OfPartition(t.Name, c.Partition.Index)
 	problem := func(p verify.Problem) {
 		severity := placement.SeverityError
 		if !p.Known() {
@@ -128,7 +128,7 @@ func partitionCheck(t *metadata.Topic, c Comparison) *adminv1.PartitionCheck {
 		}
 		out.Problems = append(out.Problems, &adminv1.ReplicaProblem{
 			NodeId: int32(p.Node), Unknown: !p.Known(), FromOffset: int64(p.From), ToOffset: int64(p.To),
-			Finding: finding(refusal.Finding{Code: p.Code, Severity: severity, Object: object, Message: p.Message, Remedy: p.Remedy}),
+			Finding: finding(*new(refusal.Findings).Add(severity, p.Code, object, p.Message, p.Remedy)),
 		})
 	}
 	if c.Stale {

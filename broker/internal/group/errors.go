@@ -38,7 +38,8 @@ var (
 		"the members of the group share no protocol with this one",
 		"configure the same partition assignment strategy in all of them",
 	)
-	errNotFound   = refusal.New(refusal.GroupNotFound, "group", "the group does not exist", "see `groups list`")
+	errNotFound = refusal.New(refusal.GroupNotFound, "group", "the group does not exist",
+		"see `groups list`").Then(refusal.ListGroups)
 	errNotEmpty   = refusal.New(refusal.GroupNotEmpty, "group", "the group has members", "stop its clients first")
 	errSubscribed = refusal.New(
 		refusal.GroupSubscribed,
@@ -112,7 +113,7 @@ func errPattern(pattern, why string) error {
 func errKind(id ID, kind Kind) error {
 	return refusal.New(
 		refusal.GroupNotFound,
-		string(id),
+		refusal.OfGroup(id),
 		fmt.Sprintf("%s is a %s group, and the request is for another type", text.Show(string(id)), kind),
 		"use another group id, or delete the group first",
 	)

@@ -241,8 +241,8 @@ func (s *State) DeleteShareStarts(now time.Time, id ID, topics []model.TopicID) 
 	errs := make([]error, len(topics))
 	for i, topic := range topics {
 		if len(known[topic]) == 0 {
-			errs[i] = refusal.New(refusal.TopicNotFound, string(id), "the group has no position in the topic",
-				"see `groups describe` for those that it has")
+			errs[i] = refusal.New(refusal.TopicNotFound, refusal.OfGroup(id), "the group has no position in the topic",
+				"see `groups describe` for those that it has").Then(refusal.ShowGroup)
 		}
 		for _, at := range known[topic] {
 			s.resetShared(now, g, at, share.NoStart)

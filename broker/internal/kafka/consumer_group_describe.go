@@ -57,7 +57,8 @@ func (l *listener) describeOfKind(id string, kind group.Kind) (group.Description
 }
 
 func errNotOfKind(id string, kind group.Kind) error {
-	return refusal.New(refusal.GroupNotFound, id, id+" is no "+string(kind)+" group", "see `groups list`")
+	return refusal.New(refusal.GroupNotFound, refusal.OfGroup(id), id+" is no "+string(kind)+" group",
+		"see `groups list`").Then(refusal.ListGroups)
 }
 
 func describedConsumer(m group.MemberDescription) kmsg.ConsumerGroupDescribeResponseGroupMember {

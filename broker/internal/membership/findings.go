@@ -37,7 +37,7 @@ func onNode(do refusal.Action, node model.NodeID, format string) advice {
 
 // await is the advice to wait for an operation.
 func await(id model.OperationID, text string) advice {
-	return advice{text, refusal.Next{Do: refusal.ShowOperation, On: refusal.Subject{Operation: id}}}
+	return advice{text, refusal.ShowOperation.OnOperation(id)}
 }
 
 var theQuorum, theCluster = refusal.Object{Name: "quorum"}, refusal.Object{Name: "cluster"}

@@ -334,10 +334,10 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 	maps.Copy(config, set)
 	switch {
 	case c.Group == "" || len(c.Group) > groupNameMax:
-		return Decision{}, refusal.New(refusal.InvalidGroup, c.Group,
+		return Decision{}, refusal.New(refusal.InvalidGroup, refusal.OfGroup(c.Group),
 			fmt.Sprintf("a group's name has 1 to %d bytes, this one has %d", groupNameMax, len(c.Group)), "correct the name")
 	case old == nil && len(im.Groups) >= groupsConfiguredMax:
-		return Decision{}, refusal.New(refusal.InvalidConfig, c.Group,
+		return Decision{}, refusal.New(refusal.InvalidConfig, refusal.OfGroup(c.Group),
 			fmt.Sprintf("%d groups have settings of their own, which is the most", len(im.Groups)), "take those of groups back that are not used")
 	}
 	for _, name := range sortedKeys(set) {

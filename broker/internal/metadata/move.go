@@ -74,7 +74,7 @@ func advanced(im *Image, o *Operation, m *Move, p *Partition, to MoveState) (*Pa
 	case m.State == MoveSwitched && to == MoveDone:
 		for _, id := range p.Retiring {
 			if im.Unfenced(id) {
-				return nil, refusal.New(refusal.NodeHoldsReplicas, id.String(),
+				return nil, refusal.New(refusal.NodeHoldsReplicas, id,
 					fmt.Sprintf("node %d has not given up its copy of %s", id, p.ID), "wait")
 			}
 		}
@@ -93,7 +93,7 @@ func handOver(im *Image, m *Move, p *Partition) (*Partition, error) {
 	if leader == model.NoNode {
 		leader = p.Leader
 	} else if !model.HasNode(p.ISR, leader) || !im.Unfenced(leader) || !p.mayLead(leader) {
-		return nil, refusal.New(refusal.NotInSync, leader.String(), fmt.Sprintf("node %d is not an in-sync replica of %s", leader, p.ID), "wait until it has caught up")
+		return nil, refusal.New(refusal.NotInSync, leader, fmt.Sprintf("node %d is not an in-sync replica of %s", leader, p.ID), "wait until it has caught up")
 	}
 	np := im.elected(p, leader)
 	np.Replicas = m.To
@@ -112,10 +112,10 @@ func startAdding(im *Image, o *Operation, m *Move, p *Partition) (*Partition, er
 			continue
 		}
 		if !im.CanPlace(id) {
-			return nil, refusal.New(refusal.NoPlacement, id.String(), fmt.Sprintf("node %d is not active and alive", id), "wait for it, or cancel")
+			return nil, refusal.New(refusal.NoPlacement, id, fmt.Sprintf("node %d is not active and alive", id), "wait for it, or cancel")
 		}
 		if model.HasNode(p.Retiring, id) {
-			return nil, refusal.New(refusal.NodeHoldsReplicas, id.String(),
+			return nil, refusal.New(refusal.NodeHoldsReplicas, id,
 				fmt.Sprintf("node %d is still giving up an earlier copy of %s", id, p.ID), "wait")
 		}
 		np.Adding = append(np.Adding, id)
@@ -141,7 +141,7 @@ func switchOver(im *Image, m *Move, p *Partition) (*Partition, error) {
 			continue
 		}
 		if !model.HasNode(p.ISR, id) || !im.Unfenced(id) || !p.mayLead(id) {
-			return nil, refusal.New(refusal.NotInSync, id.String(), fmt.Sprintf("node %d has not caught up with %s", id, p.ID), "wait")
+			return nil, refusal.New(refusal.NotInSync, id, fmt.Sprintf("node %d has not caught up with %s", id, p.ID), "wait")
 		}
 	}
 	if plantRemoveEarly && len(isr) == 0 {

@@ -52,7 +52,8 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 		}
 		if o := im.LiveUnload(c.ID); o != nil {
 			return Decision{}, refusal.New(refusal.OperationConflict, c.ID,
-				fmt.Sprintf("node %d is being unloaded by %s", c.ID, o.ID), fmt.Sprintf("cancel it first: `cluster operations cancel %s`", o.ID))
+				fmt.Sprintf("node %d is being unloaded by %s", c.ID, o.ID), fmt.Sprintf("cancel it first: `cluster operations cancel %s`", o.ID),
+			).ThenDo(refusal.ShowOperation.OnOperation(o.ID))
 		}
 	case NodeCordoned:
 		if n.State != NodeActive {

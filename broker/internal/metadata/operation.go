@@ -69,7 +69,7 @@ func (c *StartOperation) decide(im *Image, env Env) (Decision, error) {
 			return Decision{}, nodeNotFound(c.Node)
 		}
 		if n.State == NodeLeaving || n.State == NodeJoining {
-			return Decision{}, refusal.New(refusal.NodeStateConflict, c.Node.String(),
+			return Decision{}, refusal.New(refusal.NodeStateConflict, c.Node,
 				fmt.Sprintf("node %d is %s and cannot be unloaded", c.Node, n.State), "nothing has to be done, since it holds nothing")
 		}
 		changed := *n
@@ -163,7 +163,8 @@ func judgeMoves(im *Image, kind OperationKind, moves []*Move) error {
 		case busy[m.Partition] != 0:
 			return refusal.New(refusal.OperationConflict, m.Partition.String(),
 				fmt.Sprintf("partition %s is being moved by %s", m.Partition, busy[m.Partition]),
-				fmt.Sprintf("wait for it, or `cluster operations cancel %s`", busy[m.Partition]))
+				fmt.Sprintf("wait for it, or `cluster operations cancel %s`", busy[m.Partition]),
+			).ThenDo(refusal.ShowOperation.OnOperation(busy[m.Partition]))
 		case planned[m.Partition]:
 			return refusal.New(refusal.InvalidArgument, m.Partition.String(), "a plan names a partition once", "")
 		case len(p.Target) > 0 || !sameNodes(m.From, p.Replicas):
@@ -185,7 +186,7 @@ func judgeTarget(im *Image, kind OperationKind, p *Partition, m *Move) error {
 		}
 		seen[id] = true
 		if !model.HasNode(p.Replicas, id) && !im.CanPlace(id) {
-			return refusal.New(refusal.NoPlacement, id.String(), fmt.Sprintf("node %d is not active and alive", id), "see `cluster members`; plan again")
+			return refusal.New(refusal.NoPlacement, id, fmt.Sprintf("node %d is not active and alive", id), "see `cluster members`; plan again")
 		}
 	}
 	switch {
@@ -215,7 +216,8 @@ func (o *Operation) move(p model.Partition) *Move {
 }
 
 func operationNotFound(id model.OperationID) error {
-	return refusal.New(refusal.OperationNotFound, id.String(), fmt.Sprintf("operation %s does not exist", id), "see `cluster operations list`")
+	return refusal.New(refusal.OperationNotFound, id, fmt.Sprintf("operation %s does not exist", id),
+		"see `cluster operations list`").Then(refusal.ListOperations)
 }
 
 // FinishOperation sets a final or blocked state (or running again). An unload
@@ -247,7 +249,7 @@ func (c *FinishOperation) decide(im *Image, env Env) (Decision, error) {
 	d.Records = append(d.Records, im.settleDesired(o)...)
 	for _, m := range o.Moves {
 		if !m.State.Done() {
-			return Decision{}, refusal.New(refusal.OperationConflict, o.ID.String(),
+			return Decision{}, refusal.New(refusal.OperationConflict, o.ID,
 				fmt.Sprintf("the move of %s is still %s", m.Partition, m.State), "finish or cancel the moves first")
 		}
 	}
@@ -267,7 +269,7 @@ func (c *FinishOperation) decide(im *Image, env Env) (Decision, error) {
 }
 
 func finished(o *Operation) error {
-	return refusal.New(refusal.OperationFinished, o.ID.String(), fmt.Sprintf("%s is %s already", o.ID, o.State), "")
+	return refusal.New(refusal.OperationFinished, o.ID, fmt.Sprintf("%s is %s already", o.ID, o.State), "")
 }
 
 // CancelOperation asks a live operation to stop: planned moves are dropped,

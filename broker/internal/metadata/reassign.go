@@ -183,7 +183,7 @@ func JudgeShrink(t *Topic, replicas int) error {
 	if replicas >= t.MinISR() {
 		return nil
 	}
-	return refusal.New(refusal.InvalidReplicas, t.Name.String(),
+	return refusal.New(refusal.InvalidReplicas, t.Name,
 		fmt.Sprintf("%d replicas are fewer than min.insync.replicas, which is %d", replicas, t.MinISR()),
 		fmt.Sprintf("lower that first: `topics alter %s --config %s=%d`", t.Name, KeyMinISR, replicas))
 }

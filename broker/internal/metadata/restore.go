@@ -23,7 +23,7 @@ func isRestoreState(name string) bool { return name == KeyRestoring || name == K
 
 // ErrRestoring refuses a change after which a topic under restore could not become what its backup is.
 func ErrRestoring(t *Topic) error {
-	return refusal.New(refusal.TopicProtected, t.Name.String(),
+	return refusal.New(refusal.TopicProtected, t.Name,
 		"the topic is being restored, and keeps its partitions and records until it is whole",
 		"wait for `ister admin backup restore`, or run it again if it was interrupted; to give it up, delete the topic")
 }

@@ -107,7 +107,8 @@ func (im *Image) follow(c *CreateTopic) (*CreateTopic, error) {
 	source := im.TopicByKafkaName(s.Topic)
 	switch {
 	case source == nil:
-		return nil, refusal.New(refusal.TopicNotFound, s.Topic, fmt.Sprintf("there is no topic %s to follow", s.Topic), "see `topics list`")
+		return nil, refusal.New(refusal.TopicNotFound, s.Topic, fmt.Sprintf("there is no topic %s to follow", s.Topic),
+			"see `topics list`").Then(refusal.ListTopics)
 	case source.Name.IsInternal():
 		return nil, refusal.New(refusal.TopicProtected, s.Topic, "the cluster keeps this topic for itself", "follow another one")
 	}
@@ -185,6 +186,6 @@ func (c *IdentifySource) decide(im *Image, _ Env) (Decision, error) {
 
 // errFollows refuses what would make a standby differ from its source.
 func errFollows(t *Topic) error {
-	return refusal.New(refusal.TopicProtected, t.Name.String(), fmt.Sprintf("the topic follows %s, and is changed with it", t.Follows),
+	return refusal.New(refusal.TopicProtected, t.Name, fmt.Sprintf("the topic follows %s, and is changed with it", t.Follows),
 		fmt.Sprintf("`topics promote %s` when the source is lost", strings.TrimPrefix(t.Name.String(), "/"+model.DefaultNamespace+"/")))
 }

@@ -54,7 +54,7 @@ const fewerPartitions = "delete topics that are not needed, or use fewer partiti
 // keep open: it would not come back from its next restart.
 func judgeRoom(im *Image, name model.TopicName, assignment [][]model.NodeID) error {
 	if more := len(assignment); im.PartitionCount()+more > ClusterPartitionsMax {
-		return refusal.New(refusal.TooManyPartitions, name.String(),
+		return refusal.New(refusal.TooManyPartitions, name,
 			fmt.Sprintf("the cluster has %d partitions, and with %d more it would have more than %d", im.PartitionCount(), more, ClusterPartitionsMax), fewerPartitions)
 	}
 	more := map[model.NodeID]int{}
@@ -70,7 +70,7 @@ func judgeRoom(im *Image, name model.TopicName, assignment [][]model.NodeID) err
 func judgeNodes(im *Image, name model.TopicName, more map[model.NodeID]int) error {
 	for _, n := range im.SortedNodes() {
 		if has := im.NodeLoad(n.ID).Replicas; more[n.ID] > 0 && n.ReplicasMax > 0 && has+more[n.ID] > n.ReplicasMax {
-			return refusal.New(refusal.TooManyPartitions, name.String(),
+			return refusal.New(refusal.TooManyPartitions, name,
 				fmt.Sprintf("node %d has %d replicas, and with %d more it would have more than the %d that its limit on open files allows",
 					n.ID, has, more[n.ID], n.ReplicasMax),
 				fewerPartitions+", or raise the limit (ulimit -n) and restart the node")
@@ -158,10 +158,10 @@ func judgeTopicName(im *Image, name model.TopicName) error {
 			fmt.Sprintf("namespace %q does not exist", name.Namespace), fmt.Sprintf("`namespaces create %s` first", name.Namespace))
 	}
 	if im.Topic(name) != nil {
-		return refusal.New(refusal.TopicExists, name.String(), fmt.Sprintf("topic %s exists", name), "use it, or choose another name")
+		return refusal.New(refusal.TopicExists, name, fmt.Sprintf("topic %s exists", name), "use it, or choose another name")
 	}
 	if t := im.Topics[im.topicByLooks[looks(name)]]; t != nil {
-		return refusal.New(refusal.NameCollision, name.String(),
+		return refusal.New(refusal.NameCollision, name,
 			fmt.Sprintf("topic %s would look like %s to Kafka clients ('.' and '_' count as the same)", name, t.Name), "choose another name")
 	}
 	return nil
@@ -178,19 +178,19 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) 
 		partitions = im.BrokerInt(model.NoNode, BrokerPartitions, 1)
 	}
 	if partitions < 1 || partitions > TopicPartitionsMax {
-		return nil, refusal.New(refusal.InvalidPartition, c.Name.String(),
+		return nil, refusal.New(refusal.InvalidPartition, c.Name,
 			fmt.Sprintf("%d partitions, expected 1 to %d", partitions, TopicPartitionsMax), "")
 	}
 	eligible := im.apart(im.eligibleNodes(), c.Follows, max(c.Replicas, c.DesiredReplicas))
 	replicas := c.Replicas
 	switch {
 	case min(replicas, c.DesiredReplicas) < 0 || max(replicas, c.DesiredReplicas) > ReplicasMax:
-		return nil, refusal.New(refusal.InvalidReplicas, c.Name.String(),
+		return nil, refusal.New(refusal.InvalidReplicas, c.Name,
 			fmt.Sprintf("replication factor is %d, expected 1 to %d", replicas, ReplicasMax), "")
 	case len(eligible) == 0:
 		return nil, errNoPlacement(c.Name)
 	case replicas > len(eligible):
-		return nil, refusal.New(refusal.InvalidReplicas, c.Name.String(),
+		return nil, refusal.New(refusal.InvalidReplicas, c.Name,
 			fmt.Sprintf("replication factor is %d, but only %d nodes are active and alive", replicas, len(eligible)),
 			"lower it, or add nodes")
 	}
@@ -217,12 +217,12 @@ func (im *Image) eligibleNodes() []*Node {
 }
 
 func errNoPlacement(name model.TopicName) error {
-	return refusal.New(refusal.NoPlacement, name.String(), "no active node is alive", "see `cluster members`")
+	return refusal.New(refusal.NoPlacement, name, "no active node is alive", "see `cluster members`")
 }
 
 func assignAsGiven(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) {
 	if len(c.Assignment) > TopicPartitionsMax {
-		return nil, refusal.New(refusal.InvalidPartition, c.Name.String(), fmt.Sprintf("%d partitions, at most %d", len(c.Assignment), TopicPartitionsMax), "")
+		return nil, refusal.New(refusal.InvalidPartition, c.Name, fmt.Sprintf("%d partitions, at most %d", len(c.Assignment), TopicPartitionsMax), "")
 	}
 	t.DesiredReplicas = len(c.Assignment[0])
 	return c.Assignment, judgeAssignment(im, t, c.Assignment)
@@ -235,13 +235,13 @@ func judgeAssignment(im *Image, t *Topic, assignment [][]model.NodeID) error {
 		seen := map[model.NodeID]bool{}
 		for _, id := range replicas {
 			if seen[id] || !im.CanPlace(id) {
-				return refusal.New(refusal.InvalidReplicas, t.Name.String(),
+				return refusal.New(refusal.InvalidReplicas, t.Name,
 					fmt.Sprintf("partition %d: node %d is named twice, or is not active and alive", partition, id), "see `cluster members`")
 			}
 			seen[id] = true
 		}
 		if len(replicas) == 0 || len(replicas) != t.DesiredReplicas {
-			return refusal.New(refusal.InvalidReplicas, t.Name.String(),
+			return refusal.New(refusal.InvalidReplicas, t.Name,
 				fmt.Sprintf("partition %d has %d replicas, the topic has %d", partition, len(replicas), t.DesiredReplicas), "give each the same number, at least 1")
 		}
 	}
@@ -305,7 +305,8 @@ func (im *Image) named(id model.TopicID, name model.TopicName) (*Topic, error) {
 		t = im.Topic(name)
 	}
 	if t == nil {
-		return nil, refusal.New(refusal.TopicNotFound, name.String(), "the topic does not exist", "see `topics list`")
+		return nil, refusal.New(refusal.TopicNotFound, name, "the topic does not exist",
+			"see `topics list`").Then(refusal.ListTopics)
 	}
 	return t, nil
 }

@@ -45,7 +45,7 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 		return Decision{}, err
 	}
 	if t.Name.IsInternal() {
-		return Decision{}, refusal.New(refusal.TopicProtected, t.Name.String(), "the cluster keeps the settings of this topic itself", "")
+		return Decision{}, refusal.New(refusal.TopicProtected, t.Name, "the cluster keeps the settings of this topic itself", "")
 	}
 	changed := *t
 	changed.Config = alteredConfig(t, c)
@@ -142,14 +142,14 @@ func (c *AddPartitions) decide(im *Image, _ Env) (Decision, error) {
 	have := len(t.Partitions)
 	switch {
 	case t.Name.IsInternal():
-		return Decision{}, refusal.New(refusal.TopicProtected, t.Name.String(),
+		return Decision{}, refusal.New(refusal.TopicProtected, t.Name,
 			"groups are found by the number of partitions of this topic, which stays", "")
 	case t.Follows != nil && !c.AsSource:
 		return Decision{}, errFollows(t)
 	case t.Restoring():
 		return Decision{}, ErrRestoring(t)
 	case c.Partitions <= have || c.Partitions > TopicPartitionsMax:
-		return Decision{}, refusal.New(refusal.InvalidPartition, t.Name.String(),
+		return Decision{}, refusal.New(refusal.InvalidPartition, t.Name,
 			fmt.Sprintf("the topic has %d partitions and cannot have %d, expected %d to %d", have, c.Partitions, have+1, TopicPartitionsMax),
 			"say how many it is to have in all; partitions are never taken away")
 	}
@@ -176,7 +176,7 @@ func assignAdded(im *Image, c *AddPartitions, t *Topic) ([][]model.NodeID, error
 	more := c.Partitions - len(t.Partitions)
 	if len(c.Assignment) > 0 {
 		if len(c.Assignment) != more {
-			return nil, refusal.New(refusal.InvalidReplicas, t.Name.String(),
+			return nil, refusal.New(refusal.InvalidReplicas, t.Name,
 				fmt.Sprintf("replicas are given for %d partitions, and %d are new", len(c.Assignment), more), "give them for each new partition, and for no other")
 		}
 		return c.Assignment, judgeAssignment(im, t, c.Assignment)

@@ -28,7 +28,7 @@ func (c *DeleteTopic) decide(im *Image, env Env) (Decision, error) {
 		return Decision{}, err
 	}
 	if t.Name.IsInternal() {
-		return Decision{}, refusal.New(refusal.TopicProtected, t.Name.String(), "this topic holds the consumer groups and what they have read", "delete single groups instead")
+		return Decision{}, refusal.New(refusal.TopicProtected, t.Name, "this topic holds the consumer groups and what they have read", "delete single groups instead")
 	}
 	if err := im.CheckPlacement(c.PlacementRevision); err != nil {
 		return Decision{}, err

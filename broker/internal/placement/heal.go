@@ -27,12 +27,12 @@ func Heal(w World) (Plan, error) {
 			}
 		}
 		if offline > 0 {
-			s.find(refusal.NotInSync, SeverityWarning, "topic "+t.Name.String(),
+			s.find(refusal.NotInSync, SeverityWarning, refusal.OfTopic(t.Name),
 				fmt.Sprintf("%s offline and cannot be copied", count(offline, "partition is", "partitions are")),
 				"bring back a node that was in sync")
 		}
 		if short > 0 {
-			s.find(refusal.NoPlacement, SeverityWarning, "topic "+t.Name.String(),
+			s.find(refusal.NoPlacement, SeverityWarning, refusal.OfTopic(t.Name),
 				fmt.Sprintf("%s fewer than the desired %s: %s", count(short, "partition has", "partitions have"),
 					count(t.DesiredReplicas, "replica", "replicas"), s.homesLeft(model.NoNode)),
 				"add or activate a node")

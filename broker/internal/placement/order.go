@@ -31,7 +31,7 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 		}
 	}
 	if cut := len(changed) - len(chosen); cut > 0 {
-		s.find(PlanTruncated, SeverityInfo, "cluster",
+		s.find(PlanTruncated, SeverityInfo, wholeCluster,
 			fmt.Sprintf("%s left for another plan, since at most %d were asked for", count(cut, "move is", "moves are"), maxMoves),
 			"plan again when these have finished")
 	}
@@ -51,7 +51,7 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 		}
 	}
 	s.noteFull()
-	slices.SortStableFunc(s.findings, func(a, b Finding) int { return cmp.Compare(rank(a.Severity), rank(b.Severity)) })
+	s.findings.Sort()
 	plan.Findings = s.findings
 	return plan
 }
@@ -313,9 +313,14 @@ func (p *part) touches() []model.NodeID {
 	return out
 }
 
-// find notes a finding.
-func (s *state) find(code refusal.Reason, severity Severity, object, message, remedy string) {
-	s.findings = append(s.findings, Finding{Code: code, Severity: severity, Object: object, Message: message, Remedy: remedy})
+// wholeCluster is the object of findings about a plan as a whole.
+var wholeCluster = refusal.Object{Name: "cluster"}
+
+// find notes a finding. A conflict is with one of the operations under way.
+func (s *state) find(code refusal.Reason, severity Severity, object refusal.Object, message, remedy string) {
+	if f := s.findings.Add(severity, code, object, message, remedy); code == refusal.OperationConflict {
+		f.Next.Do = refusal.ListOperations
+	}
 }
 
 // noteDisk warns once per node that is used without knowing its disk.
@@ -323,8 +328,8 @@ func (s *state) noteDisk(n *node) {
 	if d := s.world.Disk[n.ID]; d.Known && d.TotalBytes > 0 {
 		return
 	}
-	object := object(n.ID)
-	if !slices.ContainsFunc(s.findings, func(f Finding) bool { return f.Code == refusal.UnknownHealth && f.Object == object }) {
+	object := refusal.OfNode(n.ID)
+	if !slices.ContainsFunc(s.findings, func(f Finding) bool { return f.Code == refusal.UnknownHealth && f.Of() == object }) {
 		s.find(refusal.UnknownHealth, SeverityWarning, object,
 			fmt.Sprintf("the disk of node %d is unknown, so nothing shows that its new replicas fit", n.ID), "wait for its report, or check the disk by hand")
 	}
@@ -334,7 +339,7 @@ func (s *state) noteDisk(n *node) {
 func (s *state) noteFull() {
 	for _, n := range s.nodes {
 		if n.full {
-			s.find(refusal.DiskFull, SeverityWarning, object(n.ID),
+			s.find(refusal.DiskFull, SeverityWarning, refusal.OfNode(n.ID),
 				fmt.Sprintf("node %d was passed over for some replicas: its disk would reach %d %% at the peak", n.ID, diskPeakPercent), "free or add disk space")
 		}
 	}
@@ -352,13 +357,7 @@ func (s *state) eachTopic(visit func(*metadata.Topic, []*part)) {
 	}
 }
 
-func rank(s Severity) int {
-	return slices.Index([]Severity{SeverityError, SeverityWarning, SeverityInfo}, s)
-}
-
 func object(n model.NodeID) string { return "node " + n.String() }
-
-func itoa(i int32) string { return strconv.Itoa(int(i)) }
 
 // count says "1 thing" or "n things".
 func count(n int, one, many string) string {

@@ -126,7 +126,7 @@ func Rebalance(w World, opts Options) (Plan, error) {
 	}
 	s.explainLeftovers()
 	if s.tired() {
-		s.find(PlanTruncated, SeverityInfo, "cluster", "with so many partitions a plan holds only the first changes", "the rebalance plans the rest when these have finished")
+		s.find(PlanTruncated, SeverityInfo, wholeCluster, "with so many partitions a plan holds only the first changes", "the rebalance plans the rest when these have finished")
 	}
 	return s.plan(metadata.OpRebalance, "", model.NoNode, byGain, opts.MaxMoves), nil
 }
@@ -364,12 +364,12 @@ func (s *state) explainLeftovers() {
 			}
 		}
 		if offline > 0 {
-			s.find(refusal.NotInSync, SeverityWarning, "topic "+t.Name.String(),
+			s.find(refusal.NotInSync, SeverityWarning, refusal.OfTopic(t.Name),
 				fmt.Sprintf("%s offline and not moved", count(offline, "partition is", "partitions are")),
 				"bring back a node that was in sync")
 		}
 		if endangered > 0 {
-			s.find(refusal.MinISRAtRisk, SeverityWarning, "topic "+t.Name.String(),
+			s.find(refusal.MinISRAtRisk, SeverityWarning, refusal.OfTopic(t.Name),
 				fmt.Sprintf("%s at min ISR and out of sync on %s, and not moved now", count(endangered, "partition is", "partitions are"), named(behind)),
 				fmt.Sprintf("bring back or unload %s, then plan again", named(behind)))
 		}
@@ -383,7 +383,7 @@ func (s *state) explainLeftovers() {
 		}
 		if from, to := s.widest(what.load); from != nil {
 			w := pair{from, to}
-			s.find(Uneven, SeverityInfo, "cluster",
+			s.find(Uneven, SeverityInfo, wholeCluster,
 				fmt.Sprintf("%s stay uneven: node %d has %d, node %d has %d, and no change that keeps every goal evens them out",
 					what.name, w.from.ID, what.load(w.from), w.to.ID, what.load(w.to)), "")
 		}

@@ -16,11 +16,11 @@ import (
 func Resize(w World, topic model.TopicName, replicas int, options Options) (Plan, error) {
 	t := w.Image.Topic(topic)
 	if t == nil {
-		return Plan{}, refusal.New(refusal.TopicNotFound, "topic "+topic.String(),
-			fmt.Sprintf("topic %s does not exist", topic), "see `topics list`")
+		return Plan{}, refusal.New(refusal.TopicNotFound, refusal.OfTopic(topic),
+			fmt.Sprintf("topic %s does not exist", topic), "see `topics list`").Then(refusal.ListTopics)
 	}
 	if replicas < 1 || replicas > metadata.ReplicasMax {
-		return Plan{}, refusal.New(refusal.InvalidReplicas, "topic "+topic.String(),
+		return Plan{}, refusal.New(refusal.InvalidReplicas, refusal.OfTopic(topic),
 			fmt.Sprintf("replication factor is %d, expected 1 to %d", replicas, metadata.ReplicasMax), "correct it")
 	}
 	if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > replicas }) {
@@ -47,7 +47,7 @@ func Resize(w World, topic model.TopicName, replicas int, options Options) (Plan
 			s.shrink(p, replicas)
 		}
 	}
-	object := "topic " + topic.String()
+	object := refusal.OfTopic(topic)
 	if busy > 0 {
 		s.find(refusal.OperationConflict, SeverityError, object,
 			fmt.Sprintf("an operation under way changes %s", count(busy, "partition", "partitions")), "wait for it, or cancel it: `cluster operations list`")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // state is a planner's scratch copy of the cluster: partitions as they will be
@@ -18,7 +19,7 @@ type state struct {
 
 	perTopic map[model.TopicID]map[model.NodeID]int // replicas
 
-	findings []Finding
+	findings refusal.Findings
 	looks    int // partitions looked at so far; see tired
 }
 
@@ -54,7 +55,8 @@ type part struct {
 	minISR   int
 }
 
-func (p *part) label() string { return p.topic.Name.String() + "-" + itoa(p.ID.Index) }
+// object is the partition as a finding names it.
+func (p *part) object() refusal.Object { return refusal.OfPartition(p.topic.Name, p.ID.Index) }
 
 // on reports whether node will hold a replica.
 func (p *part) on(n model.NodeID) bool { return model.HasNode(p.replicas, n) }

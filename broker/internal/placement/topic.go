@@ -18,8 +18,8 @@ import (
 func MoveTopic(w World, topic model.TopicName, to model.NodeID, replicas bool) (Plan, error) {
 	t := w.Image.Topic(topic)
 	if t == nil {
-		return Plan{}, refusal.New(refusal.TopicNotFound, "topic "+topic.String(),
-			fmt.Sprintf("topic %s does not exist", topic), "see `topics list`")
+		return Plan{}, refusal.New(refusal.TopicNotFound, refusal.OfTopic(topic),
+			fmt.Sprintf("topic %s does not exist", topic), "see `topics list`").Then(refusal.ListTopics)
 	}
 	s := newState(w)
 	if to != model.NoNode {
@@ -28,11 +28,11 @@ func MoveTopic(w World, topic model.TopicName, to model.NodeID, replicas bool) (
 		}
 		switch n := s.byID[to]; {
 		case n.State == metadata.NodeActive && n.Fenced:
-			return Plan{}, refusal.New(refusal.NodeUnreachable, object(to),
+			return Plan{}, refusal.New(refusal.NodeUnreachable, refusal.OfNode(to),
 				fmt.Sprintf("node %d cannot take topic %s: it is fenced", to, topic),
 				"wait until it answers the controller, or choose another node")
 		case !n.target:
-			return Plan{}, refusal.New(refusal.NodeStateConflict, object(to),
+			return Plan{}, refusal.New(refusal.NodeStateConflict, refusal.OfNode(to),
 				fmt.Sprintf("node %d cannot take topic %s: it is %s", to, topic, n.State),
 				"choose a node that is active and reachable")
 		}
@@ -43,10 +43,10 @@ func MoveTopic(w World, topic model.TopicName, to model.NodeID, replicas bool) (
 		}
 		switch {
 		case p.locked:
-			s.find(refusal.OperationConflict, SeverityWarning, "partition "+p.label(),
+			s.find(refusal.OperationConflict, SeverityWarning, p.object(),
 				"an operation under way changes this partition; it is left to that", "wait for it, or cancel it, then plan again")
 		case p.sourceless():
-			s.find(refusal.NotInSync, SeverityError, "partition "+p.label(),
+			s.find(refusal.NotInSync, SeverityError, p.object(),
 				"the partition is offline: no replica in sync is alive", "bring back a node that was in sync")
 		case replicas:
 			s.relocateTo(p, to)
@@ -67,13 +67,13 @@ func (s *state) handOverTo(p *part, to model.NodeID) {
 			s.lead(p, next)
 			return
 		}
-		s.find(refusal.NotInSync, SeverityError, "partition "+p.label(),
+		s.find(refusal.NotInSync, SeverityError, p.object(),
 			fmt.Sprintf("no replica in sync other than node %d may lead", p.leader), "wait for followers to catch up, or relocate the replicas")
 	case !p.on(to):
-		s.find(refusal.NotInSync, SeverityError, "partition "+p.label(),
+		s.find(refusal.NotInSync, SeverityError, p.object(),
 			fmt.Sprintf("node %d holds no replica to hand leadership to", to), "move the replicas as well: `topics move --replicas`")
 	case !s.mayLead(p, to, false):
-		s.find(refusal.NotInSync, SeverityError, "partition "+p.label(),
+		s.find(refusal.NotInSync, SeverityError, p.object(),
 			fmt.Sprintf("the replica on node %d is not in sync", to), "wait until it is in the ISR")
 	default:
 		s.lead(p, to)
@@ -110,7 +110,7 @@ func (s *state) relocateTo(p *part, to model.NodeID) {
 		s.place(p, out, in)
 		s.lead(p, in)
 		if endangered {
-			s.find(refusal.MinISRAtRisk, SeverityWarning, "partition "+p.label(),
+			s.find(refusal.MinISRAtRisk, SeverityWarning, p.object(),
 				fmt.Sprintf("the partition is at min ISR and out of sync on %s; the move waits until that has changed", named(OutOfSync(p.Partition))),
 				fmt.Sprintf("bring back or unload %s first", named(OutOfSync(p.Partition))))
 		}
@@ -120,5 +120,5 @@ func (s *state) relocateTo(p *part, to model.NodeID) {
 	if to != model.NoNode {
 		target = object(to)
 	}
-	s.find(why, SeverityError, "partition "+p.label(), fmt.Sprintf("its data cannot move to %s: %s", target, s.homesLeft(p.leader)), s.remedy(why))
+	s.find(why, SeverityError, p.object(), fmt.Sprintf("its data cannot move to %s: %s", target, s.homesLeft(p.leader)), s.remedy(why))
 }

@@ -104,7 +104,7 @@ func (s *state) explainStays(id model.NodeID) {
 			}
 			why = s.obstacle(p, id)
 		}
-		object := "topic " + t.Name.String()
+		object := refusal.OfTopic(t.Name)
 		if offline > 0 {
 			s.find(refusal.NotInSync, SeverityError, object,
 				fmt.Sprintf("%s offline and cannot leave node %d: no replica in sync is alive", count(offline, "partition is", "partitions are"), id),
@@ -133,7 +133,7 @@ func (s *state) explainStays(id model.NodeID) {
 		kept, led = kept+offline+stuck+replicas, led+replicas
 	})
 	if kept > 0 && kept == led && !s.anyLeaves(id) {
-		s.find(LeadersOnly, SeverityInfo, object(id),
+		s.find(LeadersOnly, SeverityInfo, refusal.OfNode(id),
 			fmt.Sprintf("node %d keeps its %s: this unload hands over leadership only", id, count(kept, "replica", "replicas")),
 			"add a node to move the replicas as well")
 	}
@@ -215,7 +215,9 @@ func checkNode(im *metadata.Image, id model.NodeID) error {
 		return nil
 	}
 	if t := im.Tombstones[id]; t != nil {
-		return refusal.New(refusal.NodeRemoved, object(id), fmt.Sprintf("node %d was removed", id), "see `brokers list`")
+		return refusal.New(refusal.NodeRemoved, refusal.OfNode(id), fmt.Sprintf("node %d was removed", id),
+			"see `brokers list`").Then(refusal.ListBrokers)
 	}
-	return refusal.New(refusal.NodeNotFound, object(id), fmt.Sprintf("node %d is not in the cluster", id), "see `brokers list`")
+	return refusal.New(refusal.NodeNotFound, refusal.OfNode(id), fmt.Sprintf("node %d is not in the cluster", id),
+		"see `brokers list`").Then(refusal.ListBrokers)
 }

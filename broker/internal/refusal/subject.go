@@ -1,12 +1,17 @@
 package refusal
 
-import "github.com/ister-mq/ister/broker/internal/model"
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
 
 // Subject is what a finding or a refusal is about, for programs. Fields that do not apply are zero.
 type Subject struct {
 	Broker    model.NodeID      `json:"broker,omitempty"`
 	Topic     model.TopicName   `json:"topic,omitzero"`
 	Operation model.OperationID `json:"operation,omitempty"`
+	Group     string            `json:"group,omitempty"`
 }
 
 // Object is a subject with the name that people see, such as "node 4". The quorum has a name only.
@@ -22,6 +27,14 @@ func OfNode(id model.NodeID) Object { return Object{"node " + id.String(), Subje
 func OfTopic(name model.TopicName) Object {
 	return Object{"topic " + name.String(), Subject{Topic: name}}
 }
+
+// OfPartition names a partition. Its subject is the topic.
+func OfPartition(topic model.TopicName, index int32) Object {
+	return Object{fmt.Sprintf("partition %s-%d", topic, index), Subject{Topic: topic}}
+}
+
+// OfGroup names a group of any type.
+func OfGroup[ID ~string](id ID) Object { return Object{string(id), Subject{Group: string(id)}} }
 
 // OfOperation names an operation.
 func OfOperation(id model.OperationID) Object { return Object{id.String(), Subject{Operation: id}} }
@@ -51,13 +64,19 @@ type Action string
 
 // The actions.
 const (
-	Add           Action = "ADD"
-	Activate      Action = "ACTIVATE"
-	Uncordon      Action = "UNCORDON"
-	Drain         Action = "DRAIN"
-	Decommission  Action = "DECOMMISSION"
-	Replace       Action = "REPLACE"
-	ShowOperation Action = "SHOW_OPERATION"
+	Add            Action = "ADD"
+	Activate       Action = "ACTIVATE"
+	Uncordon       Action = "UNCORDON"
+	Drain          Action = "DRAIN"
+	Decommission   Action = "DECOMMISSION"
+	Replace        Action = "REPLACE"
+	ShowOperation  Action = "SHOW_OPERATION"
+	ShowTopic      Action = "SHOW_TOPIC"
+	ShowGroup      Action = "SHOW_GROUP"
+	ListOperations Action = "LIST_OPERATIONS"
+	ListTopics     Action = "LIST_TOPICS"
+	ListGroups     Action = "LIST_GROUPS"
+	ListBrokers    Action = "LIST_BROKERS"
 )
 
 // Next is the advice as a request, where it is one.
@@ -68,3 +87,17 @@ type Next struct {
 
 // OnNode is an action on a node.
 func (a Action) OnNode(id model.NodeID) Next { return Next{Do: a, On: Subject{Broker: id}} }
+
+// OnOperation is an action on an operation.
+func (a Action) OnOperation(id model.OperationID) Next {
+	return Next{Do: a, On: Subject{Operation: id}}
+}
+
+// Then gives a new refusal its next action, which is on the refusal's own subject, and returns the refusal.
+func (r *Refusal) Then(do Action) *Refusal { return r.ThenDo(Next{Do: do, On: r.About}) }
+
+// ThenDo is Then for an action on another subject.
+func (r *Refusal) ThenDo(next Next) *Refusal {
+	r.Next = next
+	return r
+}

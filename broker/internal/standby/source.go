@@ -247,7 +247,8 @@ func (n near) fetch(ctx context.Context, id model.TopicID, leader model.NodeID, 
 func (s *Standbys) read(ctx context.Context, r readRequest) ([]readAnswer, error) {
 	t := s.cfg.Control.Image().TopicByKafkaName(r.Topic)
 	if t == nil || areOthers(t.ID, r.ID) {
-		return nil, refusal.New(refusal.TopicNotFound, r.Topic, "the topic does not exist", "see `topics list`")
+		return nil, refusal.New(refusal.TopicNotFound, r.Topic, "the topic does not exist",
+			"see `topics list`").Then(refusal.ListTopics)
 	}
 	request := &dataapi.FetchRequest{MaxWait: fetchWait, MinBytes: 1, MaxBytes: answerBytes, Committed: true}
 	for _, w := range r.Wanted {

@@ -119,8 +119,8 @@ func (c *Coordinator) AllGroups(ctx context.Context) ([]group.Listed, error) {
 }
 
 func noGroup(id group.ID) error {
-	return refusal.New(refusal.GroupNotFound, string(id), fmt.Sprintf("no group has the id %q", id),
-		"see `groups list` for the groups there are")
+	return refusal.New(refusal.GroupNotFound, refusal.OfGroup(id), fmt.Sprintf("no group has the id %q", id),
+		"see `groups list` for the groups there are").Then(refusal.ListGroups)
 }
 
 // coordinatorOf is the node that coordinates a group that may exist.
@@ -208,9 +208,9 @@ func isIdle(o group.Overview) error {
 	if o.Phase == group.Empty {
 		return nil
 	}
-	return refusal.New(refusal.GroupNotEmpty, string(o.ID),
+	return refusal.New(refusal.GroupNotEmpty, refusal.OfGroup(o.ID),
 		fmt.Sprintf("group %q has %d members", o.ID, len(o.Members)),
-		"stop its clients first; `groups describe` shows them")
+		"stop its clients first; `groups describe` shows them").Then(refusal.ShowGroup)
 }
 
 // ResetOffsets has a group without members go on elsewhere. It returns every position that
@@ -261,7 +261,7 @@ func (c *Coordinator) selected(im *metadata.Image, o group.Overview, topics []st
 		t := im.TopicByKafkaName(name)
 		if t == nil {
 			return nil, refusal.New(refusal.TopicNotFound, name, fmt.Sprintf("no topic has the name %s", name),
-				"see `topics list` for the topics there are")
+				"see `topics list` for the topics there are").Then(refusal.ListTopics)
 		}
 		for _, p := range t.Partitions {
 			at := group.TopicPartition{Topic: name, Partition: p.ID.Index}

@@ -247,10 +247,10 @@ func checkTarget(t *metadata.Topic) error {
 	case t == nil:
 		return errNotLeader
 	case t.Follows != nil:
-		return refusal.New(refusal.InvalidArgument, t.Name.String(), "a standby topic takes no dead letters",
+		return refusal.New(refusal.InvalidArgument, t.Name, "a standby topic takes no dead letters",
 			"promote it, or give the group another dead letter topic")
 	case t.Restoring():
-		return refusal.New(refusal.NotLeader, t.Name.String(), "the dead letter topic is being restored",
+		return refusal.New(refusal.NotLeader, t.Name, "the dead letter topic is being restored",
 			"wait until the restore has ended")
 	}
 	return nil

@@ -122,7 +122,7 @@ func (o Options) restoreAccess(ctx context.Context, a *Access, isDryRun bool) (*
 			change.Add = append(change.Add, &adminv1.Rule{Effect: r.Effect, Principal: r.Principal, Action: r.Action, Resource: r.Resource, Host: r.Host})
 		}
 		if _, err := o.Admin.Access.ChangeRules(ctx, change); err != nil {
-			return nil, fmt.Errorf("restore rules: %w", err)
+			return nil, fmt.Errorf("restore ACLs: %w", err)
 		}
 	}
 	for _, u := range a.Users {

@@ -170,11 +170,11 @@ func Load(ctx context.Context, store Store, id string) (*Manifest, error) {
 	case err != nil:
 		return nil, err
 	case len(ids) == 0:
-		return nil, notFound("there is no backup at this place", "make one with `ister admin backup create`")
+		return nil, notFound("there is no backup at this location", "make one with `ister admin backup create`")
 	case id == "latest":
 		id = ids[len(ids)-1]
 	case !slices.Contains(ids, id):
-		return nil, notFound(fmt.Sprintf("there is no backup %q at this place", id), "give latest, or one of "+strings.Join(ids, ", "))
+		return nil, notFound(fmt.Sprintf("there is no backup %q at this location", id), "give latest, or one of "+strings.Join(ids, ", "))
 	}
 	return load(ctx, store, id)
 }

@@ -48,7 +48,7 @@ func ambiguous(candidates []*Manifest) error {
 	}
 	return &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonAmbiguous, Subject: "latest",
-		Message: fmt.Sprintf("latest: got backups of %d clusters at this place, expected those of one", len(words)),
+		Message: fmt.Sprintf("latest: got backups of %d clusters at this location, expected those of one", len(words)),
 		Advice:  "name one with --backup; the newest of each cluster are " + strings.Join(words, ", "),
 	}
 }

@@ -74,7 +74,7 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 		return Restored{}, err
 	}
 	if what.Access && m.Access == nil {
-		return Restored{}, notFound(fmt.Sprintf("backup %s has no users and rules", m.ID),
+		return Restored{}, notFound(fmt.Sprintf("backup %s has no users and ACLs", m.ID),
 			"leave --access out, or use a backup that an admin made of all topics")
 	}
 	if o.Kafka, err = kgo.NewClient(append(slices.Clone(o.Kafka.Opts()), kgo.ClientID(restoreClientID))...); err != nil {

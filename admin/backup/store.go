@@ -42,7 +42,7 @@ func Open(place string) (Store, error) {
 	scheme, rest, hasScheme := strings.Cut(place, "://")
 	switch scheme = strings.ToLower(scheme); {
 	case place == "":
-		return nil, errors.New("place of the backups: got nothing, expected a directory or s3://BUCKET/PREFIX")
+		return nil, errors.New("backup location: got nothing, expected a directory or s3://BUCKET/PREFIX")
 	case !hasScheme && !strings.HasPrefix(scheme, "s3:") && !strings.HasPrefix(scheme, "s3//"):
 		return directory{place}, nil // A slip in s3:// must not leave the backups on this machine.
 	case scheme == "file" && rest != "":
@@ -50,11 +50,11 @@ func Open(place string) (Store, error) {
 	case scheme == "s3":
 		store, err := openBucket(place)
 		if err != nil {
-			return nil, fmt.Errorf("place of the backups: %w", err)
+			return nil, fmt.Errorf("backup location: %w", err)
 		}
 		return store, nil
 	}
-	return nil, fmt.Errorf("place of the backups: got %q, expected a directory or s3://BUCKET/PREFIX", place)
+	return nil, fmt.Errorf("backup location: got %q, expected a directory or s3://BUCKET/PREFIX", place)
 }
 
 // readInto reads an object of a known size. New memory costs more than the copy into it, so buf is used if the object

@@ -25,9 +25,9 @@ At first everybody may do everything. To change that without locking yourself ou
   ister admin login anna
   ister admin access enable
 
-From then on nobody may do anything that no rule allows. Rules are made with acls, and
+From then on nobody may do anything that no ACL allows. ACLs are made with acls, and
 come with the roles of users. The cluster refuses every change that would leave no admin.`,
-		a.accessStatusCommand(), a.accessSwitchCommand("enable", "Switch authorization on: from then on rules decide who may do what", true), a.accessSwitchCommand("disable", "Switch authorization off: everybody may do everything again", false),
+		a.accessStatusCommand(), a.accessSwitchCommand("enable", "Switch authorization on: from then on ACLs decide who may do what", true), a.accessSwitchCommand("disable", "Switch authorization off: everybody may do everything again", false),
 		a.accessExplainCommand())
 }
 
@@ -38,7 +38,7 @@ func (a *app) accessStatusCommand() *cobra.Command {
 			return show(c, c.Access.GetAccess, &adminv1.GetAccessRequest{},
 				func(w io.Writer, r *adminv1.GetAccessResponse) {
 					if r.GetEnabled() {
-						fmt.Fprintln(w, "Authorization is on: nobody may do anything that no rule allows.")
+						fmt.Fprintln(w, "Authorization is on: nobody may do anything that no ACL allows.")
 					} else {
 						fmt.Fprintln(w, "Authorization is off: everybody who reaches the cluster may do everything.")
 					}
@@ -71,8 +71,8 @@ func (a *app) accessSwitchCommand(name, short string, enabled bool) *cobra.Comma
 func (a *app) accessExplainCommand() *cobra.Command {
 	var request adminv1.ExplainRequest
 	c := &cobra.Command{
-		Use: "explain USER ACTION RESOURCE", Short: "Say whether somebody may do something, and which rule decides",
-		Long: `Say whether somebody may do something, and which rule decides.
+		Use: "explain USER ACTION RESOURCE", Short: "Say whether somebody may do something, and which ACL decides",
+		Long: `Say whether somebody may do something, and which ACL decides.
 
 ` + ruleHelp,
 		Example: `  ister admin access explain anna read topic:orders
@@ -92,7 +92,7 @@ func (a *app) accessExplainCommand() *cobra.Command {
 					fmt.Fprintf(w, "a rule says %s.\n", ruleWords(r.GetRule()))
 				}
 				if !r.GetEnabled() {
-					fmt.Fprintln(w, "Authorization is off, so the rules do not count yet: see `ister admin access --help`.")
+					fmt.Fprintln(w, "Authorization is off, so the ACLs do not count yet: see `ister admin access --help`.")
 				}
 			})
 		}),
@@ -126,25 +126,25 @@ func ruleWords(r *adminv1.Rule) string {
 }
 
 func (a *app) aclsCommand() *cobra.Command {
-	return newGroup("acls", "Rules that say who may do what",
-		`Rules that say who may do what. Kafka's tools for ACLs show and change the same rules.
+	return newGroup("acls", "ACLs, which say who may do what",
+		`ACLs, which say who may do what. kafka-acls shows and changes the same ones.
 
 `+ruleHelp+`
 
-What a rule denies no other rule allows.`,
-		a.aclsListCommand(), a.aclsAddCommand("allow", "Add a rule that allows a user to do something"), a.aclsAddCommand("deny", "Add a rule that forbids a user to do something, whatever other rules allow"), a.aclsRemoveCommand())
+What an ACL denies no other ACL allows.`,
+		a.aclsListCommand(), a.aclsAddCommand("allow", "Add an ACL that allows a user to do something"), a.aclsAddCommand("deny", "Add an ACL that forbids a user to do something, whatever other ACLs allow"), a.aclsRemoveCommand())
 }
 
 func (a *app) aclsListCommand() *cobra.Command {
 	var request adminv1.ListRulesRequest
 	c := &cobra.Command{
-		Use: "list", Short: "List the rules", Args: noArguments,
+		Use: "list", Short: "List the ACLs", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Access.ListRules, &request, printRules)
 		}),
 	}
-	c.Flags().StringVar(&request.Principal, "user", "", "only rules for this user, or Role:NAME")
-	c.Flags().StringVar(&request.Resource, "resource", "", "only rules that concern this, such as topic:orders")
+	c.Flags().StringVar(&request.Principal, "user", "", "only ACLs for this user, or Role:NAME")
+	c.Flags().StringVar(&request.Resource, "resource", "", "only ACLs that concern this, such as topic:orders")
 	return c
 }
 
@@ -177,7 +177,7 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 func (a *app) aclsRemoveCommand() *cobra.Command {
 	rule := &adminv1.Rule{}
 	c := &cobra.Command{
-		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove a rule, given as acls list shows it", Long: "Remove a rule, given as acls list shows it.\n\n" + ruleHelp,
+		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove an ACL, given as acls list shows it", Long: "Remove an ACL, given as acls list shows it.\n\n" + ruleHelp,
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
@@ -187,7 +187,7 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 				})
 		}),
 	}
-	c.Flags().StringVar(&rule.Host, "from", "", "IP address or range of the rule, if it has one")
+	c.Flags().StringVar(&rule.Host, "from", "", "IP address or range of the ACL, if it has one")
 	return c
 }
 

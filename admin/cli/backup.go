@@ -29,9 +29,9 @@ type backupOptions struct {
 }
 
 func (a *app) backupCommand() *cobra.Command {
-	return newGroup("backup", "Keep topics and consumer groups in another place, and bring them back",
-		`Keep topics, their settings and the positions of consumer groups in another place, and
-bring them back: into an empty cluster of any size, or one topic beside the live one.
+	return newGroup("backup", "Back up topics and consumer groups, and restore them",
+		`Back up topics, their settings and the committed offsets of consumer groups, and
+restore them: into an empty cluster of any size, or one topic beside the live one.
 
 `+placeHelp+`
 
@@ -144,7 +144,7 @@ func (c *call) createBackup(o backupOptions) error {
 			plural(r.Topics, "topic", "topics"),
 			plural(r.Groups, "consumer group", "consumer groups"), size(r.BytesCopied), size(r.BytesReused))
 		if !r.Access && len(o.topics) == 0 && !m.WithoutQuorum {
-			fmt.Fprintln(w, "Users and rules are not in it: you may not see them.")
+			fmt.Fprintln(w, "Users and ACLs are not in it: you may not see them.")
 		}
 		for _, topic := range r.Restoring {
 			fmt.Fprintf(w, "Topic %s is not in it: its restore has not ended.\n", topic)
@@ -159,10 +159,10 @@ func (c *call) createBackup(o backupOptions) error {
 func (a *app) backupCreateCommand() *cobra.Command {
 	o := backupOptions{withoutQuorum: true}
 	c := &cobra.Command{
-		Use: "create PLACE", Short: "Make a backup now",
+		Use: "create LOCATION", Short: "Make a backup now",
 		Long: `Make a backup now, of all topics or of some.
 
-Only what the last backup at this place does not have is copied. One that was interrupted
+Only what the last backup at LOCATION does not have is copied. One that was interrupted
 goes on where it stopped: run the command again.
 
 Where the cluster has lost its quorum, it saves the best replica of each partition that a
@@ -172,7 +172,7 @@ Exit status 4 with BACKUP_INCOMPLETE: the backup was made, but without topics or
 you may not see, or of which no replica answered.`,
 		Example: `  ister admin backup create ` + placeExample + `
   ister admin backup create s3://company-backups/ister --rate 50MB`,
-		Args: oneArgument("PLACE", placeExample),
+		Args: oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error { return c.createBackup(o) }),
 	}
 	o.createFlags(c)
@@ -205,8 +205,8 @@ func (b listed) note() string {
 
 func (a *app) backupListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list PLACE", Short: "List the backups at a place", Example: "  ister admin backup list " + placeExample,
-		Args: oneArgument("PLACE", placeExample),
+		Use: "list LOCATION", Short: "List the backups at a backup location", Example: "  ister admin backup list " + placeExample,
+		Args: oneArgument("LOCATION", placeExample),
 		RunE: a.run(func(c *call) error {
 			store, err := c.store()
 			if err != nil {
@@ -250,13 +250,13 @@ func backupFlag(c *cobra.Command, id *string) {
 func (a *app) backupVerifyCommand() *cobra.Command {
 	id := ""
 	c := &cobra.Command{
-		Use: "verify PLACE", Short: "Read a backup and check that it is whole",
+		Use: "verify LOCATION", Short: "Read a backup and check that it is whole",
 		Long: `Read a whole backup and check that every offset is there and every batch intact.
 It needs no cluster.
 
 Exit status 4: something is damaged or missing, and it says what.`,
 		Example: "  ister admin backup verify " + placeExample,
-		Args:    oneArgument("PLACE", placeExample),
+		Args:    oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error {
 			return c.withStore(func(with backup.Options) error {
 				m, err := backup.Load(c.context, with.Store, id)
@@ -290,12 +290,12 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 	var what backup.What
 	id := ""
 	c := &cobra.Command{
-		Use: "restore PLACE", Short: "Bring topics and consumer groups back",
-		Long: `Bring topics of a backup back, with the offsets that they had and the positions of consumer
-groups. Applications may run meanwhile: they wait until their topics are whole.
+		Use: "restore LOCATION", Short: "Bring topics and consumer groups back",
+		Long: `Bring topics of a backup back, at the offsets that they had, with the committed offsets of
+consumer groups. Applications may run meanwhile: they wait until their topics are whole.
 
 A restore that was interrupted goes on when the command is run again with the same backup.
-Where the newest backup at PLACE has only some topics, or PLACE has records of several
+Where the newest backup at LOCATION has only some topics, or LOCATION has records of several
 clusters, --backup has to name one.
 
 No record of the cluster is deleted. A topic that applications have created before the
@@ -303,13 +303,13 @@ restore is replaced if it is empty. If it has records, the other topics come bac
 exit status is 3; --set-aside then moves those records to another topic. While a topic that
 the backup was made of still exists, the command refuses before it changes anything.
 
-With --access the users come back with their roles, and rules and quotas. A backup has no
+With --access the users come back with their roles, and ACLs and quotas. A backup has no
 passwords: give each user a new one with 'ister admin users alter NAME --new-password'.
 Users that the cluster has are left alone, and authorization stays on or off. This also
 works after the topics are back.`,
 		Example: `  ister admin backup restore ` + placeExample + ` --dry-run
   ister admin backup restore ` + placeExample + ` --topic orders --as /default/orders-of-monday`,
-		Args: oneArgument("PLACE", placeExample),
+		Args: oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error {
 			what.Topics = o.topics
 			if what.As != "" {
@@ -338,7 +338,7 @@ works after the topics are back.`,
 	}
 	o.flags(c)
 	backupFlag(c, &id)
-	c.Flags().BoolVar(&what.Access, "access", false, "bring users, rules and quotas back, too")
+	c.Flags().BoolVar(&what.Access, "access", false, "bring users, ACLs and quotas back, too")
 	c.Flags().BoolVar(&what.SetAside, "set-aside", false,
 		"replace a topic that applications have created and written to; its records are kept in another topic")
 	c.Flags().StringVar(&what.As, "as", "", "another name for the one --topic, so that it comes back beside the live one")
@@ -371,7 +371,7 @@ func printRestored(w io.Writer, r backup.Restored) {
 			strings.Join(r.ConfigLeftOut, ", "))
 	}
 	if a := r.Access; a != nil {
-		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural(a.Users, "user", "users"), plural(a.Rules, "rule", "rules"),
+		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural(a.Users, "user", "users"), plural(a.Rules, "ACL", "ACLs"),
 			plural(a.Quotas, "quota", "quotas"))
 		if len(a.Kept) > 0 {
 			fmt.Fprintf(w, "These users are there already and stay as they are: %s.\n", strings.Join(a.Kept, ", "))

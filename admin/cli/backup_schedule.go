@@ -24,16 +24,16 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 	var o backupOptions
 	every, keep := 24*time.Hour, 7
 	c := &cobra.Command{
-		Use: "schedule PLACE", Short: "Make a backup again and again, and remove old ones",
+		Use: "schedule LOCATION", Short: "Make a backup again and again, and remove old ones",
 		Long: `Make a backup now and then again and again, and remove old ones, until it is stopped.
 
 Run it as a service. A backup that fails is reported and tried again. An error that needs a
 person, such as a missing topic, permission or bucket, ends the command with its exit status.
 
 It removes only backups of this cluster with the same choice of topics, and none that is
-being restored. Other backups may be made at PLACE meanwhile.`,
+being restored. Other backups may be made at LOCATION meanwhile.`,
 		Example: `  ister admin backup schedule ` + placeExample + ` --every 6h --keep 28`,
-		Args:    oneArgument("PLACE", placeExample),
+		Args:    oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(forever, func(c *call) error {
 			if every < time.Minute {
 				return c.wrong("--every", every.String(), "1m or more")

@@ -4,7 +4,7 @@ import "github.com/ister-mq/ister/admin/backup"
 
 const placeExample = "/mnt/backups/ister"
 
-const placeHelp = `PLACE is a directory, or s3://BUCKET/PREFIX with the usual AWS variables for credentials.
+const placeHelp = `LOCATION is a directory, or s3://BUCKET/PREFIX with the usual AWS variables for credentials.
 Another S3-compatible service is named by AWS_ENDPOINT_URL or by ?endpoint=HOST:PORT. Further
 options are &region=REGION, &plain=true for a service without TLS, and &anonymous=true for a
 public bucket. Put a location with options in quotes.`

@@ -56,7 +56,7 @@ func NewCommand() *cobra.Command {
 
 Any node of the cluster can be asked: what needs the controller is sent on to it.
 --admin-addr takes several admin addresses, of which one has to work. Whoever has stored
-a cluster and a login with context add and login needs no flag.
+a cluster and credentials with context add and login needs no flag.
 
 ` + exitHelp,
 		Example: `  ister admin cluster status
@@ -83,7 +83,7 @@ a cluster and a login with context add and login needs no flag.
 func (a *app) addFlags(flags *pflag.FlagSet) {
 	a.output = formatTable
 	flags.StringVar(&a.adminAddr, flagname.Admin, "", "admin addresses of brokers, comma-separated (default $"+client.EndpointVariable+", the context's, or "+client.DefaultEndpoint+")")
-	flags.StringVar(&a.given.Context, "context", "", "a cluster and a login that context add has stored (default $"+client.ContextVariable+", or the one in use)")
+	flags.StringVar(&a.given.Context, "context", "", "a cluster and credentials that context add has stored (default $"+client.ContextVariable+", or the one in use)")
 	flags.StringVar(&a.given.CAFile, "ca-file", "", "PEM file with the CA of the cluster (default $"+client.CAVariable+")")
 	flags.StringVar(&a.given.CertificateFile, "certificate-file", "", "PEM file with your certificate and its key (default $"+client.CertificateVariable+")")
 	flags.StringVar(&a.given.TokenFile, "token-file", "", "file with a token, in place of the context's (default $"+client.TokenVariable+")")

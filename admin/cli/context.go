@@ -13,8 +13,8 @@ import (
 )
 
 func (a *app) contextCommand() *cobra.Command {
-	return newGroup("context", "Clusters and logins that are stored, so that nobody types them twice",
-		`Clusters and logins that are stored, so that nobody types them twice.
+	return newGroup("context", "Stored clusters, and the credentials to authenticate with",
+		`Stored clusters, and the credentials to authenticate with.
 
 ister admin, produce, consume and mcp use the one that is in use, unless --admin-addr,
 --context or the environment says otherwise. They are in one file in your directory for
@@ -150,7 +150,7 @@ func (a *app) contextListCommand() *cobra.Command {
 
 func (a *app) contextRemoveCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME", Short: "Forget a stored cluster and its login", Args: oneArgument("NAME", "prod"),
+		Use: "remove NAME", Short: "Forget a stored cluster and its credentials", Args: oneArgument("NAME", "prod"),
 		RunE: a.stored(func(command *cobra.Command, all *client.Contexts, args []string) (bool, error) {
 			if !all.Remove(args[0]) {
 				return false, noContext(command, args[0])

@@ -172,7 +172,7 @@ func (a *app) groupsResetCommand() *cobra.Command {
   2026-07-01T12:00:00Z  a time: the first record at or after it
   +100, -100            that many records further on, or back
 
-A position stays within what its partition holds.`,
+An offset stays within what its partition holds.`,
 		Example: `  ister admin groups reset-offsets billing --to earliest --dry-run
   ister admin groups reset-offsets billing --to -100 --topic /default/orders`,
 		Args: oneArgument("ID", groupExample), ValidArgsFunction: a.complete(groupIDs),

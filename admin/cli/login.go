@@ -23,8 +23,8 @@ func (a *app) loginCommand() *cobra.Command {
 	passwordFile := ""
 	valid := 30 * 24 * time.Hour
 	c := &cobra.Command{
-		Use: "login NAME", Short: "Log in as a user, and store the login",
-		Long: `Log in as a user, and store the login.
+		Use: "login NAME", Short: "Authenticate as a user, and store the token",
+		Long: `Authenticate as a user, and store the token.
 
 The password is asked for, or read from --password-file or the standard input. It is not
 stored: the context in use keeps a token, which expires. ister produce, consume and mcp
@@ -33,7 +33,7 @@ use it too.`,
 		Args:    oneArgument("NAME", "anna"),
 	}
 	c.Flags().StringVar(&passwordFile, "password-file", "", "file with the password")
-	c.Flags().DurationVar(&valid, "valid", valid, "how long the login is good")
+	c.Flags().DurationVar(&valid, "valid", valid, "how long the token is valid")
 	c.RunE = a.run(func(c *call) error {
 		c.warnOfPlainText()
 		password, asSaved, err := c.readPassword(passwordFile)
@@ -80,7 +80,7 @@ func (c *call) createLoginToken(password string, valid time.Duration) (*adminv1.
 
 func (a *app) logoutCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "logout", Short: "Log out, and delete the stored login", Args: noArguments,
+		Use: "logout", Short: "Log out, and delete the stored token", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			if c.as.Token == "" {
 				return c.misuse("nobody is logged in", "see `ister admin context list`")
@@ -92,7 +92,7 @@ func (a *app) logoutCommand() *cobra.Command {
 				return err
 			}
 			if revoked != nil && !client.IsReason(revoked, "TOKEN_EXPIRED") && !client.IsReason(revoked, "LOGIN_FAILED") {
-				return fmt.Errorf("the login is forgotten here, and still good: %w", revoked)
+				return fmt.Errorf("the token is deleted here, and still valid: %w", revoked)
 			}
 			fmt.Fprintf(c.stdout, "Logged out of context %s.\n", name)
 			return nil
@@ -182,7 +182,7 @@ func (c *call) warnOfPlainText() {
 		}
 		address, err := netip.ParseAddr(u.Hostname())
 		if u.Hostname() != "localhost" && (err != nil || !address.IsLoopback()) {
-			fmt.Fprintf(c.stderr, "Warning: %s is asked without encryption, so whoever is on the way can read the login. See docs/operate/security.md.\n", net.JoinHostPort(u.Hostname(), u.Port()))
+			fmt.Fprintf(c.stderr, "Warning: %s is asked without encryption, so whoever is on the way can read the credentials. See docs/operate/security.md.\n", net.JoinHostPort(u.Hostname(), u.Port()))
 			return
 		}
 	}

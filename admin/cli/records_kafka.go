@@ -83,7 +83,7 @@ func (t target) describeByKafka(ctx context.Context, name string) (*adminv1.Topi
 		return nil, &client.Refusal{
 			Kind: adminv1.Refusal_UNAVAILABLE, Reason: "UNREACHABLE",
 			Message: fmt.Sprintf("ask %s for topic %q: %v", strings.Join(t.seeds, ", "), name, err),
-			Advice:  "check that this is the Kafka port of a running broker, and whether it needs --ca-file or a login",
+			Advice:  "check that this is the Kafka port of a running broker, and whether it needs --ca-file or authentication",
 		}
 	}
 	topic.PartitionCount = int32(len(topics[topic.GetKafkaName()].Partitions))

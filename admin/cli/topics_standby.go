@@ -76,8 +76,8 @@ func (a *app) topicsPromoteCommand() *cobra.Command {
 It follows the source no longer, and cannot do so again. Records have the offsets that
 they had, and consumer groups go on where they were. While the source answers this is
 refused: its producers would write to two topics. For a planned change stop them and give
---force: it waits some seconds for the last records and positions, and refuses, naming the
-offsets, when any are missing. --accept-data-loss promotes without them.`,
+--force: it waits some seconds for the last records and committed offsets, and refuses, naming
+the offsets, when any are missing. --accept-data-loss promotes without them.`,
 		Example: `  ister admin topics promote orders --dry-run
   ister admin topics promote orders
   ister admin topics promote orders --force`,
@@ -123,7 +123,7 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 		}
 	}
 	if problem := s.GetGroupsProblem(); problem != "" {
-		notes = append(notes, "Positions of groups do not arrive: "+strings.TrimSuffix(problem, ".")+".")
+		notes = append(notes, "Committed offsets of groups do not arrive: "+strings.TrimSuffix(problem, ".")+".")
 	}
 	if len(notes) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))

@@ -109,7 +109,7 @@ func (a *app) usersAlterCommand() *cobra.Command {
 
 func (a *app) usersDeleteCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user with its password, roles, tokens and rules", Args: oneArgument("NAME", "anna"),
+		Use: "delete NAME", Short: "Delete a user with its password, roles, tokens and ACLs", Args: oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Access.DeleteUser, &adminv1.DeleteUserRequest{Name: c.args[0]},
 				func(w io.Writer, r *adminv1.DeleteUserResponse) { fmt.Fprintf(w, "User %s is gone.\n", c.args[0]) })
@@ -141,17 +141,17 @@ func (a *app) rolesCommand() *cobra.Command {
 				})
 		}),
 	}
-	return newGroup("roles", "Roles: rules that users share",
-		`Roles: rules that users share.
+	return newGroup("roles", "Roles: ACLs that users share",
+		`Roles: ACLs that users share.
 
 admin, operator, writer and reader exist always. Any other role is made by its first
-rule, such as: ister admin acls allow Role:payments write 'topic:pay-*'. Users get roles
+ACL, such as: ister admin acls allow Role:payments write 'topic:pay-*'. Users get roles
 with users create and users alter.`, show)
 }
 
 func (a *app) tokensCommand() *cobra.Command {
-	return newGroup("tokens", "Logins of the admin API, for programs",
-		`Logins of the admin API, for programs.
+	return newGroup("tokens", "Tokens with which programs authenticate to the admin API",
+		`Tokens with which programs authenticate to the admin API.
 
 Each belongs to a user, may what the user may, and expires. The cluster keeps only a hash.
 A program sends it as "Authorization: Bearer TOKEN", or gives it to ister admin with
@@ -178,7 +178,7 @@ func (a *app) tokensCreateCommand() *cobra.Command {
 			return c.printPassword(r, r.GetToken(), fmt.Sprintf("Good for %s until %s.", r.GetInfo().GetUser(), r.GetInfo().GetExpiresAt().AsTime().Local().Format(time.DateTime)))
 		}),
 	}
-	c.Flags().StringVar(&request.User, "user", "", "whose login it is (default: yours)")
+	c.Flags().StringVar(&request.User, "user", "", "whose token it is (default: yours)")
 	c.Flags().DurationVar(&valid, "valid", valid, "how long it is good")
 	c.Flags().StringVar(&request.Note, "note", "", "what it is for")
 	return c

@@ -175,7 +175,7 @@ var Settings = []Setting{
 	{"replace", TypeInteger, "0", "with --auto-join or --join: id of a dead broker whose place this one takes, also at its addresses", nodeID(func(c *Config) *model.NodeID { return &c.Replaces })},
 	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, so that older builds can join; 0: the newest", count(0, func(c *Config) *int { return &c.FormatLevel })},
 	{"rack", TypeString, "", "rack or zone, for spreading replicas and for consumers that read in their own", text(func(c *Config) *string { return &c.Rack })},
-	{"clusters-file", TypeString, "", "file with the addresses and logins of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
+	{"clusters-file", TypeString, "", "file with the addresses and credentials of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
 	{"log-level", TypeString, "info", "debug, info, warn or error", oneOf(func(c *Config) *string { return &c.LogLevel }, "debug", "info", "warn", "error")},
 	{"log-format", TypeString, "text", "text or json", oneOf(func(c *Config) *string { return &c.LogFormat }, "text", "json")},
 	{"client-memory-bytes", TypeBytes, "0", "memory for requests and answers of all clients; 0: a quarter of the machine's or container's, at most 512MiB", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.ClientMemoryBytes })},

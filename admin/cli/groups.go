@@ -62,13 +62,15 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 		Args:              oneArgument("ID", groupExample),
 		ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
-			r, err := c.Groups.DescribeGroup(c.context, &adminv1.DescribeGroupRequest{GroupId: c.args[0]})
-			if err != nil {
-				return err
-			}
-			return c.print(r.GetGroup(), func(w io.Writer) { printGroup(w, r.GetGroup()) })
+			return c.showGroup(printGroup)
 		}),
 	}
+}
+
+// showGroup shows the group that the first argument names.
+func (c *call) showGroup(forPeople func(io.Writer, *adminv1.Group)) error {
+	return showPart(c, c.Groups.DescribeGroup, &adminv1.DescribeGroupRequest{GroupId: c.args[0]},
+		(*adminv1.DescribeGroupResponse).GetGroup, forPeople)
 }
 
 func printGroup(w io.Writer, g *adminv1.Group) {
@@ -131,11 +133,7 @@ A dash is what is not known, such as the lag in a partition without a leader.`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
 			if len(c.args) == 1 {
-				r, err := c.Groups.DescribeGroup(c.context, &adminv1.DescribeGroupRequest{GroupId: c.args[0]})
-				if err != nil {
-					return err
-				}
-				return c.print(r.GetGroup(), func(w io.Writer) { printPositions(w, r.GetGroup()) })
+				return c.showGroup(printPositions)
 			}
 			r, err := c.Groups.ListGroups(c.context, &adminv1.ListGroupsRequest{})
 			if err != nil {
@@ -236,7 +234,6 @@ func printReset(w io.Writer, id string, r *adminv1.ResetOffsetsResponse) {
 
 func (a *app) groupsAlterCommand() *cobra.Command {
 	var request adminv1.AlterGroupRequest
-	var config []string
 	c := &cobra.Command{
 		Use: "alter ID", Short: "Change settings of a group",
 		Long: `Change settings of a group.
@@ -247,24 +244,13 @@ how long records are locked, and what becomes of those that nobody accepts.`,
   ister admin groups alter work --config errors.deadletterqueue.topic.name=work.dead --delete-config share.isolation.level`,
 		Args: oneArgument("ID", groupExample), ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
-			var err error
-			if request.Config, err = settings(c.command, config); err != nil {
-				return err
-			}
-			if len(request.Config)+len(request.DeleteConfig) == 0 {
-				return &usageError{
-					message: "no setting was given", advice: "give --config key=value or --delete-config key",
-					command: c.command.CommandPath(),
-				}
-			}
 			request.GroupId = c.args[0]
 			return show(c, c.Groups.AlterGroup, &request, func(w io.Writer, r *adminv1.AlterGroupResponse) {
 				printSettings(w, "Group "+shown(r.GetGroupId()), r.GetConfig(), r.GetDryRun())
 			})
 		}),
 	}
-	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
-	c.Flags().StringArrayVar(&request.DeleteConfig, "delete-config", nil, "a setting that goes back to its default; can be repeated")
+	alterFlags(c, &request.Config, &request.DeleteConfig)
 	dryRunFlag(c, &request.DryRun)
 	return c
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,9 +99,7 @@ func (c *call) wait(op *adminv1.Operation) (*adminv1.Operation, error) {
 	p := newProgress(c)
 	ended, err := c.WaitOperation(c.context, op.GetOperationId(), p.show)
 	p.end()
-	if ended == nil {
-		ended = op
-	}
+	ended = cmp.Or(ended, op)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return ended, &unfinishedError{operation: ended, after: time.Since(c.started), exit: ExitInterrupted}

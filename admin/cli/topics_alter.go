@@ -13,7 +13,6 @@ import (
 
 func (a *app) topicsAlterCommand() *cobra.Command {
 	var request adminv1.AlterTopicRequest
-	var config []string
 	c := &cobra.Command{
 		Use: "alter NAME", Short: "Change settings of a topic",
 		Long: `Change settings of a topic.
@@ -24,23 +23,28 @@ named stay as they are. flush.policy is given when a topic is created, and stays
   ister admin topics alter /default/orders --delete-config retention.ms`,
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
-			var err error
-			if request.Config, err = settings(c.command, config); err != nil {
-				return err
-			}
-			if len(request.Config)+len(request.DeleteConfig) == 0 {
-				return c.misuse("no setting was given", "give --config key=value or --delete-config key")
-			}
 			request.Name = c.args[0]
 			return show(c, c.Topics.AlterTopic, &request, func(w io.Writer, r *adminv1.AlterTopicResponse) {
 				printSettings(w, r.GetTopic().GetName(), r.GetTopic().GetConfig(), r.GetDryRun())
 			})
 		}),
 	}
-	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
-	c.Flags().StringArrayVar(&request.DeleteConfig, "delete-config", nil, "a setting that goes back to its default; can be repeated")
+	alterFlags(c, &request.Config, &request.DeleteConfig)
 	dryRunFlag(c, &request.DryRun)
 	return c
+}
+
+// alterFlags adds --config and --delete-config, of which the command needs at least one.
+func alterFlags(c *cobra.Command, set *map[string]string, deleted *[]string) {
+	var config []string
+	c.Flags().StringArrayVar(&config, "config", nil, "a setting, key=value; can be repeated")
+	c.Flags().StringArrayVar(deleted, "delete-config", nil, "a setting that goes back to its default; can be repeated")
+	c.PreRunE = func(*cobra.Command, []string) (err error) {
+		if *set, err = settings(c, config); err == nil && len(*set)+len(*deleted) == 0 {
+			return misuse(c, "no setting was given", "give --config key=value or --delete-config key")
+		}
+		return err
+	}
 }
 
 // printSettings says which settings something has after a change.

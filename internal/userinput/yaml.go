@@ -2,6 +2,7 @@ package userinput
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -174,9 +175,7 @@ func (e *expansion) expand(node, alias *yaml.Node) (*yaml.Node, error) {
 		if e.open[node.Alias] {
 			return nil, &YAMLError{Line: node.Line, Message: fmt.Sprintf("alias *%s is part of itself", node.Value)}
 		}
-		if alias == nil {
-			alias = node
-		}
+		alias = cmp.Or(alias, node)
 		out, err := e.expand(node.Alias, alias)
 		if err == nil { // A value that does not suit its key is reported where it is used.
 			out.Line, out.Column = node.Line, node.Column

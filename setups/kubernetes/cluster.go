@@ -98,12 +98,8 @@ type listing struct {
 
 // find returns the zero value if there is no such pod.
 func (l listing) find(name string) pod {
-	for _, p := range l.pods {
-		if p.Metadata.Name == name {
-			return p
-		}
-	}
-	return pod{}
+	p, _ := xslices.Find(l.pods, func(p pod) bool { return p.Metadata.Name == name })
+	return p
 }
 
 func newCluster(ctx context.Context, s Setup, options setups.Options, space *namespace) *cluster {

@@ -73,9 +73,7 @@ func register[Service any](
 
 // Handler serves the admin API and the plain HTTP paths beside it.
 func Handler(backend Backend, config Config) http.Handler {
-	if config.Logger == nil {
-		config.Logger = slog.New(slog.DiscardHandler)
-	}
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.ControllerWait = cmp.Or(config.ControllerWait, 3*time.Second)
 	if config.Now == nil {
 		config.Now = time.Now

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -238,9 +239,7 @@ func shortfall(p StandbyPartition) string {
 // records. The ends of the standby stay, since clients may have written to it.
 func overtaken(status *StandbyStatus, later StandbyStatus) (late []string) {
 	for i, p := range later.Partitions {
-		if p.SourceEnd == nil {
-			p.SourceEnd = p.LastSourceEnd
-		}
+		p.SourceEnd = cmp.Or(p.SourceEnd, p.LastSourceEnd)
 		if i >= len(status.Partitions) {
 			status.Partitions = append(status.Partitions, p)
 		}

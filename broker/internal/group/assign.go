@@ -43,7 +43,7 @@ func assignShared(members []*subscriber) [][]model.Partition {
 		}
 	}
 	for _, list := range out {
-		slices.SortFunc(list, comparePartitions)
+		slices.SortFunc(list, model.Partition.Compare)
 	}
 	return out
 }
@@ -82,7 +82,7 @@ func assignRange(members []*subscriber) [][]model.Partition {
 		if (x.instance == "") != (y.instance == "") {
 			return cmp.Compare(y.instance, x.instance) // "" is the last
 		}
-		return compare(x.instance, y.instance)
+		return cmp.Compare(x.instance, y.instance)
 	})
 	readers := map[model.TopicID][]int{}
 	var topics []Topic
@@ -108,7 +108,7 @@ func assignRange(members []*subscriber) [][]model.Partition {
 		}
 	}
 	for _, list := range out {
-		slices.SortFunc(list, comparePartitions)
+		slices.SortFunc(list, model.Partition.Compare)
 	}
 	return out
 }
@@ -119,14 +119,14 @@ func assignUniform(members []*subscriber) [][]model.Partition {
 	out, free := keepTargets(members)
 	if readTheSame(members) {
 		free = append(free, shed(out, len(free))...)
-		slices.SortFunc(free, comparePartitions)
+		slices.SortFunc(free, model.Partition.Compare)
 		deal(out, free)
 	} else {
 		dealByTopic(members, out, free)
 		level(members, out)
 	}
 	for _, list := range out {
-		slices.SortFunc(list, comparePartitions)
+		slices.SortFunc(list, model.Partition.Compare)
 	}
 	return out
 }
@@ -153,7 +153,7 @@ func keepTargets(members []*subscriber) (kept [][]model.Partition, free []model.
 			}
 		}
 	}
-	slices.SortFunc(free, comparePartitions)
+	slices.SortFunc(free, model.Partition.Compare)
 	return kept, free
 }
 

@@ -96,8 +96,6 @@ func (s *State) settings(g *group) Settings {
 	if set.Heartbeat >= set.Session { // Members would time out between two heartbeats.
 		set.Heartbeat = set.Session / 3
 	}
-	if set.AssignInterval == nil {
-		set.AssignInterval = &s.limits.AssignInterval
-	}
+	set.AssignInterval = cmp.Or(set.AssignInterval, &s.limits.AssignInterval)
 	return set
 }

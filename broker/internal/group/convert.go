@@ -208,7 +208,7 @@ func (s *State) joinModern(now time.Time, t Ticket, g *group, r *JoinRequest, pr
 		return
 	}
 	s.maybeAssign(now, g)
-	owned := slices.SortedFunc(slices.Values(s.partitionsNamed(said.owned)), comparePartitions)
+	owned := slices.SortedFunc(slices.Values(s.partitionsNamed(said.owned)), model.Partition.Compare)
 	if g.modern.reconcile(m, reported{partitions: owned, isKnown: true}) {
 		s.weigh(g, m)
 		s.writeProgress(g, m)
@@ -339,7 +339,7 @@ func (s *State) partitionsNamed(list []TopicPartition) []model.Partition {
 			out = append(out, model.Partition{Topic: t.ID, Index: at.Partition})
 		}
 	}
-	slices.SortFunc(out, comparePartitions)
+	slices.SortFunc(out, model.Partition.Compare)
 	return slices.Compact(out)
 }
 

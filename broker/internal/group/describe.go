@@ -96,7 +96,7 @@ func (s *State) describeModern(g *group) Description {
 	for _, m := range g.modern.sorted() {
 		// A partition is the member's until it has said that it gave the partition up.
 		owned := partitionsOf(slices.Concat(m.owned, m.revoking))
-		slices.SortFunc(owned, comparePartitions)
+		slices.SortFunc(owned, model.Partition.Compare)
 		d.Members = append(d.Members, MemberDescription{
 			Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost, IsClassic: m.classic != nil,
 			Epoch: m.epoch, Rack: m.rack, Topics: m.topics, Pattern: m.pattern,

@@ -103,7 +103,7 @@ func (b *Beat) reported() reported {
 	if b.Owned == nil {
 		return reported{}
 	}
-	return reported{partitions: slices.SortedFunc(slices.Values(b.Owned), comparePartitions), isKnown: true}
+	return reported{partitions: slices.SortedFunc(slices.Values(b.Owned), model.Partition.Compare), isKnown: true}
 }
 
 // check refuses what no client means.

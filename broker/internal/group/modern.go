@@ -129,16 +129,12 @@ func (p Progress) String() string {
 // awayEpoch is the epoch of a static member that will be back.
 const awayEpoch Generation = -2
 
-func comparePartitions(a, b model.Partition) int {
-	return cmp.Or(slices.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
-}
-
 func contains(sorted []model.Partition, p model.Partition) bool {
-	_, ok := slices.BinarySearchFunc(sorted, p, comparePartitions)
+	_, ok := slices.BinarySearchFunc(sorted, p, model.Partition.Compare)
 	return ok
 }
 
-func compareHeld(h held, p model.Partition) int { return comparePartitions(h.Partition, p) }
+func compareHeld(h held, p model.Partition) int { return h.Partition.Compare(p) }
 
 func holds(sorted []held, p model.Partition) (held, bool) {
 	if i, ok := slices.BinarySearchFunc(sorted, p, compareHeld); ok {
@@ -155,7 +151,7 @@ func partitionsOf(list []held) []model.Partition {
 func (g *modern) sorted() []*subscriber {
 	return slices.SortedFunc(
 		maps.Values(g.members),
-		func(a, b *subscriber) int { return compare(a.id, b.id) },
+		func(a, b *subscriber) int { return cmp.Compare(a.id, b.id) },
 	)
 }
 

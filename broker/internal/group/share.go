@@ -127,7 +127,7 @@ func (s *State) forgetShared(g *group, at model.Partition) {
 
 // sharedPartitions lists the partitions that a share group knows of, sorted.
 func (g *modern) sharedPartitions() []model.Partition {
-	return slices.SortedFunc(maps.Keys(g.shared), comparePartitions)
+	return slices.SortedFunc(maps.Keys(g.shared), model.Partition.Compare)
 }
 
 // ShareStart is where a share group is in a partition.
@@ -212,12 +212,12 @@ func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]
 	if len(g.modern.members) > 0 && !s.areClosed(starts) {
 		return Output{}, errNotEmpty
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {
+	for _, at := range slices.SortedFunc(maps.Keys(starts), model.Partition.Compare) {
 		if g.modern.shared[at] == nil {
 			s.trackPartition(now, g, at, 1) // The other partitions of the topic stay without a position.
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {
+	for _, at := range slices.SortedFunc(maps.Keys(starts), model.Partition.Compare) {
 		s.resetShared(now, g, at, starts[at])
 	}
 	return s.take(), nil

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -132,7 +133,7 @@ func (s *State) Tick(now time.Time) Output {
 			due = append(due, g)
 		}
 	}
-	slices.SortFunc(due, func(a, b *group) int { return compare(a.id, b.id) })
+	slices.SortFunc(due, func(a, b *group) int { return cmp.Compare(a.id, b.id) })
 	for _, g := range due {
 		s.tick(now, g)
 		g.wake = g.nextDeadline()
@@ -175,14 +176,4 @@ func (s *State) tick(now time.Time, g *group) {
 	if g.state == PreparingRebalance && !now.Before(g.joinBy) {
 		s.joinTimeOver(now, g)
 	}
-}
-
-func compare[T ~string](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }

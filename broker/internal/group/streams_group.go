@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/fnv"
 	"slices"
@@ -117,9 +118,7 @@ const topologyGrowth = 4
 func (s *State) setTopology(g *group, t *Topology, value []byte) {
 	sg := g.modern.streams
 	s.bytes += topologyGrowth * (len(value) - len(sg.record))
-	if t == nil {
-		t = &Topology{}
-	}
+	t = cmp.Or(t, &Topology{})
 	sg.topology, sg.record, sg.inputs = t, value, t.Inputs()
 }
 

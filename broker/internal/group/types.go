@@ -111,18 +111,7 @@ type Leaving struct {
 }
 
 // TopicPartition names a partition as clients do.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-// Compare orders by topic, then by partition.
-func (t TopicPartition) Compare(other TopicPartition) int {
-	if c := compare(t.Topic, other.Topic); c != 0 {
-		return c
-	}
-	return int(t.Partition) - int(other.Partition)
-}
+type TopicPartition = model.TopicPartition
 
 // Offset is a committed position: the offset of the next record to read.
 type Offset struct {

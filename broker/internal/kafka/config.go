@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -87,9 +88,7 @@ const (
 
 // withDefaults fills zero fields.
 func (c Config) withDefaults() Config {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	orInt(&c.RequestBytesMax, defaultRequestBytesMax)
 	if c.Memory == nil {
 		c.Memory = budget.New(defaultMemoryBytes)

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,10 +41,7 @@ func (im *Image) Partition(id model.Partition) *Partition {
 func (im *Image) SortedTopics() []*Topic {
 	out := slices.Collect(maps.Values(im.Topics))
 	slices.SortFunc(out, func(a, b *Topic) int {
-		if c := strings.Compare(a.Name.Namespace, b.Name.Namespace); c != 0 {
-			return c
-		}
-		return strings.Compare(a.Name.Topic, b.Name.Topic)
+		return cmp.Or(strings.Compare(a.Name.Namespace, b.Name.Namespace), strings.Compare(a.Name.Topic, b.Name.Topic))
 	})
 	return out
 }

@@ -4,6 +4,8 @@
 package model
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -142,10 +144,7 @@ func (p *Partition) UnmarshalText(b []byte) error {
 
 // Compare orders partitions by topic id, then index.
 func (p Partition) Compare(q Partition) int {
-	if c := strings.Compare(string(p.Topic[:]), string(q.Topic[:])); c != 0 {
-		return c
-	}
-	return int(p.Index) - int(q.Index)
+	return cmp.Or(bytes.Compare(p.Topic[:], q.Topic[:]), cmp.Compare(p.Index, q.Index))
 }
 
 // SortNodes sorts ids in place, ascending, and returns them.

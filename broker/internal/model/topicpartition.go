@@ -1,6 +1,9 @@
 package model
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // TopicPartition names a partition as clients do, by the topic's Kafka name.
 type TopicPartition struct {
@@ -10,8 +13,5 @@ type TopicPartition struct {
 
 // Compare orders by topic, then by partition.
 func (t TopicPartition) Compare(other TopicPartition) int {
-	if c := strings.Compare(t.Topic, other.Topic); c != 0 {
-		return c
-	}
-	return int(t.Partition) - int(other.Partition)
+	return cmp.Or(strings.Compare(t.Topic, other.Topic), cmp.Compare(t.Partition, other.Partition))
 }

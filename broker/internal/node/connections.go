@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -146,10 +147,7 @@ func (l *limitedListener) idlest(now time.Time, address netip.Addr, same bool) *
 			idle, oldestIdle = c, since
 		}
 	}
-	if stranger != nil {
-		return stranger
-	}
-	return idle
+	return cmp.Or(stranger, idle)
 }
 
 // forget takes a connection off the books, once. Under mu.

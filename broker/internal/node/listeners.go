@@ -130,7 +130,7 @@ func (n *Node) serveKafka() {
 		LogLevel:          n.options.LogLevel,
 	}
 	serve := func(port net.Listener, config kafka.Config) {
-		n.work(func() {
+		n.workers.Go(func() {
 			backend := forClients{n.data, n.groups, host{n.data, n}, n.shares, n.txns}
 			if err := kafka.Serve(ctx, port, backend, config); err != nil && ctx.Err() == nil {
 				n.end(fmt.Errorf("serve kafka clients on %s: %w", port.Addr(), err))

@@ -112,9 +112,7 @@ type Host[M Machine] struct {
 
 // Start begins to act on the control plane's images.
 func Start[M Machine](cfg Config[M]) *Host[M] {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.SnapshotBytes = cmp.Or(cfg.SnapshotBytes, 8<<20)
 	h := &Host[M]{cfg: cfg, kick: make(chan struct{}, 1), partitions: map[int32]*Partition[M]{}}
 	h.work.idle.L = &h.work.mu

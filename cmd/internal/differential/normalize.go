@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -95,9 +96,7 @@ func (p *player) walkList(out answer, path string, list reflect.Value) {
 		if strings.Contains(id, namePrefix) {
 			continue // of another sequence
 		}
-		if id == "" {
-			id = strconv.Itoa(i)
-		}
+		id = cmp.Or(id, strconv.Itoa(i))
 		if p.walkStruct(fields, "", item, true); len(fields) == 0 {
 			fields["listed"] = "true"
 		}

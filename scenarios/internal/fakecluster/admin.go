@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // api is the admin API as one node answers it.
@@ -37,10 +38,8 @@ func refuse(reason, message string) error {
 
 // member finds an admitted node; c.mu is held.
 func (a *api) member(id int32) (*node, error) {
-	for _, n := range a.c.nodes {
-		if n.id == id && !a.c.tombstones[id] {
-			return n, nil
-		}
+	if n, ok := xslices.Find(a.c.nodes, func(n *node) bool { return n.id == id && !a.c.tombstones[id] }); ok {
+		return n, nil
 	}
 	return nil, refuse("NODE_NOT_FOUND", fmt.Sprintf("no node %d", id))
 }
@@ -205,12 +204,7 @@ func (a *api) place(nodes []int32, apply bool) *adminv1.Plan {
 		for k := range min(3, len(nodes)) {
 			want = append(want, nodes[(i+k+len(nodes)-1)%len(nodes)])
 		}
-		added := 0
-		for _, id := range want {
-			if !slices.Contains(t.replicas, id) {
-				added++
-			}
-		}
+		added := xslices.Count(want, func(id int32) bool { return !slices.Contains(t.replicas, id) })
 		plan.ReplicaMoves += int32(added)
 		if want[0] != t.leader {
 			plan.LeaderMoves++

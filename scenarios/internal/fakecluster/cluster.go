@@ -15,16 +15,17 @@
 package fakecluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strconv"
 	"sync"
 	"time"
@@ -33,6 +34,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -118,11 +120,7 @@ func (c *cluster) Binary() (string, string) { return "fake", "fake" }
 func (c *cluster) Brokers() []setups.Broker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := make([]setups.Broker, len(c.nodes))
-	for i, n := range c.nodes {
-		out[i] = n.Broker
-	}
-	return out
+	return xslices.Map(c.nodes, func(n *node) setups.Broker { return n.Broker })
 }
 
 func (c *cluster) Form(_ context.Context, count int) ([]setups.Broker, error) {
@@ -233,10 +231,8 @@ func (c *cluster) Add(context.Context) (setups.Broker, error) {
 }
 
 func (c *cluster) find(name string) (*node, error) {
-	for _, n := range c.nodes {
-		if n.Name == name {
-			return n, nil
-		}
+	if n, ok := xslices.Find(c.nodes, func(n *node) bool { return n.Name == name }); ok {
+		return n, nil
 	}
 	return nil, fmt.Errorf("no broker is called %s", name)
 }
@@ -325,10 +321,8 @@ func (c *cluster) Close(context.Context) []string {
 
 // alive reports whether a member runs; c.mu is held.
 func (c *cluster) alive(id int32) bool {
-	for _, n := range c.nodes {
-		if n.id == id {
-			return n.Running
-		}
+	if n, ok := xslices.Find(c.nodes, func(n *node) bool { return n.id == id }); ok {
+		return n.Running
 	}
 	return false
 }
@@ -369,15 +363,7 @@ func (c *cluster) settle() error {
 }
 
 func (c *cluster) sorted() []*topic {
-	var all []*topic
-	for _, t := range c.topics {
-		all = append(all, t)
-	}
-	sort.Slice(all, func(i, j int) bool {
-		if len(all[i].name) != len(all[j].name) {
-			return len(all[i].name) < len(all[j].name)
-		}
-		return all[i].name < all[j].name
+	return slices.SortedFunc(maps.Values(c.topics), func(a, b *topic) int {
+		return cmp.Or(cmp.Compare(len(a.name), len(b.name)), cmp.Compare(a.name, b.name))
 	})
-	return all
 }

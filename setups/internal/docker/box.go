@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -311,10 +312,7 @@ func get(ctx context.Context, caller *http.Client, url string) (int, string, err
 
 // early is the error of a broker that ended while it was starting.
 func (b *Box) early(exit setups.Exit) error {
-	how := exit.Signal
-	if how == "" {
-		how = fmt.Sprintf("exit code %d", exit.Code)
-	}
+	how := cmp.Or(exit.Signal, fmt.Sprintf("exit code %d", exit.Code))
 	return fmt.Errorf("%s ended while starting (%s); its log ends with:\n%s", b.name, how, b.Tail())
 }
 

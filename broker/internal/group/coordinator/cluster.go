@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Peers are the other nodes.
@@ -72,9 +74,7 @@ func (c *Coordinator) commit(ctx context.Context, r *group.CommitRequest) (struc
 	return struct{}{}, wait(ctx, func(done func(error)) {
 		c.CommitOffsets(r, func(errs []error, err error) {
 			for _, one := range errs {
-				if err == nil {
-					err = one
-				}
+				err = cmp.Or(err, one)
 			}
 			done(err)
 		})
@@ -166,10 +166,7 @@ func (c *Coordinator) find(ctx context.Context, positions []group.TopicPartition
 	var asked sync.WaitGroup
 	for leader, indexes := range byLeader {
 		asked.Go(func() {
-			mine := make([]dataapi.OffsetQuery, len(indexes))
-			for j, i := range indexes {
-				mine[j] = queries[i]
-			}
+			mine := xslices.Map(indexes, func(i int) dataapi.OffsetQuery { return queries[i] })
 			answers, err := ask(ctx, c, leader, findOffsets, mine)
 			if err != nil || len(answers) != len(indexes) {
 				return
@@ -273,10 +270,7 @@ func (c *Coordinator) selected(im *metadata.Image, o group.Overview, topics []st
 
 // aim fills where each position goes: within what its partition holds.
 func (c *Coordinator) aim(ctx context.Context, r group.Reset, changes []group.Changed) error {
-	positions := make([]group.TopicPartition, len(changes))
-	for i, ch := range changes {
-		positions[i] = ch.TopicPartition
-	}
+	positions := xslices.Map(changes, func(ch group.Changed) group.TopicPartition { return ch.TopicPartition })
 	starts, ends := c.find(ctx, positions, dataapi.TimestampEarliest), c.find(ctx, positions, dataapi.TimestampLatest)
 	times := ends
 	if r.To == group.ResetToTime {

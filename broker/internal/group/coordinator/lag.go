@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -19,16 +20,9 @@ const (
 
 // watchLag keeps the lag of the groups coordinated here.
 func (c *Coordinator) watchLag() {
-	tick := time.NewTicker(lagInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-c.ctx.Done():
-			return
-		case <-tick.C:
-			c.cfg.Metrics.Guard("group lag", func() { c.cfg.OnLag(c.lags(c.ctx)) })
-			c.cfg.Metrics.Guard("group count", c.count)
-		}
+	for range sleep.Every(c.ctx, lagInterval) {
+		c.cfg.Metrics.Guard("group lag", func() { c.cfg.OnLag(c.lags(c.ctx)) })
+		c.cfg.Metrics.Guard("group count", c.count)
 	}
 }
 

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -84,9 +85,7 @@ var (
 
 // Start returns one that serves.
 func Start(cfg Config) *Sharing {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Sharing{cfg: cfg, partitions: map[key]*partition{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.answerPeers()

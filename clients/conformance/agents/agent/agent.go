@@ -158,7 +158,7 @@ func carryOut(r Request, operations map[string]Operation) (a Answer) {
 }
 
 // Members keeps the members of groups that run in this program.
-type Members[M any] struct {
+type Members[M interface{ Look() (Answer, error) }] struct {
 	mu  sync.Mutex
 	all map[string]M // guarded by mu
 }
@@ -173,8 +173,8 @@ func (m *Members[M]) Add(name string, member M) {
 	m.all[name] = member
 }
 
-// Of finds a member.
-func (m *Members[M]) Of(name string) (M, error) {
+// of finds a member.
+func (m *Members[M]) of(name string) (M, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	member, ok := m.all[name]
@@ -182,6 +182,26 @@ func (m *Members[M]) Of(name string) (M, error) {
 		return member, fmt.Errorf("no member is called %q", name)
 	}
 	return member, nil
+}
+
+// Look is the operation "look".
+func (m *Members[M]) Look(_ context.Context, r Request) (Answer, error) {
+	member, err := m.of(r.Member)
+	if err != nil {
+		return Answer{}, err
+	}
+	return member.Look()
+}
+
+// With makes an operation of a method, which is called on the member that the request names.
+func (m *Members[M]) With(do func(M, context.Context) error) Operation {
+	return func(ctx context.Context, r Request) (Answer, error) {
+		member, err := m.of(r.Member)
+		if err != nil {
+			return Answer{}, err
+		}
+		return Answer{}, do(member, ctx)
+	}
 }
 
 // Inbox is what a member was given: partitions to read, and records. The client's

@@ -90,37 +90,25 @@ func (m *member) run() {
 }
 
 // ask has the member's own goroutine do something.
-func ask(ctx context.Context, name string, do func(*kafka.Consumer) error) (agent.Answer, error) {
-	m, err := members.Of(name)
-	if err != nil {
-		return agent.Answer{}, err
-	}
+func (m *member) ask(ctx context.Context, do func(*kafka.Consumer) error) error {
 	done := make(chan error, 1)
 	select {
 	case m.do <- func() { done <- do(m.consumer) }:
-		return agent.Answer{}, <-done
+		return <-done
 	case <-ctx.Done():
-		return agent.Answer{}, fmt.Errorf("the member is busy: %w", ctx.Err())
+		return fmt.Errorf("the member is busy: %w", ctx.Err())
 	}
 }
 
-func look(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	return m.Look()
-}
-
-func commit(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return ask(ctx, r.Member, func(c *kafka.Consumer) error {
+func (m *member) commit(ctx context.Context) error {
+	return m.ask(ctx, func(c *kafka.Consumer) error {
 		_, err := c.Commit()
 		return err
 	})
 }
 
-func leave(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return ask(ctx, r.Member, func(c *kafka.Consumer) error { return c.Close() })
+func (m *member) leave(ctx context.Context) error {
+	return m.ask(ctx, func(c *kafka.Consumer) error { return c.Close() })
 }
 
 // process consumes, copies and produces in transactions, of which the first is aborted.

@@ -17,7 +17,7 @@ var brokers = os.Args[1]
 func main() {
 	agent.Serve("github.com/confluentinc/confluent-kafka-go/v2", map[string]agent.Operation{
 		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
-		"join": join, "look": look, "commit": commit, "leave": leave,
+		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
 		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
 		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
 	})

@@ -20,7 +20,7 @@ var brokers = strings.Split(os.Args[1], ",")
 func main() {
 	agent.Serve("github.com/twmb/franz-go", map[string]agent.Operation{
 		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
-		"join": join, "look": look, "commit": commit, "leave": leave,
+		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
 		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
 		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
 	})
@@ -259,29 +259,14 @@ func (m *member) poll() {
 	}
 }
 
-func look(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	return m.Look()
-}
-
-func commit(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
+func (m *member) commit(ctx context.Context) error {
 	if m.share {
-		return agent.Answer{}, m.client.FlushAcks(ctx)
+		return m.client.FlushAcks(ctx)
 	}
-	return agent.Answer{}, m.client.CommitUncommittedOffsets(ctx)
+	return m.client.CommitUncommittedOffsets(ctx)
 }
 
-func leave(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err == nil {
-		m.client.Close()
-	}
-	return agent.Answer{}, err
+func (m *member) leave(context.Context) error {
+	m.client.Close()
+	return nil
 }

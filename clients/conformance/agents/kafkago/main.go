@@ -39,7 +39,7 @@ func transport() *kafka.Transport {
 func main() {
 	agent.Serve("github.com/segmentio/kafka-go", map[string]agent.Operation{
 		"write": write, "read": read, "seek": seek, "offset_at": offsetAt,
-		"join": join, "look": look, "commit": commit, "leave": leave,
+		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
 		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions,
 		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
 	})
@@ -207,28 +207,12 @@ func (m *member) read(ctx context.Context, topic string, given kafka.PartitionAs
 	}
 }
 
-func look(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	return m.Look()
-}
-
-func commit(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
+func (m *member) commit(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return agent.Answer{}, m.generation.CommitOffsets(m.next)
+	return m.generation.CommitOffsets(m.next)
 }
 
-func leave(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	return agent.Answer{}, m.group.Close()
+func (m *member) leave(context.Context) error {
+	return m.group.Close()
 }

@@ -19,7 +19,7 @@ var brokers = strings.Split(os.Args[1], ",")
 func main() {
 	agent.Serve("github.com/IBM/sarama", map[string]agent.Operation{
 		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
-		"join": join, "look": look, "commit": commit, "leave": leave,
+		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
 		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
 		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
 	})
@@ -246,35 +246,19 @@ func (m *member) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 	}
 }
 
-func look(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	return m.Look()
-}
-
-func commit(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
+func (m *member) commit(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
 	case m.mark <- done:
 		<-done
-		return agent.Answer{}, nil
+		return nil
 	case <-ctx.Done():
-		return agent.Answer{}, fmt.Errorf("no session to commit in: %w", ctx.Err())
+		return fmt.Errorf("no session to commit in: %w", ctx.Err())
 	}
 }
 
-func leave(_ context.Context, r agent.Request) (agent.Answer, error) {
-	m, err := members.Of(r.Member)
-	if err != nil {
-		return agent.Answer{}, err
-	}
+func (m *member) leave(context.Context) error {
 	m.stop()
 	<-m.done
-	return agent.Answer{}, m.group.Close()
+	return m.group.Close()
 }

@@ -9,8 +9,8 @@ import (
 // defaultFaults is the plan of `ister test`, in order. The run ends at the first certain violation, so the faults that
 // find the most in the least time come first. Those that the cluster cannot do are left out.
 var defaultFaults = []string{
-	"lose-produce-response", "fail-produce", "kill-after-commit", "rebalance", "kill-before-commit", "reject-produce",
-	"lose-commit-response", "fail-commit", "freeze-before-commit", "time-out-transaction", "expel", "restart",
+	"lose-produce-response", "fail-produce", "reject-produce", "kill-after-commit", "kill-before-commit",
+	"time-out-transaction", "rebalance", "lose-commit-response", "fail-commit", "freeze-before-commit", "expel", "restart",
 	"move-leaders", "kill-broker",
 }
 

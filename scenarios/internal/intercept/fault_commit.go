@@ -18,7 +18,7 @@ const (
 	// commitSlack is how late a commit may be before it is overdue.
 	commitSlack = 700 * time.Millisecond
 	// backlogFor is the least time for which fetches are delayed, and commitLead how long before a commit they go on.
-	backlogFor, commitLead = 300 * time.Millisecond, 80 * time.Millisecond
+	backlogFor, commitLead = 300 * time.Millisecond, 50 * time.Millisecond
 	// holdMax bounds how long produces or fetches are held. It is far below the clients' request timeouts.
 	holdMax = 10 * time.Second
 )
@@ -101,7 +101,8 @@ func (in *injection) killAfterCommit(ctx context.Context) error {
 }
 
 // killWhileBusy is for output that goes elsewhere and cannot be held. The copy's fetches are delayed until just before
-// its next commit, so that it has a backlog to work on when that takes effect, and dies before it gets the response.
+// its next commit, so that it has a backlog to work on then. It dies as the commit goes on to the broker: waiting for
+// the response would give it time to finish.
 func (in *injection) killWhileBusy(ctx context.Context) error {
 	p := in.proxy
 	var only *Endpoint
@@ -127,8 +128,8 @@ func (in *injection) killWhileBusy(ctx context.Context) error {
 	_ = sleep.For(living, read(p, func() time.Duration { return e.untilCommit(began) })) // the next wait ends too
 	fetches.close()
 	in.deadline = in.deadline.Add(time.Since(began))
-	c := in.first(living, atResponse, func(x *exchange) bool {
-		return x.copy() == e && hasCommitted(x) && slices.ContainsFunc(x.advance, func(s Span) bool {
+	c := in.first(living, atRequest, func(x *exchange) bool {
+		return x.copy() == e && commits(x) && slices.ContainsFunc(x.advance, func(s Span) bool {
 			from, ok := backlog[s.Partition]
 			return ok && s.To > from
 		})
@@ -139,6 +140,7 @@ func (in *injection) killWhileBusy(ctx context.Context) error {
 		}
 		return nil
 	}
+	c.decide(decision{})
 	in.hit(e, c.advance, "killed %s right after its commit of %s", e.name, describeSpans(c.advance))
 	return in.kill(ctx, e)
 }

@@ -10,8 +10,8 @@ import (
 // find the most in the least time come first. Those that the cluster cannot do are left out.
 var defaultFaults = []string{
 	"lose-produce-response", "fail-produce", "reject-produce", "kill-after-commit", "kill-before-commit",
-	"time-out-transaction", "rebalance", "lose-commit-response", "fail-commit", "freeze-before-commit", "expel", "restart",
-	"move-leaders", "kill-broker",
+	"time-out-transaction", "rebalance", "kill-after-produce", "lose-commit-response", "fail-commit",
+	"freeze-before-commit", "expel", "restart", "move-leaders", "kill-broker",
 }
 
 // testFault is a fault that `ister test` can inject.

@@ -45,8 +45,8 @@ const (
 	TimeOutTransaction Kind = "time-out-transaction"
 )
 
-// defaultWithin is three times the clients' default auto.commit.interval.ms.
-const defaultWithin = 15 * time.Second
+// defaultWithin covers the commit interval of Kafka Streams, which is the longest of the usual defaults.
+const defaultWithin = 40 * time.Second
 
 // Fault is a fault to be injected.
 type Fault struct {
@@ -55,7 +55,7 @@ type Fault struct {
 	Copy string
 	// Topic limits the faults that wait for a produce request to those for this topic; "": any.
 	Topic string
-	// Within is how long to wait for the moment; 0: 15 s.
+	// Within is how long to wait for the moment; 0: 40 s.
 	Within time.Duration
 }
 
@@ -83,18 +83,22 @@ type need struct {
 
 var (
 	needProduce = need{"the program produces nothing",
-		func(e *Endpoint) bool { return len(e.status.Writing) > 0 },
-		func(e *Endpoint) bool { return e.status.Delivered > 0 && e.status.Commits > commitsKept }}
+		func(e *Endpoint) bool { return len(e.status.Writing) > 0 }, hasInput}
 	needCommit = need{"the program commits no offsets",
 		func(e *Endpoint) bool { return len(e.commits) > 0 },
-		func(e *Endpoint) bool { return e.status.Delivered > 0 && !e.mayCommit() }}
+		func(e *Endpoint) bool {
+			return hasInput(e) && (!e.mayCommit() || time.Since(e.proxy.firstDelivery) > defaultWithin)
+		}}
+	// Holding the output back also finds an offset that is stored too early elsewhere, as in a database.
+	needProduceOrCommit = need{"the program neither produces nor commits offsets",
+		func(e *Endpoint) bool { return needProduce.seen(e) || needCommit.seen(e) }, needCommit.due}
 	needGroup = need{"the program is in no group",
-		func(e *Endpoint) bool { return len(e.members) > 0 },
-		func(e *Endpoint) bool { return e.status.Delivered > 0 }}
+		func(e *Endpoint) bool { return len(e.members) > 0 }, hasInput}
 	needTransaction = need{"the program uses no transactions",
-		func(e *Endpoint) bool { return e.status.Transactional },
-		func(e *Endpoint) bool { return e.status.Produced > 0 || e.status.Commits > 0 }}
+		func(e *Endpoint) bool { return e.status.Transactional }, hasInput}
 )
+
+func hasInput(e *Endpoint) bool { return e.status.Delivered > 0 }
 
 type script struct {
 	kind   Kind
@@ -118,7 +122,7 @@ var scripts = []script{
 	{Expel, needGroup, momentDelivery, (*injection).expel},
 	{Rebalance, needGroup, momentDelivery, (*injection).rebalance},
 	{KillBeforeCommit, needCommit, momentCommit, (*injection).killBeforeCommit},
-	{KillAfterCommit, needCommit, "produced or " + momentCommit, (*injection).killAfterCommit},
+	{KillAfterCommit, needProduceOrCommit, "produced or " + momentCommit, (*injection).killAfterCommit},
 	{KillAfterProduce, needProduce, "had a produce request acknowledged", (*injection).killAfterProduce},
 	{FreezeBeforeCommit, needCommit, momentCommit, (*injection).freezeBeforeCommit},
 	{TimeOutTransaction, needTransaction, "committed a transaction", (*injection).timeOutTransaction},
@@ -128,7 +132,8 @@ var scripts = []script{
 func Kinds() []Kind { return each(scripts, func(s *script) Kind { return s.kind }) }
 
 // Inject arms a fault, waits for its moment, and returns when the fault is over. The program must be getting input
-// meanwhile. A miss is no error: an error comes from ctx, from a Process, or from a request of the proxy's own.
+// meanwhile, and must have finished some before: what it has not used by then, it is taken not to use.
+// A miss is no error: an error comes from ctx, from a Process, or from a request of the proxy's own.
 func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
 	at := slices.IndexFunc(scripts, func(s script) bool { return s.kind == f.Kind })
 	if at < 0 {
@@ -154,7 +159,7 @@ func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
 	case o.Hit:
 		o.Until = time.Now()
 	case o.Detail != "":
-	case read(p, func() bool { return lacks() && p.anyCopy(func(e *Endpoint) bool { return e.status.Delivered > 0 }) }):
+	case read(p, func() bool { return lacks() && p.anyCopy(hasInput) }):
 		o.Inapplicable, o.Detail = true, s.need.lacking
 	default:
 		o.Detail = fmt.Sprintf("no copy %s within %v", s.moment, within)

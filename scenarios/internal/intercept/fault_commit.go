@@ -187,7 +187,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 // commitInterval is the longest of the copy's latest. The caller holds proxy.mu.
 func (e *Endpoint) commitInterval() (interval time.Duration) {
 	if len(e.commits) < commitsKept {
-		return autoCommitInterval
+		interval = autoCommitInterval
 	}
 	for i := 1; i < len(e.commits); i++ {
 		interval = max(interval, e.commits[i].Sub(e.commits[i-1]))

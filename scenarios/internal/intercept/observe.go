@@ -3,6 +3,7 @@ package intercept
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -104,6 +105,9 @@ func (e *Endpoint) observeDelivery(x *exchange) {
 	p, event := e.proxy, x.event(Delivered)
 	if event.Spans = e.fetched(x); len(event.Spans) == 0 || x.lost {
 		return
+	}
+	if p.firstDelivery.IsZero() {
+		p.firstDelivery = time.Now()
 	}
 	for _, s := range event.Spans {
 		if _, known := p.committed[s.Partition]; !known {

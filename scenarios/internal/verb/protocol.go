@@ -12,7 +12,7 @@ import (
 type protocolInputs struct {
 	App    string        `json:"app" doc:"name of the program; default: the only one"`
 	Copy   string        `json:"copy" doc:"the copy to hit, such as \"copy 1\"; default: the first to reach the moment"`
-	Within time.Duration `json:"within" default:"15s" doc:"how long to wait for the moment"`
+	Within time.Duration `json:"within" default:"40s" doc:"how long to wait for the moment"`
 }
 
 type protocolOutputs struct {

@@ -207,7 +207,8 @@ func Read(path string) File {
 	source, err := readUpTo(path, spec.SourceBytesMax+1) // Parse refuses one that is too large.
 	f := Parse(filepath.ToSlash(path), source)
 	if err != nil {
-		f.Scenario, f.Problems = nil, spec.Problems{{File: f.Path, Rule: spec.RuleYAML, Message: "read scenario: " + err.Error()}}
+		f.Scenario = nil
+		f.Problems = spec.Problems{{File: f.Path, Rule: spec.RuleYAML, Message: "read scenario: " + err.Error()}}
 	}
 	return f
 }

@@ -63,7 +63,8 @@ func TestMeanwhileStepsThatDoNotOverlapMakeTheRunInconclusive(t *testing.T) {
 func TestAFailureOnOneSideEndsTheOther(t *testing.T) {
 	t.Parallel()
 	never := `use: cluster.status, until: {path: voter_count, op: "==", value: 9, within: 500ms}`
-	for failing, file := range map[string]string{"host": beside(t, never, forAnHour), "inner": beside(t, forAnHour, never)} {
+	files := map[string]string{"host": beside(t, never, forAnHour), "inner": beside(t, forAnHour, never)}
+	for failing, file := range files {
 		r, log := ran(t, fakecluster.Setup{}, file)
 		if len(r.Failures) != 1 || !strings.HasPrefix(r.Failures[0].Message, "step "+failing+" (cluster.status)") {
 			t.Fatalf("%s: %+v\n%s", failing, r.Failures, log)

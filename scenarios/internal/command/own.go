@@ -12,10 +12,10 @@ import (
 )
 
 // whereOwn is the part of a command's help that says which scenarios are the repository's.
-const whereOwn = `The repository's scenarios are the YAML files with "apiVersion: scenario/v1", and those named scenario.yaml or
-*.scenario.yaml, in the Git repository around the working directory (outside one: up to 3 directories below it).
-Hidden directories, nested repositories, node_modules, vendor, venv, target, build, testdata and runs are left out.
-The search stops after 200,000 entries and says so; a directory named scenarios is searched first.`
+const whereOwn = `The repository's scenarios are the YAML files with "apiVersion: scenario/v1", and those named
+scenario.yaml or *.scenario.yaml, in the Git repository around the working directory (outside one: up to 3
+directories below it). Hidden directories, nested repositories, node_modules, vendor, venv, target, build, testdata
+and runs are left out. The search stops after 200,000 entries and says so; scenarios/ is searched first.`
 
 // errNoOwn is the error of a command that was asked for the repository's scenarios only.
 var errNoOwn = &usageError{errors.New("this repository has no scenario"), "write one with: scenario new NAME"}
@@ -54,7 +54,8 @@ func allKnown(onlyOwn bool) (all []known, gaps []string, err error) {
 		if f.Copy {
 			continue
 		}
-		l := Listed{ID: f.ID, Title: "broken: " + count(len(f.Problems), "problem"), Setups: []string{}, Aspects: []string{}}
+		l := Listed{ID: f.ID, Setups: []string{}, Aspects: []string{}}
+		l.Title = "broken: " + count(len(f.Problems), "problem")
 		if f.Scenario != nil {
 			l = listedOf(f.Scenario)
 		}
@@ -100,7 +101,8 @@ func OwnPath(id string) (string, error) {
 		return "", err
 	}
 	if isShipped(id) {
-		return "", &usageError{fmt.Errorf("%s is shipped: its name would stand for that one", id), "choose another name"}
+		taken := fmt.Errorf("%s is shipped: its name would stand for that one", id)
+		return "", &usageError{taken, "choose another name"}
 	}
 	switch files := catalog.Own().Named(id); len(files) {
 	case 0:

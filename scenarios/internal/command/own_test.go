@@ -54,9 +54,11 @@ func TestEveryCommandFindsAnOwnScenarioByItsID(t *testing.T) {
 	answers(t, "new orders", 2, "first.yaml exists")
 	answers(t, "__complete run ord", 0, "orders Small")
 	answers(t, "__complete runs --scenario ord", 0, "orders")
-	answers(t, "matrix --own --format github", 0, `{"include":[{"scenario":"orders"`, "scenario run orders --setup process")
+	answers(t, "matrix --own --format github", 0, `{"include":[{"scenario":"orders"`,
+		"scenario run orders --setup process")
 	t.Chdir("orders")
-	if r, log := ran(t, fakecluster.Setup{}, "orders"); r.Verdict != runfile.Pass || !strings.Contains(r.Repro, "first.yaml") {
+	r, log := ran(t, fakecluster.Setup{}, "orders")
+	if r.Verdict != runfile.Pass || !strings.Contains(r.Repro, "first.yaml") {
 		t.Errorf("%s, %s\n%s", r.Verdict, r.Repro, log)
 	}
 }

@@ -35,7 +35,10 @@ var errExpired = errors.New("nobody went on with a pause")
 
 // pauseAt pauses at a step, and says what the step would do.
 func (e *engine) pauseAt(ctx context.Context, s *spec.Step, p runfile.Pause) (runfile.Order, error) {
-	p.Step, p.Use, p.Risk = s.ID, s.Use, string(s.Verb.Risk)
+	p.Step, p.Use, p.Risk = s.ID, s.Use, string(s.Risk())
+	for _, inner := range spec.Flatten(s.Meanwhile) {
+		p.Message += "; meanwhile " + inner.ID + " (" + inner.Use + ")"
+	}
 	if v, ok := verb.Lookup(s.Use); ok {
 		if with, err := e.inputs(s); err == nil { // else the step itself says what is wrong
 			p.Command = commandOf(s, v, with)

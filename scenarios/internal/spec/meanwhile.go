@@ -20,6 +20,17 @@ func Flatten(steps []*Step) []*Step {
 	return all
 }
 
+// Risk is the greatest risk of s and its `meanwhile` steps: whoever lets s run lets those run too.
+func (s *Step) Risk() Risk {
+	risk := s.Verb.Risk
+	for _, step := range s.Meanwhile {
+		if inner := step.Risk(); slices.Index(Risks, string(inner)) > slices.Index(Risks, string(risk)) {
+			risk = inner
+		}
+	}
+	return risk
+}
+
 // Guarded is the `meanwhile` step that has to overlap with s: the first that changes something, else the first. Those
 // before it prepare it, and those after it, such as a restart, may come late. It is nil without `meanwhile`.
 func (s *Step) Guarded() *Step {

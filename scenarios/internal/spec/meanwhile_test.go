@@ -55,6 +55,13 @@ func TestMeanwhileGuardsTheFirstStepThatChangesSomething(t *testing.T) {
 	}
 }
 
+func TestAStepIsAsRiskyAsWhatRunsBesideIt(t *testing.T) {
+	of := func(risk Risk, beside ...*Step) *Step { return &Step{Verb: Signature{Risk: risk}, Meanwhile: beside} }
+	if got := of(ReadOnly, of(Additive, of(Destructive)), of(Disruptive)).Risk(); got != Destructive {
+		t.Errorf("risk %s", got)
+	}
+}
+
 func TestMistakesInMeanwhile(t *testing.T) {
 	known := maps.Clone(verbs)
 	known["set.up"] = Signature{Name: "set.up", Alone: true}

@@ -217,6 +217,9 @@ func harmDisk(change func(t *trouble, by int)) func(*cluster, fault) func() {
 // again before its node was started anew, which the operator does.
 func failDisk(c *cluster, f fault) func() {
 	m := c.machine(f.target)
+	m.mu.Lock()
+	m.failed = true
+	m.mu.Unlock()
 	m.harm(func(t *trouble) { t.failing++ })
 	return func() {
 		m.harm(func(t *trouble) { t.failing-- })

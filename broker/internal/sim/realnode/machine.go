@@ -41,6 +41,7 @@ type machine struct {
 	claimed bool     // the operator replaces or removes its node, once in a run
 	refusal error    // why the node does not want to run again
 	damaged bool     // a byte was flipped on its disk
+	failed  bool     // its disk has returned I/O errors
 	behind  bool     // its disk was restored from a snapshot, and has not caught up
 	trouble trouble
 	// clockAhead is how wrong the wall clock of its next process is.
@@ -381,6 +382,12 @@ func (m *machine) wasDamaged() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.damaged
+}
+
+func (m *machine) hadDiskErrors() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.failed
 }
 
 func (m *machine) isRemoved() bool {

@@ -278,7 +278,10 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 		if model.HasNode(p.Replicas, id) {
 			holders |= 1 << i
 			// Where the damaged copy is the only one in sync that runs, it must not lead, or nobody can copy from it.
-			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged()
+			// Nor may a log that recovery cut after an I/O error: it waits to be compared with the other members'.
+			impairment := p.Impairment(id)
+			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && m.hadDiskErrors()
+			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged() && !inDoubt
 		}
 	}
 	if !inSync || bits.OnesCount(holders) < im.MinISR(p) {

@@ -77,6 +77,10 @@ sim-long: ## SEEDS=5000 clusters of 1 to 7 whole nodes with faults of 40 s and m
 sim-backup: ## SEEDS=1000 clusters of whole nodes that are backed up, restored and followed by a standby (2 s of CPU each)
 	go run ./broker/internal/sim/realnode/cmd -parts backup,standby -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS))
 
+.PHONY: growth
+growth: ## judging 1,000,000 records costs at most 12 times as much as 100,000 (2 GB of memory)
+	go test -tags growth -count=1 -v -run TenTimes ./scenarios/internal/effect
+
 .PHONY: plants
 plants: ## build the simulator with each planted bug; it must catch every one
 	./broker/internal/sim/plants.sh
@@ -116,8 +120,9 @@ browser: build ## the console and report.html in headless Chromium (needs chromi
 	go test -tags browser -count=1 -timeout 8m -run 'TestFrontEnds.*/console' ./cmd/ister
 
 .PHONY: pictures
-pictures: build ## make the pictures of the console in docs/operate/images again (needs chromium)
+pictures: build ## make the pictures in docs/operate/images again (needs chromium, and confluent-kafka for Python)
 	BROWSER_SHOTS=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -timeout 8m -run ScalingByClicks ./admin/console
+	README_PICTURES=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -run READMEPictures ./scenarios/internal/report
 
 .PHONY: mcp-e2e
 mcp-e2e: ## an MCP client drives a scenario on real brokers, step by step

@@ -13,6 +13,7 @@ import (
 // asIster in the environment makes the test binary the whole command: runner, broker and client.
 const asIster = "TEST_BINARY_IS_ISTER"
 
+// This must run before the init of service_test.go, and does by the order of the file names.
 func init() {
 	if os.Getenv(asIster) != "" {
 		main()

@@ -182,7 +182,7 @@ func (a *App) openCommand(ctx context.Context) {
 		timeout: a.config.StallTimeout, ledger: a.ledger, extractor: a.extractor, turn: make(chan struct{}, 1),
 	}
 	a.sink = s
-	_ = s.read(ctx, true) // There may be no file or table yet.
+	s.refresh(ctx) // There may be no file or table yet.
 	old := map[string]bool{}
 	for _, out := range a.ledger.snapshot(nil).Outputs {
 		old[out.ID] = true

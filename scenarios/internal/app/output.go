@@ -27,6 +27,8 @@ type sink interface {
 	run(ctx context.Context)
 	// sync returns when the ledger has every output that was written before the call.
 	sync(ctx context.Context) error
+	// refresh is one attempt at that.
+	refresh(ctx context.Context)
 	// failure is why the last attempt to read failed, or nil.
 	failure() error
 	fmt.Stringer
@@ -105,6 +107,12 @@ func (s *topicSink) sync(ctx context.Context) error {
 	return nil
 }
 
+func (s *topicSink) refresh(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, suspicionMax)
+	defer cancel()
+	_ = s.sync(ctx) // What was read by then has to do.
+}
+
 func (s *topicSink) position(partition int32) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,6 +185,8 @@ func (s *commandSink) sync(ctx context.Context) error {
 		}
 	}
 }
+
+func (s *commandSink) refresh(ctx context.Context) { _ = s.read(ctx, true) } // failure has the error.
 
 func (s *commandSink) failure() error {
 	s.mu.Lock()

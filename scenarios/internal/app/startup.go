@@ -68,29 +68,39 @@ func (a *App) AwaitOutput(ctx context.Context) error {
 func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 	began, since, patience := time.Now(), time.Now(), min(suspicionMax, a.config.StartTimeout/2)
 	var found *finding
-	var last, told string
+	var last finding
+	var told string
 	err := a.poll(ctx, func() bool {
 		if found = cmp.Or(a.crashing(), look()); found == nil {
 			return true
 		}
-		if found.what != last {
-			last, since = found.what, time.Now()
+		if found.what != last.what || found.suspicious != last.suspicious {
+			last, since = *found, time.Now()
 		}
 		lasted := time.Since(since) > patience
-		if found.certain = found.certain || found.suspicious && lasted; lasted && !found.certain && told != last {
-			told = last
-			a.host.Say("waiting: " + last)
+		if found.certain = found.certain || found.suspicious && lasted; lasted && !found.certain && told != last.what {
+			told = last.what
+			a.host.Say("waiting: " + told)
 		}
-		return found.certain || time.Since(began) > a.config.StartTimeout
+		if !found.certain && time.Since(began) < a.config.StartTimeout {
+			return false
+		}
+		// The outputs may be there, and only the runner late.
+		a.sink.refresh(ctx)
+		again := cmp.Or(a.crashing(), look())
+		return again != nil && (again.what == found.what || time.Since(began) > a.config.StartTimeout)
 	})
-	if err != nil || found == nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil || found == nil {
 		return err
 	}
-	message := found.what
+	message, about := found.what, cmp.Or(found.about, a.copies[0])
 	if !found.certain {
 		message = fmt.Sprintf("after %s (the start timeout), %s", a.config.StartTimeout, message)
+		if _, exit := about.exits(); exit != "" {
+			message += fmt.Sprintf("; %s has also exited by itself (%s)", about.name, exit)
+		}
 	}
-	return &ProgramError{message + ".\n" + cmp.Or(found.about, a.copies[0]).log.ending(), !found.certain}
+	return &ProgramError{message + ".\n" + about.log.ending(), !found.certain}
 }
 
 func (a *App) crashing() *finding {

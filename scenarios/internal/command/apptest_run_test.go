@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,18 +119,25 @@ func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 	for behaviour, c := range map[string]struct{ flags, says string }{
 		"crash":         {"", "exited 3 times in a row without doing any work (exit status 7)"},
 		"flood":         {"", "floods its log"},
-		"never-connect": {"--start-timeout 3s", "has not connected: it must take the cluster's address from $KAFKA_BOOT"},
-		"never-join":    {"--start-timeout 5s", "has connected, but has not joined a consumer group"},
-		"hang":          {"--start-timeout 5s", "the program hangs"},
+		"never-connect": {"", "has not connected: it must take the cluster's address from $KAFKA_BOOT"},
+		"never-join":    {"", "has connected, but has not joined a consumer group"},
+		"hang":          {"", "the program hangs"},
 		"wrong-input":   {"", "asks for topic ordres, but the input is orders"},
 		"wrong-output":  {"--topic receipts", "writes to topic receipts, but the output is invoices"},
 		"wrong-id":      {"", "has the id invoice-"},
 	} {
 		start(behaviour, func(t *testing.T) {
 			r := newProgramRig(t)
-			code, out := r.test(behaviour, "--copies 1 "+c.flags)
-			if code == runfile.ExitInconclusive && strings.Contains(c.flags, "timeout") {
-				c.says = "(the start timeout)" // The program may not even have got as far as its flaw.
+			var code int
+			var out string
+			// On a busy machine the time may be up before the program has got as far as its flaw.
+			for limit := 2 * time.Second; limit < time.Minute; limit *= 3 {
+				code, out = r.test(behaviour, fmt.Sprint("--copies 1 --start-timeout ", limit, " ", c.flags))
+				flat := strings.Join(strings.Fields(out), " ")
+				_, reason, _ := strings.Cut(flat, "(the start timeout)")
+				if reason == "" || strings.Contains(reason, c.says) && strings.Contains(reason, "copy-1.log") {
+					break
+				}
 			}
 			r.expect(code, out, runfile.ExitStep, c.says, "copy-1.log")
 		})

@@ -40,6 +40,8 @@ type entry struct {
 	Name  string `json:"name"`
 	Mark  string `json:"mark"`  // the value of Variable
 	Since string `json:"since"` // start time of the runner: no older process is looked at
+	// Ended, in a second line with the same mark, says that nothing is left to look for.
+	Ended bool `json:"ended,omitempty"`
 }
 
 // Child is a command and everything that it has started. It is safe for concurrent use.
@@ -58,7 +60,7 @@ var started sync.Map
 // child's processes.
 func Start(dir, name string, cmd *exec.Cmd) (*Child, error) {
 	c := &Child{entry: entry{Name: name, Mark: rand.Text(), Since: platform.StartTime(os.Getpid())}, dir: dir}
-	if err := c.list(); err != nil { // first, so that no process is ever unlisted
+	if err := c.list(false); err != nil { // first, so that no process is ever unlisted
 		return nil, fmt.Errorf("list the process of %s: %w", name, err)
 	}
 	cmd.Env = append(cmd.Environ(), Variable+"="+c.Mark)
@@ -78,12 +80,14 @@ func Start(dir, name string, cmd *exec.Cmd) (*Child, error) {
 	return c, nil
 }
 
-func (c *Child) list() error {
+func (c *Child) list(ended bool) error {
+	line := c.entry
+	line.Ended = ended
 	file, err := os.OpenFile(filepath.Join(c.dir, File), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
-	return errors.Join(json.NewEncoder(file).Encode(c.entry), file.Close())
+	return errors.Join(json.NewEncoder(file).Encode(line), file.Close())
 }
 
 // Signal sends a signal, once, to each process of the child. After End it does nothing.
@@ -149,7 +153,9 @@ func (c *Child) End(grace time.Duration) []string {
 	}
 	if c.group != nil {
 		c.group.release()
-		c.group = nil
+		if c.group = nil; len(left) == 0 {
+			_ = c.list(true) // Without the line, EndAll only looks once more.
+		}
 	}
 	started.Delete(c)
 	return left
@@ -175,7 +181,9 @@ func of(dir string) (all []*Child, err error) {
 		if lines.Decode(&e) != nil { // the end, or half a line, whose command was never started
 			return all, nil
 		}
-		if e.Mark != "" && !slices.ContainsFunc(all, func(c *Child) bool { return c.Mark == e.Mark }) {
+		if same := func(c *Child) bool { return c.Mark == e.Mark }; e.Ended {
+			all = slices.DeleteFunc(all, same)
+		} else if e.Mark != "" && !slices.ContainsFunc(all, same) {
 			all = append(all, &Child{entry: e, dir: dir})
 		}
 	}

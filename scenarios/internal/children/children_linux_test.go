@@ -123,3 +123,19 @@ func TestADaemonIsFoundByTheListAlone(t *testing.T) {
 	}
 	await(t, "gone", pids, gone)
 }
+
+// An output command runs hundreds of times, and looking for each costs a scan of all processes.
+func TestAChildThatWasEndedIsNotLookedForAgain(t *testing.T) {
+	dir, cmd := t.TempDir(), exec.Command("true")
+	c, err := Start(dir, "short", cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	left := c.End(0)
+	if all, err := of(dir); len(left)+len(all) > 0 || err != nil {
+		t.Errorf("left %v, listed %d, %v", left, len(all), err)
+	}
+}

@@ -57,7 +57,7 @@ func lagTools() []tool {
 		doc: "List consumer groups with their lag. With group_id: why it lags, and its lag by partition.",
 		arguments: []argument{
 			{name: "group_id", kind: kindString, bytesMax: groupIDMax, plain: true},
-			{name: "watch_s", kind: kindInteger, doc: "seconds to measure rates", min: 1, max: 30, fallback: watchDefault},
+			{name: "watch_s", kind: kindInteger, doc: "seconds to watch it", min: 1, max: 30, fallback: watchDefault},
 		},
 		result: typeSchema[lagReport](),
 		run: func(ctx context.Context, s *Server, in input) (*answer, error) {
@@ -87,7 +87,7 @@ func lagOf(g *adminv1.Group) groupLag {
 }
 
 func (g groupLag) String() string {
-	name := abridge(text.Show(text.Decode(g.GroupID)))
+	name := "group " + abridge(text.Show(text.Decode(g.GroupID)))
 	if g.Lag == nil {
 		return "the lag of " + name + " is not known"
 	}
@@ -119,7 +119,8 @@ func (s *Server) lagOfAll(ctx context.Context) (*answer, error) {
 	describers.Wait()
 	slices.SortStableFunc(rows, func(a, b groupLag) int { return worstFirst(a.Lag, b.Lag) })
 	shown := rows[:min(len(rows), lagRowsMax)]
-	a := &answer{body: lagReport{Groups: shown, LeftOut: len(rows) - len(shown)}, summary: plural(len(rows), "group", "groups")}
+	a := &answer{body: lagReport{Groups: shown, LeftOut: len(rows) - len(shown)}}
+	a.summary = plural(len(rows), "group", "groups")
 	if hidden := listed.GetHidden(); hidden > 0 {
 		a.summary += fmt.Sprintf(", and %d that this login may not describe", hidden)
 	}
@@ -144,13 +145,14 @@ func (s *Server) lagOfOne(ctx context.Context, in input) (*answer, error) {
 	out := lagReport{Groups: []groupLag{lagOf(seen.after)}, Reasons: seen.reasons()}
 	for _, p := range seen.after.GetPositions() {
 		out.Partitions = append(out.Partitions, partitionLag{
-			p.GetTopic(), p.GetPartition(), known(p.GetCommitted()), known(p.GetLogEnd()), known(p.GetLag()), seen.readerOf(p),
+			p.GetTopic(), p.GetPartition(), known(p.GetCommitted()), known(p.GetLogEnd()), known(p.GetLag()),
+			seen.readerOf(p),
 		})
 	}
 	slices.SortStableFunc(out.Partitions, func(a, b partitionLag) int { return worstFirst(a.Lag, b.Lag) })
 	out.LeftOut = max(0, len(out.Partitions)-lagRowsMax)
 	out.Partitions = out.Partitions[:len(out.Partitions)-out.LeftOut]
-	a := &answer{body: out, summary: "Group: " + out.Groups[0].String()}
+	a := &answer{body: out, summary: out.Groups[0].String()}
 	if len(out.Reasons) > 0 {
 		a.summary += ": " + out.Reasons[0].Message
 	}

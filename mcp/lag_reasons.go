@@ -52,9 +52,10 @@ func (w *watchedGroup) reasons() []lagReason {
 		})
 	case g.GetState() != "Stable" || changes > 1:
 		return append(out, lagReason{
-			Code:    "REBALANCING",
-			Message: fmt.Sprintf("the group is %s, and its generation rose by %d in %s", g.GetState(), changes, w.window()),
-			Remedy:  "if it goes on, look for members that restart, or that exceed max.poll.interval.ms or their session",
+			Code: "REBALANCING",
+			Message: fmt.Sprintf("the group is %s, and its generation rose by %d in %s",
+				g.GetState(), changes, w.window()),
+			Remedy: "if it goes on, look for members that restart or exceed max.poll.interval.ms",
 		})
 	}
 	return slices.Concat(out, w.standstills(), w.pace())
@@ -94,7 +95,8 @@ func (w *watchedGroup) standstills() []lagReason {
 			id := abridge(text.Show(text.Decode(t.GetTransactionalId())))
 			out = append(out, lagReason{
 				Code: "OPEN_TRANSACTION",
-				Message: fmt.Sprintf("the transaction of %s has been open for %s in %s; read_committed consumers wait for it",
+				Message: fmt.Sprintf("the transaction of %s has been open for %s in %s; "+
+					"read_committed consumers wait for it",
 					id, w.now.Sub(t.GetStartedAt().AsTime()).Round(time.Second), partitionsIn(ps)),
 				Remedy: "let its producer end it, or a person runs: ister admin transactions abort " + text.Word(id),
 			})
@@ -102,8 +104,9 @@ func (w *watchedGroup) standstills() []lagReason {
 	}
 	if ps := take(func(p position) bool { return p.GetCommitted() == nil }); len(ps) > 0 {
 		out = append(out, lagReason{
-			Code: "NEVER_COMMITTED", Message: "no offset was ever committed for " + partitionsIn(ps) + ", so all of it counts",
-			Remedy: "check that the consumer commits; with auto.offset.reset=latest it skips these records instead",
+			Code:    "NEVER_COMMITTED",
+			Message: "no offset was ever committed for " + partitionsIn(ps) + ", so all of it counts",
+			Remedy:  "check that the consumer commits; with auto.offset.reset=latest it skips these records instead",
 		})
 	}
 	if len(still) > 0 {
@@ -118,9 +121,10 @@ func (w *watchedGroup) stalled(still []position) lagReason {
 		Code: "STALLED",
 		Message: fmt.Sprintf("the committed offset of %s did not move in %s; %s",
 			partitionsIn(still), w.window(), w.lastCommit(still)),
-		Remedy: "read the consumer's log: it may hang, fail on the next record, be paused, or commit less often than this",
+		Remedy: "read the consumer's log: it may hang, fail on the next record, be paused, or commit rarely",
 		next: &step{"records_read", map[string]any{
-			"name": p.GetTopic(), "partition": p.GetPartition(), "from": fmt.Sprint(p.GetCommitted().GetValue()), "limit": 1,
+			"name": p.GetTopic(), "partition": p.GetPartition(),
+			"from": fmt.Sprint(p.GetCommitted().GetValue()), "limit": 1,
 		}, "shows the record that it stands at"},
 	}
 	if reader := w.readerOf(p); reader != "" {
@@ -152,7 +156,7 @@ func (w *watchedGroup) pace() []lagReason {
 	var r lagReason
 	switch {
 	case lag <= min(written, consumed):
-		return []lagReason{{Code: "KEEPING_UP", Message: rates + "; the lag is only what arrived in the last " + w.window()}}
+		return []lagReason{{Code: "KEEPING_UP", Message: rates + "; the lag is younger than " + w.window()}}
 	case lag < lagBefore:
 		left := time.Duration(float64(lag)/float64(lagBefore-lag)*seconds+1) * time.Second
 		r = lagReason{Code: "CATCHING_UP", Message: rates + "; at this pace it has caught up in " + left.String()}
@@ -162,7 +166,8 @@ func (w *watchedGroup) pace() []lagReason {
 	worst, members, partitions := moving[0], len(w.after.GetMembers()), len(w.after.GetPositions())
 	switch {
 	case len(moving) > 1 && worst.GetLag().GetValue() > lag*4/5:
-		r.Remedy = "most of it is in " + partitionsIn(moving[:1]) + ": look for a hot key, or at the member that reads it"
+		r.Remedy = "most of it is in " + partitionsIn(moving[:1]) +
+			": look for a hot key, or at the member that reads it"
 	case members >= partitions && w.after.GetType() != "share":
 		r.Remedy = "each partition has a member of its own, so more would be idle: process faster, or add partitions"
 	default:

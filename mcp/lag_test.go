@@ -14,7 +14,8 @@ import (
 
 // groupAt is a stable group with one member. Each partition is a committed offset and a log end; -1 is none.
 func groupAt(offsets ...int64) *adminv1.Group {
-	g := &adminv1.Group{State: "Stable", Members: []*adminv1.GroupMember{{MemberId: "m", ClientId: "app", ClientHost: "/h"}}}
+	member := &adminv1.GroupMember{MemberId: "m", ClientId: "app", ClientHost: "/h"}
+	g := &adminv1.Group{State: "Stable", Members: []*adminv1.GroupMember{member}}
 	for i := 0; i < len(offsets); i += 2 {
 		p := &adminv1.GroupPosition{Topic: "t", Partition: int32(i / 2), MemberId: "m"}
 		if offsets[i] >= 0 {
@@ -37,10 +38,12 @@ func TestReasonsForLag(t *testing.T) {
 	}{
 		{groupAt(9, 9), groupAt(9, 9), nil, "", ""},
 		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.Members = nil }, "NO_MEMBERS", "start its"},
-		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.State = "Assigning" }, "REBALANCING", "Assigning"},
+		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.State = "Assigning" },
+			"REBALANCING", "Assigning"},
 		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.Generation = 3 }, "REBALANCING", "rose by 3"},
 		{groupAt(1, -1, 9, 9), groupAt(1, -1, 9, 9), nil, "PARTITION_OFFLINE", "for t:0"},
-		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.Positions[0].MemberId = "" }, "NOT_ASSIGNED", "t:0"},
+		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.Positions[0].MemberId = "" },
+			"NOT_ASSIGNED", "t:0"},
 		{groupAt(-1, 9, 4, 9), groupAt(-1, 9, 4, 20), nil, "NEVER_COMMITTED STALLED", "t:1 did not move in 10s"},
 		{groupAt(4, 9, 0, 10), groupAt(4, 9, 100, 110), nil, "STALLED KEEPING_UP", "assigned to app at h"},
 		{groupAt(4, 9), groupAt(4, 20), func(w *watchedGroup) {
@@ -50,7 +53,8 @@ func TestReasonsForLag(t *testing.T) {
 			}}
 		}, "OPEN_TRANSACTION", "pay has been open for 1m0s"},
 		{groupAt(0, 900), groupAt(300, 1000), nil, "CATCHING_UP", "caught up in 36s"},
-		{groupAt(0, 900, 0, 900), groupAt(100, 1900, 100, 1900), nil, "TOO_SLOW", "200 records/s are produced and 20/s"},
+		{groupAt(0, 900, 0, 900), groupAt(100, 1900, 100, 1900), nil,
+			"TOO_SLOW", "200 records/s are produced and 20/s"},
 		{groupAt(0, 900, 0, 5), groupAt(100, 1900, 10, 15), nil, "TOO_SLOW", "hot key"},
 		{groupAt(0, 900), groupAt(100, 1900), nil, "TOO_SLOW", "add partitions"},
 	} {

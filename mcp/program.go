@@ -20,20 +20,26 @@ const programName = "program_test"
 
 // withheldFlags are those of `ister test` that a client cannot give: they reach another cluster, or are the server's.
 var withheldFlags = []string{
-	flagname.Kafka, flagname.Admin, "broker-command", "use-existing-topics", "ister-bin", "runs-dir", "run-id", "detach",
-	"supervisor", "print-scenario", "list-faults", "no-shrink", "format", "quiet", "no-color", "progress",
+	flagname.Kafka, flagname.Admin, "broker-command", "use-existing-topics", "ister-bin", "runs-dir", "run-id",
+	"detach", "supervisor", "print-scenario", "list-faults", "no-shrink", "format", "quiet", "no-color", "progress",
 }
 
 func programTool() tool {
 	return tool{
 		name: programName, title: "Test a program", toolset: toolsetScenario, risk: Destructive,
-		doc: "Run the user's Kafka program under faults on a new cluster, and judge whether records are lost, doubled or " +
-			"reordered. It gets KAFKA_BOOTSTRAP_SERVERS, and JSON inputs whose id it copies to its outputs.",
+		doc: "Run the user's Kafka program under faults on a new cluster, and judge whether records are lost, " +
+			"doubled or reordered. It gets KAFKA_BOOTSTRAP_SERVERS, and JSON inputs whose id its outputs carry.",
 		arguments: []argument{
-			{name: "command", kind: kindStrings, doc: "program and arguments", required: true, bytesMax: 4 << 10, mayBeEmpty: true},
+			{
+				name: "command", kind: kindStrings, doc: "program and arguments", required: true,
+				bytesMax: 4 << 10, mayBeEmpty: true,
+			},
 			{name: "input", kind: kindString, doc: "topic that it reads", required: true},
 			{name: "output", kind: kindString, doc: "topic that it writes"},
-			{name: "flags", kind: kindStrings, doc: "of ister test, such as --expect=exactly-once; --help lists them", bytesMax: 4 << 10},
+			{
+				name: "flags", kind: kindStrings, bytesMax: 4 << 10,
+				doc: "of ister test, such as --expect=exactly-once; --help lists them",
+			},
 		},
 		result: typeSchema[startedRun](), plan: planProgram, run: testProgram,
 	}
@@ -54,12 +60,13 @@ func testWords(in input) ([]string, error) {
 	})
 	flags := in.texts("flags")
 	err := allowed.Parse(flags)
-	if err != nil || allowed.NArg() > 0 || allowed.ArgsLenAtDash() >= 0 {
+	if err != nil || allowed.NArg() > 0 || slices.Contains(flags, "--") {
 		f := invalid("nothing was started: flags takes those in advice", strings.Join(flags, " "), "--NAME=VALUE")
 		if err != nil {
 			f.Message += " (" + err.Error() + ")"
 		}
 		allowed.VisitAll(func(one *pflag.Flag) { f.Advice += fmt.Sprintf("--%s: %s\n", one.Name, one.Usage) })
+		f.Advice += faultTable()
 		return nil, f
 	}
 	command := in.texts("command")
@@ -67,6 +74,16 @@ func testWords(in input) ([]string, error) {
 		return nil, invalid("command names no program", mustJSON(command), `a list such as ["python3", "app.py"]`)
 	}
 	return slices.Concat(words, flags, []string{"--"}, command), nil
+}
+
+// faultTable is what --list-faults prints.
+func faultTable() string {
+	var table strings.Builder
+	list := scenarios.NewTestCommand()
+	list.SetOut(&table)
+	list.SetArgs([]string{"--list-faults"})
+	_ = list.Execute() // It only writes to the builder.
+	return strings.Join(strings.FieldsFunc(table.String(), func(r rune) bool { return r == ' ' }), " ")
 }
 
 func commandLine(words []string) string {

@@ -19,7 +19,8 @@ const (
 	handshake = `{"protocolVersion":"2025-11-25","capabilities":{},"clientInfo":{"name":"raw","version":"1"}}`
 	// stateless is the _meta of a request in revision 2026-07-28.
 	stateless = `"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28",` +
-		`"io.modelcontextprotocol/clientCapabilities":{},"io.modelcontextprotocol/clientInfo":{"name":"raw","version":"1"}}`
+		`"io.modelcontextprotocol/clientCapabilities":{},` +
+		`"io.modelcontextprotocol/clientInfo":{"name":"raw","version":"1"}}`
 )
 
 func request(id int, method, params string) string {
@@ -225,7 +226,8 @@ func TestAMistakeOfTheClientIsNoInternalError(t *testing.T) {
 		}
 	}
 	for _, uri := range []string{
-		"scenario://none", "scenario://soak/x", "run://none/summary.md", "run://one/summary.md", "skill://none/SKILL.md",
+		"scenario://none", "scenario://soak/x", "run://none/summary.md", "run://one/summary.md",
+		"skill://none/SKILL.md",
 		"skill://mcp/none.md", "skill://mcp/references/none.md", "other://x",
 	} {
 		expect("resources/read", `{"uri":"`+uri+`"}`, -32002)

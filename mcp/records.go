@@ -74,7 +74,8 @@ func recordTools() []tool {
 			doc: "Produce one record for each value, with acks=all.",
 			arguments: []argument{
 				topicArgument, partition,
-				{name: "values", kind: kindStrings, required: true, bytesMax: payloadMax, plain: true, mayBeEmpty: true},
+				{name: "values", kind: kindStrings, required: true, bytesMax: payloadMax,
+					plain: true, mayBeEmpty: true},
 				{name: "keys", kind: kindStrings, doc: "one for all, or one for each", bytesMax: payloadMax},
 				{name: "headers", kind: kindMap, plain: true},
 			},
@@ -125,7 +126,8 @@ func (s *Server) onKafka(ctx context.Context, in input, action string) (*adminv1
 func (s *Server) mayFromAnywhere(ctx context.Context, who *adminv1.GetAccessResponse, action string,
 	topic *adminv1.Topic) error {
 	may, err := s.admin.Access.Explain(ctx,
-		&adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: "topic:" + topic.GetKafkaName()})
+		&adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action,
+			Resource: "topic:" + topic.GetKafkaName()})
 	if err != nil || may.GetAllowed() || !who.GetEnabled() {
 		return err
 	}

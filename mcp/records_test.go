@@ -63,7 +63,8 @@ func TestRecordsAreWrittenAndReadBack(t *testing.T) {
 	t.Parallel()
 	cluster := newWithKafka(t, false)
 	var audit strings.Builder
-	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints, c.Audit = []string{cluster.url}, &audit }), revisions[1])
+	s := newTestServer(t, func(c *Config) { c.Endpoints, c.Audit = []string{cluster.url}, &audit })
+	c, _ := overPipes(t, s, revisions[1])
 	wrote := c.ok("records_write", map[string]any{
 		"name": "orders", "partition": 1, "values": []string{"private", ""}, "keys": []string{"k"},
 		"headers": map[string]string{"h": "\x1b[2J"},
@@ -72,7 +73,8 @@ func TestRecordsAreWrittenAndReadBack(t *testing.T) {
 		t.Errorf("wrote %s; audit log: %s", got, &audit)
 	}
 	got := string(mustJSON(c.ok(firstNext(wrote))["records"]))
-	if !strings.Contains(got, `"headers":[["h","\u001b[2J"]],"key":"k","offset":1`) || !strings.Contains(got, `"value":""`) {
+	if !strings.Contains(got, `"headers":[["h","\u001b[2J"]],"key":"k","offset":1`) ||
+		!strings.Contains(got, `"value":""`) {
 		t.Errorf("read %s", got)
 	}
 	for tool, wrong := range map[string][]map[string]any{

@@ -96,7 +96,8 @@ func (s *Server) caveat(at *target) string {
 		return " (cluster of run " + at.RunID + ")"
 	}
 	if run := s.lastRun.Load(); run != nil {
-		return fmt.Sprintf(" (cluster at %s, NOT that of run %s: for that, pass run_id)", strings.Join(at.Admin, ","), *run)
+		return fmt.Sprintf(" (cluster at %s, NOT that of run %s: for that, pass run_id)",
+			strings.Join(at.Admin, ","), *run)
 	}
 	return ""
 }
@@ -128,15 +129,17 @@ func (s *Server) onRun(id string) (*Server, *target, error) {
 	}
 	if len(endpoints.Admin) == 0 {
 		return nil, nil, &failure{
-			Code: codeUnreachable, Message: "no broker of run " + record.ID + " is up", Got: "none", Expected: "a broker",
-			Retry: true, Fix: &fix{Tool: "scenario_wait", Args: args, Why: "says where the run is"},
+			Code: codeUnreachable, Message: "no broker of run " + record.ID + " is up", Got: "none",
+			Expected: "a broker",
+			Retry:    true, Fix: &fix{Tool: "scenario_wait", Args: args, Why: "says where the run is"},
 		}
 	}
 	on := *s
 	on.config.Endpoints, on.config.TLS, on.config.Token = endpoints.Admin, nil, ""
 	authority := filepath.Join(dir, scenarios.CAFile)
 	if _, err := os.Stat(authority); err == nil {
-		if on.config.TLS, err = certs.ClientConfig(authority, filepath.Join(dir, scenarios.CertificateFile)); err != nil {
+		on.config.TLS, err = certs.ClientConfig(authority, filepath.Join(dir, scenarios.CertificateFile))
+		if err != nil {
 			return nil, nil, err
 		}
 	}

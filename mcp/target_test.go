@@ -21,7 +21,8 @@ func TestAdminToolsNameTheirClusterAndStayOnIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	body := c.ok("brokers_balance", nil)
-	if !strings.Contains(fmt.Sprint(body["cluster"]), own.url) || !strings.Contains(body["summary"].(string), "NOT that of run one") {
+	if !strings.Contains(fmt.Sprint(body["cluster"]), own.url) ||
+		!strings.Contains(body["summary"].(string), "NOT that of run one") {
 		t.Errorf("without run_id: %v, %v", body["cluster"], body["summary"])
 	}
 

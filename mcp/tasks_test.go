@@ -126,16 +126,19 @@ func TestAgentTasks(t *testing.T) {
 		rowOf(t, lesson["verbs"], "verb", "broker.kill")
 		rowOf(t, lesson["verbs"], "verb", "brokers.rebalance")
 		report := a.until("scenario_report", lesson)
-		if overlap := rowOf(t, report["rows"], "id", "kill_overlaps"); report["verdict"] != "pass" || overlap["status"] != "pass" {
+		overlap := rowOf(t, report["rows"], "id", "kill_overlaps")
+		if report["verdict"] != "pass" || overlap["status"] != "pass" {
 			t.Errorf("%v", report)
 		}
 		a.done(report["summary"])
 	})
 
-	for program, verdict := range map[string]string{"ignored_delivery_error": "fail", "ignored_delivery_error_fixed": "pass"} {
+	verdicts := map[string]string{"ignored_delivery_error": "fail", "ignored_delivery_error_fixed": "pass"}
+	for program, verdict := range verdicts {
 		t.Run("test "+program, func(t *testing.T) {
 			a := newAgent(t, ister, "--allow-commands")
-			args := map[string]any{"command": []string{build(t, "../examples/go/"+program)}, "input": "orders", "output": "invoices"}
+			args := map[string]any{"command": []string{build(t, "../examples/go/"+program)},
+				"input": "orders", "output": "invoices"}
 			report := a.until("scenario_report", a.ask(programName, args))
 			if report["verdict"] != verdict {
 				t.Fatalf("%v", report)
@@ -150,7 +153,8 @@ func TestAgentTasks(t *testing.T) {
 
 	t.Run("run scale-down and give the CV", func(t *testing.T) {
 		a := newAgent(t, ister)
-		report := a.until("scenario_report", a.ask("scenario_list", map[string]any{"about": "run scale-down and give the CV"}))
+		report := a.until("scenario_report", a.ask("scenario_list",
+			map[string]any{"about": "run scale-down and give the CV"}))
 		cv := rowOf(t, report["rows"], "id", "cv")
 		if _, err := strconv.ParseFloat(cv["observed"].(string), 64); err != nil || cv["aspect"] != "scale-down" {
 			t.Errorf("%v", cv)

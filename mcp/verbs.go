@@ -20,7 +20,7 @@ var scenarioFormat = []string{
 	"until: {path: OUTPUT, op, value, within} reads again until it holds. op is one of == != < <= > >=.",
 	"meanwhile: steps that run beside this step of an aspect. A guard that they overlapped is added.",
 	"A criterion or guard is {id, title, metric: STEP.OUTPUT, op, value}. An unmet guard makes the run inconclusive.",
-	"Optional: params: {NAME: {type, default, doc}}, deadline, cluster: {tls, links (for network.*), disk (for disk.*)}.",
+	"Optional: params: {NAME: {type, default, doc}}, deadline, cluster: {tls, links (network.*), disk (disk.*)}.",
 	"app.* and hand.run start programs: they need a server with --allow-commands.",
 }
 
@@ -104,7 +104,7 @@ func teachScenarios(_ context.Context, s *Server, in input) (*answer, error) {
 		}
 	}
 	if len(more) > 0 {
-		a.next = append(a.next, step{verbsName, map[string]any{"about": strings.Join(more, " ")}, "more verbs that fit"})
+		a.next = append(a.next, step{verbsName, map[string]any{"about": strings.Join(more, " ")}, "more that fit"})
 	}
 	a.body, a.summary = out, a.summary+plural(len(out.Verbs), "verb", "verbs")+"; name others in about"
 	return a, nil

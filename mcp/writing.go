@@ -66,7 +66,8 @@ func writeScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	dir := scenarios.OwnDir()
 	name, err := filepath.Rel(dir, file)
 	if err != nil || !filepath.IsLocal(name) {
-		return nil, invalid("this id is taken by "+file+", and only files in "+dir+" are written", shown.ID, "another id")
+		return nil, invalid("this id is taken by "+file+", and only files in "+dir+" are written",
+			shown.ID, "another id")
 	}
 	out := writtenScenario{Scenario: shown.ID, Saved: !in.yes("dry_run")}
 	if out.File, err = filepath.Abs(file); err != nil {

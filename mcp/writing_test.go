@@ -51,7 +51,8 @@ func TestAScenarioIsLearnedLintedSavedAndStarted(t *testing.T) {
 		for _, v := range lesson["verbs"].([]any) {
 			got = append(got, v.(map[string]any)["verb"].(string))
 		}
-		if lesson["shortened"] != nil || slices.ContainsFunc(want, func(v string) bool { return !slices.Contains(got, v) }) {
+		if lesson["shortened"] != nil || slices.ContainsFunc(want,
+			func(v string) bool { return !slices.Contains(got, v) }) {
 			t.Errorf("%q: got %v, want %v among them; shortened: %v", about, got, want, lesson["shortened"])
 		}
 	}
@@ -60,7 +61,8 @@ func TestAScenarioIsLearnedLintedSavedAndStarted(t *testing.T) {
 		t.Errorf("two verbs by name: %v", named)
 	}
 	wrong := c.fails(writeName, exampleWith("broker.kill", "broker.kil"), codeScenarioInvalid)
-	if got := fmt.Sprint(wrong["blockers"]); !strings.Contains(got, "line 24") || !strings.Contains(got, "broker.kill") {
+	got := fmt.Sprint(wrong["blockers"])
+	if !strings.Contains(got, "line 24") || !strings.Contains(got, "broker.kill") {
 		t.Errorf("problems: %s", got)
 	}
 	c.ok(writeName, map[string]any{"yaml": scenarioExample, "dry_run": true})
@@ -69,7 +71,8 @@ func TestAScenarioIsLearnedLintedSavedAndStarted(t *testing.T) {
 		t.Fatal("something was saved")
 	}
 	c.ok(firstNext(c.ok(firstNext(lesson))))
-	if got := fmt.Sprint(c.ok("scenario_list", map[string]any{"about": "rebalance crash"})); !strings.Contains(got, exampleFile) {
+	listed := c.ok("scenario_list", map[string]any{"about": "rebalance crash"})
+	if got := fmt.Sprint(listed); !strings.Contains(got, exampleFile) {
 		t.Errorf("it is not listed: %s", got)
 	}
 	must(t, os.WriteFile(exampleFile, []byte(scenarioExample+"unknown: key\n"), 0o644))
@@ -145,13 +148,17 @@ func TestAProgramRunsOnlyWhenAllowedAndPlanned(t *testing.T) {
 		return map[string]any{"command": []string{"./app", "a b"}, "input": "in", "output": "out", "flags": flags}
 	}
 	refused := inProject(t, Filter{}).fails(programName, with(), codeCommands)
-	if advice := refused["advice"].(string); !strings.Contains(advice, "ister test --input=in --output=out -- ./app 'a b'") {
+	advice := refused["advice"].(string)
+	if !strings.Contains(advice, "ister test --input=in --output=out -- ./app 'a b'") {
 		t.Errorf("advice: %s", advice)
 	}
 	c := inProject(t, Filter{AllowCommands: true})
-	for _, flags := range [][]string{{"--help"}, {"--broker-addr=127.0.0.1:1"}, {"--runs-dir=x"}, {"--", "x"}, {"--expect"}} {
+	for _, flags := range [][]string{
+		{"--help"}, {"--broker-addr=127.0.0.1:1"}, {"--runs-dir=x"}, {"--", "x"}, {"--expect"},
+	} {
 		body := c.fails(programName, with(flags...), codeInvalidArgument)
-		if !strings.Contains(body["advice"].(string), "--ordered: ") || body["shortened"] != nil {
+		if advice := body["advice"].(string); !strings.Contains(advice, "--ordered: ") ||
+			!strings.Contains(advice, "kill-after-commit") || body["shortened"] != nil {
 			t.Errorf("%v: %v", flags, body)
 		}
 	}

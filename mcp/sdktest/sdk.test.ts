@@ -86,7 +86,8 @@ for (const [name, serve] of Object.entries(transports)) {
         }
         const [client] = clients
         await records(client, `typescript ${name} ${mode}`)
-        await assert.rejects(client.readResource({ uri: 'scenario://none' }), ({ code }) => [-32002, -32602].includes(code))
+        const notFound = ({ code }: { code: number }) => [-32002, -32602].includes(code)
+        await assert.rejects(client.readResource({ uri: 'scenario://none' }), notFound)
         await assert.rejects(client.getPrompt({ name: 'run-soak', arguments: { aspect: 'none' } }), { code: -32602 })
         await listChanges(client, mode)
         assert.deepEqual(faults, [])

@@ -12,7 +12,8 @@ func TestUnreadPartitionsByKindOfGroup(t *testing.T) {
 	end := model.Offset(10)
 	for kind, want := range map[group.Kind]int{group.Classic: 4, group.Consumer: 4, group.Share: 1} {
 		o := group.Overview{Positions: []group.Position{
-			{TopicPartition: group.TopicPartition{Topic: "t", Partition: 2}, Committed: &group.Offset{Offset: 4}, End: &end},
+			{TopicPartition: group.TopicPartition{Topic: "t", Partition: 2},
+				Committed: &group.Offset{Offset: 4}, End: &end},
 		}}
 		o.Kind = kind
 		addUnread(im, &o)

@@ -164,6 +164,7 @@ aspects:
       - id: sending
         title: Start the producer and the consumer
         use: load.start
+        timeout: 2m # for two JVMs on a busy machine
         with: {id: move, client: "${params.client}", topics: "${topic.kafka_names}", rate: "${params.move_rate}", messages: "${params.messages}", hold_at: ["${params.messages / 2}", "${params.messages * 4 / 5}"]}
       - {id: half, title: Wait for half of the acknowledgements, use: load.wait, with: {load: "${sending.id}", acked: "${params.messages / 2}"}}
       - {id: go_on, title: "Let the producer send on, into the hand-over", use: load.release, with: {load: "${sending.id}", with_disturbance: true}}

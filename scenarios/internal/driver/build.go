@@ -86,6 +86,7 @@ func prepareJava(ctx context.Context, say func(string)) ([]string, error) {
 	})
 	return []string{
 		release.Java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		"-Xlog:disable", "-Xlog:all=warning:stderr", // The JVM's own warnings would go to the protocol's stream.
 		"-cp", release.ClassPath(dir), "example.Driver",
 	}, err
 }

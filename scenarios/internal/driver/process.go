@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/children"
@@ -25,8 +24,6 @@ import (
 const (
 	// lineMax bounds a line of a driver: the largest record of a load, in hexadecimal, and some words.
 	lineMax = 4 << 20
-	// readyWithin bounds the start of a driver, including that of a JVM on a busy machine.
-	readyWithin = time.Minute
 	// quotedLines is how much of a program's output an error quotes.
 	quotedLines = 8
 )
@@ -55,8 +52,6 @@ type process struct {
 
 // start returns once the driver is ready. handle gets each line after that, from one goroutine.
 func (p *Program) start(ctx context.Context, role string, c Config, handle func(line string) error) (*process, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
-	defer cancel()
 	settings, err := p.settings(ctx, c.Cluster)
 	if err != nil {
 		return nil, err
@@ -85,7 +80,7 @@ func (p *Program) start(ctx context.Context, role string, c Config, handle func(
 	}
 	d.close()
 	if ctx.Err() != nil {
-		return nil, fmt.Errorf("%s did not get ready; see %s: %w", d.name, d.log, context.Cause(ctx))
+		return nil, fmt.Errorf("%s did not get ready; see %s: %w", d.name, d.log, ctx.Err())
 	}
 	return nil, d.err
 }

@@ -1,8 +1,10 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,11 +47,30 @@ func (l *Load) startDrivers(ctx context.Context, metadata *kgo.Client) error {
 	for name, topic := range topics {
 		config.Partitions[name] = len(topic.Partitions)
 	}
-	if l.producer, err = l.config.Driver.Producer(ctx, config); err != nil || !l.config.Consume {
-		return err
+	// Side by side, since a JVM takes seconds to start.
+	var following sync.WaitGroup
+	var followErr error
+	if l.config.Consume {
+		following.Go(func() { l.follower, followErr = l.followByDriver(ctx, config) })
 	}
+	producer, err := l.config.Driver.Producer(ctx, config)
+	following.Wait()
+	if err == nil && followErr == nil {
+		l.producer = producer
+		return nil
+	}
+	if producer != nil {
+		producer.Close()
+	}
+	if l.follower != nil {
+		l.follower.close()
+	}
+	return cmp.Or(err, followErr)
+}
+
+func (l *Load) followByDriver(ctx context.Context, config driver.Config) (*follower, error) {
 	f := &follower{recorder: l.recorder, load: l.config.ID, next: map[history.Slot]int64{}, moved: make(chan struct{})}
-	f.driver, err = l.config.Driver.Consumer(ctx, config, func(r *kgo.Record) {
+	consumer, err := l.config.Driver.Consumer(ctx, config, func(r *kgo.Record) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		partition := kgo.FetchPartition{Partition: r.Partition, Records: []*kgo.Record{r}}
@@ -58,11 +79,10 @@ func (l *Load) startDrivers(ctx context.Context, metadata *kgo.Client) error {
 		f.moved = make(chan struct{})
 	})
 	if err != nil {
-		l.producer.Close()
-		return err
+		return nil, err
 	}
-	f.done, l.follower = f.driver.Done(), f
-	return nil
+	f.driver, f.done = consumer, consumer.Done()
+	return f, nil
 }
 
 // fail notes that a driver has ended by itself. Waits end with the first such error, and so does the complete read: a

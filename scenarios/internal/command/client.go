@@ -21,7 +21,8 @@ const clientParam = "client"
 func setClient(s *spec.Scenario, aspects []string, client string, params map[string]string) error {
 	i := slices.IndexFunc(s.Params, func(f spec.Field) bool { return f.Name == clientParam })
 	if i < 0 {
-		return &usageError{fmt.Errorf("--client does not go with %s, which has no parameter client", s.ID), "broker-scaling has"}
+		err := fmt.Errorf("--client does not go with %s, which has no parameter client", s.ID)
+		return &usageError{err, "broker-scaling has"}
 	}
 	if _, twice := params[clientParam]; twice {
 		return &usageError{errors.New("--client and --param client are both given"), "leave one out"}

@@ -96,7 +96,8 @@ func TestTheVerdictJudgesAForeignClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	python := fmt.Sprintf("#!/bin/sh\n[ \"$1\" = -c ] || %s=$2 exec '%s' -test.run='^TestDriverProcess$'\n", driverRole, self)
+	python := fmt.Sprintf("#!/bin/sh\n[ \"$1\" = -c ] || %s=$2 exec '%s' -test.run='^TestDriverProcess$'\n",
+		driverRole, self)
 	if err := os.WriteFile(filepath.Join(toolchains(t), "python3"), []byte(python), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,8 @@ func TestTheVerdictJudgesAForeignClient(t *testing.T) {
 	} {
 		t.Run(c.fault, func(t *testing.T) {
 			t.Setenv(driverFault, c.fault)
-			r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "--aspect", "reliable-topic-move", "--client", "python",
+			r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "--aspect", "reliable-topic-move",
+				"--client", "python",
 				"-p", "topics=4", "-p", "messages=80", "-p", "move_rate=200", "-p", "gap_max=60000")
 			told := fmt.Sprintf("%+v", r.Failures)
 			if c.exit == runfile.ExitPass {
@@ -142,7 +144,8 @@ func TestAClientThatCannotBeUsedIsRefusedBeforeTheRun(t *testing.T) {
 		{"kill-and-recover --client java", runfile.ExitUsage, "has no parameter client"},
 	} {
 		runs := filepath.Join(t.TempDir(), "runs")
-		code, _, errOut := scenario(t, fakecluster.Setup{}, append([]string{"run", "--runs-dir", runs}, strings.Fields(c.args)...)...)
+		args := append([]string{"run", "--runs-dir", runs}, strings.Fields(c.args)...)
+		code, _, errOut := scenario(t, fakecluster.Setup{}, args...)
 		if left, _ := os.ReadDir(runs); code != c.exit || !strings.Contains(errOut, c.want) || len(left) > 0 {
 			t.Errorf("%s: exit %d, want %d and %q; runs: %v\n%s", c.args, code, c.exit, c.want, left, errOut)
 		}

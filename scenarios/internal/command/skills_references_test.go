@@ -24,7 +24,8 @@ func TestSkillsGenWritesLinkedTablesToReferences(t *testing.T) {
 			t.Fatalf("%s: exit %d, want %d and %q\n%s%s", command, code, wantCode, want, out, errOut)
 		}
 	}
-	write("SKILL.md", "---\nname: small\ndescription: Small.\n---\n[a](references/criteria.md) [b](references/steps.md)\n")
+	write("SKILL.md", "---\nname: small\ndescription: Small.\n---\n"+
+		"[a](references/criteria.md) [b](references/steps.md)\n")
 	expect("check", 2, "the link references/steps.md leads nowhere")
 	expect("gen", 0, "small/references/criteria.md\nsmall/references/steps.md\n")
 	expect("check", 0, "1 skill is fine")

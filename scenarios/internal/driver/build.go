@@ -82,7 +82,8 @@ func prepareJava(ctx context.Context, say func(string)) ([]string, error) {
 				"(on Debian: apt install default-jdk-headless), or set JAVA_HOME to one", release.Java)
 		}
 		say("compiling the Java client, once")
-		return runIn(ctx, dir, javac, "--release", "17", "-proc:none", "-cp", release.ClassPath(), "-d", ".", "Driver.java")
+		return runIn(ctx, dir, javac, "--release", "17", "-proc:none",
+			"-cp", release.ClassPath(), "-d", ".", "Driver.java")
 	})
 	return []string{
 		release.Java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",

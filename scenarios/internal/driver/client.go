@@ -36,7 +36,8 @@ type promise struct {
 // Producer starts an idempotent producer. ctx bounds only the start.
 func (p *Program) Producer(ctx context.Context, c Config) (*Producer, error) {
 	producer := &Producer{
-		wake: make(chan struct{}, 1), ended: make(chan struct{}), pending: map[string]promise{}, idle: make(chan struct{}),
+		wake: make(chan struct{}, 1), ended: make(chan struct{}),
+		pending: map[string]promise{}, idle: make(chan struct{}),
 	}
 	close(producer.idle)
 	var err error

@@ -50,12 +50,14 @@ func (tree *Tree) tables(s skill) []table {
 			{"criteria", "Criteria of " + s.name, "Bounds are for the default parameters.", criteriaBlock(s.scenario)},
 			{
 				"steps", "Steps of " + s.name,
-				"`<...>` is the output of an earlier step. `ister mcp --toolsets " + s.scenario.ID + "` serves the MCP tools.",
+				"`<...>` is the output of an earlier step. " +
+					"`ister mcp --toolsets " + s.scenario.ID + "` serves the MCP tools.",
 				stepsBlock(s.scenario),
 			},
 		}
 	case s.file == File:
-		return []table{{topBlock, "All skills", "Paths are relative to the top skill's directory.", topRows(tree.skills)}}
+		const intro = "Paths are relative to the top skill's directory."
+		return []table{{topBlock, "All skills", intro, topRows(tree.skills)}}
 	}
 	return nil
 }

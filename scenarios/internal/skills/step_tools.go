@@ -53,7 +53,7 @@ func StepTools() ([]StepTool, error) {
 func stepToolOf(s *spec.Scenario, stage string, step *spec.Step) StepTool {
 	v, _ := verb.Lookup(step.Use) // the parser has looked it up
 	t := StepTool{
-		Name: stepTool(s.ID, step.ID), Scenario: s.ID, Stage: stage, Step: step.ID, Title: step.Title, Use: step.Use, Risk: string(v.Risk), Doc: v.Doc,
+		Name: stepTool(s.ID, step.ID), Scenario: s.ID, Stage: stage, Step: step.ID, Title: step.Title, Use: step.Use, Risk: string(step.Risk()), Doc: v.Doc,
 		Inputs: map[string]string{}, Otherwise: step.Otherwise, Outputs: v.Outputs.JSONSchema(),
 	}
 	if t.Title == "" {

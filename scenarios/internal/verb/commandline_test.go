@@ -76,13 +76,15 @@ func TestCommandsWithListsAndLoops(t *testing.T) {
 		{"cluster.preflight", with{"change": "decommission", "nodes": "[${a.id}, ${b.ids[1]}]"},
 			"ister admin cluster preflight decommission ${a.id} ${b.ids[1]}"},
 		{"cluster.preflight", with{"change": "upgrade"}, "ister admin cluster preflight upgrade"},
-		{"cluster.decommission", with{"brokers": "b2", "begin": "true"}, "ister admin cluster decommission <ids of b2>"},
+		{"cluster.decommission", with{"brokers": "b2", "begin": "true"},
+			"ister admin cluster decommission <ids of b2>"},
 		{"topic.delete", with{"name": "t"}, "ister admin topics delete t"},
 		{"topic.delete", with{"name": "t", "count": "${params.n}"},
 			"for i in $(seq ${params.n}); do ister admin topics delete t$i; done"},
 		{"topic.create", with{"name": "t", "like": "${params.like}", "retention_bytes": "9"},
 			"ister admin topics create t --dispatch-strategy reliable --partitions 1 --config retention.bytes=9"},
-		{"groups.start", with{"kinds": "eager", "members": "1"}, "kcat -b <broker> -G <each group of eager> <topics> &"},
+		{"groups.start", with{"kinds": "eager", "members": "1"},
+			"kcat -b <broker> -G <each group of eager> <topics> &"},
 	} {
 		v, _ := Lookup(c.verb)
 		if got := commandWith(v, c.with); got != c.want {

@@ -8,7 +8,13 @@ from functools import partial
 from typing import Any
 
 import confluent_kafka
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import (
+    OFFSET_BEGINNING,
+    Consumer,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
 
 METADATA_SECONDS = 30
 READY = f"ready confluent-kafka-python {confluent_kafka.version()[0]} (librdkafka {confluent_kafka.libversion()[0]})"

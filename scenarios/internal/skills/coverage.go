@@ -90,7 +90,7 @@ func (tree *Tree) checkText(s skill) spec.Problems {
 		}
 		for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 			word := m[1]
-			if filePath.MatchString(word) && !strings.HasPrefix(word, "runs/") && !tree.exists(path.Clean(word)) && !tree.exists(path.Join(path.Dir(s.file), word)) {
+			if filePath.MatchString(word) && !openPath(word) && !tree.exists(path.Clean(word)) && !tree.exists(path.Join(path.Dir(s.file), word)) {
 				problems = append(problems, s.problem(i+1, ruleSkillLink, fmt.Sprintf("there is no file %s", word), ""))
 			}
 			if tree.claimsTool(word) && !tree.tools[word] {
@@ -99,6 +99,11 @@ func (tree *Tree) checkText(s skill) spec.Problems {
 		}
 	}
 	return problems
+}
+
+// openPath reports a path that names no file of the tree: one of a run, or one with a placeholder such as NAME.
+func openPath(file string) bool {
+	return strings.HasPrefix(file, "runs/") || slices.ContainsFunc(strings.Split(file, "/"), capitals.MatchString)
 }
 
 // claimsTool: a word that begins as tools do. Without a table of tools nothing does.

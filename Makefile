@@ -125,8 +125,8 @@ pictures: build ## make the pictures in docs/operate/images again (needs chromiu
 	README_PICTURES=$(CURDIR)/docs/operate/images go test -tags browser -count=1 -run READMEPictures ./scenarios/internal/report
 
 .PHONY: mcp-e2e
-mcp-e2e: ## an MCP client drives a scenario on real brokers, step by step
-	go test -tags e2e -count=1 -timeout 5m -run ForeignClient ./mcp
+mcp-e2e: ## MCP clients on real brokers: a scenario step by step, and four tasks by what results suggest
+	go test -tags e2e -count=1 -timeout 15m -v -run 'ForeignClient|AgentTasks' ./mcp
 
 .PHONY: mcp-sdk
 mcp-sdk: build ## the official TypeScript and Python SDKs against the MCP server (needs Node.js, Python)
@@ -180,6 +180,10 @@ conformance-jvm: build ## the Java client, Kafka's tools, Streams and Connect, w
 .PHONY: clients
 clients: build ## the examples for Rust and Node.js, as their skills say (needs Cargo, librdkafka, Node.js 24 or micromamba)
 	./clients/try.sh bin/ister
+
+.PHONY: client-move
+client-move: build ## the reliable topic move with the Go, Python, Java and Rust libraries (needs confluent-kafka, a JDK, Maven, Cargo, librdkafka)
+	./clients/move.sh bin/ister
 
 .PHONY: examples
 examples: build ## ister test catches each bug in examples/ and passes its twin, SEEDS=10 times; QUICK=1, NAMES=regex (needs confluent-kafka, sqlite3, a JDK, Maven)

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 func brokerTools() []tool {
@@ -99,10 +100,7 @@ func showBalance(ctx context.Context, s *Server, _ input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	leaders := []int32{}
-	for _, l := range r.GetBalance().GetBrokers() {
-		leaders = append(leaders, l.GetLeaders())
-	}
+	leaders := xslices.Map(r.GetBalance().GetBrokers(), (*adminv1.Load).GetLeaders)
 	return message(r, fmt.Sprintf("Coefficient of variation of leaders: %s; leaders %v", variation(r.GetBalance()), leaders), step{"brokers_rebalance", map[string]any{}, "shows the plan that would even it out"})
 }
 

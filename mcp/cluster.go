@@ -3,12 +3,14 @@ package mcp
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/ops"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 var (
@@ -217,10 +219,8 @@ func planTransfer(ctx context.Context, s *Server, in input) (*effect, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, isVoter := in.id("node_id"), in.id("node_id") == 0
-	for _, voter := range status.GetVoters() {
-		isVoter = isVoter || voter == to
-	}
+	to := in.id("node_id")
+	isVoter := to == 0 || slices.Contains(status.GetVoters(), to)
 	e := &effect{what: map[string]any{"from": status.GetControllerId(), "to": to}, revision: status.GetPlacementRevision(), controller: status.GetControllerId()}
 	target := "any other voter"
 	if to != 0 {
@@ -251,12 +251,7 @@ func listOperations(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	live := 0
-	for _, op := range r.GetOperations() {
-		if !client.Ended(op.GetState()) {
-			live++
-		}
-	}
+	live := xslices.Count(r.GetOperations(), func(op *adminv1.Operation) bool { return !client.Ended(op.GetState()) })
 	return message(r, fmt.Sprintf("%s, %d live", plural(len(r.GetOperations()), "operation", "operations"), live))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/ops"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 var (
@@ -83,10 +84,7 @@ func blockedBy(message string, blockers []*adminv1.Finding, in input) *failure {
 	if len(blockers) == 0 {
 		return nil
 	}
-	var words []string
-	for _, f := range blockers {
-		words = append(words, f.GetMessage())
-	}
+	words := xslices.Map(blockers, (*adminv1.Finding).GetMessage)
 	r := ops.Blocked(message+": "+strings.Join(words, "; "), blockers)
 	r.Blockers = blockers
 	return refused(r, in)

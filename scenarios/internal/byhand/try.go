@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // State is how a line or a skill ended.
@@ -264,12 +266,9 @@ func uses(command, program string) bool {
 // environment of a try: that of this process, without what it says to Ister, and
 // with a home of its own. Caches of Go stay where they are.
 func (t *Tryer) environment(dir string) []string {
-	var env []string
-	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, "ISTER_") && !strings.HasPrefix(e, "BASH_ENV=") {
-			env = append(env, e)
-		}
-	}
+	env := xslices.Filter(os.Environ(), func(e string) bool {
+		return !strings.HasPrefix(e, "ISTER_") && !strings.HasPrefix(e, "BASH_ENV=")
+	})
 	if cache, err := os.UserCacheDir(); err == nil && os.Getenv("GOCACHE") == "" {
 		env = append(env, "GOCACHE="+filepath.Join(cache, "go-build"))
 	}

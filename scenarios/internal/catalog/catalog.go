@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/ister-mq/ister"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -21,10 +22,7 @@ func Names() []string {
 	if err != nil {
 		panic(err) // the pattern is constant
 	}
-	names := make([]string, len(files))
-	for i, f := range files {
-		names[i] = path.Base(path.Dir(f))
-	}
+	names := xslices.Map(files, func(f string) string { return path.Base(path.Dir(f)) })
 	slices.Sort(names)
 	return names
 }

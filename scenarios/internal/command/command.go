@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -177,10 +178,7 @@ recorded history, and leave the evidence in runs/<id>/.
 func exactly(words ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != len(words) {
-			wanted := strings.Join(words, " ")
-			if wanted == "" {
-				wanted = "no arguments"
-			}
+			wanted := cmp.Or(strings.Join(words, " "), "no arguments")
 			return &usageError{fmt.Errorf("%s takes %s, got %s", cmd.CommandPath(), wanted, count(len(args), "argument")), helpOf(cmd)}
 		}
 		return nil
@@ -213,16 +211,14 @@ var flagKinds = map[string]string{"int": "a whole number", "int64": "a whole num
 // flagError tells a mistake in a flag, and what would be none.
 func flagError(cmd *cobra.Command, err error) error {
 	hint := helpOf(cmd)
-	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "" {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 		if near := spec.Suggest(unknown.GetSpecifiedName(), names); strings.HasPrefix(near, "did you mean") {
 			hint = strings.Replace(near, "mean ", "mean --", 1) + " " + hint
 		}
 	}
-	var invalid *pflag.InvalidValueError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		if invalid.GetFlag().Value.Type() == "duration" {
 			err = fmt.Errorf("--%s %q is not a time: %w", invalid.GetFlag().Name, invalid.GetValue(), invalid.Unwrap())
 		} else if kind := flagKinds[invalid.GetFlag().Value.Type()]; kind != "" {

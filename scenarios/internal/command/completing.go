@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/setups"
 )
 
 // completer offers words for what a person has begun to type.
@@ -158,11 +160,7 @@ func stepWords(cmd *cobra.Command, s *spec.Scenario, _ string) []cobra.Completio
 
 // stateWords are the states of runs as one types them.
 func stateWords() []string {
-	var words []string
-	for _, state := range run.States {
-		words = append(words, strings.ReplaceAll(state, " ", "-"))
-	}
-	return words
+	return xslices.Map(run.States, func(state string) string { return strings.ReplaceAll(state, " ", "-") })
 }
 
 // setupWords are the setups of the scenario that this build has.
@@ -172,11 +170,7 @@ func (c *common) setupWords(_ *cobra.Command, s *spec.Scenario, _ string) []cobr
 
 // setupNames are the setups of this build.
 func (c *common) setupNames() []string {
-	var names []string
-	for _, setup := range c.setups {
-		names = append(names, setup.Name())
-	}
-	return names
+	return xslices.Map(c.setups, setups.Setup.Name)
 }
 
 // words offers the values of a flag that takes one of a few.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -79,10 +80,7 @@ func noScenario(name string, err error, own catalog.Found) error {
 
 // sameID says that several files have one id.
 func sameID(files []catalog.File) string {
-	paths := make([]string, len(files))
-	for i, f := range files {
-		paths[i] = spec.Named(f.Path)
-	}
+	paths := xslices.Map(files, func(f catalog.File) string { return spec.Named(f.Path) })
 	return fmt.Sprintf("%s have the same id %s", strings.Join(paths, " and "), spec.Named(files[0].ID))
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/internal/flagname"
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 )
 
@@ -96,10 +97,7 @@ func (p *proof) params(command []string) []string {
 		if runtime.GOOS == "windows" {
 			quote = platform.CmdWord
 		}
-		words := make([]string, len(command))
-		for i, word := range command {
-			words[i] = quote(word)
-		}
+		words := xslices.Map(command, quote)
 		text = strings.Join(words, " ")
 	}
 	topics := "topics=" + p.topics

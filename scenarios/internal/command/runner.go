@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/setups"
 )
@@ -14,11 +15,7 @@ func List() ([]Listed, error) {
 }
 
 func listedAll(all []known) []Listed {
-	listed := make([]Listed, len(all))
-	for i, k := range all {
-		listed[i] = k.Listed
-	}
-	return listed
+	return xslices.Map(all, func(k known) Listed { return k.Listed })
 }
 
 // Show describes a scenario.

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/byhand"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/skills"
@@ -254,12 +255,7 @@ func (t *tried) table(out io.Writer) {
 	fmt.Fprintln(w, "\nSKILL\tRESULT\tLINES\tCHECKED\tSECONDS\tNOT TRIED")
 	passed, without, lines, checked, skipped := 0, 0, 0, 0, 0
 	for _, r := range t.Skills {
-		sure := 0
-		for _, l := range r.Lines {
-			if l.Checked {
-				sure++
-			}
-		}
+		sure := xslices.Count(r.Lines, func(l byhand.LineResult) bool { return l.Checked })
 		var needs []string
 		for _, s := range r.NotTried {
 			skipped += s.Lines

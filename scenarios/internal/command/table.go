@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -67,11 +69,7 @@ func tablesOf(runs []*runfile.Run) []table {
 		of[r.Scenario] = append(of[r.Scenario], r)
 	}
 	slices.Sort(names)
-	tables := []table{}
-	for _, name := range names {
-		tables = append(tables, tableOf(of[name]))
-	}
-	return tables
+	return xslices.Map(names, func(name string) table { return tableOf(of[name]) })
 }
 
 func tableOf(runs []*runfile.Run) table {
@@ -268,10 +266,7 @@ func (t table) part(out io.Writer, from, to int) {
 		}
 		fmt.Fprintln(out, strings.TrimRight(text, " "))
 	}
-	names := make([]string, 0, to-from)
-	for _, column := range t.Runs[from:to] {
-		names = append(names, column.Name)
-	}
+	names := xslices.Map(t.Runs[from:to], func(column tableColumn) string { return column.Name })
 	line(" ", "", "want", names)
 	labels, cells := t.summary()
 	for i, label := range labels {
@@ -283,10 +278,7 @@ func (t table) part(out io.Writer, from, to int) {
 			aspect = row.Aspect
 			fmt.Fprintln(out, aspect)
 		}
-		texts := make([]string, 0, to-from)
-		for _, cell := range row.Cells[from:to] {
-			texts = append(texts, cell.text())
-		}
+		texts := xslices.Map(row.Cells[from:to], (*tableCell).text)
 		mark := " "
 		if row.Disagree {
 			mark = "!"
@@ -429,9 +421,7 @@ func (c *common) tabled(names []string, scenario string) (runs []*runfile.Run, e
 			continue
 		}
 		scenarios = append(scenarios, r.Scenario)
-		if scenario == "" {
-			scenario = r.Scenario
-		}
+		scenario = cmp.Or(scenario, r.Scenario)
 		if r.Scenario == scenario && newest[r.Setup] == nil {
 			newest[r.Setup] = r
 			runs = append(runs, r)
@@ -451,8 +441,5 @@ func (c *common) tabled(names []string, scenario string) (runs []*runfile.Run, e
 
 // orWord is text, or a word where there is none.
 func orWord(text, word string) string {
-	if text == "" {
-		return word
-	}
-	return text
+	return cmp.Or(text, word)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/report"
@@ -165,10 +166,7 @@ func judgePrograms(dir string) ([]report.Judged, error) {
 	if err != nil {
 		return nil, err
 	}
-	var steps []string
-	for _, p := range programs {
-		steps = append(steps, p.Step)
-	}
+	steps := xslices.Map(programs, func(p report.Judged) string { return p.Step })
 	if r, err := runfile.LoadRun(dir); err == nil { // a runner that was killed may have left no record
 		for _, p := range r.Programs {
 			steps = append(steps, p.Step)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -113,11 +114,7 @@ func (u *UnableError) Error() string {
 // others counts the further steps that need the same ability.
 func (u *UnableError) others(first Obstacle) int {
 	n := -1
-	for _, o := range u.Obstacles {
-		if o.Ability == first.Ability {
-			n++
-		}
-	}
+	n += xslices.Count(u.Obstacles, func(o Obstacle) bool { return o.Ability == first.Ability })
 	return n
 }
 

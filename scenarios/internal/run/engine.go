@@ -1,18 +1,19 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -184,9 +185,7 @@ func begin(options Options) (*engine, func(), error) {
 		return nil, nil, fmt.Errorf("make the list of events: %w", err)
 	}
 	e := &engine{options: options, dir: dir, start: now, log: runfile.NewEventLog(file, now, options.Show), mode: options.Pause, left: left}
-	if e.mode == "" {
-		e.mode = PauseNever
-	}
+	e.mode = cmp.Or(e.mode, PauseNever)
 	if options.From != "" && e.mode != PauseEach {
 		e.mode = PauseOnFailure
 	}
@@ -268,11 +267,7 @@ func repro(o Options) string {
 	for _, a := range o.Aspects {
 		words = append(words, "--aspect", a)
 	}
-	names := make([]string, 0, len(o.Params))
-	for name := range o.Params {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(o.Params))
 	for _, name := range names {
 		words = append(words, "--param", name+"="+o.Params[name])
 	}

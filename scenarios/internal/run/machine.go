@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -72,15 +73,8 @@ func startMachine(look func() cpuTime) *machine {
 
 func (m *machine) run(ctx context.Context) {
 	defer close(m.done)
-	ticker := time.NewTicker(machineEvery)
-	defer ticker.Stop()
 	before, bound := m.look(), memoryBound()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range sleep.Every(ctx, machineEvery) {
 		if err := overMemory(bound); err != nil {
 			m.exceeded(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/internal/atomicfile"
 	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/children"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/setups"
@@ -223,13 +224,9 @@ func end(ctx context.Context, dir string, cleaner setups.Cleaner, say func(strin
 func awaitRunner(ctx context.Context, runner runfile.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
 	for process.Same(runner.PID, runner.Started) {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return fmt.Errorf("the runner (process %d) has not ended: %w", runner.PID, ctx.Err())
+		if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
+			return fmt.Errorf("the runner (process %d) has not ended: %w", runner.PID, err)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,10 +74,7 @@ func commandOf(s *spec.Step, v *verb.Verb, with map[string]any) string {
 }
 
 func titleOf(s *spec.Step) string {
-	if s.Title != "" {
-		return s.Title
-	}
-	return s.Verb.Doc
+	return cmp.Or(s.Title, s.Verb.Doc)
 }
 
 func (e *engine) inputs(s *spec.Step) (map[string]any, error) {
@@ -162,12 +160,10 @@ func (e *engine) failureOf(s *spec.Step, err error) runfile.Failure {
 		Message: fmt.Sprintf("step %s (%s): %v", s.ID, s.Use, err), Expected: fmt.Sprintf("the step done within %s", s.Timeout), Observed: short(err.Error()),
 		Evidence: e.evidence(), Repro: e.record.Repro,
 	}
-	var condition *unmet
-	if errors.As(err, &condition) {
+	if condition, ok := errors.AsType[*unmet](err); ok {
 		f.Expected, f.Observed = condition.expected, condition.last+" "+condition.after
 	}
-	var deadline *pastDeadline
-	if errors.As(err, &deadline) { // whatever the step was about: it had no time
+	if deadline, ok := errors.AsType[*pastDeadline](err); ok { // whatever the step was about: it had no time
 		f.Expected = fmt.Sprintf("the run at its end within %s", deadline.limit)
 		f.Observed = fmt.Sprintf("step %s under way, %d more to come: %s", s.ID, len(e.left), f.Observed)
 	}

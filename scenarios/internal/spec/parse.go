@@ -14,6 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -99,10 +100,7 @@ func (r *reader) members(node *yaml.Node, what string, known ...string) map[stri
 		r.problem(node, RuleType, fmt.Sprintf("%s: want a mapping, got %s", what, nodeKind(node)), "")
 		return out
 	}
-	names := make([]string, len(known))
-	for i, k := range known {
-		names[i] = strings.TrimSuffix(k, "!")
-	}
+	names := xslices.Map(known, func(k string) string { return strings.TrimSuffix(k, "!") })
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
 		switch {

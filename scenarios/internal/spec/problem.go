@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/ister-mq/ister/internal/spelling"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Rule is the sort of a mistake: a stable word for tools.
@@ -81,11 +82,7 @@ type Problems []Problem
 
 // Error lists the problems, one a line.
 func (ps Problems) Error() string {
-	lines := make([]string, len(ps))
-	for i, p := range ps {
-		lines[i] = p.String()
-	}
-	return strings.Join(lines, "\n")
+	return strings.Join(xslices.Map(ps, Problem.String), "\n")
 }
 
 func (ps Problems) sorted() Problems {

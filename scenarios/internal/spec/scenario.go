@@ -1,10 +1,11 @@
 package spec
 
 import (
+	"maps"
 	"slices"
-	"sort"
 	"time"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -138,21 +139,12 @@ func (s *Scenario) LimitsOf(chosen []string) setups.Limits {
 
 // Aspect returns the named aspect.
 func (s *Scenario) Aspect(id string) (*Aspect, bool) {
-	for _, a := range s.Aspects {
-		if a.ID == id {
-			return a, true
-		}
-	}
-	return nil, false
+	return xslices.Find(s.Aspects, func(a *Aspect) bool { return a.ID == id })
 }
 
 // AspectIDs lists the aspects in order.
 func (s *Scenario) AspectIDs() []string {
-	ids := make([]string, len(s.Aspects))
-	for i, a := range s.Aspects {
-		ids[i] = a.ID
-	}
-	return ids
+	return xslices.Map(s.Aspects, func(a *Aspect) string { return a.ID })
 }
 
 // Stage is one aspect in the order of a run.
@@ -201,11 +193,7 @@ func (s *Scenario) ResolveParams(given map[string]string) (map[string]any, Probl
 	for _, f := range s.Params {
 		values[f.Name] = f.Default
 	}
-	names := make([]string, 0, len(given))
-	for name := range given {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(given))
 	for _, name := range names {
 		f, ok := object.Field(name)
 		if !ok {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Template is a YAML value that may hold ${expressions}. A scalar that is one
@@ -25,11 +27,7 @@ func (t *Template) String() string {
 	if !t.isList {
 		return t.text
 	}
-	parts := make([]string, len(t.list))
-	for i, item := range t.list {
-		parts[i] = item.String()
-	}
-	return "[" + strings.Join(parts, ", ") + "]"
+	return "[" + strings.Join(xslices.Map(t.list, (*Template).String), ", ") + "]"
 }
 
 // Eval computes the value. Errors name what has no value.
@@ -178,8 +176,7 @@ func (r *reader) expressionOf(node *yaml.Node, scope Scope) (*Template, Type) {
 }
 
 func hintOf(err error) string {
-	var h *hinted
-	if errors.As(err, &h) {
+	if h, ok := errors.AsType[*hinted](err); ok {
 		return h.hint
 	}
 	return ""

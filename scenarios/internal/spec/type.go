@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Kind is the sort of a value.
@@ -58,21 +59,12 @@ func (t Type) String() string {
 
 // Field returns the named member of an object type.
 func (t Type) Field(name string) (Field, bool) {
-	for _, f := range t.Fields {
-		if f.Name == name {
-			return f, true
-		}
-	}
-	return Field{}, false
+	return xslices.Find(t.Fields, func(f Field) bool { return f.Name == name })
 }
 
 // Names lists the members of an object type in order.
 func (t Type) Names() []string {
-	names := make([]string, 0, len(t.Fields))
-	for _, f := range t.Fields {
-		names = append(names, f.Name)
-	}
-	return names
+	return xslices.Map(t.Fields, func(f Field) string { return f.Name })
 }
 
 // assignable reports whether a value of type from may stand where to is wanted.

@@ -2,11 +2,14 @@ package spec
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Values at run time are int64, float64, bool, string, time.Duration, []any and
@@ -113,21 +116,10 @@ func Format(value any) string {
 	case time.Duration:
 		return v.String()
 	case []any:
-		parts := make([]string, len(v))
-		for i, item := range v {
-			parts[i] = Format(item)
-		}
-		return strings.Join(parts, " ")
+		return strings.Join(xslices.Map(v, Format), " ")
 	case map[string]any:
-		keys := make([]string, 0, len(v))
-		for k := range v {
-			keys = append(keys, k)
-		}
-		sort.Strings(keys)
-		parts := make([]string, len(keys))
-		for i, k := range keys {
-			parts[i] = k + "=" + Format(v[k])
-		}
+		keys := slices.Sorted(maps.Keys(v))
+		parts := xslices.Map(keys, func(k string) string { return k + "=" + Format(v[k]) })
 		return strings.Join(parts, " ")
 	default:
 		return fmt.Sprint(v)

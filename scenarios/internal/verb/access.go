@@ -81,11 +81,7 @@ func (e *Env) loggedIn(login client.Options) (*client.Client, error) {
 }
 
 func (e *Env) loggedInBy(secure *tls.Config, login client.Options) (*client.Client, error) {
-	for _, b := range e.Cluster.Brokers() {
-		if b.Running && b.Admin != "" {
-			login.Endpoints = append(login.Endpoints, b.Admin)
-		}
-	}
+	login.Endpoints = append(login.Endpoints, e.adminAddresses()...)
 	if len(login.Endpoints) == 0 {
 		return nil, errors.New("no broker that runs has an admin API")
 	}
@@ -290,8 +286,8 @@ func accessTry(ctx context.Context, env *Env, in accessTryInputs) (accessTryOutp
 		token := ""
 		if role != anonymous {
 			token = in.Logins[i]
-			at := strings.LastIndex(token, "-")
-			who.kafka = append(who.kafka, kgo.SASL(scram.Auth{User: token[:max(at, 0)], Pass: token[at+1:]}.AsSha256Mechanism()))
+			user, password := saslOf(token)
+			who.kafka = append(who.kafka, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 		}
 		var err error
 		if who.admin, err = env.as(token); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -103,12 +104,8 @@ func accessMisuse(ctx context.Context, env *Env, in accessMisuseInputs) (accessM
 		_, err = as.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
 		return err
 	}
-	wait := time.NewTimer(time.Until(short.GetInfo().GetExpiresAt().AsTime()) + clocksApart)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-	case <-ctx.Done():
-		return out, ctx.Err()
+	if err := sleep.For(ctx, time.Until(short.GetInfo().GetExpiresAt().AsTime())+clocksApart); err != nil {
+		return out, err
 	}
 	for _, try := range []struct {
 		what, want string

@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/ops"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -134,11 +135,8 @@ func since(start time.Time) float64 { return tenth(float64(time.Since(start).Mic
 func tenth(ms float64) float64 { return math.Round(ms*10) / 10 }
 
 func int64s(ids []int32) []int64 {
-	out := make([]int64, len(ids))
-	for i, id := range ids {
-		out[i] = int64(id)
-	}
-	sort.Slice(out, func(a, b int) bool { return out[a] < out[b] })
+	out := xslices.Map(ids, func(id int32) int64 { return int64(id) })
+	slices.Sort(out)
 	return out
 }
 

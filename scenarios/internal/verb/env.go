@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/setups"
@@ -153,6 +154,17 @@ func (e *Env) Admin() (*client.Client, error) {
 	return c, nil
 }
 
+// running lists the brokers whose processes run.
+func (e *Env) running() []setups.Broker {
+	return xslices.Filter(e.Cluster.Brokers(), func(b setups.Broker) bool { return b.Running })
+}
+
+// adminAddresses lists the admin APIs of the brokers that run.
+func (e *Env) adminAddresses() []string {
+	serving := xslices.Filter(e.running(), func(b setups.Broker) bool { return b.Admin != "" })
+	return xslices.Map(serving, func(b setups.Broker) string { return b.Admin })
+}
+
 func (e *Env) newAdmin(endpoints []string) (*client.Client, error) {
 	return client.New(client.Options{Endpoints: endpoints, TLS: e.TLS, Token: e.Token, Actor: "scenario:" + e.RunID, UnreachableFor: 5 * time.Second, RetryFor: 15 * time.Second})
 }
@@ -242,10 +254,7 @@ func (e *Env) brokerOf(ctx context.Context, id int64) (string, error) {
 	if known {
 		return name, nil
 	}
-	for _, b := range e.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range e.running() {
 		if got, err := e.nodeID(ctx, b.Name); err == nil && got == id {
 			return b.Name, nil
 		}

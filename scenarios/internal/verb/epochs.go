@@ -1,16 +1,19 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -112,14 +115,7 @@ func (w *epochWatch) ask(ctx context.Context, name, address string, secure *tls.
 		return // an address that the setup gave, so it does not happen
 	}
 	defer client.Close()
-	ticker := time.NewTicker(epochsEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range sleep.Every(ctx, epochsEvery) {
 		request := kmsg.NewPtrMetadataRequest()
 		for _, topic := range w.topics {
 			t := kmsg.NewMetadataRequestTopic()
@@ -139,11 +135,7 @@ func (w *epochWatch) note(broker string, answer *kmsg.MetadataResponse, err erro
 	if err != nil {
 		// It may come back as another process, which learns anew: what it says then
 		// may be older than what it said before.
-		for v := range w.newest {
-			if v.broker == broker {
-				delete(w.newest, v)
-			}
-		}
+		maps.DeleteFunc(w.newest, func(v view, _ int32) bool { return v.broker == broker })
 		return
 	}
 	w.out.Views++
@@ -182,9 +174,7 @@ func (w *epochWatch) add(broker string, t tenure, leader int32) {
 
 // fault keeps the first fault; w.mu is held.
 func (w *epochWatch) fault(format string, args ...any) {
-	if w.out.FirstFault == "" {
-		w.out.FirstFault = fmt.Sprintf(format, args...)
-	}
+	w.out.FirstFault = cmp.Or(w.out.FirstFault, fmt.Sprintf(format, args...))
 }
 
 func (w *epochWatch) close() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -54,10 +55,7 @@ func (e *Env) offline(t *adminv1.Topic) []string {
 		if p.GetLeader() != 0 {
 			continue
 		}
-		var ids []int64
-		for _, id := range p.GetReplicas() {
-			ids = append(ids, int64(id))
-		}
+		ids := xslices.Map(p.GetReplicas(), func(id int32) int64 { return int64(id) })
 		copies := "its copies are on "
 		if len(ids) == 1 {
 			copies = "its only copy is on "

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -160,15 +162,12 @@ func (f *faults) has(broker string, kinds ...kind) bool {
 }
 
 // of lists the faults of the kinds, of one broker or ("") of all.
-func (f *faults) of(broker string, kinds ...kind) (out []fault) {
+func (f *faults) of(broker string, kinds ...kind) []fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, x := range f.lasts {
-		if slices.Contains(kinds, x.kind) && (broker == "" || broker == x.broker) {
-			out = append(out, x)
-		}
-	}
-	return out
+	return xslices.Filter(f.lasts, func(x fault) bool {
+		return slices.Contains(kinds, x.kind) && (broker == "" || broker == x.broker)
+	})
 }
 
 // begin does a fault and records that it lasts. What fails may have been done in
@@ -347,10 +346,7 @@ func pick(ctx context.Context, env *Env, in pickInputs) (pickOutputs, error) {
 	if len(candidates) == 0 {
 		return pickOutputs{}, fmt.Errorf("no broker is the %s now: look at `ister admin cluster status`", in.Role)
 	}
-	seed := in.Seed
-	if seed == 0 {
-		seed = env.Seed
-	}
+	seed := cmp.Or(in.Seed, env.Seed)
 	id := candidates[rand.New(rand.NewPCG(uint64(seed), 2)).IntN(len(candidates))]
 	out := pickOutputs{NodeID: id, Controller: id == now.Controller, Leads: in.Topic != "" && id == where.Leader, Epoch: where.Epoch, Others: []string{}}
 	if out.Name, err = env.brokerOf(ctx, id); err != nil {
@@ -380,16 +376,8 @@ func candidatesOf(role string, now statusOutputs, where topicOutputs) []int64 {
 	case "any":
 		return now.Active
 	}
-	var followers, quiet []int64
-	for _, id := range where.Replicas {
-		if id != where.Leader {
-			followers = append(followers, id)
-			if id != now.Controller {
-				quiet = append(quiet, id)
-			}
-		}
-	}
-	if len(quiet) > 0 {
+	followers := xslices.Filter(where.Replicas, func(id int64) bool { return id != where.Leader })
+	if quiet := xslices.Filter(followers, func(id int64) bool { return id != now.Controller }); len(quiet) > 0 {
 		return quiet
 	}
 	return followers

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -116,12 +118,7 @@ func groupsStart(ctx context.Context, env *Env, in groupsStartInputs) (groupsOut
 func (e *Env) groupsOf(loadID string) ([]*load.Group, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var out []*load.Group
-	for _, g := range e.groups {
-		if g.LoadID() == loadID {
-			out = append(out, g)
-		}
-	}
+	out := xslices.Filter(e.groups, func(g *load.Group) bool { return g.LoadID() == loadID })
 	if len(out) == 0 {
 		return nil, fmt.Errorf("no consumer group reads load %s: start them with groups.start", loadID)
 	}
@@ -149,11 +146,7 @@ func groupsWait(ctx context.Context, env *Env, in groupsWaitInputs) (groupsWaitO
 		})
 	}
 	waiting.Wait()
-	for _, one := range errs {
-		if err == nil {
-			err = one
-		}
-	}
+	err = cmp.Or(errs...)
 	out := groupsWaitOutputs{TookMS: since(start)}
 	for _, g := range groups {
 		back := g.CommitsBack()

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -121,12 +122,7 @@ func runByHand(ctx context.Context, env *Env, in handInputs, out *handOutputs) e
 
 // variables tell a command about the run.
 func (e *Env) variables(topics []string) []string {
-	var admin []string
-	for _, b := range e.Cluster.Brokers() {
-		if b.Running && b.Admin != "" {
-			admin = append(admin, b.Admin)
-		}
-	}
+	admin := e.adminAddresses()
 	var login []string
 	// A cluster that was attached to has no such files, and the environment says how to log in there.
 	if dir, err := filepath.Abs(e.Dir); e.TLS != nil && err == nil && exists(filepath.Join(dir, CAFile)) {
@@ -195,11 +191,7 @@ func watchPartitions(ctx context.Context, env *Env, topics []string) (*watch, er
 // compare notes what differs from the first look.
 func (w *watch) compare(now placement) {
 	w.looks++
-	partitions := make([]string, 0, len(now))
-	for p := range now {
-		partitions = append(partitions, p)
-	}
-	sort.Strings(partitions)
+	partitions := slices.Sorted(maps.Keys(now))
 	for _, p := range partitions {
 		if before, known := w.first[p]; known && before != now[p] && w.changed[p] == "" {
 			w.changed[p] = fmt.Sprintf("%s: %s -> %s", p, before, now[p])

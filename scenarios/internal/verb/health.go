@@ -46,12 +46,7 @@ func init() {
 
 func clusterHealth(ctx context.Context, env *Env, _ none) (healthOutputs, error) {
 	out := healthOutputs{Status: string(health.NotKnown), First: "none", Remedy: "none", Codes: []string{}, Named: []string{}, Failed: []string{}, Versions: []string{}}
-	var endpoints []string
-	for _, b := range env.Cluster.Brokers() {
-		if b.Running && b.Admin != "" {
-			endpoints = append(endpoints, b.Admin)
-		}
-	}
+	endpoints := env.adminAddresses()
 	if len(endpoints) == 0 {
 		return out, errors.New("no broker runs")
 	}
@@ -70,8 +65,7 @@ func (out *healthOutputs) fill(r health.Report) {
 		&out.Brokers: r.Brokers, &out.BrokersAlive: r.BrokersAlive, &out.Voters: r.Voters, &out.VotersAlive: r.VotersAlive, &out.Offline: r.Offline, &out.UnderReplicated: r.UnderReplicated,
 	} {
 		if from != nil {
-			value := int64(*from)
-			*to = &value
+			*to = new(int64(*from))
 		}
 	}
 	for _, c := range r.Checks {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,12 +20,7 @@ import (
 // or it was attached to by its Kafka addresses alone.
 func (e *Env) kafkaOnly() bool {
 	brokers := e.Cluster.Brokers()
-	for _, b := range brokers {
-		if b.Admin != "" {
-			return false
-		}
-	}
-	return len(brokers) > 0
+	return len(brokers) > 0 && !slices.ContainsFunc(brokers, func(b setups.Broker) bool { return b.Admin != "" })
 }
 
 // kafkaAdmin is a client of the Kafka protocol's own administration; close it.
@@ -218,7 +213,5 @@ func placementOf(ctx context.Context, admin *kadm.Client, topics []string) (plac
 }
 
 func sorted(ids []int32) []int32 {
-	out := append([]int32(nil), ids...)
-	sort.Slice(out, func(a, b int) bool { return out[a] < out[b] })
-	return out
+	return slices.Sorted(slices.Values(ids))
 }

@@ -265,13 +265,7 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 		Sent: int64(v.Sent), Acked: int64(v.Acked), Failed: int64(v.Failed), Unknown: int64(v.Unknown), UnknownVisible: int64(v.UnknownVisible),
 		InLog: int64(v.InLog), Received: int64(v.Received), Partitions: int64(v.Partitions), Violations: int64(v.Violations()), Offsets: extents(v),
 	}
-	sum := func(checks ...verdict.Check) int64 {
-		total := 0
-		for _, c := range checks {
-			total += v.Counts[c]
-		}
-		return int64(total)
-	}
+	sum := counter(v)
 	out.AckedMissing = sum(verdict.AckedLost)
 	out.OffsetErrors = sum(verdict.OffsetMismatch, verdict.OffsetReused)
 	out.OffsetGaps = sum(verdict.OffsetGap)
@@ -331,4 +325,14 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 		ProduceGapMS: tenth(w.ProduceGapMS), ConsumeGapMS: tenth(w.ConsumeGapMS), P99MS: tenth(w.P99MS), LastedMS: tenth(lasted),
 		AtLeast: atLeast,
 	}, err
+}
+
+// counter gives a function that sums up how often checks of a verdict were violated.
+func counter(v *verdict.Verdict) func(...verdict.Check) int64 {
+	return func(checks ...verdict.Check) (sum int64) {
+		for _, c := range checks {
+			sum += int64(v.Counts[c])
+		}
+		return sum
+	}
 }

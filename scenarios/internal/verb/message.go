@@ -3,6 +3,8 @@ package verb
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -138,11 +140,7 @@ func (e *Env) stream(id string, make bool) (*load.Stream, error) {
 		return s, nil
 	}
 	if !make {
-		var known []string
-		for name := range e.streams {
-			known = append(known, name)
-		}
-		sort.Strings(known)
+		known := slices.Sorted(maps.Keys(e.streams))
 		return nil, fmt.Errorf("no stream is called %s (there are: %s)", id, strings.Join(known, ", "))
 	}
 	if e.streams == nil {
@@ -255,12 +253,7 @@ func messageCompare(ctx context.Context, env *Env, in compareInputs) (compareOut
 	if err != nil {
 		return out, err
 	}
-	count := func(checks ...verdict.Check) (sum int64) {
-		for _, c := range checks {
-			sum += int64(v.Counts[c])
-		}
-		return sum
-	}
+	count := counter(v)
 	out = compareOutputs{
 		Acked: int64(v.Acked), Failed: int64(v.Failed), Unknown: int64(v.Unknown), InLog: int64(v.InLog), Partitions: int64(v.Partitions), Offsets: extents(v),
 		Missing: count(verdict.AckedLost), Foreign: count(verdict.Phantom, verdict.Corrupt), FailedVisible: count(verdict.FailedVisible),

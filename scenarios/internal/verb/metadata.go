@@ -80,10 +80,7 @@ func metadataCompare(ctx context.Context, env *Env, in metadataInputs) (metadata
 	var first []string
 	firstName := ""
 	views := map[string]bool{}
-	for _, b := range env.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range env.running() {
 		out.Asked++
 		answer, err := metadataOf(ctx, load.Bootstrap{Addresses: []string{b.Kafka}, TLS: env.TLS}, in.Topics)
 		if err != nil {
@@ -139,8 +136,7 @@ func viewOf(m *kmsg.MetadataResponse) []string {
 		lines = append(lines, fmt.Sprintf("topic %s id %s error %d", topicName(t), hex.EncodeToString(t.TopicID[:]), t.ErrorCode))
 		sort.Slice(t.Partitions, func(a, b int) bool { return t.Partitions[a].Partition < t.Partitions[b].Partition })
 		for _, p := range t.Partitions {
-			isr := append([]int32(nil), p.ISR...)
-			sort.Slice(isr, func(a, b int) bool { return isr[a] < isr[b] })
+			isr := sorted(p.ISR)
 			lines = append(lines, fmt.Sprintf("partition %s/%d leader %d epoch %d replicas %v in sync %v error %d", topicName(t), p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, isr, p.ErrorCode))
 		}
 	}

@@ -78,10 +78,6 @@ func orchestrate(ctx context.Context, env *Env, within time.Duration, change fun
 	})
 	out.TookMS = since(start)
 	env.forgetNodes() // a pod may have become another broker
-	for _, b := range env.Cluster.Brokers() {
-		if b.Running {
-			out.Ready++
-		}
-	}
+	out.Ready = int64(len(env.running()))
 	return out, err
 }

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -63,10 +65,7 @@ func brokerProbe(ctx context.Context, env *Env, _ none) (probeOutputs, error) {
 	versions, ids := map[string]bool{}, map[int64]bool{}
 	var identities []string
 	firstView, firstName := "", ""
-	for _, b := range env.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range env.running() {
 		out.Count++
 		out.ports(ctx, b, env.TLS)
 		s, err := askStatus(ctx, env, b.Name)
@@ -114,10 +113,7 @@ func (out *probeOutputs) ports(ctx context.Context, b setups.Broker, secure *tls
 	} else {
 		out.Kafka++
 	}
-	address := b.Metrics
-	if address == "" {
-		address = b.Admin
-	}
+	address := cmp.Or(b.Metrics, b.Admin)
 	page, err := getPage(ctx, address+"/metrics", secure)
 	switch {
 	case err != nil:
@@ -185,58 +181,48 @@ func askStatus(ctx context.Context, env *Env, name string) (*adminv1.GetStatusRe
 // question is one read of the admin API.
 type question struct {
 	name string
-	ask  func(context.Context, *client.Client) error
+	ask  func(context.Context, *client.Client) (any, error)
 }
 
 func readQuestions(brokers []int64, topics []string) []question {
 	all := []question{
-		{"cluster status", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-			return err
+		{"cluster status", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
 		}},
-		{"cluster members", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
-			return err
+		{"cluster members", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
 		}},
-		{"cluster operations list", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{})
-			return err
+		{"cluster operations list", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{})
 		}},
-		{"cluster moves", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Operations.ListMoves(ctx, &adminv1.ListMovesRequest{All: true})
-			return err
+		{"cluster moves", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Operations.ListMoves(ctx, &adminv1.ListMovesRequest{All: true})
 		}},
-		{"brokers list", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
-			return err
+		{"brokers list", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
 		}},
-		{"brokers leader-broker", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Brokers.GetLeaderBroker(ctx, &adminv1.GetLeaderBrokerRequest{})
-			return err
+		{"brokers leader-broker", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Brokers.GetLeaderBroker(ctx, &adminv1.GetLeaderBrokerRequest{})
 		}},
-		{"brokers balance", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
-			return err
+		{"brokers balance", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
 		}},
-		{"topics list", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
-			return err
+		{"topics list", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
 		}},
-		{"namespaces list", func(ctx context.Context, c *client.Client) error {
-			_, err := c.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
-			return err
+		{"namespaces list", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
 		}},
 	}
 	for _, id := range brokers {
-		all = append(all, question{fmt.Sprintf("drain certificate of node %d", id), func(ctx context.Context, c *client.Client) error {
-			_, err := c.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: int32(id)})
-			return err
+		name := fmt.Sprintf("drain certificate of node %d", id)
+		all = append(all, question{name, func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: int32(id)})
 		}})
 	}
 	for _, name := range topics[:min(len(topics), describedMax)] {
-		all = append(all, question{"topics describe " + name, func(ctx context.Context, c *client.Client) error {
-			_, err := c.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: name})
-			return err
+		all = append(all, question{"topics describe " + name, func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: name})
 		}})
 	}
 	return all
@@ -259,16 +245,10 @@ func adminRead(ctx context.Context, env *Env, _ none) (adminReadOutputs, error) 
 	if err != nil {
 		return out, fmt.Errorf("list topics: %w", err)
 	}
-	var topics []string
-	for _, t := range listed.GetTopics() {
-		topics = append(topics, t.GetName())
-	}
+	topics := xslices.Map(listed.GetTopics(), (*adminv1.Topic).GetName)
 	questions := readQuestions(now.Brokers, topics)
 	out.Kinds = int64(len(questions))
-	for _, b := range env.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range env.running() {
 		one, err := env.AdminOf(b.Name)
 		if err != nil {
 			return out, err
@@ -284,7 +264,7 @@ func adminRead(ctx context.Context, env *Env, _ none) (adminReadOutputs, error) 
 func (out *adminReadOutputs) put(ctx context.Context, c *client.Client, broker string, q question) {
 	start := time.Now()
 	out.Asked++
-	if err := q.ask(ctx, c); err != nil {
+	if _, err := q.ask(ctx, c); err != nil {
 		out.Failed = append(out.Failed, fmt.Sprintf("%s: %s: %v", broker, q.name, err))
 		return
 	}

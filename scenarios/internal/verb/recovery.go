@@ -136,12 +136,7 @@ func (e *Env) healed(ctx context.Context) error {
 		if err != nil {
 			return false, err.Error(), nil
 		}
-		running := 0
-		for _, b := range e.Cluster.Brokers() {
-			if b.Running {
-				running++
-			}
-		}
+		running := len(e.running())
 		return int(now.ActiveCount) >= running && now.UnderReplicated == 0 && now.Offline == 0,
 			fmt.Sprintf("%d of %d brokers are active, %d partitions are under-replicated", now.ActiveCount, running, now.UnderReplicated), nil
 	})

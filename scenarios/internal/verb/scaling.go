@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/ops"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -129,11 +130,7 @@ func (e *Env) activeBrokers(ctx context.Context, ids []int64) error {
 func countOf(all, some []int64) int {
 	n := 0
 	for _, id := range some {
-		for _, other := range all {
-			if id == other {
-				n++
-			}
-		}
+		n += xslices.Count(all, func(other int64) bool { return id == other })
 	}
 	return n
 }

@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -250,12 +251,7 @@ func (s *soak) judge(ctx context.Context, l *load.Load, recorder *history.Record
 	out := &s.out
 	out.Windows++
 	out.Sent, out.Acked, out.Unknown, out.InLog = out.Sent+int64(v.Sent), out.Acked+int64(v.Acked), out.Unknown+int64(v.Unknown), out.InLog+int64(v.InLog)
-	count := func(checks ...verdict.Check) (n int64) {
-		for _, c := range checks {
-			n += int64(v.Counts[c])
-		}
-		return n
-	}
+	count := counter(v)
 	out.AckedMissing += count(verdict.AckedLost)
 	out.Duplicates += count(verdict.LogDuplicate)
 	out.OrderBreaks += count(verdict.ProducerOrder, verdict.KeyOrder, verdict.RealTimeOrder, verdict.EpochRegress, verdict.StaleEpochAck)
@@ -294,9 +290,7 @@ func (s *soak) watch(ctx context.Context) error {
 	if err != nil || now == nil {
 		return err
 	}
-	if s.first == nil {
-		s.first = now
-	}
+	s.first = cmp.Or(s.first, now)
 	memory, files := tenth(now.memoryMB-s.first.memoryMB), tenth(now.files-s.first.files)
 	s.out.MemoryMB, s.out.OpenFiles, s.out.MemoryGrowth, s.out.OpenFilesMore = &now.memoryMB, &now.files, &memory, &files
 	return nil
@@ -304,16 +298,11 @@ func (s *soak) watch(ctx context.Context) error {
 
 // victim is a broker that the seed chooses among those that run.
 func (s *soak) victim() (string, error) {
-	var names []string
-	for _, b := range s.env.Cluster.Brokers() {
-		if b.Running {
-			names = append(names, b.Name)
-		}
-	}
-	if len(names) == 0 {
+	running := s.env.running()
+	if len(running) == 0 {
 		return "", errors.New("no broker runs")
 	}
-	return names[s.rng.IntN(len(names))], nil
+	return running[s.rng.IntN(len(running))].Name, nil
 }
 
 // some is a time up to a bound, at least a quarter of it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -113,12 +114,7 @@ func soakTransfer(ctx context.Context, s *soak) (string, error) {
 	if err != nil {
 		return "the controller", err
 	}
-	var others []int64
-	for _, id := range now.Voters {
-		if id != now.Controller {
-			others = append(others, id)
-		}
-	}
+	others := xslices.Filter(now.Voters, func(id int64) bool { return id != now.Controller })
 	if len(others) == 0 {
 		return "the controller", errors.New("there is no other voter")
 	}
@@ -185,10 +181,7 @@ type usage struct{ memoryMB, files float64 }
 func (e *Env) usage(ctx context.Context) (*usage, error) {
 	var sum usage
 	told := 0.0
-	for _, b := range e.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range e.running() {
 		page, err := getPage(ctx, b.Metrics+"/metrics", e.TLS)
 		if err != nil {
 			return nil, fmt.Errorf("metrics of %s: %w", b.Name, err)

@@ -3,11 +3,13 @@ package verb
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -214,11 +216,7 @@ func scaleIn(ctx context.Context, env *Env, in scaleInInputs) (scaleInOutputs, e
 
 func (out *scaleInOutputs) read(r *adminv1.ScaleIn) {
 	out.State, out.Safe, out.Removed = stateName(r.GetState()), r.GetSafeToRemove(), r.GetRemoved()
-	out.Leaders, out.Replicas, out.Blockers, out.Codes = int64(r.GetLeaders()), int64(r.GetReplicas()), int64(len(r.GetBlockers())), ""
-	for i, b := range r.GetBlockers() {
-		if i > 0 {
-			out.Codes += ", "
-		}
-		out.Codes += b.GetCode() + " " + b.GetObject()
-	}
+	out.Leaders, out.Replicas, out.Blockers = int64(r.GetLeaders()), int64(r.GetReplicas()), int64(len(r.GetBlockers()))
+	codes := xslices.Map(r.GetBlockers(), func(b *adminv1.Finding) string { return b.GetCode() + " " + b.GetObject() })
+	out.Codes = strings.Join(codes, ", ")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/load"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -43,12 +44,7 @@ func (e *Env) readersOf(loadID string) (groups []*load.Group, processors []*load
 	groups, _ = e.groupsOf(loadID) // The only error is that there is none.
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, t := range e.transfers {
-		if t.Source().ID() == loadID {
-			processors = append(processors, t)
-		}
-	}
-	return groups, processors
+	return groups, xslices.Filter(e.transfers, func(t *load.Transfers) bool { return t.Source().ID() == loadID })
 }
 
 func stopConsumers(ctx context.Context, env *Env, in consumersStopInputs) (applicationsOutputs, error) {

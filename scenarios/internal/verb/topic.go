@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -153,11 +155,7 @@ func TopicsOf(use string, with map[string]any) []string {
 	if err := spec.FromValue(call.with, &in); err != nil {
 		return nil
 	}
-	var names []string
-	for _, name := range in.names() {
-		names = append(names, kafkaName(name))
-	}
-	return names
+	return xslices.Map(in.names(), kafkaName)
 }
 
 func topicCreate(ctx context.Context, env *Env, in createInputs) (createOutputs, error) {
@@ -324,17 +322,11 @@ func topicMove(ctx context.Context, env *Env, in moveInputs) (moveOutputs, error
 		return out, err
 	}
 	out.To, out.EpochAfter, out.After, out.OwnerChanged = after.Leader, after.Epoch, after.Replicas, after.Leader != before.Leader
-	for _, id := range before.Replicas {
-		out.WasReplica = out.WasReplica || id == after.Leader
-	}
+	out.WasReplica = slices.Contains(before.Replicas, after.Leader)
 	out.Summary = fmt.Sprintf("leader %s -> %s, replicas %s -> %s", env.label(out.From), env.label(out.To), env.labels(out.Before), env.labels(out.After))
 	return out, nil
 }
 
 func (e *Env) labels(ids []int64) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = e.label(id)
-	}
-	return strings.Join(names, "+")
+	return strings.Join(xslices.Map(ids, e.label), "+")
 }

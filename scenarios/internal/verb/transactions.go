@@ -163,7 +163,7 @@ func transactionsVerify(ctx context.Context, env *Env, in transactionsInputs) (t
 	if err != nil {
 		return transactionsVerifyOutputs{}, err
 	}
-	count := func(c verdict.Check) int64 { return int64(v.Counts[c]) }
+	count := counter(v)
 	out := transactionsVerifyOutputs{
 		Transactions: int64(v.Transactions), Entries: int64(v.InLog), Looks: int64(v.StableLooks), SumChanges: count(verdict.SumChanged),
 		NeverProcessed: count(verdict.NeverProcessed), Twice: count(verdict.ProcessedTwice), Torn: count(verdict.TransactionTorn),

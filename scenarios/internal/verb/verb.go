@@ -3,11 +3,12 @@ package verb
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -46,11 +47,7 @@ func (Registry) Signature(name string) (spec.Signature, bool) {
 
 // Names implements spec.Verbs.
 func (Registry) Names() []string {
-	names := make([]string, 0, len(registry))
-	for name := range registry {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(registry))
 	return names
 }
 
@@ -178,11 +175,7 @@ var noteOutput = regexp.MustCompile(`\{(\w+)\}`)
 
 // outputsOf lists the outputs that a note names.
 func outputsOf(note string) []string {
-	var names []string
-	for _, m := range noteOutput.FindAllStringSubmatch(note, -1) {
-		names = append(names, m[1])
-	}
-	return names
+	return xslices.Map(noteOutput.FindAllStringSubmatch(note, -1), func(m []string) string { return m[1] })
 }
 
 // Note is a short summary of what the verb returned.

@@ -43,10 +43,7 @@ func init() {
 func clusterStop(ctx context.Context, env *Env, in wholeStopInputs) (wholeOutputs, error) {
 	start := time.Now()
 	out := wholeOutputs{Brokers: []string{}}
-	for _, b := range env.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range env.running() {
 		if _, err := env.stopBroker(ctx, b.Name, in.Grace); err != nil {
 			return out, err
 		}
@@ -62,10 +59,7 @@ func (out *wholeOutputs) ended(name string, start time.Time) {
 func clusterKill(ctx context.Context, env *Env, _ none) (wholeOutputs, error) {
 	start := time.Now()
 	out := wholeOutputs{Brokers: []string{}}
-	for _, b := range env.Cluster.Brokers() {
-		if !b.Running {
-			continue
-		}
+	for _, b := range env.running() {
 		if err := env.killBroker(ctx, b.Name); err != nil {
 			return out, err
 		}

@@ -116,6 +116,8 @@ func defaultTemplate(id place) string {
 func (s *source) check(setting string) error {
 	const templateDraws, keys = 1000, 8
 	draws, wanted := len(s.samples), false
+	var document any // of the last input
+	found := map[string]bool{}
 	if draws == 0 {
 		draws = templateDraws
 	}
@@ -130,6 +132,16 @@ func (s *source) check(setting string) error {
 			return &SettingError{setting, err}
 		}
 		wanted = wanted || in.want.Max != 0
+		document, _ = decodeJSON(in.record.Value) // Text has no fields.
+		for _, c := range s.wants.conditions {
+			_, has := lookup(document, c.field)
+			found[c.field] = found[c.field] || has
+		}
+	}
+	for _, c := range s.wants.conditions {
+		if !found[c.field] {
+			return mistake("where", "no input has the field %s; of the last one, %s", c.field, fieldsOf(document))
+		}
 	}
 	if !wanted {
 		setting = "fan_out"

@@ -159,6 +159,9 @@ func (a *App) examine(r *replica, s intercept.Status) *finding {
 		return &finding{what: fmt.Sprintf("asks for topic %s, but the input is %s", listed(others), input), suspicious: true}
 	case fetches && len(s.Subscribed) == 0 && !s.Member: // It assigns partitions itself.
 		return nil
+	case !s.Member && fetches:
+		return &finding{what: "has left its consumer group or was expelled, and has not rejoined, though its process " +
+			"still runs" + lastError(s)}
 	case !s.Member:
 		return &finding{what: "has connected, but has not joined a consumer group or fetched from " + input + lastError(s)}
 	case !s.Stable:

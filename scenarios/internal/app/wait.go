@@ -71,6 +71,12 @@ func (a *App) stalled(what string, about *replica) {
 	a.halt("the program has stalled")
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	for _, f := range slices.Backward(a.faults) {
+		if f.Step != "" {
+			what += "; the last fault was " + f.Kind
+			break
+		}
+	}
 	a.stall = cmp.Or(a.stall, what+".\n"+about.log.ending())
 }
 

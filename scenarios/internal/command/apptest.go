@@ -109,7 +109,7 @@ func NewTestCommand() *cobra.Command {
 
 func (t *appTest) run(cmd *cobra.Command, command []string) error {
 	if err := oneOf("format", t.output, "text", "json"); err != nil {
-		return err
+		return &usageError{err, "-o is the format here; the output topic is --output"}
 	}
 	if t.list {
 		return t.listFaults(cmd.OutOrStdout())

@@ -56,7 +56,9 @@ func (p *testPlan) chooseFaults(names []string, setup setups.Setup) error {
 			i := slices.Index(known, member)
 			if i < 0 {
 				hint := "ister test --list-faults names them"
-				if near := spec.Suggest(member, known); strings.HasPrefix(near, "did you mean") {
+				// The shortest first, since the first name that begins alike is taken.
+				byLength := slices.SortedStableFunc(slices.Values(known), func(a, b string) int { return len(a) - len(b) })
+				if near := spec.Suggest(member, byLength); strings.HasPrefix(near, "did you mean") {
 					hint = near + " " + hint
 				}
 				return &usageError{fmt.Errorf("--faults: no fault is called %s", spec.Named(member)), hint}

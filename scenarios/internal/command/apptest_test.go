@@ -67,6 +67,7 @@ func TestMistakesInATestAreToldBeforeAnythingStarts(t *testing.T) {
 		topics + "--expect exactly_once -- SELF":         "did you mean exactly-once",
 		topics + "--copies 0 -- SELF":                    "--copies: 0 is below the minimum 1",
 		topics + "--faults rebalanse -- SELF":            "did you mean rebalance",
+		topics + "--faults kil -- SELF":                  "did you mean kill?",
 		topics + "--faults none,kill -- SELF":            "none alone",
 		topics + "--faults kill-broker --brokers 1 SELF": "it needs 3 brokers",
 		topics + "--sample missing.json -- SELF":         "--sample: open missing.json",

@@ -87,8 +87,12 @@ func (v *ProgramView) stepEnded(row ProgramRow, s *runfile.Step) {
 	case s.Outputs["hit"] == false:
 		mark, color = "miss", yellow
 	}
+	room := v.t.width - before
+	if !v.t.live { // A file or a CI log has no right edge.
+		room = lineBytesMax
+	}
 	line := fmt.Sprintf("  %s %5.1fs  %s  %s", v.t.paint(color, mark), float64(v.tookMS)/1000, pad(row.Name, nameWidth),
-		v.t.paint(dim, clip(detail, v.t.width-before)))
+		v.t.paint(dim, clip(detail, room)))
 	v.t.line("%s", strings.TrimRight(line, " "))
 	v.tookMS = 0
 }

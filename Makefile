@@ -190,7 +190,7 @@ examples: build ## ister test catches each bug in examples/ and passes its twin,
 	go test -tags examples -count=1 -timeout 0 -v ./examples -args $(if $(QUICK),-quick) -names '$(value NAMES)' -seeds $(if $(filter file,$(origin SEEDS)),10,$(SEEDS))
 
 .PHONY: fixtures
-fixtures: build ## the examples of the pytest fixture and the JUnit extension (needs pytest, confluent-kafka, a JDK, Maven)
+fixtures: build ## the examples of the pytest fixture and the JUnit extension (needs python3-venv, a JDK, Maven)
 	./clients/fixtures.sh bin/ister
 
 .PHONY: fuzz

@@ -20,12 +20,11 @@ var rawParsers = []string{
 // notFromUsers are the places whose calls of rawParsers read something else. A key that ends in a slash is a directory
 // with all below it; any other is a pattern of files.
 var notFromUsers = map[string]string{
-	"internal/userinput/":  "it is the parser",
-	"clients/":             "examples that stand alone",
-	"cmd/internal/":        "tools of this repository",
-	"internal/devcluster/": "its own file of ports",
-	"internal/platform/":   "directories and files of the system",
-	"setups/":              "ledgers, logs and files of the system",
+	"internal/userinput/": "it is the parser",
+	"clients/":            "examples that stand alone",
+	"cmd/internal/":       "tools of this repository",
+	"internal/platform/":  "directories and files of the system",
+	"setups/":             "ledgers, logs and files of the system",
 
 	"admin/backup/":                          "objects of a backup",
 	"admin/cli/health.go":                    "its own JSON, on the way to YAML",
@@ -44,6 +43,8 @@ var notFromUsers = map[string]string{
 	"scenarios/internal/children/":           "files of a run and of the system",
 	"scenarios/internal/command/detached.go": "the log of a run",
 	"scenarios/internal/command/load.go":     "reads a bounded file for spec.Parse, which decodes it",
+	"scenarios/internal/driver/process.go":   "the log of a driver",
+	"scenarios/internal/report/logs.go":      "times in the logs of brokers",
 	"scenarios/internal/skills/install.go":   "compares what it installed",
 	"scenarios/internal/byhand/":             "what commands printed",
 	"scenarios/internal/history/":            "files of a run",

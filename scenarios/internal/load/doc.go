@@ -12,6 +12,7 @@
 //	driver.go       a producer and a reader in another language
 //	read.go         the following reader and the complete read
 //	group.go        consumer groups that read a load
+//	group_rebalance.go a rebalance that lasts until a fault has hit
 //	group_share.go  the same for share groups
 //	transfers.go    processors that read a load and write in transactions
 //	move.go         stopping all of these, and going on in another cluster

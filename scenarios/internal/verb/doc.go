@@ -21,6 +21,7 @@
 //	stages.go        cluster.preflight, onboarding and scale-in: by stages
 //	scaling.go       broker.join, cluster.decommission: without a hand
 //	app*.go          app.*: the user's own program, fed, disturbed and judged
+//	protocol.go      protocol.*: faults in front of the user's program, at moments of the Kafka protocol
 //	applications.go  clients that run during a restore
 //	backup.go        backup.*, broker.wipe, groups.position: the worst day, and after it
 //	replicas.go      cluster.racks, replicas.*: on which racks replicas are, and whether they hold the same

@@ -8,12 +8,16 @@ import (
 )
 
 // count compares the number of each input's outputs with what it wants.
-func (j *judge) count() {
+// It also validates the inputs: at a million records, one more pass over them costs more than the checks.
+func (j *judge) count() error {
 	var parts []string // reused
 	var firstMissing *Input
 	indistinct := 0
 	for i := range int32(len(j.Inputs)) {
 		in, outputs := &j.Inputs[i], j.outputsOf(i)
+		if err := in.validate(); err != nil {
+			return err
+		}
 		if in.Outcome == Aborted || in.Want == None {
 			j.forbid(i)
 			continue
@@ -58,6 +62,7 @@ func (j *judge) count() {
 		j.doubt("duplicates cannot be told from the several outputs of %s: name what tells one input's outputs apart, "+
 			"or their number", plural(indistinct, "input"))
 	}
+	return nil
 }
 
 // forbid reports an input that must have no output and has one.
@@ -104,7 +109,7 @@ func (j *judge) duplicated(i int32, extra int) {
 // lost reports an input that lacks outputs if they can no longer come, and says whether it did.
 func (j *judge) lost(i int32, has int) bool {
 	in := &j.Inputs[i]
-	committed := in.Offset >= 0 && j.partition(in.Position).committed > in.Offset
+	committed := in.Offset >= 0 && j.sourceOf[i].committed > in.Offset
 	if !j.Settled {
 		if committed {
 			j.v.Overdue++
@@ -182,10 +187,12 @@ func (j *judge) neighborsOf(input int32) neighbors {
 		return j.neighbors[input]
 	}
 	j.neighbors = make([]neighbors, len(j.Inputs))
-	for i := range j.Inputs {
+	for _, p := range j.partitions {
+		p.inputs = make([]located, 0, p.inputCount)
+	}
+	for i, p := range j.sourceOf {
 		j.neighbors[i] = neighbors{none, none}
 		if in := &j.Inputs[i]; in.Offset >= 0 {
-			p := j.partition(in.Position)
 			p.inputs = append(p.inputs, located{in.Offset, int32(i)})
 		}
 	}

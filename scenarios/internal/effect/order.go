@@ -10,26 +10,31 @@ import (
 
 // keyOrder is what one output topic holds of one input key so far.
 type keyOrder struct {
+	// The input with the highest offset, and its first output. source is nil before the key's first output.
+	source *partition
+	offset int64
+	newest int32
+
 	partition int32 // of its outputs
-	newest    int32 // the first output of the input with the highest offset
-	seen      bool
-	spread    bool // its outputs are in several partitions, between which there is no order
+	spread    bool  // its outputs are in several partitions, between which there is no order
 }
 
 // order reports each input whose first output comes after that of a later input with the same key. Only first
 // outputs count, since a replay repeats earlier ones.
 func (j *judge) order() {
 	keyOf := intern.First(len(j.Inputs), func(i int) string { return j.Inputs[i].Key })
-	var topics []string
-	for o := range j.Outputs {
-		if topic := j.Outputs[o].Topic; !slices.Contains(topics, topic) {
-			topics = append(topics, topic)
+	keyCount := int32(0) // Keys are numbered densely, so that their state stays in the processor's cache.
+	for i, first := range keyOf {
+		if int(first) == i {
+			keyOf[i], keyCount = keyCount, keyCount+1
+		} else {
+			keyOf[i] = keyOf[first]
 		}
 	}
 	reported := make([]bool, len(j.Inputs))
 	compared := 0
-	for _, topic := range topics {
-		compared += j.orderIn(topic, keyOf, reported)
+	for _, topic := range j.outputTopics {
+		compared += j.orderIn(topic, keyOf, make([]keyOrder, keyCount), reported)
 	}
 	if compared == 0 {
 		j.doubt("no two inputs with outputs have the same key, so their order was not tested")
@@ -38,8 +43,7 @@ func (j *judge) order() {
 }
 
 // orderIn checks one output topic, and returns how many pairs of outputs it compared.
-func (j *judge) orderIn(topic string, keyOf []int32, reported []bool) (compared int) {
-	keys := make([]keyOrder, len(j.Inputs))
+func (j *judge) orderIn(topic string, keyOf []int32, keys []keyOrder, reported []bool) (compared int) {
 	seen := make([]bool, len(j.Inputs))
 	type overtaking struct{ late, early int32 }
 	var overtakings []overtaking
@@ -52,8 +56,8 @@ func (j *judge) orderIn(topic string, keyOf []int32, reported []bool) (compared 
 		if in.Key == "" || in.Offset < 0 || in.Outcome == Aborted || in.Want == None {
 			continue
 		}
-		if !key.seen {
-			*key, seen[i] = keyOrder{partition: out.Partition, newest: int32(o), seen: true}, true
+		if key.source == nil {
+			key.partition = out.Partition
 		}
 		if key.partition != out.Partition && !key.spread {
 			key.spread, anySpread = true, true
@@ -64,16 +68,15 @@ func (j *judge) orderIn(topic string, keyOf []int32, reported []bool) (compared 
 			continue
 		}
 		seen[i] = true
-		newest := &j.Inputs[j.inputOf[key.newest]]
 		// Inputs have an order only within a partition; a key moves when its topic gets more partitions.
-		if newest.Topic == in.Topic && newest.Partition == in.Partition {
+		if key.source == j.sourceOf[i] {
 			compared++
-			if in.Offset < newest.Offset {
+			if in.Offset < key.offset {
 				overtakings = append(overtakings, overtaking{int32(o), key.newest})
 				continue
 			}
 		}
-		key.newest = int32(o)
+		key.source, key.offset, key.newest = j.sourceOf[i], in.Offset, int32(o)
 	}
 	if anySpread && !j.Settled {
 		return compared // what looks like a first output may repeat one in a partition that is not yet read

@@ -28,6 +28,8 @@ func earlier(a, b time.Time) time.Time {
 type trace struct {
 	partitions map[Position]*partition // by topic and partition, with offset 0
 	copies     map[string]*copyTrace
+	// sourceOf is the partition of each input.
+	sourceOf []*partition
 	// usesCommits: the program keeps its offsets in Kafka.
 	usesCommits bool
 	// staged: it also consumes other topics than the inputs', so an input's deliveries and commits do not bound the
@@ -42,7 +44,8 @@ type partition struct {
 	writes     spans[*Write]
 	commits    []appliedCommit // by time
 	committed  int64           // now; 0 without a commit
-	inputs     []located       // by offset; only once neighborsOf has run
+	inputCount int
+	inputs     []located // by offset; only once neighborsOf has run
 }
 
 type located struct {
@@ -71,13 +74,17 @@ type copyTrace struct {
 func newTrace(e *Evidence) *trace {
 	t := &trace{
 		partitions: map[Position]*partition{}, copies: map[string]*copyTrace{}, hitBy: map[string]*Fault{},
-		usesCommits: len(e.Commits) > 0,
+		sourceOf: make([]*partition, len(e.Inputs)), usesCommits: len(e.Commits) > 0,
 	}
 	var topics []string
 	for i := range e.Inputs {
-		if topic := e.Inputs[i].Topic; !slices.Contains(topics, topic) {
-			topics = append(topics, topic)
+		in := &e.Inputs[i]
+		if i > 0 && in.Partition == e.Inputs[i-1].Partition && in.Topic == e.Inputs[i-1].Topic {
+			t.sourceOf[i] = t.sourceOf[i-1]
+		} else if t.sourceOf[i] = t.partition(in.Position); !slices.Contains(topics, in.Topic) {
+			topics = append(topics, in.Topic)
 		}
+		t.sourceOf[i].inputCount++
 	}
 	for i := range e.Deliveries {
 		d := &e.Deliveries[i]

@@ -87,7 +87,8 @@ type judge struct {
 	*trace
 	v *Verdict
 
-	inputOf []int32 // by output; none for an unknown id
+	outputTopics []string
+	inputOf      []int32 // by output; none for an unknown id
 	// The outputs of input i are grouped[starts[i]:starts[i+1]], in the order of the evidence.
 	starts, grouped []int32
 
@@ -112,7 +113,9 @@ func Judge(e *Evidence) (*Verdict, error) {
 	if !e.Settled {
 		j.doubt("the program had not finished when the evidence was taken")
 	}
-	j.count()
+	if err := j.count(); err != nil {
+		return nil, err
+	}
 	if e.Ordered {
 		j.order()
 	}
@@ -156,14 +159,15 @@ func (j *judge) join() error {
 		if i < inputs {
 			return j.Inputs[i].ID
 		}
-		return j.Outputs[i-inputs].ID
+		out := &j.Outputs[i-inputs]
+		if !slices.Contains(j.outputTopics, out.Topic) {
+			j.outputTopics = append(j.outputTopics, out.Topic)
+		}
+		return out.ID
 	})
 	for i := range j.Inputs {
-		if int(first[i]) != i {
+		if int(first[i]) != i && j.Inputs[i].ID != "" {
 			return fmt.Errorf("two inputs have the id %s: ids must be unique", quote(j.Inputs[i].ID))
-		}
-		if err := j.Inputs[i].validate(); err != nil {
-			return err
 		}
 	}
 	j.inputOf, j.starts = first[inputs:], make([]int32, inputs+1)

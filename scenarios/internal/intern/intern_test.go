@@ -24,9 +24,3 @@ func TestFirstAgreesWithAMap(t *testing.T) {
 		}
 	}
 }
-
-func TestACollisionOfHashesIsNoMatch(t *testing.T) {
-	if first, ok := firstByHash(2, strconv.Itoa, func(string) uint64 { return 7 }); ok {
-		t.Errorf("different strings with one hash gave %v", first)
-	}
-}

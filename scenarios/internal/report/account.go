@@ -259,7 +259,7 @@ func (a *account) addBrokerViolations(h *history.History, dir fs.FS) error {
 		if subject := slices.IndexFunc(e.Entries, func(entry Entry) bool { return entry.Subject }); subject >= 0 {
 			at, lost := e.Entries[subject].at, e.finding.Check == verdict.AckedLost
 			if d := nearestDisturbance(h, at, lost); d != nil {
-				v.Fault, v.FaultStep, at = oneLine(d.Step), d.Step, max(at, d.Start)
+				v.Fault, v.FaultStep, at = "step "+oneLine(d.Step), d.Step, max(at, d.Start)
 				if k := slices.IndexFunc(a.Timeline, func(x runfile.Incident) bool { return x.Step == d.Step }); k >= 0 {
 					a.Timeline[k].Violations++
 				}

@@ -1,23 +1,12 @@
 package verdict
 
-import (
-	"sort"
-
-	"github.com/ister-mq/ister/scenarios/internal/history"
-)
+import "github.com/ister-mq/ister/scenarios/internal/history"
 
 // delivery runs the checks of what consumers were given.
 func (j *judge) delivery() {
-	plain := map[string][]*history.Receive{}  // by consumer
-	shared := map[string][]*history.Receive{} // by subscription
-	for i := range j.h.Receives {
-		r := &j.h.Receives[i]
-		if r.Subscription == "" {
-			plain[r.Consumer] = append(plain[r.Consumer], r)
-		} else {
-			shared[r.Subscription] = append(shared[r.Subscription], r)
-		}
-	}
+	all := j.receives
+	plain := grouped(len(all), func(i int) (string, sighting, bool) { return all[i].Consumer, all[i], all[i].Subscription == "" })
+	shared := grouped(len(all), func(i int) (string, sighting, bool) { return all[i].Subscription, all[i], all[i].Subscription != "" })
 	if len(j.h.Receives) == 0 {
 		j.delivered("any reader", nil) // One that got nothing at all has no name in the history.
 	}
@@ -25,11 +14,7 @@ func (j *judge) delivery() {
 		j.sessions(name, plain[name])
 		j.delivered(name, plain[name])
 	}
-	acks := map[string][]*history.Ack{}
-	for i := range j.h.Acks {
-		a := &j.h.Acks[i]
-		acks[a.Subscription] = append(acks[a.Subscription], a)
-	}
+	acks := grouped(len(j.h.Acks), func(i int) (string, *history.Ack, bool) { return j.h.Acks[i].Subscription, &j.h.Acks[i], true })
 	for _, name := range sortedKeys(shared) {
 		j.subscription(name, shared[name], acks[name])
 		j.delivered(name, shared[name])
@@ -38,7 +23,7 @@ func (j *judge) delivery() {
 
 // sessions checks that within one session a plain reader's offsets go up by 1; where there are
 // transactions or compaction, that they go up.
-func (j *judge) sessions(consumer string, receives []*history.Receive) {
+func (j *judge) sessions(consumer string, receives []sighting) {
 	type lane struct {
 		slot    history.Slot
 		session int
@@ -55,17 +40,17 @@ func (j *judge) sessions(consumer string, receives []*history.Receive) {
 
 // delivered checks that everything in the log was given to the reader. It says
 // something only for a drained read.
-func (j *judge) delivered(reader string, receives []*history.Receive) {
+func (j *judge) delivered(reader string, receives []sighting) {
 	if !j.read.Drained {
 		return
 	}
-	got := map[place]bool{}
+	got := make([]bool, j.places)
 	for _, r := range receives {
-		got[place{r.Slot, r.Offset}] = true
+		got[r.place] = true
 	}
 	for _, slot := range j.slots {
 		for _, r := range j.log[slot] {
-			if !got[place{slot, r.Offset}] {
+			if !got[r.place] {
 				j.found(NeverDelivered, slot, r.Offset, "offset %d of %s was never given to %s", r.Offset, slotName(slot), reader)
 			}
 		}
@@ -74,51 +59,41 @@ func (j *judge) delivered(reader string, receives []*history.Receive) {
 
 // subscription checks deliveries against the acknowledgements of the consumers
 // that share it.
-func (j *judge) subscription(name string, receives []*history.Receive, acks []*history.Ack) {
-	given := map[place][]*history.Receive{}
-	for _, r := range receives {
-		at := place{r.Slot, r.Offset}
-		given[at] = append(given[at], r)
+func (j *judge) subscription(name string, receives []sighting, acks []*history.Ack) {
+	// The fate of an offset has the index of its first delivery.
+	type fate struct {
+		ackedAt, nackedAt, givenAt int64 // the first ack, the last nack, the last delivery
+		acked, nacked, doubtful    bool  // doubtful: an ack had no answer
 	}
-	ackedAt := map[place]int64{}  // first ack
-	nackedAt := map[place]int64{} // last nack
-	doubtful := map[place]bool{}  // an ack had no answer
-	for _, a := range acks {
-		at := place{a.Slot, a.Offset}
-		if a.Unknown {
-			doubtful[at] = true
+	fates := make([]fate, len(receives))
+	ofReceive, ofAck := firstOfBoth(len(receives), func(i int) place { return placeOf(receives[i].Receive) },
+		len(acks), func(i int) place { return place{acks[i].Slot, acks[i].Offset} })
+	for i, a := range acks {
+		if int(ofAck[i]) >= len(fates) {
+			continue // never delivered
+		}
+		if f := &fates[ofAck[i]]; a.Unknown {
+			f.doubtful = true
 		} else if a.Nack {
-			nackedAt[at] = max(nackedAt[at], a.At)
-		} else if first, ok := ackedAt[at]; !ok || a.At < first {
-			ackedAt[at] = a.At
+			f.nacked, f.nackedAt = true, max(f.nackedAt, a.At)
+		} else if !f.acked || a.At < f.ackedAt {
+			f.acked, f.ackedAt = true, a.At
 		}
 	}
-	places := make([]place, 0, len(given))
-	for at := range given {
-		places = append(places, at)
+	for i, r := range receives {
+		f := &fates[ofReceive[i]]
+		f.givenAt = r.At
+		if int(ofReceive[i]) != i && !r.Redelivered {
+			j.found(DeliveryDuplicate, r.Slot, r.Offset, "offset %d of %s was given to %s again without the redelivery mark", r.Offset, slotName(r.Slot), name)
+		}
+		if f.acked && r.At > f.ackedAt {
+			j.found(AckedRedelivered, r.Slot, r.Offset, "offset %d of %s was acknowledged by %s and given to it again", r.Offset, slotName(r.Slot), name)
+		}
 	}
-	sort.Slice(places, func(a, b int) bool {
-		if places[a].slot != places[b].slot {
-			return slotLess(places[a].slot, places[b].slot)
-		}
-		return places[a].offset < places[b].offset
-	})
-	for _, at := range places {
-		deliveries := given[at]
-		for i, r := range deliveries {
-			if i > 0 && !r.Redelivered {
-				j.found(DeliveryDuplicate, at.slot, at.offset, "offset %d of %s was given to %s again without the redelivery mark", at.offset, slotName(at.slot), name)
-			}
-			if acked, ok := ackedAt[at]; ok && r.At > acked {
-				j.found(AckedRedelivered, at.slot, at.offset, "offset %d of %s was acknowledged by %s and given to it again", at.offset, slotName(at.slot), name)
-			}
-		}
-		_, acked := ackedAt[at]
-		if j.read.Drained && !acked && !doubtful[at] {
-			last := deliveries[len(deliveries)-1].At
-			if nacked, ok := nackedAt[at]; !ok || nacked >= last {
-				j.found(NotRedelivered, at.slot, at.offset, "offset %d of %s was not acknowledged by %s and never given to it again", at.offset, slotName(at.slot), name)
-			}
+	for i, r := range receives {
+		f := &fates[i]
+		if int(ofReceive[i]) == i && j.read.Drained && !f.acked && !f.doubtful && (!f.nacked || f.nackedAt >= f.givenAt) {
+			j.found(NotRedelivered, r.Slot, r.Offset, "offset %d of %s was not acknowledged by %s and never given to it again", r.Offset, slotName(r.Slot), name)
 		}
 	}
 }

@@ -9,6 +9,7 @@
 //
 //	doc.go                 this page
 //	verdict.go             checks, findings, Judge
+//	index.go               the numbering of sends and offsets, which keeps the checks linear
 //	safety.go              what the log and its readers must never show
 //	delivery.go            what consumers with acknowledgements must never see
 //	transactions.go        what transactions that process records must never show

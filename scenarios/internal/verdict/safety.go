@@ -3,10 +3,13 @@ package verdict
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/intern"
 )
 
 // safety runs every check of the log itself.
@@ -15,10 +18,10 @@ func (j *judge) safety() {
 		j.extent(slot)
 		j.epochs(slot)
 	}
-	copies := j.content()
-	j.duplicates(copies)
-	j.acknowledged(copies)
-	j.order(copies)
+	j.content()
+	j.duplicates()
+	j.acknowledged()
+	j.order()
 	j.realTime()
 	j.observers()
 	j.earlierReads()
@@ -92,41 +95,37 @@ func (j *judge) epochs(slot history.Slot) {
 	}
 }
 
-// content checks each record against the send it claims to be, and returns the
-// places of each uid in the log, in slot and offset order.
-func (j *judge) content() map[string][]*history.Receive {
-	copies := map[string][]*history.Receive{}
+// content checks each record against the send it claims to be, and fills in j.copies.
+func (j *judge) content() {
 	for _, slot := range j.slots {
 		for _, r := range j.log[slot] {
-			s, known := j.sends[r.UID]
-			if !known {
+			if r.send == unsent {
 				j.found(Phantom, slot, r.Offset, "offset %d of %s holds %q, which nobody sent", r.Offset, slotName(slot), r.UID)
 				continue
 			}
-			j.compare(r, s)
-			copies[r.UID] = append(copies[r.UID], r)
+			s := j.sends[r.send]
+			j.compare(r.Receive, s)
+			j.copies.add(r)
 			if s.Outcome == history.Failed {
 				j.found(FailedVisible, slot, r.Offset, "%s was refused (%s) and is at offset %d of %s", r.UID, s.Error, r.Offset, slotName(slot))
 			}
 		}
 	}
-	for uid := range copies {
-		if s := j.sends[uid]; s.Outcome == history.Unknown || s.Outcome == history.Pending {
+	for i, s := range j.sends {
+		if j.copies.first[i] != nil && (s.Outcome == history.Unknown || s.Outcome == history.Pending) {
 			j.v.UnknownVisible++
 		}
 	}
-	for i := range j.h.Receives {
-		r := &j.h.Receives[i]
+	for _, r := range j.receives {
 		if r.At > j.read.End {
 			continue
 		}
-		if s, known := j.sends[r.UID]; known {
-			j.compare(r, s)
+		if r.send != unsent {
+			j.compare(r.Receive, j.sends[r.send])
 		} else {
 			j.found(Phantom, r.Slot, r.Offset, "%s received %q at offset %d of %s, which nobody sent", r.Consumer, r.UID, r.Offset, slotName(r.Slot))
 		}
 	}
-	return copies
 }
 
 func (j *judge) compare(r *history.Receive, s *history.Send) {
@@ -139,14 +138,14 @@ func (j *judge) compare(r *history.Receive, s *history.Send) {
 // duplicates tells the broker's second copies from a client's. A broker drops a
 // batch that it has under the same producer id and epoch; a client that had to
 // begin a new epoch may send again what was written under the old one.
-func (j *judge) duplicates(copies map[string][]*history.Receive) {
-	for _, uid := range sortedKeys(copies) {
-		places := copies[uid]
+func (j *judge) duplicates() {
+	for _, send := range slices.Sorted(maps.Keys(j.copies.repeated)) {
+		uid, places := j.sends[send].UID, j.copies.of(send)
 		for i := 1; i < len(places); i++ {
 			check := ClientDuplicate
 			for _, before := range places[:i] {
 				same := before.ProducerID == places[i].ProducerID && before.ProducerEpoch == places[i].ProducerEpoch
-				if j.sends[uid].Idempotent && (same || places[i].ProducerID < 0) {
+				if j.sends[send].Idempotent && (same || places[i].ProducerID < 0) {
 					check = LogDuplicate
 				}
 			}
@@ -184,18 +183,21 @@ func (j *judge) later(s *history.Send) bool {
 // acknowledged checks that each acknowledged send is where the ack said. A send
 // acknowledged before the read's moment must be there; one acknowledged later only
 // when its offset is below the end of the read.
-func (j *judge) acknowledged(copies map[string][]*history.Receive) {
-	owner := map[place]string{}
-	for _, uid := range sortedKeys(j.sends) {
-		s := j.sends[uid]
+func (j *judge) acknowledged() {
+	owner := intern.First(len(j.sends), func(i int) place {
+		if s := j.sends[i]; s.Outcome == history.OK {
+			return place{s.Slot, s.Offset}
+		}
+		return place{history.Slot{Partition: -1}, int64(i)} // none that another send has
+	})
+	for i, s := range j.sends {
 		if s.Outcome != history.OK {
 			continue
 		}
-		at := place{s.Slot, s.Offset}
-		if other, taken := owner[at]; taken {
-			j.found(OffsetReused, s.Slot, s.Offset, "%s and %s were both acknowledged at offset %d of %s", other, uid, s.Offset, slotName(s.Slot))
+		uid, at := s.UID, place{s.Slot, s.Offset}
+		if int(owner[i]) != i {
+			j.found(OffsetReused, s.Slot, s.Offset, "%s and %s were both acknowledged at offset %d of %s", j.sends[owner[i]].UID, uid, s.Offset, slotName(s.Slot))
 		}
-		owner[at] = uid
 		mark, read := j.marks[s.Slot]
 		if read && s.Offset < mark.From && !mark.Unexpired {
 			continue // retention took it
@@ -203,7 +205,7 @@ func (j *judge) acknowledged(copies map[string][]*history.Receive) {
 		if j.later(s) {
 			continue
 		}
-		places := copies[uid]
+		places := j.copies.of(int32(i))
 		switch {
 		case len(places) == 0 && j.superseded(s.Slot, s.Offset, s.Key):
 		case len(places) == 0:
@@ -226,28 +228,29 @@ func anyAt(places []*history.Receive, at place) bool {
 
 // order checks, over the first copies, that each producer's records and each
 // key's records stand in the order of their sends.
-func (j *judge) order(copies map[string][]*history.Receive) {
+func (j *judge) order() {
 	type lane struct{ topic, producer, key string }
-	lastSeq := map[lane]int64{}
-	home := map[lane]history.Slot{}
+	laneOf := intern.First(len(j.sends), func(i int) lane { return lane{j.sends[i].Topic, j.sends[i].Producer, j.sends[i].Key} })
+	lastSeq := make([]int64, len(j.sends))
+	home := make([]*history.Slot, len(j.sends))
 	for _, slot := range j.slots {
 		bySender := map[string]int64{}
 		for _, r := range j.log[slot] {
-			s, known := j.sends[r.UID]
-			if !known || copies[r.UID][0] != r {
+			if r.send == unsent || j.copies.first[r.send] != r.Receive {
 				continue
 			}
+			s := j.sends[r.send]
 			if last, seen := bySender[s.Producer]; seen && s.Seq < last {
 				j.found(ProducerOrder, slot, r.Offset, "%s: producer %s's record %d comes after its record %d", slotName(slot), s.Producer, s.Seq, last)
 			}
 			bySender[s.Producer] = max(bySender[s.Producer], s.Seq)
-			at := lane{s.Topic, s.Producer, s.Key}
-			if other, seen := home[at]; seen && other != slot {
-				j.found(KeyOrder, slot, r.Offset, "key %q of producer %s is on %s and on %s", s.Key, s.Producer, slotName(other), slotName(slot))
-			} else if last, seen := lastSeq[at]; seen && s.Seq < last {
+			at := laneOf[r.send]
+			if other := home[at]; other != nil && *other != slot {
+				j.found(KeyOrder, slot, r.Offset, "key %q of producer %s is on %s and on %s", s.Key, s.Producer, slotName(*other), slotName(slot))
+			} else if last := lastSeq[at]; other != nil && s.Seq < last {
 				j.found(KeyOrder, slot, r.Offset, "%s: key %q has record %d after record %d", slotName(slot), s.Key, s.Seq, last)
 			}
-			home[at], lastSeq[at] = slot, max(lastSeq[at], s.Seq)
+			home[at], lastSeq[at] = &slot, max(lastSeq[at], s.Seq)
 		}
 	}
 }
@@ -255,44 +258,38 @@ func (j *judge) order(copies map[string][]*history.Receive) {
 // realTime checks that a send begun after an ack got a larger offset, and that
 // no epoch acknowledges once a newer one has.
 func (j *judge) realTime() {
-	bySlot := map[history.Slot][]*history.Send{}
-	for _, s := range j.sends {
-		if s.Outcome == history.OK {
-			bySlot[s.Slot] = append(bySlot[s.Slot], s)
-		}
+	// What the sorts compare is copied, so that they do not reach into the history.
+	type ack struct {
+		call, returned, offset int64
+		send, epoch            int32
 	}
+	bySlot := grouped(len(j.sends), func(i int) (history.Slot, ack, bool) {
+		s := j.sends[i]
+		return s.Slot, ack{s.Call, s.Return, s.Offset, int32(i), j.ackEpoch(int32(i))}, s.Outcome == history.OK
+	})
 	for _, slot := range sortedSlots(bySlot) {
-		sends := bySlot[slot]
-		calls := append([]*history.Send(nil), sends...)
-		sort.Slice(calls, func(a, b int) bool { return sendLess(calls[a].Call, calls[b].Call, calls[a], calls[b]) })
-		returns := append([]*history.Send(nil), sends...)
-		sort.Slice(returns, func(a, b int) bool { return sendLess(returns[a].Return, returns[b].Return, returns[a], returns[b]) })
-		epochOf := j.ackEpochs(slot)
-		var ackedTo *history.Send // the highest offset acknowledged so far
+		calls, returns := bySlot[slot], slices.Clone(bySlot[slot])
+		slices.SortFunc(calls, func(a, b ack) int { return cmp.Or(cmp.Compare(a.call, b.call), cmp.Compare(a.send, b.send)) })
+		slices.SortFunc(returns, func(a, b ack) int { return cmp.Or(cmp.Compare(a.returned, b.returned), cmp.Compare(a.send, b.send)) })
+		var ackedTo *ack // the highest offset acknowledged so far
 		highestEpoch := int32(-1)
 		next := 0
-		for _, s := range calls {
-			for ; next < len(returns) && returns[next].Return < s.Call; next++ {
-				if ackedTo == nil || returns[next].Offset > ackedTo.Offset {
-					ackedTo = returns[next]
+		for _, a := range calls {
+			for ; next < len(returns) && returns[next].returned < a.call; next++ {
+				if ackedTo == nil || returns[next].offset > ackedTo.offset {
+					ackedTo = &returns[next]
 				}
-				highestEpoch = max(highestEpoch, epochOf(returns[next]))
+				highestEpoch = max(highestEpoch, returns[next].epoch)
 			}
-			if ackedTo != nil && s.Offset <= ackedTo.Offset {
-				j.found(RealTimeOrder, slot, s.Offset, "%s was begun after %s was acknowledged at offset %d, and got offset %d", s.UID, ackedTo.UID, ackedTo.Offset, s.Offset)
+			s := j.sends[a.send]
+			if ackedTo != nil && a.offset <= ackedTo.offset {
+				j.found(RealTimeOrder, slot, s.Offset, "%s was begun after %s was acknowledged at offset %d, and got offset %d", s.UID, j.sends[ackedTo.send].UID, ackedTo.offset, s.Offset)
 			}
-			if epoch := epochOf(s); epoch >= 0 && epoch < highestEpoch {
-				j.found(StaleEpochAck, slot, s.Offset, "%s was begun after an ack under epoch %d, and acknowledged under epoch %d", s.UID, highestEpoch, epoch)
+			if a.epoch >= 0 && a.epoch < highestEpoch {
+				j.found(StaleEpochAck, slot, s.Offset, "%s was begun after an ack under epoch %d, and acknowledged under epoch %d", s.UID, highestEpoch, a.epoch)
 			}
 		}
 	}
-}
-
-func sendLess(x, y int64, a, b *history.Send) bool {
-	if x != y {
-		return x < y
-	}
-	return a.UID < b.UID
 }
 
 func sortedSlots[V any](m map[history.Slot]V) []history.Slot {
@@ -304,56 +301,47 @@ func sortedSlots[V any](m map[history.Slot]V) []history.Slot {
 	return slots
 }
 
-// ackEpochs tells under which leader epoch a send was acknowledged: as its
+// ackEpoch tells under which leader epoch a send was acknowledged: as its
 // client heard, or else as its record in the log says; -1 unknown.
-func (j *judge) ackEpochs(slot history.Slot) func(*history.Send) int32 {
-	inLog := map[string]int32{}
-	for _, r := range j.log[slot] {
-		if s, ok := j.sends[r.UID]; ok && s.Offset == r.Offset {
-			inLog[r.UID] = r.Epoch
+func (j *judge) ackEpoch(send int32) int32 {
+	s := j.sends[send]
+	if s.Epoch >= 0 {
+		return s.Epoch
+	}
+	for _, r := range slices.Backward(j.copies.of(send)) {
+		if r.Slot == s.Slot && r.Offset == s.Offset {
+			return r.Epoch
 		}
 	}
-	return func(s *history.Send) int32 {
-		if s.Epoch >= 0 {
-			return s.Epoch
-		}
-		if epoch, ok := inLog[s.UID]; ok {
-			return epoch
-		}
-		return -1
-	}
+	return -1
 }
 
 // observers checks that nobody saw another record at an offset than the read
 // did, and that nothing seen has gone.
 func (j *judge) observers() {
-	inLog := map[place]string{}
+	inLog := make([]*history.Receive, j.places)
 	for _, slot := range j.slots {
 		for _, r := range j.log[slot] {
-			at := place{slot, r.Offset}
-			if other, taken := inLog[at]; taken && other != r.UID {
-				j.found(Divergence, slot, r.Offset, "the read saw %s and %s at offset %d of %s", other, r.UID, r.Offset, slotName(slot))
+			if other := inLog[r.place]; other != nil && other.UID != r.UID {
+				j.found(Divergence, slot, r.Offset, "the read saw %s and %s at offset %d of %s", other.UID, r.UID, r.Offset, slotName(slot))
 			}
-			inLog[at] = r.UID
+			inLog[r.place] = r.Receive
 		}
 	}
-	seen := map[place]string{}
-	for i := range j.h.Receives {
-		r := &j.h.Receives[i]
-		at := place{r.Slot, r.Offset}
-		if other, known := seen[at]; known && other != r.UID {
-			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, another consumer saw %s", r.Consumer, r.UID, r.Offset, slotName(r.Slot), other)
+	seen := make([]*history.Receive, j.places)
+	for _, r := range j.receives {
+		if other := seen[r.place]; other != nil && other.UID != r.UID {
+			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, another consumer saw %s", r.Consumer, r.UID, r.Offset, slotName(r.Slot), other.UID)
 		}
-		seen[at] = r.UID
+		seen[r.place] = r.Receive
 		mark, read := j.marks[r.Slot]
 		if !read || r.Offset < mark.From {
 			continue
 		}
-		uid, present := inLog[at]
-		switch {
-		case present && uid != r.UID:
-			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, the read saw %s", r.Consumer, r.UID, r.Offset, slotName(r.Slot), uid)
-		case !present && r.At <= j.moment() && !j.superseded(r.Slot, r.Offset, r.Key):
+		switch kept := inLog[r.place]; {
+		case kept != nil && kept.UID != r.UID:
+			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, the read saw %s", r.Consumer, r.UID, r.Offset, slotName(r.Slot), kept.UID)
+		case kept == nil && r.At <= j.moment() && !j.superseded(r.Slot, r.Offset, r.Key):
 			j.found(Divergence, r.Slot, r.Offset, "%s saw %s at offset %d of %s, and the read did not", r.Consumer, r.UID, r.Offset, slotName(r.Slot))
 		}
 	}
@@ -370,14 +358,11 @@ func (j *judge) earlierReads() {
 					m.HighWatermark, before.ID, now.HighWatermark, j.read.ID)
 			}
 		}
-		was := map[place]string{}
-		for k := range before.Records {
-			was[place{before.Records[k].Slot, before.Records[k].Offset}] = before.Records[k].UID
-		}
-		for k := range j.read.Records {
-			r := &j.read.Records[k]
-			if uid, ok := was[place{r.Slot, r.Offset}]; ok && uid != r.UID {
-				j.found(Divergence, r.Slot, r.Offset, "offset %d of %s was %s in read %s and is %s in read %s", r.Offset, slotName(r.Slot), uid, before.ID, r.UID, j.read.ID)
+		_, was := firstOfBoth(len(before.Records), func(k int) place { return placeOf(&before.Records[k]) },
+			len(j.read.Records), func(k int) place { return placeOf(&j.read.Records[k]) })
+		for k, at := range was {
+			if r := &j.read.Records[k]; int(at) < len(before.Records) && before.Records[at].UID != r.UID {
+				j.found(Divergence, r.Slot, r.Offset, "offset %d of %s was %s in read %s and is %s in read %s", r.Offset, slotName(r.Slot), before.Records[at].UID, before.ID, r.UID, j.read.ID)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/intern"
 )
 
 // transactions runs the checks of a load whose records were made from those of another one,
@@ -12,66 +13,65 @@ func (j *judge) transactions() {
 	if !slices.ContainsFunc(j.h.Sends, func(s history.Send) bool { return s.Transaction != "" }) {
 		return
 	}
-	processed := map[string][]*history.Send{} // what is visible, by cause
-	visible, missing := map[string]int{}, map[string]int{}
-	inLog := map[string]history.Slot{}
-	for _, slot := range j.slots {
-		for _, r := range j.log[slot] {
-			inLog[r.UID] = slot
-		}
-	}
-	for _, uid := range sortedKeys(j.sends) {
-		s := j.sends[uid]
+	// A transaction, and a cause, has the index of its first send.
+	transactionOf := intern.First(len(j.sends), func(i int) string { return j.sends[i].Transaction })
+	causeOf := intern.First(len(j.sends), func(i int) string { return j.sends[i].Cause })
+	visible, missing := make([]int32, len(j.sends)), make([]int32, len(j.sends))
+	processedBy, twice := make([]*history.Send, len(j.sends)), make([]bool, len(j.sends))
+	for i, s := range j.sends {
+		inLog, cause := j.copies.first[i], causeOf[i]
 		if s.Transaction == "" {
 			continue
 		}
-		if _, ok := inLog[uid]; ok {
-			visible[s.Transaction]++
-			processed[s.Cause] = append(processed[s.Cause], s)
-		} else {
-			missing[s.Transaction]++
+		if inLog == nil {
+			missing[transactionOf[i]]++
+			continue
+		}
+		visible[transactionOf[i]]++
+		if first := processedBy[cause]; first == nil {
+			processedBy[cause] = s
+		} else if s.Transaction != first.Transaction && !twice[cause] {
+			twice[cause] = true
+			j.found(ProcessedTwice, inLog.Slot, s.Offset, "%s was processed by transaction %s and by %s", s.Cause, first.Transaction, s.Transaction)
 		}
 	}
-	j.v.Transactions = len(visible)
-	for _, name := range sortedKeys(visible) {
+	for i, n := range visible {
+		if n == 0 {
+			continue
+		}
 		// While others are still being decided, the read may have ended between the markers of
 		// one transaction on two partitions.
-		if missing[name] > 0 && j.read.Drained {
-			j.found(TransactionTorn, history.Slot{}, -1, "%d records of transaction %s are visible and %d are not", visible[name], name, missing[name])
+		if j.v.Transactions++; missing[i] > 0 && j.read.Drained {
+			j.found(TransactionTorn, history.Slot{}, -1, "%d records of transaction %s are visible and %d are not", n, j.sends[i].Transaction, missing[i])
 		}
 	}
-	for _, cause := range sortedKeys(processed) {
-		first := processed[cause][0]
-		for _, s := range processed[cause] {
-			if s.Transaction != first.Transaction {
-				j.found(ProcessedTwice, inLog[s.UID], s.Offset, "%s was processed by transaction %s and by %s", cause, first.Transaction, s.Transaction)
-				break
-			}
-		}
-	}
-	j.unprocessed(processed)
+	j.unprocessed(slices.DeleteFunc(processedBy, func(s *history.Send) bool { return s == nil }))
 	j.sums()
 }
 
 // unprocessed looks for acknowledged records of the load that was processed, of which nothing
-// came. It says something only for a drained read.
-func (j *judge) unprocessed(processed map[string][]*history.Send) {
+// came. It says something only for a drained read. results has a visible send for each cause.
+func (j *judge) unprocessed(results []*history.Send) {
 	if !j.read.Drained {
 		return
 	}
-	caused := map[string]bool{}
-	for i := range j.h.Sends {
-		caused[j.h.Sends[i].Cause] = true
-	}
+	// The results come first, then all that was sent: a record's first mention says how far it got.
+	causes := len(results) + len(j.h.Sends)
+	_, mention := firstOfBoth(causes, func(i int) string {
+		if i < len(results) {
+			return results[i].Cause
+		}
+		return j.h.Sends[i-len(results)].Cause
+	}, len(j.all.Sends), func(i int) string { return j.all.Sends[i].UID })
 	sources := map[string]bool{} // the loads that the records were made from
 	for i := range j.all.Sends {
-		if s := &j.all.Sends[i]; caused[s.UID] {
-			sources[s.Load] = true
+		if int(mention[i]) < causes {
+			sources[j.all.Sends[i].Load] = true
 		}
 	}
 	for i := range j.all.Sends {
 		s := &j.all.Sends[i]
-		if sources[s.Load] && s.Outcome == history.OK && len(processed[s.UID]) == 0 {
+		if sources[s.Load] && s.Outcome == history.OK && int(mention[i]) >= len(results) {
 			j.found(NeverProcessed, s.Slot, s.Offset, "%s, at offset %d of %s, was processed by no committed transaction", s.UID, s.Offset, slotName(s.Slot))
 		}
 	}
@@ -87,14 +87,12 @@ func (j *judge) sums() {
 		slot     history.Slot
 	}
 	sum := map[lane]int64{}
-	for i := range j.h.Receives {
-		r := &j.h.Receives[i]
-		s, known := j.sends[r.UID]
-		if !known || s.Transaction == "" {
+	for _, r := range j.receives {
+		if r.send == unsent || j.sends[r.send].Transaction == "" {
 			continue
 		}
 		at := lane{r.Consumer, r.Session, r.Slot}
-		sum[at] += s.Amount
+		sum[at] += j.sends[r.send].Amount
 		if !r.Stable {
 			continue
 		}
@@ -105,8 +103,8 @@ func (j *judge) sums() {
 	total := int64(0)
 	for _, slot := range j.slots {
 		for _, r := range j.log[slot] {
-			if s, known := j.sends[r.UID]; known {
-				total += s.Amount
+			if r.send != unsent {
+				total += j.sends[r.send].Amount
 			}
 		}
 	}

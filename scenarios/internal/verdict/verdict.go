@@ -96,7 +96,7 @@ func (v *Verdict) Violations() int {
 // Judge judges one load of a history by its read with the given id. It returns
 // an error only when there is no such read.
 func Judge(h *history.History, load, readID string) (*Verdict, error) {
-	own := h.Of(load)
+	own := partOf(h, load)
 	at := -1
 	for i := range own.Reads {
 		if own.Reads[i].ID == readID {
@@ -137,10 +137,15 @@ type judge struct {
 	earlier []history.Read
 	v       *Verdict
 
-	sends map[string]*history.Send // by uid
+	// sends are those that the read can speak of. copies has the places of each in the log, in slot and offset order.
+	sends    []*history.Send
+	copies   copies
+	receives []sighting // as in the history
+	places   int        // bounds the place of every sighting
+
 	marks map[history.Slot]history.Mark
-	log   map[history.Slot][]*history.Receive // the read, by offset
-	slots []history.Slot                      // sorted
+	log   map[history.Slot][]sighting // the read, by offset
+	slots []history.Slot              // sorted
 	// lastOfKey is the offset of the last record of each key; made when a compacted topic needs it.
 	lastOfKey map[keyIn]int64
 }
@@ -156,45 +161,6 @@ func (j *judge) found(check Check, slot history.Slot, offset int64, format strin
 	if j.v.Counts[check] <= samplesMax {
 		j.v.Findings = append(j.v.Findings, Finding{check, slot, offset, fmt.Sprintf(format, args...)})
 	}
-}
-
-// index sorts the history into maps. Sends begun after the read ended are left
-// out: nothing can be said of them.
-func (j *judge) index() {
-	j.sends = map[string]*history.Send{}
-	j.marks = map[history.Slot]history.Mark{}
-	j.log = map[history.Slot][]*history.Receive{}
-	for _, m := range j.read.Marks {
-		j.marks[m.Slot] = m
-		j.slots = append(j.slots, m.Slot)
-	}
-	for i := range j.h.Sends {
-		s := &j.h.Sends[i]
-		if s.Call > j.read.End {
-			continue
-		}
-		j.sends[s.UID] = s
-		j.v.Sent++
-		switch s.Outcome {
-		case history.OK:
-			if !j.later(s) {
-				j.v.Acked++
-			}
-		case history.Failed:
-			j.v.Failed++
-		default:
-			j.v.Unknown++
-		}
-	}
-	for i := range j.read.Records {
-		r := &j.read.Records[i]
-		j.log[r.Slot] = append(j.log[r.Slot], r)
-	}
-	sort.Slice(j.slots, func(a, b int) bool { return slotLess(j.slots[a], j.slots[b]) })
-	for _, records := range j.log {
-		sort.SliceStable(records, func(a, b int) bool { return records[a].Offset < records[b].Offset })
-	}
-	j.v.Partitions, j.v.InLog, j.v.Received = len(j.slots), len(j.read.Records), len(j.h.Receives)
 }
 
 func slotLess(a, b history.Slot) bool {

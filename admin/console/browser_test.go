@@ -106,7 +106,7 @@ func scaleByClicks(t *testing.T, endpoint string) {
 
 	p.goTo("#/topics//default/delivery-check-1")
 	p.click("Show")
-	p.see("holds offsets")
+	p.see("All partitions hold")
 	p.picture("topic")
 	for _, complaint := range p.complaints {
 		t.Error(complaint)
@@ -200,7 +200,7 @@ func (p *person) click(text string) {
 func (p *person) write(field, text string) {
 	p.t.Helper()
 	p.waitFor("the field "+field, fmt.Sprintf(`(() => {
-		const input = document.querySelector("[name=" + %q + "]");
+		const input = (document.querySelector("dialog[open]") || document).querySelector("[name=" + %q + "]");
 		if (input) input.value = %q;
 		input?.dispatchEvent(new Event("input", {bubbles: true}));
 		return input;

@@ -37,7 +37,9 @@ func Handler(options Options) http.Handler {
 	mux.HandleFunc("GET /ui/{$}", func(w http.ResponseWriter, r *http.Request) { serveFile(w, r, "index.html") })
 	mux.HandleFunc("GET /ui/{file}", func(w http.ResponseWriter, r *http.Request) { serveFile(w, r, r.PathValue("file")) })
 	mux.Handle("GET /ui/state", newWatcher(options))
-	mux.Handle("GET /ui/records", &browser{options: options, turns: make(chan struct{}, browsersMax)})
+	records := &browser{options: options, turns: make(chan struct{}, browsersMax)}
+	mux.Handle("GET /ui/records", records)
+	mux.HandleFunc("POST /ui/records", records.produce)
 	mux.HandleFunc("POST /ui/login", options.login)
 	mux.HandleFunc("POST /ui/logout", options.logout)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

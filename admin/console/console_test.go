@@ -90,14 +90,16 @@ func TestUnknownIsNull(t *testing.T) {
 
 func TestQueriesForRecords(t *testing.T) {
 	for text, want := range map[string]string{
-		"topic=a&partition=0":           "",
-		"topic=a&partition=2&limit=100": "",
-		"partition=0":                   "topic",
-		"topic=a":                       "partition",
-		"topic=a&partition=-1":          "partition",
-		"topic=a&partition=99999999999": "partition",
-		"topic=a&partition=0&limit=0":   "limit",
-		"topic=a&partition=0&limit=101": "limit",
+		"topic=a&partition=0":            "",
+		"topic=a&partition=2&limit=100":  "",
+		"topic=a&partition=all&next=1:5": "",
+		"topic=a&partition=all&next=x":   "next",
+		"partition=0":                    "topic",
+		"topic=a":                        "partition",
+		"topic=a&partition=-1":           "partition",
+		"topic=a&partition=99999999999":  "partition",
+		"topic=a&partition=0&limit=0":    "limit",
+		"topic=a&partition=0&limit=101":  "limit",
 	} {
 		values, err := url.ParseQuery(text)
 		if err != nil {

@@ -5,6 +5,7 @@
 //
 //   - The page changes the cluster only through the admin API, with the same plans,
 //     fences and refusals as the command line, and shows the command that it equals.
+//     It reads and writes records as a Kafka client that is logged in as its user.
 //   - What could not be read is shown as not known, never as zero.
 //   - The page is plain files within the binary. It loads nothing from elsewhere,
 //     and no other page may frame it.
@@ -15,6 +16,7 @@
 //	console.go  Handler: the files, and who may ask for what
 //	state.go    GET /ui/state: the cluster as the page polls it
 //	session.go  logging in and out, and the caller's rights towards the cluster
-//	records.go  GET /ui/records: a few records of a partition
+//	records.go  GET /ui/records: a page of a topic's records, or of those that a search finds
+//	produce.go  POST /ui/records: one record more
 //	page/        the page itself: HTML, CSS and JavaScript modules
 package console

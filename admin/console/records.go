@@ -1,65 +1,63 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/text"
-	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const (
 	// browsersMax bounds the requests for records that are served at once. Others are refused.
 	browsersMax = 4
-	// browseTimeout bounds one request.
-	browseTimeout = 5 * time.Second
+	// browseTimeout bounds one request. A search returns after searchTime with what it has found.
+	browseTimeout = 10 * time.Second
+	searchTime    = 3 * time.Second
 	recordsMax    = 100
 	recordsUsual  = 20
 	// shownMax bounds what is shown of a key, a value or a header.
 	shownMax = 8 << 10
-	// fetchMaxBytes and unpackedMaxBytes bound the memory that one request takes. The page runs
-	// within the broker, and anybody can write a batch that unpacks to gigabytes.
-	fetchMaxBytes    = 1 << 20
-	unpackedMaxBytes = 16 << 20
 )
 
-// browser answers GET /ui/records?topic=orders&partition=0&from=latest&limit=20.
+// browser answers GET /ui/records?topic=orders&partition=all&from=latest&limit=20, which also takes search, in and
+// next, and POST /ui/records.
 type browser struct {
 	options Options
 	turns   chan struct{}
 }
 
-// query says which records are wanted.
-type query struct {
-	topic     string
-	partition int32
-	from      string // earliest, latest, an offset or a time
-	limit     int64
-}
-
 type page struct {
-	Start   int64    `json:"start"` // of the log
-	End     int64    `json:"end"`   // offset that the next record gets
-	Records []record `json:"records"`
+	// Of the log, and the offset that the next record gets; only where one partition is read.
+	Start *int64 `json:"start,omitempty"`
+	End   *int64 `json:"end,omitempty"`
+
+	From      string   `json:"from"` // a search from latest begins at earliest
+	Offsets   int64    `json:"offsets"`
+	Unstable  int64    `json:"unstable"`
+	Scanned   int64    `json:"scanned"`
+	Remaining int64    `json:"remaining"`
+	Next      string   `json:"next,omitempty"` // PARTITION:OFFSET
+	Records   []record `json:"records"`
 }
 
 type record struct {
-	Offset  int64     `json:"offset"`
-	Time    time.Time `json:"time"`
-	Key     *content  `json:"key"` // null: none
-	Value   *content  `json:"value"`
-	Headers []header  `json:"headers"`
+	Partition int32     `json:"partition"`
+	Offset    int64     `json:"offset"`
+	Time      time.Time `json:"time"`
+	Key       *content  `json:"key"` // null: none
+	Value     *content  `json:"value"`
+	Headers   []header  `json:"headers"`
 }
 
 type header struct {
@@ -81,6 +79,11 @@ func (b *browser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
+	b.serve(w, r, "read", q.Topic, func(ctx context.Context, as []kgo.Opt) (any, error) { return read(ctx, as, q) })
+}
+
+// serve does something to a topic with the rights of the caller, within the bounds on time and on requests at once.
+func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic string, do func(context.Context, []kgo.Opt) (any, error)) {
 	select {
 	case b.turns <- struct{}{}:
 		defer func() { <-b.turns }()
@@ -90,110 +93,75 @@ func (b *browser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), browseTimeout)
 	defer cancel()
-	as, err := b.options.records(r.WithContext(ctx), q.topic)
-	var found page
+	as, err := b.options.records(r.WithContext(ctx), action, topic)
+	var answer any
 	if err == nil {
-		found, err = read(ctx, as, q)
+		answer, err = do(ctx, as)
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, records.ErrQuery):
+		writeError(w, http.StatusBadRequest, err)
+	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, err)
-		return
+	default:
+		writeJSON(w, answer)
 	}
-	writeJSON(w, found)
 }
 
-func parseQuery(v url.Values) (query, error) {
-	q := query{topic: v.Get("topic"), from: v.Get("from"), limit: recordsUsual}
-	if q.topic == "" {
+func parseQuery(v url.Values) (records.Query, error) {
+	q := records.Query{
+		Topic: v.Get("topic"), Partition: records.AllPartitions, From: cmp.Or(v.Get("from"), records.Latest),
+		Contains: text.Decode(v.Get("search")), In: v.Get("in"), Limit: recordsUsual,
+	}
+	if q.Topic == "" {
 		return q, errors.New("topic: got nothing, expected the name of a topic as clients know it")
 	}
-	partition, err := strconv.ParseInt(v.Get("partition"), 10, 32)
-	if err != nil || partition < 0 {
-		return q, fmt.Errorf("partition: got %.40q, expected a number from 0", v.Get("partition"))
-	}
-	q.partition = int32(partition)
-	if text := v.Get("limit"); text != "" {
-		if q.limit, err = strconv.ParseInt(text, 10, 64); err != nil || q.limit < 1 || q.limit > recordsMax {
-			return q, fmt.Errorf("limit: got %.40q, expected 1 to %d", text, recordsMax)
+	if given := v.Get("partition"); given != "all" {
+		partition, err := strconv.ParseInt(given, 10, 32)
+		if err != nil || partition < 0 {
+			return q, fmt.Errorf("partition: got %.40q, expected all, or a number from 0", given)
 		}
+		q.Partition = int32(partition)
+	}
+	if given := v.Get("limit"); given != "" {
+		var err error
+		if q.Limit, err = strconv.Atoi(given); err != nil || q.Limit < 1 || q.Limit > recordsMax {
+			return q, fmt.Errorf("limit: got %.40q, expected 1 to %d", given, recordsMax)
+		}
+	}
+	if given := v.Get("next"); given != "" {
+		q.Resume = &records.Position{}
+		if _, err := fmt.Sscanf(given, "%d:%d", &q.Resume.Partition, &q.Resume.Offset); err != nil {
+			return q, fmt.Errorf("next: got %.40q, expected the next of the page before, such as 3:120", given)
+		}
+	}
+	if q.Contains != "" && q.From == records.Latest {
+		q.From = records.Earliest
 	}
 	return q, nil
 }
 
-// read asks the partition's leader, as any client does.
-func read(ctx context.Context, as []kgo.Opt, q query) (page, error) {
-	asking, err := kgo.NewClient(as...)
-	if err != nil {
-		return page{}, err
+// read asks the partitions' leaders, as any client does.
+func read(ctx context.Context, as []kgo.Opt, q records.Query) (page, error) {
+	q.Until = time.Now().Add(searchTime)
+	got, err := records.Read(ctx, as, q)
+	found := page{
+		From: q.From, Offsets: got.Offsets, Unstable: got.Unstable, Scanned: got.Scanned, Remaining: got.Remaining, Records: []record{},
 	}
-	defer asking.Close()
-	found, from, err := span(ctx, kadm.NewClient(asking), q)
-	if err != nil || from >= found.End {
-		return found, err
+	if q.Partition != records.AllPartitions {
+		found.Start, found.End = &got.Start, &got.End
 	}
-	reading, err := kgo.NewClient(append(slices.Clip(as), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{q.topic: {q.partition: kgo.NewOffset().At(from)}}),
-		kgo.FetchMaxBytes(fetchMaxBytes), kgo.FetchMaxPartitionBytes(fetchMaxBytes), kgo.MaxDecompressBatchBytes(unpackedMaxBytes),
-		kgo.MaxConcurrentFetches(1), kgo.FetchMaxWait(250*time.Millisecond))...)
-	if err != nil {
-		return page{}, err
+	if got.Next != nil {
+		found.Next = fmt.Sprintf("%d:%d", got.Next.Partition, got.Next.Offset)
 	}
-	defer reading.Close()
-	for int64(len(found.Records)) < q.limit {
-		fetches := reading.PollRecords(ctx, int(q.limit)-len(found.Records))
-		if ctx.Err() != nil {
-			return found, nil // what came in time
-		}
-		if err := fetches.Err(); err != nil {
-			return page{}, fmt.Errorf("read partition %d of %s: %w", q.partition, q.topic, err)
-		}
-		for _, r := range fetches.Records() {
-			found.Records = append(found.Records, recordOf(r))
-			from = r.Offset + 1
-		}
-		if from >= found.End {
-			break
-		}
+	for _, r := range got.Records {
+		found.Records = append(found.Records, recordOf(r))
 	}
-	return found, nil
-}
-
-// span finds where the log begins and ends, and where to read from.
-func span(ctx context.Context, admin *kadm.Client, q query) (page, int64, error) {
-	found := page{Records: []record{}}
-	listed := func(offsets kadm.ListedOffsets, err error) (int64, error) {
-		o, ok := offsets.Lookup(q.topic, q.partition)
-		switch {
-		case err != nil:
-			return 0, err
-		case !ok:
-			return 0, fmt.Errorf("topic %s has no partition %d", q.topic, q.partition)
-		case o.Err != nil:
-			return 0, fmt.Errorf("partition %d of %s: %w", q.partition, q.topic, o.Err)
-		}
-		return o.Offset, nil
-	}
-	var err error
-	if found.Start, err = listed(admin.ListStartOffsets(ctx, q.topic)); err != nil {
-		return found, 0, err
-	}
-	if found.End, err = listed(admin.ListEndOffsets(ctx, q.topic)); err != nil {
-		return found, 0, err
-	}
-	from := found.End - q.limit
-	if at, parseErr := userinput.Time(q.from, time.UTC); parseErr == nil {
-		from, err = listed(admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), q.topic))
-	} else if offset, parseErr := strconv.ParseInt(q.from, 10, 64); parseErr == nil {
-		from = offset
-	} else if q.from == "earliest" {
-		from = found.Start
-	} else if q.from != "latest" && q.from != "" {
-		err = fmt.Errorf("from: got %.40q, expected earliest, latest, an offset, or a time such as 2026-01-31T12:00:00Z", q.from)
-	}
-	return found, max(from, found.Start), err
+	return found, err
 }
 
 func recordOf(r *kgo.Record) record {
-	out := record{Offset: r.Offset, Time: r.Timestamp.UTC(), Key: contentOf(r.Key), Value: contentOf(r.Value), Headers: []header{}}
+	out := record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Key: contentOf(r.Key), Value: contentOf(r.Value), Headers: []header{}}
 	for _, h := range r.Headers {
 		out.Headers = append(out.Headers, header{Name: text.Show(h.Key), Value: contentOf(h.Value)})
 	}

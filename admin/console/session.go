@@ -44,9 +44,9 @@ func tokenOf(r *http.Request) string {
 // records are the options of a Kafka client that may what the caller of r may. Kafka's port knows a token by
 // its first part, and takes the last one as the password.
 //
-// It also takes this machine for the caller's. So whether the caller may read the topic from anywhere is asked first: a rule for
+// It also takes this machine for the caller's. So whether the caller may read or write the topic from anywhere is asked first: a rule for
 // the address of this machine must not serve whoever opens the page.
-func (o Options) records(r *http.Request, topic string) ([]kgo.Opt, error) {
+func (o Options) records(r *http.Request, action, topic string) ([]kgo.Opt, error) {
 	as := o.client(r)
 	out := []kgo.Opt{kgo.SeedBrokers(o.Kafka), kgo.ClientID("ister-console")}
 	if as.TLS != nil {
@@ -61,14 +61,14 @@ func (o Options) records(r *http.Request, topic string) ([]kgo.Opt, error) {
 	if err != nil || !who.GetEnabled() {
 		return out, err
 	}
-	may, err := admin.Access.Explain(r.Context(), &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: "read", Resource: "topic:" + topic})
+	may, err := admin.Access.Explain(r.Context(), &adminv1.ExplainRequest{Principal: who.GetPrincipal(), Action: action, Resource: "topic:" + topic})
 	if err != nil {
 		return nil, err
 	}
 	at := strings.LastIndex(as.Token, "-")
 	if !may.GetAllowed() || at < 0 {
 		return nil, &client.Refusal{
-			Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED", Subject: topic, Message: fmt.Sprintf("%s may not read topic %s from everywhere", who.GetPrincipal(), topic),
+			Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED", Subject: topic, Message: fmt.Sprintf("%s may not %s topic %s from everywhere", who.GetPrincipal(), action, topic),
 			Advice: "use a Kafka client, or ask an admin for the right",
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,6 +27,9 @@ const (
 	Latest   = "latest" // the newest records
 )
 
+// Fields are the values of Query.In.
+var Fields = []string{"key", "value", "headers"}
+
 // AllPartitions is the Query.Partition for all of them.
 const AllPartitions = -1
 
@@ -35,6 +39,8 @@ const (
 	unpackedMaxBytes = 16 << 20
 	// scanMaxBytes bounds what one Read fetches while it searches.
 	scanMaxBytes = 64 << 20
+	// pageMaxBytes is the size of keys, values and headers from which on a page is full.
+	pageMaxBytes = 16 << 20
 )
 
 // ErrQuery is in the error of a query that cannot be answered as it is.
@@ -47,7 +53,11 @@ type Query struct {
 	From      string
 	// Contains keeps the records that have this text in their key, their value or a header. It does not go with Latest.
 	Contains string
-	Limit    int // at least 1
+	// In limits Contains to one of Fields; "" is all.
+	In    string
+	Limit int // at least 1
+	// Until is when to stop and return what there is, with Remaining above 0. Zero is never.
+	Until time.Time
 	// Resume is the Next of the page before, for the same query.
 	Resume *Position
 }
@@ -66,6 +76,11 @@ type Page struct {
 	Next *Position
 	// Offsets is how many the partitions hold, and Unstable how many of them an open transaction hides.
 	Offsets, Unstable int64
+	// Start and End are the log start offset and the high watermark, where one partition is asked for.
+	Start, End int64
+	// Scanned is how many records were looked at. Remaining is how many offsets were not: those from Next on, or for
+	// Latest those of the partitions for which there was no time.
+	Scanned, Remaining int64
 }
 
 // span is what can be read of a partition.
@@ -86,6 +101,9 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 	if q.From == Latest && (q.Contains != "" || q.Resume != nil) {
 		return Page{}, fmt.Errorf("%w: a search or a next page begins at earliest, an offset or a time", ErrQuery)
 	}
+	if q.In != "" && !slices.Contains(Fields, q.In) {
+		return Page{}, fmt.Errorf("%w: in: got %.40q, expected one of %v", ErrQuery, q.In, Fields)
+	}
 	client, err := kgo.NewClient(append(slices.Clip(options), kgo.MaxDecompressBatchBytes(unpackedMaxBytes))...)
 	if err != nil {
 		return Page{}, err
@@ -99,6 +117,13 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 		err = r.newest(ctx, spans, &page)
 	default:
 		err = r.forward(ctx, spans, &page)
+		for _, s := range spans {
+			if at := page.Next; at != nil && s.partition == at.Partition {
+				page.Remaining += s.end - at.Offset
+			} else if at != nil && s.partition > at.Partition {
+				page.Remaining += max(0, s.end-s.start)
+			}
+		}
 	}
 	return page, err
 }
@@ -147,6 +172,9 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 		s := span{p.Partition, p.Leader, max(of(begins, beginsErr), int64(offset)), of(stable, stableErr)}
 		page.Offsets += of(ends, endsErr) - of(starts, startsErr)
 		page.Unstable += max(0, of(ends, endsErr)-s.end)
+		if q.Partition != AllPartitions {
+			page.Start, page.End = of(starts, startsErr), of(ends, endsErr)
+		}
 		if failed != nil {
 			return nil, fmt.Errorf("list the offsets of partition %d: %w", p.Partition, failed)
 		}
@@ -164,7 +192,7 @@ func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 			s.start = max(s.start, at.Offset)
 		}
 		for s.start < s.end {
-			if len(page.Records) == r.query.Limit || r.fetched > scanMaxBytes {
+			if r.isFull(page.Records) || r.fetched > scanMaxBytes || r.isLate() {
 				page.Next = &Position{s.partition, s.start}
 				return nil
 			}
@@ -172,34 +200,73 @@ func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 			if err != nil {
 				return err
 			}
-			for _, record := range slices.DeleteFunc(fetched, r.isFiltered) {
-				if len(page.Records) == r.query.Limit {
+			for _, record := range fetched {
+				isWanted := r.isWanted(record)
+				if isWanted && r.isFull(page.Records) {
 					page.Next = &Position{s.partition, record.Offset}
 					return nil
 				}
-				page.Records = append(page.Records, record)
+				if page.Scanned++; isWanted {
+					page.Records = append(page.Records, detach(record))
+				}
 			}
 		}
 	}
 	return nil
 }
 
-func (r *reader) isFiltered(record *kgo.Record) bool {
-	text := []byte(r.query.Contains)
-	inHeader := func(h kgo.RecordHeader) bool {
-		return bytes.Contains([]byte(h.Key), text) || bytes.Contains(h.Value, text)
+// isLate is never true before the first fetch, so that every page gets further.
+func (r *reader) isLate() bool {
+	return r.fetched > 0 && !r.query.Until.IsZero() && time.Now().After(r.query.Until)
+}
+
+func (r *reader) isFull(records []*kgo.Record) bool {
+	size := 0
+	for _, record := range records {
+		size += sizeOf(record)
 	}
-	return !bytes.Contains(record.Key, text) && !bytes.Contains(record.Value, text) &&
-		!slices.ContainsFunc(record.Headers, inHeader)
+	return len(records) >= r.query.Limit || size >= pageMaxBytes
+}
+
+func sizeOf(record *kgo.Record) int {
+	size := len(record.Key) + len(record.Value)
+	for _, h := range record.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return size
+}
+
+// detach copies a record, which would otherwise keep its whole decompressed batch in memory.
+func detach(record *kgo.Record) *kgo.Record {
+	kept := *record
+	kept.Key, kept.Value, kept.Headers = bytes.Clone(record.Key), bytes.Clone(record.Value), nil
+	for _, h := range record.Headers {
+		kept.Headers = append(kept.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
+	}
+	return &kept
+}
+
+func (r *reader) isWanted(record *kgo.Record) bool {
+	text := []byte(r.query.Contains)
+	has := func(field string, b []byte) bool {
+		return (r.query.In == "" || r.query.In == field) && bytes.Contains(b, text)
+	}
+	inHeader := func(h kgo.RecordHeader) bool { return has("headers", []byte(h.Key)) || has("headers", h.Value) }
+	return len(text) == 0 || has("key", record.Key) || has("value", record.Value) ||
+		slices.ContainsFunc(record.Headers, inHeader)
 }
 
 // newest takes the last records of each partition, and keeps the newest of them.
 func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 	limit := r.query.Limit
 	for _, s := range spans {
+		if r.isLate() {
+			page.Remaining += max(0, s.end-s.start)
+			continue
+		}
 		var tail []*kgo.Record
 		// Markers, aborted transactions and compaction leave offsets without a record, so the window may have to grow.
-		for width := int64(limit); len(tail) < limit && s.end > s.start; width *= 2 {
+		for width := int64(limit); !r.isFull(tail) && s.end > s.start; width *= 2 {
 			window := span{s.partition, s.leader, max(s.start, s.end-width), s.end}
 			s.end = window.start
 			var older []*kgo.Record
@@ -208,7 +275,11 @@ func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 				if err != nil {
 					return err
 				}
-				older = last(append(older, fetched...), limit)
+				page.Scanned += int64(len(fetched))
+				for _, record := range last(fetched, limit) {
+					older = append(older, detach(record))
+				}
+				older = last(older, limit)
 			}
 			tail = last(append(older, tail...), limit)
 		}
@@ -219,8 +290,13 @@ func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 	return nil
 }
 
+// last returns the last n records, or fewer if those fill a page.
 func last(records []*kgo.Record, n int) []*kgo.Record {
-	return slices.Delete(records, 0, max(0, len(records)-n))
+	from, size := len(records), 0
+	for ; from > max(0, len(records)-n) && size < pageMaxBytes; from-- {
+		size += sizeOf(records[from-1])
+	}
+	return slices.Delete(records, 0, from)
 }
 
 // fetch returns the next records of a span, and moves its start past them. A consumer cannot be used here: it does

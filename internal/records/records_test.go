@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -85,5 +86,30 @@ func TestPagesOfAQuery(t *testing.T) {
 		if _, err := Read(t.Context(), options, q); !errors.Is(err, ErrQuery) {
 			t.Errorf("%+v: %v", q, err)
 		}
+	}
+}
+
+func TestASearchSaysHowFarItLooked(t *testing.T) {
+	options := newTopic(t)
+	for want, q := range map[string]Query{
+		"4 of 9, 0 left":  {Contains: "1", In: "key"},
+		"1 of 9, 0 left":  {Contains: "1", In: "value"},
+		"0 of 9, 0 left":  {Contains: "1", In: "headers"},
+		"1 of 3, 27 left": {Contains: "1", Until: time.Unix(1, 0)}, // one fetch
+		"3 of 3, 27 left": {From: Latest, Until: time.Unix(1, 0)},
+	} {
+		q.Topic, q.Partition, q.From, q.Limit = "t", AllPartitions, cmp.Or(q.From, Earliest), 9
+		page, err := Read(t.Context(), options, q)
+		if got := fmt.Sprintf("%d of %d, %d left", len(page.Records), page.Scanned, page.Remaining); got != want {
+			t.Errorf("%+v: got %s, %v, want %s", q, got, err, want)
+		}
+	}
+}
+
+func TestLargeRecordsFillAPageEarly(t *testing.T) {
+	large := &kgo.Record{Value: make([]byte, pageMaxBytes/2)}
+	kept := last([]*kgo.Record{large, large, large}, 10)
+	if r := (&reader{query: Query{Limit: 10}}); len(kept) != 2 || !r.isFull(kept) || r.isFull(kept[1:]) {
+		t.Errorf("%d records are kept", len(kept))
 	}
 }

@@ -10,6 +10,7 @@ const methods = {
   createTopic: "Topics/CreateTopic", addPartitions: "Topics/AddPartitions", alterTopic: "Topics/AlterTopic", deleteTopic: "Topics/DeleteTopic",
   resetOffsets: "Groups/ResetOffsets", deleteGroup: "Groups/DeleteGroup", cancelOperation: "Operations/CancelOperation",
   replaceBroker: "Cluster/Decommission", throttle: "Operations/ThrottleMoves", keepVoters: "Cluster/SetVoters",
+  produce: "Access/Explain", // which decides for each topic
 };
 
 export function may(access, action) {

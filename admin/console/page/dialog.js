@@ -32,14 +32,14 @@ export const tell = (title, ...content) => open(title, content);
 
 // confirm asks before something is changed, and shows the command that does the same.
 // The command is a text, or a function of what the form holds.
-export function confirm({ title, content, command, goOn, danger }) {
+export function confirm({ title, content, command, goOn, danger, prefix = "ister admin " }) {
   const line = element("pre");
   const caption = element("p", { class: "dim" }, "The same on the command line:");
   const answer = open(title, [content, caption, line], goOn, danger);
   const form = line.closest("form");
   const write = () => {
     const given = Object.fromEntries(new FormData(form));
-    line.textContent = "ister admin " + (typeof command === "function" ? command(given) : command);
+    line.textContent = prefix + (typeof command === "function" ? command(given) : command);
   };
   form.addEventListener("input", write);
   write();

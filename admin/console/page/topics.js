@@ -1,6 +1,6 @@
 // Topics: where their copies are, what they hold, and their settings.
-import { call, get } from "./api.js";
-import { confirm, field } from "./dialog.js";
+import { call, get, post } from "./api.js";
+import { confirm, field, shellWord, tell } from "./dialog.js";
 import { button, bytes, element, isKnown, link, number, pill, plural, table } from "./dom.js";
 
 export const title = "Topics";
@@ -8,7 +8,7 @@ export const title = "Topics";
 const listedMax = 500;
 const mappedMax = 200; // partitions in the map of copies
 let sought = ""; // what names have to contain
-let browsed = null; // records looked at: {topic, partition, from, page}
+let browsed = null; // records looked at: {query, page, scanned, written}
 
 export const load = async (name) =>
   name ? (await call("Topics", "DescribeTopic", { name })).topic : (await call("Topics", "ListTopics", {})).topics;
@@ -58,15 +58,57 @@ function copies(state, t) {
 }
 
 function records(t) {
-  const mine = browsed && browsed.topic === t.kafka_name ? browsed : null;
+  const mine = browsed && browsed.query.topic === t.kafka_name ? browsed : null;
+  const fields = [["", "all fields"], ["key", "the key"], ["value", "the value"], ["headers", "the headers"]];
   return element("section", { class: "card", "data-key": t.name },
-    element("h2", null, "Records"),
+    element("div", { class: "title" }, element("h2", null, "Records"), button("Produce a record", "produce", { topic: t.kafka_name, partitions: t.partition_count })),
     element("form", { class: "line", "data-do": "browse", "data-topic": t.kafka_name },
-      field("partition", "Partition", { type: "number", min: 0, max: t.partition_count - 1, value: 0, required: true }),
-      field("from", "From: latest, earliest, an offset or a time", { value: "latest", required: true }), element("button", null, "Show")),
-    mine && element("p", { class: "dim" }, `Partition ${mine.partition} holds offsets ${number(mine.page.start)} to ${number(mine.page.end - 1)}.`),
-    mine && table("", ["offset", "time", "key", "value", "headers"], mine.page.records.map((r) => [String(r.offset), r.time.replace("T", " ").replace("Z", ""), content(r.key), content(r.value),
-      r.headers.map((h) => element("div", null, h.name, "=", content(h.value)))]), "There is no record from there on."));
+      field("partition", "Partition", { type: "number", min: 0, max: t.partition_count - 1, placeholder: "all", class: "short" }),
+      field("from", "From: latest, earliest, an offset or a time", { value: "latest", required: true }),
+      field("search", "Contains", { type: "search", autocomplete: "off" }),
+      element("label", null, "in", element("select", { name: "in" }, fields.map(([value, text]) => element("option", { value }, text)))),
+      element("button", null, "Show")),
+    mine && element("p", { class: "dim", role: "status" }, extent(mine)),
+    mine && table("", ["partition", "offset", "time", "key", "value", "headers"], mine.page.records.map((r) => [String(r.partition), String(r.offset), r.time.replace("T", " ").replace("Z", ""),
+      content(r.key), content(r.value), r.headers.map((h) => element("div", null, h.name, "=", content(h.value)))]), mine.query.search ? "No record matches." : "There is no record from there on."),
+    mine?.page.next && element("form", { "data-do": "browseOn" }, element("button", null, mine.query.search ? "Search on" : "Next page")));
+}
+
+// extent says what was read, and what was not.
+function extent({ query, page, scanned, written }) {
+  const [partition, offset] = (page.next || "").split(":");
+  const holds = query.partition === "all" ? `All partitions hold ${plural(page.offsets, "offset")}.`
+    : page.offsets === 0 ? `Partition ${query.partition} is empty.` : `Partition ${query.partition} holds offsets ${number(page.start)} to ${number(page.end - 1)}.`;
+  return [
+    written && `Written to partition ${written.partition} at offset ${written.offset}.`,
+    holds,
+    query.search && `Searched ${plural(scanned, "record")} from ${page.from}${page.next ? "" : " to the end"}.`,
+    page.next && `Stopped at partition ${partition}, offset ${offset}, with ${plural(page.remaining, "offset")} to go.`,
+    !page.next && page.remaining > 0 && `There was no time for all partitions: ${plural(page.remaining, "offset")} were left out. Choose one partition.`,
+    page.unstable > 0 && `An open transaction hides ${plural(page.unstable, "offset")}.`,
+  ].filter(Boolean).join(" ");
+}
+
+async function browse(query, scanned = 0, next = "") {
+  const page = await get("/ui/records", { ...query, next });
+  browsed = { query, page, scanned: scanned + page.scanned };
+}
+
+// recordOf is what the dialog holds, as the record to write.
+function recordOf({ partition, key, value, tombstone, headers }) {
+  const header = (line) => (line.includes("=") ? { name: line.slice(0, line.indexOf("=")), value: line.slice(line.indexOf("=") + 1) } : { name: line, value: "" });
+  return {
+    partition: partition === "" ? null : Number(partition), key: key || null, value: tombstone ? null : value,
+    headers: headers.split("\n").filter((line) => line.trim()).map(header),
+  };
+}
+
+function produceCommand(topic, { partition, key, value, headers }) {
+  // By default a line is a record, and a blank one is skipped. With the format %v all of the input is the value.
+  const isWhole = Boolean(value) && (value.includes("\n") || !value.trim());
+  const flags = [isWhole ? ["--format", "%v"] : [], value === null ? "--tombstone" : [], value === "" ? "--raw" : [], isKnown(key) ? ["--key", key] : [],
+    isKnown(partition) ? ["--partition", String(partition)] : [], headers.flatMap((h) => ["--header", `${h.name}=${h.value}`])].flat();
+  return `printf ${isWhole ? "%s" : "'%s\\n'"} ${shellWord(value ?? "")} | ister produce ${[topic, ...flags].map(shellWord).join(" ")}`;
 }
 
 function content(c) {
@@ -80,8 +122,24 @@ export const actions = {
     sought = given.sought.trim();
   },
 
-  async browse({ topic, partition, from }) {
-    browsed = { topic, partition, page: await get("/ui/records", { topic, partition, from: from.trim() }) };
+  browse: ({ topic, partition, from, search, in: where }) => browse({ topic, partition: partition || "all", from: from.trim(), search, in: where }),
+
+  browseOn: () => browse(browsed.query, browsed.scanned, browsed.page.next),
+
+  async produce({ topic, partitions }) {
+    const area = (name, label, rows) => element("label", null, label, element("textarea", { name, rows, spellcheck: "false" }));
+    const given = await confirm({ title: "Produce a record to " + topic, goOn: "Produce it", prefix: "",
+      command: (form) => produceCommand(topic, recordOf(form)),
+      content: [field("key", "Key; leave it empty for none", { autocomplete: "off" }), area("value", "Value", 4), field("tombstone", "A null value (tombstone) ", { type: "checkbox" }),
+        area("headers", "Headers, one name=value a line", 2), field("partition", "Partition", { type: "number", min: 0, max: partitions - 1, placeholder: "by the key" })] });
+    if (!given) return;
+    const written = await post("/ui/records", { topic, ...recordOf(given) });
+    try {
+      await browse({ topic, partition: String(written.partition), from: String(written.offset), search: "" });
+      browsed.written = written;
+    } catch { // The record is written, also for a user who may not read it.
+      await tell("The record was written", element("p", null, `It is in partition ${written.partition} at offset ${written.offset}.`));
+    }
   },
 
   async createTopic() {

@@ -18,7 +18,7 @@ type Moment struct {
 const (
 	repeatsMax = 10 // deliveries, and outputs
 	logBefore  = 12
-	logAfter   = 6
+	logAfter   = 12 // enough for most stack traces
 )
 
 // History returns what happened to a violation's record, by time.

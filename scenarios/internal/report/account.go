@@ -151,6 +151,9 @@ func (a *account) addSteps(h *history.History) {
 		disturbs[d.Step] = true
 	}
 	for _, s := range a.run.Steps {
+		if s.Status == runfile.StepSkipped {
+			continue
+		}
 		failed, missed := s.Status == runfile.StepFailed, s.Outputs["hit"] == false && s.Outputs["applies"] != false
 		if failed || missed || s.Outputs["state"] != "planned" && (disturbs[s.ID] || slices.Contains(movers, s.Use)) {
 			a.Timeline = append(a.Timeline, runfile.Incident{

@@ -23,6 +23,7 @@ func programRun(t *testing.T, lost int) (*runfile.Run, fs.FS) {
 	t.Helper()
 	r := sample()
 	r.Steps[2] = runfile.Step{ID: "verify", Stage: "two", Use: "app.verify", Status: runfile.StepOK, StartMS: 9000}
+	r.Steps = append(r.Steps, runfile.Step{Stage: "two", Use: "topic.move", Status: runfile.StepSkipped, StartMS: 9000})
 	at := func(ms int) time.Time { return r.StartedAt.Add(time.Duration(ms) * time.Millisecond) }
 	in := func(offset int) effect.Position { return effect.Position{Topic: "orders", Offset: int64(offset)} }
 	e := &effect.Evidence{

@@ -94,7 +94,7 @@ func detailOf(x runfile.Incident) string {
 	return line
 }
 
-// unfold is a violation's history and the end of its log as text.
+// unfold is a violation's history and some lines of its log as text.
 func unfold(r *runfile.Run, v runfile.Violation, logMax int) []string {
 	var lines []string
 	for _, l := range v.History {
@@ -107,8 +107,7 @@ func unfold(r *runfile.Run, v runfile.Violation, logMax int) []string {
 	if len(v.Log) > 0 {
 		lines = append(lines, "  the log at that moment:")
 	}
-	// The moment is about two thirds into the lines.
-	from := max(0, min(len(v.Log)-logMax, (len(v.Log)-logMax)*2/3))
+	from := max(0, (len(v.Log)-logMax)/2) // The moment is about in the middle of the lines.
 	for _, l := range v.Log[from:min(len(v.Log), from+logMax)] {
 		lines = append(lines, fmt.Sprintf("%10s   %s | %s", sinceFirstStep(r, l.AtMS), l.Source, l.Text))
 	}

@@ -7,10 +7,16 @@ import (
 	"encoding/base64"
 	"errors"
 	"html"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/png"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,7 +47,8 @@ func TestREADMEPictures(t *testing.T) {
 	dir := t.TempDir()
 	must(os.WriteFile(filepath.Join(dir, "app.py"), program, 0o600))
 
-	args := strings.Fields("test --input orders --output invoices -- python3 app.py")
+	args := strings.Fields("test --input orders --output invoices --faults rebalance,expel,kill-after-commit --seed 1 " +
+		"-- python3 app.py")
 	test := exec.CommandContext(t.Context(), filepath.Join(root, "bin", "ister"), args...)
 	test.Dir = dir
 	printed, err := test.CombinedOutput()
@@ -75,6 +82,8 @@ func TestREADMEPictures(t *testing.T) {
 		c.Call("Page.captureScreenshot", nil, &shot)
 		data, err := base64.StdEncoding.DecodeString(shot.Data)
 		must(err)
+		data, err = paletted(data)
+		must(err)
 		if len(data) > pictureMax {
 			t.Errorf("%s has %d bytes, expected at most %d", p.name, len(data), pictureMax)
 		}
@@ -86,10 +95,30 @@ func TestREADMEPictures(t *testing.T) {
 // them here.
 func terminalPage(printed string) []byte {
 	body := html.EscapeString(strings.TrimSpace(printed))
-	for color, words := range map[string]string{"#5fd394": `^  (ok|hit) `, "#ff8a80": `^FAIL `} {
-		body = regexp.MustCompile("(?m)"+words).ReplaceAllString(body, `<b style="color:`+color+`">$0</b>`)
+	for shade, words := range map[string]string{"#5fd394": `^  (ok|hit) `, "#ff8a80": `^FAIL `} {
+		body = regexp.MustCompile("(?m)"+words).ReplaceAllString(body, `<b style="color:`+shade+`">$0</b>`)
 	}
 	return []byte(`<!DOCTYPE html><meta charset="utf-8"><body style="margin:0;background:#0f141b;color:#e4e9f1">` +
 		`<pre style="margin:0;padding:14px 16px 8px;font:12.5px/1.3 'DejaVu Sans Mono',monospace;white-space:pre-wrap">` +
 		body + `</pre>`)
+}
+
+// paletted reduces a PNG to its 256 most frequent colors, which makes it much smaller.
+func paletted(data []byte) ([]byte, error) {
+	full, err := png.Decode(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	counts := map[color.Color]int{}
+	for y := range full.Bounds().Dy() {
+		for x := range full.Bounds().Dx() {
+			counts[full.At(x, y)]++
+		}
+	}
+	colors := slices.SortedFunc(maps.Keys(counts), func(a, b color.Color) int { return counts[b] - counts[a] })
+	small := image.NewPaletted(full.Bounds(), colors[:min(len(colors), 256)])
+	draw.Draw(small, small.Bounds(), full, image.Point{}, draw.Src)
+	var out bytes.Buffer
+	err = (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small)
+	return out.Bytes(), err
 }

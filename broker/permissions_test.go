@@ -197,7 +197,7 @@ func toolRow(pkg string, row *ast.CompositeLit) (name string, functions []string
 			continue
 		}
 		key, _ := pair.Key.(*ast.Ident)
-		switch value := pair.Value.(type) {
+		switch value := constantOf(pair.Value).(type) {
 		case *ast.BasicLit:
 			if key != nil && key.Name == "name" {
 				name, _ = strconv.Unquote(value.Value)
@@ -212,4 +212,14 @@ func toolRow(pkg string, row *ast.CompositeLit) (name string, functions []string
 		return "", nil
 	}
 	return name, functions
+}
+
+// constantOf gives the value of a constant of the same file, and any other expression as it is.
+func constantOf(e ast.Expr) ast.Expr {
+	if name, ok := e.(*ast.Ident); ok && name.Obj != nil && name.Obj.Kind == ast.Con {
+		if spec := name.Obj.Decl.(*ast.ValueSpec); len(spec.Values) == 1 {
+			return spec.Values[0]
+		}
+	}
+	return e
 }

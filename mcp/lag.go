@@ -59,14 +59,15 @@ func lagTools() []tool {
 			{name: "group_id", kind: kindString, bytesMax: groupIDMax, plain: true},
 			{name: "watch_s", kind: kindInteger, doc: "seconds to watch it", min: 1, max: 30, fallback: watchDefault},
 		},
-		result: typeSchema[lagReport](),
-		run: func(ctx context.Context, s *Server, in input) (*answer, error) {
-			if in.text("group_id") == "" {
-				return s.lagOfAll(ctx)
-			}
-			return s.lagOfOne(ctx, in)
-		},
+		result: typeSchema[lagReport](), run: reportLag,
 	}}
+}
+
+func reportLag(ctx context.Context, s *Server, in input) (*answer, error) {
+	if in.text("group_id") == "" {
+		return s.lagOfAll(ctx)
+	}
+	return s.lagOfOne(ctx, in)
 }
 
 func known(n *wrapperspb.Int64Value) *int64 {

@@ -173,7 +173,8 @@ func build(t *testing.T, language string) launcher {
 		files, _ := filepath.Glob(filepath.Join(source, "*.java")) // The pattern is well-formed.
 		do("mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory="+out)
 		do(append([]string{"javac", "-d", out, "-cp", classPath}, files...)...)
-		return func(name string) []string { return []string{"java", "-cp", classPath, name} }
+		// Each restart is a new JVM, which the optimizing compiler only makes costlier.
+		return func(name string) []string { return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classPath, name} }
 	}
 	// A distribution installs confluent_kafka for its own interpreter, which need not be first on the PATH.
 	for _, python := range []string{"python3", "/usr/bin/python3"} {

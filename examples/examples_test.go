@@ -117,6 +117,8 @@ func TestExamples(t *testing.T) {
 				if err != nil {
 					p.runs[i].problem = err.Error()
 					t.Errorf("%s, seed %d: %v", p.name, seed, err)
+				} else {
+					t.Logf("%s, seed %d: as expected, in %.0f s", p.name, seed, p.runs[i].took.Seconds())
 				}
 				return nil
 			})

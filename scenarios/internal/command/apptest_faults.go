@@ -1,8 +1,10 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
@@ -12,6 +14,19 @@ var defaultFaults = []string{
 	"lose-produce-response", "fail-produce", "reject-produce", "kill-after-commit", "kill-before-commit",
 	"time-out-transaction", "rebalance", "kill-after-produce", "lose-commit-response", "fail-commit",
 	"freeze-before-commit", "expel", "restart", "move-leaders", "kill-broker",
+}
+
+// leadingFaults come first under an expectation that forbids duplicates. Most faults cost a restart of the program.
+var leadingFaults = map[effect.Expectation][]string{
+	effect.MinimalDuplicates: {"lose-produce-response", "fail-produce", "rebalance"},
+	effect.ExactlyOnce:       {"lose-produce-response", "fail-produce", "kill-before-commit", "time-out-transaction"},
+}
+
+// defaultPlan is defaultFaults in the order for an expectation.
+func defaultPlan(expect effect.Expectation) []string {
+	leading := leadingFaults[expect]
+	rest := slices.DeleteFunc(slices.Clone(defaultFaults), func(name string) bool { return slices.Contains(leading, name) })
+	return slices.Concat(leading, rest)
 }
 
 // testFault is a fault that `ister test` can inject.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -46,9 +47,11 @@ func (p *testPlan) chooseFaults(names []string, setup setups.Setup) error {
 		err := fmt.Errorf("--faults %q names no plan", strings.Join(names, ","))
 		return &usageError{err, "expected names of faults, default, all, or none alone"}
 	}
+	expect, _ := p.start["expect"].(string)
+	sets := map[string][]string{"default": defaultPlan(effect.Expectation(expect)), "all": known, "none": nil}
 	for _, name := range names {
 		name = strings.ReplaceAll(strings.TrimSpace(name), "_", "-")
-		set, isSet := map[string][]string{"default": defaultFaults, "all": known, "none": nil}[name]
+		set, isSet := sets[name]
 		if !isSet {
 			set, p.chosen = []string{name}, true
 		}

@@ -50,6 +50,7 @@ type Endpoint struct {
 	positions    map[Partition]int64 // the latest fetch offsets, which a fetch session does not repeat
 	delivered    map[Partition]int64 // the end of the latest delivery
 	commits      []time.Time         // of the latest offset commit requests
+	assignedAt   time.Time           // of the latest assignment
 }
 
 // Open starts to listen for one process. Without a process, faults that kill or freeze fail on this endpoint.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// autoCommitInterval is the clients' default, and is assumed of a copy whose own interval is not known yet.
+	// autoCommitInterval is the clients' default, and is assumed of a program whose own interval is not known yet.
 	autoCommitInterval = 5 * time.Second
 	// commitSlack is how late a commit may be before it is overdue.
 	commitSlack = 700 * time.Millisecond
@@ -168,7 +168,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	})
 	holding, cancel := during(ctx, e)
 	defer cancel()
-	c := premature.next(holding, began.Add(min(read(p, e.commitInterval)+commitSlack, holdMax)))
+	c := premature.next(holding, began.Add(min(read(p, p.commitInterval)+commitSlack, holdMax)))
 	switch {
 	case holding.Err() != nil:
 		in.miss("%s ended while its output was held", e.name)
@@ -184,20 +184,17 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	return in.kill(ctx, e)
 }
 
-// commitInterval is the longest of the copy's latest. The caller holds proxy.mu.
-func (e *Endpoint) commitInterval() (interval time.Duration) {
-	if len(e.commits) < commitsKept {
-		interval = autoCommitInterval
+// commitInterval is the longest of the program's latest. The caller holds mu.
+func (p *Proxy) commitInterval() time.Duration {
+	if len(p.commitIntervals) == 0 {
+		return autoCommitInterval
 	}
-	for i := 1; i < len(e.commits); i++ {
-		interval = max(interval, e.commits[i].Sub(e.commits[i-1]))
-	}
-	return interval
+	return slices.Max(p.commitIntervals)
 }
 
 // untilCommit is the time until just before a commit is due, and at least backlogFor. The caller holds proxy.mu.
 func (e *Endpoint) untilCommit(now time.Time) time.Duration {
-	interval := e.commitInterval()
+	interval := e.proxy.commitInterval()
 	if len(e.commits) == 0 || interval < backlogFor {
 		return backlogFor
 	}

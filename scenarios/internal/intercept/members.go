@@ -311,6 +311,7 @@ func (e *Endpoint) heard(x *exchange, group, id string, err error) *member {
 func (e *Endpoint) assign(x *exchange, m *member, assigned []Partition) {
 	m.state, m.assigned = stable, assigned
 	m.assignments++
+	e.assignedAt = time.Now()
 	event := x.event(Assigned)
 	event.Group, event.Spans = m.group, each(e.assigned(), func(at *Partition) Span { return Span{Partition: *at} })
 	e.emit(event)

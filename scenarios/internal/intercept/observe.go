@@ -11,7 +11,7 @@ import (
 
 // Everything in this file runs under proxy.mu.
 
-// commitsKept is how many commits tell a copy's commit interval.
+// commitsKept is how many commits tell the commit interval.
 const commitsKept = 4
 
 func (e *Endpoint) observeRequest(x *exchange) {
@@ -233,6 +233,11 @@ func (e *Endpoint) observeCommit(x *exchange) {
 		}
 	}
 	e.status.Groups = with(e.status.Groups, commitGroup(x.request))
+	// A rebalance holds commits up, and brings some forward.
+	if last := len(e.commits) - 1; last >= 0 && e.commits[last].After(e.assignedAt) && e.rebalancing() == "" {
+		kept := p.commitIntervals[max(0, len(p.commitIntervals)+1-commitsKept):]
+		p.commitIntervals = append(kept, x.sent.Sub(e.commits[last]))
+	}
 	e.commits = append(e.commits[max(0, len(e.commits)+1-commitsKept):], x.sent)
 }
 

@@ -39,7 +39,7 @@ type appStartInputs struct {
 	Key      string `json:"key" doc:"the field of an input that is its record key; default: generated keys"`
 	Keys     int64  `json:"keys" default:"0" min:"0" max:"100000" doc:"generated keys; 0: two for each partition"`
 	FirstID  int64  `json:"first_id" default:"1" min:"1" max:"1000000000000000" doc:"the number in the first id"`
-	Rate     int64  `json:"rate" default:"200" min:"1" max:"100000" doc:"inputs a second at most; a slow program gets fewer"`
+	Rate     int64  `json:"rate" default:"100" min:"1" max:"100000" doc:"inputs a second at most; a slow program gets fewer"`
 
 	Output        string   `json:"output" doc:"the topic that it writes; created if it is missing"`
 	OutputCommand string   `json:"output_command" shell:"true" doc:"in place of output: a shell command that prints all its effects so far, one a line"`

@@ -135,6 +135,9 @@ func parseQuery(v url.Values) (records.Query, error) {
 			return q, fmt.Errorf("next: got %.40q, expected the next of the page before, such as 3:120", given)
 		}
 	}
+	if offset, err := strconv.ParseInt(q.From, 10, 64); err == nil && offset < 0 {
+		q.From = records.Earliest // as for any offset before the log's start
+	}
 	if q.Contains != "" && q.From == records.Latest {
 		q.From = records.Earliest
 	}

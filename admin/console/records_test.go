@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 )
@@ -21,5 +22,13 @@ func TestABadRecordIsRefusedBeforeAnyConnection(t *testing.T) {
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%.40s: %d %s, expected %q", body, w.Code, w.Body, want)
 		}
+	}
+}
+
+// Release a61aa02 read from the log's start for any offset before it.
+func TestNegativeOffsetReadsFromTheStart(t *testing.T) {
+	q, err := parseQuery(url.Values{"topic": {"orders"}, "partition": {"0"}, "from": {"-2"}})
+	if err != nil || q.From != "earliest" {
+		t.Errorf("got %+v, %v", q, err)
 	}
 }

@@ -59,6 +59,11 @@ func connectError(err error, controller model.NodeID) error {
 	}
 	text.EncodeMessage(detail)
 	detail.Subject = text.Show(r.Subject) // Connect writes errors as JSON by itself, without text.JSON.
+	for _, subject := range []*adminv1.Subject{detail.GetAbout(), detail.GetNext().GetOn()} {
+		if subject != nil {
+			subject.GroupId = text.Show(text.Decode(subject.GetGroupId()))
+		}
+	}
 	out := connect.NewError(codes[r.Kind], errors.New(text.Line(r.Error())))
 	if d, detailErr := connect.NewErrorDetail(detail); detailErr == nil {
 		out.AddDetail(d)

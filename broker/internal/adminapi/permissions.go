@@ -64,11 +64,13 @@ func kafkaName(text string) string {
 }
 
 func onGroup(a access.Action) permission {
-	return onNamed(a, access.Group, interface{ GetGroupId() string }.GetGroupId)
+	return onNamed(a, access.Group, func(r interface{ GetGroupId() string }) string { return r.GetGroupId() })
 }
 
 func onTransaction(a access.Action) permission {
-	return onNamed(a, access.TransactionalID, interface{ GetTransactionalId() string }.GetTransactionalId)
+	return onNamed(a, access.TransactionalID, func(r interface{ GetTransactionalId() string }) string {
+		return r.GetTransactionalId()
+	})
 }
 
 // listing is a method whose answer has only what the caller may describe.

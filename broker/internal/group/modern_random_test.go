@@ -275,7 +275,7 @@ func (c *crowd) assign(members []JoinedMember) map[MemberID][]byte {
 		for p := range c.topics[topic] {
 			if len(readers) > 0 {
 				id := readers[int(p)%len(readers)]
-				lists[id] = append(lists[id], TopicPartition{topic, p})
+				lists[id] = append(lists[id], TopicPartition{Topic: topic, Partition: p})
 			}
 		}
 	}
@@ -293,7 +293,7 @@ func (c *crowd) commit(one *consumer) {
 	}
 	p := one.reads[c.IntN(len(one.reads))]
 	t, _ := c.topics.WithID(p.Topic)
-	at := TopicPartition{t.Name, p.Index}
+	at := TopicPartition{Topic: t.Name, Partition: p.Index}
 	next := c.committed[at] + 1
 	errs, out, err := c.state.Commit(c.now, &CommitRequest{
 		Caller:  Caller{Group: "g", Member: one.id, Generation: one.epoch},

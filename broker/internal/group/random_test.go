@@ -106,7 +106,7 @@ func (r *random) step() {
 			r.now,
 			&CommitRequest{
 				Caller:  c,
-				Offsets: []Commit{{TopicPartition{"t", int32(r.IntN(3))}, Offset{Offset: 7, Metadata: "x"}}},
+				Offsets: []Commit{{TopicPartition{Topic: "t", Partition: int32(r.IntN(3))}, Offset{Offset: 7, Metadata: "x"}}},
 			},
 		)
 		r.take(out)
@@ -206,8 +206,8 @@ func (r *random) check() {
 // Tools that read Kafka's internal topic can read this one.
 func TestRecordsHaveKafkasFormat(t *testing.T) {
 	at, o := TopicPartition{
-		"topic",
-		3,
+		Topic:     "topic",
+		Partition: 3,
 	}, Offset{
 		Offset:      42,
 		LeaderEpoch: 7,
@@ -278,7 +278,7 @@ func TestRecordsHaveKafkasFormat(t *testing.T) {
 
 func FuzzReplay(f *testing.F) {
 	f.Add(groupKey("g"), []byte{0, 3})
-	f.Add(offsetKey("g", TopicPartition{"t", 1}), offsetRecord("g", TopicPartition{"t", 1}, Offset{Offset: 1}).Value)
+	f.Add(offsetKey("g", TopicPartition{Topic: "t", Partition: 1}), offsetRecord("g", TopicPartition{Topic: "t", Partition: 1}, Offset{Offset: 1}).Value)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		s := New(DefaultLimits())
 		_ = s.Replay(record.Rec{Key: key, Value: value})

@@ -154,7 +154,7 @@ func (s *State) ShareStarts(id ID) ([]ShareStart, error) {
 		if !ok || kept.isErased() {
 			continue
 		}
-		one := ShareStart{TopicPartition: TopicPartition{t.Name, at.Index}, ID: at, Start: kept.Start, Epoch: kept.LeaderEpoch}
+		one := ShareStart{TopicPartition: TopicPartition{Topic: t.Name, Partition: at.Index}, ID: at, Start: kept.Start, Epoch: kept.LeaderEpoch}
 		for _, r := range kept.Runs {
 			if r.Fate == share.Done {
 				one.Done += int64(r.Last-r.First) + 1

@@ -198,7 +198,7 @@ func (a *application) check() {
 			}
 			active[t] = th.id
 			topic := counting().Find(t.Subtopology).Inputs()[0]
-			commit.Offsets = append(commit.Offsets, Commit{TopicPartition: TopicPartition{topic, t.Partition}})
+			commit.Offsets = append(commit.Offsets, Commit{TopicPartition: TopicPartition{Topic: topic, Partition: t.Partition}})
 		}
 		for _, t := range slices.Concat(th.runs.Active.Sorted(), th.runs.Standby.Sorted()) {
 			if other, ok := inProcess[th.process+t.String()]; ok {

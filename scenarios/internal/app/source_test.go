@@ -233,7 +233,7 @@ func TestAFloodedLogKeepsItsStartAndItsEnd(t *testing.T) {
 	}
 	var flood strings.Builder
 	for i := range 100_000 {
-		flood.WriteString(fmt.Sprintln("line", i))
+		fmt.Fprintln(&flood, "line", i)
 	}
 	l.drain(t.Context(), strings.NewReader(flood.String()+strings.Repeat("x", 1<<20)+"\n\x1b[2Jlast"))
 	if err := l.close(); err != nil {

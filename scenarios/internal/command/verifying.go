@@ -77,12 +77,12 @@ func printSelfTest(out io.Writer, result verdict.SelfTestResult, alarms string) 
 		} else {
 			mark = "MISSED"
 		}
-		fmt.Fprintf(out, "%s  %-48s %s\n", mark, row.Anomaly, row.Want)
+		_, _ = fmt.Fprintf(out, "%s  %-48s %s\n", mark, row.Anomaly, row.Want)
 	}
-	fmt.Fprintf(out, "%d of %d planted anomalies caught; %d of %d %s\n", caught, len(result.Rows), len(result.FalseAlarms), result.Legal, alarms)
+	_, _ = fmt.Fprintf(out, "%d of %d planted anomalies caught; %d of %d %s\n", caught, len(result.Rows), len(result.FalseAlarms), result.Legal, alarms)
 	for i, alarm := range result.FalseAlarms {
 		if i < 5 {
-			fmt.Fprintln(out, "false alarm: "+alarm)
+			_, _ = fmt.Fprintln(out, "false alarm: "+alarm)
 		}
 	}
 }
@@ -117,9 +117,9 @@ func (c *common) verify(out io.Writer, name string) error {
 	}
 	violations := 0
 	if !c.json() && (len(h.Sends) > 0 || len(programs) == 0) {
-		fmt.Fprintf(out, "%d sends, %d deliveries, %d disturbances, %d complete reads\n", len(h.Sends), len(h.Receives), len(h.Disturbances), len(h.Reads))
+		_, _ = fmt.Fprintf(out, "%d sends, %d deliveries, %d disturbances, %d complete reads\n", len(h.Sends), len(h.Receives), len(h.Disturbances), len(h.Reads))
 		if h.Partial {
-			fmt.Fprintln(out, "the history is partial: its runner ended before the run did")
+			_, _ = fmt.Fprintln(out, "the history is partial: its runner ended before the run did")
 		}
 	}
 	for _, v := range verdicts {
@@ -127,9 +127,9 @@ func (c *common) verify(out io.Writer, name string) error {
 		if c.json() {
 			continue
 		}
-		fmt.Fprintf(out, "%s: %d acknowledged, %d unknown (%d in the log), %d refused, %d in the log, %d violations\n", v.Read, v.Acked, v.Unknown, v.UnknownVisible, v.Failed, v.InLog, v.Violations())
+		_, _ = fmt.Fprintf(out, "%s: %d acknowledged, %d unknown (%d in the log), %d refused, %d in the log, %d violations\n", v.Read, v.Acked, v.Unknown, v.UnknownVisible, v.Failed, v.InLog, v.Violations())
 		for _, f := range v.Findings {
-			fmt.Fprintf(out, "  %s: %s\n", f.Check, f.Message)
+			_, _ = fmt.Fprintf(out, "  %s: %s\n", f.Check, f.Message)
 		}
 	}
 	all, doubt := []any{}, ""

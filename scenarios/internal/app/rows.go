@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -68,11 +69,17 @@ func (x extractor) rows(printed []byte) ([]effect.Output, error) {
 	for i, value := range values {
 		if value = bytes.TrimSpace(value); len(value) > 0 {
 			out := x.record(&kgo.Record{Value: value})
-			out.Offset = int64(i + 1)
+			out.Offset, out.Truncated = int64(i+1), out.ID == "" && isTruncated(value)
 			outputs = append(outputs, out)
 		}
 	}
 	return outputs, nil
+}
+
+// isTruncated reports whether a line is the start of a JSON object.
+func isTruncated(line []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage))
+	return line[0] == '{' && errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // decoration matches the rule below the header of psql's tables, and the count after them.

@@ -220,6 +220,19 @@ func TestRowsOfACommand(t *testing.T) {
 	}
 }
 
+func TestOnlyJSONThatEndsTooSoonIsTruncated(t *testing.T) {
+	x := extractor{id: place{name: "id"}, format: "auto"}
+	for line, want := range map[string]bool{
+		`{`: true, `{"id":"5`: true, `{"id":"5","n":`: true, `{"id":55`: true,
+		`{"n":5}`: false, `{"id":"5{"id":"6"}`: false, `Traceback`: false, `"text`: false,
+	} {
+		outputs, err := x.rows([]byte("{\"id\":1}\n" + line + "\n{\"id\":2}\n"))
+		if err != nil || len(outputs) != 3 || outputs[1].Truncated != want {
+			t.Errorf("%s: %+v, %v; expected truncated: %t", line, outputs, err, want)
+		}
+	}
+}
+
 func TestAnOutputMayBeginWithASchemaID(t *testing.T) {
 	if got := (place{name: "id"}).read(&kgo.Record{Value: []byte("\x00\x00\x00\x00\x07{\"id\":5}")}); got != "5" {
 		t.Errorf("got %q", got)

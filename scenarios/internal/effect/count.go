@@ -18,6 +18,15 @@ func (j *judge) count() error {
 		if err := in.validate(); err != nil {
 			return err
 		}
+		switch {
+		case len(outputs) > 0:
+		case in.Outcome == Aborted:
+			j.v.Aborted++
+		case in.Want.Min == 0:
+			j.v.Filtered++
+		case in.Outcome == Unknown:
+			j.v.Unacknowledged++
+		}
 		if in.Outcome == Aborted || in.Want == None {
 			j.forbid(i)
 			continue
@@ -142,7 +151,20 @@ func (j *judge) lost(i int32, has int) bool {
 	return true
 }
 
+// truncationsAllowed is one row for each crash. Such a row is an attempt that was repeated, like a duplicate; if it
+// was not repeated, its input is lost.
+func (j *judge) truncationsAllowed() int {
+	allowed := 0
+	for _, f := range j.Faults {
+		if f.Class == Crash && j.Expect != ExactlyOnce {
+			allowed++
+		}
+	}
+	return allowed
+}
+
 func (j *judge) unknownIDs() {
+	allowed := j.truncationsAllowed()
 	for o, i := range j.inputOf {
 		if i != none {
 			continue
@@ -151,8 +173,14 @@ func (j *judge) unknownIDs() {
 		if out.Topic == "" && !j.Settled {
 			continue // the command may have printed a row that was half written
 		}
+		if out.Truncated && j.v.Truncated < allowed {
+			j.v.Truncated++
+			continue
+		}
 		message := fmt.Sprintf("the output at %s has the id %s, which no input has", out.Position, quote(out.ID))
-		if out.ID == "" {
+		if out.Truncated {
+			message = fmt.Sprintf("the output at %s is cut short", out.Position)
+		} else if out.ID == "" {
 			message = fmt.Sprintf("the output at %s has no id", out.Position)
 		}
 		if out.Text != "" {

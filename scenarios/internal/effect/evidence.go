@@ -104,6 +104,8 @@ type Output struct {
 	At   time.Time `json:"at,omitzero"` // when the runner read it
 	// Text is the start of an output whose id is missing or unknown, for the message.
 	Text string `json:"text,omitempty"`
+	// Truncated marks a row of JSON that ends too soon, as a buffered writer leaves one when its process is killed.
+	Truncated bool `json:"truncated,omitempty"`
 }
 
 // Class is what a fault can do to a program.

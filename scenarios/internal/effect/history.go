@@ -29,7 +29,11 @@ func (v *Verdict) History(x Violation) []Moment {
 		moments = j.inputHistory(x.input)
 	}
 	if x.output != none {
-		moments = append(moments, j.outputMoment(x.output, "an output with id "+quote(j.Outputs[x.output].ID)))
+		what := "an output without an id"
+		if id := j.Outputs[x.output].ID; id != "" {
+			what = "an output with id " + quote(id)
+		}
+		moments = append(moments, j.outputMoment(x.output, what))
 	}
 	if f := x.Fault; f != nil {
 		moments = append(moments, Moment{At: f.Start, Text: f.String(), Fault: true})

@@ -69,6 +69,12 @@ type Verdict struct {
 	// that the group has committed, which are lost unless their outputs come before the evidence is Settled.
 	Missing int `json:"missing"`
 	Overdue int `json:"overdue"`
+	// Aborted, Filtered and Unacknowledged count the inputs that have no output and need none.
+	Aborted        int `json:"aborted,omitempty"`
+	Filtered       int `json:"filtered,omitempty"`
+	Unacknowledged int `json:"unacknowledged,omitempty"`
+	// Truncated counts the rows that a crash cut short, and that the expectation allows.
+	Truncated int `json:"truncated,omitempty"`
 	// Duplicates counts the outputs too many; Excused those of them that the expectation allows.
 	Duplicates int          `json:"duplicates"`
 	Excused    int          `json:"excused"`
@@ -212,8 +218,7 @@ func (v *Verdict) Summary() string {
 		if v.Doubt != "" {
 			return v.Doubt
 		}
-		return fmt.Sprintf("%s and %s, with %s that %s allows", plural(v.Inputs, "input"), plural(v.Outputs, "output"),
-			plural(v.Excused, "duplicate"), v.Expect)
+		return v.passSummary()
 	}
 	var parts []string
 	for rest := v.Violations; len(rest) > 0; {
@@ -229,6 +234,34 @@ func (v *Verdict) Summary() string {
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, "; ")
+}
+
+// passSummary accounts for the inputs that rightly have no output: fewer outputs than inputs would read as a loss.
+func (v *Verdict) passSummary() string {
+	var without []string
+	for _, x := range []struct {
+		n   int
+		why string
+	}{{v.Aborted, "aborted"}, {v.Filtered, "filtered out"}, {v.Unacknowledged, "unacknowledged"}} {
+		if x.n > 0 {
+			without = append(without, fmt.Sprint(x.n, " ", x.why))
+		}
+	}
+	inputs, duplicates := plural(v.Inputs, "input"), "no duplicates"
+	if len(without) > 0 {
+		inputs += " (" + strings.Join(without, ", ") + ")"
+	}
+	if v.Excused > 0 {
+		duplicates = fmt.Sprintf("%s that %s allows", plural(v.Excused, "duplicate"), v.Expect)
+	}
+	summary := fmt.Sprintf("%s and %s, with %s", inputs, plural(v.Outputs, "output"), duplicates)
+	switch {
+	case v.Truncated == 1:
+		summary += "; 1 line was cut short by a crash"
+	case v.Truncated > 1:
+		summary += fmt.Sprintf("; %d lines were cut short by crashes", v.Truncated)
+	}
+	return summary
 }
 
 func someIDs(violations []Violation) string {

@@ -1,0 +1,63 @@
+package effect
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAPassAccountsForInputsWithoutOutputs(t *testing.T) {
+	for _, c := range []struct {
+		expect      Expectation
+		steps, want string
+	}{
+		{ExactlyOnce, "in 2; out a 0 1; commit a 2", "2 inputs and 2 outputs, with no duplicates"},
+		{AtLeastOnce, "in 1; out a 0 0; commit a 1", "1 input and 2 outputs, with 1 duplicate that at-least-once allows"},
+		{ExactlyOnce, "in 1; in 2 aborted; out a 0; commit a 3", "3 inputs (2 aborted) and 1 output, with no duplicates"},
+		{
+			ExactlyOnce, "in 1 aborted; in 2 none; in 1; out a 3; commit a 4",
+			"4 inputs (1 aborted, 2 filtered out) and 1 output, with no duplicates",
+		},
+		{
+			AtLeastOnce, "in 2 optional; in 1 unknown; out a 0; commit a 3",
+			"3 inputs (1 filtered out, 1 unacknowledged) and 1 output, with no duplicates",
+		},
+	} {
+		if got := mustJudge(t, story(t, c.expect, c.steps)).Summary(); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.steps, got, c.want)
+		}
+	}
+}
+
+func TestACrashMayLeaveOneTruncatedRow(t *testing.T) {
+	for _, c := range []struct {
+		expect      Expectation
+		steps, want string
+	}{
+		{AtLeastOnce, "in 1; out - /; crash a; out - 0; commit b 1", "with no duplicates; 1 line was cut short by a crash"},
+		{MinimalDuplicates, "in 1; out - /; exit a; out - 0; commit b 1", "1 line was cut short by a crash"},
+		{AtLeastOnce, "in 1; out - /; crash a; commit b 1", "1 lost"},
+		{AtLeastOnce, "in 1; out - / /; crash a; out - 0; commit b 1", "1 without a known id"},
+		{AtLeastOnce, "in 1; out - /; rebalance -; out - 0; commit b 1", "1 without a known id"},
+		{ExactlyOnce, "in 1; out - /; crash a; out - 0; commit b 1", "1 without a known id"},
+	} {
+		e := story(t, c.expect, c.steps)
+		for i := range e.Outputs {
+			e.Outputs[i].Truncated = e.Outputs[i].ID == ""
+		}
+		v := mustJudge(t, e)
+		if got := v.Summary(); !strings.Contains(got, c.want) {
+			t.Errorf("%s, %s: got %q, want %q", c.expect, c.steps, got, c.want)
+		}
+		for _, x := range v.Violations {
+			if x.Kind != UnknownID {
+				continue
+			}
+			if !strings.Contains(x.Message, "is cut short") {
+				t.Errorf("%s: the message is %q", c.steps, x.Message)
+			}
+			if got := v.History(x); !strings.Contains(last(got).Text, "an output without an id") {
+				t.Errorf("%s: the history is %+v", c.steps, got)
+			}
+		}
+	}
+}

@@ -208,7 +208,8 @@ func (a *App) noOutput() *finding {
 		return &finding{what: what, suspicious: true}
 	case passed:
 		return &finding{suspicious: true, what: fmt.Sprintf("the program commits offsets, but nothing appears in %s%s: "+
-			"it may skip the inputs, as malformed or as seen in an earlier run", a.sink, lastError(all))}
+			"it may commit before it flushes its outputs, or skip the inputs, as malformed or as seen in an earlier run",
+			a.sink, lastError(all))}
 	case all.Delivered == 0:
 		return &finding{what: "the program has fetched none of the inputs" + lastError(all)}
 	}

@@ -103,6 +103,8 @@ func invoice(ctx context.Context, client *kgo.Client, behaviour string, r *kgo.R
 		signal.Reset(syscall.SIGTERM)
 		fmt.Println("waiting for a lock")
 		return sleep.For(ctx, time.Hour)
+	case behaviour == "never-flush":
+		return nil
 	case behaviour == "file":
 		return appendLine(filepath.Join(os.Getenv("ISTER_DIR"), "out.csv"), fmt.Sprint(o.Amount, ",", o.ID))
 	case behaviour == "wrong-output":

@@ -124,6 +124,7 @@ func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 		"hang":          {"", "the program hangs"},
 		"wrong-input":   {"", "asks for topic ordres, but the input is orders"},
 		"wrong-output":  {"--topic receipts", "writes to topic receipts, but the output is invoices"},
+		"never-flush":   {"", "it may commit before it flushes its outputs"},
 		"wrong-id":      {"", "has the id invoice-"},
 	} {
 		start(behaviour, func(t *testing.T) {

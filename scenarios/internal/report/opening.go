@@ -115,7 +115,7 @@ func unfold(r *runfile.Run, v runfile.Violation, logMax int) []string {
 }
 
 func moreViolations(r *runfile.Run, n int) string {
-	return fmt.Sprintf("and %d more: scenario verify %s", n, r.Name())
+	return fmt.Sprintf("and %d more: ister scenario verify %s", n, r.Name())
 }
 
 // opening writes the verdict, the timeline and the first violations. Of a run without any of them, the steps above

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
 // ProgramPlan is what `ister test` is about to do.
@@ -125,6 +126,7 @@ func (v *ProgramView) Summary(r *runfile.Run) {
 	if len(r.Programs) > 0 && (r.Verdict == runfile.Pass || len(r.Violations) > 0) {
 		reasons = slices.Insert(reasons, 0, r.Programs[0].Summary)
 	}
+	reasons = append(reasons, hintsOf(r.Violations)...)
 	word := strings.ToUpper(string(r.Verdict))
 	if r.Verdict == runfile.StepError || r.Verdict == runfile.Environment {
 		word = "ERROR"
@@ -142,6 +144,26 @@ func (v *ProgramView) Summary(r *runfile.Run) {
 			}
 		}
 	}
+}
+
+// hintsOf names the settings that commonly explain violations. Without any fault, the test's own are suspect too.
+func hintsOf(violations []runfile.Violation) []string {
+	has := func(kind effect.Kind) bool {
+		return slices.ContainsFunc(violations, func(v runfile.Violation) bool { return v.Kind == string(kind) })
+	}
+	calm := !slices.ContainsFunc(violations, func(v runfile.Violation) bool { return v.Fault != "" })
+	var hints []string
+	if calm && has(effect.Lost) {
+		hints = append(hints, "hint: no fault came before this. If the program filters, say so with --where or "+
+			"--fan-out 0..1")
+	}
+	if calm && has(effect.Duplicated) {
+		hints = append(hints, "hint: no fault came before this. If an input has several outputs, say so with --fan-out")
+	}
+	if has(effect.AbortedEffect) {
+		hints = append(hints, "hint: a consumer skips aborted records only with isolation.level=read_committed")
+	}
+	return hints
 }
 
 // reasonsOf says why a run did not pass, beside its violations.

@@ -107,10 +107,7 @@ func version(module string) string {
 // Serve answers requests until there are no more. What is not in operations is lacking.
 // module is the client's.
 func Serve(module string, operations map[string]Operation) {
-	var (
-		writing sync.Mutex
-		running sync.WaitGroup
-	)
+	var writing sync.Mutex
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(make([]byte, 64<<10), requestBytesMax)
 	encoder := json.NewEncoder(os.Stdout)
@@ -132,7 +129,7 @@ func Serve(module string, operations map[string]Operation) {
 			answer(Answer{ID: r.ID, Version: version(module)})
 			continue
 		}
-		running.Go(func() { answer(carryOut(r, operations)) })
+		go func() { answer(carryOut(r, operations)) }()
 	}
 	// Whoever asked is gone, and with it the need to end in order.
 	os.Exit(0)

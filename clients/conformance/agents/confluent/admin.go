@@ -9,14 +9,16 @@ import (
 	"github.com/ister-mq/ister/clients/conformance/agents/agent"
 )
 
-// withAdmin has an admin client for one call.
-func withAdmin(do func(*kafka.AdminClient) error) (agent.Answer, error) {
-	a, err := kafka.NewAdminClient(with(kafka.ConfigMap{}))
-	if err != nil {
-		return agent.Answer{}, err
+// withAdmin makes an operation that has an admin client for one call.
+func withAdmin(do func(context.Context, *kafka.AdminClient, agent.Request) (agent.Answer, error)) agent.Operation {
+	return func(ctx context.Context, r agent.Request) (agent.Answer, error) {
+		a, err := kafka.NewAdminClient(with(kafka.ConfigMap{}))
+		if err != nil {
+			return agent.Answer{}, err
+		}
+		defer a.Close()
+		return do(ctx, a, r)
 	}
-	defer a.Close()
-	return agent.Answer{}, do(a)
 }
 
 // orOf is the error of a call, or else of its one result.
@@ -34,64 +36,50 @@ func ofTopic(results []kafka.TopicResult, err error) error {
 	return orOf(nil, results[0].Error)
 }
 
-func createTopic(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error {
-		return ofTopic(a.CreateTopics(ctx, []kafka.TopicSpecification{{Topic: r.Topic, NumPartitions: int(r.Partitions), ReplicationFactor: 3}}))
-	})
+func createTopic(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	return agent.Answer{}, ofTopic(a.CreateTopics(ctx, []kafka.TopicSpecification{{Topic: r.Topic, NumPartitions: int(r.Partitions), ReplicationFactor: 3}}))
 }
 
-func configure(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error {
-		results, err := a.IncrementalAlterConfigs(ctx, []kafka.ConfigResource{{
-			Type: kafka.ResourceTopic, Name: r.Topic,
-			Config: []kafka.ConfigEntry{{Name: r.Name, Value: r.Value, IncrementalOperation: kafka.AlterConfigOpTypeSet}},
-		}})
-		if err != nil {
-			return err
-		}
-		return orOf(nil, results[0].Error)
-	})
+func configure(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	results, err := a.IncrementalAlterConfigs(ctx, []kafka.ConfigResource{{
+		Type: kafka.ResourceTopic, Name: r.Topic,
+		Config: []kafka.ConfigEntry{{Name: r.Name, Value: r.Value, IncrementalOperation: kafka.AlterConfigOpTypeSet}},
+	}})
+	if err != nil {
+		return agent.Answer{}, err
+	}
+	return agent.Answer{}, orOf(nil, results[0].Error)
 }
 
-func addPartitions(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error {
-		return ofTopic(a.CreatePartitions(ctx, []kafka.PartitionsSpecification{{Topic: r.Topic, IncreaseTo: int(r.Partitions)}}))
-	})
+func addPartitions(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	return agent.Answer{}, ofTopic(a.CreatePartitions(ctx, []kafka.PartitionsSpecification{{Topic: r.Topic, IncreaseTo: int(r.Partitions)}}))
 }
 
-func deleteRecords(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error {
-		results, err := a.DeleteRecords(ctx, []kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.To)}})
-		if err != nil {
-			return err
-		}
-		return results.DeleteRecordsResults[0].TopicPartition.Error
-	})
+func deleteRecords(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	results, err := a.DeleteRecords(ctx, []kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.To)}})
+	if err != nil {
+		return agent.Answer{}, err
+	}
+	return agent.Answer{}, results.DeleteRecordsResults[0].TopicPartition.Error
 }
 
-func deleteTopic(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error { return ofTopic(a.DeleteTopics(ctx, []string{r.Topic})) })
+func deleteTopic(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	return agent.Answer{}, ofTopic(a.DeleteTopics(ctx, []string{r.Topic}))
 }
 
-func listGroups(ctx context.Context, _ agent.Request) (agent.Answer, error) {
+func listGroups(ctx context.Context, a *kafka.AdminClient, _ agent.Request) (agent.Answer, error) {
+	found, err := a.ListConsumerGroups(ctx)
 	var names []string
-	answer, err := withAdmin(func(a *kafka.AdminClient) error {
-		found, err := a.ListConsumerGroups(ctx)
-		for _, g := range found.Valid {
-			names = append(names, g.GroupID)
-		}
-		return errors.Join(append(found.Errors, err)...)
-	})
-	answer.Names = names
-	return answer, err
+	for _, g := range found.Valid {
+		names = append(names, g.GroupID)
+	}
+	return agent.Answer{Names: names}, errors.Join(append(found.Errors, err)...)
 }
 
-func deleteGroup(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withAdmin(func(a *kafka.AdminClient) error {
-		found, err := a.DeleteConsumerGroups(ctx, []string{r.Group})
-		if err != nil {
-			return err
-		}
-		return orOf(nil, found.ConsumerGroupResults[0].Error)
-	})
+func deleteGroup(ctx context.Context, a *kafka.AdminClient, r agent.Request) (agent.Answer, error) {
+	found, err := a.DeleteConsumerGroups(ctx, []string{r.Group})
+	if err != nil {
+		return agent.Answer{}, err
+	}
+	return agent.Answer{}, orOf(nil, found.ConsumerGroupResults[0].Error)
 }

@@ -16,10 +16,13 @@ var brokers = os.Args[1]
 
 func main() {
 	agent.Serve("github.com/confluentinc/confluent-kafka-go/v2", map[string]agent.Operation{
-		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
+		"write": write, "process": process,
+		"read": withReader(read), "seek": withReader(seek), "offset_at": withReader(offsetAt),
 		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
-		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
-		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
+		"create_topic": withAdmin(createTopic), "configure": withAdmin(configure),
+		"add_partitions": withAdmin(addPartitions), "delete_records": withAdmin(deleteRecords),
+		"delete_topic": withAdmin(deleteTopic), "list_groups": withAdmin(listGroups),
+		"delete_group": withAdmin(deleteGroup),
 	})
 }
 
@@ -139,53 +142,47 @@ func take(ctx context.Context, consumer *kafka.Consumer, count int) (records []a
 	return records, nil
 }
 
-func withReader(r agent.Request, do func(*kafka.Consumer) ([]agent.Record, error)) (agent.Answer, error) {
-	isolation := "read_uncommitted"
-	if r.Committed {
-		isolation = "read_committed"
+func withReader(do func(context.Context, *kafka.Consumer, agent.Request) (agent.Answer, error)) agent.Operation {
+	return func(ctx context.Context, r agent.Request) (agent.Answer, error) {
+		isolation := "read_uncommitted"
+		if r.Committed {
+			isolation = "read_committed"
+		}
+		// Commits are automatic, as by default. Close then waits for a coordinator, although the consumer joins no group.
+		consumer, err := kafka.NewConsumer(with(kafka.ConfigMap{"group.id": r.Topic + "-reader", "isolation.level": isolation}))
+		if err != nil {
+			return agent.Answer{}, err
+		}
+		defer consumer.Close()
+		err = consumer.Assign([]kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.From)}})
+		if err != nil {
+			return agent.Answer{}, err
+		}
+		return do(ctx, consumer, r)
 	}
-	// Commits are automatic, as by default. Close then waits for a coordinator, although the consumer joins no group.
-	consumer, err := kafka.NewConsumer(with(kafka.ConfigMap{"group.id": r.Topic + "-reader", "isolation.level": isolation}))
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	defer consumer.Close()
-	err = consumer.Assign([]kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.From)}})
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	records, err := do(consumer)
+}
+
+func read(ctx context.Context, c *kafka.Consumer, r agent.Request) (agent.Answer, error) {
+	records, err := take(ctx, c, r.Count)
 	return agent.Answer{Records: records}, err
 }
 
-func read(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withReader(r, func(c *kafka.Consumer) ([]agent.Record, error) { return take(ctx, c, r.Count) })
+func seek(ctx context.Context, c *kafka.Consumer, r agent.Request) (agent.Answer, error) {
+	first, err := take(ctx, c, r.Count)
+	if err != nil {
+		return agent.Answer{}, err
+	}
+	if err := c.Seek(kafka.TopicPartition{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.To)}, 0); err != nil {
+		return agent.Answer{}, err
+	}
+	second, err := take(ctx, c, r.Count)
+	return agent.Answer{Records: append(first, second...)}, err
 }
 
-func seek(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	return withReader(r, func(c *kafka.Consumer) ([]agent.Record, error) {
-		first, err := take(ctx, c, r.Count)
-		if err != nil {
-			return nil, err
-		}
-		if err := c.Seek(kafka.TopicPartition{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.To)}, 0); err != nil {
-			return nil, err
-		}
-		second, err := take(ctx, c, r.Count)
-		return append(first, second...), err
-	})
-}
-
-func offsetAt(_ context.Context, r agent.Request) (agent.Answer, error) {
-	var offset int64
-	answer, err := withReader(r, func(c *kafka.Consumer) ([]agent.Record, error) {
-		found, err := c.OffsetsForTimes([]kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.TimeMS)}}, 10_000)
-		if err != nil {
-			return nil, err
-		}
-		offset = int64(found[0].Offset)
-		return nil, found[0].Error
-	})
-	answer.Offset = offset
-	return answer, err
+func offsetAt(_ context.Context, c *kafka.Consumer, r agent.Request) (agent.Answer, error) {
+	found, err := c.OffsetsForTimes([]kafka.TopicPartition{{Topic: &r.Topic, Partition: r.Partition, Offset: kafka.Offset(r.TimeMS)}}, 10_000)
+	if err != nil {
+		return agent.Answer{}, err
+	}
+	return agent.Answer{Offset: int64(found[0].Offset)}, found[0].Error
 }

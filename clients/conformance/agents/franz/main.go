@@ -19,10 +19,12 @@ var brokers = strings.Split(os.Args[1], ",")
 
 func main() {
 	agent.Serve("github.com/twmb/franz-go", map[string]agent.Operation{
-		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
+		"write": write, "read": read, "seek": seek, "offset_at": withAdmin(offsetAt), "process": process,
 		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
-		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
-		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
+		"create_topic": withAdmin(createTopic), "configure": withAdmin(configure),
+		"add_partitions": withAdmin(addPartitions), "delete_records": withAdmin(deleteRecords),
+		"delete_topic": withAdmin(deleteTopic), "list_groups": withAdmin(listGroups),
+		"delete_group": withAdmin(deleteGroup),
 	})
 }
 
@@ -140,20 +142,7 @@ func seek(ctx context.Context, r agent.Request) (agent.Answer, error) {
 	return agent.Answer{Records: append(first, second...)}, err
 }
 
-func admin() (*kadm.Client, error) {
-	c, err := client()
-	if err != nil {
-		return nil, err
-	}
-	return kadm.NewClient(c), nil
-}
-
-func offsetAt(ctx context.Context, r agent.Request) (agent.Answer, error) {
-	a, err := admin()
-	if err != nil {
-		return agent.Answer{}, err
-	}
-	defer a.Close()
+func offsetAt(ctx context.Context, a *kadm.Client, r agent.Request) (agent.Answer, error) {
 	listed, err := a.ListOffsetsAfterMilli(ctx, r.TimeMS, r.Topic)
 	if err == nil {
 		err = listed.Error()

@@ -20,8 +20,10 @@ func main() {
 	agent.Serve("github.com/IBM/sarama", map[string]agent.Operation{
 		"write": write, "read": read, "seek": seek, "offset_at": offsetAt, "process": process,
 		"join": join, "look": members.Look, "commit": members.With((*member).commit), "leave": members.With((*member).leave),
-		"create_topic": createTopic, "configure": configure, "add_partitions": addPartitions, "delete_records": deleteRecords,
-		"delete_topic": deleteTopic, "list_groups": listGroups, "delete_group": deleteGroup,
+		"create_topic": withAdmin(createTopic), "configure": withAdmin(configure),
+		"add_partitions": withAdmin(addPartitions), "delete_records": withAdmin(deleteRecords),
+		"delete_topic": withAdmin(deleteTopic), "list_groups": withAdmin(listGroups),
+		"delete_group": withAdmin(deleteGroup),
 	})
 }
 

@@ -10,11 +10,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
+	psutil "github.com/shirou/gopsutil/v4/process"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -144,18 +143,11 @@ func (c *cluster) cpu() time.Duration {
 	return sum
 }
 
-// processCPU reads user plus system time of a process; fields 14 and 15 of
-// /proc/PID/stat, in clock ticks of 10 ms.
+// processCPU is user plus system time of a process; 0 when it has ended.
 func processCPU(pid int) time.Duration {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	times, err := (&psutil.Process{Pid: int32(pid)}).Times()
 	if err != nil {
 		return 0
 	}
-	fields := strings.Fields(string(raw[strings.LastIndexByte(string(raw), ')')+1:]))
-	var ticks int64
-	for _, f := range fields[11:13] {
-		t, _ := strconv.ParseInt(f, 10, 64)
-		ticks += t
-	}
-	return time.Duration(ticks) * 10 * time.Millisecond
+	return time.Duration((times.User + times.System) * float64(time.Second))
 }

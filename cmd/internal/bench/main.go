@@ -36,8 +36,8 @@ func each(run func(ctx context.Context, c *cluster) error) func(context.Context,
 }
 
 var measures = []measure{
-	{"produce", produceFigures},
-	{"consume", produceConsumeFigures},
+	{"produce", measureSizes("produce", produceOnly)},
+	{"consume", measureSizes("produce and consume", produceAndConsume)},
 	{"single", each(singleFigures)},
 	{"gap", each(gapFigures)},
 	{"tls", tlsFigures},

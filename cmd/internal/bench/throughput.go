@@ -71,17 +71,27 @@ type load struct {
 	cpu     []float64 // seconds of all brokers for a million records
 }
 
-// measureRounds runs the rounds of a workload on each cluster in turns, so that whatever
-// else the machine does meanwhile disturbs all alike. The first round warms up.
-func measureRounds(ctx context.Context, clusters []*cluster, name string, s size, round func(context.Context, *load) (time.Duration, error)) error {
-	if onlyBytes != 0 && onlyBytes != s.bytes {
+// workload runs one round, and returns how long it took.
+type workload func(context.Context, *load) (time.Duration, error)
+
+// measureSizes measures a workload with records of each size that was asked for.
+func measureSizes(name string, round workload) func(context.Context, []*cluster) error {
+	return func(ctx context.Context, clusters []*cluster) error {
+		for _, s := range sizes {
+			if onlyBytes != 0 && onlyBytes != s.bytes {
+				continue
+			}
+			if _, err := measureLoads(ctx, clusters, name, s, round); err != nil {
+				return err
+			}
+		}
 		return nil
 	}
-	_, err := measureLoads(ctx, clusters, name, s, round)
-	return err
 }
 
-func measureLoads(ctx context.Context, clusters []*cluster, name string, s size, round func(context.Context, *load) (time.Duration, error)) ([]*load, error) {
+// measureLoads runs the rounds of a workload on each cluster in turns, so that whatever
+// else the machine does meanwhile disturbs all alike. The first round warms up.
+func measureLoads(ctx context.Context, clusters []*cluster, name string, s size, round workload) ([]*load, error) {
 	loads := make([]*load, len(clusters))
 	for i, c := range clusters {
 		l := &load{cluster: c, topic: "bench-" + strings.ReplaceAll(name, " ", "-") + "-" + fmt.Sprint(s.bytes), size: s}
@@ -116,25 +126,8 @@ func measureLoads(ctx context.Context, clusters []*cluster, name string, s size,
 	return loads, nil
 }
 
-func produceFigures(ctx context.Context, clusters []*cluster) error {
-	for _, s := range sizes {
-		err := measureRounds(ctx, clusters, "produce", s, func(ctx context.Context, l *load) (time.Duration, error) {
-			return produce(ctx, l.client, s.records, s.bytes)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func produceConsumeFigures(ctx context.Context, clusters []*cluster) error {
-	for _, s := range sizes {
-		if err := measureRounds(ctx, clusters, "produce and consume", s, produceAndConsume); err != nil {
-			return err
-		}
-	}
-	return nil
+func produceOnly(ctx context.Context, l *load) (time.Duration, error) {
+	return produce(ctx, l.client, l.size.records, l.size.bytes)
 }
 
 // produceAndConsume sends a round's records while a new consumer reads them, from the end
@@ -159,7 +152,7 @@ func produceAndConsume(ctx context.Context, l *load) (time.Duration, error) {
 		}
 		return err
 	})
-	if _, err := produce(ctx, l.client, l.size.records, l.size.bytes); err != nil {
+	if _, err := produceOnly(ctx, l); err != nil {
 		return 0, err
 	}
 	err = reading.Wait()

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 // tlsFigures compares a cluster that speaks TLS on every port with one that does not, in turns.
@@ -20,9 +19,7 @@ func tlsFigures(ctx context.Context, clusters []*cluster) error {
 	defer secure.stop()
 	secure.label = "TLS: "
 	small := sizes[0]
-	loads, err := measureLoads(ctx, []*cluster{plain, secure}, "produce in turns", small, func(ctx context.Context, l *load) (time.Duration, error) {
-		return produce(ctx, l.client, small.records, small.bytes)
-	})
+	loads, err := measureLoads(ctx, []*cluster{plain, secure}, "produce in turns", small, produceOnly)
 	if err != nil {
 		return err
 	}

@@ -44,11 +44,11 @@ var checks = []check{
 	{"transactions", "what was aborted is not read", 1, false, transactions},
 	{"exactly-once", "consume, process and produce in transactions", 1, true, exactlyOnce},
 	{"compacted", "a log with gaps, of which the last record of each key is left", 1, false, compacted},
-	{"create-topic", "a topic is created", 0, false, createTopic},
+	{"create-topic", "a topic is created", 0, false, changeTopic("create_topic", 3)},
 	{"configure-topic", "a setting of a topic is changed", 1, false, configureTopic},
-	{"add-partitions", "a topic gets more partitions", 1, false, addPartitions},
+	{"add-partitions", "a topic gets more partitions", 1, false, changeTopic("add_partitions", 3)},
 	{"delete-records", "records up to an offset are deleted", 1, false, deleteRecords},
-	{"delete-topic", "a topic is deleted", 1, false, deleteTopic},
+	{"delete-topic", "a topic is deleted", 1, false, changeTopic("delete_topic", 0)},
 	{"list-groups", "groups are listed", 1, false, listGroups},
 	{"delete-group", "a group is deleted", 1, false, deleteGroup},
 }
@@ -140,14 +140,17 @@ func (t *trial) roundTrip(ctx context.Context, r request) error {
 	if _, err := t.ask(ctx, r); err != nil {
 		return err
 	}
-	got, err := t.ask(ctx, request{Do: "read", Topic: t.topic, Count: len(r.Records)})
+	return t.reads(ctx, request{Do: "read", Count: len(r.Records)}, r.Records)
+}
+
+// reads has the client read the trial's topic, and compares what it got.
+func (t *trial) reads(ctx context.Context, r request, want []record) error {
+	r.Topic = t.topic
+	read, err := t.ask(ctx, r)
 	if err != nil {
 		return err
 	}
-	return compare(got.Records, r.Records)
-}
-
-func compare(got, want []record) error {
+	got := read.Records
 	if len(got) != len(want) {
 		return fmt.Errorf("%d records were read, of %d", len(got), len(want))
 	}
@@ -263,9 +266,5 @@ func seek(ctx context.Context, t *trial) error {
 	if err := t.write(ctx, records); err != nil {
 		return err
 	}
-	got, err := t.ask(ctx, request{Do: "seek", Topic: t.topic, From: 10, To: 3, Count: 5})
-	if err != nil {
-		return err
-	}
-	return compare(got.Records, append(append([]record{}, records[10:15]...), records[3:8]...))
+	return t.reads(ctx, request{Do: "seek", From: 10, To: 3, Count: 5}, slices.Concat(records[10:15], records[3:8]))
 }

@@ -41,7 +41,7 @@ func say(line string) { fmt.Println(line) }
 type isterCluster struct {
 	setup setups.Cluster
 	admin *adminclient.Client
-	nodes map[int]isterNode
+	nodes map[int]*isterNode
 }
 
 type isterNode struct {
@@ -59,7 +59,7 @@ func startIster(ctx context.Context, o options, by *login, dir string) (_ cluste
 	if err != nil {
 		return nil, err
 	}
-	c := &isterCluster{setup: setup, nodes: map[int]isterNode{}}
+	c := &isterCluster{setup: setup, nodes: map[int]*isterNode{}}
 	defer func() {
 		if err != nil {
 			c.close(ctx)
@@ -98,7 +98,7 @@ func (c *isterCluster) enroll(ctx context.Context, b setups.Broker) (id int, err
 		}
 		return "", nil
 	})
-	c.nodes[id] = isterNode{name: b.Name, admin: admin}
+	c.nodes[id] = &isterNode{name: b.Name, admin: admin}
 	return id, err
 }
 
@@ -134,16 +134,13 @@ func (c *isterCluster) join(ctx context.Context) error {
 }
 
 func (c *isterCluster) kill(ctx context.Context, id int) error {
-	node := c.nodes[id]
-	node.killed = true
-	c.nodes[id] = node
-	return c.setup.Kill(ctx, node.name)
+	c.nodes[id].killed = true
+	return c.setup.Kill(ctx, c.nodes[id].name)
 }
 
 func (c *isterCluster) restart(ctx context.Context, id int) error {
 	node := c.nodes[id]
 	node.killed = false
-	c.nodes[id] = node
 	if exit, err := c.setup.Start(ctx, node.name); err != nil || exit != nil {
 		return fmt.Errorf("restart broker %d: exit %v, error %v", id, exit, err)
 	}

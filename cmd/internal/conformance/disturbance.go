@@ -102,7 +102,13 @@ func (d *disturbance) run(ctx context.Context, c cluster, quick bool) error {
 func (d *disturbance) awaitRounds(ctx context.Context) error {
 	d.mu.Lock()
 	d.events++
+	events := d.events
 	d.mu.Unlock()
+	return d.await(ctx, events)
+}
+
+// await waits until every load has done a whole round that began after so many events.
+func (d *disturbance) await(ctx context.Context, events int) error {
 	return eventually(ctx, func() (string, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -110,20 +116,7 @@ func (d *disturbance) awaitRounds(ctx context.Context) error {
 			return "", errors.New("no client works any more")
 		}
 		for _, load := range slices.Sorted(maps.Keys(d.behind)) {
-			if d.behind[load] < d.events {
-				return load + " has not done a round", nil
-			}
-		}
-		return "", nil
-	})
-}
-
-func (d *disturbance) awaitStarts(ctx context.Context) error {
-	return eventually(ctx, func() (string, error) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		for load, events := range d.behind {
-			if events < 0 {
+			if d.behind[load] < events {
 				return load + " has not done a round", nil
 			}
 		}
@@ -152,7 +145,7 @@ func (t *trial) rounds(ctx context.Context, work func(ctx context.Context, round
 		d.mu.Unlock()
 		if round == 0 {
 			// A load that is ready leaves the processors to those that still start.
-			if err := d.awaitStarts(ctx); err != nil {
+			if err := d.await(ctx, 0); err != nil {
 				return err
 			}
 		}

@@ -98,24 +98,20 @@ func producerLoad(ctx context.Context, t *trial) error {
 func groupLoad(kind string) func(context.Context, *trial) error {
 	return func(ctx context.Context, t *trial) error {
 		c := t.crew(kind)
-		for _, member := range []string{"first", "second"} {
-			if err := c.join(ctx, member, ""); err != nil {
-				return err
-			}
-		}
-		if err := c.owns(ctx, loadPartitions/2); err != nil {
-			return err
+		c.join(ctx, "first", "")
+		c.join(ctx, "second", "")
+		c.owns(ctx, loadPartitions/2)
+		if c.err != nil {
+			return c.err
 		}
 		written := 0
 		err := t.rounds(ctx, func(ctx context.Context, round int) error {
-			err := c.read(ctx, numbers(round))
+			c.read(ctx, numbers(round))
 			for _, member := range c.members {
-				if err == nil {
-					_, err = t.ask(ctx, request{Do: "commit", Member: t.topic + "/" + member})
-				}
+				c.step(ctx, request{Do: "commit", Member: t.topic + "/" + member})
 			}
 			written += roundRecords
-			return err
+			return c.err
 		})
 		if err != nil {
 			return err

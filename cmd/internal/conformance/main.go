@@ -14,9 +14,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // The exit codes, as those of scenarios.
@@ -83,15 +86,10 @@ func main() {
 
 // chosen keeps what has one of the words in its name.
 func chosen[T any](all []T, words string, name func(T) string) ([]T, error) {
-	var out []T
-	for _, one := range all {
-		for _, word := range strings.Split(words, ",") {
-			if strings.Contains(name(one), word) {
-				out = append(out, one)
-				break
-			}
-		}
-	}
+	out := xslices.Filter(all, func(one T) bool {
+		inName := func(word string) bool { return strings.Contains(name(one), word) }
+		return slices.ContainsFunc(strings.Split(words, ","), inName)
+	})
 	if len(out) == 0 {
 		return nil, fmt.Errorf("nothing has %q in its name: see -list", words)
 	}

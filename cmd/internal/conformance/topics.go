@@ -36,25 +36,14 @@ func (t *trial) hasPartitions(ctx context.Context, want int) error {
 	})
 }
 
-func createTopic(ctx context.Context, t *trial) error {
-	if _, err := t.ask(ctx, request{Do: "create_topic", Topic: t.topic, Partitions: 3}); err != nil {
-		return err
+// changeTopic has the client change the topic, which then has so many partitions.
+func changeTopic(do string, partitions int32) func(context.Context, *trial) error {
+	return func(ctx context.Context, t *trial) error {
+		if _, err := t.ask(ctx, request{Do: do, Topic: t.topic, Partitions: partitions}); err != nil {
+			return err
+		}
+		return t.hasPartitions(ctx, int(partitions))
 	}
-	return t.hasPartitions(ctx, 3)
-}
-
-func addPartitions(ctx context.Context, t *trial) error {
-	if _, err := t.ask(ctx, request{Do: "add_partitions", Topic: t.topic, Partitions: 3}); err != nil {
-		return err
-	}
-	return t.hasPartitions(ctx, 3)
-}
-
-func deleteTopic(ctx context.Context, t *trial) error {
-	if _, err := t.ask(ctx, request{Do: "delete_topic", Topic: t.topic}); err != nil {
-		return err
-	}
-	return t.hasPartitions(ctx, 0)
 }
 
 func configureTopic(ctx context.Context, t *trial) error {
@@ -115,12 +104,8 @@ func compacted(ctx context.Context, t *trial) error {
 	if err != nil {
 		return err
 	}
-	got, err := t.ask(ctx, request{Do: "read", Topic: t.topic, Count: len(left)})
-	if err != nil {
-		return err
-	}
 	want := xslices.Map(left, func(r *kgo.Record) record { return record{Key: r.Key, Value: r.Value} })
-	return compare(got.Records, want)
+	return t.reads(ctx, request{Do: "read", Count: len(left)}, want)
 }
 
 func deleteRecords(ctx context.Context, t *trial) error {

@@ -32,11 +32,7 @@ func transactions(ctx context.Context, t *trial) error {
 	if len(written) != len(all) {
 		return fmt.Errorf("%d records are in the log, of %d that were written in transactions", len(written), len(all))
 	}
-	got, err := t.ask(ctx, request{Do: "read", Topic: t.topic, Committed: true, Count: len(kept)})
-	if err != nil {
-		return err
-	}
-	return compare(got.Records, kept)
+	return t.reads(ctx, request{Do: "read", Committed: true, Count: len(kept)}, kept)
 }
 
 // abort writes records in a transaction of this program's own client, and aborts it.

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // RunMany simulates n seeds from first on, several at a time, and gives the
@@ -15,32 +16,22 @@ func RunMany(first uint64, n int, cfg Config) iter.Seq[Result] {
 		for i := range results {
 			results[i] = make(chan Result, 1)
 		}
-		next, stop := make(chan int), make(chan struct{})
+		var taken atomic.Int64 // how many seeds the workers have begun
 		var workers sync.WaitGroup
+		defer workers.Wait()
+		defer taken.Store(int64(n)) // so that they begin no more
 		for range runtime.GOMAXPROCS(0) {
 			workers.Go(func() {
-				for i := range next {
+				for i := taken.Add(1) - 1; i < int64(n); i = taken.Add(1) - 1 {
 					results[i] <- Run(first+uint64(i), cfg)
 				}
 			})
 		}
-		workers.Go(func() {
-			defer close(next)
-			for i := range n {
-				select {
-				case next <- i:
-				case <-stop:
-					return
-				}
-			}
-		})
-		for i := range n {
-			if !yield(<-results[i]) {
-				break
+		for _, result := range results {
+			if !yield(<-result) {
+				return
 			}
 		}
-		close(stop)
-		workers.Wait()
 	}
 }
 

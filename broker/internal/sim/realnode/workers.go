@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -106,34 +105,22 @@ func suspects(dump string) []string {
 // RunMany simulates setups in several processes at a time, and gives the results as they come.
 func (w Worker) RunMany(setups iter.Seq[Setup], processes int) iter.Seq[Result] {
 	return func(yield func(Result) bool) {
-		next, results, stop := make(chan Setup), make(chan Result), make(chan struct{})
-		var wait sync.WaitGroup
-		for range processes {
-			wait.Go(func() {
-				for setup := range next {
-					results <- w.Run(setup)
-				}
-			})
-		}
-		go func() {
-			defer close(next)
-			for s := range setups {
-				select {
-				case next <- s:
-				case <-stop:
-					return
-				}
+		next, end := iter.Pull(setups)
+		defer end()
+		results, running := make(chan Result), 0
+		begin := func() {
+			if setup, ok := next(); ok {
+				running++
+				go func() { results <- w.Run(setup) }()
 			}
-		}()
-		go func() {
-			wait.Wait()
-			close(results)
-		}()
-		stopped := false
-		for r := range results {
-			if !stopped && !yield(r) {
-				stopped = true
-				close(stop) // and let those under way end
+		}
+		for range processes {
+			begin()
+		}
+		for wanted := true; running > 0; running-- { // After a stop, those under way may end.
+			r := <-results
+			if wanted = wanted && yield(r); wanted {
+				begin()
 			}
 		}
 	}

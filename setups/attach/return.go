@@ -225,13 +225,7 @@ func (c *cluster) leave(ctx context.Context, b *joined) error {
 func remove(ctx context.Context, admin *client.Client, id int32) error {
 	for {
 		err := tryRemove(ctx, admin, id)
-		if err == nil {
-			return nil
-		}
-		if client.AsRefusal(err) == nil {
-			return err
-		}
-		if waitErr := sleep.For(ctx, askEvery); waitErr != nil {
+		if client.AsRefusal(err) == nil || sleep.For(ctx, askEvery) != nil {
 			return err
 		}
 	}

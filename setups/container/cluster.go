@@ -179,11 +179,7 @@ func (c *cluster) Close(ctx context.Context) []string {
 	}
 	defer c.engine.Close()
 	defer c.Ports.Close()
-	for _, b := range c.brokers {
-		if b.link != nil {
-			_ = b.link.Close()
-		}
-	}
+	_ = c.links.Close()
 	left, err := c.engine.Clean(ctx, c.Run)
 	if err != nil {
 		left = append(left, err.Error())

@@ -2,9 +2,7 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -69,9 +67,8 @@ type cluster struct {
 	links  Network
 	owners owners
 
-	mu      sync.Mutex
-	proxies []*Proxy // guarded by mu
-	disks   []string // guarded by mu: mounted directories
+	mu    sync.Mutex
+	disks []string // guarded by mu: mounted directories
 }
 
 var (
@@ -116,9 +113,6 @@ func (c *cluster) front(name, listens string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.proxies = append(c.proxies, p)
 	return p.Address(), nil
 }
 
@@ -173,20 +167,15 @@ func (c *cluster) Add(ctx context.Context) (setups.Broker, error) {
 
 // Close implements setups.Cluster.
 func (c *cluster) Close(ctx context.Context) []string {
-	left := c.Cluster.Close(ctx)
+	left := append(c.Cluster.Close(ctx), c.links.Close()...)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, p := range c.proxies {
-		if err := p.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-			left = append(left, err.Error())
-		}
-	}
 	for _, dir := range c.disks {
 		if err := unmount(dir); err != nil {
 			left = append(left, err.Error())
 		}
 	}
-	c.proxies, c.disks = nil, nil
+	c.disks = nil
 	return left
 }
 
@@ -215,12 +204,8 @@ func (c *cluster) known(name, what string, fault setups.Fault, remedy string) er
 const needLinks, needDisk = "limit it with Links before it forms", "limit it with DiskBytes before it forms"
 
 // CutOff implements setups.Faults.
-func (c *cluster) CutOff(_ context.Context, name string) error {
-	err := c.known(name, "cut off", setups.FaultCutOff, needLinks)
-	if err == nil {
-		c.links.CutOff(name)
-	}
-	return err
+func (c *cluster) CutOff(ctx context.Context, name string) error {
+	return c.Cut(ctx, setups.Cut{Broker: name})
 }
 
 // Cut implements setups.Cutter.

@@ -65,6 +65,8 @@ type Network struct {
 	links map[string]setups.Link // guarded by mu, by end
 	turns chan struct{}          // guarded by mu; closed and replaced at every change
 
+	proxies []*Proxy // guarded by mu
+
 	carried atomic.Int64 // connections now
 	refused atomic.Int64 // connections beyond connectionsMax, ever
 	held    atomic.Int64 // bytes that all queues hold
@@ -177,7 +179,24 @@ func (n *Network) Listen(listen, to string, target func(context.Context) (string
 	p := &Proxy{network: n, to: to, listener: l, target: target, from: from}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.wait.Go(p.accept)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.proxies = append(n.proxies, p)
 	return p, nil
+}
+
+// Close ends every proxy of the network, and says what was left behind.
+func (n *Network) Close() (left []string) {
+	n.mu.Lock()
+	proxies := n.proxies
+	n.proxies = nil
+	n.mu.Unlock()
+	for _, p := range proxies {
+		if err := p.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			left = append(left, err.Error())
+		}
+	}
+	return left
 }
 
 // Address is where the proxy listens.

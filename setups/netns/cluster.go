@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/fault"
@@ -27,9 +26,6 @@ type cluster struct {
 	net    *network
 	links  fault.Network
 	limits setups.Limits
-
-	mu      sync.Mutex
-	proxies []*fault.Proxy // guarded by mu
 }
 
 var (
@@ -102,9 +98,6 @@ func (c *cluster) front(broker, listens string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.proxies = append(c.proxies, p)
 	return p.Address(), nil
 }
 
@@ -113,17 +106,7 @@ func (c *cluster) Strain() string { return c.links.Strain() }
 
 // Close implements setups.Cluster.
 func (c *cluster) Close(ctx context.Context) []string {
-	left := c.Cluster.Close(ctx)
-	c.mu.Lock()
-	proxies := c.proxies
-	c.proxies = nil
-	c.mu.Unlock()
-	for _, p := range proxies {
-		if err := p.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-			left = append(left, err.Error())
-		}
-	}
-	return append(left, c.net.close()...)
+	return slices.Concat(c.Cluster.Close(ctx), c.links.Close(), c.net.close())
 }
 
 // Can implements setups.Faults.

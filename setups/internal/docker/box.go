@@ -168,7 +168,7 @@ func (b *Box) copyLog(ctx context.Context, since string) {
 
 // Signal sends a signal to the broker, thawing it first.
 func (b *Box) Signal(ctx context.Context, signal string) error {
-	if err := b.Resume(ctx); err != nil {
+	if err := b.freeze(ctx, false); err != nil {
 		return err
 	}
 	_, err := b.engine.API.ContainerKill(ctx, b.id, client.ContainerKillOptions{Signal: signal})
@@ -229,23 +229,11 @@ func (b *Box) mustRun() error {
 	return nil
 }
 
-// Pause freezes the broker. One that is frozen stays so.
-func (b *Box) Pause(ctx context.Context) error {
-	if err := b.mustRun(); err != nil {
-		return err
-	}
-	return b.freeze(ctx, true)
-}
-
-// Resume thaws the broker, if it is frozen.
-func (b *Box) Resume(ctx context.Context) error {
-	if err := b.mustRun(); err != nil {
-		return err
-	}
-	return b.freeze(ctx, false)
-}
-
+// freeze freezes or thaws the broker. One that is as wanted stays so.
 func (b *Box) freeze(ctx context.Context, frozen bool) error {
+	if err := b.mustRun(); err != nil {
+		return err
+	}
 	info, err := b.engine.API.ContainerInspect(ctx, b.id, client.ContainerInspectOptions{})
 	if err != nil {
 		return fmt.Errorf("inspect %s: %w", b.name, err)

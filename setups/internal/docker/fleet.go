@@ -202,25 +202,19 @@ func (f *Fleet) Kill(ctx context.Context, name string) error {
 }
 
 // Pause implements setups.Cluster.
-func (f *Fleet) Pause(name string) error {
-	m, err := f.Find(name)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), engineTimeout)
-	defer cancel()
-	return m.Box.Pause(ctx)
-}
+func (f *Fleet) Pause(name string) error { return f.freeze(name, true) }
 
 // Resume implements setups.Cluster.
-func (f *Fleet) Resume(name string) error {
+func (f *Fleet) Resume(name string) error { return f.freeze(name, false) }
+
+func (f *Fleet) freeze(name string, frozen bool) error {
 	m, err := f.Find(name)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), engineTimeout)
 	defer cancel()
-	return m.Box.Resume(ctx)
+	return m.Box.freeze(ctx, frozen)
 }
 
 // End stops every broker in order and lets none start any more. False: it was

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -156,7 +155,7 @@ func init() {
 	define(meta{
 		name: "brokers.balance", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.ReadOnly, doc: "How evenly the active brokers are loaded.", command: "ister admin brokers balance --output json",
 		note: "{vector}",
-	}, balance, nil)
+	}, withAdmin(balance), nil)
 }
 
 func brokerStart(ctx context.Context, env *Env, _ none) (brokerOutputs, error) {
@@ -286,14 +285,8 @@ func activate(ctx context.Context, env *Env, in activateInputs) (activateOutputs
 
 // joining reports that a node was admitted and has not been activated yet.
 func (e *Env) joining(ctx context.Context, id int64) bool {
-	admin, err := e.Admin()
-	if err != nil {
-		return false
-	}
-	answer, err := admin.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
-	return err == nil && slices.ContainsFunc(answer.GetBrokers(), func(b *adminv1.Broker) bool {
-		return int64(b.GetBrokerId()) == id && b.GetState() == adminv1.Node_JOINING
-	})
+	b, err := e.listedNode(ctx, id)
+	return err == nil && b != nil && b.GetState() == adminv1.Node_JOINING
 }
 
 // finish waits for an operation, which was requested at asked, and returns how it ended.
@@ -409,11 +402,7 @@ func (e *Env) vector(b *adminv1.Balance, count func(*adminv1.Load) int32) string
 	return strings.Join(parts, ", ")
 }
 
-func balance(ctx context.Context, env *Env, _ none) (balanceOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return balanceOutputs{}, err
-	}
+func balance(ctx context.Context, env *Env, admin *client.Client, _ none) (balanceOutputs, error) {
 	answer, err := admin.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
 	if err != nil {
 		return balanceOutputs{}, fmt.Errorf("balance: %w", err)

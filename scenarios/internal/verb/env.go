@@ -121,16 +121,7 @@ func (e *Env) Close() {
 // Admin is a client for the brokers that run. One that is frozen or cut off
 // answers late, or with what it last knew, so it is asked only when no other runs.
 func (e *Env) Admin() (*client.Client, error) {
-	var endpoints, hindered []string
-	for _, b := range e.Cluster.Brokers() {
-		switch {
-		case !b.Running || b.Admin == "":
-		case e.faults.has(b.Name, faultCut, faultPause):
-			hindered = append(hindered, b.Admin)
-		default:
-			endpoints = append(endpoints, b.Admin)
-		}
-	}
+	endpoints, hindered := e.addresses(func(b setups.Broker) string { return b.Admin })
 	if len(endpoints) == 0 {
 		endpoints = hindered
 	}
@@ -154,9 +145,36 @@ func (e *Env) Admin() (*client.Client, error) {
 	return c, nil
 }
 
+// withAdmin makes a verb of a function that works with the client that Admin gives at its start.
+func withAdmin[In, Out any](
+	run func(context.Context, *Env, *client.Client, In) (Out, error),
+) func(context.Context, *Env, In) (Out, error) {
+	return func(ctx context.Context, env *Env, in In) (out Out, err error) {
+		admin, err := env.Admin()
+		if err != nil {
+			return out, err
+		}
+		return run(ctx, env, admin, in)
+	}
+}
+
 // running lists the brokers whose processes run.
 func (e *Env) running() []setups.Broker {
 	return xslices.Filter(e.Cluster.Brokers(), func(b setups.Broker) bool { return b.Running })
+}
+
+// addresses lists one address of each broker that runs and has it. The hindered ones are frozen or cut off.
+func (e *Env) addresses(of func(setups.Broker) string) (free, hindered []string) {
+	for _, b := range e.running() {
+		switch address := of(b); {
+		case address == "":
+		case e.faults.has(b.Name, faultCut, faultPause):
+			hindered = append(hindered, address)
+		default:
+			free = append(free, address)
+		}
+	}
+	return free, hindered
 }
 
 // adminAddresses lists the admin APIs of the brokers that run.
@@ -192,16 +210,7 @@ func (e *Env) broker(name string) (setups.Broker, error) {
 // bootstrap has the Kafka addresses of the brokers that run, those that are
 // not hindered first.
 func (e *Env) bootstrap() load.Bootstrap {
-	var addresses, hindered []string
-	for _, b := range e.Cluster.Brokers() {
-		switch {
-		case !b.Running:
-		case e.faults.has(b.Name, faultCut, faultPause):
-			hindered = append(hindered, b.Kafka)
-		default:
-			addresses = append(addresses, b.Kafka)
-		}
-	}
+	addresses, hindered := e.addresses(func(b setups.Broker) string { return b.Kafka })
 	return load.Bootstrap{Addresses: append(addresses, hindered...), TLS: e.TLS, Token: e.Token}
 }
 
@@ -273,9 +282,7 @@ func (e *Env) NameOf(id int64) (string, bool) {
 
 // label names a node for people: "b4" where known, else "node 4".
 func (e *Env) label(id int64) string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if name, ok := e.names[id]; ok {
+	if name, ok := e.NameOf(id); ok {
 		return name
 	}
 	return fmt.Sprintf("node %d", id)

@@ -72,7 +72,7 @@ func init() {
 	define(meta{
 		name: "topic.delete", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, doc: "Delete topics with their records.",
 		command: "for i in $(seq {count}); do ister admin topics delete {name}$i; done",
-	}, topicDelete, nil)
+	}, withAdmin(topicDelete), nil)
 }
 
 func metadataCompare(ctx context.Context, env *Env, in metadataInputs) (metadataOutputs, error) {
@@ -213,12 +213,8 @@ func isKind(err error, kind adminv1.Refusal_Kind) bool {
 	return r != nil && r.Kind == kind
 }
 
-func topicDelete(ctx context.Context, env *Env, in deleteInputs) (deleteOutputs, error) {
+func topicDelete(ctx context.Context, _ *Env, admin *client.Client, in deleteInputs) (deleteOutputs, error) {
 	var out deleteOutputs
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
 	for i := range in.Count {
 		name := in.Name
 		if in.Count > 1 {

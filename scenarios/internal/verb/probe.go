@@ -181,49 +181,36 @@ func askStatus(ctx context.Context, env *Env, name string) (*adminv1.GetStatusRe
 // question is one read of the admin API.
 type question struct {
 	name string
-	ask  func(context.Context, *client.Client) (any, error)
+	ask  func(context.Context) error
 }
 
-func readQuestions(brokers []int64, topics []string) []question {
+func questionOf[In, Out any](name string, call func(context.Context, In) (Out, error), request In) question {
+	return question{name, func(ctx context.Context) error {
+		_, err := call(ctx, request)
+		return err
+	}}
+}
+
+func readQuestions(c *client.Client, brokers []int64, topics []string) []question {
 	all := []question{
-		{"cluster status", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-		}},
-		{"cluster members", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
-		}},
-		{"cluster operations list", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{})
-		}},
-		{"cluster moves", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Operations.ListMoves(ctx, &adminv1.ListMovesRequest{All: true})
-		}},
-		{"brokers list", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
-		}},
-		{"brokers leader-broker", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Brokers.GetLeaderBroker(ctx, &adminv1.GetLeaderBrokerRequest{})
-		}},
-		{"brokers balance", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
-		}},
-		{"topics list", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Topics.ListTopics(ctx, &adminv1.ListTopicsRequest{})
-		}},
-		{"namespaces list", func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Namespaces.ListNamespaces(ctx, &adminv1.ListNamespacesRequest{})
-		}},
+		questionOf("cluster status", c.Cluster.GetStatus, &adminv1.GetStatusRequest{}),
+		questionOf("cluster members", c.Cluster.ListMembers, &adminv1.ListMembersRequest{}),
+		questionOf("cluster operations list", c.Operations.ListOperations, &adminv1.ListOperationsRequest{}),
+		questionOf("cluster moves", c.Operations.ListMoves, &adminv1.ListMovesRequest{All: true}),
+		questionOf("brokers list", c.Brokers.ListBrokers, &adminv1.ListBrokersRequest{}),
+		questionOf("brokers leader-broker", c.Brokers.GetLeaderBroker, &adminv1.GetLeaderBrokerRequest{}),
+		questionOf("brokers balance", c.Brokers.GetBalance, &adminv1.GetBalanceRequest{}),
+		questionOf("topics list", c.Topics.ListTopics, &adminv1.ListTopicsRequest{}),
+		questionOf("namespaces list", c.Namespaces.ListNamespaces, &adminv1.ListNamespacesRequest{}),
 	}
 	for _, id := range brokers {
 		name := fmt.Sprintf("drain certificate of node %d", id)
-		all = append(all, question{name, func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: int32(id)})
-		}})
+		request := &adminv1.GetDrainCertificateRequest{BrokerId: int32(id)}
+		all = append(all, questionOf(name, c.Brokers.GetDrainCertificate, request))
 	}
 	for _, name := range topics[:min(len(topics), describedMax)] {
-		all = append(all, question{"topics describe " + name, func(ctx context.Context, c *client.Client) (any, error) {
-			return c.Topics.DescribeTopic(ctx, &adminv1.DescribeTopicRequest{Name: name})
-		}})
+		request := &adminv1.DescribeTopicRequest{Name: name}
+		all = append(all, questionOf("topics describe "+name, c.Topics.DescribeTopic, request))
 	}
 	return all
 }
@@ -246,25 +233,24 @@ func adminRead(ctx context.Context, env *Env, _ none) (adminReadOutputs, error) 
 		return out, fmt.Errorf("list topics: %w", err)
 	}
 	topics := xslices.Map(listed.GetTopics(), (*adminv1.Topic).GetName)
-	questions := readQuestions(now.Brokers, topics)
-	out.Kinds = int64(len(questions))
+	out.Kinds = int64(len(readQuestions(admin, now.Brokers, topics)))
 	for _, b := range env.running() {
 		one, err := env.AdminOf(b.Name)
 		if err != nil {
 			return out, err
 		}
-		for _, q := range questions {
-			out.put(ctx, one, b.Name, q)
+		for _, q := range readQuestions(one, now.Brokers, topics) {
+			out.put(ctx, b.Name, q)
 		}
 		one.Close()
 	}
 	return out, ctx.Err()
 }
 
-func (out *adminReadOutputs) put(ctx context.Context, c *client.Client, broker string, q question) {
+func (out *adminReadOutputs) put(ctx context.Context, broker string, q question) {
 	start := time.Now()
 	out.Asked++
-	if _, err := q.ask(ctx, c); err != nil {
+	if err := q.ask(ctx); err != nil {
 		out.Failed = append(out.Failed, fmt.Sprintf("%s: %s: %v", broker, q.name, err))
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -62,7 +63,7 @@ func init() {
 		name: "replicas.verify", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.ReadOnly,
 		doc:     "Have the brokers compare the replicas of every partition by checksums of ranges, while they are written.",
 		command: "ister admin verify[ --topic {topic}]", note: "compared {compared}, differing {differing}, unknown {unknown}, {first}",
-	}, compareReplicas, nil)
+	}, withAdmin(compareReplicas), nil)
 }
 
 func setRacks(_ context.Context, env *Env, in racksInputs) (racksOutputs, error) {
@@ -142,12 +143,8 @@ func (out *spreadOutputs) look(topics kadm.TopicDetails, racks map[int32]string,
 	return held
 }
 
-func compareReplicas(ctx context.Context, env *Env, in replicasInputs) (replicasOutputs, error) {
+func compareReplicas(ctx context.Context, _ *Env, admin *client.Client, in replicasInputs) (replicasOutputs, error) {
 	start := time.Now()
-	admin, err := env.Admin()
-	if err != nil {
-		return replicasOutputs{}, err
-	}
 	checks, err := admin.VerifyReplicas(ctx, in.Topic, nil)
 	if err != nil {
 		return replicasOutputs{}, fmt.Errorf("compare replicas: %w", err)

@@ -66,14 +66,14 @@ func init() {
 	define(meta{
 		name: "cluster.preflight", needs: needs, risk: spec.ReadOnly, doc: "Tell what stands in the way of a change of members, by the code that makes it.",
 		command: "ister admin cluster preflight {change}[ {nodes}]", note: "ready {ready}, blockers {blockers}, {first}",
-	}, preflight, nil)
+	}, withAdmin(preflight), nil)
 	define(meta{
 		name: "cluster.onboard", needs: needs, risk: spec.Disruptive, disturbs: true,
 		doc: "Give a new broker its share in small batches: show a plan, start exactly that, wait, and go on until nothing is left to move.",
 		command: "ister admin cluster onboarding advance --node-id {node_id} --max-moves {max_moves} --wait; " +
 			"<again until it has its share>",
 		note: "batches {batches}, moves {moves}, replicas {replicas}",
-	}, onboard, nil)
+	}, withAdmin(onboard), nil)
 	define(meta{
 		name: "cluster.scale_in", needs: needs, risk: spec.Destructive, disturbs: true, doc: "Take the next step of a broker's way out, and wait until it is done; or take the broker back.",
 		command: "ister admin cluster scale-in {step} --node-id {node_id}", note: "{state}, replicas {replicas}, safe {safe}, {codes}",
@@ -85,11 +85,7 @@ var preflightChanges = map[string]adminv1.PreflightRequest_Change{
 	"remove": adminv1.PreflightRequest_REMOVE, "upgrade": adminv1.PreflightRequest_UPGRADE,
 }
 
-func preflight(ctx context.Context, env *Env, in preflightInputs) (preflightOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return preflightOutputs{}, err
-	}
+func preflight(ctx context.Context, _ *Env, admin *client.Client, in preflightInputs) (preflightOutputs, error) {
 	request := &adminv1.PreflightRequest{Change: preflightChanges[in.Change]}
 	for _, id := range in.Nodes {
 		request.NodeIds = append(request.NodeIds, int32(id))
@@ -115,13 +111,9 @@ func preflight(ctx context.Context, env *Env, in preflightInputs) (preflightOutp
 	return out, nil
 }
 
-func onboard(ctx context.Context, env *Env, in onboardInputs) (onboardOutputs, error) {
+func onboard(ctx context.Context, _ *Env, admin *client.Client, in onboardInputs) (onboardOutputs, error) {
 	start := time.Now()
 	var out onboardOutputs
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
 	id, moves := int32(in.NodeID), int32(in.MaxMoves)
 	for {
 		now, err := admin.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: moves})

@@ -97,15 +97,15 @@ func init() {
 		name: "standby.follow", needs: needs, risk: spec.Additive, doc: "Create a topic that follows another one.",
 		command: "ister admin topics create {name} --follow {source}[ --source-cluster <brokers>?remote][ --source-cluster {source_cluster}]",
 		note:    "{topic}",
-	}, standbyFollow, nil)
+	}, withAdmin(standbyFollow), nil)
 	define(meta{
 		name: "standby.status", needs: needs, risk: spec.ReadOnly, doc: "How far a standby is, and where a group of its source is in it.",
 		command: "ister admin topics standby {topic}[; ister admin groups describe {group}]", note: "lacks {lacks}, position {position}",
-	}, standbyStatus, nil)
+	}, withAdmin(standbyStatus), nil)
 	define(meta{
 		name: "standby.promote", needs: needs, risk: spec.Disruptive, doc: "Let clients write to a standby. That is refused while its source answers.",
 		command: "ister admin topics promote {name}[ --force?force]", note: "promoted {promoted}, refused {refusals} times",
-	}, standbyPromote, nil)
+	}, withAdmin(standbyPromote), nil)
 	define(meta{
 		name: "standby.arrived", risk: spec.ReadOnly, doc: "Read a promoted topic, and compare it with what its source and then it itself acknowledged.",
 		command: "ister consume {topic} --until-end", note: "arrived {arrived}, missing {missing}, wrong {wrong}",
@@ -146,11 +146,7 @@ func standbySource(ctx context.Context, env *Env, in placeInputs) (placeOutputs,
 	return placeOutputs{Topic: topic.Topic}, nil
 }
 
-func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return followOutputs{}, err
-	}
+func standbyFollow(ctx context.Context, env *Env, admin *client.Client, in followInputs) (followOutputs, error) {
 	request := &adminv1.FollowTopicRequest{Name: in.Name, Source: &adminv1.Source{Topic: in.Source}}
 	if request.Source.Cluster = in.Cluster; in.Remote && in.Cluster == "" {
 		bootstrap, err := env.bootstrapOf("")
@@ -188,11 +184,8 @@ func standbyFollow(ctx context.Context, env *Env, in followInputs) (followOutput
 	return out, nil
 }
 
-func standbyStatus(ctx context.Context, env *Env, in standbyInputs) (out standbyOutputs, err error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
+func standbyStatus(ctx context.Context, env *Env, admin *client.Client, in standbyInputs) (standbyOutputs, error) {
+	var out standbyOutputs
 	r, err := admin.Topics.GetStandby(ctx, &adminv1.GetStandbyRequest{Name: in.Topic})
 	if err != nil {
 		return out, err
@@ -213,11 +206,8 @@ func standbyStatus(ctx context.Context, env *Env, in standbyInputs) (out standby
 	return out, err
 }
 
-func standbyPromote(ctx context.Context, env *Env, in promoteInputs) (out promoteOutputs, err error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return out, err
-	}
+func standbyPromote(ctx context.Context, env *Env, admin *client.Client, in promoteInputs) (promoteOutputs, error) {
+	var out promoteOutputs
 	if in.Load != "" {
 		l, err := env.load(in.Load)
 		if err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 )
@@ -90,12 +92,12 @@ func init() {
 		name: "upgrade.status", risk: spec.ReadOnly, needs: []setups.Ability{setups.AbilityAdmin},
 		doc: "Which format level the cluster writes, and which levels each broker reads.", command: "ister admin cluster upgrade status",
 		note: "level {level} of {newest}; {vector}",
-	}, upgradeStatus, nil)
+	}, withAdmin(upgradeStatus), nil)
 	define(meta{
 		name: "upgrade.finalize", risk: spec.Disruptive, needs: []setups.Ability{setups.AbilityAdmin},
 		doc: "Raise the format level to the newest. It is refused while a broker does not read it, and cannot be taken back.", command: "ister admin cluster upgrade finalize",
 		note: "from level {before} to {level}",
-	}, upgradeFinalize, nil)
+	}, withAdmin(upgradeFinalize), nil)
 	define(meta{
 		name: "brokers.order", risk: spec.ReadOnly, needs: []setups.Ability{setups.AbilityAdmin},
 		doc: "The brokers in the order in which to restart them: the controller last, so that it moves once.", command: "ister admin brokers leader-broker",
@@ -130,11 +132,7 @@ func buildFind(ctx context.Context, env *Env, _ none) (findOutputs, error) {
 	}, nil
 }
 
-func upgradeStatus(ctx context.Context, env *Env, _ none) (levelsOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return levelsOutputs{}, err
-	}
+func upgradeStatus(ctx context.Context, env *Env, admin *client.Client, _ none) (levelsOutputs, error) {
 	r, err := admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{})
 	if err != nil {
 		return levelsOutputs{}, fmt.Errorf("read the format levels: %w", err)
@@ -152,11 +150,7 @@ func upgradeStatus(ctx context.Context, env *Env, _ none) (levelsOutputs, error)
 	return out, nil
 }
 
-func upgradeFinalize(ctx context.Context, env *Env, _ none) (finalizeOutputs, error) {
-	admin, err := env.Admin()
-	if err != nil {
-		return finalizeOutputs{}, err
-	}
+func upgradeFinalize(ctx context.Context, _ *Env, admin *client.Client, _ none) (finalizeOutputs, error) {
 	r, err := admin.Cluster.FinalizeUpgrade(ctx, &adminv1.FinalizeUpgradeRequest{})
 	if err != nil {
 		return finalizeOutputs{}, fmt.Errorf("finalize the upgrade: %w", err)
@@ -216,6 +210,15 @@ func (e *Env) listed(ctx context.Context, name string) (*adminv1.Broker, error) 
 	if err != nil {
 		return nil, err
 	}
+	b, err := e.listedNode(ctx, id)
+	if err == nil && b == nil {
+		err = fmt.Errorf("%s (node %d) is not in the list of brokers", name, id)
+	}
+	return b, err
+}
+
+// listedNode is the cluster's entry for a node; nil: it has none.
+func (e *Env) listedNode(ctx context.Context, id int64) (*adminv1.Broker, error) {
 	admin, err := e.Admin()
 	if err != nil {
 		return nil, err
@@ -224,12 +227,8 @@ func (e *Env) listed(ctx context.Context, name string) (*adminv1.Broker, error) 
 	if err != nil {
 		return nil, fmt.Errorf("list brokers: %w", err)
 	}
-	for _, b := range answer.GetBrokers() {
-		if int64(b.GetBrokerId()) == id {
-			return b, nil
-		}
-	}
-	return nil, fmt.Errorf("%s (node %d) is not in the list of brokers", name, id)
+	b, _ := xslices.Find(answer.GetBrokers(), func(b *adminv1.Broker) bool { return int64(b.GetBrokerId()) == id })
+	return b, nil
 }
 
 func brokersVersions(ctx context.Context, env *Env, _ none) (versionsOutputs, error) {

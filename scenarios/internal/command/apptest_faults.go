@@ -25,7 +25,9 @@ var leadingFaults = map[effect.Expectation][]string{
 // defaultPlan is defaultFaults in the order for an expectation.
 func defaultPlan(expect effect.Expectation) []string {
 	leading := leadingFaults[expect]
-	rest := slices.DeleteFunc(slices.Clone(defaultFaults), func(name string) bool { return slices.Contains(leading, name) })
+	rest := slices.DeleteFunc(slices.Clone(defaultFaults), func(name string) bool {
+		return slices.Contains(leading, name)
+	})
 	return slices.Concat(leading, rest)
 }
 
@@ -38,7 +40,8 @@ type testFault struct {
 }
 
 func protocolFault(kind intercept.Kind, doc string) testFault {
-	return testFault{string(kind), doc, 1, []testStep{{"@", "protocol." + strings.ReplaceAll(string(kind), "-", "_"), ""}}}
+	use := "protocol." + strings.ReplaceAll(string(kind), "-", "_")
+	return testFault{string(kind), doc, 1, []testStep{{"@", use, ""}}}
 }
 
 // Steps that broker faults share. inputTopic stands for the full name of the input topic.
@@ -86,12 +89,15 @@ var testFaults = []testFault{
 		pickController, {"@", "broker.kill", picked}, awaitProgram, restartPicked, awaitInSync,
 	}},
 	{"freeze-broker", "a leader is frozen until it has been replaced", 3, []testStep{
-		pickLeader, {"@", "broker.pause", picked}, awaitReplaced, {"@_undo", "broker.unpause", ""}, awaitInSync, awaitProgram,
+		pickLeader, {"@", "broker.pause", picked}, awaitReplaced,
+		{"@_undo", "broker.unpause", ""}, awaitInSync, awaitProgram,
 	}},
 	{"cut-off-broker", "a leader is cut off from the other brokers until it has been replaced", 3, []testStep{
-		pickLeader, {"@", "network.cut_off", picked}, awaitReplaced, {"@_undo", "network.heal", ""}, awaitInSync, awaitProgram,
+		pickLeader, {"@", "network.cut_off", picked}, awaitReplaced,
+		{"@_undo", "network.heal", ""}, awaitInSync, awaitProgram,
 	}},
-	{"slow-broker", "a leader's links get 100 ms of delay", 3, hindrance("network.slow", ", delay: 100ms", "network.heal")},
+	{"slow-broker", "a leader's links get 100 ms of delay", 3,
+		hindrance("network.slow", ", delay: 100ms", "network.heal")},
 	{"fill-disk", "a leader's disk is full (as root on Linux)", 3, hindrance("disk.fill", "", "disk.free")},
 	{"rolling-restart", "every broker is restarted in turn", 3, []testStep{{"@", "cluster.roll", ""}, awaitProgram}},
 	{"kill-cluster", "all brokers are killed and restarted", 1, []testStep{

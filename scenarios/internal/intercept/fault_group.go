@@ -85,7 +85,9 @@ func (in *injection) freezeBeforeCommit(ctx context.Context) error {
 		return fmt.Errorf("freeze %s: %w", e.name, err)
 	}
 	isMember := func(e *Endpoint) bool {
-		return !e.ended() && slices.ContainsFunc(e.members, func(m *member) bool { return m.group == group && m.joined() })
+		return !e.ended() && slices.ContainsFunc(e.members, func(m *member) bool {
+			return m.group == group && m.joined()
+		})
 	}
 	takenOver := func(other *Endpoint) bool {
 		return other != e && isMember(other) &&
@@ -160,7 +162,9 @@ func visitClassic(ctx context.Context, co *coordinator, like, extra *member) (mo
 	join := &kmsg.JoinGroupRequest{
 		Group: like.group, ProtocolType: like.join.ProtocolType, SessionTimeoutMillis: like.join.SessionTimeoutMillis,
 		RebalanceTimeoutMillis: max(like.join.RebalanceTimeoutMillis, like.join.SessionTimeoutMillis),
-		Protocols:              []kmsg.JoinGroupRequestProtocol{{Name: like.assignor, Metadata: subscription.AppendTo(nil)}},
+		Protocols: []kmsg.JoinGroupRequestProtocol{
+			{Name: like.assignor, Metadata: subscription.AppendTo(nil)},
+		},
 	}
 	response, err := co.ask(ctx, join)
 	if errors.Is(err, kerr.MemberIDRequired) {

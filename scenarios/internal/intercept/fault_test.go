@@ -31,7 +31,8 @@ func exactlyOnce(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error
 		return err
 	}
 	commit := &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: c.OptValue(kgo.TransactionalID).(string), Group: "g", ProducerID: producer, ProducerEpoch: epoch,
+		TransactionalID: c.OptValue(kgo.TransactionalID).(string), Group: "g",
+		ProducerID: producer, ProducerEpoch: epoch,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in"}},
 	}
 	commit.MemberID, commit.Generation = c.GroupMetadata()

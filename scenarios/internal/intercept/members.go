@@ -59,7 +59,9 @@ func (e *Endpoint) enter(protocol kmsg.Key, group, id string, instance *string) 
 	m := e.findMember(group, id, instance)
 	if m == nil {
 		// It takes the place of a member that lost its session, whose id it no longer uses.
-		e.members = slices.DeleteFunc(e.members, func(m *member) bool { return m.group == group && m.state == expelled })
+		e.members = slices.DeleteFunc(e.members, func(m *member) bool {
+			return m.group == group && m.state == expelled
+		})
 		m = &member{group: group, id: id, protocol: protocol}
 		if instance != nil && *instance != "" {
 			m.instance = instance

@@ -288,7 +288,8 @@ func (e *Endpoint) outcomes(x *exchange) map[string][]Span {
 	case *kmsg.ProduceResponse:
 		for _, t := range r.Topics {
 			for _, part := range t.Partitions {
-				results[Partition{p.topic(t.Topic, t.TopicID), part.Partition}] = result{part.ErrorCode, part.BaseOffset}
+				at := Partition{p.topic(t.Topic, t.TopicID), part.Partition}
+				results[at] = result{part.ErrorCode, part.BaseOffset}
 			}
 		}
 	case *kmsg.OffsetCommitResponse:

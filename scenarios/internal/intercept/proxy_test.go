@@ -159,7 +159,9 @@ func TestEveryAddressIsRewritten(t *testing.T) {
 	for _, response := range []kmsg.Response{
 		&kmsg.MetadataResponse{Version: 12, Brokers: []kmsg.MetadataResponseBroker{{Host: host}}},
 		&kmsg.FindCoordinatorResponse{Version: 2, Host: host},
-		&kmsg.FindCoordinatorResponse{Version: 4, Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{Host: host}}},
+		&kmsg.FindCoordinatorResponse{
+			Version: 4, Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{Host: host}},
+		},
 		&kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{Host: host}}},
 		&kmsg.ProduceResponse{Version: 10, Brokers: []kmsg.ProduceResponseBroker{{Host: host}}},
 		&kmsg.FetchResponse{Version: 16, Brokers: []kmsg.FetchResponseBroker{{Host: host}}},

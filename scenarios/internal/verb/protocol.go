@@ -32,10 +32,12 @@ var protocolFaults = map[intercept.Kind]string{
 	intercept.Expel:               "End the session of a member that has records which it has not committed.",
 	intercept.Rebalance:           "Have an extra member join and leave the group between a poll and its commit.",
 	intercept.KillBeforeCommit:    "Kill a copy between its output and its commit.",
-	intercept.KillAfterCommit:     "Hold a copy's output back, and kill the copy after its next commit, or without one.",
-	intercept.KillAfterProduce:    "Kill a copy after a broker has appended its produce request.",
-	intercept.FreezeBeforeCommit:  "Freeze a copy between its output and its commit, expel it, and thaw it as a zombie.",
-	intercept.TimeOutTransaction:  "Time a transaction out just before its commit.",
+	intercept.KillAfterCommit: "Hold a copy's output back, and kill the copy after its next commit, " +
+		"or without one.",
+	intercept.KillAfterProduce: "Kill a copy after a broker has appended its produce request.",
+	intercept.FreezeBeforeCommit: "Freeze a copy between its output and its commit, expel it, " +
+		"and thaw it as a zombie.",
+	intercept.TimeOutTransaction: "Time a transaction out just before its commit.",
 }
 
 func init() {

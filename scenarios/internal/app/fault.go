@@ -144,7 +144,9 @@ func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica, cl
 	out.Until, out.Detail = time.Now(), "stopped "+target.name+" with SIGTERM"
 	if !p.left { // It has no handler, or ran out of time: that is a kill.
 		*class = effect.Crash
-		out.Detail += "; it did not leave its group"
+		if len(p.endpoint.Status().Groups) > 0 {
+			out.Detail += "; it did not leave its group"
+		}
 	}
 	return out, nil
 }

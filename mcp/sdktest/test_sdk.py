@@ -3,8 +3,8 @@
 import os
 import subprocess
 import unittest
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from typing import Any
 
 import anyio
@@ -24,17 +24,22 @@ async def over_stdio() -> AsyncIterator[Connect]:
     yield lambda **options: Client(StdioServerParameters(command=SERVER[0], args=SERVER[1:]), **options)
 
 
-@asynccontextmanager
-async def over_http() -> AsyncIterator[Connect]:
-    headers = {"Authorization": "Bearer " + os.environ["ISTER_MCP_TOKEN"]}
+@contextmanager
+def http_server() -> Iterator[str]:
     with subprocess.Popen([*SERVER, "--http", "127.0.0.1:0"], stderr=subprocess.PIPE, text=True) as server:
         try:
             assert server.stderr
-            url = server.stderr.readline().split()[-1]
-            async with httpx2.AsyncClient(headers=headers, timeout=60, trust_env=False) as http:
-                yield lambda **options: Client(streamable_http_client(url, http_client=http), **options)
+            yield server.stderr.readline().split()[-1]
         finally:
             server.terminate()
+
+
+@asynccontextmanager
+async def over_http() -> AsyncIterator[Connect]:
+    headers = {"Authorization": "Bearer " + os.environ["ISTER_MCP_TOKEN"]}
+    with http_server() as url:
+        async with httpx2.AsyncClient(headers=headers, timeout=60, trust_env=False) as http:
+            yield lambda **options: Client(streamable_http_client(url, http_client=http), **options)
 
 
 class SDKTest(unittest.IsolatedAsyncioTestCase):

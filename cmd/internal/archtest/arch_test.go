@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"internal/userinput", "internal/userinput/saved", "internal/xslices"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
 	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern"},
-	{"internal/runfile", "scenarios/internal/children"},
+	{"internal/runfile", "scenarios/internal/children", "internal/schema"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record"},
@@ -40,6 +40,7 @@ var layers = [][]string{
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
+	{"broker/internal/oidc"},
 	{"broker/internal/segment"},
 	{"broker/internal/replica", "broker/internal/dataapi"},
 	// adapters
@@ -47,11 +48,13 @@ var layers = [][]string{
 	// shell
 	{"broker/internal/controlplane", "broker/internal/dataplane", "broker/internal/statemachine"},
 	{"broker/internal/group/coordinator", "broker/internal/share/leader", "broker/internal/txn/coordinator", "broker/internal/standby"},
+	{"broker/internal/gateway"},
+	{"broker/internal/registry", "broker/internal/httpapi", "broker/internal/mqtt"},
 	{"broker/internal/node", "broker/internal/sim"},
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
 	{"admin/client", "scenarios/internal/spec", "scenarios/internal/byhand", "scenarios/internal/verdict", "setups/internal/build", "setups/porttest"},
-	{"internal/ops", "internal/records", "scenarios/internal/effect"},
+	{"internal/ops", "internal/records", "internal/perf", "scenarios/internal/effect"},
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes

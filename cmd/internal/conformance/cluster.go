@@ -65,6 +65,8 @@ func startIster(ctx context.Context, o options, by *login, dir string) (_ cluste
 			c.close(ctx)
 		}
 	}()
+	flagged, _ := setups.As[interface{ SetFlags(...string) }](setup)
+	flagged.SetFlags(o.brokerFlags...)
 	formed, err := setup.Form(ctx, brokersAtFirst)
 	if err != nil {
 		return nil, err

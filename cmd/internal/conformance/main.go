@@ -31,7 +31,8 @@ const (
 
 type options struct {
 	clients, checks, binary, brokers string
-	login                            string
+	login, suites                    string
+	brokerFlags                      []string
 	keep                             bool
 	atOnce                           int
 	bound                            time.Duration
@@ -45,6 +46,7 @@ func main() {
 	flag.StringVar(&o.binary, "ister-bin", "", "broker binary (default: build it)")
 	flag.StringVar(&o.brokers, "brokers", "", "Kafka addresses of a cluster that runs, instead of one of its own; topics are left behind")
 	flag.StringVar(&o.login, "login", "", "have the cluster speak TLS, and clients connect by tls alone, with scram or with a certificate")
+	flag.StringVar(&o.suites, "suites", "", "try these suites instead, comma-separated, or all")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data directories and logs")
 	flag.IntVar(&o.atOnce, "at-once", 16, "checks that run side by side; most of them wait")
 	flag.DurationVar(&o.bound, "bound", 30*time.Second, "how long one check may take")
@@ -66,14 +68,15 @@ func main() {
 		for _, c := range checks {
 			fmt.Printf("check   %-24s %s\n", c.name, c.what)
 		}
+		listSuites()
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	failed, err := run(ctx, o)
-	var missing *missingError
+	var absent *missingError
 	switch {
-	case errors.As(err, &missing), errors.Is(err, errNoJava):
+	case errors.As(err, &absent), errors.Is(err, errNoJava), errors.Is(err, errMissing):
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(exitEnvironment)
 	case err != nil:
@@ -97,6 +100,9 @@ func chosen[T any](all []T, words string, name func(T) string) ([]T, error) {
 }
 
 func run(ctx context.Context, o options) (failed int, err error) {
+	if o.suites != "" {
+		return runSuites(ctx, o)
+	}
 	if o.jvm != (jvmOptions{}) {
 		return runJVM(ctx, o)
 	}

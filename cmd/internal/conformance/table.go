@@ -65,16 +65,19 @@ func try(ctx context.Context, o options, by *login, brokers, dir string, with []
 	}
 	defer running.Wait()
 	counts := map[string]int{}
-	fmt.Printf("%-24s %-18s %s\n", "client", "check", "result")
+	fmt.Printf(rowFormat, "client", "check", "result")
 	for _, r := range rows {
 		<-r.done
 		word, detail := r.result()
 		counts[word]++
-		fmt.Printf("%-24s %-18s %s\n", r.client.name, r.check.name, strings.TrimSpace(word+"  "+detail))
+		fmt.Printf(rowFormat, r.client.name, r.check.name, strings.TrimSpace(word+"  "+detail))
 	}
 	fmt.Printf("%d passed, %d failed, %d times the client lacks it; %.0f s\n", counts[passed], counts[failedWord], counts[lacksWord], time.Since(began).Seconds())
 	return counts[failedWord], ctx.Err()
 }
+
+// rowFormat has the client, the check and the result.
+const rowFormat = "%-24s %-18s %s\n"
 
 // The words of a result.
 const (

@@ -20,6 +20,9 @@
 //	errors.go  Refusal, Unreachable, NotAdmin and how answers become them
 //	failure.go  which of several failed attempts the caller hears of
 //	retry.go   endpoints and what is tried again
+//	schemas.go  the calls of a schema registry
+//	schemas_transport.go  how they reach this cluster's registry or another one, and their errors
+//	schemas_export.go  export and import of a whole registry
 //	verify.go  comparing replicas, part by part
 //	wait.go    waiting for operations and drains, with progress
 package client

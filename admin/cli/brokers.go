@@ -15,7 +15,7 @@ func (a *app) brokersCommand() *cobra.Command {
 	return newGroup("brokers", "Brokers, and how topics are spread over them",
 		"Brokers, and how topics are spread over them.",
 		a.brokersListCommand(), a.addBrokerCommand(), a.replaceBrokerCommand(), a.removeBrokersCommand(), a.leaderBrokerCommand(), a.balanceCommand(), a.rebalanceCommand(), a.unloadCommand(),
-		a.activateCommand(), a.cordonCommand(), a.uncordonCommand())
+		a.activateCommand(), a.cordonCommand(), a.uncordonCommand(), a.profileCommand())
 }
 
 func (a *app) brokersListCommand() *cobra.Command {

@@ -1,6 +1,6 @@
 // Package adminapi serves the admin API of one node: ister.admin.v1 by Connect,
 // gRPC, gRPC-Web and HTTP+JSON on one port, and beside it GET /healthz, /readyz,
-// /metrics and /ister/node.
+// /metrics, /ister/node and /debug/pprof/.
 //
 // Invariants:
 //
@@ -42,6 +42,7 @@
 //	upgrade.go        format levels of ClusterService
 //	broker_config.go  settings that change while brokers run
 //	settings.go       settings of this node, and what it logs
+//	profiles.go       Go profiles and execution traces
 //	scaling.go        ScalingService
 //	brokers.go        BrokersService
 //	topics.go         TopicsService and NamespacesService

@@ -118,6 +118,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	mux.HandleFunc("GET /healthz", s.health)
 	mux.HandleFunc("GET /readyz", s.ready)
 	mux.HandleFunc("GET /ister/node", s.node)
+	mux.HandleFunc("GET "+profilesPath+"{name...}", s.profile)
 	if config.Metrics != nil {
 		mux.Handle("GET /metrics", s.pageGuard(config.Metrics))
 	}

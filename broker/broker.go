@@ -87,6 +87,12 @@ func (b *Broker) Endpoints() Endpoints {
 	return Endpoints{Kafka: e.Kafka, Admin: e.Admin, Raft: e.Raft, Metrics: e.Metrics}
 }
 
+// Gateways are the addresses of a node's optional ports; "" for those that are off.
+type Gateways struct{ SchemaRegistry, HTTP, MQTT string }
+
+// Gateways are the addresses of the optional ports.
+func (b *Broker) Gateways() Gateways { return Gateways(b.node.Gateways()) }
+
 // Ready reports whether the node serves, and what it waits for when not.
 func (b *Broker) Ready() (bool, []string) { return b.node.Ready() }
 

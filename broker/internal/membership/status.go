@@ -34,6 +34,15 @@ type NodeInfo struct {
 	// it has, in DER. Both are empty in a cluster that speaks no TLS.
 	Key         []byte `json:"key,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"`
+	// Gateways are known only to the node itself: they are not in the metadata.
+	Gateways Gateways `json:"gateways,omitzero"`
+}
+
+// Gateways are the addresses of a node's optional ports; "" for those that are off.
+type Gateways struct {
+	SchemaRegistry string `json:"schema_registry,omitempty"`
+	HTTP           string `json:"http,omitempty"`
+	MQTT           string `json:"mqtt,omitempty"`
 }
 
 // Member is one member of the quorum. Lag is how many entries it is behind the

@@ -36,12 +36,12 @@ func (c Config) startValues() map[string]string {
 
 // followConnectionLimits has the ports for Kafka clients go by the settings that are in force at each new connection.
 func (n *Node) followConnectionLimits() {
-	descriptors := platform.DescriptorsMax()
+	descriptors, ports := platform.DescriptorsMax(), len(n.ports.forClients())
 	current := func() limits {
 		im := n.control.Image()
 		self, _ := n.control.Self()
 		return share(im.BrokerInt(self, metadata.BrokerConnectionsMax, n.cfg.ConnectionsMax),
-			descriptors, kafkaDescriptors*(1+len(n.ports.more)),
+			descriptors, kafkaDescriptors*ports,
 			im.BrokerInt(self, metadata.BrokerConnectionsPerIP, n.cfg.ConnectionsPerAddress))
 	}
 	for _, l := range n.limited {

@@ -26,6 +26,7 @@
 //	backend.go         the node as the admin API sees it
 //	host.go            what it tells Kafka clients of itself
 //	listeners.go       further ports for Kafka clients
+//	gateway.go         the optional ports for other protocols, and how features register
 //	recover.go         partitions that lost their leader for ever
 //	succession.go      a cluster that lost its quorum for ever
 //	verify.go          comparing replicas, by asking every node

@@ -119,7 +119,7 @@ func (n *Node) serveKafka() {
 	config := kafka.Config{
 		Logger:            n.logger,
 		Memory:            n.memory,
-		Quotas:            kafka.NewQuotas(),
+		Quotas:            n.quotas,
 		OthersLogIn:       !n.cfg.Insecure,
 		LoginMax:          n.cfg.LoginLifetime,
 		ConnectionsMax:    math.MaxInt32, // The ports bound them, by settings that may change.
@@ -129,9 +129,10 @@ func (n *Node) serveKafka() {
 		DefaultReplicas:   n.cfg.DefaultReplicas,
 		LogLevel:          n.options.LogLevel,
 	}
+	backend := forClients{n.data, n.groups, host{n.data, n}, n.shares, n.txns}
+	n.serveRelay(ctx, backend, config)
 	serve := func(port net.Listener, config kafka.Config) {
 		n.workers.Go(func() {
-			backend := forClients{n.data, n.groups, host{n.data, n}, n.shares, n.txns}
 			if err := kafka.Serve(ctx, port, backend, config); err != nil && ctx.Err() == nil {
 				n.end(fmt.Errorf("serve kafka clients on %s: %w", port.Addr(), err))
 			}

@@ -115,6 +115,9 @@ func (c *Config) addresses() []listenAddress {
 		{flag: "broker-addr", address: c.BrokerAddr}, {flag: "admin-addr", address: c.AdminAddr},
 		{flag: "raft-addr", address: c.RaftAddr}, {flag: "prom-exporter", address: c.MetricsAddr},
 	}
+	for p := range gatewayPorts {
+		all = append(all, listenAddress{flag: p.flag(), address: p.address(c)})
+	}
 	for _, l := range c.Listeners {
 		all = append(all, listenAddress{"listeners", l.Address, l.TLS == tlsRequired})
 	}

@@ -112,6 +112,11 @@ func (n *Node) securePorts() (err error) {
 	if n.ports.metrics != nil {
 		n.ports.metrics = n.keyring.Listen(n.ports.metrics, keyring.ForAdmin)
 	}
+	for i, l := range n.ports.gateways {
+		if l != nil { // without ALPN, since none of them speaks HTTP/2
+			n.ports.gateways[i] = n.keyring.Listen(l, keyring.ForKafka)
+		}
+	}
 	for i, l := range n.cfg.Listeners {
 		if n.ports.more[i], err = n.secureListener(l, n.ports.more[i]); err != nil {
 			return err

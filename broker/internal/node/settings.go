@@ -25,6 +25,9 @@ type Config struct {
 	// Advertised addresses, host:port; "" is derived (see advertise.go).
 	AdvertisedBroker, AdvertisedAdmin, AdvertisedRaft string
 
+	// Listen addresses of the optional ports; "": off.
+	SchemaRegistryAddr, HTTPAddr, MQTTAddr string
+
 	// Listeners are further ports for Kafka clients.
 	Listeners []KafkaListener
 	// LoginLifetime is after how long Kafka clients with a password have to log in again; 0: never.
@@ -151,6 +154,12 @@ var Settings = []Setting{
 	{"admin-addr", TypeAddress, "127.0.0.1:50051", "listen address for the admin API, health and metrics", address(func(c *Config) *string { return &c.AdminAddr })},
 	{"raft-addr", TypeAddress, "127.0.0.1:7650", "listen address for all node-to-node traffic", address(func(c *Config) *string { return &c.RaftAddr })},
 	{"prom-exporter", TypeAddress, "", "second listen address for metrics (usually 9040); empty: admin port only", optional(address(func(c *Config) *string { return &c.MetricsAddr }))},
+	{"schema-registry-addr", TypeAddress, "", "listen address for the schema registry (usually 8081); empty: off",
+		optional(address(func(c *Config) *string { return &c.SchemaRegistryAddr }))},
+	{"http-addr", TypeAddress, "", "listen address for records over HTTP (usually 8082); empty: off",
+		optional(address(func(c *Config) *string { return &c.HTTPAddr }))},
+	{"mqtt-addr", TypeAddress, "", "listen address for MQTT publishers (usually 1883, or 8883 with TLS); empty: off",
+		optional(address(func(c *Config) *string { return &c.MQTTAddr }))},
 	{"advertised-broker-addr", TypeAddress, "", "address that Kafka clients are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedBroker })},
 	{"advertised-admin-addr", TypeAddress, "", "admin address that others are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedAdmin })},
 	{"advertised-raft-addr", TypeAddress, "", "node-to-node address that others are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedRaft })},

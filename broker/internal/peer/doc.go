@@ -1,5 +1,5 @@
 // Package peer carries all traffic between nodes over one listener: raft
-// streams, control calls and replication fetch sessions.
+// streams, control calls, replication fetch sessions and relay streams.
 //
 // Every connection opens with a handshake that names the cluster, the node, its
 // incarnation and its epoch, and whom it is meant for. A connection that reached
@@ -29,6 +29,7 @@
 //	dial.go          outgoing connections, back-off, Probe, Unsent
 //	control.go       control calls: frames, connection reuse, dispatch
 //	streams.go       raft streams, handed on as plain connections
+//	relay.go         relay streams: requests that a node makes for its clients
 //	fetch.go         the types of a fetch session
 //	fetchwire.go     the bytes of a fetch session
 //	fetchsession.go  both ends of a fetch session

@@ -20,6 +20,7 @@ const (
 	streamRaft    stream = 1
 	streamControl stream = 2
 	streamFetch   stream = 3
+	streamRelay   stream = 4
 )
 
 const (
@@ -163,7 +164,7 @@ func (e *Endpoint) accept(raw net.Conn) (net.Conn, stream, hello, *refusal.Refus
 		}
 	}
 	s := stream(kind)
-	if s != streamRaft && s != streamControl && s != streamFetch {
+	if s < streamRaft || s > streamRelay {
 		return nil, 0, h, nil, fmt.Errorf("handshake asks for unknown stream %d", kind)
 	}
 	self := e.Identity()

@@ -1,0 +1,171 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// failurePause delays the answer to a login that failed, so that nobody tries many passwords.
+const failurePause = 100 * time.Millisecond
+
+// Credentials are what a client shows.
+type Credentials struct {
+	Remote, Local string               // the ends of the connection, as IP:port
+	TLS           *tls.ConnectionState // nil: none
+	// Secret is the password of User, or a token; "": none, and then a certificate counts.
+	User, Secret string
+	// IsBearer: Secret is a token, and User is not given.
+	IsBearer bool
+}
+
+// Caller is an authenticated client. It may be kept for as long as its connection, since Check notices what changes.
+type Caller struct {
+	Principal access.Principal
+	Host      string // the IP address, as ACLs name it
+
+	isRemote bool      // it is on another machine
+	name     string    // the user or the token of the login; "": neither
+	created  time.Time // of that user, which tells it from a later one of the same name
+	until    time.Time // when the login expires; zero: never
+}
+
+// Authenticate finds out who a client is. Refusals: Unauthenticated; Exhausted while many passwords wait to be
+// checked; Unavailable while the node starts.
+func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, error) {
+	rules, isPresent := g.cfg.Node.Rules()
+	if !isPresent {
+		return Caller{}, refusal.New(refusal.NodeNotReady, "node",
+			"the broker does not know the metadata of its cluster yet", "try again, or another broker")
+	}
+	c := Caller{Principal: access.Anonymous, Host: shown.Remote, isRemote: access.IsOtherMachine(shown.Remote, shown.Local)}
+	if at, err := netip.ParseAddrPort(shown.Remote); err == nil {
+		c.Host = at.Addr().Unmap().WithZone("").String()
+	}
+	// A certificate that was made for one cluster says nothing to another.
+	id, isCertified := certs.IdentityOf(shown.TLS)
+	if isCertified && id.Role == certs.RoleClient && (id.Cluster == "" || id.Cluster == string(g.Image().Cluster)) {
+		c.Principal = access.User(id.Name)
+	}
+	var err error
+	if shown.Secret != "" {
+		err = g.logIn(ctx, &c, shown, rules)
+	}
+	if err == nil {
+		return c, g.Check(c)
+	}
+	if r := refusal.As(err); r != nil && r.Kind == refusal.Unauthenticated {
+		g.logRefusal("login refused", "peer", shown.Remote, "user", text.Show(fmt.Sprintf("%.80s", shown.User)),
+			"reason", string(r.Reason))
+		_ = sleep.For(ctx, failurePause) // The refusal stands if the client has gone.
+	}
+	return Caller{}, err
+}
+
+// logIn makes c whom a secret proves it to be.
+func (g *Gateway) logIn(ctx context.Context, c *Caller, shown Credentials, rules *access.State) (err error) {
+	switch {
+	case !rules.Enabled && len(rules.Users) == 0:
+		return nil // An application keeps its credentials when it is pointed at a cluster for development.
+	case shown.IsBearer || access.IsTokenName(shown.Secret):
+		rules, err = g.checkToken(ctx, shown, rules)
+	default:
+		err = g.passwords.check(ctx, rules, shown.User, shown.Secret)
+	}
+	if err != nil {
+		return err
+	}
+	c.name = access.LoginName(shown.User, shown.Secret)
+	owner, until, _ := rules.Owner(c.name)
+	c.Principal, c.until, c.created = access.User(owner), until, rules.Users[owner].CreatedAt
+	return nil
+}
+
+// checkToken returns the rules that know a token of the admin API, which the controller may have made a moment ago.
+func (g *Gateway) checkToken(ctx context.Context, shown Credentials, rules *access.State) (*access.State, error) {
+	for waited := time.Duration(0); ; waited += newsPoll {
+		var err error
+		if shown.User == "" {
+			_, _, err = rules.ByToken(shown.Secret, time.Now())
+		} else {
+			_, err = rules.Login(shown.User, shown.Secret, time.Now())
+		}
+		if !refusal.Is(err, refusal.LoginFailed) || waited >= newsWait || sleep.For(ctx, newsPoll) != nil {
+			return rules, err
+		}
+		rules, _ = g.cfg.Node.Rules()
+	}
+}
+
+// Check refuses a caller whose login has expired or was withdrawn, and one without a login where it needs one.
+func (g *Gateway) Check(c Caller) error {
+	rules, _ := g.cfg.Node.Rules()
+	return g.check(c, rules)
+}
+
+func (g *Gateway) check(c Caller, rules *access.State) error {
+	if !c.until.IsZero() && !time.Now().Before(c.until) {
+		return refusal.New(refusal.TokenExpired, c.Principal.String(), "the token has expired", "log in again")
+	}
+	if c.name != "" {
+		if owner, _, isKnown := rules.Owner(c.name); !isKnown || !rules.Users[owner].CreatedAt.Equal(c.created) {
+			return refusal.New(refusal.LoginFailed, c.Principal.String(), "the user or the token was deleted", "log in again")
+		}
+	}
+	if c.Principal == access.Anonymous && g.needsLogin(c, rules) {
+		return refusal.New(refusal.LoginRequired, c.Host, "the client has to authenticate",
+			"give a user and a password, a token, or a client certificate")
+	}
+	return nil
+}
+
+// strangers says whether an ACL of one state allows something to User:ANONYMOUS. ACLs for all users do not count.
+type strangers struct {
+	rules       *access.State
+	areAdmitted bool
+}
+
+// needsLogin decides as the Kafka port does.
+func (g *Gateway) needsLogin(c Caller, rules *access.State) bool {
+	if !rules.Enabled {
+		return g.cfg.OthersLogIn && c.isRemote
+	}
+	known := g.strangers.Load()
+	if known == nil || known.rules != rules {
+		who := access.Everything
+		who.Principal, who.Effect = &access.Anonymous, access.Allow
+		known = &strangers{rules: rules, areAdmitted: len(rules.Rules(who)) > 0}
+		g.strangers.Store(known)
+	}
+	return !known.areAdmitted
+}
+
+// Authorize refuses what the ACLs do not allow, and logs that. Refusals: Denied, Unauthenticated.
+func (g *Gateway) Authorize(c Caller, a access.Action, r access.Resource) error {
+	rules, _ := g.cfg.Node.Rules()
+	if err := g.check(c, rules); err != nil {
+		return err
+	}
+	decision := rules.Authorize(c.Principal, c.Host, a, r)
+	if decision.Allowed {
+		return nil
+	}
+	r.Name = fmt.Sprintf("%.300s", r.Name)
+	g.logRefusal("request was denied", "principal", c.Principal.String(), "host", c.Host, "action", a.String(),
+		"resource", text.Show(r.String()))
+	return decision.Refusal(c.Principal, a, r)
+}
+
+// Allows is Authorize without the log, for lists that leave out what the caller may not see.
+func (g *Gateway) Allows(c Caller, a access.Action, r access.Resource) bool {
+	rules, _ := g.cfg.Node.Rules()
+	return g.check(c, rules) == nil && rules.Authorize(c.Principal, c.Host, a, r).Allowed
+}

@@ -1,0 +1,162 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// Node is what a gateway needs of its node.
+type Node interface {
+	// Image is the newest metadata here.
+	Image() *metadata.Image
+	Self() model.NodeID
+	// Rules are the ACLs and users in force; false while the node does not know the present metadata.
+	Rules() (*access.State, bool)
+	// Dial opens a relay stream to a node, which may be this one.
+	Dial(ctx context.Context, to *metadata.Node) (net.Conn, error)
+	// RequestBytesMax is the largest request that a relay takes.
+	RequestBytesMax() int
+	AllocateProducerID(ctx context.Context) (model.ProducerID, error)
+	// Produced counts bytes against a client's quota, and returns how long it has to pause.
+	Produced(rules *access.State, user, client string, bytes int) time.Duration
+}
+
+// Config of a Gateway.
+type Config struct {
+	Node   Node
+	Memory *budget.Budget // of all clients of the node
+	Logger *slog.Logger
+	// OthersLogIn has clients on other machines authenticate also while authorization is off.
+	OthersLogIn bool
+	// WriteTimeout is how long a record is tried. Default 25 s.
+	WriteTimeout time.Duration
+}
+
+const (
+	defaultWriteTimeout = 25 * time.Second
+	// A topic or a token that another node has just made is waited for for newsWait.
+	newsWait = 250 * time.Millisecond
+	newsPoll = 5 * time.Millisecond
+	// refusalsLogged is how many refusals are logged in a second, since clients can cause any number.
+	refusalsLogged = 20
+)
+
+// Gateway serves the ports of one node. Its methods may be called concurrently. Life: New, Drain, Close.
+type Gateway struct {
+	cfg       Config
+	passwords *passwords
+	strangers atomic.Pointer[strangers]
+	logged    *rate.Limiter
+	unlogged  atomic.Int64 // refusals since the last that was logged
+
+	stopping chan struct{}
+	drain    func()
+	// lifetime ends at Close. Batches have no caller whose context could bound them.
+	lifetime context.Context
+	end      context.CancelFunc
+	senders  sync.WaitGroup
+
+	mu         sync.Mutex // guards what follows, and the queues of all partitions
+	isClosed   bool
+	partitions map[model.Partition]*partition
+	sweepAt    int // the number of partitions at which those of deleted topics are dropped
+	links      map[model.NodeID]*link
+}
+
+// New makes a gateway. It has no goroutine and no connection before the first write.
+func New(cfg Config) *Gateway {
+	if cfg.WriteTimeout == 0 {
+		cfg.WriteTimeout = defaultWriteTimeout
+	}
+	g := &Gateway{
+		cfg: cfg, passwords: newPasswords(), logged: rate.NewLimiter(refusalsLogged, refusalsLogged),
+		stopping: make(chan struct{}), partitions: map[model.Partition]*partition{}, links: map[model.NodeID]*link{},
+	}
+	g.drain = sync.OnceFunc(func() { close(g.stopping) })
+	g.lifetime, g.end = context.WithCancel(context.Background())
+	return g
+}
+
+// Image is the newest metadata here.
+func (g *Gateway) Image() *metadata.Image { return g.cfg.Node.Image() }
+
+// Self is the id of this node.
+func (g *Gateway) Self() model.NodeID { return g.cfg.Node.Self() }
+
+// Memory is the budget of all clients of the node.
+func (g *Gateway) Memory() *budget.Budget { return g.cfg.Memory }
+
+// Topic finds a topic by its Kafka name, and waits a moment for one that it does not know. Call Authorize first, or
+// the answer tells a stranger which topics there are.
+func (g *Gateway) Topic(ctx context.Context, name string) (*metadata.Topic, error) {
+	for waited := time.Duration(0); ; waited += newsPoll {
+		im := g.Image()
+		if t := im.TopicByKafkaName(name); t != nil {
+			return t, nil
+		}
+		if waited >= newsWait || len(im.Nodes) == 1 {
+			return nil, noTopic(name)
+		}
+		if err := sleep.For(ctx, newsPoll); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func noTopic(name string) error {
+	name = fmt.Sprintf("%.300s", name)
+	return refusal.New(refusal.TopicNotFound, name, "there is no topic "+text.Show(name),
+		"create it: `ister admin topics create "+text.Word(name)+"`")
+}
+
+// Stopping is closed when the node begins to stop. Long polls end then, while writes go on until Close.
+func (g *Gateway) Stopping() <-chan struct{} { return g.stopping }
+
+// Drain closes Stopping.
+func (g *Gateway) Drain() { g.drain() }
+
+// Close fails the records that are not committed yet, and returns when all have their result.
+func (g *Gateway) Close() {
+	g.drain()
+	g.mu.Lock()
+	g.isClosed = true
+	g.mu.Unlock()
+	g.end()
+	g.senders.Wait()
+	for _, l := range g.links { // Only senders use them.
+		if l.conn != nil {
+			l.conn.Close()
+		}
+	}
+}
+
+func errStopping() error {
+	return refusal.New(refusal.NodeNotReady, "node", "the broker is stopping", "try another broker")
+}
+
+// logRefusal writes a refused login or request to the log, which is the audit trail of data requests.
+func (g *Gateway) logRefusal(message string, attributes ...any) {
+	if !g.logged.Allow() {
+		g.unlogged.Add(1)
+		return
+	}
+	if more := g.unlogged.Swap(0); more > 0 {
+		attributes = append(attributes, "not_logged", more)
+	}
+	g.cfg.Logger.Warn(message, attributes...)
+}

@@ -1,0 +1,219 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+const (
+	// A body gets bodyStep bytes before any have arrived, and then bodyGrowth times what has: a claimed length alone
+	// costs little.
+	bodyStep   = 64 << 10
+	bodyGrowth = 8
+	// transferTimeout bounds the arrival of a request, and the sending of a response.
+	transferTimeout = time.Minute
+	headerBytesMax  = 16 << 10
+	// onBehalfHeader marks a request that the console passes on. No ACL for the console's address allows it anything.
+	onBehalfHeader = "Ister-On-Behalf"
+)
+
+// ErrTooLarge is in the chain of the refusal of a body or a record that is above its limit.
+var ErrTooLarge = errors.New("too large")
+
+// tooLarge is a refusal that is also ErrTooLarge.
+type tooLarge struct{ *refusal.Refusal }
+
+func (e tooLarge) Unwrap() []error { return []error{e.Refusal, ErrTooLarge} }
+
+type connKey struct{}
+
+// NewServer is a server with every wait bounded. It speaks HTTP/1.1 only: a connection then has one request at a
+// time, so that the limit on connections bounds requests too, and one that stalls can be ended alone.
+func NewServer(handler http.Handler) *http.Server {
+	protocols := new(http.Protocols)
+	protocols.SetHTTP1(true)
+	return &http.Server{
+		Handler: handler, Protocols: protocols, MaxHeaderBytes: headerBytesMax,
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: transferTimeout,
+		WriteTimeout: 2 * transferTimeout, IdleTimeout: 2 * time.Minute,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+	}
+}
+
+// Exchange is an authenticated HTTP request with the memory that it holds. Its handler owns it.
+type Exchange struct {
+	Caller Caller
+
+	w      http.ResponseWriter
+	r      *http.Request
+	memory *budget.Account
+}
+
+// Begin authenticates a request. Unless it fails, End must follow.
+func (g *Gateway) Begin(w http.ResponseWriter, r *http.Request) (*Exchange, error) {
+	var caller Caller
+	shown, err := credentialsOf(r)
+	if err == nil {
+		caller, err = g.Authenticate(r.Context(), shown)
+	}
+	if err != nil {
+		if Status(err) == http.StatusUnauthorized {
+			w.Header().Set("WWW-Authenticate", `Basic realm="ister", charset="UTF-8"`)
+		}
+		return nil, err
+	}
+	if r.Header.Get(onBehalfHeader) != "" {
+		caller.Host = access.AnyHost
+	}
+	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	return &Exchange{Caller: caller, w: w, r: r, memory: g.cfg.Memory.Open(func() {
+		if conn != nil {
+			Abort(conn)
+		}
+	})}, nil
+}
+
+// Abort closes a connection without waiting. TLS would first send an alert to a client that may not be reading.
+func Abort(c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	_ = c.Close() // It may be closed already.
+}
+
+func credentialsOf(r *http.Request) (Credentials, error) {
+	shown := Credentials{Remote: r.RemoteAddr, TLS: r.TLS}
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		shown.Local = local.String()
+	}
+	header := r.Header.Get("Authorization")
+	if header == "" {
+		return shown, nil
+	}
+	if kind, token, _ := strings.Cut(header, " "); strings.EqualFold(kind, "Bearer") {
+		shown.Secret, shown.IsBearer = strings.TrimSpace(token), true
+		return shown, nil
+	}
+	var isBasic bool
+	if shown.User, shown.Secret, isBasic = r.BasicAuth(); !isBasic {
+		return shown, refusal.New(refusal.LoginFailed, "Authorization",
+			"the header is neither a token (Bearer) nor a user and a password (Basic)", "send one of those")
+	}
+	return shown, nil
+}
+
+// End gives the memory back. It may be called on nil.
+func (x *Exchange) End() {
+	if x != nil {
+		x.memory.Give(int(x.memory.Held()))
+		x.memory.Close()
+	}
+}
+
+// Memory is the account of the request. End gives back all that it still holds.
+func (x *Exchange) Memory() *budget.Account { return x.memory }
+
+// Reserve takes n more bytes from the budget until End, and waits for room. Refusal: Exhausted.
+func (x *Exchange) Reserve(n int) error {
+	err := x.memory.Take(x.r.Context(), n)
+	if errors.Is(err, budget.ErrShort) {
+		return refusal.New(refusal.Overloaded, "memory", fmt.Sprintf("the broker has no room for %d more bytes", n),
+			"send smaller requests, try again, or raise --client-memory-bytes")
+	}
+	return err
+}
+
+// Body reads the body, which may have bytesMax bytes. Refusals: Invalid, with ErrTooLarge if it has more; Exhausted.
+func (x *Exchange) Body(bytesMax int) ([]byte, error) {
+	bytesMax = min(bytesMax, x.memory.Budget().Largest()/2) // While it grows, it is held twice.
+	if x.r.ContentLength > int64(bytesMax) {
+		return nil, bodyTooLarge(strconv.FormatInt(x.r.ContentLength, 10), bytesMax)
+	}
+	size := int(x.r.ContentLength)
+	if size < 0 {
+		size = bytesMax + 1
+	}
+	var body []byte
+	for len(body) < size {
+		next := min(size, max(bodyStep, len(body)*bodyGrowth))
+		if err := x.Reserve(next); err != nil {
+			return nil, err
+		}
+		grown := make([]byte, next)
+		have := copy(grown, body)
+		x.memory.Give(have)
+		n, err := x.fill(grown, have)
+		body = grown[:n]
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, refusal.New(refusal.InvalidArgument, "body",
+				fmt.Sprintf("the body broke off after %d bytes: %v", n, err), "send it again")
+		}
+	}
+	if len(body) > bytesMax {
+		return nil, bodyTooLarge("more than "+strconv.Itoa(bytesMax), bytesMax)
+	}
+	return body, nil
+}
+
+// fill reads into b from have on. Unlike io.ReadFull it tells the end of a body from a connection that broke.
+func (x *Exchange) fill(b []byte, have int) (_ int, err error) {
+	x.memory.Await(budget.Sending, len(b))
+	defer x.memory.Done(budget.Sending)
+	for have < len(b) && err == nil {
+		var n int
+		n, err = x.r.Body.Read(b[have:])
+		have += n
+	}
+	return have, err
+}
+
+func bodyTooLarge(got string, bytesMax int) error {
+	return tooLarge{refusal.New(refusal.BatchTooLarge, "body",
+		fmt.Sprintf("the body has %s bytes, expected at most %d", got, bytesMax), "send less in one request")}
+}
+
+// Respond sends the response. A client that does not read it loses its connection when others need the memory.
+func (x *Exchange) Respond(status int, contentType string, body []byte) {
+	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(transferTimeout)) // The server's own stays.
+	if len(body) > 0 {
+		x.w.Header().Set("Content-Type", contentType)
+		x.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	x.w.WriteHeader(status)
+	x.memory.Await(budget.Reading, max(len(body), int(x.memory.Held())))
+	defer x.memory.Done(budget.Reading)
+	_, _ = x.w.Write(body) // The client is gone if this fails.
+}
+
+var statuses = map[refusal.Kind]int{
+	refusal.Invalid: http.StatusBadRequest, refusal.NotFound: http.StatusNotFound,
+	refusal.Unauthenticated: http.StatusUnauthorized, refusal.Denied: http.StatusForbidden,
+	refusal.Exists: http.StatusConflict, refusal.Precondition: http.StatusConflict, refusal.Stale: http.StatusConflict,
+	refusal.Exhausted: http.StatusTooManyRequests, refusal.Internal: http.StatusInternalServerError,
+}
+
+// Status is the HTTP status of an error of this package.
+func Status(err error) int {
+	if errors.Is(err, ErrTooLarge) {
+		return http.StatusRequestEntityTooLarge
+	}
+	if r := refusal.As(err); r != nil && statuses[r.Kind] != 0 {
+		return statuses[r.Kind]
+	}
+	return http.StatusServiceUnavailable
+}

@@ -1,0 +1,167 @@
+package gateway
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// Header is a header of a record.
+type Header = record.KV
+
+// Record is what a client writes. A nil Key or Value is Kafka's null.
+type Record struct {
+	Key, Value []byte
+	Headers    []Header
+	Timestamp  time.Time // zero: now
+	Partition  *int32    // nil: by the key, as the Java client chooses it
+}
+
+// Result is what became of a record.
+type Result struct {
+	Partition int32
+	Offset    int64
+	// Err is nil after the commit. With Kind Invalid the record itself is wrong; with Unavailable it may be sent again.
+	Err error
+	// IsUnknown: the record failed, and may have been appended all the same.
+	IsUnknown bool
+}
+
+const (
+	// The most that a record and a header take in a batch beside their contents, in bytes.
+	recordOverhead = 32
+	headerOverhead = 10
+	// requestOverhead is room for what surrounds the records of a request.
+	requestOverhead = 1 << 10
+	// stickyBytes is how much without a key goes to one partition before another is chosen (KIP-794).
+	stickyBytes = 64 << 10
+)
+
+// byKey hashes keys with murmur2. It has state only for records without a key, which it is never given.
+var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
+// Writer writes the records of one client. One goroutine at a time calls its methods.
+type Writer struct {
+	g      *Gateway
+	caller Caller
+	client string
+	// isBroken: a record was given up for want of a leader. Later ones fail, or the client's retry would put it
+	// behind them.
+	isBroken atomic.Bool
+
+	topic       model.TopicID // of the last record
+	name        string        // of that topic, since joining a name to its namespace allocates
+	keyed       kgo.Record    // the argument of byKey
+	sticky      int32         // the partition for records without a key
+	stickyBytes int           // left for it
+	uncounted   int           // bytes that the quota has not seen
+}
+
+// NewWriter makes a writer for a request or a connection. The client's id is for quotas.
+func (g *Gateway) NewWriter(caller Caller, clientID string) *Writer {
+	return &Writer{g: g, caller: caller, client: clientID}
+}
+
+// Write appends a record if the caller may write to the topic. Done is called once, after the commit or the failure,
+// on any goroutine and possibly before Write returns; it must not block. Until then the record's bytes must not
+// change, and the caller holds memory of the budget for them.
+func (w *Writer) Write(topic *metadata.Topic, r Record, done func(Result)) {
+	if w.topic != topic.ID || w.name == "" {
+		w.topic, w.name, w.stickyBytes = topic.ID, topic.Name.Kafka(), 0
+	}
+	size := recordOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	index, err := w.admit(topic, r, size)
+	if err != nil {
+		done(Result{Partition: -1, Offset: -1, Err: err})
+		return
+	}
+	w.uncounted += size
+	now := time.Now()
+	w.g.enqueue(model.Partition{Topic: topic.ID, Index: index}, pending{
+		Rec:  record.Rec{Timestamp: cmp.Or(r.Timestamp, now).UnixMilli(), Key: r.Key, Value: r.Value, Headers: r.Headers},
+		size: size, deadline: now.Add(w.g.cfg.WriteTimeout), writer: w, done: done,
+	})
+}
+
+// admit checks what needs no leader, and chooses the partition.
+func (w *Writer) admit(topic *metadata.Topic, r Record, size int) (int32, error) {
+	if err := w.g.Authorize(w.caller, access.Write, access.Resource{Type: access.Topic, Name: w.name}); err != nil {
+		return 0, err
+	}
+	if most := w.g.cfg.Node.RequestBytesMax() - requestOverhead; size > most {
+		return 0, tooLarge{refusal.New(refusal.BatchTooLarge, w.name,
+			fmt.Sprintf("the record has %d bytes, and the broker has room for %d", size, most),
+			"send smaller records, or raise --client-memory-bytes")}
+	}
+	count := len(topic.Partitions)
+	switch {
+	case r.Partition != nil && (*r.Partition < 0 || int(*r.Partition) >= count):
+		return 0, refusal.New(refusal.PartitionNotFound, w.name,
+			fmt.Sprintf("topic %s has no partition %d", w.name, *r.Partition), fmt.Sprintf("give 0 to %d", count-1))
+	case r.Partition != nil:
+		return *r.Partition, nil
+	case r.Key != nil:
+		w.keyed.Key = r.Key
+		index := byKey.Partition(&w.keyed, count)
+		w.keyed.Key = nil
+		return int32(index), nil
+	}
+	if w.stickyBytes <= 0 || int(w.sticky) >= count {
+		w.sticky, w.stickyBytes = anyLed(topic), stickyBytes
+	}
+	w.stickyBytes -= size
+	return w.sticky, nil
+}
+
+// anyLed draws a partition, and prefers one that has a leader.
+func anyLed(topic *metadata.Topic) int32 {
+	count := len(topic.Partitions)
+	first := rand.IntN(count)
+	for i := range count {
+		if index := (first + i) % count; topic.Partitions[index].Leader != model.NoNode {
+			return int32(index)
+		}
+	}
+	return int32(first)
+}
+
+// WriteAll writes records and waits for all results, which takes at most Config.WriteTimeout and one attempt.
+func (w *Writer) WriteAll(topic *metadata.Topic, records []Record) []Result {
+	results := make([]Result, len(records))
+	var open sync.WaitGroup
+	open.Add(len(records))
+	for i, r := range records {
+		w.Write(topic, r, func(result Result) {
+			results[i] = result
+			open.Done()
+		})
+	}
+	open.Wait()
+	return results
+}
+
+// Throttle counts what was written since the last call against the caller's producer_byte_rate, and returns how long
+// the client has to pause.
+func (w *Writer) Throttle() time.Duration {
+	bytes := w.uncounted
+	w.uncounted = 0
+	rules, _ := w.g.cfg.Node.Rules()
+	if len(rules.Quotas) == 0 {
+		return 0
+	}
+	return w.g.cfg.Node.Produced(rules, w.caller.Principal.Name, w.client, bytes)
+}

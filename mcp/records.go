@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -116,8 +115,8 @@ func (s *Server) onKafka(ctx context.Context, in input, action string) (*adminv1
 	if login.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(login.TLS))
 	}
-	if user, password, ok := client.KafkaLogin(login.Token); ok && who.GetEnabled() {
-		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	if mechanism, ok := login.KafkaSASL(); ok && who.GetEnabled() {
+		options = append(options, kgo.SASL(mechanism))
 	}
 	return topic, options, nil
 }

@@ -85,8 +85,13 @@ func (a *app) logoutCommand() *cobra.Command {
 			if c.as.Token == "" {
 				return c.misuse("nobody is logged in", "see `ister admin context list`")
 			}
-			id, _, _ := strings.Cut(strings.TrimPrefix(c.as.Token, "ister-admin-"), "-")
-			_, revoked := c.Access.RevokeToken(c.context, &adminv1.RevokeTokenRequest{Id: id})
+			var revoked error
+			if userinput.IsJWT(c.as.Token) {
+				_, _ = fmt.Fprintln(c.stderr, "Warning: the token is an OIDC issuer's, and stays valid until it expires.")
+			} else {
+				id, _, _ := strings.Cut(strings.TrimPrefix(c.as.Token, "ister-admin-"), "-")
+				_, revoked = c.Access.RevokeToken(c.context, &adminv1.RevokeTokenRequest{Id: id})
+			}
 			name, err := c.keep(func(one *client.Context) { one.User, one.Token = "", "" })
 			if err != nil {
 				return err

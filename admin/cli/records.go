@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -128,8 +127,8 @@ func (c *call) login(withToken bool) []kgo.Opt {
 	if c.options.TLS != nil {
 		out = append(out, kgo.DialTLSConfig(c.options.TLS))
 	}
-	if user, password, ok := client.KafkaLogin(c.options.Token); ok && withToken {
-		out = append(out, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	if mechanism, ok := c.options.KafkaSASL(); ok && withToken {
+		out = append(out, kgo.SASL(mechanism))
 	}
 	return out
 }

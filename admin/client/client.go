@@ -63,6 +63,8 @@ type Options struct {
 	ChangeTimeout time.Duration
 	// Dial connects to an endpoint. Default TCP, with a timeout of 3 s.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	tokenFile tokenFile
 }
 
 // Client calls the admin API. It is safe for concurrent use.
@@ -114,7 +116,7 @@ func New(options Options) (*Client, error) {
 	}
 	own := options
 	c := &Client{endpoints: newEndpoints(parsed), options: &own}
-	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: options.login(), onBehalf: options.OnBehalf}}
+	c.plain = &http.Client{Transport: endpointTransport{next: transport, login: own.login, onBehalf: options.OnBehalf}}
 	retry := connect.WithInterceptors(encodeBytes, connect.UnaryInterceptorFunc((&retrier{options: options, endpoints: c.endpoints, plain: c.plain}).wrap))
 	c.retry = retry
 	c.Cluster = Service(c, adminv1connect.NewClusterServiceClient)
@@ -164,7 +166,7 @@ func (o Options) login() string {
 	case o.User != "":
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(o.User+":"+o.Password))
 	case o.Token != "":
-		return "Bearer " + o.Token
+		return "Bearer " + o.currentToken()
 	}
 	return ""
 }

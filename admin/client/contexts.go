@@ -37,6 +37,8 @@ type Context struct {
 	CertificateFile string `yaml:"certificate_file,omitempty" json:"certificate_file,omitempty"`
 	Token           string `yaml:"token,omitempty" json:"-"`
 	User            string `yaml:"user,omitempty" json:"user,omitempty"` // of the token
+
+	tokenFile tokenFile
 }
 
 // Contexts is the file of contexts.
@@ -173,6 +175,10 @@ func Resolve(given Given) (Context, error) {
 		if out.Token == "" {
 			return out, fmt.Errorf("read the token: %s is empty", given.TokenFile)
 		}
+		// A pipe, as of a shell's process substitution, can be read only once.
+		if info, err := os.Stat(given.TokenFile); err == nil && info.Mode().IsRegular() && userinput.IsJWT(out.Token) {
+			out.tokenFile = tokenFile{name: given.TokenFile, first: out.Token}
+		}
 	}
 	return out, nil
 }
@@ -201,7 +207,7 @@ func readContext(name string) (Context, error) {
 
 // Options are those of a Client for the context's cluster.
 func (c Context) Options() (Options, error) {
-	out := Options{Endpoints: c.Endpoints, Token: c.Token}
+	out := Options{Endpoints: c.Endpoints, Token: c.Token, tokenFile: c.tokenFile}
 	secure := c.CAFile != "" || c.CertificateFile != "" || slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.HasPrefix(strings.TrimSpace(e), "https://") })
 	if !secure {
 		return out, nil
@@ -216,10 +222,10 @@ func (c Context) Options() (Options, error) {
 }
 
 // KafkaLogin is the user and the password by which Kafka's port knows whoever has a token: the last part of the token is
-// the password of the rest. There is none without a token.
+// the password of the rest. There is none without a token, or for that of an OIDC issuer: see Options.KafkaSASL.
 func KafkaLogin(token string) (user, password string, ok bool) {
 	at := strings.LastIndex(token, "-")
-	if at < 0 {
+	if at < 0 || userinput.IsJWT(token) {
 		return "", "", false
 	}
 	return token[:at], token[at+1:], true

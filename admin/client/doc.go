@@ -23,6 +23,7 @@
 //	schemas.go  the calls of a schema registry
 //	schemas_transport.go  how they reach this cluster's registry or another one, and their errors
 //	schemas_export.go  export and import of a whole registry
+//	token.go   tokens that are replaced in their file, and how Kafka clients present a token
 //	verify.go  comparing replicas, part by part
 //	wait.go    waiting for operations and drains, with progress
 package client

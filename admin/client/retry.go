@@ -64,7 +64,7 @@ func withEndpoint(ctx context.Context, u *url.URL) context.Context {
 // endpointTransport sends each request to the endpoint in its context, with the login.
 type endpointTransport struct {
 	next     *http.Transport
-	login    string
+	login    func() string
 	onBehalf bool
 }
 
@@ -80,8 +80,8 @@ func (t endpointTransport) RoundTrip(request *http.Request) (*http.Response, err
 	}
 	if token, ok := request.Context().Value(tokenKey{}).(string); ok {
 		out.Header.Set("Authorization", "Bearer "+token)
-	} else if t.login != "" {
-		out.Header.Set("Authorization", t.login)
+	} else if login := t.login(); login != "" {
+		out.Header.Set("Authorization", login)
 	}
 	return t.next.RoundTrip(out)
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // sessionValid is how long somebody stays logged in.
@@ -41,10 +41,9 @@ func tokenOf(r *http.Request) string {
 	return ""
 }
 
-// records are the options of a Kafka client that may what the caller of r may. Kafka's port knows a token by
-// its first part, and takes the last one as the password.
+// records are the options of a Kafka client that may what the caller of r may.
 //
-// It also takes this machine for the caller's. So whether the caller may read or write the topic from anywhere is asked first: a rule for
+// Kafka's port takes this machine for the caller's. So whether the caller may read or write the topic from anywhere is asked first: a rule for
 // the address of this machine must not serve whoever opens the page.
 func (o Options) records(r *http.Request, action, topic string) ([]kgo.Opt, error) {
 	as := o.client(r)
@@ -65,14 +64,14 @@ func (o Options) records(r *http.Request, action, topic string) ([]kgo.Opt, erro
 	if err != nil {
 		return nil, err
 	}
-	at := strings.LastIndex(as.Token, "-")
-	if !may.GetAllowed() || at < 0 {
+	mechanism, hasToken := as.KafkaSASL()
+	if !may.GetAllowed() || !hasToken {
 		return nil, &client.Refusal{
 			Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED", Subject: topic, Message: fmt.Sprintf("%s may not %s topic %s from everywhere", who.GetPrincipal(), action, topic),
 			Advice: "use a Kafka client, or ask an admin for the right",
 		}
 	}
-	return append(out, kgo.SASL(scram.Auth{User: as.Token[:at], Pass: as.Token[at+1:]}.AsSha256Mechanism())), nil
+	return append(out, kgo.SASL(mechanism)), nil
 }
 
 // login answers POST /ui/login: it makes a token and leaves it in a cookie that no script can read, and that
@@ -108,7 +107,7 @@ func (o Options) cookie(r *http.Request, token string, valid time.Duration) *htt
 
 // logout answers POST /ui/logout.
 func (o Options) logout(w http.ResponseWriter, r *http.Request) {
-	if as := o.client(r); as.Token != "" {
+	if as := o.client(r); as.Token != "" && !userinput.IsJWT(as.Token) {
 		if admin, err := client.New(as); err == nil {
 			defer admin.Close()
 			id := strings.Split(as.Token, "-")

@@ -14,6 +14,7 @@
 //	time.go      dates and times
 //	kafka.go     values of topic and group settings
 //	text.go      text files and streams: encodings, line ends, limits
+//	jwt.go       which tokens are JWTs
 //	yaml.go      YAML documents, with aliases and merge keys expanded
 //	flags.go     makes the typed flags of a command tree use these parsers
 package userinput

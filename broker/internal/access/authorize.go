@@ -3,6 +3,7 @@ package access
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/text"
@@ -154,8 +155,12 @@ func (d Decision) Refusal(p Principal, a Action, r Resource) *refusal.Refusal {
 	if p == Anonymous {
 		return refusal.New(refusal.LoginRequired, r.String(), fmt.Sprintf("only who has logged in may %s %s", a, text.Show(r.String())), "log in: see `ister admin login --help`")
 	}
+	name := p.Name
+	if strings.Contains(name, ":") { // Without its type, the name would be read as TYPE:NAME.
+		name = p.String()
+	}
 	return refusal.New(refusal.NotAuthorized, r.String(), what+": no rule allows it",
-		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", text.Word(p.Name), a, text.Word(r.String())))
+		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", text.Word(name), a, text.Word(r.String())))
 }
 
 // Admins lists the users who may change the rights of others, wherever they connect from, and who have a

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 )
 
 // Config bounds a listener. A zero field takes its default.
@@ -65,6 +66,8 @@ type Config struct {
 	// LoginMax is after how long clients with a password have to log in again (KIP-368). Those that do not are
 	// disconnected at their next request. Default 0: never.
 	LoginMax time.Duration
+	// Tokens checks the tokens of OAUTHBEARER. Default nil: that mechanism is not offered.
+	Tokens *oidc.Verifier
 	// WaitMax caps the time that a client may ask to wait for: a topic change, an
 	// acknowledgement, or the long poll of a fetch. Default 60 seconds.
 	WaitMax time.Duration

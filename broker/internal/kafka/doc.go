@@ -133,8 +133,10 @@
 //	rights.go                           rights: what an API needs; guard: what a client has
 //	sasl.go                             logins by SASL, and PLAIN
 //	scram.go                            SCRAM
+//	sasl_oauthbearer.go                 OAUTHBEARER
 //	sasl_authenticate.go                SaslAuthenticate
 //	sasl_handshake.go                   SaslHandshake
+//	relay.go                            Relay: requests that nodes make for clients of other protocols
 //	quota_mutations.go                  the quota of partitions that are created and deleted
 //	quota.go                            how long clients wait that are above their quotas
 package kafka

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/internal/certs"
 )
 
@@ -32,6 +33,8 @@ type login struct {
 	name string
 	// created is when the user was made. It tells the user from a later one of the same name.
 	created time.Time
+	// bearer is the token of an OIDC issuer that the client logged in with, if it did. No user need exist for it, so name is "".
+	bearer oidc.Identity
 	// expires is when the client has to log in again (KIP-368); zero: never.
 	expires time.Time
 	isTLS   bool
@@ -111,7 +114,7 @@ type strangers struct {
 
 // mayAsk reports whether the client may use an API before it logs in, or logs in again.
 func (c *connection) mayAsk(a *api) bool {
-	if !c.isStranger && (c.login.expires.IsZero() || time.Now().Before(c.login.expires)) {
+	if !c.isStranger && (c.login.expires.IsZero() || time.Now().Before(c.login.expires) && !c.login.bearer.IsWithdrawn()) {
 		return true
 	}
 	if c.isStranger && time.Since(c.since) >= loginTimeout {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -36,6 +37,9 @@ func (c *connection) mechanisms() []string {
 	if c.login.isTLS {
 		all = append(all, mechanismPlain)
 	}
+	if c.offersOAuthBearer() {
+		all = append(all, mechanismOAuthBearer)
+	}
 	return all
 }
 
@@ -46,6 +50,10 @@ func (c *connection) beginLogin(mechanism string) bool {
 	}
 	if mechanism == mechanismPlain {
 		c.login.exchange = plainExchange{c}
+		return true
+	}
+	if mechanism == mechanismOAuthBearer {
+		c.login.exchange = &bearerExchange{c: c}
 		return true
 	}
 	m := access.Mechanism(mechanism)
@@ -62,9 +70,13 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 	if err == nil && user == "" {
 		return answer, nil
 	}
-	c.login.exchange = nil
-	rules := c.backend.View().Image.Access
+	var bearer oidc.Identity
+	rules, name := c.backend.View().Image.Access, user
 	owner, until, isKnown := rules.Owner(user)
+	if e, isBearer := c.login.exchange.(*bearerExchange); isBearer {
+		bearer, name, until, isKnown = e.identity, "", e.identity.Expires, true
+	}
+	c.login.exchange = nil
 	principal := access.User(owner)
 	switch {
 	case err != nil:
@@ -72,22 +84,30 @@ func (c *connection) proceed(ctx context.Context, message []byte) ([]byte, error
 		err = errLogin
 	case !until.IsZero() && !time.Now().Before(until):
 		err = errors.New("the token has expired: log in again")
-	case c.login.name != "" && c.login.principal != principal:
+	case (c.login.name != "" || c.login.bearer != oidc.Identity{}) && c.login.principal != principal:
 		err = fmt.Errorf("%s cannot become %s on the same connection", c.login.principal, principal)
 	}
 	if err != nil {
-		// A stranger chooses the name, which may be as long as his message.
-		c.cfg.Logger.Warn("kafka login refused", "peer", c.nc.RemoteAddr().String(), "user", fmt.Sprintf("%.80s", user), "reason", err.Error())
+		if _, isLogged := err.(loggedError); !isLogged {
+			c.logRefusedLogin(user, err)
+		}
 		_ = sleep.For(ctx, failurePause)
 		return nil, err
 	}
-	c.login.principal, c.login.name, c.login.isRaw, c.login.expires = principal, user, false, until
-	c.login.created = rules.Users[owner].CreatedAt
+	c.login.principal, c.login.name, c.login.isRaw, c.login.expires = principal, name, false, until
+	if c.login.bearer = bearer; name != "" {
+		c.login.created = rules.Users[owner].CreatedAt
+	}
 	if c.cfg.LoginMax > 0 && (until.IsZero() || time.Until(until) > c.cfg.LoginMax) {
 		c.login.expires = time.Now().Add(c.cfg.LoginMax)
 	}
 	c.follow(rules)
 	return answer, nil
+}
+
+func (c *connection) logRefusedLogin(user string, err error) {
+	// A stranger chooses the name, which may be as long as his message.
+	c.cfg.Logger.Warn("kafka login refused", "peer", c.nc.RemoteAddr().String(), "user", fmt.Sprintf("%.80s", user), "reason", err.Error())
 }
 
 // plainExchange takes the password itself (RFC 4616).

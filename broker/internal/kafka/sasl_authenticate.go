@@ -25,6 +25,10 @@ func startAuthenticate(c *connection, ctx context.Context, k *call, body []byte)
 	}
 	resp := k.response.(*kmsg.SASLAuthenticateResponse)
 	answer, refused := c.proceed(ctx, decoded.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
+	if errors.Is(refused, errUndecided) {
+		c.finish(k)
+		return refused
+	}
 	if resp.SASLAuthBytes = answer; refused != nil {
 		message := refused.Error()
 		resp.ErrorCode, resp.ErrorMessage, resp.SASLAuthBytes = kerr.SaslAuthenticationFailed.Code, &message, []byte{}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
@@ -69,11 +68,8 @@ func (p *Proxy) dial(ctx context.Context, address string) (conn net.Conn, err er
 
 // mechanism is nil when the proxy does not log in.
 func (p *Proxy) mechanism() sasl.Mechanism {
-	user, password, ok := client.KafkaLogin(p.config.Token)
-	if !ok {
-		return nil
-	}
-	return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	mechanism, _ := client.Options{Token: p.config.Token}.KafkaSASL()
+	return mechanism
 }
 
 func logIn(ctx context.Context, conn net.Conn, address string, mechanism sasl.Mechanism) error {

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
@@ -37,8 +36,8 @@ type Bootstrap struct {
 // Options has clients find the cluster.
 func (b Bootstrap) Options() []kgo.Opt {
 	out := []kgo.Opt{kgo.SeedBrokers(b.Addresses...), kgo.DialTLSConfig(b.TLS)}
-	if user, password, ok := client.KafkaLogin(b.Token); ok {
-		out = append(out, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	if mechanism, ok := (client.Options{Token: b.Token}).KafkaSASL(); ok {
+		out = append(out, kgo.SASL(mechanism))
 	}
 	return out
 }

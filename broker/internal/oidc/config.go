@@ -1,0 +1,90 @@
+package oidc
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+)
+
+// Config says whose tokens a node accepts. Errors name its fields by their flags.
+type Config struct {
+	// Issuer is what the claim iss must be, byte for byte; "": no tokens are accepted.
+	Issuer string
+	// Audiences has the values of which the claim aud must have one. At least one.
+	Audiences []string
+	// JWKS is the URL or the file of the key set; "": the issuer's discovery document names it.
+	JWKS string
+	// CAFile has the certificates that the issuer is trusted by; "": those of the machine.
+	CAFile string
+	// PrincipalClaim is the claim with the user's name. Default sub.
+	PrincipalClaim string
+	// PrincipalPrefix comes before that name, and keeps the issuer's users apart from the cluster's own.
+	PrincipalPrefix string
+	// ClockSkew is how far the issuer's clock may be from this one.
+	ClockSkew time.Duration
+	// Refresh is the time between fetches of the key set, and so how long a withdrawn key is still trusted. Default
+	// 5 minutes.
+	Refresh time.Duration
+	// AllowHTTP lets keys come from another machine without TLS.
+	AllowHTTP bool
+	// Logger is told when the keys change or cannot be fetched. Default: discards.
+	Logger *slog.Logger
+}
+
+func (c Config) check() error {
+	switch {
+	case len(c.Audiences) == 0:
+		return errors.New("--oidc-issuer needs --oidc-audience, or tokens for any other service would be accepted")
+	case c.Refresh < time.Second:
+		return fmt.Errorf("--oidc-jwks-refresh: got %s, expected 1s or more", c.Refresh)
+	case strings.Contains(c.PrincipalPrefix, ":") || checkName(c.PrincipalPrefix+"x") != nil:
+		return fmt.Errorf("--oidc-principal-prefix: got %q, expected the start of a user's name, without a colon",
+			c.PrincipalPrefix)
+	}
+	if c.JWKS == "" {
+		if err := c.checkURL(c.Issuer); err != nil {
+			return fmt.Errorf("--oidc-issuer: %w; for an issuer without discovery, add --oidc-jwks", err)
+		}
+	} else if _, isFile := c.file(); !isFile {
+		if err := c.checkURL(c.JWKS); err != nil {
+			return fmt.Errorf("--oidc-jwks: %w", err)
+		}
+	}
+	return nil
+}
+
+// file is the name of the key set's file, if it is one. Kafka's setting has it as a file: URL.
+func (c Config) file() (name string, isFile bool) {
+	if u, err := url.Parse(c.JWKS); err == nil && u.Scheme == "file" {
+		return u.Opaque + u.Path, true
+	}
+	return c.JWKS, c.JWKS != "" && !strings.Contains(c.JWKS, "://")
+}
+
+// checkURL refuses a URL on the way to which somebody could replace the keys.
+func (c Config) checkURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {
+		return fmt.Errorf("got %.200q, expected a URL that begins with https://", text)
+	}
+	address, _ := netip.ParseAddr(u.Hostname())
+	if u.Scheme == "http" && !c.AllowHTTP && u.Hostname() != "localhost" && !address.IsLoopback() {
+		return fmt.Errorf("got %.200q, expected https (http needs loopback, or --insecure)", u.Redacted())
+	}
+	return nil
+}
+
+// checkName refuses a name that no ACL can have, or that means something else in one.
+func checkName(name string) error {
+	p, err := access.ParsePrincipal(access.User(name).String())
+	if err != nil || p == access.Anonymous || name == access.Everybody || access.IsTokenName(name) {
+		return fmt.Errorf("no user can have the name %.80q", name)
+	}
+	return nil
+}

@@ -1,0 +1,15 @@
+// Package oidc checks the access tokens of an OpenID Connect issuer, which are signed JWTs, and says whose they are.
+// go-jose does the parsing and the cryptography.
+//
+// What must hold:
+//   - Only an asymmetric key of the issuer's key set verifies a token. Nothing in a token names where a key comes from.
+//   - A token's principal is a user with the configured prefix: never a role, a node, ANONYMOUS or a user with a
+//     password. Its rights are those that ACLs and roles give to that name; no claim gives any.
+//   - However many tokens name unknown keys, the issuer is asked once in fetchInterval at most. A token of a new key
+//     waits for that fetch, so such a flood cannot have it refused.
+//   - A fetch that fails leaves the keys as they were.
+//   - No error and no line of the log has a token.
+//
+// Files: config.go (the settings), verifier.go (a token's signature and claims), keyset.go (the keys, and when they are
+// fetched), fetch.go (discovery, and reading a key set from a URL or a file).
+package oidc

@@ -1,0 +1,181 @@
+package oidc
+
+import (
+	"context"
+	"crypto"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/ister-mq/ister/internal/userinput"
+)
+
+const (
+	fetchTimeout     = 10 * time.Second // for discovery and the key set together
+	documentBytesMax = 1 << 20
+	redirectsMax     = 5
+	// keysMax bounds the work for a token without a key id.
+	keysMax    = 100
+	rsaBitsMin = 2048 // RFC 7518, 3.3
+)
+
+// source is where the key set comes from. One goroutine uses it.
+type source struct {
+	config Config
+	// discovered is the URL of the key set. It is forgotten when that fails, since the issuer may have moved it.
+	discovered string
+}
+
+// checkFiles finds the mistakes that waiting does not mend.
+func (s *source) checkFiles() error {
+	if _, err := s.client(); err != nil {
+		return fmt.Errorf("--oidc-ca-file: %w", err)
+	}
+	if name, isFile := s.config.file(); isFile {
+		if _, err := readKeys(name); err != nil {
+			return fmt.Errorf("--oidc-jwks: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *source) fetch(ctx context.Context) ([]*key, error) {
+	if name, isFile := s.config.file(); isFile {
+		return readKeys(name)
+	}
+	client, err := s.client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	location := s.config.JWKS
+	if location == "" {
+		if location, s.discovered = s.discovered, ""; location == "" {
+			if location, err = s.discover(ctx, client); err != nil {
+				return nil, fmt.Errorf("discovery: %w", err)
+			}
+		}
+	}
+	document, err := get(ctx, client, location)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := parseKeys(document)
+	if err == nil {
+		s.discovered = location
+	}
+	return keys, err
+}
+
+// discover asks the issuer for the URL of its key set (OpenID Connect Discovery 1.0, section 4).
+func (s *source) discover(ctx context.Context, client *http.Client) (string, error) {
+	document, err := get(ctx, client, strings.TrimSuffix(s.config.Issuer, "/")+"/.well-known/openid-configuration")
+	if err != nil {
+		return "", err
+	}
+	var found struct {
+		Issuer string `json:"issuer"`
+		JWKS   string `json:"jwks_uri"`
+	}
+	if err := json.Unmarshal(document, &found); err != nil {
+		return "", fmt.Errorf("the answer is not JSON: %w", err)
+	}
+	if found.Issuer != s.config.Issuer {
+		return "", fmt.Errorf("the issuer calls itself %.200q, and --oidc-issuer is %q", found.Issuer, s.config.Issuer)
+	}
+	if err := s.config.checkURL(found.JWKS); err != nil {
+		return "", fmt.Errorf("jwks_uri: %w", err)
+	}
+	return found.JWKS, nil
+}
+
+// client is made for each fetch, so that a renewed CA file needs no restart.
+func (s *source) client() (*http.Client, error) {
+	trust := &tls.Config{MinVersion: tls.VersionTLS12}
+	if name := s.config.CAFile; name != "" {
+		pem, err := userinput.ReadFile(name, documentBytesMax)
+		if err != nil {
+			return nil, err
+		}
+		if trust.RootCAs = x509.NewCertPool(); !trust.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("%s has no certificate in PEM", name)
+		}
+	}
+	return &http.Client{
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
+		CheckRedirect: func(next *http.Request, before []*http.Request) error {
+			if len(before) > redirectsMax {
+				return errors.New("too many redirects")
+			}
+			return s.config.checkURL(next.URL.String())
+		},
+	}, nil
+}
+
+func get(ctx context.Context, client *http.Client, location string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s answered with status %d", request.URL.Redacted(), response.StatusCode)
+	}
+	document, err := io.ReadAll(io.LimitReader(response.Body, documentBytesMax+1))
+	if len(document) > documentBytesMax {
+		return nil, fmt.Errorf("%s answered with more than %d bytes", request.URL.Redacted(), documentBytesMax)
+	}
+	return document, err
+}
+
+func readKeys(name string) ([]*key, error) {
+	document, err := userinput.ReadFile(name, documentBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	return parseKeys(document)
+}
+
+// parseKeys skips the keys that cannot verify a token (RFC 7517, 5). A set without keys is good: it withdraws all.
+func parseKeys(document []byte) ([]*key, error) {
+	var set struct {
+		Keys []json.RawMessage `json:"keys"`
+	}
+	if json.Unmarshal(document, &set) != nil || set.Keys == nil {
+		return nil, errors.New(`it is not a key set, expected JSON such as {"keys": [...]}`)
+	}
+	if len(set.Keys) > keysMax {
+		return nil, fmt.Errorf("the key set has %d keys, expected at most %d", len(set.Keys), keysMax)
+	}
+	var keys []*key
+	for _, raw := range set.Keys {
+		var jwk jose.JSONWebKey
+		if jwk.UnmarshalJSON(raw) != nil || !jwk.IsPublic() || !jwk.Valid() || jwk.Use != "" && jwk.Use != "sig" {
+			continue
+		}
+		if public, isRSA := jwk.Key.(*rsa.PublicKey); isRSA && public.N.BitLen() < rsaBitsMin {
+			continue
+		}
+		thumbprint, err := jwk.Thumbprint(crypto.SHA256)
+		k := &key{JSONWebKey: jwk, thumbprint: string(thumbprint)}
+		if err == nil && !slices.ContainsFunc(keys, k.equals) {
+			keys = append(keys, k)
+		}
+	}
+	return keys, nil
+}

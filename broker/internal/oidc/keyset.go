@@ -1,0 +1,195 @@
+package oidc
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+const (
+	// fetchInterval is the least time between two fetches.
+	fetchInterval = time.Second
+	// retryInterval is the longest time until a fetch that failed is repeated.
+	retryInterval = 10 * time.Second
+	// keyWait bounds how long a token waits for a fetch. It is less than clients give an attempt.
+	keyWait = 4 * time.Second
+)
+
+// key is a public key of the issuer. It is the same object for as long as the key set has it.
+type key struct {
+	jose.JSONWebKey
+	thumbprint  string
+	isWithdrawn atomic.Bool
+}
+
+func (k *key) equals(other *key) bool {
+	return k.thumbprint == other.thumbprint && k.KeyID == other.KeyID && k.Algorithm == other.Algorithm
+}
+
+// verifies reports whether the token was signed with this key. One without a key id is tried with every key.
+func (k *key) verifies(signed *jose.JSONWebSignature) bool {
+	header := signed.Signatures[0].Header
+	if header.KeyID != "" && header.KeyID != k.KeyID || k.Algorithm != "" && k.Algorithm != header.Algorithm {
+		return false
+	}
+	_, err := signed.Verify(k.Key)
+	return err == nil
+}
+
+// keySet has the issuer's keys. Only run fetches them.
+type keySet struct {
+	fetch   func(context.Context) ([]*key, error)
+	refresh time.Duration
+	logger  *slog.Logger
+	wanted  chan struct{} // has a value when a token waits for the next fetch
+
+	mu      sync.Mutex // guards what follows
+	keys    []*key     // replaced, never written
+	running *round     // the fetch under way; nil: none
+	next    *round     // the fetch that begins next
+}
+
+// round is one fetch.
+type round struct {
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+func newKeySet(fetch func(context.Context) ([]*key, error), refresh time.Duration, logger *slog.Logger) *keySet {
+	return &keySet{
+		fetch: fetch, refresh: refresh, logger: logger, wanted: make(chan struct{}, 1),
+		next: &round{done: make(chan struct{})},
+	}
+}
+
+// signerOf finds the key that signed a token. It refuses the token only by a key set that was fetched after the token
+// came, since the issuer may have begun to use a key a moment ago.
+func (s *keySet) signerOf(ctx context.Context, signed *jose.JSONWebSignature) (*key, error) {
+	s.mu.Lock()
+	running, next := s.running, s.next
+	s.mu.Unlock()
+	if k := s.find(signed); k != nil {
+		return k, nil
+	}
+	select {
+	case s.wanted <- struct{}{}:
+	default:
+	}
+	ctx, cancel := context.WithTimeout(ctx, keyWait)
+	defer cancel()
+	for _, r := range []*round{running, next} {
+		if r == nil {
+			continue
+		}
+		select {
+		case <-r.done:
+		case <-ctx.Done():
+			return nil, errNoKeys
+		}
+		if k := s.find(signed); k != nil {
+			return k, nil
+		}
+	}
+	if next.err != nil {
+		return nil, errNoKeys
+	}
+	return nil, invalid("no key of the issuer verifies its signature (key id %.80q)", signed.Signatures[0].Header.KeyID)
+}
+
+// errNoKeys leaves out why, which would tell a stranger about the broker's network.
+var errNoKeys = refusal.New(refusal.NodeNotReady, "token",
+	"the token's key is unknown, and this broker cannot fetch the issuer's keys", "try again; the broker's log says why")
+
+func (s *keySet) find(signed *jose.JSONWebSignature) *key {
+	s.mu.Lock()
+	keys := s.keys
+	s.mu.Unlock()
+	for _, k := range keys {
+		if k.verifies(signed) {
+			return k
+		}
+	}
+	return nil
+}
+
+func (s *keySet) run(ctx context.Context) {
+	var warned time.Time // zero while fetches succeed
+	for {
+		wait := s.refresh
+		isChanged, err := s.fetchOnce(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			if wait = min(wait, retryInterval); warned.IsZero() || time.Since(warned) >= s.refresh {
+				warned = time.Now()
+				s.logger.Warn("oidc keys not fetched", "keys", s.ids(), "reason", err.Error())
+			}
+		case isChanged || !warned.IsZero():
+			warned = time.Time{}
+			s.logger.Info("oidc keys fetched", "keys", s.ids())
+		}
+		due := time.After(wait)
+		if sleep.For(ctx, fetchInterval) != nil {
+			return
+		}
+		select {
+		case <-s.wanted:
+		case <-due:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// fetchOnce replaces the keys, and wakes the tokens that wait for this round.
+func (s *keySet) fetchOnce(ctx context.Context) (isChanged bool, err error) {
+	// This round serves all who have asked so far. Emptying wanted after the swap would lose who asks for the next.
+	select {
+	case <-s.wanted:
+	default:
+	}
+	s.mu.Lock()
+	r := s.next
+	s.running, s.next = r, &round{done: make(chan struct{})}
+	s.mu.Unlock()
+	fetched, err := s.fetch(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		isChanged = s.replace(fetched)
+	}
+	s.running, r.err = nil, err
+	close(r.done)
+	return isChanged, err
+}
+
+// replace keeps the objects of the keys that stay, which sessions point to, and marks the others. It needs mu.
+func (s *keySet) replace(fetched []*key) (isChanged bool) {
+	for _, old := range s.keys {
+		if at := slices.IndexFunc(fetched, old.equals); at >= 0 {
+			fetched[at] = old
+		} else {
+			old.isWithdrawn.Store(true)
+			isChanged = true
+		}
+	}
+	isChanged = isChanged || len(fetched) != len(s.keys)
+	s.keys = fetched
+	return isChanged
+}
+
+func (s *keySet) ids() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return xslices.Map(s.keys, func(k *key) string { return k.KeyID })
+}

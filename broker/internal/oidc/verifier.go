@@ -1,0 +1,173 @@
+package oidc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/json"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/userinput"
+)
+
+const (
+	// TokenBytesMax bounds a token. Those that list some hundred groups have about 10 KiB.
+	TokenBytesMax = 32 << 10
+	// sessionMax bounds how long one check of a token counts. Clients overflow on lifetimes of centuries.
+	sessionMax = 24 * time.Hour
+)
+
+// algorithms has neither "none" nor HMAC, whose secret an attacker would take from a public key.
+var algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
+	jose.EdDSA,
+}
+
+// Verifier checks tokens. It is safe for concurrent use. A nil one refuses every token.
+type Verifier struct {
+	config Config
+	keys   *keySet
+}
+
+// Identity is whom a token stands for, and for how long.
+type Identity struct {
+	Principal access.Principal
+	// Claimed is the name in the token, without the prefix.
+	Claimed string
+	// Expires is when the token has to be checked again: at its expiry plus the clock skew, or after sessionMax.
+	Expires time.Time
+
+	signer *key
+}
+
+// IsWithdrawn reports that the key which signed the token has left the issuer's key set. A session ends with it, or a
+// token that was forged with a stolen key would outlive the key. It is false for the zero Identity.
+func (id Identity) IsWithdrawn() bool { return id.signer != nil && id.signer.isWithdrawn.Load() }
+
+// IsJWT tells the tokens that are for a Verifier from the cluster's own tokens, and from passwords.
+func IsJWT(text string) bool { return userinput.IsJWT(text) }
+
+// New checks the settings and reads the files that they name. It does not ask the issuer, so that a node starts while
+// that is away. Without an issuer it returns nil.
+func New(c Config) (*Verifier, error) {
+	if c.Issuer == "" {
+		if len(c.Audiences) > 0 || c.JWKS != "" || c.CAFile != "" {
+			return nil, errors.New("--oidc-audience, --oidc-jwks and --oidc-ca-file need --oidc-issuer")
+		}
+		return nil, nil
+	}
+	c.PrincipalClaim, c.Refresh = cmp.Or(c.PrincipalClaim, "sub"), cmp.Or(c.Refresh, 5*time.Minute)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	from := &source{config: c}
+	if err := from.checkFiles(); err != nil {
+		return nil, err
+	}
+	return &Verifier{config: c, keys: newKeySet(from.fetch, c.Refresh, c.Logger)}, nil
+}
+
+// Run fetches the keys, and keeps them fresh until ctx ends. No token is accepted before it is called.
+func (v *Verifier) Run(ctx context.Context) { v.keys.run(ctx) }
+
+// Verify checks a token. For one of an unknown key it waits up to keyWait for the key set. Its errors are refusals:
+// TOKEN_EXPIRED, LOGIN_FAILED, or NODE_NOT_READY when the token may be good and the keys cannot be fetched.
+func (v *Verifier) Verify(ctx context.Context, token string, rules *access.State) (Identity, error) {
+	if v == nil {
+		return Identity{}, refusal.New(refusal.LoginFailed, "token", "this broker accepts no tokens of an OIDC issuer",
+			"start every broker with --oidc-issuer, or log in with `ister admin login`")
+	}
+	if len(token) > TokenBytesMax {
+		return Identity{}, invalid("it has %d bytes, expected at most %d", len(token), TokenBytesMax)
+	}
+	signed, err := jose.ParseSignedCompact(token, algorithms)
+	if other, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
+		return Identity{}, invalid("its algorithm is %.20q, expected one of %v", other.Got, algorithms)
+	}
+	if err != nil {
+		return Identity{}, invalid("it is not a signed JWT")
+	}
+	var claims jwt.Claims
+	var all map[string]json.RawMessage
+	if err := decodeClaims(signed, &claims, &all); err != nil {
+		return Identity{}, invalid("its claims are malformed (%.100q)", err)
+	}
+	// The claims are not verified yet, so they can only refuse. That spares the issuer a fetch for each foreign token.
+	if claims.Issuer != v.config.Issuer {
+		return Identity{}, invalid("its issuer is %.200q, expected %q", claims.Issuer, v.config.Issuer)
+	}
+	signer, err := v.keys.signerOf(ctx, signed)
+	if err != nil {
+		return Identity{}, err
+	}
+	id := Identity{signer: signer}
+	if id.Expires, err = v.checkClaims(claims, time.Now()); err != nil {
+		return Identity{}, err
+	}
+	if id.Principal, err = v.principal(all[v.config.PrincipalClaim], rules); err != nil {
+		return Identity{}, err
+	}
+	id.Claimed = id.Principal.Name[len(v.config.PrincipalPrefix):]
+	return id, nil
+}
+
+// decodeClaims uses go-jose's JSON, which unlike Go's refuses a repeated claim and does not take ISS for iss.
+func decodeClaims(signed *jose.JSONWebSignature, registered *jwt.Claims, all *map[string]json.RawMessage) error {
+	payload := signed.UnsafePayloadWithoutVerification()
+	return cmp.Or(json.Unmarshal(payload, all), json.Unmarshal(payload, registered))
+}
+
+// checkClaims checks the audience and the times, and returns until when the token counts.
+func (v *Verifier) checkClaims(claims jwt.Claims, now time.Time) (time.Time, error) {
+	until, latest := claims.Expiry.Time().Add(v.config.ClockSkew), now.Add(v.config.ClockSkew)
+	switch {
+	case !slices.ContainsFunc(v.config.Audiences, claims.Audience.Contains):
+		return until, invalid("its audience is %.200s, expected one of %q",
+			fmt.Sprintf("%q", []string(claims.Audience)), v.config.Audiences)
+	case claims.Expiry == nil:
+		return until, invalid("it has no expiry (exp)")
+	case !now.Before(until):
+		return until, refusal.New(refusal.TokenExpired, "token", "the token expired at "+date(claims.Expiry),
+			"get a new one from the issuer")
+	case claims.NotBefore.Time().After(latest):
+		return until, invalid("it is not valid before %s (nbf); compare the clocks", date(claims.NotBefore))
+	case claims.IssuedAt.Time().After(latest):
+		return until, invalid("it was issued in the future, at %s (iat); compare the clocks", date(claims.IssuedAt))
+	}
+	return now.Add(min(until.Sub(now), sessionMax)), nil
+}
+
+// principal is the user that the value of the principal claim stands for.
+func (v *Verifier) principal(claim json.RawMessage, rules *access.State) (access.Principal, error) {
+	var name string
+	if json.Unmarshal(claim, &name) != nil || name == "" {
+		return access.Anonymous, invalid("it has no claim %q with the name of a user", v.config.PrincipalClaim)
+	}
+	name = v.config.PrincipalPrefix + name
+	if err := checkName(name); err != nil {
+		return access.Anonymous, invalid("%v", err)
+	}
+	// Whoever can choose a name at the issuer must not become the cluster's admin of that name.
+	if u := rules.Users[name]; u != nil && len(u.Scram) > 0 {
+		return access.Anonymous, refusal.New(refusal.LoginFailed, "token",
+			fmt.Sprintf("the token is for %q, and a user of that name has a password", name),
+			"log in with the password, or have an admin create the user again with --without-password")
+	}
+	return access.User(name), nil
+}
+
+func date(d *jwt.NumericDate) string { return d.Time().UTC().Format(time.RFC3339) }
+
+func invalid(format string, args ...any) error {
+	return refusal.New(refusal.LoginFailed, "token", "the token is refused: "+fmt.Sprintf(format, args...),
+		"get an access token for this cluster from its issuer")
+}

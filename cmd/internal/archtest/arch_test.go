@@ -26,7 +26,7 @@ var layers = [][]string{
 	// words
 	{"internal/userinput", "internal/userinput/saved", "internal/xslices"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
-	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern"},
+	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern", "internal/testissuer"},
 	{"internal/runfile", "scenarios/internal/children", "internal/schema"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
@@ -34,11 +34,11 @@ var layers = [][]string{
 	// decisions
 	{"broker/internal/share", "broker/internal/access"},
 	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},
-	{"broker/internal/placement"},
+	{"broker/internal/placement", "broker/internal/registry"},
 	{"broker/internal/membership"},
 	{"broker/internal/operation", "broker/internal/verify"},
 	// storage
-	{"broker/internal/vfs", "broker/internal/budget"},
+	{"broker/internal/vfs", "broker/internal/budget", "broker/internal/socket"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
 	{"broker/internal/oidc"},
 	{"broker/internal/segment"},
@@ -48,8 +48,8 @@ var layers = [][]string{
 	// shell
 	{"broker/internal/controlplane", "broker/internal/dataplane", "broker/internal/statemachine"},
 	{"broker/internal/group/coordinator", "broker/internal/share/leader", "broker/internal/txn/coordinator", "broker/internal/standby"},
-	{"broker/internal/gateway"},
-	{"broker/internal/registry", "broker/internal/httpapi", "broker/internal/mqtt"},
+	{"broker/internal/gateway", "broker/internal/share/queue", "broker/internal/registry/coordinator"},
+	{"broker/internal/registry/rest", "broker/internal/httpapi", "broker/internal/mqtt"},
 	{"broker/internal/node", "broker/internal/sim"},
 	{"broker", "broker/internal/sim/cmd"},
 	// tools, through the admin API and Kafka clients only
@@ -78,7 +78,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
-	"broker/internal/membership", "scenarios/internal/effect",
+	"broker/internal/membership", "scenarios/internal/effect", "broker/internal/registry",
 }
 
 var impure = map[string]string{

@@ -1,0 +1,132 @@
+package schema
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+)
+
+// Avro's Parsing Canonical Form drops defaults and aliases, so it cannot be the identity: the stored text is.
+func (t *avroType) texts() (stored, identity string) {
+	text := avroPrinter{}.print(t)
+	return text, text
+}
+
+func (t *avroType) normalized() string { return avroPrinter{sorts: true}.print(t) }
+
+func (t *avroType) formatted(name string) (string, bool) {
+	if name != "resolved" {
+		return "", false
+	}
+	return avroPrinter{inlines: true}.print(t), true
+}
+
+// avroPrinter writes attributes in the order of the Java library's Schema.toString.
+type avroPrinter struct {
+	sorts   bool // properties and aliases
+	inlines bool // the types of references
+	defined map[*avroType]bool
+}
+
+func (p avroPrinter) print(t *avroType) string {
+	p.defined = map[*avroType]bool{}
+	return string(appendTree(nil, p.tree(t, "")))
+}
+
+func (p avroPrinter) tree(t *avroType, space string) any {
+	o := object{{"type", t.kind.String()}}
+	switch {
+	case t.kind <= avroString && len(t.properties) == 0:
+		return t.kind.String()
+	case t.kind == avroUnion:
+		branches := []any{}
+		for _, branch := range t.branches {
+			branches = append(branches, p.tree(branch, space))
+		}
+		return branches
+	case t.kind == avroArray:
+		o = append(o, member{"items", p.tree(t.element, space)})
+	case t.kind == avroMap:
+		o = append(o, member{"values", p.tree(t.element, space)})
+	case p.defined[t] || t.isImported && !p.inlines:
+		return t.name.relativeTo(space)
+	case t.kind >= avroRecord:
+		o = p.definition(t, space)
+	}
+	var aliases []string
+	for _, alias := range t.aliases {
+		if alias.space == "" && t.name.space != "" {
+			alias.simple = "." + alias.simple
+		}
+		aliases = append(aliases, alias.relativeTo(t.name.space))
+	}
+	return p.withAliases(p.withProperties(o, t.properties), aliases)
+}
+
+func (n avroName) relativeTo(space string) string {
+	if n.space == space && !slices.Contains(avroKinds[:avroString+1], n.simple) {
+		return n.simple
+	}
+	return n.String()
+}
+
+func (p avroPrinter) definition(t *avroType, space string) object {
+	p.defined[t] = true
+	o := object{{"type", t.kind.String()}, {"name", t.name.simple}}
+	if t.isError {
+		o[0].value = "error"
+	}
+	if t.name.space != space {
+		o = append(o, member{"namespace", t.name.space})
+	}
+	o = withOptional(o, "doc", t.doc)
+	items := []any{}
+	switch t.kind {
+	case avroFixed:
+		return append(o, member{"size", json.Number(strconv.Itoa(t.size))})
+	case avroEnum:
+		for _, symbol := range t.symbols {
+			items = append(items, symbol)
+		}
+		return withOptional(append(o, member{"symbols", items}), "default", t.fallback)
+	}
+	for _, f := range t.fields {
+		field := withOptional(object{{"name", f.name}, {"type", p.tree(f.of, t.name.space)}}, "doc", f.doc)
+		if f.hasDefault {
+			field = append(field, member{"default", f.fallback})
+		}
+		if f.order != "" {
+			field = append(field, member{"order", f.order})
+		}
+		items = append(items, p.withProperties(p.withAliases(field, f.aliases), f.properties))
+	}
+	return append(o, member{"fields", items})
+}
+
+func withOptional(o object, name string, value any) object {
+	if value == nil {
+		return o
+	}
+	return append(o, member{name, value})
+}
+
+func (p avroPrinter) withProperties(o, properties object) object {
+	if p.sorts {
+		properties = sortedTree(properties).(object)
+	}
+	return append(o, properties...)
+}
+
+func (p avroPrinter) withAliases(o object, aliases []string) object {
+	if len(aliases) == 0 {
+		return o
+	}
+	if p.sorts {
+		aliases = slices.Sorted(slices.Values(aliases))
+	}
+	var items []any
+	for _, alias := range aliases {
+		items = append(items, alias)
+	}
+	return append(o, member{"aliases", items})
+}

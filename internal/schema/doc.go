@@ -1,0 +1,25 @@
+// Package schema knows the three formats of a schema registry: Avro, Protobuf and JSON Schema. It parses and prints
+// schemas and decides their compatibility as Confluent's registry does, and it validates, decodes and encodes payloads.
+//
+// It does no I/O: the caller looks up references, and a $ref or an import that is not among them is an error. Schemas
+// and payloads come from clients, so all work has a bound on size, depth and steps, beyond which the answer is no.
+//
+//	schema.go                    Parse, the limits, and the wire format
+//	compatibility.go             levels, messages, and the comparison of two graphs of types
+//	jsontree.go                  JSON that keeps the order of members
+//	avro.go                      Avro: the parser
+//	avro_print.go                its stored and normalized texts
+//	avro_compatibility.go        its rules of resolution
+//	avro_decode.go               its binary encoding, validated or printed as JSON
+//	avro_encode.go               JSON to its binary encoding
+//	protobuf.go                  Protobuf: parsing and linking of texts and descriptors
+//	protobuf_builtin.go          the imports that need no reference
+//	protobuf_print.go            descriptors as text
+//	protobuf_options.go          options as text
+//	protobuf_compatibility.go    its rules of compatibility
+//	protobuf_payload.go          message indexes, validation and JSON
+//	jsonschema.go                JSON Schema: compilation and references
+//	jsonschema_payload.go        validation within a bound on work
+//	jsonschema_compatibility.go  its rules for combinations and scalars
+//	jsonschema_content.go        its rules for objects and arrays
+package schema

@@ -6,18 +6,19 @@ type Ability string
 
 // The abilities. Those of faults are the same words as the Fault.
 const (
-	AbilityAdd      Ability = "add"     // start one more broker
-	AbilityJoin     Ability = "join"    // start a broker that joins by itself
-	AbilityRacks    Ability = "racks"   // put brokers into racks
-	AbilityStart    Ability = "start"   // start a broker again that was stopped or killed
-	AbilityStop     Ability = "stop"    // end a broker in order
-	AbilityKill     Ability = "kill"    // end a broker as a crash does
-	AbilityPause    Ability = "pause"   // freeze and thaw a broker
-	AbilityUpgrade  Ability = "upgrade" // start a stopped broker with another binary
-	AbilityMistake  Ability = "mistake" // start a broker in a wrong way
-	AbilityWipe     Ability = "wipe"    // delete the data of a broker that does not run
-	AbilityAdmin    Ability = "admin"   // the cluster answers Ister's admin API
-	AbilityScale    Ability = "scale"   // brokers are pods, of which somebody else keeps the wanted number
+	AbilityAdd      Ability = "add"      // start one more broker
+	AbilityJoin     Ability = "join"     // start a broker that joins by itself
+	AbilityRacks    Ability = "racks"    // put brokers into racks
+	AbilityStart    Ability = "start"    // start a broker again that was stopped or killed
+	AbilityStop     Ability = "stop"     // end a broker in order
+	AbilityKill     Ability = "kill"     // end a broker as a crash does
+	AbilityPause    Ability = "pause"    // freeze and thaw a broker
+	AbilityUpgrade  Ability = "upgrade"  // start a stopped broker with another binary
+	AbilityMistake  Ability = "mistake"  // start a broker in a wrong way
+	AbilityWipe     Ability = "wipe"     // delete the data of a broker that does not run
+	AbilityAdmin    Ability = "admin"    // the cluster answers Ister's admin API
+	AbilityScale    Ability = "scale"    // brokers are pods, of which somebody else keeps the wanted number
+	AbilityGateways Ability = "gateways" // give brokers ports for the schema registry, HTTP and MQTT
 	AbilityCutOff           = Ability(FaultCutOff)
 	AbilitySlow             = Ability(FaultSlow)
 	AbilityFillDisk         = Ability(FaultFillDisk)
@@ -40,6 +41,7 @@ var Abilities = []struct {
 	{AbilityWipe, "delete a broker's data"},
 	{AbilityAdmin, "ask the admin API"},
 	{AbilityScale, "change the wanted number of pods"},
+	{AbilityGateways, "give brokers ports for the schema registry, HTTP or MQTT"},
 	{AbilityCutOff, "cut a broker off from the others"},
 	{AbilitySlow, "slow the network between brokers down"},
 	{AbilityFillDisk, "fill a broker's disk"},

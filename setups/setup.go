@@ -70,6 +70,9 @@ type Broker struct {
 	Admin   string `json:"admin"`
 	Raft    string `json:"raft"`
 	Metrics string `json:"metrics"`
+	// Gateways are its optional ports; see GatewayOpener.
+	Gateways Gateways `json:"gateways,omitzero"`
+
 	LogFile string `json:"log_file"`
 	Running bool   `json:"running"`
 	// PID is its process on this machine while it runs; 0 when that is not known.

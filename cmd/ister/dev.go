@@ -45,18 +45,21 @@ Exit status: 0 stopped as asked, 1 the cluster failed, 2 wrong usage.`
 // dev is what `ister dev` was asked.
 type dev struct {
 	options                   devcluster.Options
-	topics                    []string
+	topics, mqttRules         []string
 	output                    string
 	isControl, outlivesParent bool
 }
 
 // devInfo is what `ister dev -o json` prints once the cluster is ready.
 type devInfo struct {
-	BootstrapServers string              `json:"bootstrap_servers"`
-	AdminAddr        string              `json:"admin_addr"`
-	Brokers          []devcluster.Broker `json:"brokers"`
-	DataDir          string              `json:"data_dir"`
-	ReadyMS          int64               `json:"ready_ms"`
+	BootstrapServers  string              `json:"bootstrap_servers"`
+	AdminAddr         string              `json:"admin_addr"`
+	SchemaRegistryURL string              `json:"schema_registry_url,omitempty"`
+	HTTPURL           string              `json:"http_url,omitempty"`
+	MQTTAddr          string              `json:"mqtt_addr,omitempty"`
+	Brokers           []devcluster.Broker `json:"brokers"`
+	DataDir           string              `json:"data_dir"`
+	ReadyMS           int64               `json:"ready_ms"`
 }
 
 func newDevCommand() *cobra.Command {
@@ -87,6 +90,9 @@ func newDevCommand() *cobra.Command {
 		"Kafka port of broker 1, which the others follow; 0: any free ports (default 9092 if it is free, else any)")
 	f.StringVar(&d.options.DataDir, "data-dir", "", "directory that keeps the data (default: a temporary one)")
 	f.StringSliceVar(&d.topics, "topic", nil, "topic to create, as NAME or NAME:PARTITIONS; repeatable")
+	f.BoolVar(&d.options.Gateways.SchemaRegistry, "schema-registry", true, "serve the schema registry")
+	f.BoolVar(&d.options.Gateways.HTTP, "http", false, "serve records over HTTP")
+	f.StringSliceVar(&d.mqttRules, "mqtt", nil, "serve MQTT with this rule, FILTER=TOPIC, and create the topic; repeatable")
 	f.StringVarP(&d.output, "output", "o", "text", "text or json")
 	f.BoolVar(&d.isControl, "control", false, "take commands as JSON lines on standard input; implies -o json")
 	f.BoolVar(&d.outlivesParent, "outlive-parent", false,
@@ -99,7 +105,14 @@ func (d *dev) complete(c *cobra.Command, args []string) (err error) {
 	if len(args) > 0 && c.ArgsLenAtDash() != 0 {
 		return fmt.Errorf("got the argument %q, expected only flags, such as --brokers 3 or --topic orders", args[0])
 	}
-	if err := checkBrokerFlags(args); err != nil {
+	var mqtt []string
+	if len(d.mqttRules) > 0 {
+		mqtt = []string{"--mqtt-addr=0", "--mqtt-rules=" + strings.Join(d.mqttRules, ",")}
+		if err := checkBrokerFlags(mqtt); err != nil {
+			return fmt.Errorf("--mqtt: %w", err)
+		}
+	}
+	if err := checkBrokerFlags(append(mqtt, args...)); err != nil {
 		return fmt.Errorf("broker flags after --: %w", err)
 	}
 	if d.output != "text" && d.output != "json" {
@@ -122,6 +135,11 @@ func (d *dev) complete(c *cobra.Command, args []string) (err error) {
 			return err
 		}
 		d.options.Topics = append(d.options.Topics, topic)
+	}
+	d.options.Gateways.MQTTRules = strings.Join(d.mqttRules, ",")
+	for _, rule := range d.mqttRules {
+		topic := strings.TrimSpace(rule[strings.LastIndex(rule, "=")+1:])
+		d.options.Topics = append(d.options.Topics, devcluster.Topic{Name: topic})
 	}
 	d.options.BrokerFlags, d.options.CanCutOff = args, d.isControl
 	d.options.Binary, err = os.Executable()
@@ -204,6 +222,8 @@ func (d *dev) announce(w io.Writer, cluster *devcluster.Cluster, took time.Durat
 		BootstrapServers: strings.Join(cluster.Addrs(), ","), AdminAddr: brokers[0].Admin,
 		Brokers: brokers, DataDir: cluster.Dir(), ReadyMS: took.Milliseconds(),
 	}
+	first := brokers[0].Gateways
+	info.SchemaRegistryURL, info.HTTPURL, info.MQTTAddr = urlOf(first.SchemaRegistry), urlOf(first.HTTP), first.MQTT
 	if d.output == "json" || d.isControl {
 		return json.NewEncoder(w).Encode(info)
 	}
@@ -217,8 +237,23 @@ func (d *dev) announce(w io.Writer, cluster *devcluster.Cluster, took time.Durat
 	}
 	lines = append(lines, "  console   http://"+info.AdminAddr+"/ui/", "",
 		"export KAFKA_BOOTSTRAP_SERVERS="+info.BootstrapServers, "export ISTER_ADMIN_ENDPOINT="+info.AdminAddr)
+	for _, port := range [][2]string{
+		{"SCHEMA_REGISTRY_URL", info.SchemaRegistryURL}, {"ISTER_HTTP_URL", info.HTTPURL}, {"MQTT_SERVER", info.MQTTAddr},
+	} {
+		if port[1] != "" {
+			lines = append(lines, "export "+port[0]+"="+port[1])
+		}
+	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
+}
+
+// urlOf is the URL of an HTTP port; "" if that is off.
+func urlOf(address string) string {
+	if address == "" {
+		return ""
+	}
+	return "http://" + address
 }
 
 // serveControl answers each line of the input until that ends.

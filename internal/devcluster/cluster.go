@@ -29,6 +29,7 @@ const (
 var ownFlags = []string{
 	"data-dir", "broker-addr", "admin-addr", "raft-addr", "prom-exporter", "advertised-broker-addr",
 	"advertised-admin-addr", "advertised-raft-addr", "seed-nodes", "node-id", "join", "auto-join", "secure",
+	"schema-registry-addr", "http-addr", "mqtt-addr", "mqtt-rules",
 }
 
 // Options describe a cluster.
@@ -45,6 +46,8 @@ type Options struct {
 	Topics []Topic
 	// BrokerFlags are further flags of `ister broker`.
 	BrokerFlags []string
+	// Gateways are the optional ports of every broker.
+	Gateways setups.GatewayChoice
 	// CanCutOff routes Kafka and node-to-node traffic through proxies in this process, which CutOff needs.
 	CanCutOff bool
 	// Adjust may change a broker's command before each start.
@@ -73,11 +76,12 @@ func (o Options) check() error {
 
 // Broker is one broker. Its addresses stay the same over restarts.
 type Broker struct {
-	ID      int    `json:"id"` // its node id, from 1
-	Kafka   string `json:"kafka"`
-	Admin   string `json:"admin"`
-	LogFile string `json:"log_file"`
-	PID     int    `json:"pid"` // 0 while it does not run
+	ID       int             `json:"id"` // its node id, from 1
+	Kafka    string          `json:"kafka"`
+	Admin    string          `json:"admin"`
+	Gateways setups.Gateways `json:"gateways,omitzero"`
+	LogFile  string          `json:"log_file"`
+	PID      int             `json:"pid"` // 0 while it does not run
 }
 
 // Cluster is a running cluster. Any goroutine may call its methods; those that change it take turns.
@@ -159,6 +163,8 @@ func (c *Cluster) configure() error {
 	flagged, _ := setups.As[process.Flagged](c.setup)
 	flagged.SetFlags(append([]string{"--insecure=false", "--new-cluster", "--group-initial-delay=0s"},
 		c.options.BrokerFlags...)...)
+	opener, _ := setups.As[setups.GatewayOpener](c.setup)
+	opener.OpenGateways(c.options.Gateways)
 	limiter, _ := setups.As[setups.Limiter](c.setup)
 	return limiter.Limit(setups.Limits{Links: c.options.CanCutOff})
 }
@@ -170,8 +176,10 @@ func (c *Cluster) Dir() string { return c.dir }
 func (c *Cluster) Brokers() []Broker {
 	var brokers []Broker
 	for i, b := range c.setup.Brokers() {
-		brokers = append(brokers,
-			Broker{ID: i + 1, Kafka: b.Kafka, Admin: b.Admin, LogFile: filepath.Join(c.dir, b.LogFile), PID: b.PID})
+		brokers = append(brokers, Broker{
+			ID: i + 1, Kafka: b.Kafka, Admin: b.Admin, Gateways: b.Gateways,
+			LogFile: filepath.Join(c.dir, b.LogFile), PID: b.PID,
+		})
 	}
 	return brokers
 }

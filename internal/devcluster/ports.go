@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 
+	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -12,13 +13,16 @@ import (
 const (
 	// AnyPort takes free ports that no other cluster of this package can be given at the same time.
 	AnyPort = 0
-	// UsualPort takes Kafka's 9092 and up, and the admin API's 50051, where they are free. Otherwise it is AnyPort.
+	// UsualPort takes Kafka's 9092 and up, and the usual ports of broker 1, where they are free. Otherwise it is AnyPort.
 	UsualPort = -1
 )
 
 const (
-	usualKafkaPort = 9092
-	usualAdminPort = 50051
+	usualKafkaPort          = 9092
+	usualAdminPort          = 50051
+	usualSchemaRegistryPort = 8081
+	usualHTTPPort           = 8082
+	usualMQTTPort           = 1883
 )
 
 // placeMembers chooses the addresses of all brokers.
@@ -37,9 +41,7 @@ func (c *Cluster) placeMembers() error {
 			place.Kafka = kafka[i]
 		}
 		if i == 0 && c.options.Port == UsualPort {
-			if admin, err := freeRange(usualAdminPort, 1); err == nil {
-				place.Admin = admin[0]
-			}
+			takeUsualPorts(&place, c.options.Gateways)
 		}
 		if c.options.CanCutOff {
 			place.AdvertisedKafka, place.Kafka = place.Kafka, free[4]
@@ -47,6 +49,22 @@ func (c *Cluster) placeMembers() error {
 		c.members = append(c.members, &member{name: nameOf(i + 1), place: place})
 	}
 	return nil
+}
+
+// takeUsualPorts moves the ports that are on to where people expect them, if they are free.
+func takeUsualPorts(place *process.Place, on setups.GatewayChoice) {
+	take := func(isOn bool, port int, address *string) {
+		if !isOn {
+			return
+		}
+		if usual, err := freeRange(port, 1); err == nil {
+			*address = usual[0]
+		}
+	}
+	take(true, usualAdminPort, &place.Admin)
+	take(on.SchemaRegistry, usualSchemaRegistryPort, &place.Gateways.SchemaRegistry)
+	take(on.HTTP, usualHTTPPort, &place.Gateways.HTTP)
+	take(on.MQTTRules != "", usualMQTTPort, &place.Gateways.MQTT)
 }
 
 // kafkaAddresses are the addresses that clients are to use; nil: any will do.

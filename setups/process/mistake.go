@@ -102,7 +102,12 @@ func (b *broker) move(ports *setups.Ports) error {
 	b.set("--admin-addr", b.Admin)
 	b.set("--raft-addr", b.Raft)
 	b.set("--prom-exporter", b.Metrics)
-	return nil
+	had := b.Gateways
+	choice := setups.GatewayChoice{SchemaRegistry: had.SchemaRegistry != "", HTTP: had.HTTP != ""}
+	if i := slices.Index(b.args, "--mqtt-rules"); had.MQTT != "" && i >= 0 {
+		choice.MQTTRules = b.args[i+1]
+	}
+	return b.openGateways(choice, setups.Gateways{}, ports)
 }
 
 // set gives a flag another value.
@@ -117,7 +122,8 @@ func (b *broker) set(flag, value string) {
 // Cannot implements setups.Limited: a process can also be started wrongly, join by itself, and lose its data.
 func (Setup) Cannot(ability setups.Ability) *setups.Refused {
 	switch ability {
-	case setups.AbilityMistake, setups.AbilityUpgrade, setups.AbilityJoin, setups.AbilityWipe, setups.AbilityRacks:
+	case setups.AbilityMistake, setups.AbilityUpgrade, setups.AbilityJoin, setups.AbilityWipe, setups.AbilityRacks,
+		setups.AbilityGateways:
 		return nil
 	}
 	return setups.StartsBrokers("process", ability)

@@ -3,6 +3,8 @@ package process
 import (
 	"net"
 	"os/exec"
+
+	"github.com/ister-mq/ister/setups"
 )
 
 // Place is where one broker listens and its process lives.
@@ -10,6 +12,8 @@ type Place struct {
 	// Kafka, Admin, Raft and Metrics are the addresses it listens on, which are
 	// those that others are told; Admin is the one for clients on this machine.
 	Kafka, Admin, Raft, Metrics string
+	// Gateways are its optional ports. One that is switched on and has no address here gets a free one.
+	Gateways setups.Gateways
 	// InnerAdmin is the admin address for other brokers, where that is another
 	// one; the broker then listens on all its addresses.
 	InnerAdmin string

@@ -116,6 +116,7 @@ type cluster struct {
 	ports             setups.Ports                               // of the brokers on this machine
 	racks             []string                                   // of the brokers in turn; none: no broker has one
 	flags             []string                                   // further arguments of every broker
+	gateways          setups.GatewayChoice
 
 	mu      sync.Mutex
 	brokers []*broker // guarded by mu
@@ -330,6 +331,9 @@ func (c *cluster) prepare() (*broker, error) {
 		Broker: setups.Broker{Name: name, Kafka: place.Kafka, Admin: place.Admin, Raft: place.Raft, Metrics: place.Metrics, LogFile: filepath.Join(home, "log")}}
 	b.args = append([]string{"broker", "--data-dir", filepath.Join(c.dir, home, "data"), "--broker-addr", b.Kafka,
 		"--raft-addr", b.Raft, "--prom-exporter", b.Metrics, "--admin-addr"}, place.admin()...)
+	if err := b.openGateways(c.gateways, place.Gateways, &c.ports); err != nil {
+		return nil, fmt.Errorf("find ports for %s: %w", name, err)
+	}
 	b.args = slices.Concat(b.args, c.secure, c.flags)
 	if place.AdvertisedKafka != "" {
 		b.args, b.Kafka = append(b.args, "--advertised-broker-addr", place.AdvertisedKafka), place.AdvertisedKafka

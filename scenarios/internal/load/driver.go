@@ -23,7 +23,7 @@ type producer interface {
 
 // Library names the client library of the load's producer and of the reader that follows it.
 func (l *Load) Library() string {
-	if p, ok := l.producer.(*driver.Producer); ok {
+	if p, ok := l.producer.(interface{ Library() string }); ok {
 		return p.Library()
 	}
 	return "franz-go"

@@ -42,6 +42,8 @@ type Config struct {
 	// Driver is the program that produces and follows, with its logs below RunDir; nil: franz-go does, in this process.
 	Driver *driver.Program
 	RunDir string
+	// Gateway, when not nil, has the producer speak another protocol.
+	Gateway *Gateway
 }
 
 // Shape is the traffic of one topic.
@@ -137,7 +139,12 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		return nil, err
 	}
 	l.producer = producer
-	if config.Driver != nil {
+	if config.Gateway != nil {
+		defer producer.Close()
+		if err := l.startGateway(ctx); err != nil {
+			return nil, err
+		}
+	} else if config.Driver != nil {
 		defer producer.Close()
 		if err := l.startDrivers(ctx, producer); err != nil {
 			return nil, err
@@ -300,7 +307,7 @@ func (l *Load) sendOne() {
 	topic := l.config.Topics[at]
 	p := newPayload(l.config, topic, l.keys[topic], seq, size)
 	handle := l.recorder.BeginSend(history.Send{
-		Slot: history.Slot{Topic: topic, Partition: -1}, Load: l.config.ID, Producer: l.config.ID, UID: p.uid, Key: p.key, Seq: seq, CRC: p.crc, Idempotent: l.config.Only == "",
+		Slot: history.Slot{Topic: topic, Partition: -1}, Load: l.config.ID, Producer: l.config.producerOf(p.key), UID: p.uid, Key: p.key, Seq: seq, CRC: p.crc, Idempotent: l.config.Only == "",
 	})
 	l.sent.Add(1)
 	l.pending.Add(1)

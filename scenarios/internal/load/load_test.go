@@ -45,7 +45,7 @@ func TestSendNowSendsAheadOfTimeButPassesNoHoldAndNoEnd(t *testing.T) {
 
 func TestEveryPartitionGetsAKey(t *testing.T) {
 	for _, partitions := range []int{1, 3, 30, 1000} {
-		keys, covered := coveringKeys(8, partitions), map[int]bool{}
+		keys, covered := coveringKeys("", 8, partitions), map[int]bool{}
 		for _, key := range keys {
 			covered[byKey().ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, partitions)] = true
 		}

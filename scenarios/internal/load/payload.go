@@ -48,18 +48,18 @@ func keysOf(ctx context.Context, client *kgo.Client, c Config) (map[string][]str
 	}
 	keys := map[string][]string{}
 	for _, topic := range c.Topics {
-		keys[topic] = coveringKeys(max(c.Keys, 1), max(len(topics[topic].Partitions), 1))
+		keys[topic] = coveringKeys(c.keyPrefix(topic), max(c.Keys, 1), max(len(topics[topic].Partitions), 1))
 	}
 	return keys, nil
 }
 
 // coveringKeys are so many keys, and one more for each partition that none of them goes to. A partition without
 // records could stand still or be emptied unseen.
-func coveringKeys(least, partitions int) []string {
+func coveringKeys(prefix string, least, partitions int) []string {
 	var keys []string
 	partitioner, covered := byKey().ForTopic(""), map[int]bool{}
 	for i := 0; i < least || len(covered) < partitions; i++ {
-		key := fmt.Sprintf("k%d", i)
+		key := fmt.Sprintf("%sk%d", prefix, i)
 		if p := partitioner.Partition(&kgo.Record{Key: []byte(key)}, partitions); i < least || !covered[p] {
 			keys, covered[p] = append(keys, key), true
 		}

@@ -24,6 +24,7 @@
 //	protocol.go      protocol.*: faults in front of the user's program, at moments of the Kafka protocol
 //	applications.go  clients that run during a restore
 //	backup.go        backup.*, broker.wipe, groups.position: the worst day, and after it
+//	gateways.go      cluster.gateways: the ports for the schema registry, HTTP and MQTT
 //	replicas.go      cluster.racks, replicas.*: on which racks replicas are, and whether they hold the same
 //	recovery.go      cluster.recover, cluster.roll
 //	topic.go         topic.*

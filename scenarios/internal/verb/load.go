@@ -26,6 +26,8 @@ type loadStartInputs struct {
 
 	Client string `json:"client" default:"go" enum:"go|python|java|rust" doc:"library of the producer and of the reader that follows: franz-go, confluent-kafka, kafka-clients or rdkafka; all but go need their toolchain"`
 
+	Protocol string `json:"protocol" default:"kafka" enum:"kafka|http|mqtt" doc:"of the producer; the others need cluster.gateways, and mqtt the rule TOPIC/#=TOPIC"`
+
 	InKafka bool `json:"in_kafka" doc:"its clients, groups and processors use the Apache Kafka of kafka.start"`
 }
 
@@ -148,6 +150,10 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 	if _, err := env.load(in.ID); err == nil {
 		return loadOutputs{}, fmt.Errorf("a load %s runs already", in.ID)
 	}
+	gateway, err := gatewayOf(env, in)
+	if err != nil {
+		return loadOutputs{}, err
+	}
 	only := ""
 	if in.Only != "" {
 		b, err := env.broker(in.Only)
@@ -178,7 +184,7 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
 	l, err := load.Start(ctx, load.Config{
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
-		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir,
+		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir, Gateway: gateway,
 	}, env.Recorder)
 	if err != nil {
 		return loadOutputs{}, fmt.Errorf("start load %s: %w", in.ID, err)

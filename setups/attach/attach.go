@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/setups"
@@ -192,8 +191,8 @@ func (s Setup) kafka(addresses []string, more ...kgo.Opt) (*kgo.Client, error) {
 		return nil, err
 	}
 	options := append(more, kgo.SeedBrokers(addresses...), kgo.DialTLSConfig(login.TLS))
-	if user, password, ok := client.KafkaLogin(login.Token); ok {
-		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	if mechanism, ok := login.KafkaSASL(); ok {
+		options = append(options, kgo.SASL(mechanism))
 	}
 	c, err := kgo.NewClient(options...)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/text"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// OthersLogIn has callers on other machines log in also while authorization is off. Default false.
 	OthersLogIn bool
+	// Tokens checks the tokens of an OIDC issuer; nil: they are refused.
+	Tokens *oidc.Verifier
 	// Settings are those that the node was started with.
 	Settings []NodeSetting
 	// LogLevel is the level of what the node logs; nil: it cannot be changed.
@@ -54,6 +57,7 @@ type service struct {
 	remote adminv1connect.ClusterServiceClient
 	// passwords has room for one: whoever fills it may check a password.
 	passwords chan struct{}
+	tokens    *oidc.Verifier
 	audited   *audit
 	settings  []NodeSetting
 	level     *logLevel // nil: it cannot be changed
@@ -83,7 +87,7 @@ func Handler(backend Backend, config Config) http.Handler {
 	}
 	s := &service{
 		backend: backend, logger: config.Logger, now: config.Now, wait: config.ControllerWait, passwords: make(chan struct{}, 1), audited: new(audit),
-		settings: config.Settings, level: newLogLevel(config.LogLevel, config.Logger),
+		settings: config.Settings, level: newLogLevel(config.LogLevel, config.Logger), tokens: config.Tokens,
 	}
 	options := s.options()
 	services := http.NewServeMux()

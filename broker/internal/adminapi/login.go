@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/certs"
 )
@@ -168,6 +169,13 @@ func (s *service) who(ctx context.Context, o origin) (caller, error) {
 }
 
 func (s *service) byToken(ctx context.Context, c caller, text string) (caller, error) {
+	if oidc.IsJWT(text) {
+		id, err := s.tokens.Verify(ctx, text, s.backend.Access())
+		if err == nil {
+			c.principal, c.until = id.Principal, id.Expires
+		}
+		return c, err
+	}
 	for started := time.Now(); ; {
 		p, token, err := s.backend.Access().ByToken(text, s.now())
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/internal/sleep"
@@ -32,10 +33,11 @@ type Caller struct {
 	Principal access.Principal
 	Host      string // the IP address, as ACLs name it
 
-	isRemote bool      // it is on another machine
-	name     string    // the user or the token of the login; "": neither
-	created  time.Time // of that user, which tells it from a later one of the same name
-	until    time.Time // when the login expires; zero: never
+	isRemote bool          // it is on another machine
+	name     string        // the user or the token of the login; "": neither
+	created  time.Time     // of that user, which tells it from a later one of the same name
+	until    time.Time     // when the login expires; zero: never
+	bearer   oidc.Identity // zero unless the login was by an OIDC issuer's token
 }
 
 // Authenticate finds out who a client is. Refusals: Unauthenticated; Exhausted while many passwords wait to be
@@ -72,9 +74,14 @@ func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, 
 
 // logIn makes c whom a secret proves it to be.
 func (g *Gateway) logIn(ctx context.Context, c *Caller, shown Credentials, rules *access.State) (err error) {
+	isJWT := oidc.IsJWT(shown.Secret)
 	switch {
-	case !rules.Enabled && len(rules.Users) == 0:
+	case !rules.Enabled && len(rules.Users) == 0 && (!isJWT || g.cfg.Tokens == nil):
 		return nil // An application keeps its credentials when it is pointed at a cluster for development.
+	case isJWT: // As a password, it goes with any user name.
+		c.bearer, err = g.cfg.Tokens.Verify(ctx, shown.Secret, rules)
+		c.Principal, c.until = c.bearer.Principal, c.bearer.Expires
+		return err
 	case shown.IsBearer || access.IsTokenName(shown.Secret):
 		rules, err = g.checkToken(ctx, shown, rules)
 	default:
@@ -114,6 +121,10 @@ func (g *Gateway) Check(c Caller) error {
 func (g *Gateway) check(c Caller, rules *access.State) error {
 	if !c.until.IsZero() && !time.Now().Before(c.until) {
 		return refusal.New(refusal.TokenExpired, c.Principal.String(), "the token has expired", "log in again")
+	}
+	if c.bearer.IsWithdrawn() {
+		return refusal.New(refusal.LoginFailed, c.Principal.String(), "the issuer has withdrawn the token's key",
+			"get a new token")
 	}
 	if c.name != "" {
 		if owner, _, isKnown := rules.Owner(c.name); !isKnown || !rules.Users[owner].CreatedAt.Equal(c.created) {

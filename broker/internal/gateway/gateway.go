@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/text"
@@ -43,6 +44,8 @@ type Config struct {
 	Logger *slog.Logger
 	// OthersLogIn has clients on other machines authenticate also while authorization is off.
 	OthersLogIn bool
+	// Tokens checks the tokens of an OIDC issuer; nil: they are refused.
+	Tokens *oidc.Verifier
 	// WriteTimeout is how long a record is tried. Default 25 s.
 	WriteTimeout time.Duration
 }

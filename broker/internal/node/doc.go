@@ -19,6 +19,7 @@
 //	connections.go     limits on the connections of a port
 //	resources_*.go     memory and file descriptors that the process may use
 //	secure.go          certificates, and who may connect without TLS
+//	oidc.go            the settings and the keys of an OIDC issuer
 //	lock.go            taking the data directory
 //	advertise.go       the addresses that others are given
 //	node.go            Node: Start, Wait, Stop

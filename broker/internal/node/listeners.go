@@ -121,6 +121,7 @@ func (n *Node) serveKafka() {
 		Memory:            n.memory,
 		Quotas:            n.quotas,
 		OthersLogIn:       !n.cfg.Insecure,
+		Tokens:            n.tokens,
 		LoginMax:          n.cfg.LoginLifetime,
 		ConnectionsMax:    math.MaxInt32, // The ports bound them, by settings that may change.
 		Started:           n.cfg.startValues(),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	Listeners []KafkaListener
 	// LoginLifetime is after how long Kafka clients with a password have to log in again; 0: never.
 	LoginLifetime time.Duration
+	// OIDC says whose tokens are accepted.
+	OIDC oidc.Config
 
 	// AllowedHosts are names that HTTP requests may call this node by, besides its
 	// advertised names, loopback names and IP addresses.

@@ -22,6 +22,8 @@ type client struct {
 	module  string // of Python, that must be there
 	command string // that must be there
 	debian  string // the package that has it
+	// hasOAuth: its program can get tokens from an issuer. Debian builds librdkafka without that.
+	hasOAuth bool
 
 	java   *javaClient // instead of a program
 	checks []check     // its own, instead of those of the run
@@ -35,7 +37,7 @@ func (c client) checksOr(ofTheRun []check) []check {
 }
 
 var clients = []client{
-	{name: "franz-go", program: "franz"},
+	{name: "franz-go", program: "franz", hasOAuth: true},
 	{name: "sarama", program: "sarama"},
 	{name: "kafka-go", program: "kafkago"},
 	{name: "confluent-kafka-go", program: "confluent", command: "gcc", debian: "gcc libc6-dev"},

@@ -36,6 +36,7 @@ func jvmParts() []part {
 		{name: "clients", ofAll: slices.Concat(checks, javaChecks), ofNewest: streamsChecks, run: tryQuiet},
 		{name: "scram", login: loginSCRAM, ofAll: withLogin, run: tryQuiet},
 		{name: "certificate", login: loginCertificate, ofAll: withLogin, run: tryQuiet},
+		{name: "oauth", login: loginOAuth, ofNewest: append(slices.Clone(withLogin), tokenRenewal), run: tryQuiet},
 		{name: "tools", run: tryTools},
 		{name: "disturbed", ofAll: clientLoads, ofNewest: frameworkLoads, run: tryDisturbed},
 	}
@@ -134,7 +135,7 @@ func (p part) clients(o options, java []client) (with []client, err error) {
 		if c.java.client.Version == javaVersions[0] {
 			c.checks = slices.Concat(p.ofAll, p.ofNewest)
 		}
-		if p.ofAll == nil { // The checks of the tools are the sections of their script.
+		if p.ofAll == nil && p.ofNewest == nil { // The checks of the tools are the sections of their script.
 			if c.java.client.Version != javaVersions[0] {
 				continue
 			}

@@ -16,6 +16,7 @@ import (
 	adminclient "github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/certs"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/testissuer"
 )
 
 // The ways in which clients can connect to a cluster that speaks TLS.
@@ -23,6 +24,7 @@ const (
 	loginNone        = "tls"
 	loginSCRAM       = "scram"
 	loginCertificate = "certificate"
+	loginOAuth       = "oauth"
 )
 
 const (
@@ -41,12 +43,16 @@ type login struct {
 	tls         *tls.Config
 	// own are the options of this program's own client.
 	own []kgo.Opt
+	// principal is who the clients are to the cluster.
+	principal string
+	flags     []string           // of the brokers
+	issuer    *testissuer.Issuer // nil unless the kind is loginOAuth
 }
 
 // newLogin makes a CA and what clients need, in files in dir.
 func newLogin(kind, dir string) (*login, error) {
-	if kind != loginNone && kind != loginSCRAM && kind != loginCertificate {
-		return nil, fmt.Errorf("-login %s: expected %s, %s or %s", kind, loginNone, loginSCRAM, loginCertificate)
+	if kind != loginNone && kind != loginSCRAM && kind != loginCertificate && kind != loginOAuth {
+		return nil, fmt.Errorf("-login %s: expected %s, %s, %s or %s", kind, loginNone, loginSCRAM, loginCertificate, loginOAuth)
 	}
 	authority, err := certs.NewAuthority(time.Now(), 24*time.Hour)
 	if err != nil {
@@ -80,7 +86,10 @@ func newLogin(kind, dir string) (*login, error) {
 		}
 	}
 	l := &login{kind: kind, caFile: file("ca-key.pem"), environment: []string{"CONFORMANCE_CA=" + file("ca.pem")}}
+	l.principal = "User:" + loginUser
 	switch kind {
+	case loginOAuth:
+		l.useIssuer()
 	case loginSCRAM:
 		l.environment = append(l.environment, "CONFORMANCE_USER="+loginUser, "CONFORMANCE_PASSWORD="+loginPassword)
 	case loginCertificate:
@@ -115,7 +124,7 @@ func (l *login) admit(ctx context.Context, kafka, admin []string) error {
 	}
 	rights := &adminv1.ChangeRulesRequest{}
 	for _, resource := range []string{"topic:*", "group:*", "transactional-id:*"} {
-		rights.Add = append(rights.Add, &adminv1.Rule{Effect: "allow", Principal: "User:" + loginUser, Action: "all", Resource: resource})
+		rights.Add = append(rights.Add, &adminv1.Rule{Effect: "allow", Principal: l.principal, Action: "all", Resource: resource})
 	}
 	if _, err := open.Access.ChangeRules(ctx, rights); err != nil {
 		return fmt.Errorf("give the user rights: %w", err)

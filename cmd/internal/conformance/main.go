@@ -45,7 +45,7 @@ func main() {
 	flag.StringVar(&o.checks, "checks", "", "comma-separated parts of the names of checks (default: all)")
 	flag.StringVar(&o.binary, "ister-bin", "", "broker binary (default: build it)")
 	flag.StringVar(&o.brokers, "brokers", "", "Kafka addresses of a cluster that runs, instead of one of its own; topics are left behind")
-	flag.StringVar(&o.login, "login", "", "have the cluster speak TLS, and clients connect by tls alone, with scram or with a certificate")
+	flag.StringVar(&o.login, "login", "", "have the cluster speak TLS, and clients connect by tls alone, with scram, a certificate or oauth")
 	flag.StringVar(&o.suites, "suites", "", "try these suites instead, comma-separated, or all")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data directories and logs")
 	flag.IntVar(&o.atOnce, "at-once", 16, "checks that run side by side; most of them wait")
@@ -106,6 +106,11 @@ func run(ctx context.Context, o options) (failed int, err error) {
 	if o.jvm != (jvmOptions{}) {
 		return runJVM(ctx, o)
 	}
+	clients, checks := clients, checks
+	if o.login == loginOAuth {
+		clients = xslices.Filter(clients, func(c client) bool { return c.hasOAuth })
+		checks = append(slices.Clone(checks), tokenRenewal)
+	}
 	with, err := chosen(clients, o.clients, func(c client) string { return c.name })
 	if err != nil {
 		return 0, err
@@ -147,6 +152,9 @@ func onCluster(ctx context.Context, o options, work func(place) (int, error)) (f
 		}
 		if by, err = newLogin(o.login, dir); err != nil {
 			return 0, err
+		}
+		if o.brokerFlags = by.flags; by.issuer != nil {
+			defer by.issuer.Close()
 		}
 	}
 	if o.brokers != "" {

@@ -15,6 +15,8 @@ type Login struct {
 	Certificate string
 	// User and Password are for SCRAM-SHA-512; "": no login.
 	User, Password string
+	// TokenURL is where ClientID gets tokens for OAUTHBEARER; "": no such login.
+	TokenURL, ClientID, ClientSecret string
 }
 
 // LoginNow reads the environment.
@@ -22,6 +24,8 @@ func LoginNow() Login {
 	return Login{
 		CA: os.Getenv("CONFORMANCE_CA"), Certificate: os.Getenv("CONFORMANCE_CERTIFICATE"),
 		User: os.Getenv("CONFORMANCE_USER"), Password: os.Getenv("CONFORMANCE_PASSWORD"),
+		TokenURL: os.Getenv("CONFORMANCE_TOKEN_URL"),
+		ClientID: os.Getenv("CONFORMANCE_CLIENT_ID"), ClientSecret: os.Getenv("CONFORMANCE_CLIENT_SECRET"),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/ister-mq/ister/clients/conformance/agents/agent"
@@ -40,6 +41,12 @@ func client(options ...kgo.Opt) (*kgo.Client, error) {
 	}
 	if l.User != "" {
 		options = append(options, kgo.SASL(scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()))
+	}
+	if l.TokenURL != "" {
+		options = append(options, kgo.SASL(oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+			token, err := l.Token(ctx)
+			return oauth.Auth{Token: token, Extensions: map[string]string{"logicalCluster": "ignored"}}, err
+		})))
 	}
 	return kgo.NewClient(append(options, kgo.SeedBrokers(brokers...), kgo.ClientID("conformance-franz-go"))...)
 }

@@ -47,6 +47,27 @@ final class Clients {
               + " username=\"%s\" password=\"%s\";"
                   .formatted(user, System.getenv("CONFORMANCE_PASSWORD")));
     }
+    String tokenUrl = System.getenv("CONFORMANCE_TOKEN_URL");
+    if (tokenUrl != null) {
+      useIssuer(tokenUrl);
+    }
+  }
+
+  /** Has Kafka's own handler get tokens, with the client credentials grant. */
+  private void useIssuer(String tokenUrl) {
+    String module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+    System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", tokenUrl);
+    common.put("security.protocol", "SASL_SSL");
+    common.put("sasl.mechanism", "OAUTHBEARER");
+    common.put("sasl.oauthbearer.token.endpoint.url", tokenUrl);
+    common.put(
+        "sasl.login.callback.handler.class",
+        "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler");
+    String id = System.getenv("CONFORMANCE_CLIENT_ID");
+    String secret = System.getenv("CONFORMANCE_CLIENT_SECRET");
+    common.put(
+        "sasl.jaas.config",
+        "%s required clientId=\"%s\" clientSecret=\"%s\";".formatted(module, id, secret));
   }
 
   /** Refuses what needs a client that has the group protocols of Kafka 4. */

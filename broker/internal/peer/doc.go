@@ -27,6 +27,7 @@
 //	handshake.go     the opening of a connection, its bytes and its refusals
 //	secure.go        the TLS below the handshake
 //	dial.go          outgoing connections, back-off, Probe, Unsent
+//	layout.go        the bytes of the handshake and of control calls, in words
 //	control.go       control calls: frames, connection reuse, dispatch
 //	streams.go       raft streams, handed on as plain connections
 //	relay.go         relay streams: requests that a node makes for its clients

@@ -13,7 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
-// The format is described, with diagrams, in docs/formats/journal.md.
+// The format is described, with diagrams, in journal_layout.go.
 const (
 	journalMagic      = "ISTERJNL"
 	journalHeader     = 4096 // bytes before the first entry, a block of its own

@@ -87,7 +87,8 @@ func (f *protoFile) decode(body []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{Resolver: f.types}).Unmarshal(rest, value); err != nil {
 		return nil, err
 	}
-	text, err := protojson.MarshalOptions{Resolver: f.types, EmitDefaultValues: w.fields <= defaultsMax}.Marshal(value)
+	printer := protojson.MarshalOptions{Resolver: f.types, UseProtoNames: true, EmitDefaultValues: w.fields <= defaultsMax}
+	text, err := printer.Marshal(value)
 	if err != nil {
 		return nil, err
 	}

@@ -199,10 +199,31 @@ func (s *Schema) Decode(body []byte) ([]byte, error) { return s.format.decode(bo
 
 // Encode appends the body for a JSON value. For Protobuf, message names the message type; "" is the file's first.
 func (s *Schema) Encode(dst, json []byte, message string) ([]byte, error) {
-	if message != "" && s.kind != Protobuf {
-		return nil, fmt.Errorf("a message type is given, but the schema is %s and not PROTOBUF", s.kind)
+	if err := s.CheckMessage(message); err != nil {
+		return nil, err
 	}
 	return s.format.encode(dst, json, message)
+}
+
+// CheckMessage returns an error unless Encode takes this message type.
+func (s *Schema) CheckMessage(message string) (err error) {
+	if file, ok := s.format.(*protoFile); ok {
+		_, err = file.messageNamed(message)
+	} else if message != "" {
+		err = fmt.Errorf("a message type is given, but the schema is %s and not PROTOBUF", s.kind)
+	}
+	return err
+}
+
+// IsString reports whether the schema's values are strings and nothing else.
+func (s *Schema) IsString() bool {
+	switch f := s.format.(type) {
+	case *avroType:
+		return f.kind == avroString || f.kind == avroEnum
+	case *jsonSchema:
+		return f.root.Types != nil && f.root.Types.String() == "[string]"
+	}
+	return false
 }
 
 // RecordName returns the full name of the Avro record or Protobuf message in body, or a JSON Schema's title.

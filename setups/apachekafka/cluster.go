@@ -138,6 +138,14 @@ func (n Node) Running() bool {
 	}
 }
 
+// ProcessGroup is that of the node's JVM and of the shell that guards it; 0 while it does not run.
+func (n Node) ProcessGroup() int {
+	if !n.Running() {
+		return 0
+	}
+	return n.running.pid
+}
+
 // Join starts one more broker, and returns when it serves clients.
 func (c *Cluster) Join(ctx context.Context) (Node, error) {
 	node, err := c.addNode()

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -37,6 +38,8 @@ type Release struct {
 	Version string
 	Libs    string // the directory of the jars
 	Java    string // the path of the java program
+	// Tuning replaces the flags with which JVM starts fast, unless it is nil.
+	Tuning []string
 }
 
 var (
@@ -125,13 +128,16 @@ func (r Release) ClassPath(first ...string) string {
 }
 
 // JVM is a Command of java with the arguments, after flags that make it start fast and log warnings only. The flags
-// suit a test, not a benchmark; later ones override them. The caller gives the class path.
+// suit a test, and a benchmark sets Tuning; later ones override them. The caller gives the class path.
 func (r Release) JVM(ctx context.Context, args ...string) *exec.Cmd {
-	flags := []string{
-		"-Xmx1G", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
-		"--enable-native-access=ALL-UNNAMED", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	tuning := r.Tuning
+	if tuning == nil {
+		tuning = []string{"-Xmx1G", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
 	}
-	return Command(ctx, r.Java, append(flags, args...)...)
+	flags := []string{
+		"-XX:-UsePerfData", "--enable-native-access=ALL-UNNAMED", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	}
+	return Command(ctx, r.Java, slices.Concat(tuning, flags, args)...)
 }
 
 // Tool is the Command that runs one of Kafka's classes, such as org.apache.kafka.tools.TopicCommand.

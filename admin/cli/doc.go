@@ -65,6 +65,7 @@
 //	produce_delivery.go  which records were acknowledged
 //	produce.go        records from the input to a topic
 //	consume.go        records of a topic to the output
+//	perf.go           perf: load on any Kafka cluster, and its figures
 //	transactions.go   transactions
 //	complete.go       shell completion of names and ids
 //

@@ -1,0 +1,233 @@
+package perf
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// rig is a broker that is not ours, with somebody's topic "orders".
+type rig struct {
+	*testing.T
+	fake    *kfake.Cluster
+	cluster Cluster
+	client  *kgo.Client
+	admin   *kadm.Client
+}
+
+func newRig(t *testing.T) *rig {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fake.Close)
+	r := &rig{T: t, fake: fake, cluster: Cluster{Connect: func(options ...kgo.Opt) (*kgo.Client, error) {
+		return kgo.NewClient(append(options, kgo.SeedBrokers(fake.ListenAddrs()...))...)
+	}}}
+	r.client, err = r.cluster.Connect()
+	r.must(err)
+	t.Cleanup(r.client.Close)
+	r.admin = kadm.NewClient(r.client)
+	return r
+}
+
+func (r *rig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// open returns a session that must leave the cluster as it was.
+func (r *rig) open(w Workload) *Session {
+	r.Helper()
+	s, err := Open(r.Context(), r.cluster, w)
+	r.must(err)
+	r.Cleanup(func() {
+		r.must(s.Close(r.Context())) // which has ended by now
+		r.isAsBefore()
+	})
+	return s
+}
+
+func (r *rig) isAsBefore() {
+	r.Helper()
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), r.client)
+	r.must(err)
+	groups, err := r.admin.ListGroups(context.Background())
+	r.must(err)
+	if len(metadata.Topics) != 1 || *metadata.Topics[0].Topic != "orders" || len(groups) != 0 {
+		r.Errorf("got %d topics and the groups %v, expected orders alone", len(metadata.Topics), groups.Groups())
+	}
+}
+
+// written is the broker's own count: of offsets in the topic, and of those that the groups have committed.
+func (r *rig) written(s *Session) (sum int64) {
+	ends, err := r.admin.ListEndOffsets(r.Context(), s.Topic())
+	r.must(err)
+	ends.Each(func(end kadm.ListedOffset) { sum += end.Offset })
+	for _, group := range s.groups {
+		committed, err := r.admin.FetchOffsets(r.Context(), group)
+		r.must(err)
+		committed.Each(func(o kadm.OffsetResponse) { sum += o.At })
+	}
+	return sum
+}
+
+func TestCountsAgreeWithTheBroker(t *testing.T) {
+	for kind, each := range map[Kind]struct{ offsets, bytes int64 }{
+		Produce: {1, 1024}, Latency: {1, 100}, Requests: {1, 100}, Transactions: {9 + 3, 900}, Commits: {1, 0},
+	} {
+		t.Run(string(kind), func(t *testing.T) {
+			r, w := newRig(t), Default(kind)
+			w.Clients = 3
+			s := r.open(w)
+			for _, limit := range []Limit{{Count: 200}, {Duration: 50 * time.Millisecond}} {
+				before := r.written(s)
+				got, err := s.Measure(t.Context(), limit)
+				r.must(err)
+				grown := r.written(s) - before
+				if grown != got.Count*each.offsets || got.Bytes != got.Count*each.bytes {
+					t.Errorf("got %+v, and the broker has %d offsets more", got, grown)
+				}
+				if limit.Count > 0 && (got.Count != limit.Count || got.Latency.P50 <= 0) {
+					t.Errorf("got %+v, expected %d with their latency", got, limit.Count)
+				}
+			}
+		})
+	}
+}
+
+func TestConsumeReadsItsOwnBacklog(t *testing.T) {
+	r, w := newRig(t), Default(Consume)
+	w.Backlog, w.Clients = 1001, 4
+	got, err := r.open(w).Measure(t.Context(), Limit{})
+	if err != nil || got.Count != 1001 || got.Bytes != 1001*1024 || got.Latency != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestConsumeLeavesAnExistingTopic(t *testing.T) {
+	r, w := newRig(t), Default(Consume)
+	w.Topic = "orders"
+	if _, err := r.open(w).Measure(t.Context(), Limit{}); !errors.Is(err, ErrEmpty) {
+		t.Errorf("an empty topic: got %v", err)
+	}
+	writer, err := r.cluster.Connect(kgo.TransactionalID("shop"), kgo.DefaultProduceTopic("orders"))
+	r.must(err)
+	defer writer.Close()
+	r.must(writer.BeginTransaction())
+	r.must(writer.ProduceSync(t.Context(), kgo.StringRecord("abc")).FirstErr())
+	r.must(writer.EndTransaction(t.Context(), kgo.TryCommit))
+	if got, err := r.open(w).Measure(t.Context(), Limit{}); err != nil || got.Count != 1 || got.Bytes != 3 {
+		t.Errorf("a topic that ends in a marker: got %+v, %v", got, err)
+	}
+	w.Kind = Produce
+	if _, err := Open(t.Context(), r.cluster, w); !errors.As(err, new(*InvalidError)) {
+		t.Errorf("writing to it: got %v", err)
+	}
+}
+
+// The broker holds one request for longer than all records take to become due. The producer's buffer has room for
+// two, so it stands still too. A generator that timed from the send would see one slow record and many fast ones.
+func TestAStallCountsForEveryRecordThatWasDue(t *testing.T) {
+	const stall = 400 * time.Millisecond
+	r, w := newRig(t), Default(Produce)
+	w.Rate, w.Linger, w.Partitions = 1000, 0, 1
+	connect := r.cluster.Connect
+	r.cluster.Connect = func(options ...kgo.Opt) (*kgo.Client, error) {
+		return connect(append(options, kgo.MaxBufferedRecords(2))...)
+	}
+	s := r.open(w)
+	r.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		r.fake.DropControl()
+		time.Sleep(stall) // The fault, not a wait.
+		return nil, nil, false
+	})
+	got, err := s.Measure(t.Context(), Limit{Count: 100})
+	if err != nil || got.Count != 100 || got.Latency.P50 < stall-100*time.Millisecond {
+		t.Errorf("got %+v with %+v, %v", got, got.Latency, err)
+	}
+}
+
+func TestASilentBrokerEndsTheRunWithWhatItHas(t *testing.T) {
+	for name, want := range map[string]error{"interrupt": context.Canceled, "timeout": ErrStalled} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			s := r.open(Default(Requests))
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			if name == "timeout" {
+				s.cluster.Timeout = time.Second
+			}
+			var requests atomic.Int64
+			r.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+				r.fake.KeepControl()
+				isSilent := requests.Add(1) > 5
+				if isSilent && name == "interrupt" {
+					interrupt()
+				}
+				return nil, nil, isSilent
+			})
+			if got, err := s.Measure(ctx, Limit{}); !errors.Is(err, want) || got.Count != 5 {
+				t.Errorf("got %+v, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestARefusalIsAnErrorAndLeavesNothing(t *testing.T) {
+	r, w := newRig(t), Default(Latency)
+	w.Config, w.RecordBytes = map[string]string{"max.message.bytes": "1000"}, 2000
+	_, err := Open(t.Context(), r.cluster, w)
+	if !errors.Is(err, kerr.MessageTooLarge) || strings.Contains(err.Error(), "left") {
+		t.Errorf("got %v", err)
+	}
+	r.isAsBefore()
+}
+
+func TestScheduleKeepsTheRate(t *testing.T) {
+	for _, rate := range []int64{1, 7, 500, 20_000, 1_234_567} {
+		var dueInTime int64
+		for client := range int64(3) {
+			plan := schedule{rate: rate, client: client, clients: 3}
+			for sent := int64(0); plan.due(sent) < 2*time.Second; {
+				_, n := plan.next(sent, burstRecordsMax)
+				sent, dueInTime = sent+n, dueInTime+n
+			}
+		}
+		if dueInTime != 2*rate {
+			t.Errorf("rate %d: %d records are due in two seconds", rate, dueInTime)
+		}
+	}
+}
+
+func TestPercentilesAreWithinOnePercent(t *testing.T) {
+	for range 10_000 {
+		d := time.Duration(rand.Int64() >> rand.N(63))
+		if top := bucketTop(bucketOf(d)); top < d || top-d > d/100 {
+			t.Fatalf("%d is shown as %d", d, top)
+		}
+	}
+	var r reading
+	for ms := range time.Duration(1000) {
+		r.buckets[bucketOf((ms+1)*time.Millisecond)]++
+	}
+	got := r.since(new(reading)).Latency
+	for want, got := range map[time.Duration]time.Duration{500: got.P50, 990: got.P99, 1000: got.Max} {
+		if want *= time.Millisecond; got < want || got > want+want/100 {
+			t.Errorf("got %s, expected %s", got, want)
+		}
+	}
+}

@@ -95,6 +95,7 @@ func (c Created) Refusal() error {
 type lacks struct {
 	restoring, lost            []string
 	hiddenTopics, hiddenGroups int
+	hiddenSubjects             int
 }
 
 // Create makes a backup of the topics named, or of all. What the caller may not see does not keep it from saving the
@@ -167,6 +168,11 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	if err := errors.Join(o.saveSettings(ctx, c, m), c.lookUpAges(ctx, m.Topics)); err != nil {
 		return Created{}, err
 	}
+	if upgrade.GetLevel() >= levelOfSchemas {
+		if err := o.saveSchemas(ctx, m); err != nil {
+			return Created{}, err
+		}
+	}
 	out := Created{Manifest: m, Moment: m.moment}
 	if err := o.copyAll(ctx, c, have, hold, &out); err != nil {
 		return out, err
@@ -198,6 +204,9 @@ func (c *Created) noteLacks() {
 	}
 	if n := m.lacks.hiddenGroups; n > 0 {
 		hidden = append(hidden, "the positions of "+english.Plural(n, "group", "")+" that its maker may not see")
+	}
+	if n := m.lacks.hiddenSubjects; n > 0 {
+		hidden = append(hidden, "the schemas of "+english.Plural(n, "subject", "")+" that its maker may not see")
 	}
 	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
 		c.Denied = hidden

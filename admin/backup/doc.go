@@ -50,6 +50,7 @@
 //	replace.go    replacing a topic that applications created before the restore
 //	broker_config.go  the settings of brokers, and what topics inherit from them
 //	settings.go   namespaces, and the settings of groups
+//	schemas.go    the schema registry
 //	ages.go       how old records are
 //	access.go     users, rules and quotas
 //	write.go      writing one partition

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/recordage"
 	"github.com/ister-mq/ister/internal/text"
 )
@@ -23,6 +24,7 @@ const (
 
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
+	schemasTopic      = "__ister_schemas"
 )
 
 // Manifest says what one backup consists of.
@@ -59,6 +61,8 @@ type Manifest struct {
 	Namespaces []string `json:"namespaces,omitempty"`
 	// Access is missing in a backup of some topics only, and where its maker may not see it.
 	Access *Access `json:"access,omitempty"`
+	// Schemas is the schema registry, or in a backup of some topics the part that they may need.
+	Schemas *client.SchemaExport `json:"schemas,omitempty"`
 
 	// These are known only while the backup is made. They go into Created.
 	moment time.Time
@@ -87,7 +91,7 @@ type Topic struct {
 
 // isInternal reports a topic that the cluster writes for itself.
 func (t Topic) isInternal() bool {
-	return t.KafkaName == offsetsTopic || t.KafkaName == transactionsTopic
+	return t.KafkaName == offsetsTopic || t.KafkaName == transactionsTopic || t.KafkaName == schemasTopic
 }
 
 func (t Topic) isNamed(name string) bool { return t.Name == name || t.KafkaName == name }

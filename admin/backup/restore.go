@@ -31,6 +31,8 @@ type What struct {
 	// another topic.
 	SetAside bool
 	DryRun   bool
+	// WithoutSchemas leaves the schema registry as it is.
+	WithoutSchemas bool
 }
 
 // Restored is what a restore did, or would do.
@@ -46,6 +48,8 @@ type Restored struct {
 	DryRun   bool            `json:"dry_run,omitempty"`
 	// ConfigLeftOut names the settings of brokers that were not set, because the cluster has topics of its own.
 	ConfigLeftOut []string `json:"broker_config_left_out,omitempty"`
+	// Schemas counts the versions that the schema registry did not have.
+	Schemas int `json:"schema_versions,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -119,6 +123,7 @@ type restore struct {
 	targets []*target
 	access  *AccessRestored
 	busy    []string
+	schemas int
 	// configLeftOut becomes Restored.ConfigLeftOut.
 	configLeftOut []string
 }
@@ -189,6 +194,9 @@ func (r *restore) run(ctx context.Context) (err error) {
 		if err := checkChunks(ctx, r.Store, topicsOf(r.pending())); err != nil {
 			return err
 		}
+	}
+	if err := r.restoreSchemas(ctx); err != nil {
+		return err
 	}
 	if r.what.Access { // before the topics, which are never there without their rules
 		if r.access, err = r.restoreAccess(ctx, r.manifest.Access, r.what.DryRun); err != nil {
@@ -274,7 +282,7 @@ func (r *restore) openTopics(ctx context.Context) error {
 
 func (r *restore) result() Restored {
 	out := Restored{Backup: r.manifest.ID, Groups: len(r.groups()), Access: r.access, DryRun: r.what.DryRun}
-	out.Topics, out.ConfigLeftOut = []RestoredTopic{}, r.configLeftOut
+	out.Topics, out.ConfigLeftOut, out.Schemas = []RestoredTopic{}, r.configLeftOut, r.schemas
 	for _, t := range r.targets {
 		if t.found == occupied {
 			out.Occupied = append(out.Occupied, t.Name)

@@ -91,6 +91,9 @@ func (o Options) salvage(ctx context.Context, m *Manifest, wanted []string) (Cre
 	}
 	m.noteChoice(wanted)
 	m.takeHoldings(newest, best)
+	if err := m.salvageSchemas(ctx, newest.GetTopics(), best); err != nil {
+		return Created{}, err
+	}
 	// Leaders that still serve may compact. If they cannot be held, what they have is still better than nothing.
 	hold, err := holdCompaction(ctx, o.Admin, m.Topics, 1)
 	if err != nil {
@@ -187,6 +190,8 @@ func (m *Manifest) takeHoldings(newest *adminv1.DescribeHoldingsResponse, best m
 		saved, what := partitions[t.GetKafkaName()], "records"
 		if t.GetKafkaName() == offsetsTopic {
 			what = "positions of groups"
+		} else if t.GetKafkaName() == schemasTopic {
+			what = "schemas"
 		} else if saved == nil {
 			continue
 		}

@@ -339,6 +339,8 @@ works after the topics are back.`,
 	o.flags(c)
 	backupFlag(c, &id)
 	c.Flags().BoolVar(&what.Access, "access", false, "bring users, ACLs and quotas back, too")
+	c.Flags().BoolVar(&what.WithoutSchemas, "without-schemas", false,
+		"leave the schema registry as it is, although records may then name ids that it lacks or has for other schemas")
 	c.Flags().BoolVar(&what.SetAside, "set-aside", false,
 		"replace a topic that applications have created and written to; its records are kept in another topic")
 	c.Flags().StringVar(&what.As, "as", "", "another name for the one --topic, so that it comes back beside the live one")
@@ -369,6 +371,9 @@ func printRestored(w io.Writer, r backup.Restored) {
 	if len(r.ConfigLeftOut) > 0 {
 		fmt.Fprintf(w, "The cluster has other topics, so these settings of brokers were not set: %s. See config set.\n",
 			strings.Join(r.ConfigLeftOut, ", "))
+	}
+	if r.Schemas > 0 {
+		fmt.Fprintf(w, "Schemas: %s, with their ids.\n", plural(r.Schemas, "version", "versions"))
 	}
 	if a := r.Access; a != nil {
 		fmt.Fprintf(w, "Access: %s without a password, %s and %s.\n", plural(a.Users, "user", "users"), plural(a.Rules, "ACL", "ACLs"),

@@ -90,10 +90,9 @@ func unlessNotFound(err error) error {
 }
 
 // Only keeps some subjects, and the versions that they refer to.
-func (e SchemaExport) Only(subjects []string) SchemaExport {
-	isLeftOut := func(subject string) bool { return !slices.Contains(subjects, subject) }
-	e.Versions = e.withReferences(func(s Schema) bool { return !isLeftOut(s.Subject) })
-	e.Settings = slices.DeleteFunc(slices.Clone(e.Settings), func(s SubjectSettings) bool { return isLeftOut(s.Subject) })
+func (e SchemaExport) Only(isWanted func(subject string) bool) SchemaExport {
+	e.Versions = e.withReferences(func(s Schema) bool { return isWanted(s.Subject) })
+	e.Settings = slices.DeleteFunc(slices.Clone(e.Settings), func(s SubjectSettings) bool { return !isWanted(s.Subject) })
 	return e
 }
 

@@ -44,6 +44,10 @@ func (s topicsService) CreateTopic(ctx context.Context, request *adminv1.CreateT
 	if err != nil {
 		return nil, err
 	}
+	if name == model.SchemasTopic { // With other settings it could lose schemas.
+		return nil, refusal.New(refusal.InvalidName, name, "the schema registry creates "+name.Topic+" for itself",
+			"choose another name; in a restore, name the other topics with --topic")
+	}
 	if n := request.GetPartitions(); n < 0 {
 		return nil, refusal.New(refusal.InvalidPartition, name, fmt.Sprintf("partitions: got %d, expected 1 or more", n), "correct partitions")
 	}

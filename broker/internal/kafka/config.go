@@ -61,6 +61,8 @@ type Config struct {
 	Started map[string]string
 	// Quotas count what clients use of their limits. Listeners of the same node share them. Default: its own.
 	Quotas *Quotas
+	// Schemas validates the records of topics that ask for it. Default nil: such topics take none.
+	Schemas Schemas
 	// OthersLogIn has clients on other machines log in also while authorization is off. Default false.
 	OthersLogIn bool
 	// LoginMax is after how long clients with a password have to log in again (KIP-368). Those that do not are

@@ -63,6 +63,7 @@
 //	restore.go                          topics that are closed while they are restored
 //	produce_order.go                    producers that a log does not know
 //	produce_restored.go                 Produce: records of a backup, at the offsets that they had
+//	produce_schema.go                   Produce: records of topics that ask for schemas
 //	delete_acls.go                      DeleteACLs
 //	delete_groups.go                    DeleteGroups
 //	delete_records.go                   DeleteRecords

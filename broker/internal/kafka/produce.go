@@ -287,6 +287,9 @@ func (p *produceCall) admit(ctx context.Context, part *producePart, topic *metad
 			return ended
 		}
 	}
+	if err == nil && rules.Validates() && !p.validate(ctx, part, topic, checked) {
+		return nil
+	}
 	if err == nil && !rules.Plain() {
 		var ended error
 		if checked, err, ended = p.conform(ctx, checked, rules); ended != nil {

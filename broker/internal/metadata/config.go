@@ -314,6 +314,8 @@ func (t *Topic) makeRules() *record.Rules {
 		AfterMax:      t.number(KeyTimestampAfter),
 		Codec:         codecs[codec],
 		Restoring:     t.Restoring(),
+		Key:           t.validation(keyKeyValidation, keyKeyStrategy),
+		Value:         t.validation(keyValueValidation, keyValueStrategy),
 	}
 	if n := t.number(KeyMaxDecompressed); n < decompressedMax {
 		r.RecordBytesMax = int(n)
@@ -328,6 +330,15 @@ func (t *Topic) makeRules() *record.Rules {
 	}
 	r.Complete()
 	return r
+}
+
+func (t *Topic) validation(depthKey, strategyKey string) record.Validation {
+	depth, _ := t.Setting(depthKey)
+	strategy, _ := t.Setting(strategyKey)
+	return record.Validation{
+		Depth:    record.ValidationDepth(slices.Index(validationDepths, depth)),
+		Strategy: record.SubjectStrategy(slices.Index(subjectStrategies, strategy)),
+	}
 }
 
 // maxMessageBytes is the largest batch that any topic takes: a request has to fit into a

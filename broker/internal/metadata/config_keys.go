@@ -32,6 +32,10 @@ const (
 	KeySegmentBytes      = "segment.bytes"
 	KeySegmentMs         = "segment.ms"
 	KeyUnclean           = "unclean.leader.election.enable"
+	keyKeyValidation     = "key.schema.validation"
+	keyKeyStrategy       = "key.subject.name.strategy"
+	keyValueValidation   = "value.schema.validation"
+	keyValueStrategy     = "value.subject.name.strategy"
 )
 
 // The values of flush.policy.
@@ -57,6 +61,12 @@ const unlimited = "9223372036854775807"
 const decompressedMax = math.MaxInt32 - 8
 
 var booleans = []string{"true", "false"}
+
+// The values of the schema settings, in the order of record.ValidationDepth and record.SubjectStrategy.
+var (
+	validationDepths  = []string{"off", "id", "payload"}
+	subjectStrategies = []string{"TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"}
+)
 
 // ConfigKeys lists every topic setting, by name: those of Kafka 4.4, which tools send when they
 // create topics, and flush.policy. What has no effect here says so, and why nothing is missing.
@@ -92,6 +102,10 @@ var ConfigKeys = withBrokerNames([]ConfigKey{
 		Doc: "Bytes between two entries of a segment's index. In force when a log is opened."},
 	{Name: keyInternalSegment, Type: ConfigInt, Default: "268435456", Min: math.MinInt32, Max: math.MaxInt32,
 		Since: Level3, IsHidden: true, Doc: "Replaces segment.bytes while it is set. Tests written for Kafka use it."},
+	{Name: keyKeyValidation, Type: ConfigString, Default: "off", Values: validationDepths, Since: Level3, IsHidden: true,
+		Doc: "As value.schema.validation, for keys."},
+	{Name: keyKeyStrategy, Type: ConfigString, Default: subjectStrategies[0], Values: subjectStrategies, Since: Level3,
+		IsHidden: true, Doc: "As value.subject.name.strategy, for keys."},
 	{Name: KeyLeaderThrottled, Type: ConfigList, Default: "",
 		Doc: "Replicas, as PARTITION:BROKER or * for all, that as leaders feed others within their broker's " +
 			"leader.replication.throttled.rate."},
@@ -150,6 +164,11 @@ var ConfigKeys = withBrokerNames([]ConfigKey{
 	{Name: KeyUnclean, Type: ConfigBoolean, Default: "false", Values: []string{"false"},
 		Why: "a replica that may lack committed records never leads by itself: bring back a node that has them",
 		Doc: "Always false: a replica outside the ISR never becomes leader by itself."},
+	{Name: keyValueValidation, Type: ConfigString, Default: "off", Values: validationDepths, Since: Level3, IsHidden: true,
+		Doc: "Which values are taken: all (off), those that name a version of their subject in the schema registry (id), " +
+			"or those that also match that schema (payload). Null passes."},
+	{Name: keyValueStrategy, Type: ConfigString, Default: subjectStrategies[0], Values: subjectStrategies, Since: Level3,
+		IsHidden: true, Doc: "The subject of a value: TOPIC-value, the full name of its record, or TOPIC-NAME."},
 })
 
 const (

@@ -25,8 +25,13 @@ var OffsetsTopic = TopicName{Namespace: DefaultNamespace, Topic: "__consumer_off
 // TransactionsTopic holds the transactional ids and their open transactions.
 var TransactionsTopic = TopicName{Namespace: DefaultNamespace, Topic: "__transaction_state"}
 
+// SchemasTopic holds the schema registry. Confluent's registry, which may run beside it, has "_schemas".
+var SchemasTopic = TopicName{Namespace: DefaultNamespace, Topic: "__ister_schemas"}
+
 // IsInternal reports a topic that the cluster writes for itself.
-func (n TopicName) IsInternal() bool { return n == OffsetsTopic || n == TransactionsTopic }
+func (n TopicName) IsInternal() bool {
+	return n == OffsetsTopic || n == TransactionsTopic || n == SchemasTopic
+}
 
 // String prints the full name.
 func (n TopicName) String() string { return "/" + n.Namespace + "/" + n.Topic }

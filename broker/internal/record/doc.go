@@ -21,6 +21,7 @@
 //	rules.go     Rules: what a topic's settings ask of batches
 //	filter.go    Filter and NewGap: what compaction leaves of a batch
 //	decode.go    Decode: the records inside, for tools and tests
+//	each.go      Each: the keys and values of a batch, without keeping any
 //	fields.go    Fields: the parts of a key or a value that coordinators keep
 //	since.go     FirstSince: a record by its time, without keeping any
 //	compress.go  codecs, bounded

@@ -29,9 +29,40 @@ type Rules struct {
 	Level int
 	// Restoring: batches come from a backup and name their offsets. See CheckRestored.
 	Restoring bool
+	// Key and Value say how far they have to follow a schema. Conform does not see to that: the schema registry does.
+	Key, Value Validation
 
 	plain bool // nothing but the size is asked for
 }
+
+// Validation is what a topic asks of the keys or of the values of its records.
+type Validation struct {
+	Depth    ValidationDepth
+	Strategy SubjectStrategy
+}
+
+// ValidationDepth says how much of a key or a value is looked at.
+type ValidationDepth uint8
+
+// The depths.
+const (
+	ValidateOff     ValidationDepth = iota
+	ValidateID                      // It names a version of its subject.
+	ValidatePayload                 // It also matches that schema.
+)
+
+// SubjectStrategy says which subject a key or a value belongs to. The names are those of Confluent's serializers.
+type SubjectStrategy uint8
+
+// The strategies.
+const (
+	TopicName       SubjectStrategy = iota // TOPIC-key or TOPIC-value
+	RecordName                             // the full name of its record or message
+	TopicRecordName                        // TOPIC-NAME
+)
+
+// Validates reports that keys or values have to follow schemas.
+func (r *Rules) Validates() bool { return r.Key.Depth != ValidateOff || r.Value.Depth != ValidateOff }
 
 // Complete makes the rules ready for use.
 func (r *Rules) Complete() {
@@ -108,13 +139,13 @@ func (r *Rules) judge(c Checked, now int64, unpackedMax int) error {
 		"a record decompresses to more than max.decompressed.message.bytes, which is %d", r.RecordBytesMax)}
 	err := eachHead(c, unpackedMax, func(i int32, head recordHead) {
 		if isSized && head.size > int64(r.RecordBytesMax) {
-			large.add(i)
+			large.Add(i)
 		}
 		if r.Keyed && !head.keyed {
-			unkeyed.add(i)
+			unkeyed.Add(i)
 		}
 		if at := c.header.FirstTimestamp + head.time; at != noTimestamp && (at < earliest || at > latest) {
-			untimely.add(i)
+			untimely.Add(i)
 		}
 	})
 	switch {
@@ -130,10 +161,12 @@ func (r *Rules) judge(c Checked, now int64, unpackedMax int) error {
 	return nil
 }
 
-func (b *BadRecords) add(i int32) {
+// Add notes a record, and reports whether there is room for another.
+func (b *BadRecords) Add(i int32) bool {
 	if len(b.Indexes) < badRecordsMax {
 		b.Indexes = append(b.Indexes, i)
 	}
+	return len(b.Indexes) < badRecordsMax
 }
 
 // eachHead gives the beginning of every record to look.

@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+const (
+	// levelOfSchemas is the format level from which a cluster has a schema registry.
+	levelOfSchemas = 3
+	// idGap is how many schema ids a restore skips. The old cluster may have given some after the backup, which
+	// applications still have in their caches: they must not come to stand for other schemas.
+	idGap = 10_000
+)
+
+// saveSchemas has to follow the moment of the backup, so that it has the schema of every record.
+func (o Options) saveSchemas(ctx context.Context, m *Manifest) error {
+	all, err := o.Admin.Schemas().Export(ctx)
+	if err != nil {
+		return fmt.Errorf("read the schema registry: %w", err)
+	}
+	m.keepSchemas(all)
+	return nil
+}
+
+func (m *Manifest) keepSchemas(all client.SchemaExport) {
+	m.lacks.hiddenSubjects = all.Hidden
+	if len(m.Only) > 0 {
+		m.Schemas = schemasOf(all, m.Topics)
+	} else if all.NextID > 1 || len(all.Settings) > 0 {
+		m.Schemas = &all
+	}
+}
+
+// schemasOf picks what the records of some topics may need: their subjects, those that are named after no topic, and
+// their references. It is nil if that is nothing.
+func schemasOf(all client.SchemaExport, topics []Topic) *client.SchemaExport {
+	some := all.Only(func(subject string) bool {
+		if strings.HasSuffix(subject, "-key") || strings.HasSuffix(subject, "-value") {
+			name := subject[:strings.LastIndex(subject, "-")]
+			return slices.ContainsFunc(topics, func(t Topic) bool { return t.KafkaName == name })
+		}
+		return subject != ""
+	})
+	if len(some.Versions) == 0 {
+		return nil
+	}
+	return &some
+}
+
+// restoreSchemas comes before all other changes: no record may be read while its id stands for another schema.
+func (r *restore) restoreSchemas(ctx context.Context) (err error) {
+	wanted := r.manifest.Schemas
+	if wanted != nil && len(r.what.Topics) > 0 {
+		wanted = schemasOf(*wanted, topicsOf(r.targets))
+	}
+	if wanted == nil || r.what.WithoutSchemas {
+		return nil
+	}
+	export := *wanted
+	export.NextID = int32(min(int64(export.NextID)+idGap, math.MaxInt32))
+	r.schemas, err = r.Admin.Schemas().Import(ctx, export, r.what.DryRun)
+	refused := client.AsRefusal(err)
+	if refused == nil || refused.Kind == adminv1.Refusal_UNAVAILABLE {
+		return err
+	}
+	refused.Message = "the schemas of the backup cannot come back: " + refused.Message
+	if refused.Reason == client.ReasonSchemaConflict {
+		refused.Advice = "the cluster has other schemas under these numbers: stop the applications that registered them " +
+			"and delete those subjects permanently"
+	}
+	refused.Advice = strings.TrimPrefix(refused.Advice+", or restore with --without-schemas", ", or ")
+	return refused
+}
+
+// salvageSchemas reads the registry from the best replica of its topic, since without a quorum that may have no leader.
+func (m *Manifest) salvageSchemas(ctx context.Context, topics []*adminv1.Topic, best map[replicaKey]heldBy) error {
+	i := slices.IndexFunc(topics, func(t *adminv1.Topic) bool { return t.GetKafkaName() == schemasTopic })
+	if i < 0 {
+		return nil
+	}
+	replica, exists := best[replicaKey{topics[i].GetTopicId(), 0}]
+	if !exists {
+		return nil // takeHoldings has noted it.
+	}
+	last, err := lastRecords(ctx, topics[i], replica)
+	var all client.SchemaExport
+	if err == nil {
+		all, err = exportOf(last)
+	}
+	if err != nil {
+		m.lacks.lost = append(m.lacks.lost, fmt.Sprintf("the schemas, which could not be read (%v)", err))
+		return ctx.Err()
+	}
+	m.keepSchemas(all)
+	return nil
+}
+
+// lastRecords returns the last value of each key in a replica.
+func lastRecords(ctx context.Context, t *adminv1.Topic, replica heldBy) (map[string][]byte, error) {
+	last := map[string][]byte{}
+	for at := replica.GetLogStart(); at < replica.GetLogEnd(); {
+		got, err := replica.broker.read(ctx, &adminv1.ReadReplicaRequest{Name: t.GetName(), TopicId: t.GetTopicId(), Offset: at})
+		if err != nil {
+			return nil, err
+		}
+		read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: at},
+			&kmsg.FetchResponseTopicPartition{RecordBatches: got.GetBatches()}, kgo.DefaultDecompressor(), nil)
+		if read.Err != nil || next == at || got.GetLogStart() > at {
+			return nil, cmp.Or(read.Err, fmt.Errorf("the replica has no record at offset %d", at))
+		}
+		for _, r := range read.Records {
+			last[string(r.Key)] = r.Value
+		}
+		at = next
+	}
+	return last, nil
+}
+
+// exportOf reads the records of a registry, which docs/formats/schemas.md describes.
+func exportOf(last map[string][]byte) (all client.SchemaExport, err error) {
+	for _, key := range slices.Sorted(maps.Keys(last)) {
+		kind, rest, _ := strings.Cut(key, "/")
+		switch value := last[key]; {
+		case string(value) == "null":
+		case kind == "next-id":
+			err = json.Unmarshal(value, &all.NextID)
+		case kind == "settings":
+			settings := client.SubjectSettings{Subject: rest}
+			err = json.Unmarshal(value, &settings)
+			all.Settings = append(all.Settings, settings)
+		case kind == "version":
+			var v client.Schema
+			number, subject, _ := strings.Cut(rest, "/")
+			version, notNumber := strconv.ParseInt(number, 10, 32)
+			if err = errors.Join(notNumber, json.Unmarshal(value, &v)); err == nil {
+				err = json.Unmarshal(last[fmt.Sprint("schema/", v.ID)], &v)
+			}
+			v.Subject, v.Version = subject, int32(version)
+			all.Versions = append(all.Versions, v)
+		}
+		if err != nil {
+			return all, fmt.Errorf("record %q: %w", key, err)
+		}
+	}
+	return all, nil
+}

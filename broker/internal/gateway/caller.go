@@ -65,7 +65,7 @@ func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, 
 		return c, g.Check(c)
 	}
 	if r := refusal.As(err); r != nil && r.Kind == refusal.Unauthenticated {
-		g.logRefusal("login refused", "peer", shown.Remote, "user", text.Show(fmt.Sprintf("%.80s", shown.User)),
+		g.LogRefusal("login refused", "peer", shown.Remote, "user", text.Show(fmt.Sprintf("%.80s", shown.User)),
 			"reason", string(r.Reason))
 		_ = sleep.For(ctx, failurePause) // The refusal stands if the client has gone.
 	}
@@ -170,7 +170,7 @@ func (g *Gateway) Authorize(c Caller, a access.Action, r access.Resource) error 
 		return nil
 	}
 	r.Name = fmt.Sprintf("%.300s", r.Name)
-	g.logRefusal("request was denied", "principal", c.Principal.String(), "host", c.Host, "action", a.String(),
+	g.LogRefusal("request was denied", "principal", c.Principal.String(), "host", c.Host, "action", a.String(),
 		"resource", text.Show(r.String()))
 	return decision.Refusal(c.Principal, a, r)
 }

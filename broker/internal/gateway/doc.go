@@ -14,7 +14,9 @@
 //
 // Files:
 //
-//	gateway.go    Gateway: configuration, topics, stop
+//	gateway.go    Gateway: configuration and stop
+//	topics.go     finding and creating topics
+//	read.go       what a client sends, in memory of the budget
 //	caller.go     Caller: authentication and ACLs
 //	passwords.go  passwords that were checked before
 //	http.go       Exchange: one HTTP request, its memory and its deadlines

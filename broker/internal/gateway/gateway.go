@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -17,8 +16,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
-	"github.com/ister-mq/ister/internal/sleep"
-	"github.com/ister-mq/ister/internal/text"
 )
 
 // Node is what a gateway needs of its node.
@@ -33,7 +30,8 @@ type Node interface {
 	// RequestBytesMax is the largest request that a relay takes.
 	RequestBytesMax() int
 	AllocateProducerID(ctx context.Context) (model.ProducerID, error)
-	// Produced counts bytes against a client's quota, and returns how long it has to pause.
+	// Produced and Consumed count bytes against a client's quota, and return how long it has to pause.
+	Consumed(rules *access.State, user, client string, bytes int) time.Duration
 	Produced(rules *access.State, user, client string, bytes int) time.Duration
 }
 
@@ -65,7 +63,8 @@ type Gateway struct {
 	passwords *passwords
 	strangers atomic.Pointer[strangers]
 	logged    *rate.Limiter
-	unlogged  atomic.Int64 // refusals since the last that was logged
+	unlogged  atomic.Int64  // refusals since the last that was logged
+	creating  chan struct{} // full while a topic is created
 
 	stopping chan struct{}
 	drain    func()
@@ -88,7 +87,8 @@ func New(cfg Config) *Gateway {
 	}
 	g := &Gateway{
 		cfg: cfg, passwords: newPasswords(), logged: rate.NewLimiter(refusalsLogged, refusalsLogged),
-		stopping: make(chan struct{}), partitions: map[model.Partition]*partition{}, links: map[model.NodeID]*link{},
+		creating: make(chan struct{}, 1), stopping: make(chan struct{}),
+		partitions: map[model.Partition]*partition{}, links: map[model.NodeID]*link{},
 	}
 	g.drain = sync.OnceFunc(func() { close(g.stopping) })
 	g.lifetime, g.end = context.WithCancel(context.Background())
@@ -104,27 +104,13 @@ func (g *Gateway) Self() model.NodeID { return g.cfg.Node.Self() }
 // Memory is the budget of all clients of the node.
 func (g *Gateway) Memory() *budget.Budget { return g.cfg.Memory }
 
-// Topic finds a topic by its Kafka name, and waits a moment for one that it does not know. Call Authorize first, or
-// the answer tells a stranger which topics there are.
-func (g *Gateway) Topic(ctx context.Context, name string) (*metadata.Topic, error) {
-	for waited := time.Duration(0); ; waited += newsPoll {
-		im := g.Image()
-		if t := im.TopicByKafkaName(name); t != nil {
-			return t, nil
-		}
-		if waited >= newsWait || len(im.Nodes) == 1 {
-			return nil, noTopic(name)
-		}
-		if err := sleep.For(ctx, newsPoll); err != nil {
-			return nil, err
-		}
+// Consumed counts bytes that a caller read against its consumer_byte_rate, and returns how long it has to pause.
+func (g *Gateway) Consumed(caller Caller, clientID string, bytes int) time.Duration {
+	rules, _ := g.cfg.Node.Rules()
+	if len(rules.Quotas) == 0 {
+		return 0
 	}
-}
-
-func noTopic(name string) error {
-	name = fmt.Sprintf("%.300s", name)
-	return refusal.New(refusal.TopicNotFound, name, "there is no topic "+text.Show(name),
-		"create it: `ister admin topics create "+text.Word(name)+"`")
+	return g.cfg.Node.Consumed(rules, caller.Principal.Name, clientID, bytes)
 }
 
 // Stopping is closed when the node begins to stop. Long polls end then, while writes go on until Close.
@@ -152,8 +138,8 @@ func errStopping() error {
 	return refusal.New(refusal.NodeNotReady, "node", "the broker is stopping", "try another broker")
 }
 
-// logRefusal writes a refused login or request to the log, which is the audit trail of data requests.
-func (g *Gateway) logRefusal(message string, attributes ...any) {
+// LogRefusal writes a refused login or request to the log, at a bounded rate.
+func (g *Gateway) LogRefusal(message string, attributes ...any) {
 	if !g.logged.Allow() {
 		g.unlogged.Add(1)
 		return

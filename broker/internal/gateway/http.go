@@ -2,10 +2,8 @@ package gateway
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -18,10 +16,6 @@ import (
 )
 
 const (
-	// A body gets bodyStep bytes before any have arrived, and then bodyGrowth times what has: a claimed length alone
-	// costs little.
-	bodyStep   = 64 << 10
-	bodyGrowth = 8
 	// transferTimeout bounds the arrival of a request, and the sending of a response.
 	transferTimeout = time.Minute
 	headerBytesMax  = 16 << 10
@@ -85,14 +79,6 @@ func (g *Gateway) Begin(w http.ResponseWriter, r *http.Request) (*Exchange, erro
 	})}, nil
 }
 
-// Abort closes a connection without waiting. TLS would first send an alert to a client that may not be reading.
-func Abort(c net.Conn) {
-	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
-	}
-	_ = c.Close() // It may be closed already.
-}
-
 func credentialsOf(r *http.Request) (Credentials, error) {
 	shown := Credentials{Remote: r.RemoteAddr, TLS: r.TLS}
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
@@ -129,10 +115,14 @@ func (x *Exchange) Memory() *budget.Account { return x.memory }
 func (x *Exchange) Reserve(n int) error {
 	err := x.memory.Take(x.r.Context(), n)
 	if errors.Is(err, budget.ErrShort) {
-		return refusal.New(refusal.Overloaded, "memory", fmt.Sprintf("the broker has no room for %d more bytes", n),
-			"send smaller requests, try again, or raise --client-memory-bytes")
+		return noRoom()
 	}
 	return err
+}
+
+func noRoom() error {
+	return refusal.New(refusal.Overloaded, "memory", "the broker has no room for the request",
+		"send smaller requests, try again, or raise --client-memory-bytes")
 }
 
 // Body reads the body, which may have bytesMax bytes. Refusals: Invalid, with ErrTooLarge if it has more; Exhausted.
@@ -145,41 +135,18 @@ func (x *Exchange) Body(bytesMax int) ([]byte, error) {
 	if size < 0 {
 		size = bytesMax + 1
 	}
-	var body []byte
-	for len(body) < size {
-		next := min(size, max(bodyStep, len(body)*bodyGrowth))
-		if err := x.Reserve(next); err != nil {
-			return nil, err
-		}
-		grown := make([]byte, next)
-		have := copy(grown, body)
-		x.memory.Give(have)
-		n, err := x.fill(grown, have)
-		body = grown[:n]
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, refusal.New(refusal.InvalidArgument, "body",
-				fmt.Sprintf("the body broke off after %d bytes: %v", n, err), "send it again")
-		}
+	body, err := Read(x.r.Context(), x.memory, x.r.Body, size)
+	if errors.Is(err, budget.ErrShort) {
+		return nil, noRoom()
+	}
+	if err != nil {
+		return nil, refusal.New(refusal.InvalidArgument, "body",
+			fmt.Sprintf("the body broke off after %d bytes: %v", len(body), err), "send it again")
 	}
 	if len(body) > bytesMax {
 		return nil, bodyTooLarge("more than "+strconv.Itoa(bytesMax), bytesMax)
 	}
 	return body, nil
-}
-
-// fill reads into b from have on. Unlike io.ReadFull it tells the end of a body from a connection that broke.
-func (x *Exchange) fill(b []byte, have int) (_ int, err error) {
-	x.memory.Await(budget.Sending, len(b))
-	defer x.memory.Done(budget.Sending)
-	for have < len(b) && err == nil {
-		var n int
-		n, err = x.r.Body.Read(b[have:])
-		have += n
-	}
-	return have, err
 }
 
 func bodyTooLarge(got string, bytesMax int) error {

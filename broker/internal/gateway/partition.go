@@ -362,8 +362,5 @@ func invalidRecord(message string) error {
 var placeInBatch = regexp.MustCompile(` \(\d+ records, the first is number \d+ of the batch\)`)
 
 func messageOf(a *answer) string {
-	if a.ErrorMessage != nil && *a.ErrorMessage != "" {
-		return placeInBatch.ReplaceAllString(*a.ErrorMessage, "")
-	}
-	return kerr.TypedErrorForCode(a.ErrorCode).Message
+	return placeInBatch.ReplaceAllString(describe(a.ErrorCode, a.ErrorMessage), "")
 }

@@ -56,6 +56,7 @@ type Writer struct {
 	g      *Gateway
 	caller Caller
 	client string
+	isOwn  bool // it writes for the broker, and no ACL applies
 	// isBroken: a record was given up for want of a leader. Later ones fail, or the client's retry would put it
 	// behind them.
 	isBroken atomic.Bool
@@ -72,6 +73,9 @@ type Writer struct {
 func (g *Gateway) NewWriter(caller Caller, clientID string) *Writer {
 	return &Writer{g: g, caller: caller, client: clientID}
 }
+
+// NewOwnWriter makes a writer for records of the broker itself, to which no ACL applies.
+func (g *Gateway) NewOwnWriter() *Writer { return &Writer{g: g, isOwn: true} }
 
 // Write appends a record if the caller may write to the topic. Done is called once, after the commit or the failure,
 // on any goroutine and possibly before Write returns; it must not block. Until then the record's bytes must not
@@ -99,8 +103,10 @@ func (w *Writer) Write(topic *metadata.Topic, r Record, done func(Result)) {
 
 // admit checks what needs no leader, and chooses the partition.
 func (w *Writer) admit(topic *metadata.Topic, r Record, size int) (int32, error) {
-	if err := w.g.Authorize(w.caller, access.Write, access.Resource{Type: access.Topic, Name: w.name}); err != nil {
-		return 0, err
+	if !w.isOwn {
+		if err := w.g.Authorize(w.caller, access.Write, access.Resource{Type: access.Topic, Name: w.name}); err != nil {
+			return 0, err
+		}
 	}
 	if most := w.g.cfg.Node.RequestBytesMax() - requestOverhead; size > most {
 		return 0, tooLarge{refusal.New(refusal.BatchTooLarge, w.name,

@@ -58,6 +58,15 @@ func (b *withoutRules) View() View {
 	return v
 }
 
+// Consumed is Produced for bytes that a client read, and its consumer_byte_rate. With 0 bytes it only asks.
+func (q *Quotas) Consumed(rules *access.State, user, client string, bytes int) time.Duration {
+	m, now := q.find(rules, user, client, access.ConsumerByteRate), time.Now()
+	if m != nil && bytes == 0 {
+		return min(m.debt(now), throttleMax)
+	}
+	return m.use(float64(bytes), now)
+}
+
 // Produced counts bytes that a client wrote by another protocol against its producer_byte_rate, and returns how long
 // it has to pause.
 func (q *Quotas) Produced(rules *access.State, user, client string, bytes int) time.Duration {

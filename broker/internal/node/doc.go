@@ -29,6 +29,7 @@
 //	listeners.go       further ports for Kafka clients
 //	gateway.go         the optional ports for other protocols, and how features register
 //	registry.go        the schema registry, on its port and on the admin port
+//	mqtt.go            the MQTT port and its settings
 //	recover.go         partitions that lost their leader for ever
 //	succession.go      a cluster that lost its quorum for ever
 //	verify.go          comparing replicas, by asking every node

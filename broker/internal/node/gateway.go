@@ -86,7 +86,7 @@ func stopAll(stops []func()) {
 // serveRelay answers the gateways of all nodes until ctx ends. Their requests have memory of their own: the same
 // bytes are held in the budget of clients until they are committed, and would wait for themselves.
 func (n *Node) serveRelay(ctx context.Context, backend kafka.Backend, config kafka.Config) {
-	config.Memory = budget.New(n.cfg.ClientMemory())
+	config.Memory = budget.New(max(n.cfg.ClientMemory()/peerMemoryPart, clientMemoryLeast))
 	relay := kafka.NewRelay(backend, config)
 	n.gateways.relay, n.gateways.relaying = relay, ctx
 	n.endpoint.HandleRelay(func(c net.Conn) { relay.Serve(ctx, c) })

@@ -101,7 +101,7 @@ func (c *Config) check() error {
 		}
 		byAddress[l.address] = l.flag
 	}
-	return nil
+	return c.checkMQTT()
 }
 
 // listenAddress is one that the node listens on, and the flag that says so.

@@ -199,11 +199,11 @@ func (n *Node) closePlain(end *plainEnd, now time.Time) {
 	}
 }
 
-// closePlainOf closes connections of Kafka clients, who repeat by themselves what was not answered, or all others. It returns how
+// closePlainOf closes connections of Kafka and MQTT clients, who repeat by themselves what was not answered, or all others. It returns how
 // many are left, since their requests are being answered.
 func (n *Node) closePlainOf(clients bool) (left int) {
 	for _, l := range n.limited {
-		if strings.HasPrefix(l.name, kafkaListener) == clients {
+		if (strings.HasPrefix(l.name, kafkaListener) || l.name == portMQTT.name()) == clients {
 			l.closePlain()
 			left += l.plain()
 		}

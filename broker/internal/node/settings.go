@@ -28,6 +28,10 @@ type Config struct {
 
 	// Listen addresses of the optional ports; "": off.
 	SchemaRegistryAddr, HTTPAddr, MQTTAddr string
+	// MQTTRules say which MQTT topics go to which topic, as --mqtt-rules does. MQTTDeadLetterTopic keeps messages that
+	// their topic refuses; "": none. MQTTPacketBytesMax bounds a packet.
+	MQTTRules, MQTTDeadLetterTopic string
+	MQTTPacketBytesMax             int
 
 	// Listeners are further ports for Kafka clients.
 	Listeners []KafkaListener
@@ -163,6 +167,10 @@ var Settings = []Setting{
 		optional(address(func(c *Config) *string { return &c.HTTPAddr }))},
 	{"mqtt-addr", TypeAddress, "", "listen address for MQTT publishers (usually 1883, or 8883 with TLS); empty: off",
 		optional(address(func(c *Config) *string { return &c.MQTTAddr }))},
+	{"mqtt-rules", TypeList, "", "where MQTT messages go, each FILTER=TOPIC; the first that matches counts", mqttRules},
+	{"mqtt-dead-letter-topic", TypeString, "mqtt-dead-letters",
+		"topic for refused MQTT messages whose client cannot be told; none: disconnect it", mqttDeadLetterTopic},
+	{"mqtt-packet-bytes-max", TypeBytes, "1MiB", "largest MQTT packet", mqttPacketBytesMax},
 	{"advertised-broker-addr", TypeAddress, "", "address that Kafka clients are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedBroker })},
 	{"advertised-admin-addr", TypeAddress, "", "admin address that others are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedAdmin })},
 	{"advertised-raft-addr", TypeAddress, "", "node-to-node address that others are given; derived when empty", advertised(func(c *Config) *string { return &c.AdvertisedRaft })},

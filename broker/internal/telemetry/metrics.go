@@ -27,6 +27,8 @@ type Metrics struct {
 	Certificates                              *prometheus.GaugeVec // label of
 	ClosedForLimit, ClosedForMemory           prometheus.Counter
 
+	MQTTMessages *prometheus.CounterVec // label outcome
+
 	ReplicasLeader, ReplicasFollower, ReplicasOffline prometheus.Gauge
 	UnderReplicated, UnderMinISR                      prometheus.Gauge
 	LeaderChanges                                     prometheus.Counter
@@ -163,6 +165,8 @@ func NewMetrics() *Metrics {
 		PlainClients:   b.gauge("ister_connection_plain_count", ""),
 		Certificates:   b.gauges["ister_certificate_remaining_seconds"],
 		ClosedForLimit: b.counter("ister_connection_closed_total", "limit"), ClosedForMemory: b.counter("ister_connection_closed_total", "memory"),
+
+		MQTTMessages: b.counters["ister_mqtt_messages_total"],
 
 		ReplicasLeader: b.gauge("ister_replica_count", "leader"), ReplicasFollower: b.gauge("ister_replica_count", "follower"),
 		ReplicasOffline: b.gauge("ister_replica_count", "offline"),

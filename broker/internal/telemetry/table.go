@@ -66,6 +66,9 @@ var Table = []Metric{
 	{Name: "ister_replica_truncated_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes cut from log ends by recovery"},
 
 	{Name: "ister_produce_requests_total", Kind: Counter, Unit: "requests", Label: "outcome", Values: []string{"accepted", "refused", "failed"}, Help: "partition writes asked of this node, by outcome"},
+	{Name: "ister_mqtt_messages_total", Kind: Counter, Unit: "messages", Label: "outcome",
+		Values: []string{"written", "dead_letter", "refused", "failed"},
+		Help:   "MQTT messages and wills that arrived here; those that failed found no leader in time"},
 	{Name: "ister_produce_bytes_total", Kind: Counter, Unit: "bytes", Help: "batch bytes appended as leader"},
 	{Name: "ister_produce_latency_seconds", Kind: Histogram, Unit: "seconds", Buckets: latencyBuckets, Help: "from receipt of a partition write to its acknowledgement"},
 	{Name: "ister_fetch_bytes_total", Kind: Counter, Unit: "bytes", Label: "to", Values: []string{"consumer", "follower", "move"}, Help: "batch bytes served, by who asked; move is a replica outside the ISR"},

@@ -11,6 +11,7 @@
 //	client.go       options of the Kafka clients
 //	driver.go       a producer and a reader in another language
 //	gateway.go      a producer that speaks another protocol
+//	mqtt.go         devices that publish with MQTT
 //	read.go         the following reader and the complete read
 //	group.go        consumer groups that read a load
 //	group_rebalance.go a rebalance that lasts until a fault has hit

@@ -189,6 +189,12 @@ type NodeInfo struct {
 	} `json:"endpoints"`
 	Rack    string `json:"rack"`
 	Version string `json:"version"`
+	// Gateways are the addresses of its optional ports; "" for those that are off.
+	Gateways struct {
+		SchemaRegistry string `json:"schema_registry"`
+		HTTP           string `json:"http"`
+		MQTT           string `json:"mqtt"`
+	} `json:"gateways,omitzero"`
 }
 
 // NodeInfo asks the node at the first endpoint who it is.

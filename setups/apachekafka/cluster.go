@@ -40,6 +40,7 @@ type Config struct {
 	Nodes int
 	// Properties are added to those of each node, and override them. In a value, {broker} and {controller} stand
 	// for the node's addresses, and {extra} for one more free address, for a listener of the caller's.
+	// {listeners} is what the node would listen on by default.
 	Properties map[string]string
 }
 
@@ -258,8 +259,10 @@ func (c *Cluster) properties(node *Node) []byte {
 	if node.ID <= len(voters) {
 		all["process.roles"], all["listeners"] = "broker,controller", "PLAINTEXT://{broker},CONTROLLER://{controller}"
 	}
+	addresses := []string{"{broker}", node.Address, "{controller}", node.controller, "{extra}", node.Extra}
+	listeners := strings.NewReplacer(addresses...).Replace(all["listeners"])
+	expand := strings.NewReplacer(append(addresses, "{listeners}", listeners)...)
 	maps.Copy(all, c.config.Properties)
-	expand := strings.NewReplacer("{broker}", node.Address, "{controller}", node.controller, "{extra}", node.Extra)
 	var text []byte
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		text = fmt.Appendf(text, "%s=%s\n", key, escape(expand.Replace(all[key])))

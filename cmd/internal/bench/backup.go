@@ -15,32 +15,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/backup"
-	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/perf"
 )
 
 const (
 	backupRecords = 300_000
-	backupBytes   = 1024
-
-	// A producer writes to besideTopic in bursts of burstRecords, during backups and for aloneTime between them.
-	besideTopic  = "bench-beside-backup"
-	burstRecords = 100_000
-	aloneTime    = 5 * time.Second
+	// aloneTime is how long the producer is measured between two backups.
+	aloneTime = 5 * time.Second
 )
 
 // backupFigures says how much a backup slows producers that send all they can, and how fast it comes back compared
 // with what the disk takes.
 func backupFigures(ctx context.Context, c *cluster) error {
-	const topic = "bench-backup"
-	if err := c.createTopic(ctx, topic, partitions); err != nil {
-		return err
-	}
-	producer, err := c.producer(topic)
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	admin, err := client.New(client.Options{Endpoints: c.admins(), TLS: c.tls})
+	w := backlog()
+	w.Backlog = backupRecords
+	_, err := withSession(ctx, c.endpoint, w, func(filled *perf.Session) (any, error) {
+		return nil, c.backUpAndRestore(ctx, filled.Topic())
+	})
+	return err
+}
+
+func (c *cluster) backUpAndRestore(ctx context.Context, topic string) error {
+	admin, err := c.admin()
 	if err != nil {
 		return err
 	}
@@ -50,15 +46,16 @@ func backupFigures(ctx context.Context, c *cluster) error {
 		return err
 	}
 	defer copier.Close()
-	if _, err := produce(ctx, producer, backupRecords, backupBytes); err != nil {
-		return err
-	}
 
 	options := backup.Options{Admin: admin, Kafka: copier}
 	if options.Store, err = backup.Open(c.backupDir()); err != nil {
 		return err
 	}
-	made, err := c.slowdownFigure(ctx, options, topic)
+	w := batches(1024)
+	w.Config = map[string]string{"segment.bytes": "33554432"}
+	made, err := withSession(ctx, c.endpoint, w, func(producer *perf.Session) (backup.Created, error) {
+		return c.slowdownFigure(ctx, options, topic, producer)
+	})
 	if err != nil {
 		return err
 	}
@@ -70,22 +67,15 @@ func (c *cluster) backupDir() string { return filepath.Join(c.dir, "backup") }
 // slowdownFigure compares a producer's rate during whole backups, from their first request to their manifest, with its
 // rate before and after each. A backup works and rests in turns, so a part of one would say little. The producer has a
 // topic of its own, so that every round copies the same. It returns the last backup.
-func (c *cluster) slowdownFigure(ctx context.Context, o backup.Options, topic string) (made backup.Created, err error) {
-	config := map[string]*string{"segment.bytes": kadm.StringPtr("33554432")}
-	if _, err := kadm.NewClient(o.Kafka).CreateTopic(ctx, partitions, -1, config, besideTopic); err != nil {
-		return made, err
-	}
-	producer, err := c.producer(besideTopic)
-	if err != nil {
-		return made, err
-	}
-	defer producer.Close()
-	if _, err := produce(ctx, producer, backupRecords, backupBytes); err != nil { // to warm up
+func (c *cluster) slowdownFigure(
+	ctx context.Context, o backup.Options, topic string, producer *perf.Session,
+) (made backup.Created, err error) {
+	if _, err := producer.Measure(ctx, perf.Limit{Count: backupRecords}); err != nil { // to warm up
 		return made, err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	trimmed := make(chan error, 1)
-	go func() { trimmed <- c.trim(ctx) }()
+	go func() { trimmed <- c.trim(ctx, producer.Topic()) }()
 	defer func() { stop(); err = errors.Join(err, <-trimmed) }()
 	var rates, changes, speeds []float64
 	alone := func() error { time.Sleep(aloneTime); return nil }
@@ -94,7 +84,7 @@ func (c *cluster) slowdownFigure(ctx context.Context, o backup.Options, topic st
 	if err != nil {
 		return made, err
 	}
-	for range rounds {
+	for range *rounds {
 		if err := os.RemoveAll(c.backupDir()); err != nil {
 			return made, err
 		}
@@ -113,16 +103,16 @@ func (c *cluster) slowdownFigure(ctx context.Context, o backup.Options, topic st
 	return made, nil
 }
 
-// trim deletes the records of besideTopic each second until ctx ends, so that the disk does not fill. It has a client
+// trim deletes the records of a topic each second until ctx ends, so that the disk does not fill. It has a client
 // of its own, so that neither the producer nor the backup waits behind its requests.
-func (c *cluster) trim(ctx context.Context) error {
+func (c *cluster) trim(ctx context.Context, topic string) error {
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	for ; ctx.Err() == nil; time.Sleep(time.Second) {
-		ends, err1 := admin.ListEndOffsets(ctx, besideTopic)
+		ends, err1 := admin.ListEndOffsets(ctx, topic)
 		deleted, err2 := admin.DeleteRecords(ctx, ends.Offsets())
 		if err := errors.Join(err1, err2, deleted.Error()); err != nil && ctx.Err() == nil {
 			return err
@@ -131,19 +121,17 @@ func (c *cluster) trim(ctx context.Context) error {
 	return nil
 }
 
-// rateDuring produces all it can until work returns, and gives the records per second that were acknowledged by then.
-func rateDuring(ctx context.Context, producer *kgo.Client, work func() error) (float64, error) {
-	began, ended := time.Now(), make(chan error, 1)
-	go func() { ended <- work() }()
-	for records, rate := burstRecords, 0.0; ; records += burstRecords {
-		if _, err := produce(ctx, producer, burstRecords, backupBytes); err != nil {
-			return 0, errors.Join(err, <-ended)
-		}
-		if len(ended) > 0 && rate > 0 {
-			return rate, <-ended // The last burst does not count: a part of it had the brokers to itself.
-		}
-		rate = float64(records) / time.Since(began).Seconds()
-	}
+// rateDuring produces all it can until work returns, and gives the records per second that were acknowledged.
+func rateDuring(ctx context.Context, producer *perf.Session, work func() error) (float64, error) {
+	var workErr error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		workErr = work()
+	}()
+	result, err := producer.Measure(ctx, perf.Limit{Stop: ended})
+	<-ended
+	return result.PerSecond(), errors.Join(err, workErr)
 }
 
 // restoreFigure compares what all brokers write and sync for a restore with how fast their one disk takes as many bytes
@@ -152,7 +140,7 @@ func (c *cluster) restoreFigure(ctx context.Context, o backup.Options, made back
 	topic := made.Manifest.Topics[0]
 	bytes := made.BytesCopied * int64(topic.ReplicationFactor)
 	var speeds, disks []float64
-	for round := range rounds {
+	for round := range *rounds {
 		disk, err := diskSpeed(filepath.Join(c.dir, "disk"), bytes)
 		if err != nil {
 			return err
@@ -169,26 +157,4 @@ func (c *cluster) restoreFigure(ctx context.Context, o backup.Options, made back
 		fmt.Sprintf("%.0f MB/s of records; the disk takes %.0f MB/s: %.0f %%",
 			speed/float64(topic.ReplicationFactor), disk, 100*speed/disk))
 	return nil
-}
-
-// diskSpeed writes a file as fast as it goes, and syncs it. In bytes per second.
-func diskSpeed(name string, size int64) (float64, error) {
-	f, err := os.Create(name)
-	if err != nil {
-		return 0, err
-	}
-	defer os.Remove(name)
-	defer f.Close()
-	block := make([]byte, 1<<20)
-	for i := range block {
-		block[i] = byte(i * i >> 3)
-	}
-	began := time.Now()
-	for left := size; left > 0; left -= int64(len(block)) {
-		if _, err := f.Write(block[:min(left, int64(len(block)))]); err != nil {
-			return 0, err
-		}
-	}
-	err = f.Sync()
-	return float64(size) / time.Since(began).Seconds(), err
 }

@@ -4,21 +4,16 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
-	psutil "github.com/shirou/gopsutil/v4/process"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
-	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/process"
@@ -27,22 +22,41 @@ import (
 // cluster is three broker processes that this program owns.
 type cluster struct {
 	setups.Cluster
+	endpoint
+	untie  func()
 	label  string // before each of its figures; empty when it is the only one
 	dir    string
 	binary string
 	keep   bool
-	tls    *tls.Config // of clients; nil: the brokers speak no TLS
 }
 
-const startBound = 60 * time.Second
+const (
+	startBound = 60 * time.Second
+	partitions = 6
+)
 
 // start runs three brokers. Secure ones speak TLS on every port.
 func start(ctx context.Context, binary string, keep, secure bool) (*cluster, error) {
+	c, err := newCluster(ctx, binary, keep, secure)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.form(ctx)
+}
+
+// newCluster has the binary, and no broker yet.
+func newCluster(ctx context.Context, binary string, keep, secure bool) (_ *cluster, err error) {
 	dir, err := os.MkdirTemp("", "ister-bench-")
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			removeUnless(keep, dir)
+		}
+	}()
 	c := &cluster{dir: dir, keep: keep}
+	c.seeds = func() []string { return xslices.Map(c.Brokers(), func(n setups.Broker) string { return n.Kafka }) }
 	options := setups.Options{Dir: dir, CacheDir: dir, Binary: binary}
 	if secure {
 		options.CAFile = filepath.Join(dir, "ca.pem")
@@ -57,79 +71,47 @@ func start(ctx context.Context, binary string, keep, secure bool) (*cluster, err
 		return nil, err
 	}
 	c.binary, _ = c.Binary()
+	c.untie, err = process.Tie(c.Cluster, "")
+	return c, err
+}
+
+// form starts the brokers. After an error none runs, and their logs are kept.
+func (c *cluster) form(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound)
 	defer cancel()
-	if _, err := c.Form(ctx, 3); err != nil {
+	_, err := c.Form(ctx, 3)
+	if err != nil {
 		c.keep = true
 		c.stop()
-		return nil, err
 	}
-	return c, nil
+	return err
 }
 
 func (c *cluster) stop() {
 	if left := c.Close(context.Background()); len(left) > 0 {
 		fmt.Fprintln(os.Stderr, "bench: left behind:", left)
 	}
-	if c.keep {
-		fmt.Fprintln(os.Stderr, "kept", c.dir)
-		return
-	}
-	if err := os.RemoveAll(c.dir); err != nil {
+	c.untie()
+	removeUnless(c.keep, c.dir)
+}
+
+func removeUnless(keep bool, dir string) {
+	if keep {
+		fmt.Fprintln(os.Stderr, "kept", dir)
+	} else if err := os.RemoveAll(dir); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: remove data:", err)
 	}
 }
 
-func (c *cluster) seeds() []string {
-	return xslices.Map(c.Brokers(), func(n setups.Broker) string { return n.Kafka })
+// admin is a client of the admin API. The caller closes it.
+func (c *cluster) admin() (*client.Client, error) {
+	return client.New(client.Options{
+		Endpoints: c.admins(), TLS: c.tls, Actor: "bench", UnreachableFor: 10 * time.Second,
+	})
 }
 
 func (c *cluster) admins() []string {
 	return xslices.Map(c.Brokers(), func(n setups.Broker) string { return n.Admin })
-}
-
-// kafka is a client of the brokers. The caller closes it.
-func (c *cluster) kafka(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(c.seeds()...), kgo.DialTLSConfig(c.tls))...)
-}
-
-// createTopic makes a reliable topic and waits until every broker knows a leader
-// of each partition.
-func (c *cluster) createTopic(ctx context.Context, name string, partitions int32) error {
-	cl, err := c.kafka()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, partitions, -1, nil, name); err != nil {
-		return fmt.Errorf("create topic %s: %w", name, err)
-	}
-	for _, broker := range cl.SeedBrokers() {
-		for !knowsLeaders(ctx, broker, name, partitions) {
-			if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
-				return fmt.Errorf("topic %s: %w", name, err)
-			}
-		}
-	}
-	return nil
-}
-
-// knowsLeaders reports whether this broker names a leader of every partition.
-func knowsLeaders(ctx context.Context, broker *kgo.Broker, topic string, partitions int32) bool {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	resp, err := broker.Request(ctx, req)
-	if err != nil {
-		return false
-	}
-	got := resp.(*kmsg.MetadataResponse)
-	if len(got.Topics) != 1 || int32(len(got.Topics[0].Partitions)) != partitions {
-		return false
-	}
-	return !slices.ContainsFunc(got.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader < 0 || p.ErrorCode != 0
-	})
 }
 
 // cpu is the processor time that all brokers used so far.
@@ -145,9 +127,10 @@ func (c *cluster) cpu() time.Duration {
 
 // processCPU is user plus system time of a process; 0 when it has ended.
 func processCPU(pid int) time.Duration {
-	times, err := (&psutil.Process{Pid: int32(pid)}).Times()
-	if err != nil {
+	const wholeProcess = 2 // CPUCLOCK_SCHED, as clock_getcpuclockid(3) makes the id; /proc counts only ticks of 10 ms
+	var used unix.Timespec
+	if pid == 0 || unix.ClockGettime(int32(^pid<<3|wholeProcess), &used) != nil {
 		return 0
 	}
-	return time.Duration((times.User + times.System) * float64(time.Second))
+	return time.Duration(used.Nano())
 }

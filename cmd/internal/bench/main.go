@@ -1,97 +1,150 @@
 //go:build linux
 
-// Bench prints Ister's figures on this machine: it builds the broker, starts
-// three as processes on free loopback ports, loads them with a real Kafka client
-// in this process, and stops them. It asserts no speed. Client and brokers share
-// the cores, so the figures are of the whole machine; compare only within a run.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
-// measure is one named measurement.
+// measure is a measurement of Ister alone, which prints its own rows.
 type measure struct {
 	name string
-	run  func(ctx context.Context, clusters []*cluster) error
-}
-
-// each makes a measurement of one cluster one of all, one after the other.
-func each(run func(ctx context.Context, c *cluster) error) func(context.Context, []*cluster) error {
-	return func(ctx context.Context, clusters []*cluster) error {
-		for _, c := range clusters {
-			if err := run(ctx, c); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+	run  func(ctx context.Context, c *cluster) error
 }
 
 var measures = []measure{
-	{"produce", measureSizes("produce", produceOnly)},
-	{"consume", measureSizes("produce and consume", produceAndConsume)},
-	{"single", each(singleFigures)},
-	{"gap", each(gapFigures)},
-	{"tls", tlsFigures},
-	{"idle", each(idleFigures)},
-	{"groups", each(groupFigures)},
-	{"scaling", each(scalingFigures)},
-	{"backup", each(backupFigures)},
-	{"capacity", each(capacityFigures)},
+	{"pipelined", pipelinedFigures},
+	{"hand-over", handOverFigures},
+	{"secure", tlsFigures},
+	{"idle", idleFigures},
+	{"groups", groupFigures},
+	{"scaling", scalingFigures},
+	{"backup", backupFigures},
+	{"capacity", capacityFigures},
+}
+
+// The flags.
+var (
+	only     = flag.String("only", "", "comma-separated names, or their first words (default all): "+allNames())
+	isterBin = flag.String("ister-bin", "", "broker binary (default: build ./cmd/ister)")
+	against  = flag.String("against", "", "another broker binary, measured in turns with the first")
+	useKafka = flag.Bool("kafka", false, "measure Apache Kafka in turns, as shipped and with flush.messages=1 "+
+		"(needs Java, Maven)")
+	rounds     = flag.Int("rounds", 3, "how often a work is measured; the median counts")
+	seconds    = flag.Float64("seconds", 5, "how long one turn is measured")
+	warmUp     = flag.Duration("warm-up", 200*time.Second, "load on Kafka before the first turn; Ister gets a 20th")
+	within     = flag.Duration("within", 0, "leave out rounds after the first where the run would take longer")
+	backlogMiB = flag.Int("backlog-mib", 512, "size of the topics that are read, moved, compacted and deleted")
+	out        = flag.String("out", "", "write the table to OUT.md and the chart to OUT.svg, after every work")
+	keep       = flag.Bool("keep", false, "keep the data directories and logs")
+)
+
+func allNames() string {
+	names := xslices.Map(works(), func(w *work) string { return w.name })
+	return strings.Join(append(names, xslices.Map(measures, func(m measure) string { return m.name })...), ", ")
 }
 
 func main() {
-	only := flag.String("only", "", "comma-separated measurements: "+
-		"produce, consume, single, gap, tls, idle, groups, scaling, backup, capacity (default all)")
-	binary := flag.String("ister-bin", "", "broker binary (default: build ./cmd/ister)")
-	against := flag.String("against", "", "another broker binary, measured in turns with the first")
-	flag.IntVar(&rounds, "rounds", rounds, "how often produce and consume are measured")
-	flag.IntVar(&onlyBytes, "bytes", 0, "produce and consume only records of so many bytes (default all)")
-	keep := flag.Bool("keep", false, "keep the data directory and logs")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, *only, *binary, *against, *keep); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	do := run
+	if os.Getenv(bulkVariable) != "" {
+		do = runBulk
+	}
+	err := do(ctx)
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, only, binary, against string, keep bool) error {
-	c, err := start(ctx, binary, keep, false)
+func run(ctx context.Context) error {
+	flag.Parse()
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q: select with -only", flag.Arg(0))
+	case *rounds < 1 || !(*seconds > 0) || *backlogMiB < backlogMiBMin:
+		return fmt.Errorf("expected -rounds of 1 or more, -seconds above 0 and -backlog-mib of %d or more", backlogMiBMin)
+	}
+	compared, alone, err := choose(*only, *useKafka)
 	if err != nil {
 		return err
 	}
-	defer c.stop()
-	clusters := []*cluster{c}
-	if against != "" {
-		other, err := start(ctx, against, keep, false)
+	if len(compared) > 0 {
+		err = compare(ctx, compared)
+	}
+	if len(alone) > 0 && ctx.Err() == nil {
+		err = errors.Join(err, measureAlone(ctx, alone))
+	}
+	return err
+}
+
+// choose reads -only. By default a run with Kafka has what can be compared, and one without has what needs no Java.
+func choose(only string, withKafka bool) (compared []*work, alone []measure, _ error) {
+	if only == "" && withKafka {
+		return works(), nil, nil
+	} else if only == "" {
+		return slices.DeleteFunc(works(), func(w *work) bool { return w.needsJava }), measures, nil
+	}
+	wanted := strings.Split(only, ",")
+	if strings.Contains(only, "beside") {
+		wanted = append(wanted, smallAlone)
+	}
+	found := map[string]bool{}
+	isWanted := func(name string) (is bool) {
+		for _, word := range wanted {
+			if name == word || strings.HasPrefix(name, word+"-") {
+				found[word], is = true, true
+			}
+		}
+		return is
+	}
+	compared = xslices.Filter(works(), func(w *work) bool { return isWanted(w.name) })
+	alone = xslices.Filter(measures, func(m measure) bool { return isWanted(m.name) })
+	if word, ok := xslices.Find(wanted, func(word string) bool { return !found[word] }); ok {
+		return nil, nil, fmt.Errorf("-only: got %q, expected some of %s", word, allNames())
+	}
+	return compared, alone, nil
+}
+
+func measureAlone(ctx context.Context, chosen []measure) (failed error) {
+	builds := []string{*isterBin}
+	if *against != "" {
+		builds = append(builds, *against)
+	}
+	var clusters []*cluster
+	for i, build := range builds {
+		c, err := start(ctx, build, *keep, false)
 		if err != nil {
 			return err
 		}
-		defer other.stop()
-		c.label, other.label = "new: ", "old: "
-		clusters = append(clusters, other)
-	}
-	fmt.Printf("%d brokers, RF 3, min ISR 2, fsync before ack; %d cores shared with the client; %s\n",
-		len(c.Brokers()), runtime.NumCPU(), time.Now().Format(time.DateOnly))
-	for _, m := range measures {
-		if only != "" && !strings.Contains(","+only+",", ","+m.name+",") {
-			continue
-		}
-		if err := m.run(ctx, clusters); err != nil {
-			return fmt.Errorf("%s: %w", m.name, err)
+		defer c.stop()
+		if clusters = append(clusters, c); len(builds) > 1 {
+			c.label = []string{"new: ", "old: "}[i]
 		}
 	}
-	return nil
+	for _, m := range chosen {
+		for _, c := range clusters {
+			if err := m.run(ctx, c); ctx.Err() != nil {
+				return errors.Join(failed, ctx.Err())
+			} else if err != nil {
+				c.row(m.name, "failed", err.Error())
+				failed = errors.Join(failed, fmt.Errorf("%s%s: %w", c.label, m.name, err))
+			}
+		}
+	}
+	return failed
 }
 
 // row prints one figure of a cluster.
@@ -99,3 +152,6 @@ func (c *cluster) row(name, value string, more ...string) {
 	name = c.label + name
 	fmt.Printf("%-52s %14s  %s\n", name, value, strings.Join(more, "  "))
 }
+
+// turnLength is -seconds.
+func turnLength() time.Duration { return time.Duration(*seconds * float64(time.Second)) }

@@ -5,8 +5,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -39,7 +41,7 @@ func scalingFigures(ctx context.Context, like *cluster) error {
 	if err := c.fill(ctx, topic); err != nil {
 		return err
 	}
-	admin, err := client.New(client.Options{Endpoints: c.admins(), Actor: "bench", UnreachableFor: 10 * time.Second})
+	admin, err := c.admin()
 	if err != nil {
 		return err
 	}
@@ -89,6 +91,40 @@ func scalingFigures(ctx context.Context, like *cluster) error {
 	return nil
 }
 
+// addBroker times a fourth broker, from its start until it has nine tenths of an even share and nothing moves.
+func addBroker(ctx context.Context, t turn) ([]float64, error) {
+	const topic = "bench-scaling"
+	if err := t.createTopic(ctx, topic, scaledPartitions); err != nil {
+		return nil, err
+	}
+	if err := t.fill(ctx, topic); err != nil {
+		return nil, err
+	}
+	syncDisk(t.dir)
+	began := time.Now()
+	if err := t.add(ctx); err != nil {
+		return nil, err
+	}
+	err := t.awaitMetadata(ctx, "the broker", func(m kadm.Metadata) bool { return len(m.Brokers) == 4 })
+	if err != nil {
+		return nil, err
+	}
+	listed := time.Since(began)
+	if err := t.spread(ctx); err != nil {
+		return nil, err
+	}
+	err = t.awaitMetadata(ctx, "its share", func(m kadm.Metadata) bool {
+		all, its := 0, 0
+		m.Topics.EachPartition(func(p kadm.PartitionDetail) {
+			if all += len(p.Replicas); slices.Contains(p.ISR, 4) {
+				its++
+			}
+		})
+		return isInSync(m) && its >= all/4*9/10
+	})
+	return []float64{listed.Seconds(), time.Since(began).Seconds()}, err
+}
+
 // cpuSince says what processor time the brokers took since they had used so much: on a busy machine the clock says little.
 func (c *cluster) cpuSince(used time.Duration) string {
 	return fmt.Sprintf("brokers took %.1f s of CPU time;", (c.cpu() - used).Seconds())
@@ -106,7 +142,7 @@ func (c *cluster) join(ctx context.Context, admin *client.Client) error {
 }
 
 // fill writes scaledBytes to each partition of a topic.
-func (c *cluster) fill(ctx context.Context, topic string) error {
+func (c endpoint) fill(ctx context.Context, topic string) error {
 	cl, err := c.kafka(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {

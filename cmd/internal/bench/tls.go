@@ -5,24 +5,32 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/ister-mq/ister/internal/perf"
 )
 
 // tlsFigures compares a cluster that speaks TLS on every port with one that does not, in turns.
-func tlsFigures(ctx context.Context, clusters []*cluster) error {
-	plain := clusters[0]
-	defer func(label string) { plain.label = label }(plain.label)
-	plain.label = "plain: "
+func tlsFigures(ctx context.Context, plain *cluster) error {
 	secure, err := start(ctx, plain.binary, plain.keep, true)
 	if err != nil {
 		return err
 	}
 	defer secure.stop()
-	secure.label = "TLS: "
-	small := sizes[0]
-	loads, err := measureLoads(ctx, []*cluster{plain, secure}, "produce in turns", small, produceOnly)
-	if err != nil {
-		return err
+	rates := map[*cluster][]float64{}
+	for round := range *rounds + 1 {
+		for _, c := range []*cluster{plain, secure} {
+			result, err := withSession(ctx, c.endpoint, batches(100), func(s *perf.Session) (perf.Result, error) {
+				return s.Measure(ctx, perf.Limit{Duration: turnLength()})
+			})
+			if err != nil {
+				return err
+			}
+			if round > 0 { // The first warms up.
+				rates[c] = append(rates[c], result.PerSecond())
+			}
+		}
 	}
-	secure.row("share of the plain rate, "+small.name, fmt.Sprintf("%.0f %%", 100*median(loads[1].rates)/median(loads[0].rates)))
+	plain.row("produce 100 B with TLS on every port", fmt.Sprintf("%.0f/s", median(rates[secure])),
+		fmt.Sprintf("%.0f %% of the plain rate", 100*median(rates[secure])/median(rates[plain])))
 	return nil
 }

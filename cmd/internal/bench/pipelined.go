@@ -12,83 +12,49 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 )
 
-// shape is how one-record requests are sent.
-type shape struct {
-	name                           string
-	partitions, connections, depth int
-	requests                       int // in all
-}
+const (
+	pipelinedConnections = 16
+	pipelinedDepth       = 64
+	pipelinedRequests    = 200_000
+)
 
-var shapes = []shape{
-	{"1 partition, 1 connection, 1 in flight", 1, 1, 1, 1_000},
-	{"6 partitions, 64 connections, 1 in flight", 6, 64, 1, 60_000},
-	{"1 partition, 16 connections, 64 in flight", 1, 16, 64, 200_000},
-}
-
-func singleFigures(ctx context.Context, c *cluster) error {
-	for i, s := range shapes {
-		topic := fmt.Sprintf("bench-single-%d", i)
-		if err := c.createTopic(ctx, topic, int32(s.partitions)); err != nil {
-			return err
-		}
-		leaders, err := c.leaders(ctx, topic, s.partitions)
-		if err != nil {
-			return err
-		}
-		if _, _, err := singles(topic, leaders, s, s.requests/10); err != nil {
-			return err
-		}
-		before := c.cpu()
-		took, latencies, err := singles(topic, leaders, s, s.requests)
-		if err != nil {
-			return err
-		}
-		perRequest := (c.cpu() - before) / time.Duration(len(latencies))
-		c.row("one record a request, "+s.name, fmt.Sprintf("%.0f/s", float64(len(latencies))/took.Seconds()),
-			fmt.Sprintf("p50 %s p99 %s", percentile(latencies, 0.5).Round(10*time.Microsecond), percentile(latencies, 0.99).Round(10*time.Microsecond)),
-			fmt.Sprintf("broker CPU %d µs a request", perRequest.Microseconds()))
+// pipelinedFigures sends requests of one record without waiting for each, which a Kafka client would batch.
+func pipelinedFigures(ctx context.Context, c *cluster) error {
+	const topic = "bench-pipelined"
+	if err := c.createTopic(ctx, topic, 1); err != nil {
+		return err
 	}
+	leader, err := c.leader(ctx, topic)
+	if err != nil {
+		return err
+	}
+	if _, _, err := pumpAll(topic, leader, pipelinedRequests/10); err != nil {
+		return err
+	}
+	before := c.cpu()
+	took, latencies, err := pumpAll(topic, leader, pipelinedRequests)
+	if err != nil {
+		return err
+	}
+	at := func(p float64) time.Duration { return percentile(latencies, p).Round(10 * time.Microsecond) }
+	c.row(fmt.Sprintf("one record a request, %d connections, %d in flight", pipelinedConnections, pipelinedDepth),
+		fmt.Sprintf("%.0f/s", float64(len(latencies))/took.Seconds()), fmt.Sprintf("p50 %s p99 %s", at(0.5), at(0.99)),
+		fmt.Sprintf("broker CPU %d µs a request", (c.cpu()-before).Microseconds()/int64(len(latencies))))
 	return nil
 }
 
-// leaders gives the Kafka address of each partition's leader.
-func (c *cluster) leaders(ctx context.Context, topic string, n int) ([]string, error) {
-	cl, err := c.kafka()
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	meta, err := kadm.NewClient(cl).Metadata(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]string, n)
-	for _, p := range meta.Topics[topic].Partitions {
-		for _, b := range meta.Brokers {
-			if b.NodeID == p.Leader {
-				out[p.Partition] = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
-			}
-		}
-	}
-	return out, nil
-}
-
-// singles sends pre-encoded requests of one 100-byte record each, keeping depth
-// in flight on every connection.
-func singles(topic string, leaders []string, s shape, requests int) (time.Duration, []time.Duration, error) {
+// pumpAll sends pre-encoded requests of one 100-byte record each on all connections.
+func pumpAll(topic, leader string, requests int) (time.Duration, []time.Duration, error) {
 	var pumps errgroup.Group
-	latencies := make([][]time.Duration, s.connections)
-	each := max(1, requests/s.connections)
+	latencies := make([][]time.Duration, pipelinedConnections)
 	began := time.Now()
-	for i := range s.connections {
-		partition := i % s.partitions
+	for i := range latencies {
 		pumps.Go(func() (err error) {
-			latencies[i], err = pump(leaders[partition], produceRequest(topic, int32(partition)), each, s.depth)
+			latencies[i], err = pump(leader, produceRequest(topic), requests/pipelinedConnections, pipelinedDepth)
 			return err
 		})
 	}
@@ -96,7 +62,7 @@ func singles(topic string, leaders []string, s shape, requests int) (time.Durati
 	return time.Since(began), slices.Concat(latencies...), err
 }
 
-func produceRequest(topic string, partition int32) []byte {
+func produceRequest(topic string) []byte {
 	var batch kmsg.RecordBatch
 	rec := kmsg.Record{Value: make([]byte, 100)}
 	rec.Length = int32(len(rec.AppendTo(nil)) - 1)
@@ -112,7 +78,7 @@ func produceRequest(topic string, partition int32) []byte {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, 30_000
 	req.Topics = []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: raw}}},
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: raw}}},
 	}
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 1)
 }

@@ -1,0 +1,89 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// diskLimits is what the disk does for a program that does nothing else.
+type diskLimits struct {
+	sync  time.Duration // the median of a write of 4 KiB into a file that has the blocks, and its fdatasync
+	speed float64       // bytes a second, the sync at the end included
+}
+
+func measureDisk(dir string) (limits diskLimits, err error) {
+	name := filepath.Join(dir, "disk")
+	for range 2 { // The first pass also pays for fresh pages.
+		if limits.speed, err = diskSpeed(name, backlogBytes()); err != nil {
+			return limits, err
+		}
+	}
+	f, err := os.Create(name)
+	if err != nil {
+		return limits, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
+	const blocks = 300
+	block := make([]byte, 4096)
+	var took []time.Duration
+	for i := range 2 * blocks {
+		began := time.Now()
+		if _, err := f.WriteAt(block, int64(i%blocks*len(block))); err != nil {
+			return limits, err
+		}
+		if err := unix.Fdatasync(int(f.Fd())); err != nil {
+			return limits, err
+		}
+		took = append(took, time.Since(began))
+	}
+	limits.sync = percentile(took[blocks:], 0.5)
+	return limits, nil
+}
+
+// diskUse is the bytes that the files below dir take. Kafka's indexes are sparse, so their sizes would not do.
+func diskUse(dir string) (sum int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil { // Files vanish meanwhile.
+			sum += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return nil
+	})
+	return sum
+}
+
+// syncDisk writes back what one turn has left dirty, so that the fsyncs of the next do not wait for it.
+func syncDisk(dir string) {
+	if f, err := os.Open(dir); err == nil {
+		_, _ = unix.Syncfs(int(f.Fd())), f.Close() // A disk that fails also fails the next turn.
+	}
+}
+
+// diskSpeed writes a file as fast as it goes, and syncs it. In bytes per second.
+func diskSpeed(name string, size int64) (float64, error) {
+	f, err := os.Create(name)
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(name)
+	defer f.Close()
+	block := make([]byte, 1<<20)
+	for i := range block {
+		block[i] = byte(i * i >> 3)
+	}
+	began := time.Now()
+	for left := size; left > 0; left -= int64(len(block)) {
+		if _, err := f.Write(block[:min(left, int64(len(block)))]); err != nil {
+			return 0, err
+		}
+	}
+	err = f.Sync()
+	return float64(size) / time.Since(began).Seconds(), err
+}

@@ -1,0 +1,25 @@
+//go:build linux
+
+// Bench prints Ister's figures on this machine, alone or beside those of another build or of Apache Kafka. It starts
+// three brokers of each as processes on free loopback ports, loads them in turns, and stops them. It asserts no speed.
+// Client and brokers share the cores, so the figures are of the whole machine; compare only within a run.
+//
+// File map:
+//
+//	main.go      flags, and what they select
+//	compare.go   the order of turns, the warm-up, and the quiet between turns
+//	works.go     what is compared, with the goals
+//	beside.go    a small topic beside bulk work
+//	gaps.go      a broker is killed, or hands a partition over
+//	scaling.go   a broker is added and removed
+//	report.go    the table
+//	chart.go     the chart
+//	disk.go      the disk's own limits
+//	system.go    what is measured, and Ister as one of those
+//	kafka.go     Apache Kafka as one, and its ProducerPerformance
+//	endpoint.go  what needs only Kafka's protocol
+//	cluster.go   three brokers of Ister
+//	stats.go     medians and percentiles
+//
+// backup.go, capacity.go, groups.go, idle.go, pipelined.go and tls.go each measure one thing of Ister alone.
+package main

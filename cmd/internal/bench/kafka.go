@@ -1,0 +1,223 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	psutil "github.com/shirou/gopsutil/v4/process"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/ister-mq/ister/internal/perf"
+	"github.com/ister-mq/ister/internal/xslices"
+	"github.com/ister-mq/ister/setups/apachekafka"
+)
+
+const kafkaStartBound = 5 * time.Minute
+
+// findKafka has the JVM flags of Kafka's own scripts, with a heap of these flags.
+func findKafka(ctx context.Context, heap ...string) (apachekafka.Release, error) {
+	release, err := apachekafka.Find(ctx, apachekafka.Options{Say: func(line string) { fmt.Println(line) }})
+	release.Tuning = append([]string{
+		"-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+	}, heap...)
+	return release, err
+}
+
+// apache is Apache Kafka as brokers. Each of the first three is a controller too, as Ister's are.
+type apache struct {
+	cluster    *apachekafka.Cluster
+	at         endpoint
+	dir        string
+	isFlushing bool
+	jvms       map[int]int // pids by process group
+}
+
+func startKafka(ctx context.Context) (_ *system, err error) {
+	release, err := findKafka(ctx, "-Xmx1G", "-Xms1G")
+	if err != nil {
+		return nil, err
+	}
+	b := &apache{jvms: map[int]int{}}
+	if b.dir, err = os.MkdirTemp("", "ister-bench-kafka-"); err != nil {
+		return nil, err
+	}
+	b.at.seeds = func() []string { return b.cluster.Addresses() }
+	s := &system{name: "Kafka " + release.Version, endpoint: b.at, dir: b.dir, isJVM: true, brokers: b}
+	s.enter = func(ctx context.Context) error { return b.setFlushing(ctx, false) }
+	certificate := filepath.Join(b.dir, "server.pem")
+	if s.secure.tls, err = serverCertificate(certificate); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(b.dir))
+	}
+	s.secure.seeds = func() []string {
+		return xslices.Map(b.cluster.Nodes(), func(n apachekafka.Node) string { return n.Extra })
+	}
+	ctx, cancel := context.WithTimeout(ctx, kafkaStartBound)
+	defer cancel()
+	began := time.Now()
+	b.cluster, err = release.Start(ctx, apachekafka.Config{Dir: b.dir, Nodes: 3, Properties: map[string]string{
+		"min.insync.replicas": "2",
+
+		"listeners":                      "{listeners},SSL://{extra}",
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+		"ssl.keystore.type":              "PEM",
+		"ssl.keystore.location":          certificate,
+
+		// Kafka would wait a minute to delete files, which is in another system's turn, and 15 s to compact.
+		"log.segment.delete.delay.ms": "100",
+		"log.initial.task.delay.ms":   "100",
+		"log.cleaner.backoff.ms":      "3000",
+	}})
+	if err != nil {
+		return nil, fmt.Errorf("%w; kept %s", err, b.dir)
+	}
+	s.startTook = time.Since(began)
+	return s, nil
+}
+
+// flushing is the same brokers, and so the same warm JVMs, with an fsync after every append to any log.
+func flushing(shipped *system) *system {
+	s, b := *shipped, shipped.brokers.(*apache)
+	s.name, s.isFlushing = "flush.messages=1", true
+	s.enter = func(ctx context.Context) error { return b.setFlushing(ctx, true) }
+	return &s
+}
+
+// setFlushing changes the default of all topics, the internal ones too, and returns when every broker has it.
+func (b *apache) setFlushing(ctx context.Context, isOn bool) error {
+	const name = "log.flush.interval.messages"
+	if b.isFlushing == isOn {
+		return nil
+	}
+	cl, err := b.at.kafka()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	admin, change := kadm.NewClient(cl), kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}
+	if isOn {
+		change = kadm.AlterConfig{Name: name, Value: kadm.StringPtr("1")}
+	}
+	b.isFlushing = true // After a failure it may be.
+	if err := alterError(admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})); err != nil {
+		return err
+	}
+	err = poll(ctx, name, func() (bool, error) {
+		described, err := admin.DescribeBrokerConfigs(ctx, 1, 2, 3)
+		agreed := 0
+		for _, broker := range described {
+			config, ok := xslices.Find(broker.Configs, func(c kadm.Config) bool { return c.Key == name })
+			if ok && (config.MaybeValue() == "1") == isOn {
+				agreed++
+			}
+		}
+		return agreed == 3, err
+	})
+	b.isFlushing = isOn || err != nil
+	return err
+}
+
+func (b *apache) pids() (pids []int) {
+	for _, node := range b.cluster.Nodes() {
+		group := node.ProcessGroup()
+		if group != 0 && b.jvms[group] == 0 {
+			children, _ := (&psutil.Process{Pid: int32(group)}).Children() // It may just have ended.
+			for _, child := range children {
+				if name, _ := child.Name(); name == "java" {
+					b.jvms[group] = int(child.Pid)
+				}
+			}
+		}
+		if pid := b.jvms[group]; pid != 0 {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+func (b *apache) idOf(address string) int {
+	return 1 + slices.IndexFunc(b.cluster.Nodes(), func(n apachekafka.Node) bool { return n.Address == address })
+}
+
+func (b *apache) kill(_ context.Context, address string) error {
+	return b.cluster.Kill(b.idOf(address))
+}
+
+func (b *apache) restart(ctx context.Context, address string) error {
+	return b.cluster.Restart(ctx, b.idOf(address))
+}
+
+func (b *apache) add(ctx context.Context) error {
+	_, err := b.cluster.Join(ctx)
+	return err
+}
+
+// spread gives the fourth broker one replica of three partitions in four, without a throttle.
+func (b *apache) spread(ctx context.Context) error {
+	cl, err := b.at.kafka()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	admin := kadm.NewClient(cl)
+	topics, err := admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return err
+	}
+	var to kadm.AlterPartitionAssignmentsReq
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if at := slices.Index(p.Replicas, 1+p.Partition%4); at >= 0 {
+			to.Assign(p.Topic, p.Partition, slices.Replace(slices.Clone(p.Replicas), at, at+1, 4))
+		}
+	})
+	return reassign(ctx, admin, to)
+}
+
+func (b *apache) stop() {
+	if b.cluster == nil {
+		return
+	}
+	b.cluster.Close()
+	b.cluster = nil
+	removeUnless(*keep, b.dir)
+}
+
+// javaRecordsPerSecond makes a number of records of -seconds, since the tool takes no time.
+const javaRecordsPerSecond = 60_000
+
+var javaSummary = regexp.MustCompile(`(\d+) records sent, ([\d.]+) records/sec.* 99\.9th`)
+
+// producerPerformance is kafka-producer-perf-test.sh with its defaults: acks=all, batches of 16 KiB, a cold JVM.
+func producerPerformance(ctx context.Context, t turn) ([]float64, error) {
+	release, err := findKafka(ctx, "-Xmx512M")
+	if err != nil {
+		return nil, err
+	}
+	return withSession(ctx, t.endpoint, batches(1024), func(session *perf.Session) ([]float64, error) {
+		records := int64(t.length.Seconds() * javaRecordsPerSecond)
+		tool := release.Tool(ctx, "org.apache.kafka.tools.ProducerPerformance",
+			"--topic", session.Topic(), "--num-records", fmt.Sprint(records), "--record-size", "1024",
+			"--throughput", "-1", "--producer-props", "bootstrap.servers="+strings.Join(t.seeds(), ","))
+		tool.Env = append(os.Environ(), "LC_ALL=C") // for a decimal point
+		before := t.cpu()
+		output, err := tool.CombinedOutput()
+		used := t.cpu() - before
+		summary := javaSummary.FindSubmatch(output)
+		if err != nil || summary == nil || string(summary[1]) != fmt.Sprint(records) {
+			return nil, fmt.Errorf("ProducerPerformance did not send %d records (%v):\n%s",
+				records, err, output[max(len(output)-2000, 0):])
+		}
+		perSecond, err := strconv.ParseFloat(string(summary[2]), 64)
+		return []float64{perSecond, cpuEach.of(measured{perf.Result{Count: records}, used})}, err
+	})
+}

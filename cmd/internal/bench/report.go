@@ -1,0 +1,158 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+// number has three significant digits, or all before the point.
+func number(v float64) string {
+	if v < 99.95 {
+		return strconv.FormatFloat(v, 'f', min(max(2-int(math.Floor(math.Log10(max(v, 0.01)))), 0), 3), 64)
+	}
+	digits := strconv.FormatFloat(v, 'f', 0, 64)
+	for at := len(digits) - 3; at > 0; at -= 3 {
+		digits = digits[:at] + "," + digits[at:]
+	}
+	return digits
+}
+
+// describe is one turn's values.
+func (w *work) describe(values []float64) string {
+	var parts []string
+	for i, f := range w.figures {
+		if !f.overAlone {
+			parts = append(parts, f.label+" "+number(values[i])+f.unit)
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// value is the median of a figure's rounds. There is none for a cell with a failed round.
+func (c *comparison) value(w *work, figure int, s *system) (float64, bool) {
+	samples := c.samples[cell{w, s}]
+	if len(samples) == 0 || c.failed[cell{w, s}] != nil {
+		return 0, false
+	}
+	value := median(xslices.Map(samples, func(values []float64) float64 { return values[figure] }))
+	if !w.figures[figure].overAlone {
+		return value, true
+	}
+	small, _ := xslices.Find(c.works, func(w *work) bool { return w.name == smallAlone })
+	alone, ok := c.value(small, 0, s)
+	return value / alone, ok
+}
+
+// lead is how many times better Ister is than another system.
+func (c *comparison) lead(w *work, figure int, other *system) (float64, bool) {
+	ours, ok1 := c.value(w, figure, c.systems[0])
+	theirs, ok2 := c.value(w, figure, other)
+	if !ok1 || !ok2 || ours == 0 || theirs == 0 || w.figures[figure].overAlone {
+		return 0, false
+	}
+	if w.figures[figure].isRate {
+		return ours / theirs, true
+	}
+	return theirs / ours, true
+}
+
+// shipped is Kafka as shipped, or nil.
+func (c *comparison) shipped() *system {
+	s, _ := xslices.Find(c.systems, func(s *system) bool { return s.isJVM && !s.isFlushing })
+	return s
+}
+
+// times is rounded down, so that a lead never looks like the goal that it misses.
+func times(lead float64) string {
+	if lead < 1 {
+		return fmt.Sprintf("%.2f×", math.Floor(lead*100)/100)
+	}
+	return fmt.Sprintf("%.1f×", math.Floor(lead*10)/10)
+}
+
+func (c *comparison) goal(w *work, figure int) string {
+	verdict := func(goal string, isKnown, isMet bool) string {
+		switch {
+		case !isKnown:
+			return goal
+		case isMet:
+			return goal + ": met"
+		}
+		return goal + ": **missed**"
+	}
+	f := w.figures[figure]
+	if f.most > 0 {
+		value, ok := c.value(w, figure, c.systems[0])
+		return verdict(fmt.Sprintf("at most %g%s", f.most, f.unit), ok, value <= f.most)
+	}
+	if f.goal > 0 && c.shipped() != nil {
+		lead, ok := c.lead(w, figure, c.shipped())
+		return verdict(fmt.Sprintf("%g×", f.goal), ok, lead >= f.goal)
+	}
+	return ""
+}
+
+// table is Markdown.
+func (c *comparison) table() string {
+	var b strings.Builder
+	line := func(cells ...string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | ")) }
+	header := []string{"Work", "Figure", c.systems[0].name}
+	for _, s := range c.systems[1:] {
+		header = append(header, s.name, "Lead")
+	}
+	line(append(header, "Goal", "Rounds")...)
+	fmt.Fprintf(&b, "|---|---|%s---|--:|\n", strings.Repeat("--:|", len(header)-2))
+	for _, w := range c.works {
+		title, rounds := w.title, fmt.Sprint(len(c.samples[cell{w, c.systems[0]}]))
+		for i, f := range w.figures {
+			cells := []string{title, f.label}
+			for n, s := range c.systems {
+				shown, ratio := "", ""
+				if value, ok := c.value(w, i, s); ok {
+					shown = number(value) + f.unit
+				} else if c.failed[cell{w, s}] != nil {
+					shown = "failed"
+				}
+				if lead, ok := c.lead(w, i, s); ok {
+					ratio = times(lead)
+				}
+				if cells = append(cells, shown); n > 0 {
+					cells = append(cells, ratio)
+				}
+			}
+			line(append(cells, c.goal(w, i), rounds)...)
+			title, rounds = "", ""
+		}
+	}
+	b.WriteString("\n" + c.notes())
+	return b.String()
+}
+
+func (c *comparison) notes() string {
+	notes := []string{
+		fmt.Sprintf("%s: %d cores for three brokers and the client; 3 replicas, `min.insync.replicas=2`, `acks=all`.",
+			c.began.Format(time.DateOnly), runtime.NumCPU()),
+		fmt.Sprintf("Medians of turns of %g s; large topics have %d MiB.", *seconds, *backlogMiB),
+		fmt.Sprintf("The disk writes %s MB/s, which is %s records of 1 KiB a second for three replicas.",
+			number(c.disk.speed/1e6), number(c.disk.speed/3/1024)),
+		fmt.Sprintf("A sync takes %s ms, which bounds one client with one record in flight to %s/s.",
+			number(milliseconds(c.disk.sync)), number(1/c.disk.sync.Seconds())),
+	}
+	if len(c.systems) > 1 {
+		notes = slices.Insert(notes, 2, "Lead is how many times better Ister is than the column before it.")
+	}
+	if c.shipped() != nil {
+		notes = append(notes, fmt.Sprintf("Kafka had %g s of warm-up. Goals are against Kafka as shipped, "+
+			"which acknowledges without a sync.", warmUp.Seconds()))
+	}
+	return strings.Join(notes, "\n") + "\n"
+}

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/oidc"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 func init() { Settings = append(Settings, oidcSettings...) }
@@ -17,7 +19,7 @@ var oidcSettings = []Setting{
 	{"oidc-jwks", TypeString, "", "URL or file of the issuer's key set; empty: found by discovery",
 		text(func(c *Config) *string { return &c.OIDC.JWKS })},
 	{"oidc-jwks-refresh", TypeDuration, "5m", "time between fetches of the key set; a new key is fetched at once",
-		duration(func(c *Config) *time.Duration { return &c.OIDC.Refresh })},
+		keysRefresh},
 	{"oidc-ca-file", TypeString, "", "certificates that the issuer is trusted by; empty: those of the machine",
 		text(func(c *Config) *string { return &c.OIDC.CAFile })},
 	{"oidc-principal-claim", TypeString, "sub", "claim with the user's name",
@@ -27,6 +29,14 @@ var oidcSettings = []Setting{
 		text(func(c *Config) *string { return &c.OIDC.PrincipalPrefix })},
 	{"oidc-clock-skew", TypeDuration, "30s", "how far the issuer's clock may be from this one",
 		duration(func(c *Config) *time.Duration { return &c.OIDC.ClockSkew })},
+}
+
+// keysRefresh refuses 0, which a person means as never and oidc.Config takes for its default.
+func keysRefresh(c *Config, v string) (err error) {
+	if c.OIDC.Refresh, err = userinput.Duration(v); err == nil && c.OIDC.Refresh < time.Second {
+		return errors.New("expected 1s or more")
+	}
+	return err
 }
 
 func audiences(c *Config, v string) error {

@@ -41,8 +41,6 @@ func (c Config) check() error {
 	switch {
 	case len(c.Audiences) == 0:
 		return errors.New("--oidc-issuer needs --oidc-audience, or tokens for any other service would be accepted")
-	case c.Refresh < time.Second:
-		return fmt.Errorf("--oidc-jwks-refresh: got %s, expected 1s or more", c.Refresh)
 	case strings.Contains(c.PrincipalPrefix, ":") || checkName(c.PrincipalPrefix+"x") != nil:
 		return fmt.Errorf("--oidc-principal-prefix: got %q, expected the start of a user's name, without a colon",
 			c.PrincipalPrefix)

@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -39,7 +38,6 @@ func TestMistakesInTheSettings(t *testing.T) {
 		"not a key set":           func(c *Config) { c.JWKS = text },
 		"no certificate":          func(c *Config) { c.CAFile = text },
 		"--oidc-principal-prefix": func(c *Config) { c.PrincipalPrefix = "oidc:" },
-		"1s or more":              func(c *Config) { c.Refresh = time.Millisecond },
 	} {
 		c := Config{Issuer: "https://id.example", Audiences: []string{"ister"}}
 		change(&c)

@@ -160,7 +160,7 @@ func (v *Verifier) principal(claim json.RawMessage, rules *access.State) (access
 	if u := rules.Users[name]; u != nil && len(u.Scram) > 0 {
 		return access.Anonymous, refusal.New(refusal.LoginFailed, "token",
 			fmt.Sprintf("the token is for %q, and a user of that name has a password", name),
-			"log in with the password, or have an admin create the user again with --without-password")
+			"log in with the password, or have an admin create the user again with --no-password")
 	}
 	return access.User(name), nil
 }

@@ -65,6 +65,15 @@ logins:
 racks:
   fromZones: true
 
+# Further ports of every broker and of the Service, with the same TLS and logins. networkPolicy.clientsFrom covers them.
+schemaRegistry:
+  enabled: false               # port 8081
+http:
+  enabled: false               # port 8082: produce, receive and acknowledge
+mqtt:
+  enabled: false               # port 8883, or 1883 without TLS
+  rules: []                    # such as ["sensors/#=readings"]
+
 # Clients outside the Kubernetes cluster. Each broker needs an address of its own.
 external:
   enabled: false

@@ -155,3 +155,16 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end -}}
 {{- $size -}}
 {{- end }}
+
+{{- /* The optional ports that are on, by name. Values of an older release lack their keys (helm upgrade --reuse-values). */}}
+{{- define "ister.gateways" -}}
+{{- if (.Values.schemaRegistry).enabled }}
+schema-registry: 8081
+{{- end }}
+{{- if (.Values.http).enabled }}
+http: 8082
+{{- end }}
+{{- if (.Values.mqtt).enabled }}
+mqtt: {{ ternary 8883 1883 .Values.tls.enabled }}
+{{- end }}
+{{- end }}

@@ -104,6 +104,12 @@ spec:
             - --admin-addr=0.0.0.0:50051
             - --raft-addr=0.0.0.0:7650
             - --prom-exporter=0.0.0.0:9040
+            {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
+            - --{{ $gateway }}-addr=0.0.0.0:{{ $port }}
+            {{- end }}
+            {{- if (.Values.mqtt).enabled }}
+            - {{ join "," .Values.mqtt.rules | required "mqtt.enabled needs mqtt.rules, such as sensors/#=readings" | replace "$" "$$" | print "--mqtt-rules=" | quote }}
+            {{- end }}
             - --advertised-broker-addr={{ $host }}:6650
             - --advertised-admin-addr={{ $host }}:50051
             - --advertised-raft-addr={{ $host }}:7650
@@ -131,6 +137,9 @@ spec:
             - {name: admin, containerPort: 50051}
             - {name: raft, containerPort: 7650}
             - {name: metrics, containerPort: 9040}
+            {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
+            - {name: {{ $gateway }}, containerPort: {{ $port }}}
+            {{- end }}
             {{- if $external.enabled }}
             - {name: external, containerPort: 9094}
             {{- end }}

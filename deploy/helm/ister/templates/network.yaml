@@ -19,6 +19,9 @@ spec:
       ports: [{port: admin}]
     - ports:
         - port: kafka
+        {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
+        - port: {{ $gateway }}
+        {{- end }}
         {{- if .Values.external.enabled }}
         - port: external
         {{- end }}

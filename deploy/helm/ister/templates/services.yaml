@@ -29,6 +29,9 @@ spec:
     - {name: kafka, port: 6650, targetPort: kafka}
     - {name: admin, port: 50051, targetPort: admin}
     - {name: metrics, port: 9040, targetPort: metrics}
+    {{- range $gateway, $port := include "ister.gateways" . | fromYaml }}
+    - {name: {{ $gateway }}, port: {{ $port }}, targetPort: {{ $gateway }}}
+    {{- end }}
 {{- if .Values.external.enabled }}
 {{- range $ordinal := until (int .Values.external.brokersMax) }}
 ---

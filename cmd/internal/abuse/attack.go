@@ -26,6 +26,8 @@ type attack struct {
 	descriptors int
 	// peakBytes is the most memory that the broker may take; 0: largestBytes.
 	peakBytes int64
+	// hasGateways opens the optional ports, which the honest client then uses too.
+	hasGateways bool
 	// prepare makes what the attack needs, before it begins; nil: nothing.
 	prepare func(ctx context.Context, v *victim) error
 	// attackers run at the same time until their context ends. Each is one client, which
@@ -38,7 +40,7 @@ type attack struct {
 const comesAgainAfter = time.Second
 
 func (a attack) run(ctx context.Context, binary, dir string, lasting time.Duration) (o outcome, err error) {
-	v, err := newVictim(ctx, binary, dir, a.descriptors)
+	v, err := newVictim(ctx, binary, dir, a.descriptors, a.hasGateways)
 	if err != nil {
 		return o, err
 	}
@@ -64,6 +66,9 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 		})
 	}
 	h := &honest{address: v.kafka}
+	if a.hasGateways {
+		h.also = func(ctx context.Context) error { return useGateways(ctx, v) }
+	}
 	serving, served := context.WithTimeout(ctx, lasting)
 	h.serve(serving)
 	served()

@@ -21,12 +21,13 @@ type victim struct {
 	setups.Cluster
 	name               string
 	kafka, admin, raft string
+	gateways           setups.Gateways
 	member             json.RawMessage // whom callers of the node-to-node port say to be
 	everything         []byte          // a replication request
 }
 
 // newVictim starts a broker, which may have so many open files; 0: as it comes.
-func newVictim(ctx context.Context, binary, dir string, descriptors int) (*victim, error) {
+func newVictim(ctx context.Context, binary, dir string, descriptors int, hasGateways bool) (*victim, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -41,6 +42,10 @@ func newVictim(ctx context.Context, binary, dir string, descriptors int) (*victi
 	if err != nil {
 		return nil, err
 	}
+	if hasGateways {
+		cluster.(setups.GatewayOpener).OpenGateways(allGateways)
+		cluster.(process.Flagged).SetFlags(gatewayMemory)
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*longestStart)
 	defer cancel()
 	brokers, err := cluster.Form(ctx, 1)
@@ -49,7 +54,7 @@ func newVictim(ctx context.Context, binary, dir string, descriptors int) (*victi
 		return nil, err
 	}
 	b := brokers[0]
-	return &victim{Cluster: cluster, name: b.Name, kafka: b.Kafka, admin: b.Admin, raft: b.Raft}, nil
+	return &victim{Cluster: cluster, name: b.Name, kafka: b.Kafka, admin: b.Admin, raft: b.Raft, gateways: b.Gateways}, nil
 }
 
 // start runs the broker again and gives the time until it is ready.

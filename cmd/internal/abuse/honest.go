@@ -27,6 +27,7 @@ type honest struct {
 	took    []time.Duration
 	acked   int // records 0 to acked-1 were acknowledged
 	failed  error
+	also    func(context.Context) error // what else it does in each round; nil: nothing
 }
 
 // reconnectEvery is after how many rounds the client opens new connections.
@@ -86,6 +87,11 @@ func (h *honest) serve(ctx context.Context) {
 func (h *honest) round(ctx context.Context, c *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, 25*time.Second)
 	defer cancel()
+	if h.also != nil {
+		if err := h.also(ctx); err != nil {
+			return err
+		}
+	}
 	record := &kgo.Record{Value: []byte(strconv.Itoa(h.acked))}
 	// The client itself waits for ever for a broker that took a record and is gone.
 	produced := make(chan error, 1)

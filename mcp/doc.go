@@ -52,6 +52,7 @@
 //	groups.go         consumer group tools
 //	lag.go            groups_lag; lag_reasons.go says why a group lags
 //	records.go        reading and writing records
+//	records_schemas.go  records as JSON, by their schemas
 //	target.go         which cluster an admin tool talks to
 //	scaling.go        brokers that join and leave by themselves, and upgrades
 //	stages.go         brokers that a person brings in and out by stages

@@ -77,6 +77,7 @@ func recordTools() []tool {
 					plain: true, mayBeEmpty: true},
 				{name: "keys", kind: kindStrings, doc: "one for all, or one for each", bytesMax: payloadMax},
 				{name: "headers", kind: kindMap, plain: true},
+				{name: "schema", kind: kindString, doc: "encode JSON values: latest, id or subject"},
 			},
 			result: typeSchema[writtenRecords](), run: writeTopic,
 		},
@@ -155,7 +156,7 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	q := records.Query{
 		Topic: topic.GetKafkaName(), Partition: records.AllPartitions, From: cmp.Or(in.text("from"), records.Latest),
-		Contains: in.text("contains"), Limit: int(in.number("limit")),
+		Contains: in.text("contains"), Limit: int(in.number("limit")), Codec: records.NewCodec(s.admin.Schemas()),
 	}
 	if in.text("from") == "" && q.Contains != "" {
 		q.From = records.Earliest
@@ -175,9 +176,10 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	} else if err != nil {
 		return nil, kafkaFailure(err)
 	}
+	note := decodeRecords(ctx, q.Codec, page.Records)
 	out := readRecords{Topic: topic.GetName(), Records: fitRecords(&page, q.From == records.Latest)}
 	a := &answer{summary: fmt.Sprintf("%s of %s, of %d offsets in all",
-		plural(len(out.Records), "record", "records"), out.Topic, page.Offsets)}
+		plural(len(out.Records), "record", "records"), out.Topic, page.Offsets) + note}
 	if page.Unstable > 0 {
 		a.summary += fmt.Sprintf("; an open transaction hides the last %d", page.Unstable)
 	}
@@ -278,6 +280,9 @@ func writeTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
+	if err := s.encodeRecords(ctx, in, batch); err != nil {
+		return nil, err
+	}
 	if results := producer.ProduceSync(ctx, batch...); results.FirstErr() != nil {
 		return nil, writeFailure(batch, results)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 )
@@ -42,6 +43,8 @@ type consumeOptions struct {
 	count     int
 	untilEnd  bool
 	format    string
+	registry  string
+	raw       bool
 }
 
 func (a *app) consumeCommand() *cobra.Command {
@@ -54,6 +57,10 @@ func (a *app) consumeCommand() *cobra.Command {
 value, %h{%k=%v } headers, %d{strftime[%F %T]} time, \t a tab. With --output json each record
 is an object on a line of its own; what is no text is in base64, under key_base64 and
 value_base64.
+
+A key or a value in the wire format of a schema registry is printed as JSON, unless --raw is
+given or the format is for exact bytes (%V, %v{hex}, %v at its end). --output json keeps the
+bytes, and adds key_json, key_schema, value_json and value_schema.
 
 With --group the records are shared with the group's other members, and the group
 goes on later where this command stopped.`,
@@ -69,6 +76,8 @@ goes on later where this command stopped.`,
 	c.Flags().IntVarP(&o.count, "count", "n", 0, "end after so many records (default: no bound)")
 	c.Flags().BoolVarP(&o.untilEnd, "until-end", "e", false, "end when everything was printed that is there now")
 	c.Flags().StringVarP(&o.format, "format", "f", lineFormat, "how a record is printed")
+	c.Flags().BoolVar(&o.raw, "raw", false, "do not decode keys and values by their schemas")
+	addRegistryFlag(c.Flags(), &o.registry)
 	c.RunE = a.run(func(c *call) error { return c.consume(o) })
 	return c
 }
@@ -87,6 +96,10 @@ func (c *call) consume(o consumeOptions) error {
 	formatter, err := kgo.NewRecordFormatter(o.format)
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%p %o %v\\n'")
+	}
+	decoder, err := c.recordDecoder(o)
+	if err != nil {
+		return err
 	}
 	t, err := c.partitionTarget(c.args[0], o.partition)
 	if err != nil {
@@ -111,17 +124,18 @@ func (c *call) consume(o consumeOptions) error {
 		return err
 	}
 	defer client.Close()
-	p := &printer{client: client, topic: topic, heard: heard, left: o.count, print: func(r *kgo.Record) error {
-		_, err := c.stdout.Write(formatter.AppendRecord(nil, r))
+	p := &printer{client: client, topic: topic, heard: heard, left: o.count, decoder: decoder}
+	p.print = func(r *kgo.Record, decoded [2]*records.Decoded) error {
+		_, err := c.stdout.Write(formatter.AppendRecord(nil, withJSON(r, decoded)))
 		return err
-	}}
+	}
 	if c.output != formatTable {
 		var line bytes.Buffer
 		encoder := json.NewEncoder(&line)
 		encoder.SetEscapeHTML(false)
-		p.print = func(r *kgo.Record) error {
+		p.print = func(r *kgo.Record, decoded [2]*records.Decoded) error {
 			line.Reset()
-			if err := encoder.Encode(consumedOf(r)); err != nil {
+			if err := encoder.Encode(consumedOf(r).with(decoded[0], decoded[1])); err != nil {
 				return err
 			}
 			_, err := c.stdout.Write(text.JSON(line.Bytes()))
@@ -209,7 +223,8 @@ type printer struct {
 	heard    *fetchAnswers
 	patience time.Duration // how long a leader may be silent while an end is awaited
 	client   *kgo.Client
-	print    func(*kgo.Record) error
+	decoder  *recordDecoder
+	print    func(*kgo.Record, [2]*records.Decoded) error
 	left     int             // records still to print; 0: no bound
 	ends     map[int32]int64 // partitions that are not read to their end; nil: go on for ever
 }
@@ -230,7 +245,13 @@ func (p *printer) run(ctx context.Context) error {
 			if r.Attrs.IsControl() {
 				continue
 			}
-			if err := p.print(r); err != nil {
+			decoded, err := p.decoder.decode(ctx, r)
+			if err != nil && ctx.Err() != nil {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			if err := p.print(r, decoded); err != nil {
 				return fmt.Errorf("write the result: %w", err)
 			}
 			p.client.MarkCommitRecords(r)
@@ -307,6 +328,22 @@ type consumed struct {
 	Headers     map[string]string `json:"headers,omitempty"`
 	// HeadersExact has all headers in order, where Headers cannot: a name is repeated, or a value is null or no text.
 	HeadersExact []exactHeader `json:"headers_exact,omitempty"`
+
+	// What the key and the value decode to, if they have a schema.
+	KeyJSON     json.RawMessage `json:"key_json,omitempty"`
+	KeySchema   *records.Label  `json:"key_schema,omitempty"`
+	ValueJSON   json.RawMessage `json:"value_json,omitempty"`
+	ValueSchema *records.Label  `json:"value_schema,omitempty"`
+}
+
+func (c consumed) with(key, value *records.Decoded) consumed {
+	if key != nil {
+		c.KeyJSON, c.KeySchema = key.JSON, &key.Schema
+	}
+	if value != nil {
+		c.ValueJSON, c.ValueSchema = value.JSON, &value.Schema
+	}
+	return c
 }
 
 type exactHeader struct {

@@ -61,6 +61,7 @@
 //	groups.go         groups ...
 //	records.go        produce and consume: the topic, and who has it
 //	records_kafka.go  the same without a controller, or without the admin API
+//	records_schemas.go  keys and values decoded and encoded by a schema registry
 //	produce_input.go  lines, layouts and JSON as records
 //	produce_delivery.go  which records were acknowledged
 //	produce.go        records from the input to a topic

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
 
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -47,6 +49,8 @@ type produceOptions struct {
 	compression string
 	tombstone   bool
 	raw         bool
+	registry    string
+	schemas     [2]schemaChoice // of the key and the value
 }
 
 var codecs = map[string]kgo.CompressionCodec{
@@ -68,11 +72,15 @@ reads what ister consume --output json prints, with headers, null values and bin
 The input is text: a byte order mark and the \r of CRLF are dropped, UTF-16 becomes UTF-8,
 and blank lines are skipped. --raw keeps every byte, as does a format with sizes (%V) or
 without a separator (%v). An empty value stays empty. A null value, which deletes its key
-from a compacted topic, takes --tombstone or a format without %v.`,
+from a compacted topic, takes --tombstone or a format without %v.
+
+With --value-schema each value is JSON, and is written in the wire format of that Avro, Protobuf
+or JSON Schema; latest is the newest version of the subject TOPIC-value. --key-schema is alike.`,
 		Example: `  echo hello | ister produce orders
   ister produce orders --format '%k:%v\n' < pairs.txt
   ister produce orders --key 17 --header source=test < order.json --format '%v{json}'
   echo anna: | ister produce customers --format '%k:%v\n' --tombstone
+  echo '{"id": 17}' | ister produce orders --value-schema latest
   ister consume orders --until-end --output json | ister produce copy --format json`,
 		Args: oneArgument("TOPIC", "orders"),
 	}
@@ -83,6 +91,8 @@ from a compacted topic, takes --tombstone or a format without %v.`,
 	c.Flags().Var(choiceValue{&o.compression, []string{"none", "gzip", "snappy", "lz4", "zstd"}}, "compression", "how batches are compressed")
 	c.Flags().BoolVarP(&o.tombstone, "tombstone", "Z", false, "write an empty value, also a blank line, as null")
 	c.Flags().BoolVar(&o.raw, "raw", false, "keep a byte order mark and \\r, and write a blank line as an empty value")
+	addSchemaFlags(c.Flags(), &o.schemas)
+	addRegistryFlag(c.Flags(), &o.registry)
 	c.RunE = a.run(func(c *call) error { return c.produce(o) })
 	return c
 }
@@ -113,6 +123,10 @@ func (c *call) produce(o produceOptions) error {
 	if err != nil {
 		return err
 	}
+	encoders, err := c.recordEncoders(t, o)
+	if err != nil {
+		return err
+	}
 	client, err := c.producer(t, o)
 	if err != nil {
 		return err
@@ -133,7 +147,7 @@ func (c *call) produce(o produceOptions) error {
 		}
 		r.Headers = append(r.Headers, headers...)
 		r.Partition = max(o.partition, 0)
-		if err := judge(r); err != nil {
+		if err := cmp.Or(encoders.encode(r), judge(r)); err != nil {
 			return nil, records.last, fmt.Errorf("%s %w", records.last, err)
 		}
 		return r, records.last, nil
@@ -228,6 +242,11 @@ func (c *call) stopped(d *delivery, t target, err error) error {
 		return &usageError{message: err.Error(), advice: "save the input as UTF-8, or keep its bytes with --raw"}
 	case errors.Is(err, errMisfit):
 		return &usageError{message: err.Error(), advice: "correct the input or --format, and go on from that record"}
+	case errors.Is(err, records.ErrMisfit):
+		return &usageError{message: err.Error(), advice: "correct its JSON, and go on from that record"}
+	case errors.Is(err, kerr.InvalidRecord) && validates(t):
+		advice := "the topic validates records: write JSON with --value-schema latest, or --key-schema for keys"
+		return &usageError{message: err.Error(), advice: advice}
 	case errors.Is(err, errNoKey):
 		return &usageError{message: err.Error(), advice: "give it one with --key or --format, and go on from that record"}
 	case errors.Is(err, kerr.MessageTooLarge):

@@ -45,6 +45,7 @@ type recordInput struct {
 	hasValue         bool // the layout names a value; without one, each record is a tombstone
 	keepsBlank       bool // a blank line that fits the layout is a record
 	emptyIsNull      bool
+	schemas          [2]schemaChoice
 
 	last    inputPosition
 	skipped int // blank lines
@@ -76,6 +77,7 @@ func newRecordInput(in io.Reader, o produceOptions) (*recordInput, error) {
 		isByLine:    endsLine && lines == 1 && !isBinary && !spanningField.MatchString(shape),
 		hasValue:    strings.Contains(shape, "%v"),
 		emptyIsNull: o.tombstone,
+		schemas:     o.schemas,
 		field:       bufio.NewReader(nil),
 	}
 	r.keepsBlank = r.hasValue && (o.raw || o.tombstone)
@@ -138,7 +140,7 @@ func (r *recordInput) next() (*kgo.Record, error) {
 
 func (r *recordInput) parse(line []byte) (*kgo.Record, error) {
 	if r.layout == nil {
-		return recordOfJSON(line)
+		return recordOfJSON(line, r.schemas)
 	}
 	r.field.Reset(bytes.NewReader(line))
 	r.layout.SetReader(r.field)
@@ -157,8 +159,9 @@ func (r *recordInput) withValue(record *kgo.Record, err error) (*kgo.Record, err
 	return record, err
 }
 
-// recordOfJSON reads the key, the value and the headers of a line that `consume --output json` printed.
-func recordOfJSON(line []byte) (*kgo.Record, error) {
+// recordOfJSON reads the key, the value and the headers of a line that `consume --output json` printed. The bytes
+// are copied, except that a part with a schema to encode by is taken from its decoded form.
+func recordOfJSON(line []byte, schemas [2]schemaChoice) (*kgo.Record, error) {
 	var in struct {
 		consumed
 		Value json.RawMessage `json:"value"` // tells an absent value from null
@@ -166,10 +169,17 @@ func recordOfJSON(line []byte) (*kgo.Record, error) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(&in)
+	isKeyJSON, isValueJSON := in.KeyJSON != nil && schemas[0].schema != "", in.ValueJSON != nil && schemas[1].schema != ""
 	switch {
 	case err != nil:
 	case len(bytes.TrimSpace(line[decoder.InputOffset():])) > 0:
 		err = errors.New("something follows the object")
+	case in.KeyJSON != nil && !isKeyJSON && in.Key == nil && in.KeyBase64 == nil:
+		err = errors.New("its key_json needs --key-schema")
+	case isValueJSON:
+		in.ValueBase64 = in.ValueJSON
+	case in.ValueJSON != nil && in.ValueBase64 == nil && (in.Value == nil || string(in.Value) == "null"):
+		err = errors.New("its value_json needs --value-schema")
 	case in.Value != nil:
 		err = json.Unmarshal(in.Value, &in.consumed.Value)
 	case in.ValueBase64 == nil:
@@ -177,6 +187,9 @@ func recordOfJSON(line []byte) (*kgo.Record, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf(`%v; expected one object such as {"key": "k", "value": "text or null"}`, err)
+	}
+	if isKeyJSON {
+		in.Key, in.KeyBase64 = nil, in.KeyJSON
 	}
 	return in.record(), nil
 }

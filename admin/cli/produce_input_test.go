@@ -121,7 +121,7 @@ func TestRecordsSurviveTheWayThroughJSON(t *testing.T) {
 		{Headers: []kgo.RecordHeader{{Key: "null"}, {Key: "\xFF", Value: []byte("\xFE")}}},
 	} {
 		line, err := json.Marshal(consumedOf(want))
-		got, readErr := recordOfJSON(line)
+		got, readErr := recordOfJSON(line, [2]schemaChoice{})
 		if err = errors.Join(err, readErr); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", line, got, err)
 		}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/records"
 )
 
 // produceMax bounds the body of a request to produce.
@@ -24,6 +27,9 @@ type produceRequest struct {
 		Name  string  `json:"name"`
 		Value *string `json:"value"`
 	} `json:"headers"`
+	// With a Schema, one of records.SchemaChoices, the value is JSON. Message is its type, for Protobuf.
+	Schema  string `json:"schema"`
+	Message string `json:"message"`
 }
 
 // produce answers POST /ui/records. As with every POST, the admin port has refused one from another site's page.
@@ -47,8 +53,17 @@ func (b *browser) produce(w http.ResponseWriter, r *http.Request) {
 	b.serve(w, r, "write", given.Topic, given.write)
 }
 
-func (p produceRequest) write(ctx context.Context, as []kgo.Opt) (any, error) {
+func (p produceRequest) write(ctx context.Context, as []kgo.Opt, codec *records.Codec) (any, error) {
 	r := &kgo.Record{Topic: p.Topic, Key: bytesOf(p.Key), Value: bytesOf(p.Value)}
+	if p.Schema != "" || p.Message != "" {
+		encoder, err := codec.Encoder(ctx, p.Topic, records.Value, cmp.Or(p.Schema, records.Latest), p.Message)
+		if err != nil {
+			return nil, err
+		}
+		if r.Value, err = encoder.Encode(r.Value); err != nil {
+			return nil, fmt.Errorf("the value %w", err)
+		}
+	}
 	for _, h := range p.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Name, Value: bytesOf(h.Value)})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/text"
 )
@@ -70,6 +71,10 @@ type content struct {
 	Text  string `json:"text"` // hexadecimal for what is no text
 	IsHex bool   `json:"hex"`
 	Bytes int    `json:"bytes"` // of the whole, which may be longer than Text
+	// Schema says by which schema Text was decoded to JSON; Bytes is then the size of that. Problem says why bytes
+	// that name a schema were not decoded.
+	Schema  string `json:"schema,omitempty"`
+	Problem string `json:"problem,omitempty"`
 }
 
 // ServeHTTP implements http.Handler.
@@ -79,11 +84,15 @@ func (b *browser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	b.serve(w, r, "read", q.Topic, func(ctx context.Context, as []kgo.Opt) (any, error) { return read(ctx, as, q) })
+	b.serve(w, r, "read", q.Topic, func(ctx context.Context, as []kgo.Opt, codec *records.Codec) (any, error) {
+		q.Codec = codec
+		return read(ctx, as, q)
+	})
 }
 
 // serve does something to a topic with the rights of the caller, within the bounds on time and on requests at once.
-func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic string, do func(context.Context, []kgo.Opt) (any, error)) {
+func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic string,
+	do func(context.Context, []kgo.Opt, *records.Codec) (any, error)) {
 	select {
 	case b.turns <- struct{}{}:
 		defer func() { <-b.turns }()
@@ -95,11 +104,16 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic st
 	defer cancel()
 	as, err := b.options.records(r.WithContext(ctx), action, topic)
 	var answer any
+	var admin *client.Client
 	if err == nil {
-		answer, err = do(ctx, as)
+		admin, err = client.New(b.options.client(r))
+	}
+	if err == nil {
+		defer admin.Close()
+		answer, err = do(ctx, as, records.NewCodec(admin.Schemas()))
 	}
 	switch {
-	case errors.Is(err, records.ErrQuery):
+	case errors.Is(err, records.ErrQuery), errors.Is(err, records.ErrMisfit):
 		writeError(w, http.StatusBadRequest, err)
 	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, err)
@@ -158,15 +172,31 @@ func read(ctx context.Context, as []kgo.Opt, q records.Query) (page, error) {
 		found.Next = fmt.Sprintf("%d:%d", got.Next.Partition, got.Next.Offset)
 	}
 	for _, r := range got.Records {
-		found.Records = append(found.Records, recordOf(r))
+		found.Records = append(found.Records, recordOf(ctx, q.Codec, r))
 	}
 	return found, err
 }
 
-func recordOf(r *kgo.Record) record {
-	out := record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Key: contentOf(r.Key), Value: contentOf(r.Value), Headers: []header{}}
+func recordOf(ctx context.Context, codec *records.Codec, r *kgo.Record) record {
+	out := record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Headers: []header{}}
+	out.Key, out.Value = decodedContent(ctx, codec, r, records.Key), decodedContent(ctx, codec, r, records.Value)
 	for _, h := range r.Headers {
 		out.Headers = append(out.Headers, header{Name: text.Show(h.Key), Value: contentOf(h.Value)})
+	}
+	return out
+}
+
+// decodedContent is a key or a value, as JSON if it has a schema.
+func decodedContent(ctx context.Context, codec *records.Codec, r *kgo.Record, part records.Part) *content {
+	decoded, err := codec.Decode(ctx, r, part)
+	if decoded != nil {
+		out := contentOf(text.JSON(decoded.JSON))
+		out.Schema = text.Line(decoded.Schema.String())
+		return out
+	}
+	out := contentOf(*part.Of(r))
+	if err != nil && (part == records.Value || !errors.Is(err, records.ErrUnknownSchema)) { // Many keys are numbers.
+		out.Problem = text.Line(err.Error())
 	}
 	return out
 }

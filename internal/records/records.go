@@ -1,5 +1,5 @@
 // Package records reads a bounded page of a topic's records, for tools that show them. It reads as a read_committed
-// consumer does, joins no group, and commits nothing.
+// consumer does, joins no group, and commits nothing. Its Codec decodes and encodes records by a schema registry.
 package records
 
 import (
@@ -56,6 +56,8 @@ type Query struct {
 	// In limits Contains to one of Fields; "" is all.
 	In    string
 	Limit int // at least 1
+	// Codec lets Contains be found in the JSON of keys and values that have a schema, too. It may be nil.
+	Codec *Codec
 	// Until is when to stop and return what there is, with Remaining above 0. Zero is never.
 	Until time.Time
 	// Resume is the Next of the page before, for the same query.
@@ -201,7 +203,7 @@ func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 				return err
 			}
 			for _, record := range fetched {
-				isWanted := r.isWanted(record)
+				isWanted := r.isWanted(ctx, record)
 				if isWanted && r.isFull(page.Records) {
 					page.Next = &Position{s.partition, record.Offset}
 					return nil
@@ -246,14 +248,18 @@ func detach(record *kgo.Record) *kgo.Record {
 	return &kept
 }
 
-func (r *reader) isWanted(record *kgo.Record) bool {
+func (r *reader) isWanted(ctx context.Context, record *kgo.Record) bool {
 	text := []byte(r.query.Contains)
 	has := func(field string, b []byte) bool {
 		return (r.query.In == "" || r.query.In == field) && bytes.Contains(b, text)
 	}
 	inHeader := func(h kgo.RecordHeader) bool { return has("headers", []byte(h.Key)) || has("headers", h.Value) }
+	inJSON := func(part Part) bool {
+		decoded, _ := r.query.Codec.Decode(ctx, record, part) // What cannot be decoded is searched as it is shown.
+		return decoded != nil && has(string(part), decoded.JSON)
+	}
 	return len(text) == 0 || has("key", record.Key) || has("value", record.Value) ||
-		slices.ContainsFunc(record.Headers, inHeader)
+		slices.ContainsFunc(record.Headers, inHeader) || inJSON(Key) || inJSON(Value)
 }
 
 // newest takes the last records of each partition, and keeps the newest of them.

@@ -64,7 +64,8 @@ func TestAvroCompatibility(t *testing.T) {
 func TestFieldWithoutDefaultIsFoundInsideAUnion(t *testing.T) {
 	old := mustParse(t, Avro, `["null",`+record("")+`]`)
 	next := mustParse(t, Avro, `["null",`+record(`{"name":"a","type":"int"}`)+`]`)
-	if messages := Check(Backward, next, []Version{{1, old}}); len(messages) < 2 || !strings.Contains(messages[1], noDefault) {
+	messages := Check(Backward, next, []Version{{1, old}})
+	if len(messages) < 2 || !strings.Contains(messages[1], noDefault) {
 		t.Errorf("got %q", messages)
 	}
 }

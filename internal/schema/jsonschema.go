@@ -23,7 +23,7 @@ const (
 	patternsMax = 200_000
 )
 
-// jsonSchema is a JSON Schema of draft 4, 6, 7, 2019-09 or 2020-12. Without $schema it is draft 7, as for Confluent.
+// jsonSchema is a JSON Schema of draft 4, 6, 7, 2019-09 or 2020-12.
 type jsonSchema struct {
 	text string
 	root *jsonschema.Schema
@@ -41,18 +41,31 @@ type jsonLoader struct {
 	anchors      []string // locations
 }
 
+// parseJSONSchema takes a schema without $schema for draft 7, as Confluent does, unless only another draft allows it.
 func parseJSONSchema(text string, references []Reference) (*jsonSchema, error) {
 	tree, err := parseTree([]byte(text))
 	if err != nil {
 		return nil, err
 	}
+	var first error
+	for _, draft := range []*jsonschema.Draft{jsonschema.Draft7, jsonschema.Draft2020, jsonschema.Draft4} {
+		s, err := compileJSONSchema(tree, references, draft)
+		if top, _ := tree.(object); err == nil || top.get("$schema") != nil {
+			return s, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
+}
+
+func compileJSONSchema(tree any, references []Reference, draft *jsonschema.Draft) (*jsonSchema, error) {
 	l := &jsonLoader{references: references, patterns: map[string]pattern{}}
 	document, err := l.document(tree, jsonBase+"#")
 	if err != nil {
 		return nil, err
 	}
 	compiler := jsonschema.NewCompiler()
-	compiler.DefaultDraft(jsonschema.Draft7)
+	compiler.DefaultDraft(draft)
 	compiler.UseLoader(l)
 	compiler.UseRegexpEngine(l.compilePattern)
 	if err := compiler.AddResource(jsonBase, document); err != nil {

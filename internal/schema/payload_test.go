@@ -109,6 +109,8 @@ func TestInvalidPayloadsAreRefused(t *testing.T) {
 		{JSON, `{"pattern":"^\\u00e9$"}`, `"e"`, "does not match"},
 		{JSON, twice, "1", "more work"},
 		{JSON, `{"items":{"allOf":[{"$ref":"#"},{"$ref":"#"}]}}`, strings.Repeat("[", 60) + strings.Repeat("]", 60), "work"},
+		{JSON, `{"minimum":1,"exclusiveMinimum":true}`, "1", "exclusiveMinimum"},
+		{JSON, `{"$ref":"urn:a","$defs":{"a":{"$id":"urn:a","type":"null"}}}`, "1", "want null"},
 		{JSON, `{"$schema":"http://json-schema.org/draft-04/schema#","maximum":1,"exclusiveMaximum":true}`, "1", "Maximum"},
 		{JSON, `{"$schema":"https://json-schema.org/draft/2020-12/schema","prefixItems":[false]}`, "[1]", "false"},
 		{Protobuf, everyProto3, "", "message indexes"},

@@ -95,18 +95,19 @@ async function browse(query, scanned = 0, next = "") {
 }
 
 // recordOf is what the dialog holds, as the record to write.
-function recordOf({ partition, key, value, tombstone, headers }) {
+function recordOf({ partition, key, value, tombstone, headers, schema, message }) {
   const header = (line) => (line.includes("=") ? { name: line.slice(0, line.indexOf("=")), value: line.slice(line.indexOf("=") + 1) } : { name: line, value: "" });
   return {
     partition: partition === "" ? null : Number(partition), key: key || null, value: tombstone ? null : value,
-    headers: headers.split("\n").filter((line) => line.trim()).map(header),
+    headers: headers.split("\n").filter((line) => line.trim()).map(header), schema: schema.trim() || (message.trim() && "latest"), message: message.trim(),
   };
 }
 
-function produceCommand(topic, { partition, key, value, headers }) {
+function produceCommand(topic, { partition, key, value, headers, schema, message }) {
   // By default a line is a record, and a blank one is skipped. With the format %v all of the input is the value.
   const isWhole = Boolean(value) && (value.includes("\n") || !value.trim());
   const flags = [isWhole ? ["--format", "%v"] : [], value === null ? "--tombstone" : [], value === "" ? "--raw" : [], isKnown(key) ? ["--key", key] : [],
+    schema ? ["--value-schema", schema] : [], message ? ["--value-message", message] : [],
     isKnown(partition) ? ["--partition", String(partition)] : [], headers.flatMap((h) => ["--header", `${h.name}=${h.value}`])].flat();
   return `printf ${isWhole ? "%s" : "'%s\\n'"} ${shellWord(value ?? "")} | ister produce ${[topic, ...flags].map(shellWord).join(" ")}`;
 }
@@ -114,7 +115,8 @@ function produceCommand(topic, { partition, key, value, headers }) {
 function content(c) {
   if (!c) return element("span", { class: "dim" }, "none");
   const shown = c.hex ? c.text.length / 2 : new TextEncoder().encode(c.text).length;
-  return [element("code", null, c.text), c.hex && element("span", { class: "dim" }, " (hexadecimal)"), shown < c.bytes && element("span", { class: "dim" }, ` … ${bytes(c.bytes)} in all`)];
+  return [element("code", null, c.text), c.hex && element("span", { class: "dim" }, " (hexadecimal)"), shown < c.bytes && element("span", { class: "dim" }, ` … ${bytes(c.bytes)} in all`),
+    (c.schema || c.problem) && element("span", { class: "dim" }, ` (${c.schema || "not decoded: " + c.problem})`)];
 }
 
 export const actions = {
@@ -131,6 +133,8 @@ export const actions = {
     const given = await confirm({ title: "Produce a record to " + topic, goOn: "Produce it", prefix: "",
       command: (form) => produceCommand(topic, recordOf(form)),
       content: [field("key", "Key; leave it empty for none", { autocomplete: "off" }), area("value", "Value", 4), field("tombstone", "A null value (tombstone) ", { type: "checkbox" }),
+        field("schema", "Schema to encode a JSON value by", { autocomplete: "off", placeholder: "latest, an id or a subject" }),
+        field("message", "Protobuf message type", { autocomplete: "off", placeholder: "the schema's first" }),
         area("headers", "Headers, one name=value a line", 2), field("partition", "Partition", { type: "number", min: 0, max: partitions - 1, placeholder: "by the key" })] });
     if (!given) return;
     const written = await post("/ui/records", { topic, ...recordOf(given) });

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
@@ -34,6 +35,10 @@ type Host struct {
 	TLS       *tls.Config
 	Token     string
 	Clients   func() []kgo.Opt
+	// Admins lists the admin addresses of the brokers, those that are not hindered first.
+	Admins func() []string
+	// IsAttached: the cluster was there before the run, and stays.
+	IsAttached bool
 	// Outages lists the broker faults and scaling steps so far.
 	Outages func() []effect.Fault
 	// StepOf names the step that a call belongs to.
@@ -52,6 +57,8 @@ type App struct {
 	feeder    *feeder
 	sink      sink
 	copies    []*replica
+	registry  string         // the URL of the schema registry; "" if there is none
+	codec     *records.Codec // of that registry, or nil
 
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
@@ -129,6 +136,9 @@ func (a *App) connect(ctx, life context.Context, source *source) error {
 		random: mathrand.New(mathrand.NewPCG(uint64(c.Seed), 2)), seqs: map[string]int{}, sinceAbort: abortAfter,
 	}
 	a.feeder = f
+	if f.encoder, err = a.openRegistry(ctx, life, source); err != nil {
+		return err
+	}
 	ends, err := endOffsets(ctx, client, c.Input)
 	if err != nil {
 		return err
@@ -167,9 +177,11 @@ func (a *App) clientOptions() []kgo.Opt {
 
 func (a *App) openTopic(ctx context.Context) error {
 	ends, err := endOffsets(ctx, a.feeder.client, a.config.Output)
-	if err == nil {
-		a.sink, err = newTopicSink(a.config.Output, ends, a.clientOptions(), a.ledger, a.extractor)
+	if err != nil {
+		return err
 	}
+	sink, err := newTopicSink(a.config.Output, ends, a.clientOptions(), a.ledger, a.extractor)
+	a.sink, sink.codec = sink, a.codec
 	return err
 }
 
@@ -194,7 +206,9 @@ func (a *App) openCommand(ctx context.Context) {
 
 // placeholders are the values that the copies and the output command share.
 func (a *App) placeholders() map[string]string {
-	return map[string]string{"dir": a.scratch, "input": a.config.Input, "output": a.config.Output}
+	return map[string]string{
+		"dir": a.scratch, "input": a.config.Input, "output": a.config.Output, "schema_registry": a.registry,
+	}
 }
 
 // quoted returns the values as words of a shell's line.
@@ -212,6 +226,7 @@ func quoted(values map[string]string) map[string]string {
 
 func (a *App) environment(values map[string]string) []string {
 	env := append(os.Environ(), "ISTER_DIR="+a.scratch, "ISTER_INPUT="+a.config.Input, "ISTER_OUTPUT="+a.config.Output)
+	env = append(env, a.registryEnvironment()...)
 	for _, entry := range a.config.Env {
 		env = append(env, expand(entry, values))
 	}

@@ -34,6 +34,9 @@ type Config struct {
 	FirstID          int64
 	Seed             int64
 
+	InputSchema, InputMessage string
+	SchemaRegistry            string // a URL; "": the cluster's
+
 	Output, OutputCommand string
 	OutputFormat          string
 	OutputID, OutputPart  string
@@ -85,6 +88,9 @@ func (c Config) compile() (*source, extractor, error) {
 	}
 	s, err := newSource(c)
 	if err != nil {
+		return nil, x, err
+	}
+	if err := c.checkSchemas(s); err != nil {
 		return nil, x, err
 	}
 	if c.Ordered && s.id.kind == inKey {
@@ -140,7 +146,7 @@ func (c Config) checkTopics() error {
 }
 
 // placeholders are those of the program's arguments and variables.
-var placeholders = []string{"bootstrap", "copy", "dir", "input", "output"}
+var placeholders = []string{"bootstrap", "copy", "dir", "input", "output", "schema_registry"}
 
 func (c Config) checkEnvironment() error {
 	if strings.ContainsAny(c.BootstrapEnv, "=$ \t") {

@@ -18,6 +18,8 @@
 //	want.go      how many outputs an input must have
 //	feed.go      the producer of inputs
 //	output.go    the readers of outputs: a topic or a command
+//	schemas.go   inputs encoded and outputs decoded by a schema registry
+//	registry.go  the cluster's registry at one address
 //	rows.go      outputs in what a command printed
 //	ledger.go    inputs, outputs and progress by partition
 //	observe.go   the proxy's events as evidence

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
@@ -27,6 +28,7 @@ const (
 // feeder writes inputs, as fast as the rate and the ledger's windows allow.
 type feeder struct {
 	source  *source
+	encoder *records.Encoder // nil: inputs have no schema
 	ledger  *ledger
 	client  *kgo.Client
 	options []kgo.Opt // of its clients
@@ -97,6 +99,9 @@ func (f *feeder) draw() (in input, key string, err error) {
 	key = f.keys[f.random.IntN(len(f.keys))]
 	if in, err = f.source.make(draw{turn: f.turn, number: f.number, key: key, seq: f.seqs[key] + 1}); err != nil {
 		return in, key, fmt.Errorf("make an input: %w", err)
+	}
+	if in.record.Value, err = f.encoder.Encode(in.record.Value); err != nil {
+		return in, key, fmt.Errorf("input %s %w", excerpt(in.id), err)
 	}
 	f.turn++
 	in.record.Topic, in.record.Partition = f.ledger.topic, partitionOf(in.record.Key, len(f.ledger.partitions))

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/children"
@@ -40,6 +41,7 @@ type topicSink struct {
 	client    *kgo.Client
 	ledger    *ledger
 	extractor extractor
+	codec     *records.Codec // nil: there is no registry
 
 	mu   sync.Mutex
 	next map[int32]int64 // guarded by mu: the offset after the last record or transaction marker
@@ -70,7 +72,7 @@ func (s *topicSink) run(ctx context.Context) {
 		var outputs []effect.Output
 		for r := range fetches.RecordsAll() {
 			if !r.Attrs.IsControl() {
-				out := s.extractor.record(r)
+				out := s.output(ctx, r)
 				out.Position, out.At = effect.Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}, time.Now()
 				outputs = append(outputs, out)
 			}

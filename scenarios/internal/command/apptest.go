@@ -36,6 +36,7 @@ to the fewest faults that still show it.
 A copy gets these, as variables, and as placeholders in its arguments and in --env:
 
   KAFKA_BOOTSTRAP_SERVERS    {{bootstrap}}          its own plaintext address of the cluster
+  SCHEMA_REGISTRY_URL        {{schema_registry}}    the schema registry, by which outputs are decoded
   ISTER_COPY                 {{copy}}               1, 2, ...: the same after a restart, as a transactional id needs
   ISTER_DIR                  {{dir}}                an empty directory that all copies and the output command share
   ISTER_INPUT, ISTER_OUTPUT  {{input}}, {{output}}  the topics

@@ -93,6 +93,12 @@ func program(behaviour string) error {
 }
 
 func invoice(ctx context.Context, client *kgo.Client, behaviour string, r *kgo.Record) error {
+	if behaviour == "copy" {
+		if os.Getenv("SCHEMA_REGISTRY_URL") == "" || r.Value[0] != 0 {
+			return fmt.Errorf("got %q, expected the wire format and a registry", r.Value)
+		}
+		return client.ProduceSync(ctx, &kgo.Record{Topic: "invoices", Key: r.Key, Value: r.Value}).FirstErr()
+	}
 	var o order
 	if err := json.Unmarshal(r.Value, &o); err != nil {
 		return err

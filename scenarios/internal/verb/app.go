@@ -23,7 +23,7 @@ import (
 
 type appStartInputs struct {
 	App          string   `json:"app" default:"app" doc:"a name for the program, where a run has several"`
-	Command      []string `json:"command" required:"true" shell:"true" doc:"the program and its arguments; {{bootstrap}}, {{copy}}, {{dir}}, {{input}} and {{output}} are replaced"`
+	Command      []string `json:"command" required:"true" shell:"true" doc:"the program and its arguments; {{bootstrap}}, {{copy}}, {{dir}}, {{input}}, {{output}} and {{schema_registry}} are replaced"`
 	Copies       int64    `json:"copies" default:"2" min:"1" max:"32" doc:"processes of the program"`
 	BootstrapEnv string   `json:"bootstrap_env" default:"KAFKA_BOOTSTRAP_SERVERS" shell:"true" doc:"the variable that gets the bootstrap address"`
 	Env          []string `json:"env" shell:"true" doc:"more variables, as NAME=VALUE, with the same placeholders"`
@@ -40,6 +40,10 @@ type appStartInputs struct {
 	Keys     int64  `json:"keys" default:"0" min:"0" max:"100000" doc:"generated keys; 0: two for each partition"`
 	FirstID  int64  `json:"first_id" default:"1" min:"1" max:"1000000000000000" doc:"the number in the first id"`
 	Rate     int64  `json:"rate" default:"100" min:"1" max:"100000" doc:"inputs a second at most; a slow program gets fewer"`
+
+	InputSchema    string `json:"input_schema" shell:"true" doc:"encode inputs by this schema: a file (.avsc, .proto, .json), latest, an id or a subject"`
+	InputMessage   string `json:"input_message" doc:"the Protobuf message type of inputs; default: the schema's first"`
+	SchemaRegistry string `json:"schema_registry" shell:"true" doc:"the URL of the schema registry; default: the cluster's own"`
 
 	Output        string   `json:"output" doc:"the topic that it writes; created if it is missing"`
 	OutputCommand string   `json:"output_command" shell:"true" doc:"in place of output: a shell command that prints all its effects so far, one a line"`
@@ -164,6 +168,7 @@ func (in appStartInputs) config(seed int64) app.Config {
 		Name: in.App, Command: in.Command, Copies: int(in.Copies), BootstrapEnv: in.BootstrapEnv, Env: in.Env,
 		Input: in.Input, ID: in.ID, Key: in.Key, Template: in.Template, Sample: in.Sample, Keys: int(in.Keys),
 		Rate: int(in.Rate), FirstID: in.FirstID, Seed: seed,
+		InputSchema: in.InputSchema, InputMessage: in.InputMessage, SchemaRegistry: in.SchemaRegistry,
 		Output: in.Output, OutputCommand: in.OutputCommand, OutputFormat: in.OutputFormat, OutputID: in.OutputID,
 		OutputPart: in.OutputPart, FanOut: in.FanOut, Where: in.Where, Expect: effect.Expectation(in.Expect),
 		Ordered: in.Ordered, StartTimeout: in.StartTimeout, StallTimeout: in.StallTimeout, Settle: in.Settle,
@@ -240,11 +245,17 @@ func hostOf(env *Env) (app.Host, error) {
 	if err != nil {
 		return app.Host{}, err
 	}
+	_, attached := env.Cluster.(setups.Borrowed)
 	return app.Host{
 		Dir: env.Dir, Began: record.StartedAt, TLS: env.TLS, Token: env.Token, StepOf: stepOf, Say: env.Say,
 		Bootstrap: func() []string { return env.bootstrap().Addresses },
 		Clients:   func() []kgo.Opt { return env.bootstrap().Options() },
 		Outages:   func() []effect.Fault { return outagesOf(env) },
+		Admins: func() []string {
+			free, hindered := env.addresses(func(b setups.Broker) string { return b.Admin })
+			return append(free, hindered...)
+		},
+		IsAttached: attached,
 	}, nil
 }
 

@@ -97,7 +97,7 @@ func (c *testCluster) finish() {
 	})
 }
 
-func testConfig(t *testing.T, dir string, id int, ports []string, extra map[string]string) Config {
+func testConfig(t testing.TB, dir string, id int, ports []string, extra map[string]string) Config {
 	t.Helper()
 	values := map[string]string{
 		"data-dir": filepath.Join(dir, fmt.Sprint("n", id)), "broker-addr": ports[0], "admin-addr": ports[1], "raft-addr": ports[2],

@@ -109,6 +109,11 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 			out = append(out, access.Entry{Name: tool, Note: "concerns this server and runs of scenarios, which have brokers of their own"})
 			continue
 		}
+		if strings.HasPrefix(tool, "schemas_") {
+			out = append(out, access.Entry{Name: tool, Needs: []access.Permission{access.OnAny(access.Describe, access.Topic)},
+				Note: "to read; for changes see [schemas](../operate/schemas.md#acls)"})
+			continue
+		}
 		found := map[string]bool{}
 		seen := map[string]bool{}
 		for _, f := range tools[tool] {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -25,7 +26,8 @@ import (
 
 // numbered is one of a family of schemas that are all compatible, and whose records are all one int.
 func numbered(n int) client.Schema {
-	return client.Schema{Text: fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":"f%d","type":"int","default":0}]}`, n)}
+	const text = `{"type":"record","name":"R","fields":[{"name":"f%d","type":"int","default":0}]}`
+	return client.Schema{Text: fmt.Sprintf(text, n)}
 }
 
 func withID(id int32) []byte { return append(schema.AppendHeader(nil, id), 2) }
@@ -80,7 +82,8 @@ func expectAll(t *testing.T, base string, exchanges []exchange) {
 			t.Fatal(err)
 		}
 		got := fmt.Sprint(response.StatusCode, " ", string(body))
-		if beginning, isPart := strings.CutSuffix(x.answer, "..."); got != x.answer && !(isPart && strings.HasPrefix(got, beginning)) {
+		beginning, isPart := strings.CutSuffix(x.answer, "...")
+		if got != x.answer && (!isPart || !strings.HasPrefix(got, beginning)) {
 			t.Errorf("%.200s\n     got %.300s\nexpected %s", x.request, got, x.answer)
 		}
 	}
@@ -148,7 +151,8 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{`POST /subjects/s/versions {"schema":"` + strings.Repeat("x", schema.TextMaxBytes+1) + `"}`, refused(42209)},
 	})
 	writer := c.client(kgo.DefaultProduceTopic(model.SchemasTopic.Topic))
-	if err := writer.ProduceSync(c.context(), kgo.KeyStringRecord("next-id", "1")).FirstErr(); !errors.Is(err, kerr.InvalidTopicException) {
+	forged := writer.ProduceSync(c.context(), kgo.KeyStringRecord("next-id", "1"))
+	if err := forged.FirstErr(); !errors.Is(err, kerr.InvalidTopicException) {
 		t.Errorf("a client wrote to the registry's topic: %v", err)
 	}
 
@@ -169,7 +173,8 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{Effect: "allow", Principal: "User:anna", Action: "write", Resource: "topic:orders"},
 		{Effect: "allow", Principal: "User:anna", Action: "alter-configs", Resource: "topic:orders"},
 	}})
-	if _, other := root.Access.SwitchAccess(c.context(), &adminv1.SwitchAccessRequest{Enabled: true}); err != nil || other != nil {
+	_, other := root.Access.SwitchAccess(c.context(), &adminv1.SwitchAccessRequest{Enabled: true})
+	if err != nil || other != nil {
 		t.Fatal(err, other)
 	}
 	expectAll(t, base, []exchange{{"GET /schemas/ids/1", refused(40101)}})
@@ -181,7 +186,8 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{"GET /schemas/ids/3", refused(40301)},
 		{"GET /subjects/s/versions", refused(40301)},
 		{"POST /subjects/s/versions" + long, refused(40301)},
-		{`POST /subjects/orders-key/versions {"schema":"\"int\"","references":[{"name":"n","subject":"s","version":1}]}`, refused(40301)},
+		{`POST /subjects/orders-key/versions {"schema":"\"int\"","references":[{"name":"n","subject":"s","version":1}]}`,
+			refused(40301)},
 		{"DELETE /subjects/orders-value", refused(40301)},
 		{`PUT /config/orders-value {"compatibility":"FULL"}`, "200 ..."},
 		{`PUT /config {"compatibility":"NONE"}`, refused(40301)},
@@ -241,7 +247,8 @@ func TestSchemasSurviveTheirLeaderTheQuorumAndTheCluster(t *testing.T) {
 	}
 	given[id] = numbered(999).Text
 	code, message := c.produceOnce(at, "t", partition, withID(id), withID(id+1))
-	if code != kerr.InvalidRecord.Code || !strings.Contains(message, fmt.Sprint("id ", id+1)) || !strings.Contains(message, "number 1") {
+	if code != kerr.InvalidRecord.Code || !strings.Contains(message, fmt.Sprint("id ", id+1)) ||
+		!strings.Contains(message, "number 1") {
 		t.Fatal(code, message)
 	}
 
@@ -254,7 +261,8 @@ func TestSchemasSurviveTheirLeaderTheQuorumAndTheCluster(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	c.admin.Close()
-	if c.admin, err = client.New(client.Options{Endpoints: []string{last.config.AdminAddr}, RetryFor: time.Millisecond}); err != nil {
+	c.admin, err = client.New(client.Options{Endpoints: []string{last.config.AdminAddr}, RetryFor: time.Millisecond})
+	if err != nil {
 		t.Fatal(err)
 	}
 	store, _ := newStore(t)
@@ -320,18 +328,36 @@ func TestRestoreKeepsSchemaIDsOrChangesNothing(t *testing.T) {
 	}
 	id := c.register("t-value", outer)
 	c.register("other-value", numbered(2))
-	if err := c.client().ProduceSync(c.context(), &kgo.Record{Topic: "t", Value: append(withID(id), 2)}).FirstErr(); err != nil {
+	valid := &kgo.Record{Topic: "t", Value: append(withID(id), 2)}
+	if err := c.client().ProduceSync(c.context(), valid).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	store, _ := newStore(t)
 	m := c.backUp(store).Manifest
 	late := c.register("other-value", numbered(3))
+	if _, err := c.admin.Schemas().Delete(c.context(), "other-value", 1, false); err != nil {
+		t.Fatal(err)
+	}
+	// A move reads another registry by Confluent's calls alone, and has to find what an export has.
+	other, err := client.SchemasAt("http://"+c.nodes[0].config.AdminAddr+client.SchemaRegistryPath, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	walked, err := other.Export(c.context())
+	exported, failed := c.admin.Schemas().Export(c.context())
+	for i := range exported.Versions {
+		exported.Versions[i].Type = "" // Those calls leave AVRO out.
+	}
+	if err != nil || failed != nil || len(walked.Versions) != 4 || !reflect.DeepEqual(walked.Versions, exported.Versions) {
+		t.Fatal(err, failed, walked, exported)
+	}
 
 	target := newTestCluster(t, 1)
 	target.register("early", numbered(4))
 	what := backup.What{Topics: []string{"t"}}
-	_, err := backup.Restore(c.context(), target.backupOptions(store), m, what)
-	if !client.IsReason(err, client.ReasonSchemaConflict) || target.nodes[0].broker.node.Image().TopicByKafkaName("t") != nil {
+	_, err = backup.Restore(c.context(), target.backupOptions(store), m, what)
+	if !client.IsReason(err, client.ReasonSchemaConflict) ||
+		target.nodes[0].broker.node.Image().TopicByKafkaName("t") != nil {
 		t.Fatalf("got %v, expected a conflict before any topic is created", err)
 	}
 	for _, isPermanent := range []bool{false, true} {

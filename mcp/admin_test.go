@@ -29,6 +29,10 @@ var plausible = map[string]map[string]any{
 	"namespaces_create": {"name": "payments"}, "namespaces_delete": {"name": "payments"}, "diagnose_removal": {"node_id": 1},
 	"groups_describe": {"group_id": "billing"}, "groups_delete": {"group_id": "billing"},
 	"groups_reset_offsets": {"group_id": "billing", "to": "earliest"},
+
+	"schemas_get": {"id": 1}, "schemas_delete": {"subject": "s"}, "schemas_configure": {"compatibility": "FULL"},
+	"schemas_check":    {"subject": "s", "schema": `"int"`},
+	"schemas_register": {"subject": "s", "schema": `"int"`, "references": map[string]any{"n": "other:2"}},
 }
 
 // needsMore are the tools that need more than the stub of the admin API. They have tests of their own.
@@ -128,7 +132,7 @@ func TestPlansThatDoNotHold(t *testing.T) {
 // restsOnNoPlacement are planned tools whose requests carry no placement revision: what they do is the same wherever replicas are.
 var restsOnNoPlacement = map[string]bool{
 	"operations_cancel": true, "topics_alter": true, "topics_add_partitions": true, "topics_delete_records": true, "brokers_replace": true,
-	"groups_reset_offsets": true, "groups_delete": true,
+	"groups_reset_offsets": true, "groups_delete": true, "schemas_delete": true, "schemas_configure": true,
 }
 
 // TestTheClusterRefusesALatePlan: the placement changes after the plan was checked

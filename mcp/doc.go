@@ -50,6 +50,7 @@
 //	brokers.go        broker tools
 //	topics.go         topic and namespace tools
 //	groups.go         consumer group tools
+//	schemas.go        the schema registry
 //	lag.go            groups_lag; lag_reasons.go says why a group lags
 //	records.go        reading and writing records
 //	records_schemas.go  records as JSON, by their schemas

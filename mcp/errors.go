@@ -199,6 +199,9 @@ func refused(r *client.Refusal, in input) *failure {
 	}
 	repair, isKnown := repairs[r.Reason]
 	if !isKnown {
+		repair, isKnown = schemaRepairs[r.Reason]
+	}
+	if !isKnown {
 		if repair, isKnown = repairsOfKind[r.Kind]; !isKnown {
 			repair = repairsOfKind[adminv1.Refusal_INTERNAL]
 		}
@@ -270,7 +273,7 @@ func callFor(action string, on health.Subject) *fix {
 // subjectOf finds what a call was about, under the name that another tool has
 // for it.
 func subjectOf(in input, name string) map[string]any {
-	alike := [][]string{{"node_id", "broker_id"}, {"name", "namespace", "topic"}, {"operation_id"}}
+	alike := [][]string{{"node_id", "broker_id"}, {"name", "namespace", "topic"}, {"operation_id"}, {"subject"}}
 	for _, names := range alike {
 		for _, candidate := range append([]string{name}, names...) {
 			for _, n := range names {

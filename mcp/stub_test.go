@@ -46,6 +46,7 @@ func newStub(t *testing.T) *stub {
 	mux.Handle(adminv1connect.NewOperationsServiceHandler(s))
 	mux.Handle(adminv1connect.NewScalingServiceHandler(s))
 	mux.Handle(adminv1connect.NewGroupsServiceHandler(s))
+	s.serveSchemas(mux)
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/metrics" { // it has none
 			s.mu.Lock()

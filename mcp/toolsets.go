@@ -20,6 +20,7 @@ const (
 	toolsetScaling    = "scaling"
 	toolsetNamespaces = "namespaces"
 	toolsetGroups     = "groups"
+	toolsetSchemas    = "schemas"
 	toolsetDiagnose   = "diagnose"
 
 	// Of --toolsets: what is on without it, and everything.
@@ -28,11 +29,11 @@ const (
 )
 
 // Toolsets lists the toolsets that are no scenario, in the order of the list.
-var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolsetBrokers, toolsetTopics, toolsetChanges, toolsetNamespaces, toolsetGroups, toolsetDiagnose}
+var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolsetBrokers, toolsetTopics, toolsetChanges, toolsetNamespaces, toolsetGroups, toolsetSchemas, toolsetDiagnose}
 
 // optional are toolsets that are off unless they are asked for, besides those of
 // scenarios: some clients take the first 40 tools only.
-var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, toolsetGroups}
+var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, toolsetGroups, toolsetSchemas}
 
 // toolsPage is how many entries one page of a list has.
 const toolsPage = 100
@@ -72,7 +73,7 @@ type toolsetRow struct {
 var toolsetDocs = map[string]string{
 	toolsetScenario: "run scenarios and read their verdicts", toolsetCluster: "members of the cluster, and operations", toolsetScaling: "brokers that join and leave, by themselves or by stages, and upgrades", toolsetBrokers: "brokers: balance, unload, cordon",
 	toolsetTopics: "topics and their records", toolsetChanges: "change topics that are used: settings, partitions, replicas, records", toolsetNamespaces: "groups of topics", toolsetDiagnose: "what is wrong, and what is in the way",
-	toolsetGroups: "consumer groups: lag, offsets, deletion",
+	toolsetGroups: "consumer groups: lag, offsets, deletion", toolsetSchemas: "the schema registry",
 }
 
 // toolsetTools is offered only where the toolsets were not chosen by who started

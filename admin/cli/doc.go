@@ -67,6 +67,8 @@
 //	produce.go        records from the input to a topic
 //	consume.go        records of a topic to the output
 //	perf.go           perf: load on any Kafka cluster, and its figures
+//	schemas.go        schemas ...
+//	schemas_export.go schemas export and import
 //	transactions.go   transactions
 //	complete.go       shell completion of names and ids
 //

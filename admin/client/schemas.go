@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 )
 
@@ -70,9 +72,15 @@ func (s Schemas) List(ctx context.Context, prefix string, latestOnly, deleted bo
 
 // Register makes a schema the next version of a subject, unless the subject has it, and returns its id.
 func (s Schemas) Register(ctx context.Context, subject string, schema Schema, normalize bool) (int32, error) {
+	registered, err := s.RegisterVersion(ctx, subject, schema, normalize)
+	return registered.ID, err
+}
+
+// RegisterVersion is Register with the whole answer. Older registries than Ister's give only the id.
+func (s Schemas) RegisterVersion(ctx context.Context, subject string, schema Schema, normalize bool) (Schema, error) {
 	var out Schema
 	err := s.do(ctx, http.MethodPost, subjectPath(subject)+"/versions"+flag("normalize", normalize), schema, &out)
-	return out.ID, err
+	return out, err
 }
 
 // Lookup finds the version of a subject that has a schema.
@@ -98,13 +106,20 @@ func (s Schemas) Check(ctx context.Context, subject string, schema Schema) (Comp
 // Delete soft-deletes one version, or with version 0 the subject, and returns the versions that went. With permanent
 // it removes what was soft-deleted before: records with those ids cannot be decoded any more.
 func (s Schemas) Delete(ctx context.Context, subject string, version int32, permanent bool) ([]int32, error) {
-	if version == 0 {
-		var versions []int32
-		err := s.do(ctx, http.MethodDelete, subjectPath(subject)+flag("permanent", permanent), nil, &versions)
-		return versions, err
+	versions := []int32{version}
+	path, answer := subjectPath(subject), any(&versions)
+	if version != 0 {
+		path, answer = versionPath(subject, version), &versions[0]
 	}
-	err := s.do(ctx, http.MethodDelete, versionPath(subject, version)+flag("permanent", permanent), nil, &version)
-	return []int32{version}, err
+	err := s.do(ctx, http.MethodDelete, path+flag("permanent", permanent), nil, answer)
+	if IsReason(err, reasonReferenced) {
+		all, _ := s.List(ctx, "", false, permanent) // The refusal stands without the name.
+		refers := func(r SchemaReference) bool { return r.Subject == subject && (version <= 0 || r.Version == version) }
+		if i := slices.IndexFunc(all, func(s Schema) bool { return slices.ContainsFunc(s.References, refers) }); i >= 0 {
+			AsRefusal(err).Advice += fmt.Sprintf(", such as version %d of %q", all[i].Version, all[i].Subject)
+		}
+	}
+	return versions, err
 }
 
 // Level returns the compatibility level in force for a subject, or for "" that of the registry.

@@ -114,6 +114,7 @@ func (s Schemas) send(ctx context.Context, method, path string, body []byte, ans
 	endpoint := request.URL
 	if own, ok := ctx.Value(endpointKey{}).(*url.URL); ok && s.retry != nil {
 		endpoint = own
+		request.Header.Set(ActorHeader, s.retry.options.Actor)
 	}
 	where := endpoint.Scheme + "://" + endpoint.Host // without a password
 	response, err := s.http.Do(request)
@@ -129,7 +130,8 @@ func (s Schemas) send(ctx context.Context, method, path string, body []byte, ans
 		return &Unreachable{Endpoints: []string{where}, Err: err}
 	case response.StatusCode == http.StatusOK && json.Unmarshal(body, answer) == nil:
 		return nil
-	case response.StatusCode == http.StatusBadRequest && endpoint.Scheme == "http" && bytes.Contains(body, []byte("HTTPS")):
+	case response.StatusCode == http.StatusBadRequest && endpoint.Scheme == "http" &&
+		bytes.Contains(body, []byte("HTTPS")):
 		return &Unreachable{Endpoints: []string{where}, Err: errWantsTLS}
 	}
 	return schemaRefusal(where, response.StatusCode, body)
@@ -141,6 +143,7 @@ const (
 	ReasonNoSchemaRegistry = "NO_SCHEMA_REGISTRY"
 	// ReasonSchemaConflict: an id or a version that is to be imported stands for another schema.
 	ReasonSchemaConflict = "SCHEMA_CONFLICT"
+	reasonReferenced     = "SCHEMA_REFERENCED"
 )
 
 const (
@@ -163,7 +166,7 @@ var schemaErrors = map[int]Refusal{
 	422:   {Kind: adminv1.Refusal_INVALID, Reason: reasonInvalid},
 	42201: {Kind: adminv1.Refusal_INVALID, Reason: "INVALID_SCHEMA"},
 	42205: {Kind: adminv1.Refusal_PRECONDITION, Reason: "OPERATION_NOT_PERMITTED"},
-	42206: {Kind: adminv1.Refusal_PRECONDITION, Reason: "SCHEMA_REFERENCED", Advice: "delete those schemas first"},
+	42206: {Kind: adminv1.Refusal_PRECONDITION, Reason: reasonReferenced, Advice: "first delete what refers to it"},
 	42207: {Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonSchemaConflict},
 	429:   {Kind: adminv1.Refusal_EXHAUSTED, Reason: "OVERLOADED"},
 	50002: {Kind: adminv1.Refusal_UNAVAILABLE, Reason: ReasonOutcomeUnknown},

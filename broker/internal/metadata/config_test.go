@@ -84,7 +84,7 @@ func TestEverySettingHasAValidDefaultAndWords(t *testing.T) {
 // The pages of settings are made of the tables: go test ./broker/internal/metadata -run Page -rewrite
 func TestGeneratedSettingsPage(t *testing.T) {
 	checkPage(t, "topic-settings.md", "# Topic settings\n\n"+
-		"Generated from the broker's table of settings. They are Kafka's, with Kafka's names and meaning, and `flush.policy`. Set them with\n"+
+		"Generated from the broker's table of settings. They are Kafka's, with Kafka's names and meaning, and `flush.policy` and those for schemas. Set them with\n"+
 		"`ister admin topics create|alter --config NAME=VALUE` or any Kafka client. A value in brackets is the default of `non_reliable` topics.\n\n",
 		ConfigKeys)
 	checkPage(t, "group-settings.md", "# Group settings\n\n"+

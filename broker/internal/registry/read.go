@@ -188,7 +188,8 @@ func (s *State) incompatibilities(level schema.Level, c *candidate, against []Ve
 		if err != nil {
 			return nil, err
 		}
-		if messages := schema.Check(level, c.parsed, []schema.Version{{Number: int(v.Number), Schema: parsed}}); len(messages) > 0 {
+		earlier := []schema.Version{{Number: int(v.Number), Schema: parsed}}
+		if messages := schema.Check(level, c.parsed, earlier); len(messages) > 0 {
 			return messages, nil
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 )
 
-// The kinds of keys, which admin/backup reads too. A value is JSON, and null where the thing is gone. It is never a tombstone: compaction would drop
-// that, and a node that reads on after a long time would keep what was deleted.
+// The kinds of keys, which admin/backup reads too. A value is JSON, and null where the thing is gone. It is never
+// a tombstone: compaction would drop that, and a node that reads on after a long time would keep what was deleted.
 const (
 	keyMarker   = "marker"
 	keyNextID   = "next-id"

@@ -60,7 +60,8 @@ func (s *State) checkRegister(r Register, c *candidate) error {
 	}
 	switch isImport := s.Mode(r.Subject) == ModeImport; {
 	case isImport && r.ID == 0:
-		return Errorf(NotPermitted, "Subject %s is not in read-write mode: in the mode IMPORT a schema needs an id", r.Subject)
+		return Errorf(NotPermitted,
+			"Subject %s is not in read-write mode: in the mode IMPORT a schema needs an id", r.Subject)
 	case isImport:
 		return nil
 	case r.ID != 0:

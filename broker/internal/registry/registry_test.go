@@ -97,7 +97,8 @@ func TestTransitiveLevelCountsAlsoWhenOneVersionIsNamed(t *testing.T) {
 	for level, isCompatible := range map[schema.Level]bool{schema.Backward: true, schema.BackwardTransitive: false} {
 		l.must(t, set("s", Settings{Level: level}))
 		for _, version := range []int32{0, Latest, 2} {
-			if messages, err := l.Check("s", version, avro("a", "b"), false); err != nil || (len(messages) == 0) != isCompatible {
+			messages, err := l.Check("s", version, avro("a", "b"), false)
+			if err != nil || (len(messages) == 0) != isCompatible {
 				t.Errorf("%s, version %d: %v, %v", level, version, messages, err)
 			}
 		}
@@ -336,4 +337,25 @@ func FuzzValidate(f *testing.F) {
 			}
 		}
 	})
+}
+
+// BenchmarkValidate gives the time for one record of 100 bytes, in batches of 1,000.
+func BenchmarkValidate(b *testing.B) {
+	l, random := newLogged(), rand.New(rand.NewPCG(1, 2))
+	id := l.must(b, register("t-value", Definition{Text: `"string"`})).ID
+	records := make([]record.Rec, 1000)
+	for i := range records {
+		records[i].Value = fmt.Appendf(framed(id, 0xba, 1), "%016x%016x%061d", random.Uint64(), random.Uint64(), i)
+	}
+	rules := &record.Rules{Value: record.Validation{Depth: record.ValidateID}}
+	for codec, name := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
+		batch := record.BuildChecked(record.BuildOptions{Codec: record.Codec(codec)}, records...)
+		b.Run(name, func(b *testing.B) {
+			for i := 0; i < b.N; i += len(records) {
+				if _, err := l.Validate("t", rules, batch); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }

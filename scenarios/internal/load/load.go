@@ -44,6 +44,8 @@ type Config struct {
 	RunDir string
 	// Gateway, when not nil, has the producer speak another protocol.
 	Gateway *Gateway
+	// Frame, when not nil, may make a value the one field of bytes in an Avro record with a schema id.
+	Frame func(topic string, value []byte) []byte
 }
 
 // Shape is the traffic of one topic.

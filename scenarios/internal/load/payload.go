@@ -3,11 +3,14 @@ package load
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/internal/schema"
 )
 
 // payload is what one record holds: its uid, a newline, and filler that depends
@@ -35,6 +38,9 @@ func newPayload(c Config, topic string, keys []string, seq int64, size int) payl
 		state ^= state >> 7
 		state ^= state << 17
 		p.value = append(p.value, byte(state))
+	}
+	if c.Frame != nil {
+		p.value = c.Frame(topic, p.value)
 	}
 	p.crc = crc32.Checksum(p.value, castagnoli)
 	return p
@@ -72,6 +78,10 @@ func byKey() kgo.Partitioner { return kgo.StickyKeyPartitioner(nil) }
 
 // uidOf reads the uid of a record; of a foreign one it is a short excerpt.
 func uidOf(value []byte) string {
+	if _, body, isFramed := schema.Split(value); isFramed {
+		_, n := binary.Varint(body)
+		value = body[max(n, 0):]
+	}
 	uid, _, _ := bytes.Cut(value, []byte{'\n'})
 	return string(uid[:min(len(uid), 120)])
 }

@@ -25,6 +25,7 @@
 //	applications.go  clients that run during a restore
 //	backup.go        backup.*, broker.wipe, groups.position: the worst day, and after it
 //	gateways.go      cluster.gateways: the ports for the schema registry, HTTP and MQTT
+//	schemas.go       schemas.*: clients of the schema registry, and their verdict
 //	replicas.go      cluster.racks, replicas.*: on which racks replicas are, and whether they hold the same
 //	recovery.go      cluster.recover, cluster.roll
 //	topic.go         topic.*

@@ -185,6 +185,7 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 	l, err := load.Start(ctx, load.Config{
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
 		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir, Gateway: gateway,
+		Frame: owned[schemaWriters](env).frame,
 	}, env.Recorder)
 	if err != nil {
 		return loadOutputs{}, fmt.Errorf("start load %s: %w", in.ID, err)

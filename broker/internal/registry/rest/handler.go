@@ -44,6 +44,7 @@ var routes = []route{
 	{http.MethodDelete, "subjects/*/versions/*", deleteVersion},
 	{http.MethodGet, "subjects/*/versions/*/schema", getTextOfVersion},
 	{http.MethodGet, "subjects/*/versions/*/referencedby", listReferrers},
+	{http.MethodGet, "subjects/*/versions/*/referencedBy", listReferrers}, // Redpanda has this spelling too.
 	{http.MethodPost, "compatibility/subjects/*/versions", checkCompatibility},
 	{http.MethodPost, "compatibility/subjects/*/versions/*", checkCompatibility},
 

@@ -157,7 +157,8 @@ func errWrongType(wrong *json.UnmarshalTypeError) error {
 		return registry.Errorf(http.StatusUnprocessableEntity, "The body is a JSON %.50s, expected an object", wrong.Value)
 	case "schema":
 		return registry.Errorf(registry.InvalidSchema,
-			`The field "schema" is a JSON %.50s, expected a string: quote the schema, as in {"schema": "\"string\""}`, wrong.Value)
+			`The field "schema" is a JSON %.50s, expected a string: quote the schema, as in {"schema": "\"string\""}`,
+			wrong.Value)
 	}
 	return registry.Errorf(http.StatusUnprocessableEntity, "The field %q cannot be a JSON %.50s", field, wrong.Value)
 }

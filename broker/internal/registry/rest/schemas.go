@@ -23,11 +23,15 @@ type schemaAnswer struct {
 	registry.Definition
 	IsDeleted bool  `json:"deleted,omitempty"`
 	MaxID     int32 `json:"maxId,omitempty"`
+	// Subjects answers Karapace's parameter includeSubjects.
+	Subjects []string `json:"subjects,omitempty"`
 }
 
-// guid leaves a GUID out for clients that fail on fields that they do not know.
+// guid leaves a GUID out for older clients, which fail on fields that they do not know. Python's sends the first
+// header only with a body.
 func (r *request) guid(guid string) string {
-	if strings.EqualFold(r.http.Header.Get("Confluent-Accept-Unknown-Properties"), "true") {
+	if strings.EqualFold(r.http.Header.Get("Confluent-Accept-Unknown-Properties"), "true") ||
+		r.http.Header.Get("Confluent-Client-Version") != "" {
 		return guid
 	}
 	return ""
@@ -97,7 +101,8 @@ func (r *request) usersOf(state *registry.State, id int32) ([]registry.Registere
 		return nil, registry.ErrNoSchema(id)
 	}
 	first := all[0].Subject
-	if visible := slices.DeleteFunc(all, func(v registry.Registered) bool { return !r.sees(v.Subject) }); len(visible) > 0 {
+	visible := slices.DeleteFunc(all, func(v registry.Registered) bool { return !r.sees(v.Subject) })
+	if len(visible) > 0 {
 		return visible, nil
 	}
 	if err := r.authorize(access.Describe, first); err != nil {
@@ -139,7 +144,7 @@ func (r *request) stateOr(isEnough func(*registry.State) bool) (*registry.State,
 }
 
 func (r *request) schemaOfID() (schemaAnswer, error) {
-	state, users, err := r.byID(!r.flag("fetchMaxId"))
+	state, users, err := r.byID(!r.flag("fetchMaxId") && !r.flag("includeSubjects"))
 	if err != nil {
 		return schemaAnswer{}, err
 	}
@@ -147,6 +152,12 @@ func (r *request) schemaOfID() (schemaAnswer, error) {
 	if r.flag("fetchMaxId") {
 		answer.MaxID = state.MaxID()
 	}
+	for i := 0; i < len(users) && r.flag("includeSubjects"); i++ {
+		if !users[i].IsDeleted {
+			answer.Subjects = append(answer.Subjects, users[i].Subject)
+		}
+	}
+	answer.Subjects = slices.Compact(answer.Subjects)
 	return answer, err
 }
 
@@ -209,7 +220,8 @@ func listIDsOfGUID(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return paged(r, state.IDs(r.args[0]), func(id int32) any { return map[string]any{"context": defaultContext, "id": id} })
+	return paged(r, state.IDs(r.args[0]),
+		func(id int32) any { return map[string]any{"context": defaultContext, "id": id} })
 }
 
 func exportAll(r *request) (any, error) {

@@ -34,7 +34,8 @@ func getMode(r *request) (any, error) {
 		return nil, err
 	}
 	if at.Subject != "" && !r.flag("defaultToGlobal") && state.Own(at.Subject).Mode == "" {
-		return nil, registry.Errorf(registry.ModeNotSet, "Subject '%s' does not have subject-level mode configured", at.Subject)
+		return nil, registry.Errorf(registry.ModeNotSet,
+			"Subject '%s' does not have subject-level mode configured", at.Subject)
 	}
 	return registry.Settings{Mode: state.Mode(at.Subject)}, nil
 }

@@ -13,7 +13,8 @@ func listSubjects(r *request) (any, error) {
 		return nil, err
 	}
 	isDeletedOnly := r.flag("deletedOnly")
-	subjects := slices.DeleteFunc(state.Subjects(r.prefix(), isDeletedOnly || r.flag("deleted")), func(subject string) bool {
+	subjects := state.Subjects(r.prefix(), isDeletedOnly || r.flag("deleted"))
+	subjects = slices.DeleteFunc(subjects, func(subject string) bool {
 		_, gone := state.Get(subject, registry.Latest, false)
 		return isDeletedOnly && gone == nil || !r.sees(subject)
 	})
@@ -168,7 +169,8 @@ func (r *request) delete() ([]int32, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := r.change(registry.Command{Delete: &registry.Delete{SubjectVersion: at, IsPermanent: r.flag("permanent")}})
+	command := &registry.Delete{SubjectVersion: at, IsPermanent: r.flag("permanent")}
+	result, err := r.change(registry.Command{Delete: command})
 	return result.Versions, err
 }
 

@@ -198,6 +198,9 @@ func (s *State) areClosed(starts map[model.Partition]model.Offset) bool {
 func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]model.Offset) (Output, error) {
 	g := s.groups[id]
 	if id != "" && (g == nil || g.modern == nil) {
+		if g == nil && s.bytes > s.limits.StateBytesMax {
+			return Output{}, errStateFull
+		}
 		if g == nil {
 			g = s.create(id, now)
 		} else if err := s.canUpgrade(g, Share); err != nil {

@@ -13,7 +13,8 @@ func groupConfig(im *metadata.Image, name string) []configEntry {
 	out := make([]configEntry, 0, len(metadata.GroupKeys))
 	for _, key := range metadata.GroupKeys {
 		value, explicit := im.GroupSetting(name, key.Name)
-		if !explicit && slices.Contains(unlistedStreamsKeys, key.Name) {
+		// Tools copy the list to Kafka, which refuses a setting that it does not have.
+		if !explicit && (key.Name == metadata.KeyShareKeyOrder || slices.Contains(unlistedStreamsKeys, key.Name)) {
 			continue
 		}
 		var synonyms []metadata.ConfigValue

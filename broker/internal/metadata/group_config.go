@@ -71,6 +71,7 @@ const (
 	KeyShareLocksMax      = "share.partition.max.record.locks"
 	KeyShareReset         = "share.auto.offset.reset"
 	KeyShareIsolation     = "share.isolation.level"
+	KeyShareKeyOrder      = "share.key.ordering.enable"
 	KeyShareRenew         = "share.renew.acknowledge.enable"
 	KeyDeadLetterTopic    = "errors.deadletterqueue.topic.name"
 	KeyDeadLetterCopy     = "errors.deadletterqueue.copy.record.enable"
@@ -114,6 +115,8 @@ var GroupKeys = append([]ConfigKey{
 		Doc: "Milliseconds between heartbeats of share consumers."},
 	{Name: KeyShareIsolation, Type: ConfigString, Default: "read_uncommitted", Values: []string{"read_uncommitted", ReadCommitted},
 		Doc: "Whether a share group gets records of transactions that are open or were aborted."},
+	{Name: KeyShareKeyOrder, Type: ConfigBoolean, Default: "false", Values: []string{"true", "false"},
+		Doc: "Whether the records of a key are delivered one at a time, in the order of their offsets. Kafka has no such setting."},
 	{Name: KeyShareLocksMax, Type: ConfigInt, Default: "2000", Min: 100, Max: 10_000,
 		Doc: "How many records of a partition may be between the first that is not done and the last that was delivered."},
 	{Name: KeyShareLock, Type: ConfigInt, Default: "30000", Min: 1000, Max: 3_600_000,

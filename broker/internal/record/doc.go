@@ -22,6 +22,7 @@
 //	filter.go    Filter and NewGap: what compaction leaves of a batch
 //	decode.go    Decode: the records inside, for tools and tests
 //	each.go      Each: the keys and values of a batch, without keeping any
+//	walk.go      Walk and View: the records inside, one at a time and in place
 //	fields.go    Fields: the parts of a key or a value that coordinators keep
 //	since.go     FirstSince: a record by its time, without keeping any
 //	compress.go  codecs, bounded

@@ -13,11 +13,13 @@
 //   - Acknowledgements of one request are applied all or not at all.
 //   - From the start to the last record delivered there are at most Limits.LocksMax records, beside
 //     those of one batch.
+//   - With Limits.IsOrdered, a record is delivered only when it is kept that all earlier ones of its key are done.
 //
 // It reads no log, knows no clock and keeps nothing.
 //
 // Files:
 //
 //	partition.go  Partition: what is locked, done and free
+//	order.go      order per key: which records wait for an earlier one
 //	state.go      State: what is kept of it
 package share

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ type Limits struct {
 	Deliveries int           // after how many a record is given up
 	LocksMax   int           // from the start to the last record delivered
 	NoRenewal  bool          // members may not prolong their locks
+	IsOrdered  bool          // the records of a key go out one at a time, in the order of their offsets
 }
 
 // Answer is what a member says of a record, by Kafka's numbers.
@@ -70,6 +72,7 @@ type Partition struct {
 	runs    []run // from start on, without a gap
 	changed bool  // since State was called last
 	dead    []Dead
+	keys    keyIndex // empty unless limits.IsOrdered
 }
 
 // New goes on from a state with a start.
@@ -87,7 +90,11 @@ func New(limits Limits, s State) *Partition {
 }
 
 // Configure changes the settings. Locks that are held keep their times.
-func (p *Partition) Configure(limits Limits) { p.limits = limits }
+func (p *Partition) Configure(limits Limits) {
+	if p.limits = limits; !limits.IsOrdered {
+		p.keys = keyIndex{}
+	}
+}
 
 // Start is the first record that is not done.
 func (p *Partition) Start() model.Offset { return p.start }
@@ -100,20 +107,34 @@ func (p *Partition) end() model.Offset {
 	return p.start
 }
 
+// find is the place of the first run that ends at an offset or later.
+func (p *Partition) find(at model.Offset) int {
+	i, _ := slices.BinarySearchFunc(p.runs, at, func(r run, at model.Offset) int { return cmp.Compare(r.last, at) })
+	return i
+}
+
 // Next is where to read for somebody who wants records; false while nothing can be delivered.
 func (p *Partition) Next() (model.Offset, bool) {
 	for _, r := range p.runs {
 		if r.fate == Free && r.member == "" {
-			return r.first, true
+			for part := range p.unblocked(Range{r.first, r.last}) {
+				return part.First, true
+			}
 		}
 	}
-	return p.end(), int(p.end()-p.start) < p.limits.LocksMax
+	at := p.end()
+	if p.limits.IsOrdered {
+		at = min(at, p.indexed())
+	}
+	return at, at < p.windowEnd()
 }
 
 // Lock gives a member records out of what the log holds, at most as many as it wants. With isWhole,
-// a batch that was begun is given whole. Offsets between the batches hold nothing, and are done.
+// a batch that was begun is given whole. Offsets between the batches hold nothing, and are done. With IsOrdered it gives
+// only records that Index was told of.
 func (p *Partition) Lock(now time.Time, member Member, batches []Range, most int, isWhole bool) []Locked {
 	var out []Locked
+	defer p.tidy()
 	for _, b := range batches {
 		if most <= 0 || b.First >= p.end() && int(p.end()-p.start) >= p.limits.LocksMax {
 			break
@@ -125,43 +146,48 @@ func (p *Partition) Lock(now time.Time, member Member, batches []Range, most int
 		if end := p.end(); b.Last >= end {
 			p.runs = append(p.runs, run{first: end, last: b.Last})
 		}
-		want := most
-		if isWhole {
-			want = int(b.Last - b.First + 1)
-		}
-		if suspect, portion, ok := p.suspect(b); ok {
-			out = append(out, p.lockIn(now, member, Range{b.First, suspect.First - 1}, want)...)
-			if len(out) == 0 {
-				out = p.lockIn(now, member, suspect, min(want, portion))
+		size := int(b.Last - b.First + 1)
+		for part := range p.unblocked(b) {
+			want := most
+			if isWhole {
+				want = size
 			}
-			break
+			if suspect, portion, ok := p.suspect(part, size); ok {
+				out = append(out, p.lockIn(now, member, Range{part.First, suspect.First - 1}, want)...)
+				if len(out) == 0 {
+					out = p.lockIn(now, member, suspect, min(want, portion))
+				}
+				return out
+			}
+			got := p.lockIn(now, member, part, want)
+			for _, l := range got {
+				most -= int(l.Last - l.First + 1)
+			}
+			out = append(out, got...)
 		}
-		got := p.lockIn(now, member, b, want)
-		for _, l := range got {
-			most -= int(l.Last - l.First + 1)
-		}
-		out = append(out, got...)
 	}
-	p.tidy()
 	return out
 }
 
 // suspect finds the first free run of a batch that has used up half of its deliveries. One of its records may end every
 // member that gets it, and must not take its neighbours along. So the portion, which is how many records a member may
 // get at once, is halved with each delivery, and the last delivery is of one record alone.
-func (p *Partition) suspect(batch Range) (found Range, portion int, ok bool) {
+func (p *Partition) suspect(batch Range, size int) (found Range, portion int, ok bool) {
 	limit := p.limits.Deliveries
 	threshold := max(2, (limit+1)/2)
-	for _, r := range p.runs {
+	for _, r := range p.runs[p.find(batch.First):] {
+		if r.first > batch.Last {
+			break
+		}
 		n := int(r.deliveries)
-		if r.last < batch.First || r.first > batch.Last || r.fate == Done || r.member != "" || n < threshold {
+		if r.fate == Done || r.member != "" || n < threshold {
 			continue
 		}
 		found = Range{max(r.first, batch.First), min(r.last, batch.Last)}
 		if n >= limit-1 {
 			return found, 1, true
 		}
-		return found, max(1, int(batch.Last-batch.First+1)>>(n-threshold+1)), true
+		return found, max(1, size>>(n-threshold+1)), true
 	}
 	return Range{}, 0, false
 }
@@ -197,8 +223,9 @@ func (p *Partition) nothing(r Range) {
 		p.runs = append(p.runs, run{first: end, last: r.Last})
 	}
 	p.each(r, func(r *run) {
-		if r.member == "" {
+		if r.member == "" && r.fate != Done {
 			r.fate = Done
+			p.changed = p.changed || p.limits.IsOrdered // its key is free once that is kept
 		}
 	})
 	p.tidy()
@@ -206,9 +233,9 @@ func (p *Partition) nothing(r Range) {
 
 func (p *Partition) lockIn(now time.Time, member Member, within Range, most int) []Locked {
 	var out []Locked
-	for i := 0; i < len(p.runs) && most > 0 && within.First <= within.Last; i++ {
+	for i := p.find(within.First); i < len(p.runs) && most > 0 && within.First <= within.Last; i++ {
 		r := p.runs[i]
-		if r.last < within.First || r.fate == Done || r.member != "" {
+		if r.fate == Done || r.member != "" {
 			continue
 		}
 		if r.first > within.Last {
@@ -247,10 +274,7 @@ func (p *Partition) cut(i int, first, last model.Offset) int {
 
 // each calls a function for every run in a range, cut to it.
 func (p *Partition) each(within Range, change func(*run)) {
-	for i := 0; i < len(p.runs) && p.runs[i].first <= within.Last; i++ {
-		if p.runs[i].last < within.First {
-			continue
-		}
+	for i := p.find(within.First); i < len(p.runs) && p.runs[i].first <= within.Last; i++ {
 		i = p.cut(i, max(p.runs[i].first, within.First), min(p.runs[i].last, within.Last))
 		change(&p.runs[i])
 	}
@@ -311,8 +335,8 @@ func (p *Partition) judge(member Member, a Acknowledgement, before model.Offset)
 		return refusal.New(refusal.InvalidRecordState, "acknowledgement", "the group may not prolong locks",
 			"set share.renew.acknowledge.enable=true for it")
 	}
-	for _, r := range p.runs {
-		if r.last >= a.First && r.first <= a.Last && r.member != member {
+	for i := p.find(a.First); i < len(p.runs) && p.runs[i].first <= a.Last; i++ {
+		if p.runs[i].member != member {
 			return errNotLocked(a)
 		}
 	}
@@ -357,6 +381,31 @@ func (p *Partition) free(r *run) {
 // Leave frees what a member has locked. It reports whether others can have anything.
 func (p *Partition) Leave(member Member) bool {
 	return p.freeIf(func(r *run) bool { return r.member == member })
+}
+
+// GiveBack frees what a member has locked from an offset on, as if it had never been delivered. It reports whether
+// there was anything.
+func (p *Partition) GiveBack(member Member, from model.Offset) bool {
+	freed := false
+	p.each(Range{from, max(from, p.end())}, func(r *run) {
+		if r.member == member {
+			r.member, r.until, freed = "", time.Time{}, true
+			r.deliveries--
+		}
+	})
+	p.tidy()
+	return freed
+}
+
+// Holds reports whether a member has a record locked.
+func (p *Partition) Holds(member Member, at model.Offset) bool {
+	i := p.find(at)
+	return at >= p.start && i < len(p.runs) && p.runs[i].member == member
+}
+
+// HasLocks reports whether any record is locked.
+func (p *Partition) HasLocks() bool {
+	return slices.ContainsFunc(p.runs, func(r run) bool { return r.member != "" })
 }
 
 // Tick ends the locks whose time is over.

@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // What share groups know of partitions is kept by their coordinator, for the leaders of those
@@ -108,6 +109,18 @@ func (c *Coordinator) startShared(ctx context.Context, r shareReset) (struct{}, 
 	return struct{}{}, c.change(ctx, r.Group, func(s *group.State, now time.Time) (group.Output, error) {
 		return s.SetShareStarts(now, r.Group, starts)
 	})
+}
+
+// EnsureShareGroup creates a share group that does not exist, for consumers that never join it.
+func (c *Coordinator) EnsureShareGroup(ctx context.Context, id group.ID) error {
+	node, err := c.GroupCoordinator(ctx, id)
+	if err != nil {
+		return err
+	}
+	if _, err = ask(ctx, c, node, startShared, shareReset{Group: id}); refusal.Is(err, refusal.GroupNotEmpty) {
+		return nil
+	}
+	return err
 }
 
 func (c *Coordinator) resetShare(ctx context.Context, o group.Overview, im *metadata.Image, changes []group.Changed) error {

@@ -211,8 +211,12 @@ func useBatches(records []byte, from model.Offset, within share.Range, use func(
 			continue
 		}
 		decoded, err := record.Decode(append([]byte(nil), batch...), unpackedBytesMax) // it outlives the read
-		if err != nil {
+		if err != nil && !record.IsIntact(batch) {
 			return from, err
+		}
+		// A batch that its producer has broken stays so. Its letters only say where the records were.
+		for at := max(h.BaseOffset, within.First); err != nil && at <= min(h.LastOffset(), within.Last); at++ {
+			decoded = append(decoded, record.Rec{Offset: at})
 		}
 		for _, r := range decoded {
 			if r.Offset >= within.First && r.Offset <= within.Last {

@@ -10,11 +10,15 @@
 //     the coordinator knows the newest leader epoch.
 //   - When an operator changes the position of a group, its coordinator has the leader drop what it holds. In case
 //     that call is lost, a leader also asks the coordinator before it delivers to a member that is new to it.
+//   - With order per key it asks before every delivery, so that a replaced leader delivers no record after the next
+//     leader has delivered its successor.
 //
 // Files:
 //
 //	sharing.go    Sharing: kafka.Shares
 //	partition.go  partition: one that a group reads here, and how its state is kept
 //	fetch.go      reading and locking
+//	keys.go       reading the keys of records, for order per key
+//	receiver.go   consumers without a session, which package queue speaks for
 //	dead.go       records that were given up
 package leader

@@ -21,9 +21,9 @@ import (
 func (s *Sharing) FetchShares(ctx context.Context, who kafka.ShareMember, req *kafka.ShareFetch) kafka.ShareFetched {
 	until := time.Now().Add(req.MaxWait)
 	for {
-		out, isWorth := s.fetchOnce(ctx, who, req, until)
-		if isWorth || ctx.Err() != nil || !time.Now().Before(until) {
-			return out
+		out := s.fetchOnce(ctx, who, req, "", until)
+		if len(out.Partitions) > 0 || ctx.Err() != nil || !time.Now().Before(until) {
+			return out.ShareFetched
 		}
 		if out.Release != nil {
 			out.Release()
@@ -32,11 +32,17 @@ func (s *Sharing) FetchShares(ctx context.Context, who kafka.ShareMember, req *k
 	}
 }
 
+// fetched is the outcome of one read.
+type fetched struct {
+	kafka.ShareFetched
+	hasMore bool // the log holds more that the group can go on with
+}
+
 // fetchOnce reads what the member can have, and waits for records until a time, or until others give
-// some up. It reports whether there is anything to tell.
+// some up. Reset is as in Source.
 func (s *Sharing) fetchOnce(
-	ctx context.Context, who kafka.ShareMember, req *kafka.ShareFetch, until time.Time,
-) (out kafka.ShareFetched, isWorth bool) {
+	ctx context.Context, who kafka.ShareMember, req *kafka.ShareFetch, reset string, until time.Time,
+) (out fetched) {
 	waiting, wake := context.WithCancel(ctx)
 	defer wake()
 	w := &waiter{wake: wake}
@@ -45,7 +51,7 @@ func (s *Sharing) fetchOnce(
 	var from []*partition
 	isUnverified := false
 	for _, id := range req.Partitions {
-		p, err := s.open(who, id)
+		p, err := s.openFrom(who, id, reset)
 		if err == nil {
 			err = p.ready(ctx)
 		}
@@ -70,15 +76,16 @@ func (s *Sharing) fetchOnce(
 		if len(out.Partitions) == 0 {
 			_ = sleep.For(waiting, reads.MaxWait)
 		}
-		return out, len(out.Partitions) > 0
+		return out
 	}
 	got := s.cfg.Log.Fetch(waiting, reads)
 	out.Release = got.Release
-	errs := confirmAll(ctx, from, got.Partitions)
+	errs := confirmAll(ctx, from, got.Partitions, req.RecordsMax > 0)
 	now, left := time.Now(), req.RecordsMax
 	for i, p := range from {
 		if errs[i] != nil {
 			out.Partitions = append(out.Partitions, kafka.SharePartition{ID: p.id, Err: errs[i]})
+			out.hasMore = out.hasMore || errors.Is(errs[i], errMoved)
 			continue
 		}
 		one := p.lock(now, who.Member, reads.Partitions[i].Offset, got.Partitions[i], left, !req.IsStrict)
@@ -88,6 +95,7 @@ func (s *Sharing) fetchOnce(
 		if one.Err != nil || len(one.Locked) > 0 {
 			out.Partitions = append(out.Partitions, one)
 		}
+		out.hasMore = out.hasMore || errors.Is(one.Err, errMoved) || p.hasMore(got.Partitions[i], reads.Committed)
 	}
 	// A state that became void meanwhile is loaded anew by the next attempt, of which the member need not know.
 	out.Partitions = slices.DeleteFunc(out.Partitions, func(p kafka.SharePartition) bool {
@@ -96,7 +104,7 @@ func (s *Sharing) fetchOnce(
 	if len(out.Partitions) == 0 && isBeyondEnd(reads.Partitions, got.Partitions) {
 		_ = sleep.For(waiting, min(tickInterval, time.Until(until)))
 	}
-	return out, len(out.Partitions) > 0
+	return out
 }
 
 // isBeyondEnd reports whether a read began after the end of its log. The log refuses that without waiting for records.
@@ -110,22 +118,13 @@ func isBeyondEnd(asked []dataapi.FetchPartition, read []dataapi.FetchResult) boo
 }
 
 // confirmAll returns why records that were read may not be delivered, for each partition.
-func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResult) []error {
+func confirmAll(ctx context.Context, from []*partition, read []dataapi.FetchResult, isDelivery bool) []error {
 	errs, writes := make([]error, len(from)), make([]*write, len(from))
 	for i, p := range from {
-		writes[i] = p.confirm(len(read[i].Records) > 0)
+		writes[i] = p.confirm(isDelivery && len(read[i].Records) > 0)
 	}
 	for i, w := range writes {
-		if w == nil {
-			continue
-		}
-		select {
-		case <-w.done:
-			errs[i] = w.err
-		case <-ctx.Done():
-			errs[i] = ctx.Err()
-		}
-		switch {
+		switch errs[i] = w.wait(ctx); {
 		case refusal.Is(errs[i], refusal.FencedShareState), refusal.Is(errs[i], refusal.FencedLeaderEpoch):
 			errs[i] = errMoved
 		case errs[i] != nil && refusal.As(errs[i]) == nil:
@@ -155,6 +154,15 @@ func (p *partition) next() (at model.Offset, ok bool) {
 	return at, ok
 }
 
+// hasMore reports whether another read would find records, as far as the last one tells.
+func (p *partition) hasMore(read dataapi.FetchResult, isCommitted bool) bool {
+	at, ok := p.next()
+	if isCommitted {
+		return ok && at < read.LastStable
+	}
+	return ok && at < read.HighWatermark
+}
+
 // lock gives a member what it can have of records that were read from an offset on.
 func (p *partition) lock(
 	now time.Time, member share.Member, from model.Offset, read dataapi.FetchResult, most int, isWhole bool,
@@ -175,6 +183,7 @@ func (p *partition) lock(
 		out.Err = err
 		return out
 	}
+	p.index(from, batches)
 	out.Err = p.do(func(state *share.Partition) (bool, error) {
 		out.Locked = state.Lock(now, member, batches.ranges, most, isWhole)
 		state.Pass(batches.marks, batches.ranges)
@@ -190,7 +199,9 @@ func (p *partition) lock(
 type batches struct {
 	ranges []share.Range
 	marks  []share.Range // markers, records of aborted transactions, and offsets that compaction left empty
-	ends   []int         // of each of the ranges, in all
+	starts []int         // of each of the ranges, in all
+	ends   []int
+	last   model.Offset // of the last whole batch
 	all    []byte
 }
 
@@ -206,12 +217,13 @@ func rangesOf(from model.Offset, records []byte, aborted []dataapi.Aborted) (bat
 			}
 			return out, err
 		}
+		start := len(records) - len(rest)
 		rest = after
 		r := share.Range{First: h.BaseOffset, Last: h.LastOffset()}
 		if from < r.First {
 			out.marks = append(out.marks, share.Range{First: from, Last: r.First - 1})
 		}
-		from = r.Last + 1
+		from, out.last = r.Last+1, r.Last
 		for len(aborted) > 0 && aborted[0].First <= r.Last {
 			void[aborted[0].Producer] = true
 			aborted = aborted[1:]
@@ -224,9 +236,13 @@ func rangesOf(from model.Offset, records []byte, aborted []dataapi.Aborted) (bat
 			continue
 		}
 		out.ranges, out.ends = append(out.ranges, r), append(out.ends, len(records)-len(rest))
+		out.starts = append(out.starts, start)
 	}
 	return out, nil
 }
+
+// batch returns the batch of one of the ranges.
+func (b batches) batch(i int) []byte { return b.all[b.starts[i]:b.ends[i]] }
 
 // between returns the batches that hold the offsets from first to last.
 func (b batches) between(first, last model.Offset) []byte {

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -24,12 +25,15 @@ type partition struct {
 	key
 	owner *Sharing
 	epoch model.LeaderEpoch // in which it was loaded; the coordinator knows this leader by it
+	reset string            // as in Source
 	// loaded is closed when state can be used, or err says why it never will.
 	loaded chan struct{}
 	err    error
 
 	members map[share.Member]bool // that have it in a session; guarded by owner.mu
 	latest  model.LeaderEpoch     // the newest in which it was used; guarded by owner.mu
+	// receiversUntil is when receivers cease to be one of the members; guarded by owner.mu.
+	receiversUntil time.Time
 
 	mu      sync.Mutex // guards everything below; not held while anything is asked
 	state   *share.Partition
@@ -53,6 +57,19 @@ type write struct {
 	err  error
 }
 
+// wait returns the outcome of a write. A nil one had nothing to keep.
+func (w *write) wait(ctx context.Context) error {
+	if w == nil {
+		return nil
+	}
+	select {
+	case <-w.done:
+		return w.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // confirmedMax is how long a leader delivers without hearing from the group's coordinator. It may have been
 // replaced without knowing it, as when its disk hangs, and would deliver what others have accepted.
 const confirmedMax = 2 * time.Second
@@ -66,7 +83,9 @@ const keepTimeout = 5 * time.Second
 func (p *partition) limits() share.Limits {
 	im := p.owner.cfg.Control.Image()
 	renewal, _ := im.GroupSetting(string(p.group), metadata.KeyShareRenew)
+	order, _ := im.GroupSetting(string(p.group), metadata.KeyShareKeyOrder)
 	return share.Limits{
+		IsOrdered:  order == "true",
 		NoRenewal:  renewal == "false",
 		Lock:       im.GroupDuration(string(p.group), metadata.KeyShareLock),
 		Deliveries: im.GroupNumber(string(p.group), metadata.KeyShareDeliveries),
@@ -103,6 +122,7 @@ func (p *partition) load() {
 // begin finds where a group begins that never read the partition.
 func (p *partition) begin(ctx context.Context) (model.Offset, error) {
 	reset, _ := p.owner.cfg.Control.Image().GroupSetting(string(p.group), metadata.KeyShareReset)
+	reset = cmp.Or(p.reset, reset)
 	at := dataapi.TimestampLatest
 	if age, isAge := metadata.ResetAge(reset); isAge {
 		at = time.Now().Add(-age).UnixMilli()
@@ -149,18 +169,7 @@ func (p *partition) do(change func(*share.Partition) (freed bool, err error)) er
 }
 
 // keep returns once all that happened so far is kept.
-func (p *partition) keep(ctx context.Context) error {
-	w := p.save()
-	if w == nil {
-		return nil
-	}
-	select {
-	case <-w.done:
-		return w.err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (p *partition) keep(ctx context.Context) error { return p.save().wait(ctx) }
 
 // save has what happened kept by the next write; nil when nothing did.
 func (p *partition) save() *write {
@@ -192,10 +201,11 @@ func (p *partition) isUnverified() bool {
 }
 
 // confirm has the state kept again when a member has come since the coordinator last answered, or when there are
-// records to deliver and that was long ago. Otherwise it returns nil.
+// records to deliver and that was long ago or the group has order per key. Otherwise it returns nil.
 func (p *partition) confirm(hasRecords bool) *write {
 	p.mu.Lock()
-	isOld := p.gone == nil && (p.verified != p.arrivals || hasRecords && time.Since(p.confirmed) > confirmedMax)
+	isDue := p.state.IsOrdered() || time.Since(p.confirmed) > confirmedMax
+	isOld := p.gone == nil && (p.verified != p.arrivals || hasRecords && isDue)
 	if isOld {
 		p.state.Unkept(nil)
 	}
@@ -231,16 +241,17 @@ func (p *partition) write() {
 		if w.err != nil {
 			p.failed(w.err, dead)
 		} else {
-			p.succeeded(began, arrivals)
+			p.succeeded(began, arrivals, state)
 		}
 		close(w.done)
 	}
 }
 
-func (p *partition) succeeded(began time.Time, arrivals int) {
-	p.mu.Lock()
-	p.confirmed, p.verified = began, arrivals
-	p.mu.Unlock()
+func (p *partition) succeeded(began time.Time, arrivals int, kept share.State) {
+	_ = p.do(func(state *share.Partition) (bool, error) {
+		p.confirmed, p.verified = began, arrivals
+		return state.Kept(kept), nil
+	})
 }
 
 func (p *partition) countGivenUp(dead []share.Dead) {
@@ -275,6 +286,22 @@ func (p *partition) isLedHere() bool {
 func (p *partition) void() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.end()
+}
+
+// voidIfIdle is void unless a record is locked or a change is not kept yet.
+func (p *partition) voidIfIdle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state != nil && p.gone == nil && (p.state.HasLocks() || p.state.IsChanged() || p.writing) {
+		return false
+	}
+	p.end()
+	return true
+}
+
+// end is void under the lock.
+func (p *partition) end() {
 	p.gone = errMoved
 	for w := range p.waiting {
 		w.wake()

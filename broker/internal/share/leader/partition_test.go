@@ -83,7 +83,7 @@ func TestLeaderThatItsCoordinatorDoesNotAnswerDeliversNothing(t *testing.T) {
 	p := &partition{key: key{group: "g", id: model.Partition{}}, owner: s, waiting: map[*waiter]struct{}{}, confirmed: time.Now()}
 	p.state = share.New(share.Limits{Deliveries: 5, LocksMax: 100}, share.State{})
 	ask := func() error {
-		return confirmAll(t.Context(), []*partition{p}, []dataapi.FetchResult{{Records: []byte("some")}})[0]
+		return confirmAll(t.Context(), []*partition{p}, []dataapi.FetchResult{{Records: []byte("some")}}, true)[0]
 	}
 	kept.err = errors.New("no answer")
 	if err := ask(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/kafka"
@@ -53,6 +54,8 @@ type Config struct {
 	Log     Log
 	States  States
 	Peers   Peers
+	// Memory is what reads for receivers are charged to. nil: no bound.
+	Memory *budget.Budget
 	// OnGivenUp is told of records that a group gave up. nil: nobody.
 	OnGivenUp func(isRejected bool, records int)
 	Logger    *slog.Logger // nil: silent
@@ -67,6 +70,8 @@ type Sharing struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+	// unpackers is a semaphore of unpackersMax.
+	unpackers chan struct{}
 
 	mu         sync.Mutex // guards partitions and their members; taken before a partition's own
 	partitions map[key]*partition
@@ -86,7 +91,7 @@ var (
 // Start returns one that serves.
 func Start(cfg Config) *Sharing {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	s := &Sharing{cfg: cfg, partitions: map[key]*partition{}}
+	s := &Sharing{cfg: cfg, partitions: map[key]*partition{}, unpackers: make(chan struct{}, unpackersMax)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.answerPeers()
 	cfg.States.OnShareReset(s.drop)
@@ -102,13 +107,33 @@ func (s *Sharing) Close() {
 // open finds a partition that a group reads here, and loads it if need be. The member has it until
 // EndShares.
 func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, error) {
+	return s.openFrom(who, id, "")
+}
+
+// leaderEpoch is the epoch in which this node leads a partition.
+func (s *Sharing) leaderEpoch(id model.Partition) (model.LeaderEpoch, error) {
 	self, _ := s.cfg.Control.Self()
 	state := s.cfg.Control.Image().Partition(id)
 	if state == nil {
-		return nil, refusal.New(refusal.PartitionNotFound, id.String(), "there is no such partition", "look at the metadata again")
+		return 0, refusal.New(refusal.PartitionNotFound, id.String(), "there is no such partition", "look at the metadata again")
 	}
 	if state.Leader != self {
-		return nil, errNotLeader
+		return 0, errNotLeader
+	}
+	return state.LeaderEpoch, nil
+}
+
+// standsIn reports whether the locks stand in an epoch. In the very next one no other node can have led in between.
+func (p *partition) standsIn(epoch model.LeaderEpoch) bool { return epoch <= p.latest+1 }
+
+// openFrom is open with a reset as in Source.
+func (s *Sharing) openFrom(who kafka.ShareMember, id model.Partition, reset string) (*partition, error) {
+	epoch, err := s.leaderEpoch(id)
+	if err != nil {
+		return nil, err
+	}
+	if isReceiver(who.Member) {
+		who.Member = receivers
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,14 +142,13 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 	}
 	k := key{who.Group, id}
 	p := s.partitions[k]
-	// In the very next epoch no other node can have led in between, so the locks stand.
-	if p != nil && (state.LeaderEpoch > p.latest+1 || p.hasFailed()) {
+	if p != nil && (!p.standsIn(epoch) || p.hasFailed()) {
 		p.void()
 		p = nil
 	}
 	if p == nil {
 		p = &partition{
-			key: k, owner: s, epoch: state.LeaderEpoch, loaded: make(chan struct{}),
+			key: k, owner: s, epoch: epoch, reset: reset, loaded: make(chan struct{}),
 			members: map[share.Member]bool{}, waiting: map[*waiter]struct{}{},
 		}
 		s.partitions[k] = p
@@ -134,7 +158,10 @@ func (s *Sharing) open(who kafka.ShareMember, id model.Partition) (*partition, e
 		p.arrivals++
 		p.mu.Unlock()
 	}
-	p.members[who.Member], p.latest = true, max(p.latest, state.LeaderEpoch)
+	if who.Member == receivers && !p.members[receivers] {
+		p.receiversUntil = time.Now().Add(receiversStay)
+	}
+	p.members[who.Member], p.latest = true, max(p.latest, epoch)
 	if !s.ticking {
 		s.ticking = true
 		s.work.Go(s.tick)
@@ -155,10 +182,13 @@ func (s *Sharing) drop(id group.ID, partitions []model.Partition) {
 }
 
 // hasFailed reports a partition that could not be loaded, so that another attempt is due.
-func (p *partition) hasFailed() bool {
+func (p *partition) hasFailed() bool { return p.isLoaded() && p.err != nil }
+
+// isLoaded reports that loading has ended, well or not.
+func (p *partition) isLoaded() bool {
 	select {
 	case <-p.loaded:
-		return p.err != nil
+		return true
 	default:
 		return false
 	}
@@ -176,14 +206,16 @@ func (s *Sharing) forget(p *partition) {
 func (s *Sharing) tick() {
 	for now := range sleep.Every(s.ctx, tickInterval) {
 		for _, p := range s.all() {
+			s.endReceivers(p, now)
 			if p.err != nil {
 				s.forgetUnused(p)
 				continue
 			}
 			limits := p.limits()
 			_ = p.do(func(state *share.Partition) (bool, error) {
+				isUnblocked := state.IsOrdered() && !limits.IsOrdered
 				state.Configure(limits)
-				return state.Tick(now), nil
+				return state.Tick(now) || isUnblocked, nil
 			})
 			if p.save() == nil {
 				s.forgetUnused(p)
@@ -209,10 +241,8 @@ func (s *Sharing) all() []*partition {
 	defer s.mu.Unlock()
 	out := make([]*partition, 0, len(s.partitions))
 	for _, p := range s.partitions {
-		select {
-		case <-p.loaded:
+		if p.isLoaded() {
 			out = append(out, p)
-		default:
 		}
 	}
 	return out
@@ -274,10 +304,20 @@ func (s *Sharing) EndShares(who kafka.ShareMember, partitions []model.Partition)
 	}
 }
 
+// endReceivers takes receivers out of the members of a partition when their time is over. Their locks hold on.
+func (s *Sharing) endReceivers(p *partition, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now.After(p.receiversUntil) {
+		delete(p.members, receivers)
+	}
+}
+
+// forgetUnused also voids the partition, since a fetch that has opened it may be under way and must lock nothing in it.
 func (s *Sharing) forgetUnused(p *partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.partitions[p.key] == p && len(p.members) == 0 {
+	if s.partitions[p.key] == p && len(p.members) == 0 && p.voidIfIdle() {
 		delete(s.partitions, p.key)
 	}
 }

@@ -54,6 +54,8 @@
 //	accepted-once         what a share group has accepted is not delivered to it again, and in the end
 //	                      it has accepted every acknowledged record
 //	deliveries-bound      no record is delivered to a share group more often than its limit says
+//	key-order             with order per key, a record is delivered after the one before it was accepted, and never
+//	                      after a later one
 //	transactions-whole    readers of committed records see all of a transaction or nothing,
 //	                      by how its end was answered
 //	aborted-hidden        and at no time anything else
@@ -87,6 +89,7 @@
 //	members.go        a consumer group of the classic protocol, and what it was promised
 //	consumers.go      one whose partitions the coordinator assigns
 //	shares.go         a share group
+//	shares_order.go   its order per key
 //	backup.go         backups during the faults, and a restore into another cluster
 //	backup_store.go         a store that fails, is slow and lists in any order
 //	backup_applications.go  the clients that run during the restore

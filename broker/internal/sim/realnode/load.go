@@ -259,6 +259,8 @@ func (l *load) send(s *stream) {
 			r := &kgo.Record{Topic: s.topic, Partition: s.partition, Timestamp: time.Now().Add(s.ahead), Value: []byte(strconv.Itoa(number) + " " + padding)}
 			if s.compacted {
 				r = keyedRecord(r, number)
+			} else if s.topic == keptTopic && l.cluster.hasKeyOrder() {
+				r.Key = shareKey(number)
 			}
 			s.producer.Produce(l.cluster.ctx, r, func(r *kgo.Record, err error) { l.answered(s, number, r.Offset, err) })
 		}

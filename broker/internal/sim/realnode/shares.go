@@ -51,10 +51,11 @@ type shares struct {
 	limit   int16 // of deliveries
 	work    sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	fates map[int32]map[int64]*fate
-	lives int
-	takes int // ranges of records that were delivered
+	mu     sync.Mutex // guards what follows
+	fates  map[int32]map[int64]*fate
+	fronts map[partitionKey]keyFront // nil without order per key
+	lives  int
+	takes  int // ranges of records that were delivered
 }
 
 // fate is what is known of a record that was delivered.
@@ -68,6 +69,9 @@ func newShares(l *load, id string) *shares {
 	g := &shares{cluster: l.cluster, load: l, topic: t.ID, id: id, limit: shareDeliveries, fates: map[int32]map[int64]*fate{}}
 	if l.cluster.setup.Seed%fewDeliveriesEvery == 0 {
 		g.limit = shareDeliveriesFew
+	}
+	if l.cluster.hasKeyOrder() {
+		g.fronts = map[partitionKey]keyFront{}
 	}
 	for i := range t.Partitions {
 		g.fates[int32(i)] = map[int64]*fate{}
@@ -93,6 +97,7 @@ func (g *shares) live(isOver func() bool) {
 		metadata.KeyShareLock:       strconv.FormatInt(shareLock.Milliseconds(), 10),
 		metadata.KeyShareSession:    strconv.FormatInt(modernSession.Milliseconds(), 10),
 		metadata.KeyShareDeliveries: strconv.Itoa(int(g.limit)),
+		metadata.KeyShareKeyOrder:   strconv.FormatBool(g.fronts != nil),
 	}, isOver) {
 		return
 	}
@@ -228,6 +233,9 @@ func (m *sharer) fetch(node model.NodeID, s *shareSession) bool {
 				if a := m.group.delivered(m.id, p.Partition, r, sent); a.answer != 0 {
 					s.said[p.Partition] = append(s.said[p.Partition], a)
 				}
+			}
+			if m.group.fronts != nil {
+				m.group.judgeOrder(&p, sent)
 			}
 		}
 	}

@@ -158,7 +158,7 @@ func (n *testNode) stop(t *testing.T) {
 	n.broker = nil
 }
 
-func eventually(t *testing.T, what string, condition func() bool) {
+func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.NewTimer(30 * time.Second)
 	defer deadline.Stop()

@@ -30,6 +30,7 @@
 //	gateway.go         the optional ports for other protocols, and how features register
 //	registry.go        the schema registry, on its port and on the admin port
 //	mqtt.go            the MQTT port and its settings
+//	http.go            the port for records over HTTP
 //	recover.go         partitions that lost their leader for ever
 //	succession.go      a cluster that lost its quorum for ever
 //	verify.go          comparing replicas, by asking every node

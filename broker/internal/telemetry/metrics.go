@@ -50,6 +50,9 @@ type Metrics struct {
 	TransactionsOpen, TransactionsOldest                             prometheus.Gauge
 	TransactionsCommitted, TransactionsAborted, TransactionsTimedOut prometheus.Counter
 
+	HTTPRequests, HTTPErrors, HTTPRecords *prometheus.CounterVec // labels route, status and event
+	HTTPReceiving                         prometheus.Gauge
+
 	hasController, offlinePartitions *prometheus.GaugeVec
 	cluster                          string // the id in them; of the one who sets them
 
@@ -192,6 +195,10 @@ func NewMetrics() *Metrics {
 		TransactionsCommitted: b.counter("ister_transaction_ended_total", "committed"),
 		TransactionsAborted:   b.counter("ister_transaction_ended_total", "aborted"),
 		TransactionsTimedOut:  b.counter("ister_transaction_ended_total", "timed_out"),
+		HTTPRequests:          b.counters["ister_http_requests_total"],
+		HTTPErrors:            b.counters["ister_http_errors_total"],
+		HTTPRecords:           b.counters["ister_http_records_total"],
+		HTTPReceiving:         b.gauge("ister_http_receiving_count", ""),
 		hasController:         b.gauges["ister_cluster_has_controller"],
 		offlinePartitions:     b.gauges["ister_cluster_offline_partition_count"],
 		groupLag:              b.gauges["ister_group_lag_records"],

@@ -81,6 +81,17 @@ var Table = []Metric{
 
 	{Name: "ister_group_count", Kind: Gauge, Unit: "groups", Label: "type", Values: []string{"classic", "consumer", "share", "streams"}, Help: "groups coordinated here, by type"},
 	{Name: "ister_share_given_up_total", Kind: Counter, Unit: "records", Label: "reason", Values: []string{"rejected", "delivered"}, Help: "records that share groups gave up at the leaders here: rejected by a consumer, or delivered as often as the group allows"},
+	{Name: "ister_http_requests_total", Kind: Counter, Unit: "requests", Label: "route",
+		Values: []string{"produce", "receive", "acknowledge", "other"}, Help: "requests at the port of --http-addr"},
+	{Name: "ister_http_errors_total", Kind: Counter, Unit: "requests", Label: "status", Values: []string{"4xx", "5xx"},
+		Help: "those of them that did not succeed in full"},
+	{Name: "ister_http_records_total", Kind: Counter, Unit: "records", Label: "event",
+		Values: []string{
+			"written", "failed", "unknown", "received", "accepted", "released", "rejected", "renewed",
+			"acknowledgement_stale", "acknowledgement_failed", "acknowledgement_unknown",
+		},
+		Help: "what became of records that were produced, received or acknowledged at that port"},
+	{Name: "ister_http_receiving_count", Kind: Gauge, Unit: "requests", Help: "receives that are under way or wait for records"},
 	{Name: "ister_transaction_open_count", Kind: Gauge, Unit: "count", Help: "transactions coordinated here that have not ended"},
 	{Name: "ister_transaction_oldest_seconds", Kind: Gauge, Unit: "seconds", Help: "how long the oldest of them has been open; readers of committed records wait for it"},
 	{Name: "ister_transaction_ended_total", Kind: Counter, Unit: "total", Label: "outcome", Values: []string{"committed", "aborted", "timed_out"}, Help: "transactions coordinated here that ended; those that timed out are also aborted"},

@@ -1,0 +1,24 @@
+// Package httpapi is the HTTP port for records: produce, receive from a share group, and acknowledge. Any node answers.
+//
+// Package gateway authenticates and writes, and package queue reaches the leaders for share groups. This one reads
+// requests and writes responses.
+//
+// Invariants:
+//
+//   - The status is 200 only when all of a request was done. Otherwise the response says of each record or receipt
+//     what is known, and unknown is not told as failed.
+//   - A request that cannot be read changes nothing.
+//   - Size, depth and counts are checked before JSON is decoded, and memory is reserved by them.
+//   - No byte of a record is replaced: what is not text goes as base64.
+//   - Every route is a POST, so the node's check of origins covers them all.
+//
+// Files:
+//
+//	handler.go      routes, and errors as JSON
+//	query.go        the parameters of a URL
+//	body.go         JSON bodies and their limits
+//	produce.go      produce and produce-batch
+//	receive.go      receive
+//	acknowledge.go  acknowledge
+//	outcome.go      what became of each part of a request
+package httpapi

@@ -16,6 +16,9 @@
 //	group.go        consumer groups that read a load
 //	group_rebalance.go a rebalance that lasts until a fault has hit
 //	group_share.go  the same for share groups
+//	http.go         calls of the HTTP port, and a producer that uses them
+//	queue.go        a share group whose workers use Kafka and HTTP
+//	queue_ledger.go what they do with each record, and its judgement
 //	transfers.go    processors that read a load and write in transactions
 //	move.go         stopping all of these, and going on in another cluster
 //	payload.go      what a record holds

@@ -25,17 +25,23 @@ const (
 // fromTheStart has a new share group begin with the oldest record, which its members cannot
 // ask for themselves.
 func (g *Group) fromTheStart() error {
-	client, err := kgo.NewClient(clientOptions(g.load.config.Bootstrap)...)
+	return configureGroup(g.load.config.Bootstrap, g.id, map[string]string{"share.auto.offset.reset": "earliest"})
+}
+
+func configureGroup(bootstrap Bootstrap, id string, settings map[string]string) error {
+	client, err := kgo.NewClient(clientOptions(bootstrap)...)
 	if err != nil {
 		return fmt.Errorf("make a client: %w", err)
 	}
 	defer client.Close()
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	setting := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	setting.Name, setting.Value = "share.auto.offset.reset", kmsg.StringPtr("earliest")
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, g.id
-	resource.Configs = append(resource.Configs, setting)
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, id
+	for name, value := range settings {
+		setting := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		setting.Name, setting.Value = name, &value
+		resource.Configs = append(resource.Configs, setting)
+	}
 	request.Resources = append(request.Resources, resource)
 	ctx, cancel := context.WithTimeout(context.Background(), settingWithin)
 	defer cancel()
@@ -44,7 +50,7 @@ func (g *Group) fromTheStart() error {
 		err = kerr.ErrorForCode(answer.Resources[i].ErrorCode)
 	}
 	if err != nil {
-		return fmt.Errorf("have group %s begin with the oldest record: %w", g.id, err)
+		return fmt.Errorf("change the settings of group %s: %w", id, err)
 	}
 	return nil
 }

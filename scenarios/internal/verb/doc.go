@@ -39,6 +39,7 @@
 //	window.go        the time of a disturbance, and waiting until it can be measured
 //	login.go         the user as whom clients log in
 //	groups.go        groups.*: consumer groups that read a load
+//	queue.go         queue.*: a share group that works through a load
 //	groups_rebalance.go groups.rebalance
 //	transactions.go  transactions.*: processors that read a load and write in transactions
 //	fault.go         network.*, disk.*, freezing of brokers, broker.pick

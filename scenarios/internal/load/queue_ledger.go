@@ -38,7 +38,7 @@ const (
 
 // Of every scriptLength records of a partition, those at these places are not simply accepted.
 const (
-	scriptLength = 40
+	scriptLength = 41 // a prime, so that the keys, which come in turn, are all hit alike
 	rejectedAt   = 7
 	poisonAt     = 31 // released every time
 	ignoredAt    = 19 // the first time, over HTTP

@@ -38,7 +38,7 @@ groups. Ctrl-C does the same early, and prints what was measured. No other topic
 to, but the load is real: give --rate on a cluster that has other work, and for a long run
 --config retention.bytes=1GiB.`,
 		a.perfCommand(perf.Produce, "Write records in batches; latency is until the acknowledgement"),
-		a.perfCommand(perf.Latency, "Write records on a schedule; latency is from when one was due until it is consumed"),
+		a.perfCommand(perf.Latency, "Write records on a schedule; latency is until they are consumed"),
 		a.perfCommand(perf.Requests, "Write with one record in flight for each client"),
 		a.perfCommand(perf.Transactions, "Commit one transaction after another with each client"),
 		a.perfCommand(perf.Commits, "Commit offsets, one commit in flight for each client"),
@@ -308,7 +308,8 @@ func perfError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return interrupted{err}
 	case errors.Is(err, perf.ErrEmpty):
-		r.Kind, r.Reason, r.Advice = adminv1.Refusal_PRECONDITION, "TOPIC_EMPTY", "leave --topic out to have a backlog written"
+		r.Kind, r.Reason = adminv1.Refusal_PRECONDITION, "TOPIC_EMPTY"
+		r.Advice = "leave --topic out to have a backlog written"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		r.Kind, r.Reason, r.Advice = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND", "see which topics there are"
 	case isCode && !code.Retriable:

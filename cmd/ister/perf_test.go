@@ -12,7 +12,8 @@ import (
 
 func TestPerfFromAShell(t *testing.T) {
 	t.Setenv("ISTER_ADMIN_ENDPOINT", startBroker(t))
-	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "anna", "secret"))
+	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(),
+		kfake.Superuser("SCRAM-SHA-512", "anna", "secret"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,8 @@ func TestProfileRequests(t *testing.T) {
 		{"profile?seconds=soon", nil, 400, "1 to 300"},
 		{"heap?seconds=1", nil, 400, "-base"},
 	} {
-		if status, body := c.getProfile(try.path, try.header...); status != try.status || !strings.Contains(body, try.has) {
+		status, body := c.getProfile(try.path, try.header...)
+		if status != try.status || !strings.Contains(body, try.has) {
 			t.Errorf("%s: got %d %.200q, expected %d with %q", try.path, status, body, try.status, try.has)
 		}
 	}
@@ -117,7 +118,8 @@ func TestProfileRequests(t *testing.T) {
 	if status, body := c.getProfile("profile?seconds=1"); status != http.StatusServiceUnavailable {
 		t.Errorf("a second CPU profile: got %d %.200q", status, body)
 	}
-	if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil)); pattern != "" {
+	_, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil))
+	if pattern != "" {
 		t.Error("a program that embeds a broker would serve profiles to everybody")
 	}
 }

@@ -18,7 +18,7 @@ import (
 const (
 	turnTimeout = 4 * time.Minute // beyond what -seconds asks for
 	// lastWorkTime is what -within keeps free for each of the works that kill or add a broker.
-	lastWorkTime = 45 * time.Second
+	lastWorkTime = 55 * time.Second
 	// quietCores is what all brokers together may use when a turn begins.
 	quietCores = 0.3
 )

@@ -75,7 +75,8 @@ func run(ctx context.Context) error {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q: select with -only", flag.Arg(0))
 	case *rounds < 1 || !(*seconds > 0) || *backlogMiB < backlogMiBMin:
-		return fmt.Errorf("expected -rounds of 1 or more, -seconds above 0 and -backlog-mib of %d or more", backlogMiBMin)
+		return fmt.Errorf("expected -rounds of 1 or more, -seconds above 0 and -backlog-mib of %d or more",
+			backlogMiBMin)
 	}
 	compared, alone, err := choose(*only, *useKafka)
 	if err != nil {

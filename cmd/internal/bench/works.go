@@ -61,12 +61,17 @@ var (
 	cpuEach = figure{label: "broker CPU each", unit: " µs", of: func(m measured) float64 {
 		return m.cpu.Seconds() * 1e6 / float64(m.Count)
 	}}
-	cores = figure{label: "CPU of all brokers", unit: " cores", of: func(m measured) float64 {
-		return m.cpu.Seconds() / m.Elapsed.Seconds()
-	}}
-	p50 = figure{label: "p50", unit: " ms", of: func(m measured) float64 { return milliseconds(m.Latency.P50) }}
-	p99 = figure{label: "p99", unit: " ms", of: func(m measured) float64 { return milliseconds(m.Latency.P99) }}
+	cores = figure{label: "CPU of all brokers", unit: " cores"}
+	p50   = figure{label: "p50", unit: " ms", of: func(m measured) float64 { return milliseconds(m.Latency.P50) }}
+	p99   = figure{label: "p99", unit: " ms", of: func(m measured) float64 { return milliseconds(m.Latency.P99) }}
 )
+
+// coresAt is for the whole rate, so that brokers which fall behind it do not look cheap.
+func coresAt(rate float64) figure {
+	f := cores
+	f.of = func(m measured) float64 { return m.cpu.Seconds() / float64(m.Count) * rate }
+	return f
+}
 
 func batches(recordBytes int) perf.Workload {
 	w := perf.Default(perf.Produce)
@@ -94,8 +99,9 @@ func works() []*work {
 		headline("requests-1", "one client, one record in flight", requests(1), rate.aiming(4), cpuEach),
 		headline("requests-64", "64 clients, one record in flight each", requests(64), rate.aiming(5), cpuEach),
 		headline("paced-20k", "20,000 records/s, 12 partitions, end to end", paced(20_000, 12),
-			p50.aiming(10), p99.aiming(5), cores),
-		headline("paced-2k", "2,000 records/s, 12 partitions, end to end", paced(2000, 12), p50, p99, cores.atMost(0.5)),
+			p50.aiming(10), p99.aiming(5), coresAt(20_000)),
+		headline("paced-2k", "2,000 records/s, 12 partitions, end to end", paced(2000, 12),
+			p50, p99, coresAt(2000).atMost(0.5)),
 		headline("transactions", "transactions of 9 records, 16 clients", perf.Default(perf.Transactions),
 			rate.aiming(10), cpuEach),
 		headline("commits", "offset commits, 16 clients", perf.Default(perf.Commits), rate.aiming(10), cpuEach),

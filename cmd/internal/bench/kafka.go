@@ -192,8 +192,9 @@ func (b *apache) stop() {
 	removeUnless(*keep, b.dir)
 }
 
-// javaRecordsPerSecond makes a number of records of -seconds, since the tool takes no time.
-const javaRecordsPerSecond = 60_000
+// javaRecordsPerSecond makes a number of records of -seconds, since the tool takes no duration. With fewer, its own
+// cold JVM would be all that is measured.
+const javaRecordsPerSecond = 120_000
 
 var javaSummary = regexp.MustCompile(`(\d+) records sent, ([\d.]+) records/sec.* 99\.9th`)
 

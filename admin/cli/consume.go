@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -106,9 +107,11 @@ func (c *call) consume(o consumeOptions) error {
 		return err
 	}
 	heard := &fetchAnswers{}
+	polling, stop := context.WithCancelCause(c.command.Context())
+	defer stop(nil)
 	options := []kgo.Opt{
 		kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(start), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.MetadataMaxAge(partitionsEvery), kgo.FetchMaxWait(fetchWait), kgo.WithHooks(heard),
+		kgo.MetadataMaxAge(partitionsEvery), kgo.FetchMaxWait(fetchWait), kgo.WithHooks(heard, onRefusedLogin(stop)),
 	}
 	topic := t.topic.GetKafkaName()
 	switch {
@@ -148,7 +151,10 @@ func (c *call) consume(o consumeOptions) error {
 			return err
 		}
 	}
-	err = p.run(c.command.Context())
+	err = p.run(polling)
+	if cause := context.Cause(polling); isDenied(cause) {
+		return cause
+	}
 	if o.group != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.context), quietMax)
 		defer cancel()
@@ -289,6 +295,17 @@ func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
 		})
 	}
 	return nil, nil
+}
+
+// onRefusedLogin is called when a broker refuses the client's login, as it does once a token has expired. The client
+// would try again for ever, and tell no poll.
+type onRefusedLogin func(error)
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (f onRefusedLogin) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if isDenied(err) {
+		f(err)
+	}
 }
 
 // fetchAnswers counts the fetches that each broker has answered.

@@ -183,7 +183,7 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{"GET /subjects", `200 ["orders-value"]`},
 		{"GET /schemas/ids/1/subjects", `200 ["orders-value"]`},
 		{"GET /ister/export", `200 {"next_id":4,"hidden":2,"versions":[{"subject":"orders-value",...`},
-		{"GET /schemas/ids/3", refused(40301)},
+		{"GET /schemas/ids/3", `403 {"error_code":40301,"message":"User:anna may not describe the topic of any subject...`},
 		{"GET /subjects/s/versions", refused(40301)},
 		{"POST /subjects/s/versions" + long, refused(40301)},
 		{`POST /subjects/orders-key/versions {"schema":"\"int\"","references":[{"name":"n","subject":"s","version":1}]}`,

@@ -100,15 +100,13 @@ func (r *request) usersOf(state *registry.State, id int32) ([]registry.Registere
 	if len(all) == 0 {
 		return nil, registry.ErrNoSchema(id)
 	}
-	first := all[0].Subject
 	visible := slices.DeleteFunc(all, func(v registry.Registered) bool { return !r.sees(v.Subject) })
 	if len(visible) > 0 {
 		return visible, nil
 	}
-	if err := r.authorize(access.Describe, first); err != nil {
-		return nil, err
-	}
-	return nil, errHTTP(http.StatusForbidden) // The ACLs have just changed.
+	// The refusal names no subject, or counting the ids up would list the topics that the caller may not see.
+	return nil, registry.Errorf(statusCodes[http.StatusForbidden],
+		"%s may not describe the topic of any subject that has the schema %d", r.x.Caller.Principal, id)
 }
 
 // knownWait is how long the read of an id that this node knows waits for the leader. The schema of an id never

@@ -33,7 +33,8 @@ func TestTokensOfAnIssuer(t *testing.T) {
 	}
 	topic, admin := c.topics(1)[0], []string{"admin"}
 	must(c.admin.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: "root", Roles: admin}))
-	must(c.admin.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: "oidc/anna", Roles: admin, WithoutPassword: true}))
+	must(c.admin.Access.CreateUser(ctx,
+		&adminv1.CreateUserRequest{Name: "oidc/anna", Roles: admin, WithoutPassword: true}))
 	anna := issuer.Token("anna", time.Hour)
 	must(as(anna, c.nodes[0]).Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{Enabled: true}))
 

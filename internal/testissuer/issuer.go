@@ -1,6 +1,6 @@
 // Package testissuer is an OpenID Connect issuer on loopback, for tests: discovery, a key set, and a token endpoint for
-// the client credentials grant. It signs with the standard library alone, so that the broker's JOSE library has to agree
-// with something else.
+// the client credentials grant. It signs with the standard library alone, so that the broker's JOSE library has to
+// agree with something else.
 package testissuer
 
 import (

@@ -96,7 +96,8 @@ func TestABadTokenGetsAChallengeAndNoSecondTry(t *testing.T) {
 
 func TestATokenActsForItsOwnUserOnly(t *testing.T) {
 	issuer, connect := startBearerCluster(t)
-	for as, want := range map[string]int16{"a=anna": 0, "a=oidc/anna": 0, "a=root": kerr.SaslAuthenticationFailed.Code} {
+	failed := kerr.SaslAuthenticationFailed.Code
+	for as, want := range map[string]int16{"a=anna": 0, "a=oidc/anna": 0, "a=root": failed} {
 		a := connect()
 		a.begin(mechanismOAuthBearer)
 		if got := a.say(bearerMessage(as, issuer.Token("anna", time.Hour))); got.ErrorCode != want {
@@ -109,7 +110,7 @@ func TestATokenActsForItsOwnUserOnly(t *testing.T) {
 	for _, got := range []*kmsg.SASLAuthenticateResponse{
 		byToken.login("root", password), byPassword.present(issuer.Token("anna", time.Hour)),
 	} {
-		if got.ErrorCode != kerr.SaslAuthenticationFailed.Code || !strings.Contains(*got.ErrorMessage, "cannot become") {
+		if got.ErrorCode != failed || !strings.Contains(*got.ErrorMessage, "cannot become") {
 			t.Errorf("got %+v", got)
 		}
 	}

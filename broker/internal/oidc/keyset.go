@@ -107,7 +107,8 @@ func (s *keySet) signerOf(ctx context.Context, signed *jose.JSONWebSignature) (*
 
 // errNoKeys leaves out why, which would tell a stranger about the broker's network.
 var errNoKeys = refusal.New(refusal.NodeNotReady, "token",
-	"the token's key is unknown, and this broker cannot fetch the issuer's keys", "try again; the broker's log says why")
+	"the token's key is unknown, and this broker cannot fetch the issuer's keys",
+	"try again; the broker's log says why")
 
 func (s *keySet) find(signed *jose.JSONWebSignature) *key {
 	s.mu.Lock()

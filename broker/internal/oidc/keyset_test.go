@@ -70,7 +70,8 @@ func (f *fakeIssuer) publish(ids ...string) {
 
 func (f *fakeIssuer) login(id string) (Identity, error) {
 	claims := `{"iss":"shop","aud":"ister","sub":"anna","exp":99999999999}`
-	return f.Verify(f.t.Context(), sign(jose.EdDSA, jose.JSONWebKey{Key: keyOf(id), KeyID: id}, nil, claims), access.New())
+	token := sign(jose.EdDSA, jose.JSONWebKey{Key: keyOf(id), KeyID: id}, nil, claims)
+	return f.Verify(f.t.Context(), token, access.New())
 }
 
 func TestAWithdrawnKeyEndsItsSessionsOnly(t *testing.T) {

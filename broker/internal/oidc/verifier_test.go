@@ -158,7 +158,8 @@ func TestEllipticKeysAndTokensWithoutAKeyID(t *testing.T) {
 	p256 := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	ed := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	set := jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: p256.Public(), KeyID: "a"}, {Key: ed.Public(), KeyID: "b"}}}
-	config := Config{Issuer: "shop", Audiences: []string{"ister"}, JWKS: "file://" + writeFile(t, must(json.Marshal(set)))}
+	file := writeFile(t, must(json.Marshal(set)))
+	config := Config{Issuer: "shop", Audiences: []string{"ister"}, JWKS: "file://" + file}
 	v := running(t, must(New(config)))
 	for algorithm, key := range map[jose.SignatureAlgorithm]any{jose.ES256: p256, jose.EdDSA: ed} {
 		token := sign(algorithm, key, nil, `{"iss":"shop","aud":"ister","sub":"anna","exp":99999999999}`)
@@ -192,7 +193,8 @@ func FuzzToken(f *testing.F) {
 	f.Add("eyJhbGciOiJub25lIn0.e30.")
 	f.Fuzz(func(t *testing.T, token string) {
 		id, err := v.Verify(ended, token, access.New())
-		if err == nil && id.Principal != access.User("anna") || err != nil && (token == good || refusal.As(err) == nil) {
+		isWrongError := err != nil && (token == good || refusal.As(err) == nil)
+		if isWrongError || err == nil && id.Principal != access.User("anna") {
 			t.Errorf("got %v, %v", id.Principal, err)
 		}
 	})

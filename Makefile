@@ -163,11 +163,13 @@ abuse: ## attack brokers of its own as a stranger could; an honest client must n
 	go run ./cmd/internal/abuse
 
 .PHONY: conformance
-conformance: build ## seven foreign Kafka clients use a cluster of 3 brokers: client, check, result (needs a C compiler, kcat, Python clients)
+conformance: build ## foreign Kafka, schema registry and MQTT clients use 3 brokers: client, check, result (needs a C compiler, kcat, mosquitto_pub, Python clients)
 	go run ./cmd/internal/conformance -ister-bin bin/ister
 	for login in tls scram certificate; do \
 		go run ./cmd/internal/conformance -ister-bin bin/ister -login $$login -checks codec-none,idempotence,group-eager || exit 1; \
 	done
+	go run ./cmd/internal/conformance -ister-bin bin/ister -login oauth -checks codec-none,group-eager,token
+	go run ./cmd/internal/conformance -ister-bin bin/ister -suites all
 
 .PHONY: differential
 differential: build ## the same requests to Ister and to a recording of Apache Kafka; KAFKA=1 asks a live one (Java, Maven), ONLY=sequence
@@ -200,6 +202,10 @@ fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose na
 .PHONY: bench
 bench: ## figures: throughput, idle cost, gaps, a broker more and one less (prints; asserts no speed); AGAINST=binary measures that build in turns
 	go run ./cmd/internal/bench $(if $(AGAINST),-against $(AGAINST))
+
+.PHONY: bench-kafka
+bench-kafka: build ## the same works on Ister and Apache Kafka, in turns, into bin/bench-kafka.md and .svg; ONLY=works, FLAGS=-help (needs Java, Maven)
+	go run ./cmd/internal/bench -kafka -ister-bin bin/ister -out bin/bench-kafka $(if $(ONLY),-only $(ONLY)) $(FLAGS)
 
 .PHONY: capacity
 capacity: build ## plan a load, run it for 75 s, and fail unless disk and network are within 20 % of the plan (needs ss)

@@ -190,7 +190,8 @@ func TestMQTTOnOneNode(t *testing.T) {
 	d.expectBytes("\x40\x02\x00\x01\x40\x02\x00\x02")
 	d.expectEnd()
 	c.expectRecords("small", "small/1=fits", "small/2=fits")
-	c.expectRecords("mqtt-dead-letters", "small/2=xxxxxxxxxx __dlq.errors.topic:small __dlq.errors.message:BATCH_TOO_LARGE")
+	c.expectRecords("mqtt-dead-letters",
+		"small/2=xxxxxxxxxx __dlq.errors.topic:small __dlq.errors.message:BATCH_TOO_LARGE")
 
 	dial(t).connect(packets.Connect{WillTopic: "other"}, 0x90).expectEnd()
 	d = dial(t).connect(packets.Connect{WillTopic: "will/polite"}, 0)
@@ -225,7 +226,8 @@ func TestMQTTOnThreeNodes(t *testing.T) {
 	// Its leader dies while messages are in flight at another node.
 	leader := c.leader("t0")
 	d := dialMQTT(t, c.nodes[(leader+1)%3].broker, nil)
-	d.connect(packets.Connect{Properties: &packets.Properties{User: []packets.User{{Key: "ister.offsets", Value: "true"}}}}, 0)
+	d.connect(packets.Connect{Properties: &packets.Properties{User: []packets.User{{Key: "ister.offsets",
+		Value: "true"}}}}, 0)
 	const messages, inFlight = 2000, 500
 	for i := range messages + inFlight {
 		if i < messages {
@@ -241,7 +243,8 @@ func TestMQTTOnThreeNodes(t *testing.T) {
 			}
 		}
 	}
-	if got := c.read("t0", messages); len(got) != messages || !slices.IsSorted(got) || len(slices.Compact(got)) != messages {
+	if got := c.read("t0", messages); len(got) != messages || !slices.IsSorted(got) ||
+		len(slices.Compact(got)) != messages {
 		t.Errorf("the log has %d records, want each of %d once and in order", len(got), messages)
 	}
 }
@@ -257,7 +260,8 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 	node.start(t)
 	node.ready(t)
 	for user, roles := range map[string][]string{"root": {"admin"}, "anna": nil} {
-		_, err := c.admin.Access.CreateUser(c.context(), &adminv1.CreateUserRequest{Name: user, Password: "a password of " + user, Roles: roles})
+		_, err := c.admin.Access.CreateUser(c.context(),
+			&adminv1.CreateUserRequest{Name: user, Password: "a password of " + user, Roles: roles})
 		c.mustNot(err)
 	}
 	_, err := c.admin.Access.ChangeRules(c.context(), &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{
@@ -274,7 +278,8 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 	eventually(t, "authorization is on", func() bool { return node.broker.node.Image().Access.Enabled })
 
 	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{}, 0x87).expectEnd()
-	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{Username: "anna", Password: []byte("wrong")}, 0x86).expectEnd()
+	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{Username: "anna", Password: []byte("wrong")},
+		0x86).expectEnd()
 	anna := packets.Connect{ClientID: "same", Username: "anna", Password: []byte("a password of anna")}
 	byPassword := dialMQTT(t, node.broker, c.tls).connect(anna, 0)
 	// The same client id of another user takes nothing over.

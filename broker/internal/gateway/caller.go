@@ -48,7 +48,8 @@ func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, 
 		return Caller{}, refusal.New(refusal.NodeNotReady, "node",
 			"the broker does not know the metadata of its cluster yet", "try again, or another broker")
 	}
-	c := Caller{Principal: access.Anonymous, Host: shown.Remote, isRemote: access.IsOtherMachine(shown.Remote, shown.Local)}
+	c := Caller{Principal: access.Anonymous, Host: shown.Remote,
+		isRemote: access.IsOtherMachine(shown.Remote, shown.Local)}
 	if at, err := netip.ParseAddrPort(shown.Remote); err == nil {
 		c.Host = at.Addr().Unmap().WithZone("").String()
 	}
@@ -128,7 +129,8 @@ func (g *Gateway) check(c Caller, rules *access.State) error {
 	}
 	if c.name != "" {
 		if owner, _, isKnown := rules.Owner(c.name); !isKnown || !rules.Users[owner].CreatedAt.Equal(c.created) {
-			return refusal.New(refusal.LoginFailed, c.Principal.String(), "the user or the token was deleted", "log in again")
+			return refusal.New(refusal.LoginFailed, c.Principal.String(), "the user or the token was deleted",
+				"log in again")
 		}
 	}
 	if c.Principal == access.Anonymous && g.needsLogin(c, rules) {

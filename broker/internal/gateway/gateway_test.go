@@ -116,7 +116,8 @@ func (w *world) answer(node model.NodeID, c net.Conn) error {
 	if a == nil {
 		return nil
 	}
-	resp := kmsg.ProduceResponse{Version: produceVersion, Topics: []kmsg.ProduceResponseTopic{{Partitions: []answer{*a}}}}
+	resp := kmsg.ProduceResponse{Version: produceVersion,
+		Topics: []kmsg.ProduceResponseTopic{{Partitions: []answer{*a}}}}
 	out := resp.AppendTo(make([]byte, 4+4+1))
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 	_, err = c.Write(out)
@@ -144,7 +145,8 @@ func TestABatchFollowsItsLeaderUnchanged(t *testing.T) {
 		}
 		began := time.Now()
 		got := g.NewWriter(anonymous, "").WriteAll(w.topic, values("a"))
-		if got[0] != (Result{Offset: 40}) || len(w.batches) != 2 || w.batches[0] != w.batches[1] || !w.batches[0].Idempotent() {
+		if got[0] != (Result{Offset: 40}) || len(w.batches) != 2 || w.batches[0] != w.batches[1] ||
+			!w.batches[0].Idempotent() {
 			t.Errorf("got %+v after the batches %+v", got, w.batches)
 		}
 		if took := time.Since(began); took > 2*leaderPoll {
@@ -166,7 +168,8 @@ func TestARefusedRecordFailsAlone(t *testing.T) {
 						a.ErrorCode, a.ErrorMessage = kerr.InvalidRecord.Code, new("it is "+v)
 					}
 					if strings.HasPrefix(v, "bad") && isNamed {
-						a.ErrorRecords = append(a.ErrorRecords, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: int32(i)})
+						a.ErrorRecords = append(a.ErrorRecords,
+							kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: int32(i)})
 					}
 				}
 				if int(h.BaseSequence) != len(log) {
@@ -184,7 +187,8 @@ func TestARefusedRecordFailsAlone(t *testing.T) {
 			}
 			for i, r := range got {
 				isBad := strings.HasPrefix(sent[i], "bad")
-				if isBad && (Status(r.Err) != http.StatusBadRequest || r.IsUnknown) || !isBad && (r.Err != nil || log[r.Offset] != sent[i]) {
+				if isBad && (Status(r.Err) != http.StatusBadRequest || r.IsUnknown) || !isBad &&
+					(r.Err != nil || log[r.Offset] != sent[i]) {
 					t.Errorf("%s got %+v", sent[i], r)
 				}
 			}
@@ -206,7 +210,8 @@ func TestAWriterEndsWithItsFirstLostRecord(t *testing.T) {
 				return &answer{}
 			}
 			writer := g.NewWriter(anonymous, "")
-			if r := writer.WriteAll(w.topic, values("lost"))[0]; Status(r.Err) != http.StatusServiceUnavailable || r.IsUnknown != isUnknown {
+			if r := writer.WriteAll(w.topic, values("lost"))[0]; Status(r.Err) != http.StatusServiceUnavailable ||
+				r.IsUnknown != isUnknown {
 				t.Errorf("code %d: got %+v", code, r)
 			}
 			if r := writer.WriteAll(w.topic, values("later"))[0]; r.Err == nil || r.IsUnknown {
@@ -277,7 +282,8 @@ func TestLoginsFollowTheUsers(t *testing.T) {
 		}
 		anna, err := logIn("first")
 		topic := access.Resource{Type: access.Topic, Name: "t"}
-		if err != nil || g.Authorize(anna, access.Write, topic) != nil || Status(g.Authorize(anna, access.Read, topic)) != 403 {
+		if err != nil || g.Authorize(anna, access.Write, topic) != nil ||
+			Status(g.Authorize(anna, access.Read, topic)) != 403 {
 			t.Fatalf("got %v, %v, want a user who may write and not read", anna, err)
 		}
 		g.passwords.turn <- struct{}{} // No key can be derived now.
@@ -312,7 +318,8 @@ func TestBodiesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		body, err := x.Body(most)
-		if errors.Is(err, ErrTooLarge) != c.isTooLarge || err == nil && (len(body) != c.sent || x.Memory().Held() != int64(cap(body))) {
+		if errors.Is(err, ErrTooLarge) != c.isTooLarge || err == nil &&
+			(len(body) != c.sent || x.Memory().Held() != int64(cap(body))) {
 			t.Errorf("%+v: got %d bytes, %d in the account, %v", c, len(body), x.Memory().Held(), err)
 		}
 		if x.End(); g.Memory().Used() != 0 {

@@ -42,7 +42,10 @@ func NewServer(handler http.Handler) *http.Server {
 		Handler: handler, Protocols: protocols, MaxHeaderBytes: headerBytesMax,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: transferTimeout,
 		WriteTimeout: 2 * transferTimeout, IdleTimeout: 2 * time.Minute,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ConnContext: func(ctx context.Context,
+			c net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, c)
+		},
 	}
 }
 

@@ -133,7 +133,8 @@ func (p *partition) withoutAborted(batch []pending) []pending {
 		if !r.writer.isBroken.Load() {
 			return false
 		}
-		p.fail(r, refusal.New(refusal.NodeNotReady, "record", "the record was not written, since another of the client failed",
+		p.fail(r, refusal.New(refusal.NodeNotReady, "record",
+			"the record was not written, since another of the client failed",
 			"send both again"), false)
 		return true
 	})
@@ -355,7 +356,8 @@ func (p *partition) refused(batch []pending, a *answer) (again []pending) {
 }
 
 func invalidRecord(message string) error {
-	return refusal.New(refusal.InvalidArgument, "record", message, "see the topic's settings: `ister admin topics describe`")
+	return refusal.New(refusal.InvalidArgument, "record", message,
+		"see the topic's settings: `ister admin topics describe`")
 }
 
 // placeInBatch is the end of a message of record.BadRecords. Clients of a gateway know nothing of its batches.

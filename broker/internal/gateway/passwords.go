@@ -53,7 +53,8 @@ func (p *passwords) check(ctx context.Context, rules *access.State, user, secret
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-timeout.C:
-		return refusal.New(refusal.Overloaded, "logins", "too many passwords wait to be checked", "try again, or use a token")
+		return refusal.New(refusal.Overloaded, "logins", "too many passwords wait to be checked",
+			"try again, or use a token")
 	}
 	if p.has(user, given) { // A fleet of devices connects at once, with one password.
 		return nil

@@ -96,7 +96,8 @@ func (w *Writer) Write(topic *metadata.Topic, r Record, done func(Result)) {
 	w.uncounted += size
 	now := time.Now()
 	w.g.enqueue(model.Partition{Topic: topic.ID, Index: index}, pending{
-		Rec:  record.Rec{Timestamp: cmp.Or(r.Timestamp, now).UnixMilli(), Key: r.Key, Value: r.Value, Headers: r.Headers},
+		Rec: record.Rec{Timestamp: cmp.Or(r.Timestamp, now).UnixMilli(), Key: r.Key, Value: r.Value,
+			Headers: r.Headers},
 		size: size, deadline: now.Add(w.g.cfg.WriteTimeout), writer: w, done: done,
 	})
 }

@@ -64,7 +64,8 @@ func (c *session) readConnect(ctx context.Context) (gateway.Credentials, error) 
 	case err != nil:
 		return shown, err
 	case first != packetConnect:
-		return shown, failf(protocolError, "the first byte is 0x%02x, expected an MQTT CONNECT (0x16 begins TLS)", first)
+		return shown, failf(protocolError, "the first byte is 0x%02x, expected an MQTT CONNECT (0x16 begins TLS)",
+			first)
 	case size > connectBytesMax:
 		return shown, failf(packetTooLarge, "CONNECT has %d bytes, expected at most %d", size, connectBytesMax)
 	}

@@ -33,7 +33,8 @@ func fullConnect() *packets.Connect {
 		ProtocolName: "MQTT", ProtocolVersion: 5, ClientID: "pump", KeepAlive: 30,
 		UsernameFlag: true, Username: "anna", PasswordFlag: true, Password: []byte("secret"),
 		WillFlag: true, WillQOS: 1, WillTopic: "state/pump", WillMessage: []byte("gone"),
-		WillProperties: &packets.Properties{WillDelayInterval: new(uint32(5)), User: []packets.User{{Key: "a", Value: "b"}}},
+		WillProperties: &packets.Properties{WillDelayInterval: new(uint32(5)),
+			User: []packets.User{{Key: "a", Value: "b"}}},
 		Properties: &packets.Properties{
 			SessionExpiryInterval: new(uint32(60)), MaximumPacketSize: new(uint32(999)), ReceiveMaximum: new(uint16(5)),
 			User: []packets.User{{Key: offsetsProperty, Value: "true"}},
@@ -56,7 +57,8 @@ func TestPacketsOfPahoAreRead(t *testing.T) {
 	header := func(key, value string) gateway.Header { return gateway.Header{Key: key, Value: []byte(value)} }
 	wantConnect := connect{
 		version: 5, clientID: "pump", user: "anna", password: "secret", keepAlive: 30 * time.Second,
-		will:         &message{topic: []byte("state/pump"), payload: []byte("gone"), headers: []gateway.Header{header("a", "b")}},
+		will: &message{topic: []byte("state/pump"), payload: []byte("gone"),
+			headers: []gateway.Header{header("a", "b")}},
 		wantsSession: true, wantsOffsets: true, packetSizeMax: 999,
 	}
 	if got, f := decodeConnect(body); f != nil || !reflect.DeepEqual(got, wantConnect) {
@@ -84,13 +86,15 @@ func TestWrongPacketsGetTheirReason(t *testing.T) {
 		body  string
 		want  reason
 	}{
-		"HTTP":                  {packetConnect, "GET / HTTP/1.1", malformedPacket},
-		"MQTT 3.1":              {packetConnect, "\x00\x06MQIsdp\x03\x02\x00\x00\x00\x01a", unsupportedVersion},
-		"reserved flag":         {packetConnect, "\x00\x04MQTT\x04\x03\x00\x00\x00\x01a", malformedPacket},
-		"no id, not clean":      {packetConnect, "\x00\x04MQTT\x04\x00\x00\x00\x00\x00", invalidClientID},
-		"bytes at the end":      {packetConnect, "\x00\x04MQTT\x04\x02\x00\x00\x00\x01ab", malformedPacket},
-		"enhanced auth":         {packetConnect, "\x00\x04MQTT\x05\x02\x00\x00\x04\x15\x00\x01x\x00\x00", badAuthMethod},
-		"will of QoS 2":         {packetConnect, "\x00\x04MQTT\x05\x16\x00\x00\x00\x00\x00\x00\x00\x01a\x00\x00", qosNotSupported},
+		"HTTP":             {packetConnect, "GET / HTTP/1.1", malformedPacket},
+		"MQTT 3.1":         {packetConnect, "\x00\x06MQIsdp\x03\x02\x00\x00\x00\x01a", unsupportedVersion},
+		"reserved flag":    {packetConnect, "\x00\x04MQTT\x04\x03\x00\x00\x00\x01a", malformedPacket},
+		"no id, not clean": {packetConnect, "\x00\x04MQTT\x04\x00\x00\x00\x00\x00", invalidClientID},
+		"bytes at the end": {packetConnect, "\x00\x04MQTT\x04\x02\x00\x00\x00\x01ab", malformedPacket},
+		"enhanced auth": {packetConnect, "\x00\x04MQTT\x05\x02\x00\x00\x04\x15\x00\x01x\x00\x00",
+			badAuthMethod},
+		"will of QoS 2": {packetConnect, "\x00\x04MQTT\x05\x16\x00\x00\x00\x00\x00\x00\x00\x01a\x00\x00",
+			qosNotSupported},
 		"QoS 2":                 {0x34, "\x00\x01a\x00\x01\x00", qosNotSupported},
 		"QoS 3":                 {0x36, "\x00\x01a\x00\x01\x00", malformedPacket},
 		"retain":                {0x31, "\x00\x01a\x00", retainNotSupported},
@@ -105,7 +109,8 @@ func TestWrongPacketsGetTheirReason(t *testing.T) {
 		"property twice":        {0x30, "\x00\x01a\x04\x01\x00\x01\x00", protocolError},
 		"property of a CONNECT": {0x30, "\x00\x01a\x03\x21\x00\x01", malformedPacket},
 		"property 300":          {0x30, "\x00\x01a\x02\xac\x02", malformedPacket},
-		"257 user properties":   {0x30, "\x00\x01a\x85\x0a" + strings.Repeat("\x26\x00\x00\x00\x00", 257), packetTooLarge},
+		"257 user properties": {0x30, "\x00\x01a\x85\x0a" + strings.Repeat("\x26\x00\x00\x00\x00", 257),
+			packetTooLarge},
 	} {
 		_, f := decodePublish(c.first, []byte(c.body), version5)
 		if c.first == packetConnect {

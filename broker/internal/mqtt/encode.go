@@ -31,7 +31,8 @@ func reasonString(message string) []byte {
 // appendWith appends a packet of version 5. Its properties only inform, and are left out if the client takes no packet
 // of that size.
 func (c *connect) appendWith(b []byte, first byte, head, properties, tail []byte) []byte {
-	out := appendPacket(b, first, slices.Concat(head, binary.AppendUvarint(nil, uint64(len(properties))), properties, tail))
+	out := appendPacket(b, first, slices.Concat(head, binary.AppendUvarint(nil, uint64(len(properties))), properties,
+		tail))
 	if c.packetSizeMax > 0 && len(out)-len(b) > c.packetSizeMax && len(properties) > 0 {
 		return c.appendWith(b, first, head, nil, tail)
 	}

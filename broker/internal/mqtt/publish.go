@@ -93,14 +93,16 @@ func (c *session) route(name []byte) (string, *failure) {
 	if topic == "" {
 		return "", failf(invalidTopicName, "no rule of --mqtt-rules matches %s", text.Show(string(name)))
 	}
-	return topic, failureOf(c.cfg.Gateway.Authorize(c.caller, access.Write, access.Resource{Type: access.Topic, Name: topic}))
+	return topic, failureOf(c.cfg.Gateway.Authorize(c.caller, access.Write,
+		access.Resource{Type: access.Topic, Name: topic}))
 }
 
 // mayCreate decides as the Kafka port does for a client that asks for a topic.
 func (c *session) mayCreate(topic string) bool {
 	g := c.cfg.Gateway
-	return c.cfg.CreatesTopics() && (g.Allows(c.caller, access.Create, access.Resource{Type: access.Topic, Name: topic}) ||
-		g.Allows(c.caller, access.Create, access.ClusterResource))
+	return c.cfg.CreatesTopics() &&
+		(g.Allows(c.caller, access.Create, access.Resource{Type: access.Topic, Name: topic}) ||
+			g.Allows(c.caller, access.Create, access.ClusterResource))
 }
 
 func (c *session) find(ctx context.Context, name string, mayCreate func(string) bool) (*metadata.Topic, *failure) {
@@ -142,7 +144,8 @@ func (c *session) canBeTold(d *delivery) bool { return c.version == version5 && 
 // endsConnection reports a failure after which the client has to connect again. It then sends again what was not
 // acknowledged, which it would not after a PUBACK that refuses.
 func (c *session) endsConnection(d *delivery, f *failure) bool {
-	return !c.canBeTold(d) || f.reason == serverUnavailable || f.reason == notAuthorized && c.cfg.Gateway.Check(c.caller) != nil
+	return !c.canBeTold(d) || f.reason == serverUnavailable || f.reason == notAuthorized &&
+		c.cfg.Gateway.Check(c.caller) != nil
 }
 
 // bury writes the messages that their topic refused and whose client cannot be told to the dead letter topic. Those

@@ -31,7 +31,7 @@ func ParseRules(text string) (Rules, error) {
 		}
 		for _, earlier := range rules {
 			if earlier.covers(r) {
-				return nil, fmt.Errorf("%q never applies, since %q comes first and matches all of it: put it before that",
+				return nil, fmt.Errorf("%q never applies, since the earlier %q matches all of it: put it first",
 					part, earlier.filter)
 			}
 		}

@@ -108,7 +108,8 @@ func (c *session) run(ctx context.Context) {
 
 func (c *session) logEnd(cause error) {
 	attributes := []any{
-		"peer", c.nc.RemoteAddr().String(), "client", text.Show(fmt.Sprintf("%.80s", c.clientID)), "reason", cause.Error(),
+		"peer", c.nc.RemoteAddr().String(), "client", text.Show(fmt.Sprintf("%.80s",
+			c.clientID)), "reason", cause.Error(),
 	}
 	f, isTold := errors.AsType[*failure](cause)
 	if !isTold || f.reason == serverShuttingDown || f.reason == keepAliveTimeout {
@@ -241,6 +242,7 @@ func (c *session) handle(ctx context.Context, first byte, body []byte) error {
 		}
 		return errDisconnected
 	}
-	return failf(protocolError, "got a packet that begins with 0x%02x and has %d more bytes, expected one of a publisher",
+	return failf(protocolError,
+		"got a packet that begins with 0x%02x and has %d more bytes, expected one of a publisher",
 		first, len(body))
 }

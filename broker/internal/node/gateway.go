@@ -192,7 +192,8 @@ func (g gatewayNode) AllocateProducerID(ctx context.Context) (model.ProducerID, 
 func (g gatewayNode) Dial(ctx context.Context, to *metadata.Node) (net.Conn, error) {
 	n := g.n
 	if to.ID != g.Self() {
-		return n.endpoint.OpenRelay(ctx, peer.Target{Address: to.Endpoints.Raft, Node: to.ID, Incarnation: to.Incarnation})
+		return n.endpoint.OpenRelay(ctx,
+			peer.Target{Address: to.Endpoints.Raft, Node: to.ID, Incarnation: to.Incarnation})
 	}
 	if err := n.gateways.relaying.Err(); err != nil {
 		return nil, fmt.Errorf("connect to this node, which stops: %w", err)

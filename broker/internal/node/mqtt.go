@@ -52,7 +52,7 @@ func (c *Config) checkMQTT() error {
 	case err != nil:
 		return usage("--mqtt-rules: %v", err)
 	case c.MQTTAddr != "" && len(rules) == 0:
-		return usage("--mqtt-addr needs --mqtt-rules, which say where messages go, such as --mqtt-rules 'sensors/#=readings'")
+		return usage("--mqtt-addr needs --mqtt-rules, which say where messages go, such as 'sensors/#=readings'")
 	}
 	return nil
 }
@@ -67,7 +67,8 @@ func (n *Node) serveMQTT(l net.Listener) (stop func()) {
 			return n.Image().BrokerBool(n.gateway.Self(), metadata.BrokerAutoCreate, n.cfg.AutoCreateTopics)
 		},
 		Counters: mqtt.Counters{
-			Written: count("written"), DeadLetters: count("dead_letter"), Refused: count("refused"), Failed: count("failed"),
+			Written: count("written"), DeadLetters: count("dead_letter"),
+			Refused: count("refused"), Failed: count("failed"),
 		},
 	})
 	n.endpoint.Handle(callTakeOver, peer.MembersOnly,

@@ -31,10 +31,12 @@ func init() {
 		prepare: findMQTTClients,
 		checks: []suiteCheck{
 			{"mosquitto_pub", "publish", "both versions at QoS 0 and 1, with properties", withMQTT(mosquittoPublishes)},
-			{"mosquitto_pub", "refusals", "reason codes in version 5, and a dead letter in 3.1.1", withMQTT(mosquittoIsRefused)},
+			{"mosquitto_pub", "refusals", "reason codes in version 5, and a dead letter in 3.1.1",
+				withMQTT(mosquittoIsRefused)},
 			{"mosquitto_pub", "will", "the will of a client that is killed", withMQTT(mosquittoLeavesAWill)},
 			{"paho-mqtt", "in-order", "version 3.1.1, 100 messages in flight", withMQTT(pahoPublishes("3.1.1", false))},
-			{"paho-mqtt", "leader-killed", "version 5: once and in order while the leader dies", withMQTT(pahoPublishes("5", true))},
+			{"paho-mqtt", "leader-killed", "version 5: once and in order while the leader dies",
+				withMQTT(pahoPublishes("5", true))},
 		},
 	})
 }
@@ -132,7 +134,8 @@ func mosquittoIsRefused(ctx context.Context, s *site) error {
 		"-V 31 -t any/a":         "unacceptable protocol version",
 		"-V 311 -q 1 -t small/b": "",
 	} {
-		out, err := s.mosquitto(ctx, 0, append(strings.Fields(args), "-m", strings.Repeat("x", 3000))...).CombinedOutput()
+		out, err := s.mosquitto(ctx, 0, append(strings.Fields(args), "-m",
+			strings.Repeat("x", 3000))...).CombinedOutput()
 		if !strings.Contains(string(out), want) || want == "" && err != nil {
 			return fmt.Errorf("%s: got %q (%v), want %q", args, out, err, want)
 		}

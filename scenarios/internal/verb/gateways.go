@@ -21,14 +21,14 @@ func init() {
 	define(meta{
 		name: "cluster.gateways", needs: []setups.Ability{setups.AbilityGateways}, risk: spec.Additive,
 		doc:     "Switch optional ports on, on every broker. It comes before cluster.start.",
-		command: "ister broker <--schema-registry-addr, --http-addr, or --mqtt-addr with --mqtt-rules>",
+		command: "ister broker <the flags of these ports>",
 	}, openGateways, nil)
 }
 
 func openGateways(_ context.Context, env *Env, in gatewaysInputs) (none, error) {
 	opener, ok := setups.As[setups.GatewayOpener](env.Cluster)
 	if !ok {
-		return none{}, &EnvironmentError{errors.New("brokers of this setup have no optional ports: use the setup process")}
+		return none{}, &EnvironmentError{errors.New("this setup has no optional ports: use the setup process")}
 	}
 	choice := setups.GatewayChoice{
 		SchemaRegistry: in.SchemaRegistry, HTTP: in.HTTP, MQTTRules: strings.Join(in.MQTTRules, ","),
@@ -49,7 +49,8 @@ func gatewayOf(env *Env, in loadStartInputs) (*load.Gateway, error) {
 		return nil, nil
 	}
 	if in.Only != "" || in.InKafka || in.Client != "go" && in.Client != "" {
-		return nil, fmt.Errorf("the protocol %s does not go with only, in_kafka or client: leave those out", in.Protocol)
+		return nil, fmt.Errorf("the protocol %s does not go with only, in_kafka or client: leave those out",
+			in.Protocol)
 	}
 	gateway := &load.Gateway{Protocol: in.Protocol, Addresses: func() []string {
 		free, _ := env.addresses(func(b setups.Broker) string {

@@ -21,6 +21,8 @@ const (
 	readBufferBytes = 2 << 10
 	// stallTimeout bounds the rest of a packet that has begun, and a write to a client that does not read.
 	stallTimeout = 30 * time.Second
+	// pingPause paces a client that sends pings back to back. They are two bytes each, and no quota counts them.
+	pingPause = 10 * time.Millisecond
 	// lingerTimeout is how long input is discarded before a close. A close with unread input resets the connection, and
 	// the client may lose the last acknowledgements and the reason.
 	lingerTimeout = 500 * time.Millisecond
@@ -51,6 +53,7 @@ type session struct {
 	// Owned by the reader:
 	in      *bufio.Reader
 	writer  *gateway.Writer
+	pinged  time.Time
 	aliases [topicAliasesMax + 1][]byte
 }
 
@@ -227,6 +230,10 @@ func (c *session) handle(ctx context.Context, first byte, body []byte) error {
 		return c.publish(ctx, first, body)
 	case first == packetPingreq && len(body) == 0:
 		c.flight.ping()
+		since := time.Since(c.pinged)
+		if c.pinged = time.Now(); since < pingPause {
+			return sleep.For(ctx, pingPause)
+		}
 		return nil
 	case first == packetSubscribe || first == packetUnsubscribe:
 		id, count, f := decodeFilters(first, body, c.version)

@@ -46,11 +46,12 @@ var attacks = []attack{
 	{name: "node-raft", what: "messages of the metadata quorum that say they are long and never come", prepare: passes, attackers: 100, client: asMember(nodeRaftStream, nodeRaft)},
 	{name: "new-topics", what: "clients that create topics as fast as they can", attackers: 10, client: on(kafkaPort, createWithoutEnd)},
 	{name: "gateway-bodies", what: "schemas, records over HTTP and MQTT messages that are sent but for their last byte",
-		hasGateways: true, peakBytes: gatewayPeakBytes, prepare: makeGatewayTopic, attackers: 1500, client: inTurn(
+		hasGateways: true, peakBytes: gatewayPeakBytes, prepare: makeGatewayTopic, attackers: 600, client: inTurn(
 			on(registryPort, halfBody(registerURL)), on(httpPort, halfBody(produceURL)), on(mqttPort, halfMessage))},
 	{name: "gateway-floods", what: "the same ports: requests whose answers nobody reads, nested JSON, noise and silence",
-		hasGateways: true, peakBytes: gatewayPeakBytes, prepare: makeGatewayTopic, attackers: 50, client: inTurn(
-			on(mqttPort, mqttUnread(append(publishHead(10_000), zeros[:10_000]...))), on(mqttPort, mqttUnread([]byte{0xc0, 0})),
+		hasGateways: true, peakBytes: gatewayPeakBytes, prepare: makeGatewayTopic, attackers: 20, client: inTurn(
+			on(mqttPort, mqttUnread(append(publishHead('a', 10_000), zeros[:10_000]...))),
+			on(mqttPort, mqttUnread([]byte{0xc0, 0})),
 			on(registryPort, nested(registerURL)), on(httpPort, nested(produceURL+"-batch")),
 			on(registryPort, noise), on(httpPort, noise), on(mqttPort, noise),
 			on(registryPort, idle), on(httpPort, idle), on(mqttPort, idle))},

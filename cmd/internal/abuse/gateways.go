@@ -26,7 +26,7 @@ const (
 	registerURL      = "/subjects/s/versions"
 )
 
-var allGateways = setups.GatewayChoice{SchemaRegistry: true, HTTP: true, MQTTRules: "#=" + gatewayTopic}
+var allGateways = setups.GatewayChoice{SchemaRegistry: true, HTTP: true, MQTTRules: "h=" + gatewayTopic + ",a=flooded"}
 
 func registryPort(v *victim) string { return v.gateways.SchemaRegistry }
 func httpPort(v *victim) string     { return v.gateways.HTTP }
@@ -70,14 +70,14 @@ func nested(path string) behaviour {
 // mqttConnect is of version 3.1.1, without a client id.
 const mqttConnect = "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00"
 
-// publishHead begins a message of QoS 1 with a payload of this size.
-func publishHead(size int) []byte {
-	const topicAndID = "\x00\x01t\x00\x01"
+// publishHead begins a message of QoS 1 with a payload of this size. The topic is h for the honest client, else a.
+func publishHead(topic byte, size int) []byte {
+	topicAndID := []byte{0, 1, topic, 0, 1}
 	return append(binary.AppendUvarint([]byte{0x32}, uint64(len(topicAndID)+size)), topicAndID...)
 }
 
 func halfMessage(ctx context.Context, _ *victim, c net.Conn) error {
-	return stall(ctx, c, append([]byte(mqttConnect), publishHead(halfBodySize)...), halfBodySize-1)
+	return stall(ctx, c, append([]byte(mqttConnect), publishHead('a', halfBodySize)...), halfBodySize-1)
 }
 
 // mqttUnread sends a packet over and over, and reads no acknowledgement.
@@ -116,7 +116,7 @@ func useGateways(ctx context.Context, v *victim) error {
 }
 
 func publishOne(_ context.Context, _ *victim, c net.Conn) error {
-	if _, err := c.Write(append([]byte(mqttConnect), publishHead(0)...)); err != nil {
+	if _, err := c.Write(append([]byte(mqttConnect), publishHead('h', 0)...)); err != nil {
 		return err
 	}
 	want := []byte{0x20, 2, 0, 0, 0x40, 2, 0, 1} // CONNACK and PUBACK

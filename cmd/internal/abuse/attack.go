@@ -68,6 +68,7 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 	h := &honest{address: v.kafka}
 	if a.hasGateways {
 		h.also = func(ctx context.Context) error { return useGateways(ctx, v) }
+		lasting -= lasting / 3 // The broker's stop takes that long, since it waits for their requests.
 	}
 	serving, served := context.WithTimeout(ctx, lasting)
 	h.serve(serving)

@@ -21,7 +21,7 @@ func init() {
 	define(meta{
 		name: "cluster.gateways", needs: []setups.Ability{setups.AbilityGateways}, risk: spec.Additive,
 		doc:     "Switch optional ports on, on every broker. It comes before cluster.start.",
-		command: "ister broker <the flags of these ports>",
+		command: "<give each broker the flags of these ports>",
 	}, openGateways, nil)
 }
 

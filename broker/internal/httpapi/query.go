@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // query reads the parameters of a URL. The first error sticks, so that only the end has to be checked.
@@ -73,7 +75,7 @@ func (q *query) number(name string, least, most int64) *int64 {
 // duration is zero when it is not given.
 func (q *query) duration(name string, most time.Duration) time.Duration {
 	value, isGiven := q.text(name)
-	d, err := time.ParseDuration(value)
+	d, err := userinput.Duration(value)
 	if isGiven && (err != nil || d < 0 || d > most) {
 		q.fail(fmt.Sprintf("%s is %.50q", name, value), fmt.Sprintf("give a time up to %v, such as 500ms or 20s", most))
 	}

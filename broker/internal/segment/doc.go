@@ -4,8 +4,8 @@
 // A Log keeps Kafka v2 record batches verbatim in segment files. Beside them lie
 // files that can be derived from them (indexes, producer snapshots) and a small
 // checkpoint of what cannot (the log start offset, a leader epoch without data).
-// A Flusher makes logs durable in rounds: it syncs the segments of a few, and writes
-// what many have appended to one shared journal.
+// A Flusher makes logs durable in rounds: it syncs the segments of those with much
+// data, and writes what the others have appended to one shared journal.
 //
 // Invariants:
 //   - batches from LogStart to LogEnd are contiguous, each of one leader epoch. Their records' offsets
@@ -55,6 +55,8 @@
 //	clean.go         how far a log is compacted, and since when
 //	directory.go     MarkDeleted, Quarantine, Purge
 //	flusher.go       Flusher: rounds, waiters, checkpoints
+//	bulk.go          syncs of much data beside small ones
+//	cache.go         Uncache: copies that nobody reads leave the page cache
 //	rest.go          marks for logs that have come to rest
 //	round.go         a round by way of the journal
 //	journal.go       the journal's files and entries

@@ -63,7 +63,7 @@ const (
 	compactedWriteBytes = 1 << 20
 	// compactedSyncBytes is how much of it waits for a sync. All at once would hold up the syncs that
 	// producers wait for.
-	compactedSyncBytes = 8 << 20
+	compactedSyncBytes = 1 << 20
 )
 
 // writer makes a compacted segment file.

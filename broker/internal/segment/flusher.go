@@ -21,18 +21,20 @@ const (
 	// bulkParallel bounds the syncs of much data, which must not hold up the small.
 	bulkParallel = 4
 	bulkQueue    = 1024
-	// bulkBytes is from where a log's sync counts as bulk.
-	bulkBytes = 1 << 20
 	// checkpointParallel bounds the syncs that free a journal file.
 	checkpointParallel = 4
 
-	// A round goes to the journal when it has more logs than journalLogs: from three
-	// on, one sync of all of it beats a sync of each (measured: 1 ms against 2 to 3).
-	// Logs with more than journalLogBytes, or beyond journalRoundBytes in all, are
-	// synced in place, since they would be written twice.
+	// A sync of the journal beats that of even one segment, whose length has to be written too. But bytes are written
+	// twice that way. So these are synced in place: a log with more than journalLogBytes, what exceeds
+	// journalRoundBytes, and up to journalLogs logs with more than journalFewBytes together.
 	journalLogs       = 2
+	journalFewBytes   = 64 << 10
 	journalLogBytes   = 256 << 10
 	journalRoundBytes = 8 << 20
+
+	// quickRound is how long the last round may have taken for a caller of Help to serve the next one. Go may poll the
+	// network only once that goroutine's sync has returned.
+	quickRound = time.Millisecond
 )
 
 // FlusherConfig describes a flusher.
@@ -54,8 +56,8 @@ type FlusherConfig struct {
 
 // Flusher makes the logs of one disk durable, in rounds: whatever is asked for
 // while a round is under way is served by the next one, so that one sync answers
-// many requests. A round over few logs syncs their segments; one over many logs with
-// little data each is written to the journal and synced there, and the segments
+// many requests. A round syncs the segments of logs with much data. What those with
+// little data have is written to the journal and synced there, and the segments
 // follow later, off the path of the waiters. Which of the two happened shows
 // nowhere but in the time it took.
 //
@@ -67,14 +69,19 @@ type Flusher struct {
 	journal *journal // nil without one
 	replay  Replay
 
-	mu      sync.Mutex
-	wake    *sync.Cond
-	queue   []*Log // logs with waiters, none of them being served
-	small   int    // logs of the current round being synced
-	bulk    int    // large logs being synced
-	closing bool
-	resting []resting // logs to be marked, in the order in which they are due
+	mu           sync.Mutex
+	wake         *sync.Cond    // of the planner
+	ended        *sync.Cond    // a log is no longer being served
+	queue        []*Log        // logs with waiters, none of them being served
+	forming      bool          // somebody has taken a round, and not handed all of it out yet
+	took         time.Duration // that, the last time
+	small        int           // logs of the current round being synced
+	bulk         int           // large logs being synced
+	closing      bool
+	journalledAt time.Time // the latest round by way of the journal
+	resting      []resting // logs to be marked, in the order in which they are due
 
+	bulkTurn  gate
 	restWake  chan struct{} // resting is no longer empty
 	smallWork chan *Log
 	bulkWork  chan *Log
@@ -85,6 +92,7 @@ type Flusher struct {
 // flushState is a log's part of the flusher, guarded by Flusher.mu.
 type flushState struct {
 	attached bool
+	isBelow  bool // its directory is in LogsDir, where a replay looks
 	queued   bool
 	serving  bool
 	waiters  []waiter
@@ -110,9 +118,9 @@ func NewFlusher(cfg FlusherConfig) (*Flusher, error) {
 	}
 	f := &Flusher{
 		cfg: cfg, smallWork: make(chan *Log), bulkWork: make(chan *Log, bulkQueue),
-		planned: make(chan struct{}), restWake: make(chan struct{}, 1),
+		planned: make(chan struct{}), restWake: make(chan struct{}, 1), bulkTurn: newGate(),
 	}
-	f.wake = sync.NewCond(&f.mu)
+	f.wake, f.ended = sync.NewCond(&f.mu), sync.NewCond(&f.mu)
 	if cfg.Dir != "" {
 		if err := makeDirectory(cfg.FS, cfg.Dir); err != nil {
 			return nil, err
@@ -125,10 +133,10 @@ func NewFlusher(cfg FlusherConfig) (*Flusher, error) {
 		f.own(f.checkpointer)
 	}
 	for range cfg.Parallel {
-		f.own(func() { f.work(f.smallWork, &f.small) })
+		f.own(func() { work(f.smallWork, func(l *Log) { f.serve(l, &f.small) }) })
 	}
 	for range bulkParallel {
-		f.own(func() { f.work(f.bulkWork, &f.bulk) })
+		f.own(func() { work(f.bulkWork, f.serveBulk) })
 	}
 	f.own(f.plan)
 	f.own(f.marker)
@@ -168,7 +176,7 @@ func (f *Flusher) Attach(l *Log) error {
 		f.mu.Unlock()
 		return fmt.Errorf("attach %s: the flusher is closing or has the log already", l.cfg.Dir)
 	}
-	l.flush = flushState{attached: true}
+	l.flush = flushState{attached: true, isBelow: path.Dir(l.cfg.Dir) == path.Clean(f.cfg.LogsDir)}
 	f.watchRest(l)
 	f.mu.Unlock()
 	l.mu.Lock()
@@ -189,7 +197,7 @@ func (f *Flusher) Detach(l *Log) {
 	}
 	l.flush.attached = false
 	for l.flush.serving {
-		f.wake.Wait()
+		f.ended.Wait()
 	}
 	waiters := l.flush.waiters
 	l.flush.waiters = nil
@@ -197,6 +205,7 @@ func (f *Flusher) Detach(l *Log) {
 		f.queue = slices.Delete(f.queue, i, i+1)
 	}
 	l.flush.queued = false
+	f.wakePlanner()
 	f.mu.Unlock()
 	f.leaveJournal(l)
 	l.mu.Lock()
@@ -231,21 +240,76 @@ func (f *Flusher) leaveJournal(l *Log) {
 // fault that poisoned the log; ErrDetached when the log is not attached. Calls for
 // one log come in the order of the requests, one at a time. done must not block.
 func (f *Flusher) Request(l *Log, end model.Offset, done func(durable model.Offset, err error)) {
+	f.RequestAll([]SyncRequest{{l, end, done}})
+}
+
+// SyncRequest has the arguments of Request.
+type SyncRequest struct {
+	Log  *Log
+	End  model.Offset
+	Done func(durable model.Offset, err error)
+}
+
+// RequestAll is Request for logs that are to share a round.
+func (f *Flusher) RequestAll(requests []SyncRequest) { f.submit(requests, false) }
+
+// Help is RequestAll for a caller that would only wait, and holds no lock. If the flusher is idle and the disk is quick,
+// the caller serves the round and makes the callbacks, which saves waking two goroutines.
+func (f *Flusher) Help(requests []SyncRequest) { f.submit(requests, true) }
+
+func (f *Flusher) submit(requests []SyncRequest, mayServe bool) {
+	var detached []SyncRequest
+	var round []*Log
 	f.mu.Lock()
-	if f.closing || !l.flush.attached {
-		f.mu.Unlock()
-		if done != nil {
-			done(l.Durable(), ErrDetached)
+	for _, r := range requests {
+		l := r.Log
+		if f.closing || !l.flush.attached {
+			detached = append(detached, r)
+			continue
 		}
-		return
+		l.flush.waiters = append(l.flush.waiters, waiter{r.End, r.Done})
+		if !l.flush.queued && !l.flush.serving {
+			l.flush.queued = true
+			f.queue = append(f.queue, l)
+		}
 	}
-	l.flush.waiters = append(l.flush.waiters, waiter{end, done})
-	if !l.flush.queued && !l.flush.serving {
-		l.flush.queued = true
-		f.queue = append(f.queue, l)
-		f.wake.Broadcast()
+	if mayServe && f.took < quickRound && !f.closing && f.isRoundDue() {
+		round = f.takeRound()
 	}
+	f.wakePlanner()
 	f.mu.Unlock()
+	for _, r := range detached {
+		answer([]waiter{{r.End, r.Done}}, r.Log.Durable(), ErrDetached)
+	}
+	if round != nil {
+		f.serveRound(round)
+	}
+}
+
+// isRoundDue reports that a round can begin. That is when the small syncs of the one before it are over, so that
+// requests gather meanwhile. f.mu is held.
+func (f *Flusher) isRoundDue() bool { return !f.forming && f.small == 0 && len(f.queue) > 0 }
+
+// isOver reports that no round follows; f.mu is held.
+func (f *Flusher) isOver() bool {
+	return f.closing && !f.forming && f.small+f.bulk+len(f.queue) == 0
+}
+
+// wakePlanner does so if it has something to do; f.mu is held.
+func (f *Flusher) wakePlanner() {
+	if f.isRoundDue() || f.isOver() {
+		f.wake.Signal()
+	}
+}
+
+// takeRound empties the queue for serveRound; f.mu is held.
+func (f *Flusher) takeRound() []*Log {
+	round := f.queue
+	f.queue, f.forming = nil, true
+	for _, l := range round {
+		l.flush.queued, l.flush.serving = false, true
+	}
+	return round
 }
 
 // Close serves what has been asked for and ends the goroutines. Logs that are still
@@ -258,7 +322,7 @@ func (f *Flusher) Close() error {
 		return ErrClosed
 	}
 	f.closing = true
-	f.wake.Broadcast()
+	f.wakePlanner()
 	f.mu.Unlock()
 	f.owned.Wait()
 	if f.journal == nil {
@@ -276,26 +340,21 @@ func (f *Flusher) Close() error {
 	return f.journal.remove()
 }
 
-// plan forms the rounds. A round begins when the small syncs of the one before it
-// are over, so that requests gather meanwhile.
+// plan forms the rounds.
 func (f *Flusher) plan() {
 	defer close(f.smallWork)
 	defer close(f.bulkWork)
 	defer close(f.planned)
 	for {
 		f.mu.Lock()
-		for f.small > 0 || len(f.queue) == 0 && !(f.closing && f.bulk == 0) {
+		for !f.isRoundDue() {
+			if f.isOver() {
+				f.mu.Unlock()
+				return
+			}
 			f.wake.Wait()
 		}
-		if len(f.queue) == 0 {
-			f.mu.Unlock()
-			return
-		}
-		round := f.queue
-		f.queue = nil
-		for _, l := range round {
-			l.flush.queued, l.flush.serving = false, true
-		}
+		round := f.takeRound()
 		f.mu.Unlock()
 		f.serveRound(round)
 	}
@@ -303,27 +362,38 @@ func (f *Flusher) plan() {
 
 // serveRound decides how each log of a round becomes durable, and sees to it.
 func (f *Flusher) serveRound(round []*Log) {
-	var small, bulk, tiny []*Log
+	began := time.Now()
+	defer func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.forming, f.took = false, time.Since(began)
+		f.wakePlanner()
+	}()
+	var small, bulk []*Log
+	tiny := round[:0]
 	var tinyBytes int64
 	for _, l := range round {
 		l.mu.Lock()
 		dirty, unsecured := l.dirtyBytes(), l.unsecuredBytes()
 		l.mu.Unlock()
 		switch {
-		case f.journal != nil && unsecured <= journalLogBytes && tinyBytes+unsecured <= journalRoundBytes &&
-			path.Dir(l.cfg.Dir) == path.Clean(f.cfg.LogsDir):
+		case f.journal != nil && unsecured <= journalLogBytes && tinyBytes+unsecured <= journalRoundBytes && l.flush.isBelow:
 			tiny, tinyBytes = append(tiny, l), tinyBytes+unsecured
-		case dirty >= bulkBytes:
+		case dirty > journalLogBytes:
 			bulk = append(bulk, l)
 		default:
 			small = append(small, l)
 		}
 	}
-	if len(tiny) > journalLogs {
+	isJournalled := len(tiny) > journalLogs || len(tiny) > 0 && tinyBytes <= journalFewBytes
+	if isJournalled {
 		tiny = f.journalRound(tiny)
 	}
 	small = append(small, tiny...)
 	f.mu.Lock()
+	if isJournalled {
+		f.journalledAt = began
+	}
 	f.bulk += len(bulk)
 	f.small += len(small)
 	f.mu.Unlock()
@@ -339,9 +409,9 @@ func (f *Flusher) serveRound(round []*Log) {
 	}
 }
 
-func (f *Flusher) work(logs <-chan *Log, count *int) {
+func work(logs <-chan *Log, serve func(*Log)) {
 	for l := range logs {
-		f.serve(l, count)
+		serve(l)
 	}
 }
 
@@ -374,7 +444,8 @@ func (f *Flusher) served(l *Log, count *int) {
 		l.flush.queued = true
 		f.queue = append(f.queue, l)
 	}
-	f.wake.Broadcast()
+	f.ended.Broadcast()
+	f.wakePlanner()
 }
 
 func answer(waiters []waiter, durable model.Offset, err error) {

@@ -319,12 +319,13 @@ func (fl *fleet) renew(i int, l *Log) {
 	fl.mu.Unlock()
 }
 
-// oneRound flushes all logs in one round: the round of the first log is held up in
+// oneRound flushes all logs in one round: the first log is synced in place, and its round is held up in
 // its callback while the others queue.
 func (fl *fleet) oneRound() []error {
 	out := make([]error, len(fl.logs))
 	var all sync.WaitGroup
 	hold, held := make(chan struct{}), make(chan struct{})
+	_ = fl.logs[0].Sync() // its request reports a fault
 	fl.f.Request(fl.logs[0], 0, func(model.Offset, error) { close(held); <-hold })
 	<-held
 	if fl.during != nil {

@@ -1,0 +1,9 @@
+package vfs
+
+// Evict tells the system that a synced range of a file is unlikely to be read, so that its memory can be used again. What
+// the file holds does not change, which is why a file that cannot do it need not.
+func Evict(f File, from, to int64) {
+	if e, ok := f.(interface{ evict(from, to int64) }); ok && from < to {
+		e.evict(from, to)
+	}
+}

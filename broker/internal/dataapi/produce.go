@@ -34,6 +34,8 @@ type ProduceRequest struct {
 	Fence *model.LeaderEpoch
 	// Order, when not nil, decides about producers that a log does not know. Without it they are refused.
 	Order Order
+	// IsPipelined says that the client does not wait for one answer before it sends the next request.
+	IsPipelined bool
 	// Results has the length of Partitions; the backend fills it.
 	Results []ProduceResult
 }

@@ -330,7 +330,7 @@ func TestHealthyCopyLeadsWhenTwoDisksFailTogether(t *testing.T) {
 	before := c.image().Partition(id).LeaderEpoch
 	fail := func(m *testNode) {
 		m.fs.Fail(func(op vfs.Op, name string) error {
-			if op == vfs.OpSync && strings.Contains(name, id.String()) {
+			if op == vfs.OpSync && (strings.Contains(name, id.String()) || strings.Contains(name, "journal")) {
 				return syscall.EIO
 			}
 			return nil

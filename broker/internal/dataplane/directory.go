@@ -231,15 +231,6 @@ func (t *trash) due(before time.Time) []string {
 	return out
 }
 
-// purge removes what is past its grace period. A failed removal is tried again.
-func (p *Plane) purge(now time.Time) {
-	for _, path := range p.trash.due(now.Add(-p.cfg.RetiredGrace)) {
-		if err := p.cfg.FS.RemoveAll(path); err != nil {
-			p.trash.add(path, now)
-		}
-	}
-}
-
 // closeLogs closes every log and, when all went well, leaves the checkpoint and
 // the clean marker.
 func (p *Plane) closeLogs() error {

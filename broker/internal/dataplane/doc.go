@@ -3,8 +3,8 @@
 //
 // Each replica (local) has one mutex around its replica.Replica and waiters.
 // Decisions are in replica and replication; this package carries them out, in
-// few goroutines: one that carries images out, one fetcher per leader node, one
-// session per follower node (the peer endpoint's), one that proposes ISR changes,
+// few goroutines: one that carries images out, two fetchers per leader node, as many
+// sessions per follower node (the peer endpoint's), one that purges, one that proposes ISR changes,
 // one for the clock, one for what can wait for the disk, one for retention, one that asks leaders for the ages of
 // records, and one that compacts. A produce runs on its
 // connection's goroutine up to the append, and is answered from whichever goroutine
@@ -22,7 +22,7 @@
 //   - A copy that may lack committed records neither leads nor follows before the
 //     controller has decided what its place in the ISR is worth.
 //   - A fault of one log takes one replica offline. A full disk takes none.
-//   - Lock order: Plane.mu, local.mu, then session.mu or fetcher.mu; callbacks of
+//   - Lock order: Plane.mu, local.mu, then session.mu, gathering.mu, or lanes.mu and fetcher.mu; callbacks of
 //     others run without any of them.
 //
 // It does not elect, plan, or speak the Kafka protocol, and never waits for a
@@ -36,6 +36,8 @@
 //	reconcile.go      from images to open, leading, following and given-up replicas
 //	directory.go      the data directory: open, set aside, give up, purge, close
 //	produce.go        Produce and the queues of waiters
+//	gather.go         appended batches that wait for the next round
+//	cadence.go        when a round begins
 //	standing.go       who may act as a leader, also while no controller answers
 //	gone.go           fenced nodes that are dead, of which clients are not told meanwhile
 //	early.go          produces that came before the news that this node leads
@@ -43,6 +45,7 @@
 //	read.go           Fetch, ListOffsets, OffsetForLeaderEpoch
 //	follower_read.go  consumers that read from followers
 //	fetcher.go        the follower's side of replication
+//	lanes.go          a second fetcher for partitions with much to copy
 //	session.go        the leader's side of replication
 //	buffers.go        pooled read buffers
 //	throttle.go       the bound on copies outside the ISR
@@ -54,6 +57,7 @@
 //	delete.go         DeleteRecords
 //	growth.go         how fast the disk fills
 //	housekeeping.go   what time brings: timeouts, syncs that are due, disk space
+//	purge.go          removing what was given up
 //	retention.go      what the age of records brings: closing segments, deleting them
 //	ages.go           followers learn how old the records are that they have
 //	compact.go        compaction of this node's copies, each log by itself

@@ -148,6 +148,7 @@ func (p *Plane) serveEarly(id model.Partition) {
 	if !p.early.claim(id) {
 		return
 	}
+	defer p.beginRound()
 	for {
 		item, ok := p.early.next(id)
 		if !ok {

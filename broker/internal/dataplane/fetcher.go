@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ const (
 type fetcher struct {
 	plane  *Plane
 	leader model.NodeID
+	lanes  *lanes
 	ctx    context.Context
 	cancel context.CancelFunc
 	ended  chan struct{}
@@ -45,8 +47,9 @@ type fetcher struct {
 	request uint64            // number of the request in flight
 	retry   bool              // the client was closed to open another at once
 
-	wire peer.FetchRequest  // reused, only by the fetcher's goroutine
-	news peer.FetchResponse // the same
+	wire  peer.FetchRequest     // reused, only by the fetcher's goroutine
+	news  peer.FetchResponse    // the same
+	syncs []segment.SyncRequest // the same
 }
 
 // member is one partition that the fetcher copies. The fetcher's mutex guards it.
@@ -56,10 +59,11 @@ type member struct {
 	asked   replica.FetchFrom // what the leader was last told; only the fetcher's goroutine
 	start   model.Offset      // and the log start it was told
 	backoff time.Duration
+	intake  intake // only the fetcher's goroutine
 }
 
-func newFetcher(p *Plane, leader model.NodeID) *fetcher {
-	f := &fetcher{plane: p, leader: leader, ended: make(chan struct{}), kicked: make(chan struct{}, 1), members: map[*local]*member{}}
+func newFetcher(p *Plane, leader model.NodeID, n *lanes) *fetcher {
+	f := &fetcher{plane: p, leader: leader, lanes: n, ended: make(chan struct{}), kicked: make(chan struct{}, 1), members: map[*local]*member{}}
 	f.ctx, f.cancel = context.WithCancel(p.ctx)
 	go f.run()
 	return f
@@ -78,7 +82,7 @@ func (f *fetcher) add(l *local, renewed bool) {
 	f.mu.Lock()
 	m, known := f.members[l]
 	if !known {
-		m = &member{local: l}
+		m = &member{local: l, intake: intake{since: time.Now()}}
 		f.members[l] = m
 	}
 	if !known || renewed {
@@ -86,6 +90,13 @@ func (f *fetcher) add(l *local, renewed bool) {
 		f.queue(m)
 	}
 	f.mu.Unlock()
+}
+
+// member is nil unless l is one.
+func (f *fetcher) member(l *local) *member {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.members[l]
 }
 
 // remove ends the membership of l.
@@ -266,6 +277,7 @@ func (f *fetcher) fetch(client *peer.FetchClient) error {
 	for _, m := range members {
 		m.queued = false
 	}
+	members = slices.DeleteFunc(members, func(m *member) bool { return f.members[m.local] != m })
 	f.request++
 	f.client = client
 	f.mu.Unlock()
@@ -338,9 +350,7 @@ func (f *fetcher) apply() error {
 		if l == nil {
 			continue
 		}
-		f.mu.Lock()
-		m := f.members[l]
-		f.mu.Unlock()
+		m := f.member(l)
 		if m == nil {
 			continue
 		}
@@ -359,7 +369,18 @@ func (f *fetcher) apply() error {
 			again = append(again, m)
 		}
 	}
+	f.syncs = f.plane.joinRound(f.syncs)
+	f.plane.flusher.Help(f.syncs)
+	clear(f.syncs)
+	f.syncs = f.syncs[:0]
 	syncing.Wait()
+	now := time.Now()
+	for _, m := range again {
+		if f == f.lanes.bulk {
+			m.local.uncache(now)
+		}
+		f.lanes.sort(f, m, now)
+	}
 	f.mu.Lock()
 	for _, m := range again {
 		m.backoff = 0
@@ -412,13 +433,14 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 		l.refuse()
 		return false, errDiskFull(l.id.String())
 	}
+	m.intake.bytes += len(batches)
 	f.plane.metrics.ReplicateBytes.Add(float64(len(batches)))
 	if needSync {
 		syncing.Add(1)
-		f.plane.flusher.Request(log, end, func(durable model.Offset, err error) {
+		f.syncs = append(f.syncs, segment.SyncRequest{Log: log, End: end, Done: func(durable model.Offset, err error) {
 			l.onFlushed(durable, err)
 			syncing.Done()
-		})
+		}})
 	}
 	return needSync || end != m.asked.Offset || news.Diverging || news.LogStart > m.start, nil
 }
@@ -455,5 +477,18 @@ func (l *local) refuse() {
 	l.mu.Unlock()
 	if changed {
 		l.plane.isr.add(l)
+	}
+}
+
+// readLately is for how long a copy stays in the page cache after a consumer has read from it.
+const readLately = time.Minute
+
+// uncache frees the page cache of a follower's log, unless consumers or compaction read it.
+func (l *local) uncache(now time.Time) {
+	l.mu.Lock()
+	log, isRead := l.log, now.Sub(l.readAt) < readLately || l.settings.Load().compaction != nil
+	l.mu.Unlock()
+	if log != nil && !isRead {
+		log.Uncache()
 	}
 }

@@ -24,8 +24,7 @@ func (p *Plane) clockLoop() {
 	}
 }
 
-// housekeepingLoop does what can wait for the disk: free space, checkpoints,
-// marks, and the end of grace periods.
+// housekeepingLoop does what can wait for the disk: free space, checkpoints and marks.
 func (p *Plane) housekeepingLoop() {
 	var gauges, noted time.Time
 	marks := time.Now() // what was read at the start still holds
@@ -34,7 +33,6 @@ func (p *Plane) housekeepingLoop() {
 			gauges = now
 			p.checkDisk()
 			p.setGauges()
-			p.purge(now)
 			p.giveUpAgain()
 			p.noticeFaults()
 			p.openAgain()

@@ -60,6 +60,8 @@ type local struct {
 
 	appended int64 // bytes that producers have added while this node led
 
+	readAt time.Time // when a consumer last read from it as a follower
+
 	refused bool // records of its leader, since the disk is full
 
 	held       model.Offset // of a log that was closed to be opened again: its durable end; only reconcile's
@@ -71,6 +73,10 @@ type local struct {
 	follows   []*follow
 	flushedAt time.Time // flush.policy=interval: the latest sync
 	dirty     bool      // and whether anything came since
+
+	// isGathered: the batches from gatheredFrom on wait for the next round; see gather.go.
+	isGathered   bool
+	gatheredFrom model.Offset
 
 	// flushing: the flusher was asked for this leader's log and has not answered.
 	// One request is out at a time; its answer asks again for what came since.
@@ -258,7 +264,7 @@ func (l *local) leaderFlushed(durable model.Offset, err error) {
 	now := time.Now()
 	l.mu.Lock()
 	log, took := l.log, now.Sub(l.askedAt)
-	again := err == nil && !l.dropped && l.offline == nil && log.Durable() < log.LogEnd()
+	again := err == nil && !l.dropped && l.offline == nil && log.Durable() < l.released()
 	l.flushing, l.askedAt = again, now
 	recovered := l.condition.state == metadata.CopyStalled && l.noteStall(now)
 	l.mu.Unlock()

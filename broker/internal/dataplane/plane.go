@@ -149,7 +149,7 @@ type Plane struct {
 	mu       sync.RWMutex // guards the maps below; never held with a replica's lock taken first
 	locals   map[model.Partition]*local
 	list     []*local // the same, rebuilt on change; its elements never change
-	fetchers map[model.NodeID]*fetcher
+	fetchers map[model.NodeID]*lanes
 	retired  map[model.Partition]bool   // given up, image still lists this node as retiring
 	undone   map[model.Partition]string // to be given up, but the directory could not be renamed; why
 
@@ -159,6 +159,7 @@ type Plane struct {
 
 	isr       isrQueue
 	early     early
+	gathering gathering
 	resting   atomic.Int32  // polls over many partitions, between two looks
 	unpacking chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
 	news      sleep.Signal  // fires when another image was carried out
@@ -184,12 +185,14 @@ func Open(cfg Config) (*Plane, error) {
 	cfg = cfg.withDefaults()
 	p := &Plane{
 		cfg: cfg, metrics: cfg.Metrics,
-		locals: map[model.Partition]*local{}, fetchers: map[model.NodeID]*fetcher{},
+		locals: map[model.Partition]*local{}, fetchers: map[model.NodeID]*lanes{},
 		retired: map[model.Partition]bool{}, undone: map[model.Partition]string{},
 		imageKick: make(chan struct{}, 1), unpacking: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	p.image.Store(metadata.Empty())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.gathering.timer = time.AfterFunc(time.Hour, p.beginRound)
+	p.gathering.timer.Stop()
 	p.isr.kick = make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
@@ -210,6 +213,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.reconcileLoop)
 	p.start(p.isrLoop)
 	p.start(p.housekeepingLoop)
+	p.start(p.purgeLoop)
 	p.start(p.clockLoop)
 	p.start(p.spareLoop)
 	p.start(p.goneLoop)
@@ -275,7 +279,7 @@ func (p *Plane) stopWorkers() {
 	p.cancel()
 	p.mu.Lock()
 	fetchers := p.fetchers
-	p.fetchers = map[model.NodeID]*fetcher{}
+	p.fetchers = map[model.NodeID]*lanes{}
 	p.mu.Unlock()
 	for _, f := range fetchers {
 		f.stop()

@@ -872,9 +872,12 @@ func TestFollowerAheadOfItsLeaderIsAnsweredWhenTheNewsArrives(t *testing.T) {
 	answer := make(chan peer.FetchResponse, 1)
 	go func() {
 		var response peer.FetchResponse
-		_ = s.Fetch(context.Background(), &peer.FetchRequest{MaxBytes: 1 << 20, MaxWait: time.Hour, Changed: []peer.FetchPosition{{
+		_ = s.Begin(&peer.FetchRequest{MaxBytes: 1 << 20, MaxWait: time.Hour, Changed: []peer.FetchPosition{{
 			Partition: id, LeaderEpoch: epoch + 2, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1 << 20,
 		}}}, &response)
+		for s.Collect(&response, false) == nil && len(response.Partitions) == 0 {
+			<-s.News()
+		}
 		answer <- response
 	}()
 	l := c.nodes[0].plane.local(id)

@@ -13,15 +13,18 @@ import (
 
 // produceCall is one produce request until its last partition is answered.
 type produceCall struct {
+	plane   *Plane
 	request *dataapi.ProduceRequest
 	done    func()
 	left    atomic.Int32 // partitions not yet answered, and one for Produce itself
 	started time.Time
+	took    atomic.Int64 // until its latest waiter was confirmed; 0: none was
 }
 
 // answered counts one answer; the last one calls back.
 func (c *produceCall) answered() {
 	if c.left.Add(-1) == 0 {
+		c.plane.gathering.answered(time.Duration(c.took.Load()))
 		c.done()
 	}
 }
@@ -98,7 +101,8 @@ func (q *waitQueue) expire(now time.Time, mayAct, isStalled bool, finished []wai
 
 // Produce implements kafka.Backend.
 func (p *Plane) Produce(request *dataapi.ProduceRequest, done func()) {
-	call := &produceCall{request: request, done: done, started: time.Now()}
+	call := &produceCall{plane: p, request: request, done: done, started: time.Now()}
+	p.gathering.requested(call.started, len(request.Partitions))
 	call.left.Store(int32(len(request.Partitions)) + 1)
 	lease := p.control.LeaseValid()
 	for i := range request.Partitions {
@@ -107,6 +111,7 @@ func (p *Plane) Produce(request *dataapi.ProduceRequest, done func()) {
 			call.answered()
 		}
 	}
+	p.beginRoundSoon(request.IsPipelined)
 	call.answered()
 }
 
@@ -151,7 +156,7 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 		l.mu.Unlock()
 		return call.refuse(index, err)
 	}
-	before := l.replica.HighWatermark()
+	before, end := l.replica.HighWatermark(), l.replica.LogEnd()
 	isPatient := request.Fence == nil && part.Batch.Size() > 0 && !part.Batch.Header().Idempotent()
 	mayAct := lease || l.followed(call.started) || isPatient && l.mayOutlastStall(call.started)
 	var out replica.ProduceResult
@@ -188,16 +193,10 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 	if !out.Duplicate {
 		l.dirty = true
 		l.appended += int64(size)
-		for _, f := range l.follows {
-			f.session.mark(f, true)
-		}
+		l.gather(end, size)
 	}
-	sync, log := l.settings.Load().flushSync && !out.Duplicate && l.wantFlush(call.started), l.log
 	l.mu.Unlock()
 
-	if sync {
-		p.flusher.Request(log, out.Last+1, l.flushDone)
-	}
 	if !out.Duplicate {
 		p.metrics.ProduceBytes.Add(float64(size))
 	}
@@ -247,16 +246,17 @@ func (p *Plane) finish(finished []waiter) {
 	for i := range finished {
 		w := &finished[i]
 		w.call.request.Results[w.index].Err = w.err
-		p.countProduce(w.call, w.err)
+		w.call.took.Store(int64(p.countProduce(w.call, w.err)))
 		w.call.answered()
 	}
 }
 
-func (p *Plane) countProduce(call *produceCall, err error) {
+// countProduce returns how long a batch took that was accepted.
+func (p *Plane) countProduce(call *produceCall, err error) (took time.Duration) {
 	switch {
 	case err == nil:
 		p.metrics.ProduceAccepted.Inc()
-		took := time.Since(call.started)
+		took = time.Since(call.started)
 		p.metrics.ProduceLatency.Observe(took.Seconds())
 		p.pace.produced(took)
 	case refusal.As(err) != nil:
@@ -267,6 +267,7 @@ func (p *Plane) countProduce(call *produceCall, err error) {
 	default:
 		p.metrics.ProduceFailed.Inc()
 	}
+	return took
 }
 
 // errUnconfirmed answers a batch that was appended under a lease which is out.

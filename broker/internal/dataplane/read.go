@@ -171,6 +171,7 @@ func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition
 	err, leads := l.readable(part.LeaderEpoch), true
 	if err != nil && request.Rack != "" && !l.leads.Load() {
 		err, leads = l.readableCopy(part.LeaderEpoch, request.Rack), false
+		l.readAt = time.Now()
 	}
 	if err != nil {
 		l.mu.Unlock()

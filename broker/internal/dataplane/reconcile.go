@@ -445,10 +445,10 @@ func (p *Plane) follow(l *local, leader model.NodeID, renewed bool) {
 	p.mu.Lock()
 	f := p.fetchers[leader]
 	if f == nil && p.ctx.Err() == nil {
-		f = newFetcher(p, leader)
+		f = newLanes(p, leader)
 		p.fetchers[leader] = f
 	}
-	others := make([]*fetcher, 0, len(p.fetchers))
+	others := make([]*lanes, 0, len(p.fetchers))
 	for id, other := range p.fetchers {
 		if id != leader {
 			others = append(others, other)
@@ -484,7 +484,7 @@ func (p *Plane) reopenSessions() {
 // retargetFetchers ends the fetchers of nodes that are gone and has the others
 // look at addresses and epochs again.
 func (p *Plane) retargetFetchers(im *metadata.Image) {
-	var ended []*fetcher
+	var ended []*lanes
 	p.mu.Lock()
 	for id, f := range p.fetchers {
 		if im.Nodes[id] == nil {

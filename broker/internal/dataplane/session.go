@@ -21,19 +21,25 @@ import (
 type session struct {
 	plane *Plane
 	from  peer.Identity
-	parts map[model.Partition]*follow // only the session's goroutine
-	work  []*follow                   // reused by it
+	parts map[model.Partition]*follow // only the session's methods
+	work  []*follow                   // reused by them
 	calm  []*follow                   // news that can wait: a moved high watermark
 	lent  []buffer                    // what the batches of the present answer are in
-	// origins reports that the follower reads the ages of batches; only the session's goroutine.
+	// origins reports that the follower reads the ages of batches; only the session's methods.
 	origins bool
+	left    budget // of the present response
 
 	began time.Time
 	asked atomic.Int64 // when the latest request came, in nanoseconds since began
 
-	wake  chan struct{}
-	mu    sync.Mutex // guards dirty, and queued of each follow
-	dirty []*follow
+	wake   chan struct{}
+	refill *time.Timer // wakes a request that a throttle has held back
+	forget func() bool // ends the watch for the plane's end
+
+	mu        sync.Mutex // guards the fields below, and queued of each follow
+	dirty     []*follow
+	hasUrgent bool // among dirty
+	isParked  bool // a request waits for news
 }
 
 // follow is one partition in a session; local.follows points back at it.
@@ -47,7 +53,7 @@ type follow struct {
 	// the image is here. Guarded by local.mu.
 	ahead bool
 
-	// Only the session's goroutine:
+	// Only the session's methods:
 	position  peer.FetchPosition // where the follower stands; written under local.mu
 	sentHigh  model.Offset       // what it was last told
 	sentStart model.Offset
@@ -61,7 +67,10 @@ func (p *Plane) OpenSession(from peer.Identity) (peer.FetchSession, error) {
 	if p.ctx.Err() != nil || !p.ready.Load() {
 		return nil, refusal.New(refusal.NodeNotReady, "node "+from.Node.String(), "the leader is starting or stopping", "retry")
 	}
-	return &session{plane: p, from: from, began: time.Now(), parts: map[model.Partition]*follow{}, wake: make(chan struct{}, 1)}, nil
+	s := &session{plane: p, from: from, began: time.Now(), parts: map[model.Partition]*follow{}, wake: make(chan struct{}, 1)}
+	wake := func() { sleep.Wake(s.wake) }
+	s.refill, s.forget = time.AfterFunc(time.Hour, wake), context.AfterFunc(p.ctx, wake)
+	return s, nil
 }
 
 // mark lists f as having news. Urgent news wake a parked request; others go with
@@ -72,8 +81,10 @@ func (s *session) mark(f *follow, urgent bool) {
 		f.queued = true
 		s.dirty = append(s.dirty, f)
 	}
+	wakes := urgent && s.isParked
+	s.hasUrgent, s.isParked = s.hasUrgent || urgent, s.isParked && !urgent
 	s.mu.Unlock()
-	if urgent {
+	if wakes {
 		sleep.Wake(s.wake)
 	}
 }
@@ -83,15 +94,15 @@ func (s *session) take() []*follow {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.work = append(s.work[:0], s.dirty...)
-	s.dirty = s.dirty[:0]
+	s.dirty, s.hasUrgent, s.isParked = s.dirty[:0], false, false
 	for _, f := range s.work {
 		f.queued = false
 	}
 	return s.work
 }
 
-// Fetch implements peer.FetchSession.
-func (s *session) Fetch(ctx context.Context, request *peer.FetchRequest, response *peer.FetchResponse) error {
+// Begin implements peer.FetchSession.
+func (s *session) Begin(request *peer.FetchRequest, response *peer.FetchResponse) error {
 	s.asked.Store(int64(time.Since(s.began)))
 	s.origins = request.Origins
 	for _, id := range request.Removed {
@@ -100,30 +111,35 @@ func (s *session) Fetch(ctx context.Context, request *peer.FetchRequest, respons
 	for i := range request.Changed {
 		s.follow(&request.Changed[i], response)
 	}
-	left := budget{bytes: request.MaxBytes, move: moveBytesPerFetch}
-	var parked *time.Timer
-	for {
-		s.collect(&left, response)
-		if len(response.Partitions) > 0 {
+	s.left = budget{bytes: request.MaxBytes, move: moveBytesPerFetch}
+	return nil
+}
+
+// Collect implements peer.FetchSession.
+func (s *session) Collect(response *peer.FetchResponse, isLast bool) error {
+	for isParked := false; !isParked; isParked = s.park() {
+		s.collect(&s.left, response)
+		if isLast || len(response.Partitions) > 0 {
 			s.addCalm(response)
 			return nil
-		}
-		if parked == nil {
-			parked = time.NewTimer(request.MaxWait)
-			defer parked.Stop()
-		}
-		select {
-		case <-s.wake:
-		case <-left.refill():
-		case <-parked.C:
-			s.addCalm(response)
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.plane.ctx.Done():
-			return s.plane.ctx.Err()
 		}
 	}
+	if wait := s.left.throttled; wait > 0 {
+		s.left.throttled = 0
+		s.refill.Reset(wait)
+	}
+	return s.plane.ctx.Err()
+}
+
+// News implements peer.FetchSession.
+func (s *session) News() <-chan struct{} { return s.wake }
+
+// park has the next urgent news wake the request. It fails if some came since take.
+func (s *session) park() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isParked = !s.hasUrgent
+	return s.isParked
 }
 
 // Sent implements peer.FetchSession.
@@ -139,6 +155,8 @@ func (s *session) takeBack() {
 
 // Close implements peer.FetchSession.
 func (s *session) Close() {
+	s.refill.Stop()
+	s.forget()
 	s.takeBack()
 	for id := range s.parts {
 		s.unfollow(id)
@@ -190,16 +208,6 @@ type budget struct {
 	quotas    quotaPair     // that count for what was allowed last
 }
 
-// refill is a channel that fires when a throttled response may be tried again;
-// nil, which never fires, when it was not throttled.
-func (b *budget) refill() <-chan time.Time {
-	wait := b.throttled
-	if b.throttled = 0; wait == 0 {
-		return nil
-	}
-	return time.After(wait)
-}
-
 // collect answers every partition with news: it notes the follower's progress,
 // which may commit records, and adds batches as far as the budget goes.
 func (s *session) collect(left *budget, response *peer.FetchResponse) {
@@ -225,7 +233,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		left.quotas = s.plane.quotas.Load().of(l.id, s.from.Node)
 	}
 	want := int(f.position.MaxBytes)
-	if behind := f.position.Offset < l.replica.LogEnd(); behind {
+	if behind := f.position.Offset < l.released(); behind {
 		f.fresh, f.seen = min(f.fresh+l.appended-f.seen, freshMost), l.appended
 		want = s.plane.allow(left, want, inSync, &f.fresh)
 		if want == 0 {
@@ -246,7 +254,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	if data.Diverging && l.givesWayTo(s.from.Node) {
 		err = errNotLeading(l.id)
 	}
-	log, end := l.log, l.replica.LogEnd()
+	log, end := l.log, l.released()
 	f.ahead = refusal.Is(err, refusal.UnknownLeaderEpoch) || refusal.Is(err, refusal.IneligibleReplica)
 	ahead := f.ahead
 	l.mu.Unlock()

@@ -66,6 +66,8 @@ type connection struct {
 	exact bool
 	// hasProduced: the client has produced since it last asked for offsets. Owned by the reader.
 	hasProduced bool
+	// pipelined counts down from pipelinedFor. Owned by the reader.
+	pipelined int
 	// missedAt is when awaitTopics last waited in vain. Owned by the reader.
 	missedAt time.Time
 

@@ -90,6 +90,9 @@ func (p *produceCall) recycle() {
 	produceCalls.Put(p)
 }
 
+// pipelinedFor is for how many produces a client counts as one that does not wait, after it has shown that.
+const pipelinedFor = 32
+
 // startProduce hands the request to the backend and returns at once; the answer
 // comes by complete.
 func (c *connection) startProduce(ctx context.Context, k *call, body []byte) error {
@@ -108,6 +111,10 @@ func (c *connection) startProduce(ctx context.Context, k *call, body []byte) err
 	if len(p.req.Partitions) == 0 {
 		return c.pushAnswered(ctx, k)
 	}
+	if c.queue.hasOpen() || p.req.Acks == dataapi.AcksNone {
+		c.pipelined = pipelinedFor
+	}
+	p.req.IsPipelined, c.pipelined = c.pipelined > 0, max(0, c.pipelined-1)
 	if err := c.push(ctx, k); err != nil {
 		return err
 	}

@@ -123,6 +123,13 @@ func (q *queue) idle() bool {
 	return q.count == 0 && !q.writing && !q.dropped
 }
 
+// hasOpen reports that a call has no answer yet, or waits behind one that has none.
+func (q *queue) hasOpen() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.count > 0
+}
+
 // end says that no more calls come.
 func (q *queue) end() {
 	q.mu.Lock()

@@ -148,7 +148,7 @@ var ownBrokerKeys = []BrokerKey{
 	brokerInt("num.io.threads", "8", 1, noThreads),
 	brokerInt("num.network.threads", "3", 1, noThreads),
 	brokerInt("num.recovery.threads.per.data.dir", "2", 1, noThreads),
-	brokerInt("num.replica.fetchers", "1", 1, "No effect: one session carries all partitions between two brokers."),
+	brokerInt("num.replica.fetchers", "1", 1, "No effect: two sessions carry all partitions between two brokers."),
 
 	brokerFact("advertised.listeners", ConfigList, "The addresses that clients are given."),
 	brokerFact("broker.id", ConfigInt, "The permanent number of this broker.").flag("node-id"),

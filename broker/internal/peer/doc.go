@@ -33,5 +33,6 @@
 //	relay.go         relay streams: requests that a node makes for its clients
 //	fetch.go         the types of a fetch session
 //	fetchwire.go     the bytes of a fetch session
-//	fetchsession.go  both ends of a fetch session
+//	fetchsession.go  the follower's end of a fetch session
+//	fetchserve.go    the leader's end
 package peer

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"context"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -82,15 +81,18 @@ type FetchHandler interface {
 	OpenSession(from Identity) (FetchSession, error)
 }
 
-// FetchSession answers the requests of one follower, one at a time, always
-// called from one goroutine.
+// FetchSession answers the requests of one follower. No two of its methods run at once, and none waits for news.
+// An error ends the session.
 type FetchSession interface {
-	// Fetch fills response (given empty, its slice reused) and may block up to
-	// request.MaxWait. Context ends when the connection breaks. Batches must stay
-	// unchanged until Sent is called, which happens after each Fetch that
-	// returned nil, whether or not the write succeeded. The request and its
-	// slices are the endpoint's and must not be kept. An error ends the session.
-	Fetch(ctx context.Context, request *FetchRequest, response *FetchResponse) error
+	// Begin takes a request, and may add to its response (given empty, its slice reused). The request and its slices are
+	// the endpoint's and must not be kept.
+	Begin(request *FetchRequest, response *FetchResponse) error
+	// Collect adds the news to the response, which is sent unless it is still empty. isLast says that it is sent
+	// anyway, since MaxWait is over. Batches must stay unchanged until Sent is called, which happens whether or not
+	// the write succeeded.
+	Collect(response *FetchResponse, isLast bool) error
+	// News gets a token when a response that was left empty is worth another Collect.
+	News() <-chan struct{}
 	Sent(response *FetchResponse)
 	Close()
 }

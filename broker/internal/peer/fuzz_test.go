@@ -83,7 +83,11 @@ type noNews struct{}
 
 func (noNews) OpenSession(Identity) (FetchSession, error) { return noNews{}, nil }
 
-func (noNews) Fetch(context.Context, *FetchRequest, *FetchResponse) error { return nil }
+func (noNews) Begin(*FetchRequest, *FetchResponse) error { return nil }
+
+func (noNews) Collect(*FetchResponse, bool) error { return nil }
+
+func (noNews) News() <-chan struct{} { return nil }
 
 func (noNews) Sent(*FetchResponse) {}
 

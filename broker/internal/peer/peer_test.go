@@ -214,7 +214,9 @@ type scripted struct {
 	open    int
 	closed  chan struct{}
 	sent    int
-	respond func(ctx context.Context, request *FetchRequest, response *FetchResponse) error
+	news    chan struct{}
+	collect func(response *FetchResponse, isLast bool)
+	respond func(request *FetchRequest, response *FetchResponse) error
 }
 
 func (s *scripted) OpenSession(Identity) (FetchSession, error) {
@@ -224,9 +226,18 @@ func (s *scripted) OpenSession(Identity) (FetchSession, error) {
 	return s, nil
 }
 
-func (s *scripted) Fetch(ctx context.Context, request *FetchRequest, response *FetchResponse) error {
-	return s.respond(ctx, request, response)
+func (s *scripted) Begin(request *FetchRequest, response *FetchResponse) error {
+	return s.respond(request, response)
 }
+
+func (s *scripted) Collect(response *FetchResponse, isLast bool) error {
+	if s.collect != nil {
+		s.collect(response, isLast)
+	}
+	return nil
+}
+
+func (s *scripted) News() <-chan struct{} { return s.news }
 
 func (s *scripted) Sent(*FetchResponse) { s.sent++ }
 func (s *scripted) Close()              { close(s.closed) }
@@ -250,7 +261,7 @@ func carryEveryField(t *testing.T, a, b *Endpoint) {
 		{Partition: q, Reason: refusal.FencedLeaderEpoch, Batches: []byte("x")},
 	}}
 	s := &scripted{closed: make(chan struct{})}
-	s.respond = func(_ context.Context, request *FetchRequest, response *FetchResponse) error {
+	s.respond = func(request *FetchRequest, response *FetchResponse) error {
 		if len(request.Changed) != 1 || request.Changed[0] != want.Changed[0] || len(request.Removed) != 1 || request.Removed[0] != q ||
 			request.MaxBytes != want.MaxBytes || request.MaxWait != want.MaxWait {
 			t.Errorf("request %+v, want %+v", request, want)
@@ -295,10 +306,9 @@ func TestFetchLongPollEndsWithTheConnection(t *testing.T) {
 	a, b := listen(t, member(1)), listen(t, member(2))
 	s := &scripted{closed: make(chan struct{})}
 	polling := make(chan struct{})
-	s.respond = func(ctx context.Context, _ *FetchRequest, _ *FetchResponse) error {
+	s.respond = func(_ *FetchRequest, _ *FetchResponse) error {
 		close(polling)
-		<-ctx.Done()
-		return ctx.Err()
+		return nil
 	}
 	b.HandleFetch(s)
 	b.Start()
@@ -321,7 +331,7 @@ func TestFetchLongPollEndsWithTheConnection(t *testing.T) {
 func TestFetchRefusalReachesTheFollower(t *testing.T) {
 	a, b := listen(t, member(1)), listen(t, member(2))
 	s := &scripted{closed: make(chan struct{})}
-	s.respond = func(context.Context, *FetchRequest, *FetchResponse) error {
+	s.respond = func(*FetchRequest, *FetchResponse) error {
 		return refusal.New(refusal.StaleNodeEpoch, "node 1", "it restarted", "reconnect")
 	}
 	b.HandleFetch(s)
@@ -380,7 +390,7 @@ func BenchmarkFetchSession(b *testing.B) {
 func benchFetchSession(b *testing.B, partitions int, batch []byte) {
 	x, y := listen(b, member(1)), listen(b, member(2))
 	s := &scripted{closed: make(chan struct{})}
-	s.respond = func(_ context.Context, _ *FetchRequest, response *FetchResponse) error {
+	s.respond = func(_ *FetchRequest, response *FetchResponse) error {
 		for i := range partitions {
 			response.Partitions = append(response.Partitions, FetchResult{Partition: model.Partition{Index: int32(i)}, Batches: batch})
 		}

@@ -38,7 +38,7 @@ var layers = [][]string{
 	{"broker/internal/membership"},
 	{"broker/internal/operation", "broker/internal/verify"},
 	// storage
-	{"broker/internal/vfs", "broker/internal/budget", "broker/internal/socket"},
+	{"broker/internal/vfs", "broker/internal/budget"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
 	{"broker/internal/oidc"},
 	{"broker/internal/segment"},

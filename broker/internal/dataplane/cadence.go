@@ -1,0 +1,86 @@
+package dataplane
+
+import "time"
+
+const (
+	// A busy node begins a round once in periodRounds times what its quickest round took, and at least once in periodMax.
+	// Below periodMin it does not wait at all, since timers are not that exact.
+	periodRounds = 4
+	periodMin    = time.Millisecond
+	periodMax    = 3 * time.Millisecond
+	// busyBatches is how many batches a node takes in a window when it is busy, as leader and follower together.
+	busyBatches   = 120
+	cadenceWindow = 100 * time.Millisecond
+	// crowd is from how many open requests on a client waits for a round although it does not pipeline.
+	crowd = 4
+	// roundBytes make a round worth its cost by themselves.
+	roundBytes = 256 << 10
+)
+
+// cadence decides when appended batches begin a round of replication and syncs. A round costs about the same whatever
+// it carries, so a node that begins one for every request spends most of its time on them (decision 30).
+type cadence struct {
+	open int // produce requests that are not answered
+
+	began           time.Time // the latest round
+	requests, bytes int       // since then
+
+	since           time.Time // of current
+	current, before window
+}
+
+// window is what a node has seen in cadenceWindow.
+type window struct {
+	batches  int
+	openMost int
+	quickest time.Duration // from a request to its acknowledgement; 0: none was given
+}
+
+func (c *cadence) advance(now time.Time) {
+	if age := now.Sub(c.since); age > 2*cadenceWindow {
+		c.since, c.current, c.before = now, window{}, window{}
+	} else if age > cadenceWindow {
+		c.since, c.current, c.before = now, window{}, c.current
+	}
+}
+
+func (c *cadence) requested(now time.Time, batches int) {
+	c.advance(now)
+	c.open, c.requests = c.open+1, c.requests+1
+	c.current.batches += batches
+	c.current.openMost = max(c.current.openMost, c.open)
+}
+
+// copied counts partitions of which this node got batches as a follower.
+func (c *cadence) copied(now time.Time, partitions int) {
+	c.advance(now)
+	c.current.batches += partitions
+}
+
+// answered ends a request. took is 0 unless it waited for a round.
+func (c *cadence) answered(took time.Duration) {
+	c.open--
+	if q := &c.current.quickest; took > 0 && (*q == 0 || took < *q) {
+		*q = took
+	}
+}
+
+func (c *cadence) begin(now time.Time) { c.began, c.requests, c.bytes = now, 0, 0 }
+
+// period is the time between rounds; 0 when each request has its own.
+func (c *cadence) period() time.Duration {
+	period := min(periodRounds*c.before.quickest, periodMax)
+	if c.before.batches < busyBatches || period < periodMin {
+		return 0
+	}
+	return period
+}
+
+// wait is how long the round of the latest request is put off; not at all when nobody else is expected.
+func (c *cadence) wait(now time.Time, isPipelined bool) time.Duration {
+	expected := max(c.current.openMost, c.before.openMost)
+	if c.requests >= expected || c.bytes >= roundBytes || expected < crowd && !isPipelined {
+		return 0
+	}
+	return max(0, c.period()-now.Sub(c.began))
+}

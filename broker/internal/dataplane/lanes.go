@@ -1,0 +1,93 @@
+package dataplane
+
+import (
+	"sync"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+const (
+	// A partition is bulk once it has brought bulkBytes within bulkWithin, and until it brings less in calmWithin.
+	bulkBytes  = 512 << 10
+	bulkWithin = 250 * time.Millisecond
+	calmWithin = 2 * time.Second
+)
+
+// lanes copy from one leader node. A fetcher asks again only when all of a response is durable, so partitions with much
+// to copy have a fetcher of their own, and the others do not wait for them. It has a session only while it has members.
+type lanes struct {
+	mu          sync.Mutex // held while a partition changes its lane; comes before fetcher.mu
+	quick, bulk *fetcher
+}
+
+func newLanes(p *Plane, leader model.NodeID) *lanes {
+	n := new(lanes)
+	n.quick, n.bulk = newFetcher(p, leader, n), newFetcher(p, leader, n)
+	return n
+}
+
+// add is fetcher.add. A partition begins in the quick lane.
+func (n *lanes) add(l *local, renewed bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.bulk.member(l) != nil {
+		n.bulk.add(l, renewed)
+	} else {
+		n.quick.add(l, renewed)
+	}
+}
+
+func (n *lanes) remove(l *local) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.quick.remove(l)
+	n.bulk.remove(l)
+}
+
+func (n *lanes) reopen() {
+	n.quick.reopen()
+	n.bulk.reopen()
+}
+
+func (n *lanes) stop() {
+	n.quick.stop()
+	n.bulk.stop()
+}
+
+// sort moves a member to the other lane if it belongs there. Its fetcher calls it between two requests, so that no
+// response is under way for it.
+func (n *lanes) sort(f *fetcher, m *member, now time.Time) {
+	isBulk, other := f == n.bulk, n.bulk
+	if m.intake.isBulk(isBulk, now) == isBulk {
+		return
+	}
+	if isBulk {
+		other = n.quick
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if f.member(m.local) == m {
+		f.remove(m.local)
+		other.add(m.local, true)
+	}
+}
+
+// intake is how much a partition has brought lately.
+type intake struct {
+	since time.Time
+	bytes int
+}
+
+// isBulk follows each addition to bytes.
+func (i *intake) isBulk(wasBulk bool, now time.Time) bool {
+	within := bulkWithin
+	if wasBulk {
+		within = calmWithin
+	}
+	isMuch, isOver := i.bytes >= bulkBytes, now.Sub(i.since) > within
+	if isMuch || isOver {
+		*i = intake{since: now}
+	}
+	return isMuch || wasBulk && !isOver
+}

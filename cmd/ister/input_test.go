@@ -187,6 +187,7 @@ func TestEveryTypedFlagReadsItsValueAsAllOthersDo(t *testing.T) {
 		"duration": {"1d", "24h0m0s"}, "bool": {"Yes", "true"}, "float64": {"1,000", "1000"}, "int": {"010", "10"},
 		"int32": {"010", "10"}, "int64": {"010", "10"}, "uint32": {"010", "10"}, "uint64": {"010", "10"},
 		"id": {"010", "10"}, "int32Slice": {"010", "[10]"}, "intSlice": {"010", "[10]"},
+		"size": {"1 KiB", "1024"},
 	}
 	var visit func(*cobra.Command)
 	visit = func(command *cobra.Command) {

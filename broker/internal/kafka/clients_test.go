@@ -292,7 +292,7 @@ func TestDescribeConfigs(t *testing.T) {
 		t.Fatal(err)
 	}
 	topic, err := got.On("settings", nil)
-	if err != nil || topic.Err != nil || len(topic.Configs) != len(metadata.ConfigKeys)-1 { // one is hidden
+	if err != nil || topic.Err != nil || len(topic.Configs) != len(metadata.ConfigKeys)-5 { // five are hidden
 		t.Fatalf("%+v, %v", topic, err)
 	}
 	if missing, _ := got.On("nowhere", nil); !errors.Is(missing.Err, kerr.UnknownTopicOrPartition) {

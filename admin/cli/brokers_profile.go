@@ -95,7 +95,7 @@ func (c *call) saveProfile(id int32, kind string, seconds int, file string) erro
 	err = atomicfile.Fill(file, 0o600, func(f *os.File) (err error) {
 		opened = true
 		if seconds != 0 && c.output == formatTable {
-			fmt.Fprintf(c.stderr, "recording broker %d for %d s\n", info.Node, seconds)
+			_, _ = fmt.Fprintf(c.stderr, "recording broker %d for %d s\n", info.Node, seconds)
 		}
 		size, err = download(c.context, broker, path, f)
 		return err
@@ -107,7 +107,7 @@ func (c *call) saveProfile(id int32, kind string, seconds int, file string) erro
 	}
 	saved := map[string]any{"broker_id": info.Node, "kind": kind, "file": file, "bytes": size}
 	return c.printPlain(saved, func(w io.Writer) {
-		fmt.Fprintf(w, "Saved %s. Read it with `go tool %s`.\n", file, tool)
+		_, _ = fmt.Fprintf(w, "Saved %s. Read it with `go tool %s`.\n", file, tool)
 	})
 }
 
@@ -129,7 +129,7 @@ func download(ctx context.Context, broker *client.Client, path string, w io.Writ
 	if err != nil {
 		return 0, err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
 		return 0, profileRefusal(response)
 	}

@@ -199,7 +199,7 @@ func (c *call) perf(o *perfOptions, timeout time.Duration) error {
 		say = io.Discard
 	}
 	if o.Kind == perf.Consume && o.Topic == "" {
-		fmt.Fprintf(say, "writing a backlog of %d records\n", o.Backlog)
+		_, _ = fmt.Fprintf(say, "writing a backlog of %d records\n", o.Backlog)
 	}
 	ctx := c.command.Context() // --timeout bounds a silence, not the run.
 	session, err := perf.Open(ctx, perf.Cluster{Connect: brokers.connect, Timeout: timeout}, o.Workload)
@@ -213,11 +213,11 @@ func (c *call) perf(o *perfOptions, timeout time.Duration) error {
 // measure prints what was measured, also when the run ends early.
 func (c *call) measure(ctx context.Context, session *perf.Session, o *perfOptions, say io.Writer) error {
 	o.Partitions, o.ReplicationFactor = session.Shape()
-	fmt.Fprintf(say, "topic %s: %s, replication factor %d; %s\n", session.Topic(),
+	_, _ = fmt.Fprintf(say, "topic %s: %s, replication factor %d; %s\n", session.Topic(),
 		plural(o.Partitions, "partition", "partitions"), o.ReplicationFactor, plural(o.Clients, "client", "clients"))
 	progress := func(phase string) func(perf.Result) {
 		return func(r perf.Result) {
-			fmt.Fprintf(say, "%s%s  %s\n", phase, throughput(o.Kind, r), latencies(r.Latency))
+			_, _ = fmt.Fprintf(say, "%s%s  %s\n", phase, throughput(o.Kind, r), latencies(r.Latency))
 		}
 	}
 	if o.warmUp > 0 {

@@ -79,7 +79,7 @@ func (a *app) schemasListCommand() *cobra.Command {
 
 func printSchemas(w io.Writer, all []client.Schema) {
 	if len(all) == 0 {
-		fmt.Fprintln(w, "No subjects. Add one with `ister admin schemas register SUBJECT FILE`.")
+		_, _ = fmt.Fprintln(w, "No subjects. Add one with `ister admin schemas register SUBJECT FILE`.")
 		return
 	}
 	t := newTable("SUBJECT", "VERSION", "ID", "TYPE", "")
@@ -248,7 +248,7 @@ already keeps its version and id, so the command can be repeated.`,
 			}
 			s.Type = schemaType(s)
 			return c.printPlain(s, func(w io.Writer) {
-				fmt.Fprintf(w, "The %s schema is version %d of %s, with id %d.\n", s.Type, s.Version, shown(s.Subject), s.ID)
+				_, _ = fmt.Fprintf(w, "The %s schema is version %d of %s, with id %d.\n", s.Type, s.Version, shown(s.Subject), s.ID)
 			})
 		}),
 	})
@@ -285,11 +285,11 @@ compatible, and 2 if it is no valid schema.`,
 
 func printCompatibility(w io.Writer, r client.Compatibility) {
 	if r.IsCompatible {
-		fmt.Fprintln(w, "The schema is compatible.")
+		_, _ = fmt.Fprintln(w, "The schema is compatible.")
 	}
 	for _, message := range r.Messages {
 		if !strings.HasPrefix(message, "{oldSchema:") {
-			fmt.Fprintln(w, text.Line(message))
+			_, _ = fmt.Fprintln(w, text.Line(message))
 		}
 	}
 }
@@ -310,7 +310,7 @@ be read and written. A second one with --permanent removes the schemas, unless a
 			result := map[string]any{"subject": c.args[0], "versions": versions, "permanent": permanent}
 			return c.printPlain(result, func(w io.Writer) {
 				how := map[bool]string{false: "Soft-deleted", true: "Permanently deleted"}[permanent]
-				fmt.Fprintf(w, "%s %s of %s: %s.\n",
+				_, _ = fmt.Fprintf(w, "%s %s of %s: %s.\n",
 					how, plural(len(versions), "version", "versions"), shown(c.args[0]), list(versions))
 			})
 		}),
@@ -352,7 +352,7 @@ func (a *app) subjectSettingCommand(c *cobra.Command, s subjectSetting) *cobra.C
 			return err
 		}
 		return c.printPlain(map[string]string{"subject": c.argument(), s.name: inForce}, func(w io.Writer) {
-			fmt.Fprintf(w, "The %s of %s is %s.\n", s.name, text.Line(cmp.Or(c.argument(), "the registry")), inForce)
+			_, _ = fmt.Fprintf(w, "The %s of %s is %s.\n", s.name, text.Line(cmp.Or(c.argument(), "the registry")), inForce)
 		})
 	})
 	c.Flags().StringVar(&value, "set", "", "one of "+strings.Join(s.values, ", "))

@@ -76,7 +76,7 @@ func (o *otherRegistry) export(c *call) (all client.SchemaExport, err error) {
 		}
 	}
 	if err == nil && len(all.Stripped) > 0 {
-		fmt.Fprintf(c.stderr, "Warning: Ister has no data contracts, so metadata and rules are left out of: %s.\n",
+		_, _ = fmt.Fprintf(c.stderr, "Warning: Ister has no data contracts, so metadata and rules are left out of: %s.\n",
 			text.Line(strings.Join(all.Stripped, ", ")))
 	}
 	return all, err
@@ -113,7 +113,7 @@ With --from they are those of another registry, and no broker is asked.`,
 				return c.misuse(err.Error(), "name a file that can be written")
 			}
 			return c.printPlain(map[string]any{"file": c.argument(), "versions": len(all.Versions)}, func(w io.Writer) {
-				fmt.Fprintf(w, "Wrote %s to %s.\n", plural(len(all.Versions), "version", "versions"), c.argument())
+				_, _ = fmt.Fprintf(w, "Wrote %s to %s.\n", plural(len(all.Versions), "version", "versions"), c.argument())
 			})
 		}),
 	})
@@ -149,7 +149,7 @@ What is here already stays as it is, so the command can be repeated to catch up.
 			}
 			result := map[string]any{"added": added, "present": len(all.Versions) - added, "dry_run": dryRun}
 			return c.printPlain(result, func(w io.Writer) {
-				fmt.Fprintf(w, "%s %s; the registry had %d already.\n", map[bool]string{false: "Added", true: "Would add"}[dryRun],
+				_, _ = fmt.Fprintf(w, "%s %s; the registry had %d already.\n", map[bool]string{false: "Added", true: "Would add"}[dryRun],
 					plural(added, "version", "versions"), len(all.Versions)-added)
 			})
 		}),

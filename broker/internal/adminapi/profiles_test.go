@@ -31,7 +31,7 @@ func (c *cluster) getProfile(path string, header ...string) (int, string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		c.t.Fatal(err)

@@ -72,8 +72,8 @@ func diskSpeed(name string, size int64) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(name)
-	defer f.Close()
+	defer func() { _ = os.Remove(name) }()
+	defer func() { _ = f.Close() }()
 	block := make([]byte, 1<<20)
 	for i := range block {
 		block[i] = byte(i * i >> 3)

@@ -89,7 +89,7 @@ func pump(addr string, request []byte, n, depth int) ([]time.Duration, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	sent := make(chan time.Time, depth)
 	room := make(chan struct{}, depth) // a token for each request in flight
 	failed := make(chan error, 1)

@@ -194,7 +194,7 @@ func (l *ledger) judge(letters []*kgo.Record) QueueReport {
 		}
 		isFinished := !before.finish.IsZero() && !before.finish.After(j.arrived)
 		switch {
-		case !isFinished && !(before.isDead && before.arrived.Before(j.arrived)):
+		case !isFinished && (!before.isDead || !before.arrived.Before(j.arrived)):
 			out.Order = append(out.Order, fmt.Sprintf("%v came while %v, of its key, was not finished", j, before))
 		case before.asked.After(j.arrived):
 			out.Order = append(out.Order, fmt.Sprintf("%v came again after %v, of its key", before, j))

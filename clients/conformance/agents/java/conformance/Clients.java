@@ -55,7 +55,7 @@ final class Clients {
 
   /** Has Kafka's own handler get tokens, with the client credentials grant. */
   private void useIssuer(String tokenUrl) {
-    String module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+    final String module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
     System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", tokenUrl);
     common.put("security.protocol", "SASL_SSL");
     common.put("sasl.mechanism", "OAUTHBEARER");

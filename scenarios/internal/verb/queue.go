@@ -51,11 +51,11 @@ type queueVerifyOutputs struct {
 func init() {
 	define(meta{
 		name: "queue.start", risk: spec.Additive,
-		doc:     "Have a share group work through a load, by Kafka clients and over HTTP. Workers also release, time out and reject.",
+		doc: "Have a share group work through a load, by Kafka clients and over HTTP. Workers also release, time out and reject.",
 		command: "for i in $(seq {members}); do kafka-console-share-consumer.sh --bootstrap-server <broker> " +
 			"--group {load}-queue --topic <topic> & done; " +
 			"curl -X POST '<http port>/v1/groups/{load}-queue/receive?topic=<topic>&wait=20s'",
-		note:    "{group}",
+		note: "{group}",
 	}, queueStart, nil)
 	define(meta{
 		name: "queue.verify", risk: spec.ReadOnly,

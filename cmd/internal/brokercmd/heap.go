@@ -16,12 +16,14 @@ const (
 	gcPercent = 400
 	// garbageMax is how much garbage gcPercent may lead to. Thousands of idle connections are alive, and make no garbage
 	// that would be worth five times their memory.
-	garbageMax = 96 << 20
+	garbageMax = 72 << 20
+	// gcPercentMin keeps the cost of collections in proportion when much is alive.
+	gcPercentMin = 75
 )
 
 // collectAt is the percentage of what is alive after which the collector runs.
 func collectAt(liveBytes int64) int {
-	return int(max(100, min(gcPercent, 100*garbageMax/max(liveBytes, 1))))
+	return int(max(gcPercentMin, min(gcPercent, 100*garbageMax/max(liveBytes, 1))))
 }
 
 // heapBound is the memory that the collector tries to stay within. gcPercent alone

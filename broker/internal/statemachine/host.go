@@ -302,9 +302,15 @@ func (h *Host[M]) Leader(ctx context.Context, key string) (model.NodeID, error) 
 		if err := h.createTopic(ctx); err != nil {
 			return model.NoNode, err
 		}
-		im = h.cfg.Control.Image()
-		if t = im.Topic(h.cfg.Topic.Name); t == nil {
-			return model.NoNode, ErrUnavailable
+		// When another node was first, the controller's refusal comes before the image.
+		for until := time.Now().Add(loadWait); ; {
+			im = h.cfg.Control.Image()
+			if t = im.Topic(h.cfg.Topic.Name); t != nil {
+				break
+			}
+			if time.Now().After(until) || sleep.For(ctx, loadPoll) != nil {
+				return model.NoNode, ErrUnavailable
+			}
 		}
 	}
 	leader := t.Partitions[PartitionOf(key, len(t.Partitions))].Leader

@@ -159,8 +159,8 @@ chaos: ## kill -9 and restart random brokers under load, ROUNDS=20 times
 	go run ./cmd/scenario run kill-and-recover --param rounds=$(ROUNDS)
 
 .PHONY: abuse
-abuse: ## attack brokers of its own as a stranger could; an honest client must not notice
-	go run ./cmd/internal/abuse
+abuse: ## attack brokers of its own as a stranger could; an honest client must not notice; ONLY=attacks
+	go run ./cmd/internal/abuse $(if $(ONLY),-only $(ONLY))
 
 .PHONY: conformance
 conformance: build ## foreign Kafka, schema registry and MQTT clients use 3 brokers: client, check, result (needs a C compiler, kcat, mosquitto_pub, Python clients)

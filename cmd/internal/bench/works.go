@@ -118,17 +118,18 @@ func works() []*work {
 			name: "tls", title: "1 KiB in batches, clients with TLS", figures: []figure{rate, cpuEach},
 			run: produceWithTLS, isWarmUp: true,
 		},
-		{
-			name: "partitions", title: "100 B in batches, 1,000 partitions",
-			figures: []figure{rate, cpuEach, {label: "from creation to a record in each", unit: " s"}},
-			run:     manyPartitions, comparesFlush: true, settles: 20 * time.Second,
-		},
 		load(smallAlone, "a small topic alone: 500 records/s, end to end", smallTopic(), p99),
 		beside("flood", "a flood", flood),
 		beside("read", "a backlog read", rereadBacklog),
 		beside("move", "a move", move),
 		beside("compaction", "compaction", compaction),
 		beside("delete", "deleting a large topic", deletion),
+		// After the small topic, which would feel the removal of so many logs.
+		{
+			name: "partitions", title: "100 B in batches, 1,000 partitions",
+			figures: []figure{rate, cpuEach, {label: "from creation to a record in each", unit: " s"}},
+			run:     manyPartitions, comparesFlush: true, settles: 20 * time.Second,
+		},
 		{
 			name: "start", title: "three new brokers", figures: []figure{{label: "until they serve", unit: " s"}},
 			run:    func(_ context.Context, t turn) ([]float64, error) { return []float64{t.startTook.Seconds()}, nil },

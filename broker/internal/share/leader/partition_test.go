@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,12 +18,27 @@ import (
 )
 
 // coordinator answers with an error, or keeps everything.
-type coordinator struct{ err error }
+type coordinator struct {
+	mu  sync.Mutex // guards err
+	err error
+}
+
+func (c *coordinator) fail(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.err = err
+}
+
+func (c *coordinator) failure() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
+}
 
 func (c *coordinator) Shared(context.Context, *group.ShareRequest) (group.Shared, error) {
-	return group.Shared{}, c.err
+	return group.Shared{}, c.failure()
 }
-func (c *coordinator) KeepShared(context.Context, *group.ShareRequest) error { return c.err }
+func (c *coordinator) KeepShared(context.Context, *group.ShareRequest) error { return c.failure() }
 
 func (*coordinator) OnShareReset(func(group.ID, []model.Partition)) {}
 
@@ -102,7 +118,7 @@ func TestLeaderThatItsCoordinatorDoesNotAnswerDeliversNothing(t *testing.T) {
 
 // A write that the coordinator does not take is repeated at every tick. Its dead letters have been sent by then.
 func TestDeadLettersAreNotSentAgainWhileTheCoordinatorIsAway(t *testing.T) {
-	s := &Sharing{cfg: Config{Control: &control{}, States: &coordinator{errors.New("no answer")}}, ctx: t.Context()}
+	s := &Sharing{cfg: Config{Control: &control{}, States: &coordinator{err: errors.New("no answer")}}, ctx: t.Context()}
 	p := &partition{owner: s, state: share.New(share.Limits{Deliveries: 1, LocksMax: 100}, share.State{})}
 	p.state.Lock(time.Now(), "m", []share.Range{{}}, 1, true)
 	p.state.Leave("m")

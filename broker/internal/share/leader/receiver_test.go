@@ -134,12 +134,12 @@ func TestKeyStaysBlockedUntilTheAcknowledgementIsCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := startReceiving(t, inOrder, batchOf(0, record.None, "aa"))
 		token := r.take(plenty, "0")
-		r.states.err = refusal.New(refusal.CoordinatorUnavailable, "", "", "")
+		r.states.fail(refusal.New(refusal.CoordinatorUnavailable, "", "", ""))
 		if got := r.say(token, share.Accept, 0); got.Refusal == nil || got.Refusal.Reason != refusal.OutcomeUnknown {
 			t.Errorf("without a coordinator the outcome is %+v", got)
 		}
 		r.take(plenty, "")
-		r.states.err = nil
+		r.states.fail(nil)
 		time.Sleep(2 * tickInterval)
 		r.take(plenty, "1")
 	})
@@ -149,7 +149,7 @@ func TestReplacedLeaderDeliversNothingWithOrderPerKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := startReceiving(t, inOrder, batchOf(0, record.None, "ab"))
 		r.take(1, "0")
-		r.states.err = refusal.New(refusal.FencedLeaderEpoch, "", "", "")
+		r.states.fail(refusal.New(refusal.FencedLeaderEpoch, "", "", ""))
 		r.take(plenty, "")
 	})
 }

@@ -63,7 +63,10 @@ type member struct {
 }
 
 func newFetcher(p *Plane, leader model.NodeID, n *lanes) *fetcher {
-	f := &fetcher{plane: p, leader: leader, lanes: n, ended: make(chan struct{}), kicked: make(chan struct{}, 1), members: map[*local]*member{}}
+	f := &fetcher{
+		plane: p, leader: leader, lanes: n,
+		ended: make(chan struct{}), kicked: make(chan struct{}, 1), members: map[*local]*member{},
+	}
 	f.ctx, f.cancel = context.WithCancel(p.ctx)
 	go f.run()
 	return f

@@ -58,15 +58,9 @@ func restoredCluster(t *testing.T, store backup.Store, m *backup.Manifest) *test
 func (c *testCluster) kept(topic string) map[int64]string {
 	c.t.Helper()
 	admin := kadm.NewClient(c.client())
-	starts, err1 := admin.ListStartOffsets(c.context(), topic)
-	ends, err2 := admin.ListEndOffsets(c.context(), topic)
-	if err := errors.Join(err1, err2); err != nil {
-		c.t.Fatal(err)
-	}
-	start, _ := starts.Lookup(topic, 0)
-	end, _ := ends.Lookup(topic, 0)
-	out := map[int64]string{-1: fmt.Sprint("from ", start.Offset, " to ", end.Offset)}
-	reader := c.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(start.Offset)}}),
+	start, end := c.listed(admin.ListStartOffsets, topic), c.listed(admin.ListEndOffsets, topic)
+	out := map[int64]string{-1: fmt.Sprint("from ", start, " to ", end)}
+	reader := c.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(start)}}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	// A record behind all others tells when everything was read.
 	last := &kgo.Record{Topic: topic, Value: []byte("last")}

@@ -36,12 +36,7 @@ func (c *testCluster) arrived(name string, end int64) {
 
 func (c *testCluster) endOf(topic string) int64 {
 	c.t.Helper()
-	ends, err := kadm.NewClient(c.client()).ListEndOffsets(c.context(), topic)
-	end, _ := ends.Lookup(topic, 0)
-	if err = errors.Join(err, end.Err); err != nil {
-		c.t.Fatal(err)
-	}
-	return end.Offset
+	return c.listed(kadm.NewClient(c.client()).ListEndOffsets, topic)
 }
 
 func TestStandbyHasTheSameRecordsAtTheSameOffsets(t *testing.T) {

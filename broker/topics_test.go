@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -170,4 +172,24 @@ func TestDeletedRecordsStayDeletedAfterAHandOver(t *testing.T) {
 	if r, err := deleteTo(-1); err != nil || r.LowWatermark != 10 {
 		t.Errorf("everything: %+v, %v", r, err)
 	}
+}
+
+// listed is an offset of a topic's first partition. It asks again after an error that tells a client to: the node that
+// answers may not know yet that the topic was created, opened or moved.
+func (c *testCluster) listed(list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) int64 {
+	c.t.Helper()
+	var found kadm.ListedOffset
+	eventually(c.t, "the offsets of "+topic+" are listed", func() bool {
+		all, err := list(c.context(), topic)
+		if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+			err = shards.Errs[0].Err
+		}
+		if err = cmp.Or(err, all.Error()); err != nil && !kerr.IsRetriable(err) {
+			c.t.Fatal(err)
+		}
+		var isListed bool
+		found, isListed = all.Lookup(topic, 0)
+		return err == nil && isListed
+	})
+	return found.Offset
 }

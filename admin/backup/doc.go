@@ -24,10 +24,6 @@
 // Files:
 //
 //	store.go      Store, and how one is named
-//	directory.go  a store in a directory
-//	s3.go         a store in a bucket
-//	s3_location.go  which bucket at which service
-//	s3_credentials.go  as whom requests are signed
 //	store_error.go  why a store failed, and what to do
 //	manifest.go   what a backup consists of
 //	chunk.go      the names of chunks, and which of them join up

@@ -29,7 +29,7 @@ func TestBackupsOfANewClusterDoNotPushOutThoseOfTheLostOne(t *testing.T) {
 }
 
 func TestLatestIsNeverTakenFromTheClusterThatReplacesALostOne(t *testing.T) {
-	store := directory{t.TempDir()}
+	store := openStore(t, t.TempDir())
 	for i, step := range []struct {
 		cluster string
 		end     int64

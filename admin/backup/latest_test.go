@@ -30,7 +30,7 @@ func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
 		{"b b", "", 1},
 		{"*ab *a", "b", inFirst},
 	} {
-		store := directory{t.TempDir()}
+		store := openStore(t, t.TempDir())
 		for i, topics := range strings.Fields(story.backups) {
 			m := &Manifest{Format: formatName, Version: formatVersion, ID: idAt(i), Whole: topics[0] == '*'}
 			for _, name := range strings.Split(strings.TrimLeft(topics, "*?"), "") {

@@ -210,18 +210,20 @@ func TestCopiedManifestKeepsItsChunks(t *testing.T) {
 }
 
 func TestPruneFollowsLinkedFoldersAndRemovesHalfChunks(t *testing.T) {
-	store := directory{t.TempDir()}
+	root := t.TempDir()
+	store := openStore(t, root)
 	for _, folder := range []string{"backups", "records"} {
-		mustWork(t, os.Symlink(t.TempDir(), filepath.Join(store.root, folder)))
+		mustWork(t, os.Symlink(t.TempDir(), filepath.Join(root, folder)))
 	}
 	putBackup(t, store, 1)
 	m := putBackup(t, store, 2)
-	old, recent := store.path(place(someTopicID, 0)+unfinished+"1"), store.path(place(someTopicID, 0)+unfinished+"2")
+	unfinished := filepath.Join(root, place(someTopicID, 0), ".unfinished-")
+	old, recent := unfinished+"1", unfinished+"2"
 	mustWork(t, errors.Join(os.WriteFile(old, nil, 0o600), os.WriteFile(recent, nil, 0o600)))
-	mustWork(t, os.Chtimes(old, time.Time{}, time.Now().Add(-2*abandonedAfter)))
+	mustWork(t, os.Chtimes(old, time.Time{}, time.Now().Add(-2*24*time.Hour)))
 	expectPruned(t, store, 1, 1)
 	mustWork(t, readChunks(t.Context(), store, m))
-	left, _ := filepath.Glob(store.path(place(someTopicID, 0) + unfinished + "*"))
+	left, _ := filepath.Glob(unfinished + "*")
 	if !slices.Equal(left, []string{recent}) {
 		t.Error("left", left)
 	}

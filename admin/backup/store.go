@@ -2,10 +2,9 @@ package backup
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"strings"
+	"regexp"
+
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // Store keeps objects by name. Names are relative paths with slashes. An object appears whole or
@@ -34,38 +33,49 @@ type Object struct {
 }
 
 // ErrNotFound is wrapped by the error of Get.
-var ErrNotFound = errors.New("there is no such object")
+var ErrNotFound = objectstore.ErrNotFound
 
 // Open returns the store at a place: a directory, or s3://BUCKET/PREFIX. When such a store fails, its error holds a
 // client.Refusal with ReasonStoreDenied, ReasonStoreUnusable or ReasonStoreUnavailable.
 func Open(place string) (Store, error) {
-	scheme, rest, hasScheme := strings.Cut(place, "://")
-	switch scheme = strings.ToLower(scheme); {
-	case place == "":
-		return nil, errors.New("backup location: got nothing, expected a directory or s3://BUCKET/PREFIX")
-	case !hasScheme && !strings.HasPrefix(scheme, "s3:") && !strings.HasPrefix(scheme, "s3//"):
-		return directory{place}, nil // A slip in s3:// must not leave the backups on this machine.
-	case scheme == "file" && rest != "":
-		return directory{rest}, nil
-	case scheme == "s3":
-		store, err := openBucket(place)
-		if err != nil {
-			return nil, fmt.Errorf("backup location: %w", err)
-		}
-		return store, nil
+	store, err := objectstore.OpenBackups(place)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("backup location: got %q, expected a directory or s3://BUCKET/PREFIX", place)
+	return openedStore{store}, nil
 }
 
-// readInto reads an object of a known size. New memory costs more than the copy into it, so buf is used if the object
-// fits, and a new buffer has room for a next chunk that is a little longer.
-func readInto(buf []byte, object io.Reader, size int64) ([]byte, error) {
-	if size < 0 || size > 2*chunkBytes {
-		return io.ReadAll(object) // A size that a store merely claims gets no memory.
+// openedStore gives a store of package objectstore the types and the refusals of this package.
+type openedStore struct{ store objectstore.Store }
+
+func (s openedStore) Put(ctx context.Context, name string, data []byte) error {
+	return asRefusal(s.store.Put(ctx, name, data))
+}
+
+func (s openedStore) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
+	data, err := s.store.Get(ctx, name, buf)
+	return data, asRefusal(err)
+}
+
+func (s openedStore) List(ctx context.Context, prefix string) ([]Object, error) {
+	objects, err := s.store.List(ctx, prefix)
+	var out []Object
+	for _, o := range objects {
+		out = append(out, Object(o))
 	}
-	if int64(cap(buf)) < size {
-		buf = make([]byte, size+size/16)
+	return out, asRefusal(err)
+}
+
+func (s openedStore) Delete(ctx context.Context, name string) error {
+	return asRefusal(s.store.Delete(ctx, name))
+}
+
+var chunkFolder = regexp.MustCompile(`^` + chunks + `[0-9a-f]{32}/\d+$`)
+
+// tidy removes the halves of chunks that killed backups left.
+func (s openedStore) tidy(ctx context.Context) error {
+	if store, ok := s.store.(objectstore.Tidier); ok {
+		return asRefusal(store.Tidy(ctx, chunks+"*/*", chunkFolder))
 	}
-	n, err := io.ReadFull(object, buf[:size])
-	return buf[:n], err
+	return nil
 }

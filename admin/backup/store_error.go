@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // The reasons for which a store fails.
@@ -41,6 +42,20 @@ func storeFailed(reason, advice string, cause error) error {
 	}
 	refusal := &client.Refusal{Kind: storeKinds[reason], Reason: reason, Message: cause.Error(), Advice: advice}
 	return &storeError{refusal: refusal, cause: cause}
+}
+
+var storeReasons = map[objectstore.Kind]string{
+	objectstore.Denied:      ReasonStoreDenied,
+	objectstore.Unusable:    ReasonStoreUnusable,
+	objectstore.Unavailable: ReasonStoreUnavailable,
+}
+
+// asRefusal turns the failure of a store into a refusal, and leaves other errors as they are.
+func asRefusal(err error) error {
+	if failure, ok := errors.AsType[*objectstore.Failure](err); ok {
+		return storeFailed(storeReasons[failure.Kind], failure.Advice, err)
+	}
+	return err
 }
 
 func chunkTaken(name string) error {

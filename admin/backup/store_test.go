@@ -2,7 +2,6 @@ package backup
 
 import (
 	"errors"
-	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -12,107 +11,57 @@ import (
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
+
+func openStore(t *testing.T, place string) Store {
+	t.Helper()
+	store, err := Open(place)
+	mustWork(t, err)
+	return store
+}
 
 // stores gives one of each kind, empty.
 func stores(t *testing.T) map[string]Store {
 	t.Helper()
 	service := s3mem.New()
-	if err := service.CreateBucket("backups"); err != nil {
-		t.Fatal(err)
-	}
+	mustWork(t, service.CreateBucket("backups"))
 	server := httptest.NewServer(gofakes3.New(service).Server())
 	t.Cleanup(server.Close)
-	setAWS(t, someKeys)
-	out := map[string]Store{}
-	for _, place := range []string{
-		filepath.Join(t.TempDir(), "not", "there", "yet"),
-		"s3://backups/of/ister?plain=true&region=eu-1&endpoint=" + strings.TrimPrefix(server.URL, "http://"),
-	} {
-		store, err := Open(place)
-		if err != nil {
-			t.Fatal(err)
-		}
-		out[fmt.Sprintf("%T", store)] = store
-	}
-	return out
-}
-
-func TestStoresKeepObjects(t *testing.T) {
-	for name, s := range stores(t) {
-		t.Run(name, func(t *testing.T) {
-			ctx := t.Context()
-			if found, err := s.List(ctx, "a/"); err != nil || len(found) > 0 {
-				t.Error("an empty store has", found, err)
-			}
-			if _, err := s.Get(ctx, "a/1", nil); !errors.Is(err, ErrNotFound) {
-				t.Error("an object that is not there:", err)
-			}
-			for _, object := range []string{"a/2", "a/1", "ab/1"} {
-				if err := s.Put(ctx, object, []byte("data of "+object)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if found, err := s.List(ctx, "a/"); err != nil || fmt.Sprint(found) != "[{a/1 11} {a/2 11}]" {
-				t.Error(found, err)
-			}
-			if b, err := s.Get(ctx, "ab/1", make([]byte, 100)); err != nil || string(b) != "data of ab/1" {
-				t.Errorf("%q %v", b, err)
-			}
-			for range 2 { // the second time it is gone already
-				if err := s.Delete(ctx, "a/1"); err != nil {
-					t.Error(err)
-				}
-			}
-			if found, err := s.List(ctx, "a/"); err != nil || len(found) != 1 {
-				t.Error("after a deletion there are", found, err)
-			}
-		})
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	return map[string]Store{
+		"directory": openStore(t, filepath.Join(t.TempDir(), "not", "there", "yet")),
+		"bucket":    openStore(t, "s3://backups/of/ister?region=eu-1&endpoint="+server.URL),
 	}
 }
 
-func TestUnfinishedFilesAreNoObjects(t *testing.T) {
-	dir := t.TempDir()
-	s, err := Open("file://" + dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, unfinished+"17"), []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if found, err := s.List(t.Context(), ""); err != nil || len(found) > 0 {
-		t.Error(found, err)
+func expectRefusal(t *testing.T, err error, reason, words string) {
+	t.Helper()
+	r := client.AsRefusal(err)
+	if r == nil || r.Reason != reason || r.Advice == "" || !strings.Contains(r.Error(), words) {
+		t.Errorf("got %v (%v), expected %s with advice and %q", err, r, reason, words)
 	}
 }
 
-func TestPlacesThatAreNone(t *testing.T) {
-	setAWS(t, nil)
-	for _, place := range []string{
-		"", "ftp://host/x", "file://", "s3://", "s3:/bucket/x", "s3:bucket", "s3//bucket", "s3://minio:9000/bucket",
-		"s3://key:secret@bucket/x", "s3://key:secret/+@bucket/x", "s3://bucket?endpoint=http://key:secret@host",
-		"s3://bucket/?region=x&colour=red", "s3://bucket?plain=maybe", "s3://bucket?plain", "s3://bucket?endpoint=",
-		"s3://bucket?endpoint=a;plain=true", "s3://bucket?endpoint=a&endpoint=b", "s3://bucket?region=a?endpoint=b",
-		"s3://bucket/x&endpoint=a", "s3://bucket/x#endpoint=a", "s3://bucket?endpoint=https://a&plain=true",
-		"s3://bucket?endpoint=ftp://a", "s3://bucket?endpoint=http://a/bucket",
-	} {
-		if s, err := Open(place); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q gave %T, %v", place, s, err)
-		}
-	}
-}
-
-func TestDirectoryThatCannotBeWrittenSaysWhatToDo(t *testing.T) {
+func TestFailuresOfAStoreAreRefusals(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	mustWork(t, os.WriteFile(file, nil, 0o600))
-	_, err := beginBackup(t.Context(), directory{filepath.Join(file, "below")})
+	_, err := beginBackup(t.Context(), openStore(t, filepath.Join(file, "below")))
 	expectRefusal(t, err, ReasonStoreUnusable, "name a directory")
-	for cause, reason := range map[error]string{
-		syscall.EACCES: ReasonStoreDenied, syscall.EROFS: ReasonStoreUnusable,
-		syscall.ENOSPC: ReasonStoreUnavailable, syscall.EIO: ReasonStoreUnavailable,
+	for kind, reason := range map[objectstore.Kind]string{
+		objectstore.Denied: ReasonStoreDenied, objectstore.Unavailable: ReasonStoreUnavailable,
 	} {
-		err := directory{"/mnt/x"}.failed("write backup", &os.PathError{Op: "open", Path: "y", Err: cause})
-		if expectRefusal(t, err, reason, "/mnt/x"); !errors.Is(err, cause) {
+		err := asRefusal(&objectstore.Failure{Kind: kind, Advice: "mend it", Cause: syscall.EIO})
+		if expectRefusal(t, err, reason, "mend it"); !errors.Is(err, syscall.EIO) {
 			t.Error("the cause is lost:", err)
 		}
+	}
+	_, err = openStore(t, t.TempDir()).Get(t.Context(), "none", nil)
+	if !errors.Is(err, ErrNotFound) || client.AsRefusal(err) != nil || !strings.HasPrefix(err.Error(), "read backup: ") {
+		t.Error("an object that is not there:", err)
 	}
 }

@@ -1,8 +1,9 @@
-package backup
+package objectstore
 
 import (
 	"cmp"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -16,8 +17,6 @@ import (
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
-
-	"github.com/ister-mq/ister/admin/client"
 )
 
 type variables = map[string]string
@@ -48,11 +47,19 @@ func tempFile(t *testing.T, text string) string {
 	return name
 }
 
-func expectRefusal(t *testing.T, err error, reason, words string) {
+func mustWork(t *testing.T, err error) {
 	t.Helper()
-	r := client.AsRefusal(err)
-	if r == nil || r.Reason != reason || r.Advice == "" || !strings.Contains(r.Error(), words) {
-		t.Errorf("got %v (%v), expected %s with advice and %q", err, r, reason, words)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectFailure(t *testing.T, err error, kind Kind, words string) {
+	t.Helper()
+	f, ok := errors.AsType[*Failure](err)
+	if !ok || f.Kind != kind || IsPermanent(err) == (kind == Unavailable) || Advice(err) == "" ||
+		!strings.Contains(err.Error()+"; "+Advice(err), words) {
+		t.Errorf("got %v (%#v), expected the kind %d with advice and %q", err, f, kind, words)
 	}
 }
 
@@ -91,7 +98,7 @@ func newLockedBucket(t *testing.T, start func(*httptest.Server)) *lockedBucket {
 // put opens a location at this service and writes to it. It returns how the requests were signed.
 func (b *lockedBucket) put(t *testing.T, place string, size int) ([]string, error) {
 	t.Helper()
-	store, err := Open(strings.ReplaceAll(place, "HOST", b.Listener.Addr().String()))
+	store, err := OpenBackups(strings.ReplaceAll(place, "HOST", b.Listener.Addr().String()))
 	mustWork(t, err)
 	if host := store.(*bucket).client.EndpointURL().Host; host != b.Listener.Addr().String() {
 		t.Fatal("the requests would go to", host)
@@ -181,7 +188,7 @@ func TestNoRequestIsAnonymousUnlessAskedFor(t *testing.T) {
 		}
 		signed, err := service.put(t, "s3://backups", 1)
 		if one.refusal != "" {
-			if expectRefusal(t, err, ReasonStoreDenied, one.refusal); len(signed) > 0 {
+			if expectFailure(t, err, Denied, one.refusal); len(signed) > 0 {
 				t.Errorf("%v: requests were sent: %q", one.set, signed)
 			}
 		} else if err != nil || !strings.Contains(signed[len(signed)-1], "="+one.signer+"/") {
@@ -199,11 +206,11 @@ func TestBucketThatFailsSaysWhatToDo(t *testing.T) {
 	setAWS(t, someKeys)
 	plain, secure := newLockedBucket(t, (*httptest.Server).Start), newLockedBucket(t, (*httptest.Server).StartTLS)
 	_, err := plain.put(t, "s3://backups?endpoint=HOST", 1)
-	expectRefusal(t, err, ReasonStoreUnusable, "plain=true")
+	expectFailure(t, err, Unusable, "plain=true")
 	_, err = plain.put(t, "s3://other?endpoint=http://HOST", 1)
-	expectRefusal(t, err, ReasonStoreUnusable, "create the bucket")
+	expectFailure(t, err, Unusable, "create the bucket")
 	_, err = secure.put(t, "s3://backups?endpoint=HOST", 1)
-	expectRefusal(t, err, ReasonStoreUnusable, "AWS_CA_BUNDLE")
+	expectFailure(t, err, Unusable, "AWS_CA_BUNDLE")
 
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
 	t.Setenv("AWS_CA_BUNDLE", tempFile(t, string(authority)))
@@ -211,5 +218,5 @@ func TestBucketThatFailsSaysWhatToDo(t *testing.T) {
 	mustWork(t, err)
 	t.Setenv("AWS_ACCESS_KEY_ID", "stranger")
 	_, err = secure.put(t, "s3://backups?endpoint=HOST", 1)
-	expectRefusal(t, err, ReasonStoreDenied, "s3:PutObject")
+	expectFailure(t, err, Denied, "s3:PutObject")
 }

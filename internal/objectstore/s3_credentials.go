@@ -1,4 +1,4 @@
-package backup
+package objectstore
 
 import (
 	"cmp"
@@ -100,15 +100,15 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 		var away *url.Error
 		switch {
 		case err != nil && (c.current != nil || source.isRemote && errors.As(err, &away)):
-			return value, storeFailed(ReasonStoreUnavailable, "try again", fmt.Errorf("%s: %w", source.failure, err))
+			return value, failure(Unavailable, "try again", fmt.Errorf("%s: %w", source.failure, err))
 		case err != nil:
-			return value, storeFailed(ReasonStoreDenied, credentialsAdvice, fmt.Errorf("%s: %v", source.failure, err))
+			return value, failure(Denied, credentialsAdvice, fmt.Errorf("%s: %v", source.failure, err))
 		case value.AccessKeyID != "":
 			c.current = source.provider
 			return value, nil
 		}
 	}
-	return credentials.Value{}, storeFailed(ReasonStoreDenied, credentialsAdvice, errors.New(noCredentials))
+	return credentials.Value{}, failure(Denied, credentialsAdvice, errors.New(noCredentials))
 }
 
 const noCredentials = "found no credentials in the environment or the AWS files"

@@ -1,0 +1,50 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+)
+
+// Kind says whether a failure can pass by itself.
+type Kind int
+
+const (
+	// Unavailable means that the store is away, full or failing.
+	Unavailable Kind = iota
+	// Denied means that a permission or credentials are missing. Trying again does not help.
+	Denied
+	// Unusable means that the location is named or set up wrongly. Trying again does not help.
+	Unusable
+)
+
+// Failure is an error of a store, with what to do about it.
+type Failure struct {
+	Kind   Kind
+	Advice string
+	Cause  error
+}
+
+func (f *Failure) Error() string { return f.Cause.Error() }
+func (f *Failure) Unwrap() error { return f.Cause }
+
+// failure gives an error a kind and advice. An interruption is not the store's fault and gets neither.
+func failure(kind Kind, advice string, cause error) error {
+	if errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return &Failure{Kind: kind, Advice: advice, Cause: cause}
+}
+
+// IsPermanent reports whether the store is denied or unusable, so that trying again does not help.
+func IsPermanent(err error) bool {
+	f, ok := errors.AsType[*Failure](err)
+	return ok && f.Kind != Unavailable
+}
+
+// Advice says what to do about an error of a store, or is empty.
+func Advice(err error) string {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		return f.Advice
+	}
+	return ""
+}

@@ -1,0 +1,69 @@
+package objectstore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// What is known of the checksums that a service verifies. MD5 is the one that every service knows, but it costs a core
+// for each 600 MB/s, while CRC32C costs next to nothing. So a broker tries CRC32C first. A service that has verified it
+// repeats it in the response; any other gets the object again with MD5, and MD5 from then on.
+const (
+	checksumUnknown int32 = iota
+	checksumCRC32C
+	checksumMD5
+)
+
+func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
+	if b.use.isBroker && b.checksum.Load() != checksumMD5 {
+		sum := minio.ChecksumCRC32C.ChecksumBytes(data).Encoded()
+		options := minio.PutObjectOptions{UserMetadata: map[string]string{minio.ChecksumCRC32C.Key(): sum}}
+		info, err := b.upload(ctx, name, data, options)
+		switch {
+		case err == nil && info.ChecksumCRC32C == sum:
+			b.checksum.Store(checksumCRC32C)
+			return nil
+		case err != nil && (b.checksum.Load() == checksumCRC32C || !mayRejectHeader(err)):
+			return b.failed("write", err)
+		}
+	}
+	// Object Lock requires a checksum. Directory buckets do not know MD5.
+	options := minio.PutObjectOptions{SendContentMd5: !s3utils.IsS3ExpressBucket(b.name)}
+	if _, err := b.upload(ctx, name, data, options); err != nil {
+		return b.failed("write", err)
+	}
+	b.checksum.Store(checksumMD5)
+	return nil
+}
+
+func (b *bucket) upload(
+	ctx context.Context, name string, data []byte, options minio.PutObjectOptions,
+) (minio.UploadInfo, error) {
+	options.ContentType = "application/octet-stream"
+	// The parts of an upload that is interrupted would stay, unlisted and paid for.
+	options.DisableMultipart = true
+	// Without TLS the client would also hash the body with SHA-256, though the checksum is a signed header.
+	options.DisableContentSha256 = b.use.isBroker
+	return b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), options)
+}
+
+// mayRejectHeader reports whether the error is one with which services answer a header that they do not know.
+func mayRejectHeader(err error) bool {
+	answer, ok := errors.AsType[minio.ErrorResponse](err)
+	return ok && !isDamagedUpload(answer) &&
+		(answer.StatusCode == http.StatusBadRequest || answer.StatusCode == http.StatusNotImplemented)
+}
+
+// isDamagedUpload reports whether the service got other bytes than were sent, or fewer.
+func isDamagedUpload(answer minio.ErrorResponse) bool {
+	switch answer.Code {
+	case "RequestTimeout", "BadDigest", "IncompleteBody", "XAmzContentChecksumMismatch":
+		return true
+	}
+	return false
+}

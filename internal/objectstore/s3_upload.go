@@ -21,8 +21,8 @@ const (
 
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	if b.use.isBroker && b.checksum.Load() != checksumMD5 {
-		sum := minio.ChecksumCRC32C.ChecksumBytes(data).Encoded()
-		options := minio.PutObjectOptions{UserMetadata: map[string]string{minio.ChecksumCRC32C.Key(): sum}}
+		sum := minio.ChecksumCRC32C.EncodeToString(data)
+		options := minio.PutObjectOptions{UserMetadata: map[string]string{minio.ChecksumCRC32C.KeyCapitalized(): sum}}
 		info, err := b.upload(ctx, name, data, options)
 		switch {
 		case err == nil && info.ChecksumCRC32C == sum:
@@ -47,8 +47,9 @@ func (b *bucket) upload(
 	options.ContentType = "application/octet-stream"
 	// The parts of an upload that is interrupted would stay, unlisted and paid for.
 	options.DisableMultipart = true
-	// Without TLS the client would also hash the body with SHA-256, though the checksum is a signed header.
-	options.DisableContentSha256 = b.use.isBroker
+	// Without TLS the client would also hash the body with SHA-256, though the checksum is a signed header. It
+	// would then send an empty body without a length, which some services refuse.
+	options.DisableContentSha256 = b.use.isBroker || len(data) == 0
 	return b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), options)
 }
 

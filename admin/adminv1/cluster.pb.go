@@ -23,6 +23,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RemoteStore_State int32
+
+const (
+	RemoteStore_STATE_UNSPECIFIED RemoteStore_State = 0 // no request has ended yet
+	RemoteStore_REACHED           RemoteStore_State = 1
+	RemoteStore_AWAY              RemoteStore_State = 2 // requests fail, and are tried again
+	RemoteStore_REFUSED           RemoteStore_State = 3 // access is denied, or it is not the cluster's store: a person must act
+)
+
+// Enum value maps for RemoteStore_State.
+var (
+	RemoteStore_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "REACHED",
+		2: "AWAY",
+		3: "REFUSED",
+	}
+	RemoteStore_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"REACHED":           1,
+		"AWAY":              2,
+		"REFUSED":           3,
+	}
+)
+
+func (x RemoteStore_State) Enum() *RemoteStore_State {
+	p := new(RemoteStore_State)
+	*p = x
+	return p
+}
+
+func (x RemoteStore_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RemoteStore_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_admin_adminv1_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (RemoteStore_State) Type() protoreflect.EnumType {
+	return &file_admin_adminv1_cluster_proto_enumTypes[0]
+}
+
+func (x RemoteStore_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RemoteStore_State.Descriptor instead.
+func (RemoteStore_State) EnumDescriptor() ([]byte, []int) {
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{2, 0}
+}
+
 type Balancing_Mode int32
 
 const (
@@ -59,11 +111,11 @@ func (x Balancing_Mode) String() string {
 }
 
 func (Balancing_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_admin_adminv1_cluster_proto_enumTypes[0].Descriptor()
+	return file_admin_adminv1_cluster_proto_enumTypes[1].Descriptor()
 }
 
 func (Balancing_Mode) Type() protoreflect.EnumType {
-	return &file_admin_adminv1_cluster_proto_enumTypes[0]
+	return &file_admin_adminv1_cluster_proto_enumTypes[1]
 }
 
 func (x Balancing_Mode) Number() protoreflect.EnumNumber {
@@ -72,7 +124,7 @@ func (x Balancing_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Balancing_Mode.Descriptor instead.
 func (Balancing_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{29, 0}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type GetStatusRequest struct {
@@ -154,7 +206,9 @@ type GetStatusResponse struct {
 	UndersizedPartitions      *wrapperspb.Int32Value `protobuf:"bytes,26,opt,name=undersized_partitions,json=undersizedPartitions,proto3" json:"undersized_partitions,omitempty"`
 	// wanted_voters is how many voters the controller keeps by itself; 0: people
 	// choose them.
-	WantedVoters  int32 `protobuf:"varint,27,opt,name=wanted_voters,json=wantedVoters,proto3" json:"wanted_voters,omitempty"`
+	WantedVoters int32 `protobuf:"varint,27,opt,name=wanted_voters,json=wantedVoters,proto3" json:"wanted_voters,omitempty"`
+	// remote_store is absent while the cluster has none.
+	RemoteStore   *RemoteStore `protobuf:"bytes,28,opt,name=remote_store,json=remoteStore,proto3,oneof" json:"remote_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,6 +432,227 @@ func (x *GetStatusResponse) GetWantedVoters() int32 {
 	return 0
 }
 
+func (x *GetStatusResponse) GetRemoteStore() *RemoteStore {
+	if x != nil {
+		return x.RemoteStore
+	}
+	return nil
+}
+
+// RemoteStore is the store of tiered topics, as the node that was asked sees it.
+type RemoteStore struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Location string                 `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
+	State    RemoteStore_State      `protobuf:"varint,2,opt,name=state,proto3,enum=ister.admin.v1.RemoteStore_State" json:"state,omitempty"`
+	// problem, advice and failing_seconds are set while requests fail.
+	Problem        string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Advice         string `protobuf:"bytes,4,opt,name=advice,proto3" json:"advice,omitempty"`
+	FailingSeconds int64  `protobuf:"varint,5,opt,name=failing_seconds,json=failingSeconds,proto3" json:"failing_seconds,omitempty"`
+	// pending_bytes of this node's replicas are not in the store, and cannot be deleted
+	// from its disk. pending_bytes_per_second is how fast they have grown since requests
+	// began to fail; null while that is not known.
+	PendingBytes          int64                  `protobuf:"varint,6,opt,name=pending_bytes,json=pendingBytes,proto3" json:"pending_bytes,omitempty"`
+	PendingBytesPerSecond *wrapperspb.Int64Value `protobuf:"bytes,7,opt,name=pending_bytes_per_second,json=pendingBytesPerSecond,proto3" json:"pending_bytes_per_second,omitempty"`
+	// damaged_partitions are led by this node, and have an object that is missing or
+	// damaged. damaged_sample names the first few.
+	DamagedPartitions int32    `protobuf:"varint,8,opt,name=damaged_partitions,json=damagedPartitions,proto3" json:"damaged_partitions,omitempty"`
+	DamagedSample     []string `protobuf:"bytes,9,rep,name=damaged_sample,json=damagedSample,proto3" json:"damaged_sample,omitempty"`
+	// About the cluster.
+	StoredBytes  int64 `protobuf:"varint,10,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
+	TieredTopics int32 `protobuf:"varint,11,opt,name=tiered_topics,json=tieredTopics,proto3" json:"tiered_topics,omitempty"`
+	// unreached_by are the members that have never reached the store.
+	UnreachedBy []int32 `protobuf:"varint,12,rep,packed,name=unreached_by,json=unreachedBy,proto3" json:"unreached_by,omitempty"`
+	// purges counts deleted topics whose objects are not all gone; stuck_purges has
+	// the prefixes of the first few that are overdue.
+	Purges        int32    `protobuf:"varint,13,opt,name=purges,proto3" json:"purges,omitempty"`
+	StuckPurges   []string `protobuf:"bytes,14,rep,name=stuck_purges,json=stuckPurges,proto3" json:"stuck_purges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoteStore) Reset() {
+	*x = RemoteStore{}
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoteStore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoteStore) ProtoMessage() {}
+
+func (x *RemoteStore) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoteStore.ProtoReflect.Descriptor instead.
+func (*RemoteStore) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RemoteStore) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *RemoteStore) GetState() RemoteStore_State {
+	if x != nil {
+		return x.State
+	}
+	return RemoteStore_STATE_UNSPECIFIED
+}
+
+func (x *RemoteStore) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *RemoteStore) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *RemoteStore) GetFailingSeconds() int64 {
+	if x != nil {
+		return x.FailingSeconds
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetPendingBytes() int64 {
+	if x != nil {
+		return x.PendingBytes
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetPendingBytesPerSecond() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.PendingBytesPerSecond
+	}
+	return nil
+}
+
+func (x *RemoteStore) GetDamagedPartitions() int32 {
+	if x != nil {
+		return x.DamagedPartitions
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetDamagedSample() []string {
+	if x != nil {
+		return x.DamagedSample
+	}
+	return nil
+}
+
+func (x *RemoteStore) GetStoredBytes() int64 {
+	if x != nil {
+		return x.StoredBytes
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetTieredTopics() int32 {
+	if x != nil {
+		return x.TieredTopics
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetUnreachedBy() []int32 {
+	if x != nil {
+		return x.UnreachedBy
+	}
+	return nil
+}
+
+func (x *RemoteStore) GetPurges() int32 {
+	if x != nil {
+		return x.Purges
+	}
+	return 0
+}
+
+func (x *RemoteStore) GetStuckPurges() []string {
+	if x != nil {
+		return x.StuckPurges
+	}
+	return nil
+}
+
+// CopySize is what it takes to make the replicas of a broker anew on others.
+type CopySize struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// bytes_to_copy is an estimate, as last reported; null when unknown.
+	BytesToCopy *wrapperspb.Int64Value `protobuf:"bytes,1,opt,name=bytes_to_copy,json=bytesToCopy,proto3" json:"bytes_to_copy,omitempty"`
+	// bytes_stored stay in the remote store.
+	BytesStored   int64 `protobuf:"varint,2,opt,name=bytes_stored,json=bytesStored,proto3" json:"bytes_stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopySize) Reset() {
+	*x = CopySize{}
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopySize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopySize) ProtoMessage() {}
+
+func (x *CopySize) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopySize.ProtoReflect.Descriptor instead.
+func (*CopySize) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CopySize) GetBytesToCopy() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.BytesToCopy
+	}
+	return nil
+}
+
+func (x *CopySize) GetBytesStored() int64 {
+	if x != nil {
+		return x.BytesStored
+	}
+	return 0
+}
+
 type ListMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -386,7 +661,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[2]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +673,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[2]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +686,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 type ListMembersResponse struct {
@@ -427,7 +702,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +714,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +727,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -489,7 +764,7 @@ type WaitingBroker struct {
 
 func (x *WaitingBroker) Reset() {
 	*x = WaitingBroker{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +776,7 @@ func (x *WaitingBroker) String() string {
 func (*WaitingBroker) ProtoMessage() {}
 
 func (x *WaitingBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +789,7 @@ func (x *WaitingBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingBroker.ProtoReflect.Descriptor instead.
 func (*WaitingBroker) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WaitingBroker) GetEndpoints() *Endpoints {
@@ -558,7 +833,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +845,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +858,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AddNodeRequest) GetNodeAddr() string {
@@ -625,14 +900,16 @@ type AddNodeResponse struct {
 	RaftAddress string      `protobuf:"bytes,5,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
 	Incarnation string      `protobuf:"bytes,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// replaces is that of the request. An older controller leaves it 0, and has replaced nothing.
-	Replaces      int32 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces int32 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// copy is that of the broker that is replaced, if the cluster has a remote store.
+	Copy          *CopySize `protobuf:"bytes,8,opt,name=copy,proto3,oneof" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +921,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +934,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AddNodeResponse) GetNodeId() int32 {
@@ -709,6 +986,13 @@ func (x *AddNodeResponse) GetReplaces() int32 {
 	return 0
 }
 
+func (x *AddNodeResponse) GetCopy() *CopySize {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
 type PromoteNodeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NodeId        int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -719,7 +1003,7 @@ type PromoteNodeRequest struct {
 
 func (x *PromoteNodeRequest) Reset() {
 	*x = PromoteNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +1015,7 @@ func (x *PromoteNodeRequest) String() string {
 func (*PromoteNodeRequest) ProtoMessage() {}
 
 func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +1028,7 @@ func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*PromoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PromoteNodeRequest) GetNodeId() int32 {
@@ -773,7 +1057,7 @@ type PromoteNodeResponse struct {
 
 func (x *PromoteNodeResponse) Reset() {
 	*x = PromoteNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -785,7 +1069,7 @@ func (x *PromoteNodeResponse) String() string {
 func (*PromoteNodeResponse) ProtoMessage() {}
 
 func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -798,7 +1082,7 @@ func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*PromoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PromoteNodeResponse) GetNodeId() int32 {
@@ -839,7 +1123,7 @@ type DemoteNodeRequest struct {
 
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +1135,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +1148,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DemoteNodeRequest) GetNodeId() int32 {
@@ -893,7 +1177,7 @@ type DemoteNodeResponse struct {
 
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1189,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1202,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DemoteNodeResponse) GetNodeId() int32 {
@@ -962,7 +1246,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1258,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1271,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveNodeRequest) GetNodeId() int32 {
@@ -1027,16 +1311,19 @@ type RemoveNodeResponse struct {
 	Already bool `protobuf:"varint,3,opt,name=already,proto3" json:"already,omitempty"`
 	DryRun  bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// safe_to_remove and blockers are the answer of a dry run.
-	SafeToRemove  bool       `protobuf:"varint,5,opt,name=safe_to_remove,json=safeToRemove,proto3" json:"safe_to_remove,omitempty"`
-	Blockers      []*Finding `protobuf:"bytes,6,rep,name=blockers,proto3" json:"blockers,omitempty"`
-	Voters        []int32    `protobuf:"varint,7,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	SafeToRemove bool       `protobuf:"varint,5,opt,name=safe_to_remove,json=safeToRemove,proto3" json:"safe_to_remove,omitempty"`
+	Blockers     []*Finding `protobuf:"bytes,6,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	Voters       []int32    `protobuf:"varint,7,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	// clients and warnings are as in ScaleIn. Only a dry run has them.
+	Clients       *ClientConnections `protobuf:"bytes,8,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
+	Warnings      []*Finding         `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1335,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1348,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveNodeResponse) GetNodeId() int32 {
@@ -1113,6 +1400,20 @@ func (x *RemoveNodeResponse) GetVoters() []int32 {
 	return nil
 }
 
+func (x *RemoveNodeResponse) GetClients() *ClientConnections {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *RemoveNodeResponse) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// to_node_id 0: any other voter.
@@ -1125,7 +1426,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1438,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1451,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferLeadershipRequest) GetToNodeId() int32 {
@@ -1178,7 +1479,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1491,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1504,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeadershipResponse) GetFromNodeId() int32 {
@@ -1228,7 +1529,7 @@ type GetUpgradeRequest struct {
 
 func (x *GetUpgradeRequest) Reset() {
 	*x = GetUpgradeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1541,7 @@ func (x *GetUpgradeRequest) String() string {
 func (*GetUpgradeRequest) ProtoMessage() {}
 
 func (x *GetUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1554,7 @@ func (x *GetUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*GetUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 type GetUpgradeResponse struct {
@@ -1272,7 +1573,7 @@ type GetUpgradeResponse struct {
 
 func (x *GetUpgradeResponse) Reset() {
 	*x = GetUpgradeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1585,7 @@ func (x *GetUpgradeResponse) String() string {
 func (*GetUpgradeResponse) ProtoMessage() {}
 
 func (x *GetUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1598,7 @@ func (x *GetUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*GetUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetUpgradeResponse) GetLevel() int32 {
@@ -1342,7 +1643,7 @@ type MemberLevels struct {
 
 func (x *MemberLevels) Reset() {
 	*x = MemberLevels{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1655,7 @@ func (x *MemberLevels) String() string {
 func (*MemberLevels) ProtoMessage() {}
 
 func (x *MemberLevels) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1668,7 @@ func (x *MemberLevels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberLevels.ProtoReflect.Descriptor instead.
 func (*MemberLevels) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MemberLevels) GetNodeId() int32 {
@@ -1416,7 +1717,7 @@ type FinalizeUpgradeRequest struct {
 
 func (x *FinalizeUpgradeRequest) Reset() {
 	*x = FinalizeUpgradeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1729,7 @@ func (x *FinalizeUpgradeRequest) String() string {
 func (*FinalizeUpgradeRequest) ProtoMessage() {}
 
 func (x *FinalizeUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1742,7 @@ func (x *FinalizeUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FinalizeUpgradeRequest) GetLevel() int32 {
@@ -1471,7 +1772,7 @@ type FinalizeUpgradeResponse struct {
 
 func (x *FinalizeUpgradeResponse) Reset() {
 	*x = FinalizeUpgradeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1784,7 @@ func (x *FinalizeUpgradeResponse) String() string {
 func (*FinalizeUpgradeResponse) ProtoMessage() {}
 
 func (x *FinalizeUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1797,7 @@ func (x *FinalizeUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FinalizeUpgradeResponse) GetBefore() int32 {
@@ -1545,7 +1846,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1858,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1871,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JoinToken) GetId() string {
@@ -1634,7 +1935,7 @@ type CreateJoinTokenRequest struct {
 
 func (x *CreateJoinTokenRequest) Reset() {
 	*x = CreateJoinTokenRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1947,7 @@ func (x *CreateJoinTokenRequest) String() string {
 func (*CreateJoinTokenRequest) ProtoMessage() {}
 
 func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1960,7 @@ func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateJoinTokenRequest) GetValidSeconds() int64 {
@@ -1687,7 +1988,7 @@ type CreateJoinTokenResponse struct {
 
 func (x *CreateJoinTokenResponse) Reset() {
 	*x = CreateJoinTokenResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +2000,7 @@ func (x *CreateJoinTokenResponse) String() string {
 func (*CreateJoinTokenResponse) ProtoMessage() {}
 
 func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +2013,7 @@ func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateJoinTokenResponse) GetToken() string {
@@ -1737,7 +2038,7 @@ type ListJoinTokensRequest struct {
 
 func (x *ListJoinTokensRequest) Reset() {
 	*x = ListJoinTokensRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +2050,7 @@ func (x *ListJoinTokensRequest) String() string {
 func (*ListJoinTokensRequest) ProtoMessage() {}
 
 func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +2063,7 @@ func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 type ListJoinTokensResponse struct {
@@ -1774,7 +2075,7 @@ type ListJoinTokensResponse struct {
 
 func (x *ListJoinTokensResponse) Reset() {
 	*x = ListJoinTokensResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +2087,7 @@ func (x *ListJoinTokensResponse) String() string {
 func (*ListJoinTokensResponse) ProtoMessage() {}
 
 func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +2100,7 @@ func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListJoinTokensResponse) GetTokens() []*JoinToken {
@@ -1818,7 +2119,7 @@ type RevokeJoinTokenRequest struct {
 
 func (x *RevokeJoinTokenRequest) Reset() {
 	*x = RevokeJoinTokenRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2131,7 @@ func (x *RevokeJoinTokenRequest) String() string {
 func (*RevokeJoinTokenRequest) ProtoMessage() {}
 
 func (x *RevokeJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2144,7 @@ func (x *RevokeJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RevokeJoinTokenRequest) GetId() string {
@@ -1861,7 +2162,7 @@ type RevokeJoinTokenResponse struct {
 
 func (x *RevokeJoinTokenResponse) Reset() {
 	*x = RevokeJoinTokenResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2174,7 @@ func (x *RevokeJoinTokenResponse) String() string {
 func (*RevokeJoinTokenResponse) ProtoMessage() {}
 
 func (x *RevokeJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2187,7 @@ func (x *RevokeJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 type SetVotersRequest struct {
@@ -1899,7 +2200,7 @@ type SetVotersRequest struct {
 
 func (x *SetVotersRequest) Reset() {
 	*x = SetVotersRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2212,7 @@ func (x *SetVotersRequest) String() string {
 func (*SetVotersRequest) ProtoMessage() {}
 
 func (x *SetVotersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2225,7 @@ func (x *SetVotersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVotersRequest.ProtoReflect.Descriptor instead.
 func (*SetVotersRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetVotersRequest) GetVoters() int32 {
@@ -1945,7 +2246,7 @@ type SetVotersResponse struct {
 
 func (x *SetVotersResponse) Reset() {
 	*x = SetVotersResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2258,7 @@ func (x *SetVotersResponse) String() string {
 func (*SetVotersResponse) ProtoMessage() {}
 
 func (x *SetVotersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2271,7 @@ func (x *SetVotersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVotersResponse.ProtoReflect.Descriptor instead.
 func (*SetVotersResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetVotersResponse) GetWantedVoters() int32 {
@@ -2008,7 +2309,7 @@ type Balancing struct {
 
 func (x *Balancing) Reset() {
 	*x = Balancing{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2321,7 @@ func (x *Balancing) String() string {
 func (*Balancing) ProtoMessage() {}
 
 func (x *Balancing) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2334,7 @@ func (x *Balancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancing.ProtoReflect.Descriptor instead.
 func (*Balancing) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Balancing) GetMode() Balancing_Mode {
@@ -2065,7 +2366,7 @@ type GetBalancingRequest struct {
 
 func (x *GetBalancingRequest) Reset() {
 	*x = GetBalancingRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2378,7 @@ func (x *GetBalancingRequest) String() string {
 func (*GetBalancingRequest) ProtoMessage() {}
 
 func (x *GetBalancingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2391,7 @@ func (x *GetBalancingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBalancingRequest.ProtoReflect.Descriptor instead.
 func (*GetBalancingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 type GetBalancingResponse struct {
@@ -2104,7 +2405,7 @@ type GetBalancingResponse struct {
 
 func (x *GetBalancingResponse) Reset() {
 	*x = GetBalancingResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2417,7 @@ func (x *GetBalancingResponse) String() string {
 func (*GetBalancingResponse) ProtoMessage() {}
 
 func (x *GetBalancingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2430,7 @@ func (x *GetBalancingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBalancingResponse.ProtoReflect.Descriptor instead.
 func (*GetBalancingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetBalancingResponse) GetBalancing() *Balancing {
@@ -2155,7 +2456,7 @@ type SetBalancingRequest struct {
 
 func (x *SetBalancingRequest) Reset() {
 	*x = SetBalancingRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2468,7 @@ func (x *SetBalancingRequest) String() string {
 func (*SetBalancingRequest) ProtoMessage() {}
 
 func (x *SetBalancingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2481,7 @@ func (x *SetBalancingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBalancingRequest.ProtoReflect.Descriptor instead.
 func (*SetBalancingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetBalancingRequest) GetBalancing() *Balancing {
@@ -2201,7 +2502,7 @@ type SetBalancingResponse struct {
 
 func (x *SetBalancingResponse) Reset() {
 	*x = SetBalancingResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2514,7 @@ func (x *SetBalancingResponse) String() string {
 func (*SetBalancingResponse) ProtoMessage() {}
 
 func (x *SetBalancingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2527,7 @@ func (x *SetBalancingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBalancingResponse.ProtoReflect.Descriptor instead.
 func (*SetBalancingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetBalancingResponse) GetBalancing() *Balancing {
@@ -2265,7 +2566,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2578,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2591,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DecommissionRequest) GetNodeIds() []int32 {
@@ -2341,7 +2642,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2654,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2667,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DecommissionResponse) GetDepartures() []*Departure {
@@ -2409,14 +2710,16 @@ type Departure struct {
 	Blockers []*Finding `protobuf:"bytes,9,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// emptied: it is removed, and had itself given up every replica. Otherwise its disk may
 	// hold records that no other broker has.
-	Emptied       bool `protobuf:"varint,10,opt,name=emptied,proto3" json:"emptied,omitempty"`
+	Emptied bool `protobuf:"varint,10,opt,name=emptied,proto3" json:"emptied,omitempty"`
+	// copy is absent while the cluster has no remote store.
+	Copy          *CopySize `protobuf:"bytes,11,opt,name=copy,proto3,oneof" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Departure) Reset() {
 	*x = Departure{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2731,7 @@ func (x *Departure) String() string {
 func (*Departure) ProtoMessage() {}
 
 func (x *Departure) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2744,7 @@ func (x *Departure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Departure.ProtoReflect.Descriptor instead.
 func (*Departure) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Departure) GetNodeId() int32 {
@@ -2514,6 +2817,13 @@ func (x *Departure) GetEmptied() bool {
 	return false
 }
 
+func (x *Departure) GetCopy() *CopySize {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
 type GetDecommissionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// node_ids none: all that are being decommissioned.
@@ -2524,7 +2834,7 @@ type GetDecommissionRequest struct {
 
 func (x *GetDecommissionRequest) Reset() {
 	*x = GetDecommissionRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2846,7 @@ func (x *GetDecommissionRequest) String() string {
 func (*GetDecommissionRequest) ProtoMessage() {}
 
 func (x *GetDecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2859,7 @@ func (x *GetDecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDecommissionRequest.ProtoReflect.Descriptor instead.
 func (*GetDecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetDecommissionRequest) GetNodeIds() []int32 {
@@ -2568,7 +2878,7 @@ type GetDecommissionResponse struct {
 
 func (x *GetDecommissionResponse) Reset() {
 	*x = GetDecommissionResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2890,7 @@ func (x *GetDecommissionResponse) String() string {
 func (*GetDecommissionResponse) ProtoMessage() {}
 
 func (x *GetDecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2903,7 @@ func (x *GetDecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDecommissionResponse.ProtoReflect.Descriptor instead.
 func (*GetDecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetDecommissionResponse) GetDepartures() []*Departure {
@@ -2615,7 +2925,7 @@ type RecoverClusterRequest struct {
 
 func (x *RecoverClusterRequest) Reset() {
 	*x = RecoverClusterRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2937,7 @@ func (x *RecoverClusterRequest) String() string {
 func (*RecoverClusterRequest) ProtoMessage() {}
 
 func (x *RecoverClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2950,7 @@ func (x *RecoverClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverClusterRequest.ProtoReflect.Descriptor instead.
 func (*RecoverClusterRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RecoverClusterRequest) GetDryRun() bool {
@@ -2679,7 +2989,7 @@ type RecoverClusterResponse struct {
 
 func (x *RecoverClusterResponse) Reset() {
 	*x = RecoverClusterResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +3001,7 @@ func (x *RecoverClusterResponse) String() string {
 func (*RecoverClusterResponse) ProtoMessage() {}
 
 func (x *RecoverClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +3014,7 @@ func (x *RecoverClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverClusterResponse.ProtoReflect.Descriptor instead.
 func (*RecoverClusterResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RecoverClusterResponse) GetDryRun() bool {
@@ -2773,7 +3083,7 @@ type LostBroker struct {
 
 func (x *LostBroker) Reset() {
 	*x = LostBroker{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +3095,7 @@ func (x *LostBroker) String() string {
 func (*LostBroker) ProtoMessage() {}
 
 func (x *LostBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +3108,7 @@ func (x *LostBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostBroker.ProtoReflect.Descriptor instead.
 func (*LostBroker) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LostBroker) GetNodeId() int32 {
@@ -2826,15 +3136,18 @@ type DamagedPartition struct {
 	Leader int32 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// log_end_offset is how far that copy reaches.
 	LogEndOffset int64 `protobuf:"varint,4,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
-	// empty: no copy is left. The partition begins again without records.
-	Empty         bool `protobuf:"varint,5,opt,name=empty,proto3" json:"empty,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// empty: no copy is left. The partition begins again without records, but for those in
+	// the remote store.
+	Empty bool `protobuf:"varint,5,opt,name=empty,proto3" json:"empty,omitempty"`
+	// stored_end_offset: records before it are in the remote store, and are not lost.
+	StoredEndOffset *int64 `protobuf:"varint,6,opt,name=stored_end_offset,json=storedEndOffset,proto3,oneof" json:"stored_end_offset,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DamagedPartition) Reset() {
 	*x = DamagedPartition{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3159,7 @@ func (x *DamagedPartition) String() string {
 func (*DamagedPartition) ProtoMessage() {}
 
 func (x *DamagedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3172,7 @@ func (x *DamagedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedPartition.ProtoReflect.Descriptor instead.
 func (*DamagedPartition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DamagedPartition) GetTopic() string {
@@ -2897,6 +3210,13 @@ func (x *DamagedPartition) GetEmpty() bool {
 	return false
 }
 
+func (x *DamagedPartition) GetStoredEndOffset() int64 {
+	if x != nil && x.StoredEndOffset != nil {
+		return *x.StoredEndOffset
+	}
+	return 0
+}
+
 type GetSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2905,7 +3225,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3237,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3250,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 type GetSettingsResponse struct {
@@ -2944,7 +3264,7 @@ type GetSettingsResponse struct {
 
 func (x *GetSettingsResponse) Reset() {
 	*x = GetSettingsResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3276,7 @@ func (x *GetSettingsResponse) String() string {
 func (*GetSettingsResponse) ProtoMessage() {}
 
 func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3289,7 @@ func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetSettingsResponse) GetNodeId() int32 {
@@ -3008,7 +3328,7 @@ type NodeSetting struct {
 
 func (x *NodeSetting) Reset() {
 	*x = NodeSetting{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3340,7 @@ func (x *NodeSetting) String() string {
 func (*NodeSetting) ProtoMessage() {}
 
 func (x *NodeSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3353,7 @@ func (x *NodeSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetting.ProtoReflect.Descriptor instead.
 func (*NodeSetting) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeSetting) GetName() string {
@@ -3085,7 +3405,7 @@ type LogLevel struct {
 
 func (x *LogLevel) Reset() {
 	*x = LogLevel{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3417,7 @@ func (x *LogLevel) String() string {
 func (*LogLevel) ProtoMessage() {}
 
 func (x *LogLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3430,7 @@ func (x *LogLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLevel.ProtoReflect.Descriptor instead.
 func (*LogLevel) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogLevel) GetLevel() string {
@@ -3146,7 +3466,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3478,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3491,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -3198,7 +3518,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3530,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3543,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetLogLevelResponse) GetNodeId() int32 {
@@ -3245,7 +3565,7 @@ var File_admin_adminv1_cluster_proto protoreflect.FileDescriptor
 const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x1badmin/adminv1/cluster.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x17admin/adminv1/tls.proto\x1a\x19admin/adminv1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xa8\t\n" +
+	"\x10GetStatusRequest\"\xfe\t\n" +
 	"\x11GetStatusResponse\x12 \n" +
 	"\fself_node_id\x18\x01 \x01(\x05R\n" +
 	"selfNodeId\x129\n" +
@@ -3281,7 +3601,33 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x12offline_partitions\x18\x18 \x01(\v2\x1b.google.protobuf.Int32ValueR\x11offlinePartitions\x12[\n" +
 	"\x1bunder_replicated_partitions\x18\x19 \x01(\v2\x1b.google.protobuf.Int32ValueR\x19underReplicatedPartitions\x12P\n" +
 	"\x15undersized_partitions\x18\x1a \x01(\v2\x1b.google.protobuf.Int32ValueR\x14undersizedPartitions\x12#\n" +
-	"\rwanted_voters\x18\x1b \x01(\x05R\fwantedVoters\"\x14\n" +
+	"\rwanted_voters\x18\x1b \x01(\x05R\fwantedVoters\x12C\n" +
+	"\fremote_store\x18\x1c \x01(\v2\x1b.ister.admin.v1.RemoteStoreH\x00R\vremoteStore\x88\x01\x01B\x0f\n" +
+	"\r_remote_store\"\xf8\x04\n" +
+	"\vRemoteStore\x12\x1a\n" +
+	"\blocation\x18\x01 \x01(\tR\blocation\x127\n" +
+	"\x05state\x18\x02 \x01(\x0e2!.ister.admin.v1.RemoteStore.StateR\x05state\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06advice\x18\x04 \x01(\tR\x06advice\x12'\n" +
+	"\x0ffailing_seconds\x18\x05 \x01(\x03R\x0efailingSeconds\x12#\n" +
+	"\rpending_bytes\x18\x06 \x01(\x03R\fpendingBytes\x12T\n" +
+	"\x18pending_bytes_per_second\x18\a \x01(\v2\x1b.google.protobuf.Int64ValueR\x15pendingBytesPerSecond\x12-\n" +
+	"\x12damaged_partitions\x18\b \x01(\x05R\x11damagedPartitions\x12%\n" +
+	"\x0edamaged_sample\x18\t \x03(\tR\rdamagedSample\x12!\n" +
+	"\fstored_bytes\x18\n" +
+	" \x01(\x03R\vstoredBytes\x12#\n" +
+	"\rtiered_topics\x18\v \x01(\x05R\ftieredTopics\x12!\n" +
+	"\funreached_by\x18\f \x03(\x05R\vunreachedBy\x12\x16\n" +
+	"\x06purges\x18\r \x01(\x05R\x06purges\x12!\n" +
+	"\fstuck_purges\x18\x0e \x03(\tR\vstuckPurges\"B\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\v\n" +
+	"\aREACHED\x10\x01\x12\b\n" +
+	"\x04AWAY\x10\x02\x12\v\n" +
+	"\aREFUSED\x10\x03\"n\n" +
+	"\bCopySize\x12?\n" +
+	"\rbytes_to_copy\x18\x01 \x01(\v2\x1b.google.protobuf.Int64ValueR\vbytesToCopy\x12!\n" +
+	"\fbytes_stored\x18\x02 \x01(\x03R\vbytesStored\"\x14\n" +
 	"\x12ListMembersRequest\"\xbc\x01\n" +
 	"\x13ListMembersResponse\x120\n" +
 	"\amembers\x18\x01 \x03(\v2\x16.ister.admin.v1.MemberR\amembers\x12:\n" +
@@ -3295,7 +3641,7 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\tnode_addr\x18\x01 \x01(\tR\bnodeAddr\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05serve\x18\x03 \x01(\bR\x05serve\x12\x1a\n" +
-	"\breplaces\x18\x04 \x01(\x05R\breplaces\"\xef\x01\n" +
+	"\breplaces\x18\x04 \x01(\x05R\breplaces\"\xab\x02\n" +
 	"\x0fAddNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aalready\x18\x02 \x01(\bR\aalready\x12\x17\n" +
@@ -3303,7 +3649,9 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x04role\x18\x04 \x01(\x0e2\x1b.ister.admin.v1.Member.RoleR\x04role\x12!\n" +
 	"\fraft_address\x18\x05 \x01(\tR\vraftAddress\x12 \n" +
 	"\vincarnation\x18\x06 \x01(\tR\vincarnation\x12\x1a\n" +
-	"\breplaces\x18\a \x01(\x05R\breplaces\"F\n" +
+	"\breplaces\x18\a \x01(\x05R\breplaces\x121\n" +
+	"\x04copy\x18\b \x01(\v2\x18.ister.admin.v1.CopySizeH\x00R\x04copy\x88\x01\x01B\a\n" +
+	"\x05_copy\"F\n" +
 	"\x12PromoteNodeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"y\n" +
@@ -3324,7 +3672,7 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12-\n" +
-	"\x12placement_revision\x18\x04 \x01(\x04R\x11placementRevision\"\xed\x01\n" +
+	"\x12placement_revision\x18\x04 \x01(\x04R\x11placementRevision\"\xf0\x02\n" +
 	"\x12RemoveNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x18\n" +
@@ -3332,7 +3680,11 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12$\n" +
 	"\x0esafe_to_remove\x18\x05 \x01(\bR\fsafeToRemove\x123\n" +
 	"\bblockers\x18\x06 \x03(\v2\x17.ister.admin.v1.FindingR\bblockers\x12\x16\n" +
-	"\x06voters\x18\a \x03(\x05R\x06voters\"[\n" +
+	"\x06voters\x18\a \x03(\x05R\x06voters\x12@\n" +
+	"\aclients\x18\b \x01(\v2!.ister.admin.v1.ClientConnectionsH\x00R\aclients\x88\x01\x01\x123\n" +
+	"\bwarnings\x18\t \x03(\v2\x17.ister.admin.v1.FindingR\bwarningsB\n" +
+	"\n" +
+	"\b_clients\"[\n" +
 	"\x19TransferLeadershipRequest\x12\x1c\n" +
 	"\n" +
 	"to_node_id\x18\x01 \x01(\x05R\btoNodeId\x12 \n" +
@@ -3421,7 +3773,7 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"departures\x18\x01 \x03(\v2\x19.ister.admin.v1.DepartureR\n" +
 	"departures\x125\n" +
 	"\tobstacles\x18\x02 \x03(\v2\x17.ister.admin.v1.FindingR\tobstacles\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xc8\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x84\x03\n" +
 	"\tDeparture\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x18\n" +
@@ -3433,7 +3785,9 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\foperation_id\x18\b \x01(\x04R\voperationId\x123\n" +
 	"\bblockers\x18\t \x03(\v2\x17.ister.admin.v1.FindingR\bblockers\x12\x18\n" +
 	"\aemptied\x18\n" +
-	" \x01(\bR\aemptied\"3\n" +
+	" \x01(\bR\aemptied\x121\n" +
+	"\x04copy\x18\v \x01(\v2\x18.ister.admin.v1.CopySizeH\x00R\x04copy\x88\x01\x01B\a\n" +
+	"\x05_copy\"3\n" +
 	"\x16GetDecommissionRequest\x12\x19\n" +
 	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\"T\n" +
 	"\x17GetDecommissionResponse\x129\n" +
@@ -3457,13 +3811,15 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"LostBroker\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\"\x9a\x01\n" +
+	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\"\xe1\x01\n" +
 	"\x10DamagedPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x05R\x06leader\x12$\n" +
 	"\x0elog_end_offset\x18\x04 \x01(\x03R\flogEndOffset\x12\x14\n" +
-	"\x05empty\x18\x05 \x01(\bR\x05empty\"\x14\n" +
+	"\x05empty\x18\x05 \x01(\bR\x05empty\x12/\n" +
+	"\x11stored_end_offset\x18\x06 \x01(\x03H\x00R\x0fstoredEndOffset\x88\x01\x01B\x14\n" +
+	"\x12_stored_end_offset\"\x14\n" +
 	"\x12GetSettingsRequest\"\x9e\x01\n" +
 	"\x13GetSettingsResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x127\n" +
@@ -3525,152 +3881,165 @@ func file_admin_adminv1_cluster_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_cluster_proto_rawDescData
 }
 
-var file_admin_adminv1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_admin_adminv1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_admin_adminv1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_admin_adminv1_cluster_proto_goTypes = []any{
-	(Balancing_Mode)(0),                // 0: ister.admin.v1.Balancing.Mode
-	(*GetStatusRequest)(nil),           // 1: ister.admin.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),          // 2: ister.admin.v1.GetStatusResponse
-	(*ListMembersRequest)(nil),         // 3: ister.admin.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),        // 4: ister.admin.v1.ListMembersResponse
-	(*WaitingBroker)(nil),              // 5: ister.admin.v1.WaitingBroker
-	(*AddNodeRequest)(nil),             // 6: ister.admin.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),            // 7: ister.admin.v1.AddNodeResponse
-	(*PromoteNodeRequest)(nil),         // 8: ister.admin.v1.PromoteNodeRequest
-	(*PromoteNodeResponse)(nil),        // 9: ister.admin.v1.PromoteNodeResponse
-	(*DemoteNodeRequest)(nil),          // 10: ister.admin.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),         // 11: ister.admin.v1.DemoteNodeResponse
-	(*RemoveNodeRequest)(nil),          // 12: ister.admin.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),         // 13: ister.admin.v1.RemoveNodeResponse
-	(*TransferLeadershipRequest)(nil),  // 14: ister.admin.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 15: ister.admin.v1.TransferLeadershipResponse
-	(*GetUpgradeRequest)(nil),          // 16: ister.admin.v1.GetUpgradeRequest
-	(*GetUpgradeResponse)(nil),         // 17: ister.admin.v1.GetUpgradeResponse
-	(*MemberLevels)(nil),               // 18: ister.admin.v1.MemberLevels
-	(*FinalizeUpgradeRequest)(nil),     // 19: ister.admin.v1.FinalizeUpgradeRequest
-	(*FinalizeUpgradeResponse)(nil),    // 20: ister.admin.v1.FinalizeUpgradeResponse
-	(*JoinToken)(nil),                  // 21: ister.admin.v1.JoinToken
-	(*CreateJoinTokenRequest)(nil),     // 22: ister.admin.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil),    // 23: ister.admin.v1.CreateJoinTokenResponse
-	(*ListJoinTokensRequest)(nil),      // 24: ister.admin.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),     // 25: ister.admin.v1.ListJoinTokensResponse
-	(*RevokeJoinTokenRequest)(nil),     // 26: ister.admin.v1.RevokeJoinTokenRequest
-	(*RevokeJoinTokenResponse)(nil),    // 27: ister.admin.v1.RevokeJoinTokenResponse
-	(*SetVotersRequest)(nil),           // 28: ister.admin.v1.SetVotersRequest
-	(*SetVotersResponse)(nil),          // 29: ister.admin.v1.SetVotersResponse
-	(*Balancing)(nil),                  // 30: ister.admin.v1.Balancing
-	(*GetBalancingRequest)(nil),        // 31: ister.admin.v1.GetBalancingRequest
-	(*GetBalancingResponse)(nil),       // 32: ister.admin.v1.GetBalancingResponse
-	(*SetBalancingRequest)(nil),        // 33: ister.admin.v1.SetBalancingRequest
-	(*SetBalancingResponse)(nil),       // 34: ister.admin.v1.SetBalancingResponse
-	(*DecommissionRequest)(nil),        // 35: ister.admin.v1.DecommissionRequest
-	(*DecommissionResponse)(nil),       // 36: ister.admin.v1.DecommissionResponse
-	(*Departure)(nil),                  // 37: ister.admin.v1.Departure
-	(*GetDecommissionRequest)(nil),     // 38: ister.admin.v1.GetDecommissionRequest
-	(*GetDecommissionResponse)(nil),    // 39: ister.admin.v1.GetDecommissionResponse
-	(*RecoverClusterRequest)(nil),      // 40: ister.admin.v1.RecoverClusterRequest
-	(*RecoverClusterResponse)(nil),     // 41: ister.admin.v1.RecoverClusterResponse
-	(*LostBroker)(nil),                 // 42: ister.admin.v1.LostBroker
-	(*DamagedPartition)(nil),           // 43: ister.admin.v1.DamagedPartition
-	(*GetSettingsRequest)(nil),         // 44: ister.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),        // 45: ister.admin.v1.GetSettingsResponse
-	(*NodeSetting)(nil),                // 46: ister.admin.v1.NodeSetting
-	(*LogLevel)(nil),                   // 47: ister.admin.v1.LogLevel
-	(*SetLogLevelRequest)(nil),         // 48: ister.admin.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),        // 49: ister.admin.v1.SetLogLevelResponse
-	(Node_State)(0),                    // 50: ister.admin.v1.Node.State
-	(*Endpoints)(nil),                  // 51: ister.admin.v1.Endpoints
-	(*wrapperspb.Int32Value)(nil),      // 52: google.protobuf.Int32Value
-	(*Member)(nil),                     // 53: ister.admin.v1.Member
-	(Member_Role)(0),                   // 54: ister.admin.v1.Member.Role
-	(*Finding)(nil),                    // 55: ister.admin.v1.Finding
-	(*timestamppb.Timestamp)(nil),      // 56: google.protobuf.Timestamp
-	(*GetTlsRequest)(nil),              // 57: ister.admin.v1.GetTlsRequest
-	(*ChangeTlsRequest)(nil),           // 58: ister.admin.v1.ChangeTlsRequest
-	(*GetTlsResponse)(nil),             // 59: ister.admin.v1.GetTlsResponse
-	(*ChangeTlsResponse)(nil),          // 60: ister.admin.v1.ChangeTlsResponse
+	(RemoteStore_State)(0),             // 0: ister.admin.v1.RemoteStore.State
+	(Balancing_Mode)(0),                // 1: ister.admin.v1.Balancing.Mode
+	(*GetStatusRequest)(nil),           // 2: ister.admin.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),          // 3: ister.admin.v1.GetStatusResponse
+	(*RemoteStore)(nil),                // 4: ister.admin.v1.RemoteStore
+	(*CopySize)(nil),                   // 5: ister.admin.v1.CopySize
+	(*ListMembersRequest)(nil),         // 6: ister.admin.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),        // 7: ister.admin.v1.ListMembersResponse
+	(*WaitingBroker)(nil),              // 8: ister.admin.v1.WaitingBroker
+	(*AddNodeRequest)(nil),             // 9: ister.admin.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),            // 10: ister.admin.v1.AddNodeResponse
+	(*PromoteNodeRequest)(nil),         // 11: ister.admin.v1.PromoteNodeRequest
+	(*PromoteNodeResponse)(nil),        // 12: ister.admin.v1.PromoteNodeResponse
+	(*DemoteNodeRequest)(nil),          // 13: ister.admin.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),         // 14: ister.admin.v1.DemoteNodeResponse
+	(*RemoveNodeRequest)(nil),          // 15: ister.admin.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),         // 16: ister.admin.v1.RemoveNodeResponse
+	(*TransferLeadershipRequest)(nil),  // 17: ister.admin.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 18: ister.admin.v1.TransferLeadershipResponse
+	(*GetUpgradeRequest)(nil),          // 19: ister.admin.v1.GetUpgradeRequest
+	(*GetUpgradeResponse)(nil),         // 20: ister.admin.v1.GetUpgradeResponse
+	(*MemberLevels)(nil),               // 21: ister.admin.v1.MemberLevels
+	(*FinalizeUpgradeRequest)(nil),     // 22: ister.admin.v1.FinalizeUpgradeRequest
+	(*FinalizeUpgradeResponse)(nil),    // 23: ister.admin.v1.FinalizeUpgradeResponse
+	(*JoinToken)(nil),                  // 24: ister.admin.v1.JoinToken
+	(*CreateJoinTokenRequest)(nil),     // 25: ister.admin.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),    // 26: ister.admin.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),      // 27: ister.admin.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),     // 28: ister.admin.v1.ListJoinTokensResponse
+	(*RevokeJoinTokenRequest)(nil),     // 29: ister.admin.v1.RevokeJoinTokenRequest
+	(*RevokeJoinTokenResponse)(nil),    // 30: ister.admin.v1.RevokeJoinTokenResponse
+	(*SetVotersRequest)(nil),           // 31: ister.admin.v1.SetVotersRequest
+	(*SetVotersResponse)(nil),          // 32: ister.admin.v1.SetVotersResponse
+	(*Balancing)(nil),                  // 33: ister.admin.v1.Balancing
+	(*GetBalancingRequest)(nil),        // 34: ister.admin.v1.GetBalancingRequest
+	(*GetBalancingResponse)(nil),       // 35: ister.admin.v1.GetBalancingResponse
+	(*SetBalancingRequest)(nil),        // 36: ister.admin.v1.SetBalancingRequest
+	(*SetBalancingResponse)(nil),       // 37: ister.admin.v1.SetBalancingResponse
+	(*DecommissionRequest)(nil),        // 38: ister.admin.v1.DecommissionRequest
+	(*DecommissionResponse)(nil),       // 39: ister.admin.v1.DecommissionResponse
+	(*Departure)(nil),                  // 40: ister.admin.v1.Departure
+	(*GetDecommissionRequest)(nil),     // 41: ister.admin.v1.GetDecommissionRequest
+	(*GetDecommissionResponse)(nil),    // 42: ister.admin.v1.GetDecommissionResponse
+	(*RecoverClusterRequest)(nil),      // 43: ister.admin.v1.RecoverClusterRequest
+	(*RecoverClusterResponse)(nil),     // 44: ister.admin.v1.RecoverClusterResponse
+	(*LostBroker)(nil),                 // 45: ister.admin.v1.LostBroker
+	(*DamagedPartition)(nil),           // 46: ister.admin.v1.DamagedPartition
+	(*GetSettingsRequest)(nil),         // 47: ister.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),        // 48: ister.admin.v1.GetSettingsResponse
+	(*NodeSetting)(nil),                // 49: ister.admin.v1.NodeSetting
+	(*LogLevel)(nil),                   // 50: ister.admin.v1.LogLevel
+	(*SetLogLevelRequest)(nil),         // 51: ister.admin.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),        // 52: ister.admin.v1.SetLogLevelResponse
+	(Node_State)(0),                    // 53: ister.admin.v1.Node.State
+	(*Endpoints)(nil),                  // 54: ister.admin.v1.Endpoints
+	(*wrapperspb.Int32Value)(nil),      // 55: google.protobuf.Int32Value
+	(*wrapperspb.Int64Value)(nil),      // 56: google.protobuf.Int64Value
+	(*Member)(nil),                     // 57: ister.admin.v1.Member
+	(Member_Role)(0),                   // 58: ister.admin.v1.Member.Role
+	(*Finding)(nil),                    // 59: ister.admin.v1.Finding
+	(*ClientConnections)(nil),          // 60: ister.admin.v1.ClientConnections
+	(*timestamppb.Timestamp)(nil),      // 61: google.protobuf.Timestamp
+	(*GetTlsRequest)(nil),              // 62: ister.admin.v1.GetTlsRequest
+	(*ChangeTlsRequest)(nil),           // 63: ister.admin.v1.ChangeTlsRequest
+	(*GetTlsResponse)(nil),             // 64: ister.admin.v1.GetTlsResponse
+	(*ChangeTlsResponse)(nil),          // 65: ister.admin.v1.ChangeTlsResponse
 }
 var file_admin_adminv1_cluster_proto_depIdxs = []int32{
-	50, // 0: ister.admin.v1.GetStatusResponse.self_state:type_name -> ister.admin.v1.Node.State
-	51, // 1: ister.admin.v1.GetStatusResponse.self_endpoints:type_name -> ister.admin.v1.Endpoints
-	52, // 2: ister.admin.v1.GetStatusResponse.active_brokers:type_name -> google.protobuf.Int32Value
-	52, // 3: ister.admin.v1.GetStatusResponse.offline_partitions:type_name -> google.protobuf.Int32Value
-	52, // 4: ister.admin.v1.GetStatusResponse.under_replicated_partitions:type_name -> google.protobuf.Int32Value
-	52, // 5: ister.admin.v1.GetStatusResponse.undersized_partitions:type_name -> google.protobuf.Int32Value
-	53, // 6: ister.admin.v1.ListMembersResponse.members:type_name -> ister.admin.v1.Member
-	5,  // 7: ister.admin.v1.ListMembersResponse.waiting:type_name -> ister.admin.v1.WaitingBroker
-	51, // 8: ister.admin.v1.WaitingBroker.endpoints:type_name -> ister.admin.v1.Endpoints
-	54, // 9: ister.admin.v1.AddNodeResponse.role:type_name -> ister.admin.v1.Member.Role
-	55, // 10: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
-	18, // 11: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
-	56, // 12: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	56, // 13: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	21, // 14: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
-	21, // 15: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
-	0,  // 16: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
-	30, // 17: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	30, // 18: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
-	30, // 19: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	37, // 20: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	55, // 21: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
-	50, // 22: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
-	55, // 23: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
-	37, // 24: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	42, // 25: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
-	43, // 26: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
-	46, // 27: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
-	47, // 28: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	56, // 29: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
-	47, // 30: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	1,  // 31: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
-	3,  // 32: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
-	6,  // 33: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
-	8,  // 34: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
-	10, // 35: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
-	12, // 36: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
-	14, // 37: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
-	22, // 38: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
-	24, // 39: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
-	26, // 40: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
-	28, // 41: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
-	31, // 42: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
-	33, // 43: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
-	35, // 44: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
-	38, // 45: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
-	40, // 46: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
-	57, // 47: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
-	58, // 48: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
-	16, // 49: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
-	19, // 50: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
-	44, // 51: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
-	48, // 52: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
-	2,  // 53: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
-	4,  // 54: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
-	7,  // 55: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
-	9,  // 56: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
-	11, // 57: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
-	13, // 58: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
-	15, // 59: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
-	23, // 60: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
-	25, // 61: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
-	27, // 62: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
-	29, // 63: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
-	32, // 64: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
-	34, // 65: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
-	36, // 66: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
-	39, // 67: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
-	41, // 68: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
-	59, // 69: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
-	60, // 70: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
-	17, // 71: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
-	20, // 72: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
-	45, // 73: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
-	49, // 74: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
-	53, // [53:75] is the sub-list for method output_type
-	31, // [31:53] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	53, // 0: ister.admin.v1.GetStatusResponse.self_state:type_name -> ister.admin.v1.Node.State
+	54, // 1: ister.admin.v1.GetStatusResponse.self_endpoints:type_name -> ister.admin.v1.Endpoints
+	55, // 2: ister.admin.v1.GetStatusResponse.active_brokers:type_name -> google.protobuf.Int32Value
+	55, // 3: ister.admin.v1.GetStatusResponse.offline_partitions:type_name -> google.protobuf.Int32Value
+	55, // 4: ister.admin.v1.GetStatusResponse.under_replicated_partitions:type_name -> google.protobuf.Int32Value
+	55, // 5: ister.admin.v1.GetStatusResponse.undersized_partitions:type_name -> google.protobuf.Int32Value
+	4,  // 6: ister.admin.v1.GetStatusResponse.remote_store:type_name -> ister.admin.v1.RemoteStore
+	0,  // 7: ister.admin.v1.RemoteStore.state:type_name -> ister.admin.v1.RemoteStore.State
+	56, // 8: ister.admin.v1.RemoteStore.pending_bytes_per_second:type_name -> google.protobuf.Int64Value
+	56, // 9: ister.admin.v1.CopySize.bytes_to_copy:type_name -> google.protobuf.Int64Value
+	57, // 10: ister.admin.v1.ListMembersResponse.members:type_name -> ister.admin.v1.Member
+	8,  // 11: ister.admin.v1.ListMembersResponse.waiting:type_name -> ister.admin.v1.WaitingBroker
+	54, // 12: ister.admin.v1.WaitingBroker.endpoints:type_name -> ister.admin.v1.Endpoints
+	58, // 13: ister.admin.v1.AddNodeResponse.role:type_name -> ister.admin.v1.Member.Role
+	5,  // 14: ister.admin.v1.AddNodeResponse.copy:type_name -> ister.admin.v1.CopySize
+	59, // 15: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
+	60, // 16: ister.admin.v1.RemoveNodeResponse.clients:type_name -> ister.admin.v1.ClientConnections
+	59, // 17: ister.admin.v1.RemoveNodeResponse.warnings:type_name -> ister.admin.v1.Finding
+	21, // 18: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
+	61, // 19: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	61, // 20: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	24, // 21: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
+	24, // 22: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
+	1,  // 23: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
+	33, // 24: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	33, // 25: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
+	33, // 26: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	40, // 27: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	59, // 28: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
+	53, // 29: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
+	59, // 30: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
+	5,  // 31: ister.admin.v1.Departure.copy:type_name -> ister.admin.v1.CopySize
+	40, // 32: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	45, // 33: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
+	46, // 34: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
+	49, // 35: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
+	50, // 36: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	61, // 37: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
+	50, // 38: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	2,  // 39: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
+	6,  // 40: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
+	9,  // 41: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
+	11, // 42: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
+	13, // 43: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
+	15, // 44: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
+	17, // 45: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
+	25, // 46: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
+	27, // 47: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
+	29, // 48: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
+	31, // 49: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
+	34, // 50: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
+	36, // 51: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
+	38, // 52: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
+	41, // 53: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
+	43, // 54: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
+	62, // 55: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
+	63, // 56: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
+	19, // 57: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
+	22, // 58: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
+	47, // 59: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
+	51, // 60: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
+	3,  // 61: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
+	7,  // 62: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
+	10, // 63: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
+	12, // 64: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
+	14, // 65: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
+	16, // 66: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
+	18, // 67: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
+	26, // 68: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
+	28, // 69: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
+	30, // 70: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
+	32, // 71: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
+	35, // 72: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
+	37, // 73: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
+	39, // 74: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
+	42, // 75: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
+	44, // 76: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
+	64, // 77: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
+	65, // 78: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
+	20, // 79: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
+	23, // 80: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
+	48, // 81: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
+	52, // 82: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
+	61, // [61:83] is the sub-list for method output_type
+	39, // [39:61] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_cluster_proto_init() }
@@ -3681,13 +4050,18 @@ func file_admin_adminv1_cluster_proto_init() {
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_tls_proto_init()
 	file_admin_adminv1_types_proto_init()
+	file_admin_adminv1_cluster_proto_msgTypes[1].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[14].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[38].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_cluster_proto_rawDesc), len(file_admin_adminv1_cluster_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   49,
+			NumEnums:      2,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -813,8 +813,10 @@ type PartitionCheck struct {
 	// not the bytes, which differ on purpose.
 	ByKey bool `protobuf:"varint,7,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	// agreeing are the nodes whose replicas hold the same.
-	Agreeing      []int32           `protobuf:"varint,8,rep,packed,name=agreeing,proto3" json:"agreeing,omitempty"`
-	Problems      []*ReplicaProblem `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`
+	Agreeing []int32           `protobuf:"varint,8,rep,packed,name=agreeing,proto3" json:"agreeing,omitempty"`
+	Problems []*ReplicaProblem `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`
+	// stored is absent unless records in the remote store were read.
+	Stored        *StoredRange `protobuf:"bytes,10,opt,name=stored,proto3,oneof" json:"stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -912,10 +914,80 @@ func (x *PartitionCheck) GetProblems() []*ReplicaProblem {
 	return nil
 }
 
+func (x *PartitionCheck) GetStored() *StoredRange {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+// StoredRange is what was read from the remote store. Every batch was checked by its
+// checksum, and compared with the leader's replica where that still has it.
+type StoredRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FromOffset    int64                  `protobuf:"varint,1,opt,name=from_offset,json=fromOffset,proto3" json:"from_offset,omitempty"`
+	ToOffset      int64                  `protobuf:"varint,2,opt,name=to_offset,json=toOffset,proto3" json:"to_offset,omitempty"`
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredRange) Reset() {
+	*x = StoredRange{}
+	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredRange) ProtoMessage() {}
+
+func (x *StoredRange) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredRange.ProtoReflect.Descriptor instead.
+func (*StoredRange) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *StoredRange) GetFromOffset() int64 {
+	if x != nil {
+		return x.FromOffset
+	}
+	return 0
+}
+
+func (x *StoredRange) GetToOffset() int64 {
+	if x != nil {
+		return x.ToOffset
+	}
+	return 0
+}
+
+func (x *StoredRange) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // ReplicaProblem is a replica that differs, cannot be read, or is unknown.
 type ReplicaProblem struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	NodeId int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// node_id 0: the remote store.
+	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// unknown: the replica could not be compared, which says nothing about it.
 	Unknown bool `protobuf:"varint,2,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// finding says what is wrong or why nothing is known, and what to do.
@@ -929,7 +1001,7 @@ type ReplicaProblem struct {
 
 func (x *ReplicaProblem) Reset() {
 	*x = ReplicaProblem{}
-	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1013,7 @@ func (x *ReplicaProblem) String() string {
 func (*ReplicaProblem) ProtoMessage() {}
 
 func (x *ReplicaProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1026,7 @@ func (x *ReplicaProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaProblem.ProtoReflect.Descriptor instead.
 func (*ReplicaProblem) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaProblem) GetNodeId() int32 {
@@ -1045,7 +1117,7 @@ const file_admin_adminv1_operations_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x1e.ister.admin.v1.PartitionCheckR\n" +
 	"partitions\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\xa4\x02\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"\xe9\x02\n" +
 	"\x0ePartitionCheck\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1b\n" +
@@ -1056,7 +1128,15 @@ const file_admin_adminv1_operations_proto_rawDesc = "" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x15\n" +
 	"\x06by_key\x18\a \x01(\bR\x05byKey\x12\x1a\n" +
 	"\bagreeing\x18\b \x03(\x05R\bagreeing\x12:\n" +
-	"\bproblems\x18\t \x03(\v2\x1e.ister.admin.v1.ReplicaProblemR\bproblems\"\xb4\x01\n" +
+	"\bproblems\x18\t \x03(\v2\x1e.ister.admin.v1.ReplicaProblemR\bproblems\x128\n" +
+	"\x06stored\x18\n" +
+	" \x01(\v2\x1b.ister.admin.v1.StoredRangeH\x00R\x06stored\x88\x01\x01B\t\n" +
+	"\a_stored\"a\n" +
+	"\vStoredRange\x12\x1f\n" +
+	"\vfrom_offset\x18\x01 \x01(\x03R\n" +
+	"fromOffset\x12\x1b\n" +
+	"\tto_offset\x18\x02 \x01(\x03R\btoOffset\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\xb4\x01\n" +
 	"\x0eReplicaProblem\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x121\n" +
@@ -1085,7 +1165,7 @@ func file_admin_adminv1_operations_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_operations_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_admin_adminv1_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_admin_adminv1_operations_proto_goTypes = []any{
 	(MoveThrottle_Mode)(0),          // 0: ister.admin.v1.MoveThrottle.Mode
 	(*ListOperationsRequest)(nil),   // 1: ister.admin.v1.ListOperationsRequest
@@ -1103,41 +1183,43 @@ var file_admin_adminv1_operations_proto_goTypes = []any{
 	(*VerifyReplicasRequest)(nil),   // 13: ister.admin.v1.VerifyReplicasRequest
 	(*VerifyReplicasResponse)(nil),  // 14: ister.admin.v1.VerifyReplicasResponse
 	(*PartitionCheck)(nil),          // 15: ister.admin.v1.PartitionCheck
-	(*ReplicaProblem)(nil),          // 16: ister.admin.v1.ReplicaProblem
-	(*Operation)(nil),               // 17: ister.admin.v1.Operation
-	(*Move)(nil),                    // 18: ister.admin.v1.Move
-	(*Finding)(nil),                 // 19: ister.admin.v1.Finding
+	(*StoredRange)(nil),             // 16: ister.admin.v1.StoredRange
+	(*ReplicaProblem)(nil),          // 17: ister.admin.v1.ReplicaProblem
+	(*Operation)(nil),               // 18: ister.admin.v1.Operation
+	(*Move)(nil),                    // 19: ister.admin.v1.Move
+	(*Finding)(nil),                 // 20: ister.admin.v1.Finding
 }
 var file_admin_adminv1_operations_proto_depIdxs = []int32{
-	17, // 0: ister.admin.v1.ListOperationsResponse.operations:type_name -> ister.admin.v1.Operation
-	17, // 1: ister.admin.v1.GetOperationResponse.operation:type_name -> ister.admin.v1.Operation
-	17, // 2: ister.admin.v1.CancelOperationResponse.operation:type_name -> ister.admin.v1.Operation
-	18, // 3: ister.admin.v1.ListMovesResponse.moves:type_name -> ister.admin.v1.Move
+	18, // 0: ister.admin.v1.ListOperationsResponse.operations:type_name -> ister.admin.v1.Operation
+	18, // 1: ister.admin.v1.GetOperationResponse.operation:type_name -> ister.admin.v1.Operation
+	18, // 2: ister.admin.v1.CancelOperationResponse.operation:type_name -> ister.admin.v1.Operation
+	19, // 3: ister.admin.v1.ListMovesResponse.moves:type_name -> ister.admin.v1.Move
 	9,  // 4: ister.admin.v1.ListMovesResponse.throttle:type_name -> ister.admin.v1.MoveThrottle
 	0,  // 5: ister.admin.v1.MoveThrottle.mode:type_name -> ister.admin.v1.MoveThrottle.Mode
 	10, // 6: ister.admin.v1.MoveThrottle.nodes:type_name -> ister.admin.v1.NodeThrottle
 	0,  // 7: ister.admin.v1.ThrottleMovesRequest.mode:type_name -> ister.admin.v1.MoveThrottle.Mode
 	9,  // 8: ister.admin.v1.ThrottleMovesResponse.throttle:type_name -> ister.admin.v1.MoveThrottle
 	15, // 9: ister.admin.v1.VerifyReplicasResponse.partitions:type_name -> ister.admin.v1.PartitionCheck
-	16, // 10: ister.admin.v1.PartitionCheck.problems:type_name -> ister.admin.v1.ReplicaProblem
-	19, // 11: ister.admin.v1.ReplicaProblem.finding:type_name -> ister.admin.v1.Finding
-	1,  // 12: ister.admin.v1.OperationsService.ListOperations:input_type -> ister.admin.v1.ListOperationsRequest
-	3,  // 13: ister.admin.v1.OperationsService.GetOperation:input_type -> ister.admin.v1.GetOperationRequest
-	5,  // 14: ister.admin.v1.OperationsService.CancelOperation:input_type -> ister.admin.v1.CancelOperationRequest
-	7,  // 15: ister.admin.v1.OperationsService.ListMoves:input_type -> ister.admin.v1.ListMovesRequest
-	11, // 16: ister.admin.v1.OperationsService.ThrottleMoves:input_type -> ister.admin.v1.ThrottleMovesRequest
-	13, // 17: ister.admin.v1.OperationsService.VerifyReplicas:input_type -> ister.admin.v1.VerifyReplicasRequest
-	2,  // 18: ister.admin.v1.OperationsService.ListOperations:output_type -> ister.admin.v1.ListOperationsResponse
-	4,  // 19: ister.admin.v1.OperationsService.GetOperation:output_type -> ister.admin.v1.GetOperationResponse
-	6,  // 20: ister.admin.v1.OperationsService.CancelOperation:output_type -> ister.admin.v1.CancelOperationResponse
-	8,  // 21: ister.admin.v1.OperationsService.ListMoves:output_type -> ister.admin.v1.ListMovesResponse
-	12, // 22: ister.admin.v1.OperationsService.ThrottleMoves:output_type -> ister.admin.v1.ThrottleMovesResponse
-	14, // 23: ister.admin.v1.OperationsService.VerifyReplicas:output_type -> ister.admin.v1.VerifyReplicasResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	17, // 10: ister.admin.v1.PartitionCheck.problems:type_name -> ister.admin.v1.ReplicaProblem
+	16, // 11: ister.admin.v1.PartitionCheck.stored:type_name -> ister.admin.v1.StoredRange
+	20, // 12: ister.admin.v1.ReplicaProblem.finding:type_name -> ister.admin.v1.Finding
+	1,  // 13: ister.admin.v1.OperationsService.ListOperations:input_type -> ister.admin.v1.ListOperationsRequest
+	3,  // 14: ister.admin.v1.OperationsService.GetOperation:input_type -> ister.admin.v1.GetOperationRequest
+	5,  // 15: ister.admin.v1.OperationsService.CancelOperation:input_type -> ister.admin.v1.CancelOperationRequest
+	7,  // 16: ister.admin.v1.OperationsService.ListMoves:input_type -> ister.admin.v1.ListMovesRequest
+	11, // 17: ister.admin.v1.OperationsService.ThrottleMoves:input_type -> ister.admin.v1.ThrottleMovesRequest
+	13, // 18: ister.admin.v1.OperationsService.VerifyReplicas:input_type -> ister.admin.v1.VerifyReplicasRequest
+	2,  // 19: ister.admin.v1.OperationsService.ListOperations:output_type -> ister.admin.v1.ListOperationsResponse
+	4,  // 20: ister.admin.v1.OperationsService.GetOperation:output_type -> ister.admin.v1.GetOperationResponse
+	6,  // 21: ister.admin.v1.OperationsService.CancelOperation:output_type -> ister.admin.v1.CancelOperationResponse
+	8,  // 22: ister.admin.v1.OperationsService.ListMoves:output_type -> ister.admin.v1.ListMovesResponse
+	12, // 23: ister.admin.v1.OperationsService.ThrottleMoves:output_type -> ister.admin.v1.ThrottleMovesResponse
+	14, // 24: ister.admin.v1.OperationsService.VerifyReplicas:output_type -> ister.admin.v1.VerifyReplicasResponse
+	19, // [19:25] is the sub-list for method output_type
+	13, // [13:19] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_operations_proto_init() }
@@ -1147,13 +1229,14 @@ func file_admin_adminv1_operations_proto_init() {
 	}
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_types_proto_init()
+	file_admin_adminv1_operations_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_operations_proto_rawDesc), len(file_admin_adminv1_operations_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

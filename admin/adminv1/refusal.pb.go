@@ -369,6 +369,8 @@ const (
 	Reason_TRANSACTION_NOT_FOUND        Reason_Code = 125
 	Reason_TRANSACTION_ABORTABLE        Reason_Code = 126
 	Reason_UNSTABLE_OFFSETS             Reason_Code = 127
+	Reason_STORE_UNAVAILABLE            Reason_Code = 220
+	Reason_STORE_DAMAGED                Reason_Code = 221
 )
 
 // Enum value maps for Reason_Code.
@@ -499,6 +501,8 @@ var (
 		125: "TRANSACTION_NOT_FOUND",
 		126: "TRANSACTION_ABORTABLE",
 		127: "UNSTABLE_OFFSETS",
+		220: "STORE_UNAVAILABLE",
+		221: "STORE_DAMAGED",
 	}
 	Reason_Code_value = map[string]int32{
 		"CODE_UNSPECIFIED":             0,
@@ -626,6 +630,8 @@ var (
 		"TRANSACTION_NOT_FOUND":        125,
 		"TRANSACTION_ABORTABLE":        126,
 		"UNSTABLE_OFFSETS":             127,
+		"STORE_UNAVAILABLE":            220,
+		"STORE_DAMAGED":                221,
 	}
 )
 
@@ -1127,8 +1133,8 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04INFO\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\t\n" +
-	"\x05ERROR\x10\x03\"\x9a\x16\n" +
-	"\x06Reason\"\x8f\x16\n" +
+	"\x05ERROR\x10\x03\"\xc6\x16\n" +
+	"\x06Reason\"\xbb\x16\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10INVALID_ARGUMENT\x10\x01\x12\x10\n" +
@@ -1261,7 +1267,9 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x17CONCURRENT_TRANSACTIONS\x10|\x12\x19\n" +
 	"\x15TRANSACTION_NOT_FOUND\x10}\x12\x19\n" +
 	"\x15TRANSACTION_ABORTABLE\x10~\x12\x14\n" +
-	"\x10UNSTABLE_OFFSETS\x10\x7fB1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
+	"\x10UNSTABLE_OFFSETS\x10\x7f\x12\x16\n" +
+	"\x11STORE_UNAVAILABLE\x10\xdc\x01\x12\x12\n" +
+	"\rSTORE_DAMAGED\x10\xdd\x01B1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
 
 var (
 	file_admin_adminv1_refusal_proto_rawDescOnce sync.Once

@@ -873,7 +873,13 @@ type ScaleIn struct {
 	Plan      *Plan `protobuf:"bytes,12,opt,name=plan,proto3" json:"plan,omitempty"`
 	MoreMoves int32 `protobuf:"varint,13,opt,name=more_moves,json=moreMoves,proto3" json:"more_moves,omitempty"`
 	// next_command is what to run now, after "ister admin"; empty: wait.
-	NextCommand   string `protobuf:"bytes,14,opt,name=next_command,json=nextCommand,proto3" json:"next_command,omitempty"`
+	NextCommand string `protobuf:"bytes,14,opt,name=next_command,json=nextCommand,proto3" json:"next_command,omitempty"`
+	// clients are its open connections; absent: not known. A drained broker without
+	// replicas is left out of Metadata responses and closes its Kafka connections between
+	// requests. The answer waits up to half a second for that.
+	Clients *ClientConnections `protobuf:"bytes,15,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
+	// warnings do not block the removal. They name the clients that are left.
+	Warnings      []*Finding `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1006,6 +1012,20 @@ func (x *ScaleIn) GetNextCommand() string {
 	return ""
 }
 
+func (x *ScaleIn) GetClients() *ClientConnections {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *ScaleIn) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_admin_adminv1_scaling_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_scaling_proto_rawDesc = "" +
@@ -1088,7 +1108,7 @@ const file_admin_adminv1_scaling_proto_rawDesc = "" +
 	"\n" +
 	"\x06CANCEL\x10\x04\x12\n" +
 	"\n" +
-	"\x06REMOVE\x10\x05\"\x87\x04\n" +
+	"\x06REMOVE\x10\x05\"\x8a\x05\n" +
 	"\aScaleIn\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x120\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1a.ister.admin.v1.Node.StateR\x05state\x12\x18\n" +
@@ -1105,7 +1125,11 @@ const file_admin_adminv1_scaling_proto_rawDesc = "" +
 	"\x04plan\x18\f \x01(\v2\x14.ister.admin.v1.PlanR\x04plan\x12\x1d\n" +
 	"\n" +
 	"more_moves\x18\r \x01(\x05R\tmoreMoves\x12!\n" +
-	"\fnext_command\x18\x0e \x01(\tR\vnextCommand2\xa9\x03\n" +
+	"\fnext_command\x18\x0e \x01(\tR\vnextCommand\x12@\n" +
+	"\aclients\x18\x0f \x01(\v2!.ister.admin.v1.ClientConnectionsH\x00R\aclients\x88\x01\x01\x123\n" +
+	"\bwarnings\x18\x10 \x03(\v2\x17.ister.admin.v1.FindingR\bwarningsB\n" +
+	"\n" +
+	"\b_clients2\xa9\x03\n" +
 	"\x0eScalingService\x12U\n" +
 	"\tPreflight\x12 .ister.admin.v1.PreflightRequest\x1a!.ister.admin.v1.PreflightResponse\"\x03\x90\x02\x01\x12V\n" +
 	"\rGetOnboarding\x12$.ister.admin.v1.GetOnboardingRequest\x1a\x1a.ister.admin.v1.Onboarding\"\x03\x90\x02\x01\x12E\n" +
@@ -1146,6 +1170,7 @@ var file_admin_adminv1_scaling_proto_goTypes = []any{
 	(Node_State)(0),                  // 14: ister.admin.v1.Node.State
 	(*Plan)(nil),                     // 15: ister.admin.v1.Plan
 	(*wrapperspb.Int32Value)(nil),    // 16: google.protobuf.Int32Value
+	(*ClientConnections)(nil),        // 17: ister.admin.v1.ClientConnections
 }
 var file_admin_adminv1_scaling_proto_depIdxs = []int32{
 	0,  // 0: ister.admin.v1.PreflightRequest.change:type_name -> ister.admin.v1.PreflightRequest.Change
@@ -1161,21 +1186,23 @@ var file_admin_adminv1_scaling_proto_depIdxs = []int32{
 	13, // 10: ister.admin.v1.ScaleIn.blockers:type_name -> ister.admin.v1.Finding
 	16, // 11: ister.admin.v1.ScaleIn.replicas_on_disk:type_name -> google.protobuf.Int32Value
 	15, // 12: ister.admin.v1.ScaleIn.plan:type_name -> ister.admin.v1.Plan
-	4,  // 13: ister.admin.v1.ScalingService.Preflight:input_type -> ister.admin.v1.PreflightRequest
-	7,  // 14: ister.admin.v1.ScalingService.GetOnboarding:input_type -> ister.admin.v1.GetOnboardingRequest
-	8,  // 15: ister.admin.v1.ScalingService.Onboard:input_type -> ister.admin.v1.OnboardRequest
-	10, // 16: ister.admin.v1.ScalingService.GetScaleIn:input_type -> ister.admin.v1.GetScaleInRequest
-	11, // 17: ister.admin.v1.ScalingService.TakeScaleInStep:input_type -> ister.admin.v1.TakeScaleInStepRequest
-	5,  // 18: ister.admin.v1.ScalingService.Preflight:output_type -> ister.admin.v1.PreflightResponse
-	9,  // 19: ister.admin.v1.ScalingService.GetOnboarding:output_type -> ister.admin.v1.Onboarding
-	9,  // 20: ister.admin.v1.ScalingService.Onboard:output_type -> ister.admin.v1.Onboarding
-	12, // 21: ister.admin.v1.ScalingService.GetScaleIn:output_type -> ister.admin.v1.ScaleIn
-	12, // 22: ister.admin.v1.ScalingService.TakeScaleInStep:output_type -> ister.admin.v1.ScaleIn
-	18, // [18:23] is the sub-list for method output_type
-	13, // [13:18] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 13: ister.admin.v1.ScaleIn.clients:type_name -> ister.admin.v1.ClientConnections
+	13, // 14: ister.admin.v1.ScaleIn.warnings:type_name -> ister.admin.v1.Finding
+	4,  // 15: ister.admin.v1.ScalingService.Preflight:input_type -> ister.admin.v1.PreflightRequest
+	7,  // 16: ister.admin.v1.ScalingService.GetOnboarding:input_type -> ister.admin.v1.GetOnboardingRequest
+	8,  // 17: ister.admin.v1.ScalingService.Onboard:input_type -> ister.admin.v1.OnboardRequest
+	10, // 18: ister.admin.v1.ScalingService.GetScaleIn:input_type -> ister.admin.v1.GetScaleInRequest
+	11, // 19: ister.admin.v1.ScalingService.TakeScaleInStep:input_type -> ister.admin.v1.TakeScaleInStepRequest
+	5,  // 20: ister.admin.v1.ScalingService.Preflight:output_type -> ister.admin.v1.PreflightResponse
+	9,  // 21: ister.admin.v1.ScalingService.GetOnboarding:output_type -> ister.admin.v1.Onboarding
+	9,  // 22: ister.admin.v1.ScalingService.Onboard:output_type -> ister.admin.v1.Onboarding
+	12, // 23: ister.admin.v1.ScalingService.GetScaleIn:output_type -> ister.admin.v1.ScaleIn
+	12, // 24: ister.admin.v1.ScalingService.TakeScaleInStep:output_type -> ister.admin.v1.ScaleIn
+	20, // [20:25] is the sub-list for method output_type
+	15, // [15:20] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_scaling_proto_init() }
@@ -1185,6 +1212,7 @@ func file_admin_adminv1_scaling_proto_init() {
 	}
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_types_proto_init()
+	file_admin_adminv1_scaling_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

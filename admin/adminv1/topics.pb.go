@@ -964,6 +964,8 @@ type Partition struct {
 	Bytes        *wrapperspb.Int64Value `protobuf:"bytes,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// offline_reason says what a partition without a leader waits for, and what helps.
 	OfflineReason string `protobuf:"bytes,12,opt,name=offline_reason,json=offlineReason,proto3" json:"offline_reason,omitempty"`
+	// stored is absent unless the topic is tiered. bytes then counts only the local log.
+	Stored        *StoredLog `protobuf:"bytes,13,opt,name=stored,proto3,oneof" json:"stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1082,6 +1084,93 @@ func (x *Partition) GetOfflineReason() string {
 	return ""
 }
 
+func (x *Partition) GetStored() *StoredLog {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+// StoredLog is how a tiered partition lies in the remote store and on its leader's disk.
+type StoredLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The store has the offsets from start_offset up to, not including, end_offset.
+	StartOffset int64 `protobuf:"varint,1,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
+	EndOffset   int64 `protobuf:"varint,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
+	Bytes       int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// local_start_offset is where the leader's local log starts, and pending_bytes how
+	// much of it is not in the store yet; as last reported, null when unknown.
+	LocalStartOffset *wrapperspb.Int64Value `protobuf:"bytes,4,opt,name=local_start_offset,json=localStartOffset,proto3" json:"local_start_offset,omitempty"`
+	PendingBytes     *wrapperspb.Int64Value `protobuf:"bytes,5,opt,name=pending_bytes,json=pendingBytes,proto3" json:"pending_bytes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *StoredLog) Reset() {
+	*x = StoredLog{}
+	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredLog) ProtoMessage() {}
+
+func (x *StoredLog) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredLog.ProtoReflect.Descriptor instead.
+func (*StoredLog) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *StoredLog) GetStartOffset() int64 {
+	if x != nil {
+		return x.StartOffset
+	}
+	return 0
+}
+
+func (x *StoredLog) GetEndOffset() int64 {
+	if x != nil {
+		return x.EndOffset
+	}
+	return 0
+}
+
+func (x *StoredLog) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *StoredLog) GetLocalStartOffset() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.LocalStartOffset
+	}
+	return nil
+}
+
+func (x *StoredLog) GetPendingBytes() *wrapperspb.Int64Value {
+	if x != nil {
+		return x.PendingBytes
+	}
+	return nil
+}
+
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is /namespace/topic, or a bare topic of the default namespace.
@@ -1101,7 +1190,7 @@ type CreateTopicRequest struct {
 
 func (x *CreateTopicRequest) Reset() {
 	*x = CreateTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1202,7 @@ func (x *CreateTopicRequest) String() string {
 func (*CreateTopicRequest) ProtoMessage() {}
 
 func (x *CreateTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[12]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1215,7 @@ func (x *CreateTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicRequest.ProtoReflect.Descriptor instead.
 func (*CreateTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateTopicRequest) GetName() string {
@@ -1181,7 +1270,7 @@ type CreateTopicResponse struct {
 
 func (x *CreateTopicResponse) Reset() {
 	*x = CreateTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1282,7 @@ func (x *CreateTopicResponse) String() string {
 func (*CreateTopicResponse) ProtoMessage() {}
 
 func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[13]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1295,7 @@ func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicResponse.ProtoReflect.Descriptor instead.
 func (*CreateTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateTopicResponse) GetTopic() *Topic {
@@ -1235,7 +1324,7 @@ type ListTopicsRequest struct {
 
 func (x *ListTopicsRequest) Reset() {
 	*x = ListTopicsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1336,7 @@ func (x *ListTopicsRequest) String() string {
 func (*ListTopicsRequest) ProtoMessage() {}
 
 func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[14]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1349,7 @@ func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsRequest.ProtoReflect.Descriptor instead.
 func (*ListTopicsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTopicsRequest) GetNamespace() string {
@@ -1288,7 +1377,7 @@ type ListTopicsResponse struct {
 
 func (x *ListTopicsResponse) Reset() {
 	*x = ListTopicsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1389,7 @@ func (x *ListTopicsResponse) String() string {
 func (*ListTopicsResponse) ProtoMessage() {}
 
 func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[15]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1402,7 @@ func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsResponse.ProtoReflect.Descriptor instead.
 func (*ListTopicsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTopicsResponse) GetTopics() []*Topic {
@@ -1339,7 +1428,7 @@ type DescribeTopicRequest struct {
 
 func (x *DescribeTopicRequest) Reset() {
 	*x = DescribeTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1440,7 @@ func (x *DescribeTopicRequest) String() string {
 func (*DescribeTopicRequest) ProtoMessage() {}
 
 func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[16]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1453,7 @@ func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopicRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeTopicRequest) GetName() string {
@@ -1383,7 +1472,7 @@ type DescribeTopicResponse struct {
 
 func (x *DescribeTopicResponse) Reset() {
 	*x = DescribeTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1484,7 @@ func (x *DescribeTopicResponse) String() string {
 func (*DescribeTopicResponse) ProtoMessage() {}
 
 func (x *DescribeTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[17]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1497,7 @@ func (x *DescribeTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopicResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeTopicResponse) GetTopic() *Topic {
@@ -1430,7 +1519,7 @@ type DeleteTopicRequest struct {
 
 func (x *DeleteTopicRequest) Reset() {
 	*x = DeleteTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1531,7 @@ func (x *DeleteTopicRequest) String() string {
 func (*DeleteTopicRequest) ProtoMessage() {}
 
 func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[18]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1544,7 @@ func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{18}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteTopicRequest) GetName() string {
@@ -1490,7 +1579,7 @@ type DeleteTopicResponse struct {
 
 func (x *DeleteTopicResponse) Reset() {
 	*x = DeleteTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1591,7 @@ func (x *DeleteTopicResponse) String() string {
 func (*DeleteTopicResponse) ProtoMessage() {}
 
 func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[19]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1604,7 @@ func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{19}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteTopicResponse) GetName() string {
@@ -1553,7 +1642,7 @@ type AlterTopicRequest struct {
 
 func (x *AlterTopicRequest) Reset() {
 	*x = AlterTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1654,7 @@ func (x *AlterTopicRequest) String() string {
 func (*AlterTopicRequest) ProtoMessage() {}
 
 func (x *AlterTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[20]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1667,7 @@ func (x *AlterTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicRequest.ProtoReflect.Descriptor instead.
 func (*AlterTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{20}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AlterTopicRequest) GetName() string {
@@ -1619,7 +1708,7 @@ type AlterTopicResponse struct {
 
 func (x *AlterTopicResponse) Reset() {
 	*x = AlterTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1720,7 @@ func (x *AlterTopicResponse) String() string {
 func (*AlterTopicResponse) ProtoMessage() {}
 
 func (x *AlterTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[21]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1733,7 @@ func (x *AlterTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicResponse.ProtoReflect.Descriptor instead.
 func (*AlterTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{21}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AlterTopicResponse) GetTopic() *Topic {
@@ -1673,7 +1762,7 @@ type AddPartitionsRequest struct {
 
 func (x *AddPartitionsRequest) Reset() {
 	*x = AddPartitionsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1774,7 @@ func (x *AddPartitionsRequest) String() string {
 func (*AddPartitionsRequest) ProtoMessage() {}
 
 func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[22]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1787,7 @@ func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsRequest.ProtoReflect.Descriptor instead.
 func (*AddPartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{22}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddPartitionsRequest) GetName() string {
@@ -1732,7 +1821,7 @@ type AddPartitionsResponse struct {
 
 func (x *AddPartitionsResponse) Reset() {
 	*x = AddPartitionsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1833,7 @@ func (x *AddPartitionsResponse) String() string {
 func (*AddPartitionsResponse) ProtoMessage() {}
 
 func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[23]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1846,7 @@ func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsResponse.ProtoReflect.Descriptor instead.
 func (*AddPartitionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{23}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddPartitionsResponse) GetTopic() *Topic {
@@ -1790,7 +1879,7 @@ type MoveTopicRequest struct {
 
 func (x *MoveTopicRequest) Reset() {
 	*x = MoveTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1891,7 @@ func (x *MoveTopicRequest) String() string {
 func (*MoveTopicRequest) ProtoMessage() {}
 
 func (x *MoveTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[24]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1904,7 @@ func (x *MoveTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveTopicRequest.ProtoReflect.Descriptor instead.
 func (*MoveTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{24}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveTopicRequest) GetName() string {
@@ -1866,7 +1955,7 @@ type MoveTopicResponse struct {
 
 func (x *MoveTopicResponse) Reset() {
 	*x = MoveTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1967,7 @@ func (x *MoveTopicResponse) String() string {
 func (*MoveTopicResponse) ProtoMessage() {}
 
 func (x *MoveTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[25]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1980,7 @@ func (x *MoveTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveTopicResponse.ProtoReflect.Descriptor instead.
 func (*MoveTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{25}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MoveTopicResponse) GetPlan() *Plan {
@@ -1937,7 +2026,7 @@ type SetReplicationRequest struct {
 
 func (x *SetReplicationRequest) Reset() {
 	*x = SetReplicationRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2038,7 @@ func (x *SetReplicationRequest) String() string {
 func (*SetReplicationRequest) ProtoMessage() {}
 
 func (x *SetReplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[26]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2051,7 @@ func (x *SetReplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicationRequest.ProtoReflect.Descriptor instead.
 func (*SetReplicationRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{26}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetReplicationRequest) GetName() string {
@@ -2006,7 +2095,7 @@ type SetReplicationResponse struct {
 
 func (x *SetReplicationResponse) Reset() {
 	*x = SetReplicationResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2107,7 @@ func (x *SetReplicationResponse) String() string {
 func (*SetReplicationResponse) ProtoMessage() {}
 
 func (x *SetReplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[27]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2120,7 @@ func (x *SetReplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicationResponse.ProtoReflect.Descriptor instead.
 func (*SetReplicationResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{27}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetReplicationResponse) GetPlan() *Plan {
@@ -2083,7 +2172,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2184,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[28]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2197,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{28}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsRequest) GetName() string {
@@ -2198,7 +2287,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2299,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[29]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2312,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{29}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsResponse) GetPartitions() []*DeletedRecords {
@@ -2257,7 +2346,7 @@ type DeletedRecords struct {
 
 func (x *DeletedRecords) Reset() {
 	*x = DeletedRecords{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2358,7 @@ func (x *DeletedRecords) String() string {
 func (*DeletedRecords) ProtoMessage() {}
 
 func (x *DeletedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[30]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2371,7 @@ func (x *DeletedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedRecords.ProtoReflect.Descriptor instead.
 func (*DeletedRecords) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{30}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeletedRecords) GetPartition() int32 {
@@ -2327,7 +2416,7 @@ type RecoverTopicRequest struct {
 
 func (x *RecoverTopicRequest) Reset() {
 	*x = RecoverTopicRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2428,7 @@ func (x *RecoverTopicRequest) String() string {
 func (*RecoverTopicRequest) ProtoMessage() {}
 
 func (x *RecoverTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[31]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2441,7 @@ func (x *RecoverTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopicRequest.ProtoReflect.Descriptor instead.
 func (*RecoverTopicRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{31}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RecoverTopicRequest) GetName() string {
@@ -2393,7 +2482,7 @@ type RecoverTopicResponse struct {
 
 func (x *RecoverTopicResponse) Reset() {
 	*x = RecoverTopicResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2494,7 @@ func (x *RecoverTopicResponse) String() string {
 func (*RecoverTopicResponse) ProtoMessage() {}
 
 func (x *RecoverTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[32]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2507,7 @@ func (x *RecoverTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopicResponse.ProtoReflect.Descriptor instead.
 func (*RecoverTopicResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{32}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RecoverTopicResponse) GetPartitions() []*RecoveredPartition {
@@ -2446,14 +2535,17 @@ type RecoveredPartition struct {
 	LogEndOffset   *wrapperspb.Int64Value `protobuf:"bytes,3,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
 	KnownEndOffset *wrapperspb.Int64Value `protobuf:"bytes,4,opt,name=known_end_offset,json=knownEndOffset,proto3" json:"known_end_offset,omitempty"`
 	// error says why the partition stays without a leader.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// stored_end_offset: records before it are in the remote store, and are not lost.
+	// log_end_offset is then no less.
+	StoredEndOffset *int64 `protobuf:"varint,6,opt,name=stored_end_offset,json=storedEndOffset,proto3,oneof" json:"stored_end_offset,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RecoveredPartition) Reset() {
 	*x = RecoveredPartition{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2557,7 @@ func (x *RecoveredPartition) String() string {
 func (*RecoveredPartition) ProtoMessage() {}
 
 func (x *RecoveredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[33]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2570,7 @@ func (x *RecoveredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredPartition.ProtoReflect.Descriptor instead.
 func (*RecoveredPartition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{33}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RecoveredPartition) GetPartition() int32 {
@@ -2516,6 +2608,13 @@ func (x *RecoveredPartition) GetError() string {
 	return ""
 }
 
+func (x *RecoveredPartition) GetStoredEndOffset() int64 {
+	if x != nil && x.StoredEndOffset != nil {
+		return *x.StoredEndOffset
+	}
+	return 0
+}
+
 type Namespace struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2527,7 +2626,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2638,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[34]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2651,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{34}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Namespace) GetName() string {
@@ -2586,7 +2685,7 @@ type CreateNamespaceRequest struct {
 
 func (x *CreateNamespaceRequest) Reset() {
 	*x = CreateNamespaceRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2697,7 @@ func (x *CreateNamespaceRequest) String() string {
 func (*CreateNamespaceRequest) ProtoMessage() {}
 
 func (x *CreateNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[35]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2710,7 @@ func (x *CreateNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{35}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreateNamespaceRequest) GetName() string {
@@ -2638,7 +2737,7 @@ type CreateNamespaceResponse struct {
 
 func (x *CreateNamespaceResponse) Reset() {
 	*x = CreateNamespaceResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2749,7 @@ func (x *CreateNamespaceResponse) String() string {
 func (*CreateNamespaceResponse) ProtoMessage() {}
 
 func (x *CreateNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[36]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2762,7 @@ func (x *CreateNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{36}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CreateNamespaceResponse) GetName() string {
@@ -2688,7 +2787,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2799,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[37]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2812,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{37}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{38}
 }
 
 type ListNamespacesResponse struct {
@@ -2725,7 +2824,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2836,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[38]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2849,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{38}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListNamespacesResponse) GetNamespaces() []*Namespace {
@@ -2772,7 +2871,7 @@ type DeleteNamespaceRequest struct {
 
 func (x *DeleteNamespaceRequest) Reset() {
 	*x = DeleteNamespaceRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +2883,7 @@ func (x *DeleteNamespaceRequest) String() string {
 func (*DeleteNamespaceRequest) ProtoMessage() {}
 
 func (x *DeleteNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[39]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +2896,7 @@ func (x *DeleteNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{39}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DeleteNamespaceRequest) GetName() string {
@@ -2831,7 +2930,7 @@ type DeleteNamespaceResponse struct {
 
 func (x *DeleteNamespaceResponse) Reset() {
 	*x = DeleteNamespaceResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2942,7 @@ func (x *DeleteNamespaceResponse) String() string {
 func (*DeleteNamespaceResponse) ProtoMessage() {}
 
 func (x *DeleteNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[40]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +2955,7 @@ func (x *DeleteNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{40}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DeleteNamespaceResponse) GetName() string {
@@ -2884,7 +2983,7 @@ type HoldCompactionRequest struct {
 
 func (x *HoldCompactionRequest) Reset() {
 	*x = HoldCompactionRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2896,7 +2995,7 @@ func (x *HoldCompactionRequest) String() string {
 func (*HoldCompactionRequest) ProtoMessage() {}
 
 func (x *HoldCompactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[41]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2909,7 +3008,7 @@ func (x *HoldCompactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldCompactionRequest.ProtoReflect.Descriptor instead.
 func (*HoldCompactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{41}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HoldCompactionRequest) GetTopicIds() []string {
@@ -2936,7 +3035,7 @@ type HoldCompactionResponse struct {
 
 func (x *HoldCompactionResponse) Reset() {
 	*x = HoldCompactionResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3047,7 @@ func (x *HoldCompactionResponse) String() string {
 func (*HoldCompactionResponse) ProtoMessage() {}
 
 func (x *HoldCompactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[42]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3060,7 @@ func (x *HoldCompactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldCompactionResponse.ProtoReflect.Descriptor instead.
 func (*HoldCompactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{42}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HoldCompactionResponse) GetHoldId() string {
@@ -2980,7 +3079,7 @@ type ReleaseCompactionRequest struct {
 
 func (x *ReleaseCompactionRequest) Reset() {
 	*x = ReleaseCompactionRequest{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3091,7 @@ func (x *ReleaseCompactionRequest) String() string {
 func (*ReleaseCompactionRequest) ProtoMessage() {}
 
 func (x *ReleaseCompactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[43]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3104,7 @@ func (x *ReleaseCompactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseCompactionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseCompactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{43}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseCompactionRequest) GetHoldId() string {
@@ -3023,7 +3122,7 @@ type ReleaseCompactionResponse struct {
 
 func (x *ReleaseCompactionResponse) Reset() {
 	*x = ReleaseCompactionResponse{}
-	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3035,7 +3134,7 @@ func (x *ReleaseCompactionResponse) String() string {
 func (*ReleaseCompactionResponse) ProtoMessage() {}
 
 func (x *ReleaseCompactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_topics_proto_msgTypes[44]
+	mi := &file_admin_adminv1_topics_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3048,7 +3147,7 @@ func (x *ReleaseCompactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseCompactionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseCompactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{44}
+	return file_admin_adminv1_topics_proto_rawDescGZIP(), []int{45}
 }
 
 var File_admin_adminv1_topics_proto protoreflect.FileDescriptor
@@ -3140,7 +3239,7 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x10accept_data_loss\x18\x04 \x01(\bR\x0eacceptDataLoss\"b\n" +
 	"\x14PromoteTopicResponse\x121\n" +
 	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x9a\x03\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xdd\x03\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +
@@ -3154,7 +3253,16 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x0elog_end_offset\x18\n" +
 	" \x01(\v2\x1b.google.protobuf.Int64ValueR\flogEndOffset\x121\n" +
 	"\x05bytes\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\x05bytes\x12%\n" +
-	"\x0eoffline_reason\x18\f \x01(\tR\rofflineReason\"\xc9\x02\n" +
+	"\x0eoffline_reason\x18\f \x01(\tR\rofflineReason\x126\n" +
+	"\x06stored\x18\r \x01(\v2\x19.ister.admin.v1.StoredLogH\x00R\x06stored\x88\x01\x01B\t\n" +
+	"\a_stored\"\xf0\x01\n" +
+	"\tStoredLog\x12!\n" +
+	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x12\x1d\n" +
+	"\n" +
+	"end_offset\x18\x02 \x01(\x03R\tendOffset\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12I\n" +
+	"\x12local_start_offset\x18\x04 \x01(\v2\x1b.google.protobuf.Int64ValueR\x10localStartOffset\x12@\n" +
+	"\rpending_bytes\x18\x05 \x01(\v2\x1b.google.protobuf.Int64ValueR\fpendingBytes\"\xc9\x02\n" +
 	"\x12CreateTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -3264,13 +3372,15 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\".ister.admin.v1.RecoveredPartitionR\n" +
 	"partitions\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xea\x01\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xb1\x02\n" +
 	"\x12RecoveredPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12A\n" +
 	"\x0elog_end_offset\x18\x03 \x01(\v2\x1b.google.protobuf.Int64ValueR\flogEndOffset\x12E\n" +
 	"\x10known_end_offset\x18\x04 \x01(\v2\x1b.google.protobuf.Int64ValueR\x0eknownEndOffset\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"r\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12/\n" +
+	"\x11stored_end_offset\x18\x06 \x01(\x03H\x00R\x0fstoredEndOffset\x88\x01\x01B\x14\n" +
+	"\x12_stored_end_offset\"r\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\n" +
@@ -3344,7 +3454,7 @@ func file_admin_adminv1_topics_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_topics_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_admin_adminv1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_admin_adminv1_topics_proto_goTypes = []any{
 	(Dispatch)(0),                     // 0: ister.admin.v1.Dispatch
 	(*Topic)(nil),                     // 1: ister.admin.v1.Topic
@@ -3359,138 +3469,142 @@ var file_admin_adminv1_topics_proto_goTypes = []any{
 	(*PromoteTopicRequest)(nil),       // 10: ister.admin.v1.PromoteTopicRequest
 	(*PromoteTopicResponse)(nil),      // 11: ister.admin.v1.PromoteTopicResponse
 	(*Partition)(nil),                 // 12: ister.admin.v1.Partition
-	(*CreateTopicRequest)(nil),        // 13: ister.admin.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),       // 14: ister.admin.v1.CreateTopicResponse
-	(*ListTopicsRequest)(nil),         // 15: ister.admin.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),        // 16: ister.admin.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),      // 17: ister.admin.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),     // 18: ister.admin.v1.DescribeTopicResponse
-	(*DeleteTopicRequest)(nil),        // 19: ister.admin.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),       // 20: ister.admin.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),         // 21: ister.admin.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),        // 22: ister.admin.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),      // 23: ister.admin.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),     // 24: ister.admin.v1.AddPartitionsResponse
-	(*MoveTopicRequest)(nil),          // 25: ister.admin.v1.MoveTopicRequest
-	(*MoveTopicResponse)(nil),         // 26: ister.admin.v1.MoveTopicResponse
-	(*SetReplicationRequest)(nil),     // 27: ister.admin.v1.SetReplicationRequest
-	(*SetReplicationResponse)(nil),    // 28: ister.admin.v1.SetReplicationResponse
-	(*DeleteRecordsRequest)(nil),      // 29: ister.admin.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),     // 30: ister.admin.v1.DeleteRecordsResponse
-	(*DeletedRecords)(nil),            // 31: ister.admin.v1.DeletedRecords
-	(*RecoverTopicRequest)(nil),       // 32: ister.admin.v1.RecoverTopicRequest
-	(*RecoverTopicResponse)(nil),      // 33: ister.admin.v1.RecoverTopicResponse
-	(*RecoveredPartition)(nil),        // 34: ister.admin.v1.RecoveredPartition
-	(*Namespace)(nil),                 // 35: ister.admin.v1.Namespace
-	(*CreateNamespaceRequest)(nil),    // 36: ister.admin.v1.CreateNamespaceRequest
-	(*CreateNamespaceResponse)(nil),   // 37: ister.admin.v1.CreateNamespaceResponse
-	(*ListNamespacesRequest)(nil),     // 38: ister.admin.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),    // 39: ister.admin.v1.ListNamespacesResponse
-	(*DeleteNamespaceRequest)(nil),    // 40: ister.admin.v1.DeleteNamespaceRequest
-	(*DeleteNamespaceResponse)(nil),   // 41: ister.admin.v1.DeleteNamespaceResponse
-	(*HoldCompactionRequest)(nil),     // 42: ister.admin.v1.HoldCompactionRequest
-	(*HoldCompactionResponse)(nil),    // 43: ister.admin.v1.HoldCompactionResponse
-	(*ReleaseCompactionRequest)(nil),  // 44: ister.admin.v1.ReleaseCompactionRequest
-	(*ReleaseCompactionResponse)(nil), // 45: ister.admin.v1.ReleaseCompactionResponse
-	nil,                               // 46: ister.admin.v1.Topic.ConfigEntry
-	nil,                               // 47: ister.admin.v1.InheritedConfig.ConfigEntry
-	nil,                               // 48: ister.admin.v1.FollowTopicRequest.ConfigEntry
-	nil,                               // 49: ister.admin.v1.CreateTopicRequest.ConfigEntry
-	nil,                               // 50: ister.admin.v1.AlterTopicRequest.ConfigEntry
-	(*timestamppb.Timestamp)(nil),     // 51: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 52: google.protobuf.Duration
-	(*wrapperspb.Int64Value)(nil),     // 53: google.protobuf.Int64Value
-	(*Plan)(nil),                      // 54: ister.admin.v1.Plan
-	(*Operation)(nil),                 // 55: ister.admin.v1.Operation
+	(*StoredLog)(nil),                 // 13: ister.admin.v1.StoredLog
+	(*CreateTopicRequest)(nil),        // 14: ister.admin.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),       // 15: ister.admin.v1.CreateTopicResponse
+	(*ListTopicsRequest)(nil),         // 16: ister.admin.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),        // 17: ister.admin.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),      // 18: ister.admin.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),     // 19: ister.admin.v1.DescribeTopicResponse
+	(*DeleteTopicRequest)(nil),        // 20: ister.admin.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),       // 21: ister.admin.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),         // 22: ister.admin.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),        // 23: ister.admin.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),      // 24: ister.admin.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),     // 25: ister.admin.v1.AddPartitionsResponse
+	(*MoveTopicRequest)(nil),          // 26: ister.admin.v1.MoveTopicRequest
+	(*MoveTopicResponse)(nil),         // 27: ister.admin.v1.MoveTopicResponse
+	(*SetReplicationRequest)(nil),     // 28: ister.admin.v1.SetReplicationRequest
+	(*SetReplicationResponse)(nil),    // 29: ister.admin.v1.SetReplicationResponse
+	(*DeleteRecordsRequest)(nil),      // 30: ister.admin.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),     // 31: ister.admin.v1.DeleteRecordsResponse
+	(*DeletedRecords)(nil),            // 32: ister.admin.v1.DeletedRecords
+	(*RecoverTopicRequest)(nil),       // 33: ister.admin.v1.RecoverTopicRequest
+	(*RecoverTopicResponse)(nil),      // 34: ister.admin.v1.RecoverTopicResponse
+	(*RecoveredPartition)(nil),        // 35: ister.admin.v1.RecoveredPartition
+	(*Namespace)(nil),                 // 36: ister.admin.v1.Namespace
+	(*CreateNamespaceRequest)(nil),    // 37: ister.admin.v1.CreateNamespaceRequest
+	(*CreateNamespaceResponse)(nil),   // 38: ister.admin.v1.CreateNamespaceResponse
+	(*ListNamespacesRequest)(nil),     // 39: ister.admin.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),    // 40: ister.admin.v1.ListNamespacesResponse
+	(*DeleteNamespaceRequest)(nil),    // 41: ister.admin.v1.DeleteNamespaceRequest
+	(*DeleteNamespaceResponse)(nil),   // 42: ister.admin.v1.DeleteNamespaceResponse
+	(*HoldCompactionRequest)(nil),     // 43: ister.admin.v1.HoldCompactionRequest
+	(*HoldCompactionResponse)(nil),    // 44: ister.admin.v1.HoldCompactionResponse
+	(*ReleaseCompactionRequest)(nil),  // 45: ister.admin.v1.ReleaseCompactionRequest
+	(*ReleaseCompactionResponse)(nil), // 46: ister.admin.v1.ReleaseCompactionResponse
+	nil,                               // 47: ister.admin.v1.Topic.ConfigEntry
+	nil,                               // 48: ister.admin.v1.InheritedConfig.ConfigEntry
+	nil,                               // 49: ister.admin.v1.FollowTopicRequest.ConfigEntry
+	nil,                               // 50: ister.admin.v1.CreateTopicRequest.ConfigEntry
+	nil,                               // 51: ister.admin.v1.AlterTopicRequest.ConfigEntry
+	(*timestamppb.Timestamp)(nil),     // 52: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 53: google.protobuf.Duration
+	(*wrapperspb.Int64Value)(nil),     // 54: google.protobuf.Int64Value
+	(*Plan)(nil),                      // 55: ister.admin.v1.Plan
+	(*Operation)(nil),                 // 56: ister.admin.v1.Operation
 }
 var file_admin_adminv1_topics_proto_depIdxs = []int32{
 	0,  // 0: ister.admin.v1.Topic.dispatch:type_name -> ister.admin.v1.Dispatch
-	46, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
-	51, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
+	47, // 1: ister.admin.v1.Topic.config:type_name -> ister.admin.v1.Topic.ConfigEntry
+	52, // 2: ister.admin.v1.Topic.created_at:type_name -> google.protobuf.Timestamp
 	12, // 3: ister.admin.v1.Topic.partitions:type_name -> ister.admin.v1.Partition
 	3,  // 4: ister.admin.v1.Topic.follows:type_name -> ister.admin.v1.Source
 	2,  // 5: ister.admin.v1.Topic.inherited:type_name -> ister.admin.v1.InheritedConfig
-	47, // 6: ister.admin.v1.InheritedConfig.config:type_name -> ister.admin.v1.InheritedConfig.ConfigEntry
-	52, // 7: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
+	48, // 6: ister.admin.v1.InheritedConfig.config:type_name -> ister.admin.v1.InheritedConfig.ConfigEntry
+	53, // 7: ister.admin.v1.Source.delay:type_name -> google.protobuf.Duration
 	3,  // 8: ister.admin.v1.FollowTopicRequest.source:type_name -> ister.admin.v1.Source
-	48, // 9: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
+	49, // 9: ister.admin.v1.FollowTopicRequest.config:type_name -> ister.admin.v1.FollowTopicRequest.ConfigEntry
 	1,  // 10: ister.admin.v1.FollowTopicResponse.topic:type_name -> ister.admin.v1.Topic
 	8,  // 11: ister.admin.v1.GetStandbyResponse.standby:type_name -> ister.admin.v1.Standby
 	3,  // 12: ister.admin.v1.Standby.source:type_name -> ister.admin.v1.Source
 	9,  // 13: ister.admin.v1.Standby.partitions:type_name -> ister.admin.v1.StandbyPartition
-	53, // 14: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
-	53, // 15: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 16: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
-	52, // 17: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
-	53, // 18: ister.admin.v1.StandbyPartition.lacks:type_name -> google.protobuf.Int64Value
-	53, // 19: ister.admin.v1.StandbyPartition.last_source_end_offset:type_name -> google.protobuf.Int64Value
-	53, // 20: ister.admin.v1.StandbyPartition.open_transaction_offset:type_name -> google.protobuf.Int64Value
-	53, // 21: ister.admin.v1.StandbyPartition.start_offset:type_name -> google.protobuf.Int64Value
+	54, // 14: ister.admin.v1.StandbyPartition.end_offset:type_name -> google.protobuf.Int64Value
+	54, // 15: ister.admin.v1.StandbyPartition.source_end_offset:type_name -> google.protobuf.Int64Value
+	52, // 16: ister.admin.v1.StandbyPartition.source_seen_at:type_name -> google.protobuf.Timestamp
+	53, // 17: ister.admin.v1.StandbyPartition.behind:type_name -> google.protobuf.Duration
+	54, // 18: ister.admin.v1.StandbyPartition.lacks:type_name -> google.protobuf.Int64Value
+	54, // 19: ister.admin.v1.StandbyPartition.last_source_end_offset:type_name -> google.protobuf.Int64Value
+	54, // 20: ister.admin.v1.StandbyPartition.open_transaction_offset:type_name -> google.protobuf.Int64Value
+	54, // 21: ister.admin.v1.StandbyPartition.start_offset:type_name -> google.protobuf.Int64Value
 	8,  // 22: ister.admin.v1.PromoteTopicResponse.standby:type_name -> ister.admin.v1.Standby
-	53, // 23: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
-	53, // 24: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
-	0,  // 25: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
-	49, // 26: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
-	1,  // 27: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 28: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
-	1,  // 29: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	50, // 30: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
-	1,  // 31: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
-	1,  // 32: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
-	54, // 33: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
-	55, // 34: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
-	54, // 35: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
-	55, // 36: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
-	51, // 37: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
-	31, // 38: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
-	53, // 39: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
-	53, // 40: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
-	34, // 41: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
-	53, // 42: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
-	53, // 43: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
-	51, // 44: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
-	35, // 45: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
-	13, // 46: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
-	15, // 47: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
-	17, // 48: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
-	19, // 49: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
-	21, // 50: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
-	23, // 51: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
-	25, // 52: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
-	27, // 53: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
-	29, // 54: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
-	32, // 55: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
-	4,  // 56: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
-	6,  // 57: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
-	10, // 58: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
-	42, // 59: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
-	44, // 60: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
-	36, // 61: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
-	38, // 62: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
-	40, // 63: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
-	14, // 64: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
-	16, // 65: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
-	18, // 66: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
-	20, // 67: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
-	22, // 68: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
-	24, // 69: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
-	26, // 70: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
-	28, // 71: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
-	30, // 72: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
-	33, // 73: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
-	5,  // 74: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
-	7,  // 75: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
-	11, // 76: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
-	43, // 77: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
-	45, // 78: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
-	37, // 79: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
-	39, // 80: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
-	41, // 81: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
-	64, // [64:82] is the sub-list for method output_type
-	46, // [46:64] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	54, // 23: ister.admin.v1.Partition.log_end_offset:type_name -> google.protobuf.Int64Value
+	54, // 24: ister.admin.v1.Partition.bytes:type_name -> google.protobuf.Int64Value
+	13, // 25: ister.admin.v1.Partition.stored:type_name -> ister.admin.v1.StoredLog
+	54, // 26: ister.admin.v1.StoredLog.local_start_offset:type_name -> google.protobuf.Int64Value
+	54, // 27: ister.admin.v1.StoredLog.pending_bytes:type_name -> google.protobuf.Int64Value
+	0,  // 28: ister.admin.v1.CreateTopicRequest.dispatch:type_name -> ister.admin.v1.Dispatch
+	50, // 29: ister.admin.v1.CreateTopicRequest.config:type_name -> ister.admin.v1.CreateTopicRequest.ConfigEntry
+	1,  // 30: ister.admin.v1.CreateTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 31: ister.admin.v1.ListTopicsResponse.topics:type_name -> ister.admin.v1.Topic
+	1,  // 32: ister.admin.v1.DescribeTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	51, // 33: ister.admin.v1.AlterTopicRequest.config:type_name -> ister.admin.v1.AlterTopicRequest.ConfigEntry
+	1,  // 34: ister.admin.v1.AlterTopicResponse.topic:type_name -> ister.admin.v1.Topic
+	1,  // 35: ister.admin.v1.AddPartitionsResponse.topic:type_name -> ister.admin.v1.Topic
+	55, // 36: ister.admin.v1.MoveTopicResponse.plan:type_name -> ister.admin.v1.Plan
+	56, // 37: ister.admin.v1.MoveTopicResponse.operation:type_name -> ister.admin.v1.Operation
+	55, // 38: ister.admin.v1.SetReplicationResponse.plan:type_name -> ister.admin.v1.Plan
+	56, // 39: ister.admin.v1.SetReplicationResponse.operation:type_name -> ister.admin.v1.Operation
+	52, // 40: ister.admin.v1.DeleteRecordsRequest.time:type_name -> google.protobuf.Timestamp
+	32, // 41: ister.admin.v1.DeleteRecordsResponse.partitions:type_name -> ister.admin.v1.DeletedRecords
+	54, // 42: ister.admin.v1.DeletedRecords.log_start_before:type_name -> google.protobuf.Int64Value
+	54, // 43: ister.admin.v1.DeletedRecords.log_start_after:type_name -> google.protobuf.Int64Value
+	35, // 44: ister.admin.v1.RecoverTopicResponse.partitions:type_name -> ister.admin.v1.RecoveredPartition
+	54, // 45: ister.admin.v1.RecoveredPartition.log_end_offset:type_name -> google.protobuf.Int64Value
+	54, // 46: ister.admin.v1.RecoveredPartition.known_end_offset:type_name -> google.protobuf.Int64Value
+	52, // 47: ister.admin.v1.Namespace.created_at:type_name -> google.protobuf.Timestamp
+	36, // 48: ister.admin.v1.ListNamespacesResponse.namespaces:type_name -> ister.admin.v1.Namespace
+	14, // 49: ister.admin.v1.TopicsService.CreateTopic:input_type -> ister.admin.v1.CreateTopicRequest
+	16, // 50: ister.admin.v1.TopicsService.ListTopics:input_type -> ister.admin.v1.ListTopicsRequest
+	18, // 51: ister.admin.v1.TopicsService.DescribeTopic:input_type -> ister.admin.v1.DescribeTopicRequest
+	20, // 52: ister.admin.v1.TopicsService.DeleteTopic:input_type -> ister.admin.v1.DeleteTopicRequest
+	22, // 53: ister.admin.v1.TopicsService.AlterTopic:input_type -> ister.admin.v1.AlterTopicRequest
+	24, // 54: ister.admin.v1.TopicsService.AddPartitions:input_type -> ister.admin.v1.AddPartitionsRequest
+	26, // 55: ister.admin.v1.TopicsService.MoveTopic:input_type -> ister.admin.v1.MoveTopicRequest
+	28, // 56: ister.admin.v1.TopicsService.SetReplication:input_type -> ister.admin.v1.SetReplicationRequest
+	30, // 57: ister.admin.v1.TopicsService.DeleteRecords:input_type -> ister.admin.v1.DeleteRecordsRequest
+	33, // 58: ister.admin.v1.TopicsService.RecoverTopic:input_type -> ister.admin.v1.RecoverTopicRequest
+	4,  // 59: ister.admin.v1.TopicsService.FollowTopic:input_type -> ister.admin.v1.FollowTopicRequest
+	6,  // 60: ister.admin.v1.TopicsService.GetStandby:input_type -> ister.admin.v1.GetStandbyRequest
+	10, // 61: ister.admin.v1.TopicsService.PromoteTopic:input_type -> ister.admin.v1.PromoteTopicRequest
+	43, // 62: ister.admin.v1.TopicsService.HoldCompaction:input_type -> ister.admin.v1.HoldCompactionRequest
+	45, // 63: ister.admin.v1.TopicsService.ReleaseCompaction:input_type -> ister.admin.v1.ReleaseCompactionRequest
+	37, // 64: ister.admin.v1.NamespacesService.CreateNamespace:input_type -> ister.admin.v1.CreateNamespaceRequest
+	39, // 65: ister.admin.v1.NamespacesService.ListNamespaces:input_type -> ister.admin.v1.ListNamespacesRequest
+	41, // 66: ister.admin.v1.NamespacesService.DeleteNamespace:input_type -> ister.admin.v1.DeleteNamespaceRequest
+	15, // 67: ister.admin.v1.TopicsService.CreateTopic:output_type -> ister.admin.v1.CreateTopicResponse
+	17, // 68: ister.admin.v1.TopicsService.ListTopics:output_type -> ister.admin.v1.ListTopicsResponse
+	19, // 69: ister.admin.v1.TopicsService.DescribeTopic:output_type -> ister.admin.v1.DescribeTopicResponse
+	21, // 70: ister.admin.v1.TopicsService.DeleteTopic:output_type -> ister.admin.v1.DeleteTopicResponse
+	23, // 71: ister.admin.v1.TopicsService.AlterTopic:output_type -> ister.admin.v1.AlterTopicResponse
+	25, // 72: ister.admin.v1.TopicsService.AddPartitions:output_type -> ister.admin.v1.AddPartitionsResponse
+	27, // 73: ister.admin.v1.TopicsService.MoveTopic:output_type -> ister.admin.v1.MoveTopicResponse
+	29, // 74: ister.admin.v1.TopicsService.SetReplication:output_type -> ister.admin.v1.SetReplicationResponse
+	31, // 75: ister.admin.v1.TopicsService.DeleteRecords:output_type -> ister.admin.v1.DeleteRecordsResponse
+	34, // 76: ister.admin.v1.TopicsService.RecoverTopic:output_type -> ister.admin.v1.RecoverTopicResponse
+	5,  // 77: ister.admin.v1.TopicsService.FollowTopic:output_type -> ister.admin.v1.FollowTopicResponse
+	7,  // 78: ister.admin.v1.TopicsService.GetStandby:output_type -> ister.admin.v1.GetStandbyResponse
+	11, // 79: ister.admin.v1.TopicsService.PromoteTopic:output_type -> ister.admin.v1.PromoteTopicResponse
+	44, // 80: ister.admin.v1.TopicsService.HoldCompaction:output_type -> ister.admin.v1.HoldCompactionResponse
+	46, // 81: ister.admin.v1.TopicsService.ReleaseCompaction:output_type -> ister.admin.v1.ReleaseCompactionResponse
+	38, // 82: ister.admin.v1.NamespacesService.CreateNamespace:output_type -> ister.admin.v1.CreateNamespaceResponse
+	40, // 83: ister.admin.v1.NamespacesService.ListNamespaces:output_type -> ister.admin.v1.ListNamespacesResponse
+	42, // 84: ister.admin.v1.NamespacesService.DeleteNamespace:output_type -> ister.admin.v1.DeleteNamespaceResponse
+	67, // [67:85] is the sub-list for method output_type
+	49, // [49:67] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_topics_proto_init() }
@@ -3500,19 +3614,21 @@ func file_admin_adminv1_topics_proto_init() {
 	}
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_topics_proto_msgTypes[0].OneofWrappers = []any{}
-	file_admin_adminv1_topics_proto_msgTypes[15].OneofWrappers = []any{}
-	file_admin_adminv1_topics_proto_msgTypes[28].OneofWrappers = []any{
+	file_admin_adminv1_topics_proto_msgTypes[11].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[16].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[29].OneofWrappers = []any{
 		(*DeleteRecordsRequest_Offset)(nil),
 		(*DeleteRecordsRequest_Time)(nil),
 		(*DeleteRecordsRequest_Everything)(nil),
 	}
+	file_admin_adminv1_topics_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_topics_proto_rawDesc), len(file_admin_adminv1_topics_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

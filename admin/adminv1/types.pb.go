@@ -328,6 +328,58 @@ func (Operation_State) EnumDescriptor() ([]byte, []int) {
 	return file_admin_adminv1_types_proto_rawDescGZIP(), []int{9, 1}
 }
 
+type StoreCheck_Verdict int32
+
+const (
+	StoreCheck_VERDICT_UNSPECIFIED StoreCheck_Verdict = 0
+	StoreCheck_COMPLETE            StoreCheck_Verdict = 1
+	StoreCheck_DAMAGED             StoreCheck_Verdict = 2 // local replicas may be the last: this blocks a drain and a removal
+	StoreCheck_UNCHECKED           StoreCheck_Verdict = 3 // the store is away or slow; this blocks nothing
+)
+
+// Enum value maps for StoreCheck_Verdict.
+var (
+	StoreCheck_Verdict_name = map[int32]string{
+		0: "VERDICT_UNSPECIFIED",
+		1: "COMPLETE",
+		2: "DAMAGED",
+		3: "UNCHECKED",
+	}
+	StoreCheck_Verdict_value = map[string]int32{
+		"VERDICT_UNSPECIFIED": 0,
+		"COMPLETE":            1,
+		"DAMAGED":             2,
+		"UNCHECKED":           3,
+	}
+)
+
+func (x StoreCheck_Verdict) Enum() *StoreCheck_Verdict {
+	p := new(StoreCheck_Verdict)
+	*p = x
+	return p
+}
+
+func (x StoreCheck_Verdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StoreCheck_Verdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_admin_adminv1_types_proto_enumTypes[5].Descriptor()
+}
+
+func (StoreCheck_Verdict) Type() protoreflect.EnumType {
+	return &file_admin_adminv1_types_proto_enumTypes[5]
+}
+
+func (x StoreCheck_Verdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StoreCheck_Verdict.Descriptor instead.
+func (StoreCheck_Verdict) EnumDescriptor() ([]byte, []int) {
+	return file_admin_adminv1_types_proto_rawDescGZIP(), []int{11, 0}
+}
+
 // Endpoints are a node's advertised addresses, each host:port.
 type Endpoints struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -909,8 +961,11 @@ type Move struct {
 	WaitsFor string `protobuf:"bytes,73,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// why says what the move is for, and alternatives why no other node takes the
 	// replica. Only dry runs have them.
-	Why           string         `protobuf:"bytes,74,opt,name=why,proto3" json:"why,omitempty"`
-	Alternatives  []*Alternative `protobuf:"bytes,75,rep,name=alternatives,proto3" json:"alternatives,omitempty"`
+	Why          string         `protobuf:"bytes,74,opt,name=why,proto3" json:"why,omitempty"`
+	Alternatives []*Alternative `protobuf:"bytes,75,rep,name=alternatives,proto3" json:"alternatives,omitempty"`
+	// bytes_stored is what the remote store has of the partition, for each adding
+	// replica. It is not copied, and not in bytes_total. Absent: nothing.
+	BytesStored   *int64 `protobuf:"varint,76,opt,name=bytes_stored,json=bytesStored,proto3,oneof" json:"bytes_stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1064,6 +1119,13 @@ func (x *Move) GetAlternatives() []*Alternative {
 	return nil
 }
 
+func (x *Move) GetBytesStored() int64 {
+	if x != nil && x.BytesStored != nil {
+		return *x.BytesStored
+	}
+	return 0
+}
+
 // Alternative is a node that a move could have gone to.
 type Alternative struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1130,8 +1192,10 @@ type Plan struct {
 	BytesMoved int64 `protobuf:"varint,6,opt,name=bytes_moved,json=bytesMoved,proto3" json:"bytes_moved,omitempty"`
 	// replica_moves counts replicas that get a new home, leader_moves partitions
 	// that get another leader.
-	ReplicaMoves  int32 `protobuf:"varint,7,opt,name=replica_moves,json=replicaMoves,proto3" json:"replica_moves,omitempty"`
-	LeaderMoves   int32 `protobuf:"varint,8,opt,name=leader_moves,json=leaderMoves,proto3" json:"leader_moves,omitempty"`
+	ReplicaMoves int32 `protobuf:"varint,7,opt,name=replica_moves,json=replicaMoves,proto3" json:"replica_moves,omitempty"`
+	LeaderMoves  int32 `protobuf:"varint,8,opt,name=leader_moves,json=leaderMoves,proto3" json:"leader_moves,omitempty"`
+	// bytes_stored is the sum over moves: what stays in the remote store.
+	BytesStored   *int64 `protobuf:"varint,9,opt,name=bytes_stored,json=bytesStored,proto3,oneof" json:"bytes_stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1286,13 @@ func (x *Plan) GetLeaderMoves() int32 {
 	return 0
 }
 
+func (x *Plan) GetBytesStored() int64 {
+	if x != nil && x.BytesStored != nil {
+		return *x.BytesStored
+	}
+	return 0
+}
+
 // Operation is an accepted plan under way: durable, resumable, cancellable.
 type Operation struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1247,8 +1318,10 @@ type Operation struct {
 	// moves is left out of lists.
 	Moves []*Move `protobuf:"bytes,16,rep,name=moves,proto3" json:"moves,omitempty"`
 	// revision of its creation.
-	Revision      uint64 `protobuf:"varint,17,opt,name=revision,proto3" json:"revision,omitempty"`
-	NodeId        int32  `protobuf:"varint,18,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Revision uint64 `protobuf:"varint,17,opt,name=revision,proto3" json:"revision,omitempty"`
+	NodeId   int32  `protobuf:"varint,18,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// bytes_stored is the sum over its moves.
+	BytesStored   *int64 `protobuf:"varint,19,opt,name=bytes_stored,json=bytesStored,proto3,oneof" json:"bytes_stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1409,6 +1482,13 @@ func (x *Operation) GetNodeId() int32 {
 	return 0
 }
 
+func (x *Operation) GetBytesStored() int64 {
+	if x != nil && x.BytesStored != nil {
+		return *x.BytesStored
+	}
+	return 0
+}
+
 // DrainCertificate says what a broker still holds.
 type DrainCertificate struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1428,7 +1508,10 @@ type DrainCertificate struct {
 	// movable counts those of replicas that have another home.
 	Movable int32 `protobuf:"varint,9,opt,name=movable,proto3" json:"movable,omitempty"`
 	// empty: drained, and no replica at all; what a removal needs.
-	Empty         bool `protobuf:"varint,10,opt,name=empty,proto3" json:"empty,omitempty"`
+	Empty bool `protobuf:"varint,10,opt,name=empty,proto3" json:"empty,omitempty"`
+	// store is absent unless the broker holds, or has given up, a partition with
+	// records in the remote store.
+	Store         *StoreCheck `protobuf:"bytes,11,opt,name=store,proto3,oneof" json:"store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1533,6 +1616,225 @@ func (x *DrainCertificate) GetEmpty() bool {
 	return false
 }
 
+func (x *DrainCertificate) GetStore() *StoreCheck {
+	if x != nil {
+		return x.Store
+	}
+	return nil
+}
+
+// StoreCheck says whether the remote store has every object that the manifests of some
+// partitions name. Objects are listed, not read.
+type StoreCheck struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Verdict    StoreCheck_Verdict     `protobuf:"varint,1,opt,name=verdict,proto3,enum=ister.admin.v1.StoreCheck_Verdict" json:"verdict,omitempty"`
+	Partitions int32                  `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// checked counts those of partitions that have a result, and bytes what they hold.
+	Checked int32 `protobuf:"varint,3,opt,name=checked,proto3" json:"checked,omitempty"`
+	Bytes   int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// message says what is missing, or why that is not known.
+	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreCheck) Reset() {
+	*x = StoreCheck{}
+	mi := &file_admin_adminv1_types_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreCheck) ProtoMessage() {}
+
+func (x *StoreCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_types_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreCheck.ProtoReflect.Descriptor instead.
+func (*StoreCheck) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_types_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *StoreCheck) GetVerdict() StoreCheck_Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return StoreCheck_VERDICT_UNSPECIFIED
+}
+
+func (x *StoreCheck) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *StoreCheck) GetChecked() int32 {
+	if x != nil {
+		return x.Checked
+	}
+	return 0
+}
+
+func (x *StoreCheck) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *StoreCheck) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+// ClientConnections are the open connections of clients to one broker.
+type ClientConnections struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count int32                  `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// connections has at most 20 of them, the least idle first.
+	Connections   []*ClientConnection `protobuf:"bytes,2,rep,name=connections,proto3" json:"connections,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientConnections) Reset() {
+	*x = ClientConnections{}
+	mi := &file_admin_adminv1_types_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientConnections) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientConnections) ProtoMessage() {}
+
+func (x *ClientConnections) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_types_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientConnections.ProtoReflect.Descriptor instead.
+func (*ClientConnections) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_types_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ClientConnections) GetCount() int32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ClientConnections) GetConnections() []*ClientConnection {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+type ClientConnection struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// listener is kafka, kafka-NAME, http, mqtt or schema-registry.
+	Listener string `protobuf:"bytes,2,opt,name=listener,proto3" json:"listener,omitempty"`
+	// client_id and principal are known of Kafka clients that have sent a request.
+	ClientId      string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	Principal     string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	IdleMs        int64  `protobuf:"varint,5,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientConnection) Reset() {
+	*x = ClientConnection{}
+	mi := &file_admin_adminv1_types_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientConnection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientConnection) ProtoMessage() {}
+
+func (x *ClientConnection) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_types_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
+func (*ClientConnection) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_types_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ClientConnection) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetIdleMs() int64 {
+	if x != nil {
+		return x.IdleMs
+	}
+	return 0
+}
+
 var File_admin_adminv1_types_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_types_proto_rawDesc = "" +
@@ -1601,7 +1903,7 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\aleaders\x18\x04 \x01(\x05R\aleaders\x12\x1a\n" +
 	"\breplicas\x18\x05 \x01(\x05R\breplicas\x12!\n" +
 	"\fbroker_count\x18\x06 \x01(\x05R\vbrokerCount\x12a\n" +
-	"\x1ebytes_coefficient_of_variation\x18\a \x01(\v2\x1c.google.protobuf.DoubleValueR\x1bbytesCoefficientOfVariation\"\xcb\x05\n" +
+	"\x1ebytes_coefficient_of_variation\x18\a \x01(\v2\x1c.google.protobuf.DoubleValueR\x1bbytesCoefficientOfVariation\"\x84\x06\n" +
 	"\x04Move\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
@@ -1622,7 +1924,8 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\battempts\x18H \x01(\x05R\battempts\x12\x1b\n" +
 	"\twaits_for\x18I \x01(\tR\bwaitsFor\x12\x10\n" +
 	"\x03why\x18J \x01(\tR\x03why\x12?\n" +
-	"\falternatives\x18K \x03(\v2\x1b.ister.admin.v1.AlternativeR\falternatives\"j\n" +
+	"\falternatives\x18K \x03(\v2\x1b.ister.admin.v1.AlternativeR\falternatives\x12&\n" +
+	"\fbytes_stored\x18L \x01(\x03H\x00R\vbytesStored\x88\x01\x01\"j\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPLANNED\x10\x01\x12\n" +
@@ -1632,10 +1935,11 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x04DONE\x10\x04\x12\r\n" +
 	"\tCANCELLED\x10\x05\x12\n" +
 	"\n" +
-	"\x06FAILED\x10\x06\"?\n" +
+	"\x06FAILED\x10\x06B\x0f\n" +
+	"\r_bytes_stored\"?\n" +
 	"\vAlternative\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
-	"\awhy_not\x18\x02 \x01(\tR\x06whyNot\"\xdf\x02\n" +
+	"\awhy_not\x18\x02 \x01(\tR\x06whyNot\"\x98\x03\n" +
 	"\x04Plan\x12*\n" +
 	"\x05moves\x18\x01 \x03(\v2\x14.ister.admin.v1.MoveR\x05moves\x12/\n" +
 	"\x06before\x18\x02 \x01(\v2\x17.ister.admin.v1.BalanceR\x06before\x12-\n" +
@@ -1645,7 +1949,9 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\vbytes_moved\x18\x06 \x01(\x03R\n" +
 	"bytesMoved\x12#\n" +
 	"\rreplica_moves\x18\a \x01(\x05R\freplicaMoves\x12!\n" +
-	"\fleader_moves\x18\b \x01(\x05R\vleaderMoves\"\xba\a\n" +
+	"\fleader_moves\x18\b \x01(\x05R\vleaderMoves\x12&\n" +
+	"\fbytes_stored\x18\t \x01(\x03H\x00R\vbytesStored\x88\x01\x01B\x0f\n" +
+	"\r_bytes_stored\"\xf3\a\n" +
 	"\tOperation\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\x04R\voperationId\x122\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1e.ister.admin.v1.Operation.KindR\x04kind\x125\n" +
@@ -1671,7 +1977,8 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"bytes_done\x18\x0f \x01(\x03R\tbytesDone\x12*\n" +
 	"\x05moves\x18\x10 \x03(\v2\x14.ister.admin.v1.MoveR\x05moves\x12\x1a\n" +
 	"\brevision\x18\x11 \x01(\x04R\brevision\x12\x17\n" +
-	"\anode_id\x18\x12 \x01(\x05R\x06nodeId\"\x97\x01\n" +
+	"\anode_id\x18\x12 \x01(\x05R\x06nodeId\x12&\n" +
+	"\fbytes_stored\x18\x13 \x01(\x03H\x00R\vbytesStored\x88\x01\x01\"\x97\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tREBALANCE\x10\x01\x12\n" +
@@ -1695,7 +2002,8 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\tSUCCEEDED\x10\x04\x12\n" +
 	"\n" +
 	"\x06FAILED\x10\x05\x12\r\n" +
-	"\tCANCELLED\x10\x06\"\xaf\x02\n" +
+	"\tCANCELLED\x10\x06B\x0f\n" +
+	"\r_bytes_stored\"\xf0\x02\n" +
 	"\x10DrainCertificate\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
 	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x1a\n" +
@@ -1707,7 +2015,32 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\brevision\x18\b \x01(\x04R\brevision\x12\x18\n" +
 	"\amovable\x18\t \x01(\x05R\amovable\x12\x14\n" +
 	"\x05empty\x18\n" +
-	" \x01(\bR\x05emptyB1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
+	" \x01(\bR\x05empty\x125\n" +
+	"\x05store\x18\v \x01(\v2\x1a.ister.admin.v1.StoreCheckH\x00R\x05store\x88\x01\x01B\b\n" +
+	"\x06_store\"\x82\x02\n" +
+	"\n" +
+	"StoreCheck\x12<\n" +
+	"\averdict\x18\x01 \x01(\x0e2\".ister.admin.v1.StoreCheck.VerdictR\averdict\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x01(\x05R\n" +
+	"partitions\x12\x18\n" +
+	"\achecked\x18\x03 \x01(\x05R\achecked\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"L\n" +
+	"\aVerdict\x12\x17\n" +
+	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\f\n" +
+	"\bCOMPLETE\x10\x01\x12\v\n" +
+	"\aDAMAGED\x10\x02\x12\r\n" +
+	"\tUNCHECKED\x10\x03\"m\n" +
+	"\x11ClientConnections\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x05R\x05count\x12B\n" +
+	"\vconnections\x18\x02 \x03(\v2 .ister.admin.v1.ClientConnectionR\vconnections\"\x9c\x01\n" +
+	"\x10ClientConnection\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
+	"\blistener\x18\x02 \x01(\tR\blistener\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x17\n" +
+	"\aidle_ms\x18\x05 \x01(\x03R\x06idleMsB1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
 
 var (
 	file_admin_adminv1_types_proto_rawDescOnce sync.Once
@@ -1721,62 +2054,69 @@ func file_admin_adminv1_types_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_types_proto_rawDescData
 }
 
-var file_admin_adminv1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_admin_adminv1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_admin_adminv1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_admin_adminv1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_admin_adminv1_types_proto_goTypes = []any{
 	(Member_Role)(0),               // 0: ister.admin.v1.Member.Role
 	(Node_State)(0),                // 1: ister.admin.v1.Node.State
 	(Move_State)(0),                // 2: ister.admin.v1.Move.State
 	(Operation_Kind)(0),            // 3: ister.admin.v1.Operation.Kind
 	(Operation_State)(0),           // 4: ister.admin.v1.Operation.State
-	(*Endpoints)(nil),              // 5: ister.admin.v1.Endpoints
-	(*Member)(nil),                 // 6: ister.admin.v1.Member
-	(*Node)(nil),                   // 7: ister.admin.v1.Node
-	(*Broker)(nil),                 // 8: ister.admin.v1.Broker
-	(*Load)(nil),                   // 9: ister.admin.v1.Load
-	(*Balance)(nil),                // 10: ister.admin.v1.Balance
-	(*Move)(nil),                   // 11: ister.admin.v1.Move
-	(*Alternative)(nil),            // 12: ister.admin.v1.Alternative
-	(*Plan)(nil),                   // 13: ister.admin.v1.Plan
-	(*Operation)(nil),              // 14: ister.admin.v1.Operation
-	(*DrainCertificate)(nil),       // 15: ister.admin.v1.DrainCertificate
-	(*wrapperspb.Int64Value)(nil),  // 16: google.protobuf.Int64Value
-	(*wrapperspb.DoubleValue)(nil), // 17: google.protobuf.DoubleValue
-	(*Finding)(nil),                // 18: ister.admin.v1.Finding
-	(*timestamppb.Timestamp)(nil),  // 19: google.protobuf.Timestamp
+	(StoreCheck_Verdict)(0),        // 5: ister.admin.v1.StoreCheck.Verdict
+	(*Endpoints)(nil),              // 6: ister.admin.v1.Endpoints
+	(*Member)(nil),                 // 7: ister.admin.v1.Member
+	(*Node)(nil),                   // 8: ister.admin.v1.Node
+	(*Broker)(nil),                 // 9: ister.admin.v1.Broker
+	(*Load)(nil),                   // 10: ister.admin.v1.Load
+	(*Balance)(nil),                // 11: ister.admin.v1.Balance
+	(*Move)(nil),                   // 12: ister.admin.v1.Move
+	(*Alternative)(nil),            // 13: ister.admin.v1.Alternative
+	(*Plan)(nil),                   // 14: ister.admin.v1.Plan
+	(*Operation)(nil),              // 15: ister.admin.v1.Operation
+	(*DrainCertificate)(nil),       // 16: ister.admin.v1.DrainCertificate
+	(*StoreCheck)(nil),             // 17: ister.admin.v1.StoreCheck
+	(*ClientConnections)(nil),      // 18: ister.admin.v1.ClientConnections
+	(*ClientConnection)(nil),       // 19: ister.admin.v1.ClientConnection
+	(*wrapperspb.Int64Value)(nil),  // 20: google.protobuf.Int64Value
+	(*wrapperspb.DoubleValue)(nil), // 21: google.protobuf.DoubleValue
+	(*Finding)(nil),                // 22: ister.admin.v1.Finding
+	(*timestamppb.Timestamp)(nil),  // 23: google.protobuf.Timestamp
 }
 var file_admin_adminv1_types_proto_depIdxs = []int32{
 	0,  // 0: ister.admin.v1.Member.role:type_name -> ister.admin.v1.Member.Role
 	1,  // 1: ister.admin.v1.Member.state:type_name -> ister.admin.v1.Node.State
 	1,  // 2: ister.admin.v1.Broker.state:type_name -> ister.admin.v1.Node.State
 	0,  // 3: ister.admin.v1.Broker.role:type_name -> ister.admin.v1.Member.Role
-	5,  // 4: ister.admin.v1.Broker.endpoints:type_name -> ister.admin.v1.Endpoints
-	16, // 5: ister.admin.v1.Broker.bytes:type_name -> google.protobuf.Int64Value
-	16, // 6: ister.admin.v1.Load.bytes:type_name -> google.protobuf.Int64Value
-	17, // 7: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	17, // 8: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	9,  // 9: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
-	17, // 10: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	6,  // 4: ister.admin.v1.Broker.endpoints:type_name -> ister.admin.v1.Endpoints
+	20, // 5: ister.admin.v1.Broker.bytes:type_name -> google.protobuf.Int64Value
+	20, // 6: ister.admin.v1.Load.bytes:type_name -> google.protobuf.Int64Value
+	21, // 7: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	21, // 8: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	10, // 9: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
+	21, // 10: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
 	2,  // 11: ister.admin.v1.Move.state:type_name -> ister.admin.v1.Move.State
-	16, // 12: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
-	16, // 13: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
-	12, // 14: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
-	11, // 15: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
-	10, // 16: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
-	10, // 17: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
-	18, // 18: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
+	20, // 12: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
+	20, // 13: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
+	13, // 14: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
+	12, // 15: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
+	11, // 16: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
+	11, // 17: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
+	22, // 18: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
 	3,  // 19: ister.admin.v1.Operation.kind:type_name -> ister.admin.v1.Operation.Kind
 	4,  // 20: ister.admin.v1.Operation.state:type_name -> ister.admin.v1.Operation.State
-	19, // 21: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
-	19, // 22: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
-	19, // 23: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
-	11, // 24: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
+	23, // 21: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
+	23, // 22: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
+	23, // 23: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
+	12, // 24: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
 	1,  // 25: ister.admin.v1.DrainCertificate.state:type_name -> ister.admin.v1.Node.State
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	17, // 26: ister.admin.v1.DrainCertificate.store:type_name -> ister.admin.v1.StoreCheck
+	5,  // 27: ister.admin.v1.StoreCheck.verdict:type_name -> ister.admin.v1.StoreCheck.Verdict
+	19, // 28: ister.admin.v1.ClientConnections.connections:type_name -> ister.admin.v1.ClientConnection
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_types_proto_init() }
@@ -1785,13 +2125,17 @@ func file_admin_adminv1_types_proto_init() {
 		return
 	}
 	file_admin_adminv1_refusal_proto_init()
+	file_admin_adminv1_types_proto_msgTypes[6].OneofWrappers = []any{}
+	file_admin_adminv1_types_proto_msgTypes[8].OneofWrappers = []any{}
+	file_admin_adminv1_types_proto_msgTypes[9].OneofWrappers = []any{}
+	file_admin_adminv1_types_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_types_proto_rawDesc), len(file_admin_adminv1_types_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   11,
+			NumEnums:      6,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -275,6 +275,10 @@ func printRemoved(w io.Writer, r *adminv1.RemoveNodeResponse) {
 		fmt.Fprintf(w, "Node %d is removed. It stops serving, and its id is never used again.\n", r.GetNodeId())
 	}
 	printFindings(w, r.GetBlockers())
+	if len(r.GetWarnings()) > 0 {
+		printClients(w, r.GetClients())
+		printFindings(w, r.GetWarnings())
+	}
 	fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
 }
 

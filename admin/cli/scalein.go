@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,10 @@ func (a *app) scaleInCommand() *cobra.Command {
 start keeps new replicas off it, drain has it give its leaders away, and each advance moves
 a few replicas to other brokers. When status says that it is safe to remove, remove takes
 it out for ever. Until then cancel makes it active again, at any stage.
+
+A drained broker without replicas sheds its clients: they are no longer told of it, and it
+closes their connections between requests. status waits up to half a second for that, and
+then lists those that are left; they do not block the removal.
 
 What is not known blocks: status names it within 3 seconds. For all of this without a
 hand there is cluster decommission.`,
@@ -67,6 +72,7 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 			return c.print(r, func(w io.Writer) {
 				if step == adminv1.TakeScaleInStepRequest_CANCEL {
 					r.Blockers, r.NextCommand = nil, "" // The broker is to stay, so nothing stands in anybody's way.
+					r.Warnings = nil
 				}
 				printScaleIn(w, r)
 			})
@@ -107,13 +113,37 @@ func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {
 	f.add("Replicas", number(r.GetReplicas()))
 	f.add("On Its Disk", onDisk)
 	f.add("Moves", number(r.GetMoves()))
+	connections := "unknown"
+	if r.GetClients() != nil {
+		connections = number(r.GetClients().GetCount())
+	}
+	f.add("Connections", connections)
 	f.print(w)
 	printFindings(w, r.GetBlockers())
+	if len(r.GetWarnings()) > 0 || r.GetLeaders() == 0 && r.GetState() != adminv1.Node_ACTIVE {
+		printClients(w, r.GetClients())
+	}
+	printFindings(w, r.GetWarnings())
 	if moves := r.GetPlan().GetMoves(); len(moves) > 0 && r.GetOperationId() == 0 {
 		printMoves(w, moves, false)
 		fmt.Fprintf(w, "Next batch: %s; %d more moves after it.\n", planSummary(r.GetPlan()), r.GetMoreMoves())
 	}
 	if r.GetNextCommand() != "" {
 		fmt.Fprintf(w, "Next: `%s`\n", r.GetNextCommand())
+	}
+}
+
+func printClients(w io.Writer, clients *adminv1.ClientConnections) {
+	if clients.GetCount() == 0 {
+		return
+	}
+	t := newTable("CLIENT ADDRESS", "LISTENER", "CLIENT ID", "PRINCIPAL", "IDLE")
+	for _, c := range clients.GetConnections() {
+		idle := (time.Duration(c.GetIdleMs()) * time.Millisecond).Round(100 * time.Millisecond)
+		t.row(c.GetAddress(), c.GetListener(), orDash(c.GetClientId()), orDash(c.GetPrincipal()), idle.String())
+	}
+	t.print(w)
+	if more := int(clients.GetCount()) - len(clients.GetConnections()); more > 0 {
+		fmt.Fprintf(w, "... and %d more that are idle for longer.\n", more)
 	}
 }

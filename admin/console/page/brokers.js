@@ -1,7 +1,7 @@
 // Brokers: add one, take one away, and balance what they hold.
 import { call, Refused } from "./api.js";
 import { blockers, closeSteps, confirm, field, refusal, shellWord, steps } from "./dialog.js";
-import { button, bytes, element, isKnown, link, number, pill, table, word } from "./dom.js";
+import { button, bytes, element, isKnown, link, number, pill, plural, table, word } from "./dom.js";
 import { propose } from "./plan.js";
 
 export const title = "Brokers";
@@ -85,10 +85,20 @@ function removal(b, { certificate: c, removal: r }) {
       step(c.empty, c.empty ? "It holds no replica." : `It holds ${number(c.replicas)} replicas, ${number(c.movable)} of them have another home.`),
       step(c.moves + c.retiring === 0, c.moves + c.retiring === 0 ? "Nothing moves from or to it." : `${number(c.moves + c.retiring)} moves are not finished.`),
       step(r.safe_to_remove, r.safe_to_remove ? "It is safe to remove: nothing is lost without it." : "It is not safe to remove yet.")),
+    connections(r.clients, c.leaders === 0),
     !r.safe_to_remove && found.length > 0 && blockers(found),
     !r.safe_to_remove && found.length === 0 && r.refused && refusal(r.refused),
     element("div", { class: "buttons" }, cordoned && offers.UNCORDON(cordoned), button("Drain", "drain", { id: b.broker_id }, c.empty ? "" : "main"),
       element("button", { type: "button", class: "danger", "data-do": "remove", "data-id": b.broker_id, disabled: !r.safe_to_remove }, "Remove for ever")));
+}
+
+// connections says how many clients a broker has, and who they are once they have no more reason to be there.
+function connections(clients, isListed) {
+  if (!clients) return element("p", { class: "dim" }, "Its client connections are not known.");
+  const caption = `It has ${plural(clients.count, "client connection")}. They do not block its removal.`;
+  if (!isListed || clients.count === 0) return element("p", { class: "dim" }, clients.count ? caption : "No client is connected.");
+  return table(caption, ["address", "listener", "client id", "principal", "#idle"],
+    clients.connections.map((c) => [c.address, c.listener, c.client_id, c.principal, `${(Number(c.idle_ms) / 1000).toFixed(1)} s`]));
 }
 
 const pause = (milliseconds) => new Promise((done) => setTimeout(done, milliseconds));

@@ -309,6 +309,9 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 			}
 		}
 		out.SafeToRemove, out.Blockers, out.Voters = len(check.Blockers()) == 0, findings(check.Blockers()), s.voters(ctx)
+		if out.Clients = clientConnections(check.Clients); out.SafeToRemove {
+			out.Warnings = findings(check.Clients.Warning(id))
+		}
 		return out, nil
 	}
 	options := membership.RemoveOptions{PlacementRevision: model.Revision(request.GetPlacementRevision()), Reason: request.GetReason()}

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -198,5 +199,21 @@ func (s scalingService) scaleIn(ctx context.Context, step membership.StageReques
 	if in.OnDisk != nil {
 		out.ReplicasOnDisk = wrapperspb.Int32(int32(*in.OnDisk))
 	}
+	out.Clients, out.Warnings = clientConnections(in.Clients), findings(in.Warnings)
 	return out, nil
+}
+
+// clientConnections is nil for clients that are not known.
+func clientConnections(c *membership.Clients) *adminv1.ClientConnections {
+	if c == nil {
+		return nil
+	}
+	return &adminv1.ClientConnections{Count: int32(c.Count), Connections: xslices.Map(c.Listed, clientConnection)}
+}
+
+func clientConnection(c membership.Client) *adminv1.ClientConnection {
+	return &adminv1.ClientConnection{
+		Address: c.Address, Listener: c.Listener, ClientId: text.Decode(c.ID), Principal: text.Decode(c.Principal),
+		IdleMs: c.Idle.Milliseconds(),
+	}
 }

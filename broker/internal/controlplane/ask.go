@@ -327,6 +327,7 @@ func (p *Plane) handle() {
 	p.peer.Handle(methodSurvivor, peer.MembersOnly, p.handleSurvivor)
 	p.peer.Handle(methodReach, peer.MembersOnly, p.handleReach)
 	p.peer.Handle(methodReachable, peer.MembersOnly, peer.Decoded(p.handleReachable))
+	p.peer.Handle(methodClients, peer.MembersOnly, peer.Decoded(p.handleClients))
 	serve(p, verbPropose)
 	serve(p, verbHeartbeat)
 	serve(p, verbStepDown)

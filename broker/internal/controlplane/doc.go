@@ -57,6 +57,7 @@
 //	lineage.go          following the cluster when it was recovered
 //	succession.go       recovering the cluster when its quorum is lost for ever
 //	securing.go         from a cluster without TLS to one with it, and from one CA to the next
+//	clients.go          asking a node that leaves for its clients
 //	pursue.go           bringing nodes to their goals: joining and leaving without a hand
 //	membership.go       promoting, demoting, removing, transferring
 //	requests.go         plans and operations on request

@@ -101,6 +101,9 @@ func (term *controllerTerm) check(ctx context.Context, q membership.Question) (m
 	if q.Change == membership.ChangeJoin && len(q.Nodes) == 1 {
 		e.ReachedFrom = term.reachedFrom(ctx, q.Nodes[0])
 	}
+	if q.Change == membership.ChangeScaleIn && len(q.Nodes) == 1 && e.Nodes[q.Nodes[0]].Answered {
+		e.Clients = term.clientsOf(ctx, q.Nodes[0])
+	}
 	return membership.Judge(e, q)
 }
 
@@ -125,7 +128,11 @@ func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Ch
 	if err != nil {
 		return membership.Check{}, err
 	}
-	return membership.Judge(membership.Standing(p.Image(), v), q)
+	e := membership.Standing(p.Image(), v)
+	if q.Change == membership.ChangeRemove && len(q.Nodes) == 1 {
+		e.Clients = term.clientsOf(ctx, q.Nodes[0])
+	}
+	return membership.Judge(e, q)
 }
 
 // Standing is what is known without asking the nodes. Only the controller knows the quorum; without it nothing is safe.

@@ -339,6 +339,7 @@ func (term *controllerTerm) beginRemoval(ctx context.Context, r removeRequest) (
 
 // finishRemoval does what is left to do for a leaving node.
 func (term *controllerTerm) finishRemoval(ctx context.Context, n *metadata.Node, reason string) error {
+	term.awaitClients(ctx, n.ID)
 	if err := term.demoteVoter(ctx, n.ID); err != nil {
 		return err
 	}

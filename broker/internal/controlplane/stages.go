@@ -72,6 +72,9 @@ func (term *controllerTerm) scaleIn(ctx context.Context, r membership.StageReque
 		if err != nil {
 			return membership.ScaleIn{}, err
 		}
+		if e.Nodes[r.Node].Answered {
+			e.Clients = term.clientsOf(ctx, r.Node)
+		}
 		now := membership.JudgeScaleIn(e, r.Node, r.MaxMoves, r.Skip...)
 		if acted {
 			return now, nil

@@ -296,6 +296,7 @@ func (c *connection) dispatch(ctx context.Context, buf *buffer) error {
 	}
 	k := c.newCall(buf, h)
 	k.api, k.view = api, view
+	c.presence.identify(k)
 	if k.limits = c.limitsOf(k); k.limits != nil {
 		k.began = time.Now()
 	}

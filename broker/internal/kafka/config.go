@@ -61,6 +61,8 @@ type Config struct {
 	Started map[string]string
 	// Quotas count what clients use of their limits. Listeners of the same node share them. Default: its own.
 	Quotas *Quotas
+	// Clients notes the open connections, and sheds them. Listeners of the same node share it. Default nil: neither.
+	Clients *Clients
 	// Schemas validates the records of topics that ask for it. Default nil: such topics take none.
 	Schemas Schemas
 	// OthersLogIn has clients on other machines log in also while authorization is off. Default false.

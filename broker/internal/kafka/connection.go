@@ -81,6 +81,7 @@ type connection struct {
 
 	// mutedUntil is the end of the pause that the client has for being above a quota, in Unix nanoseconds; 0: none.
 	mutedUntil atomic.Int64
+	presence   presence
 }
 
 func newConnection(l *listener, nc net.Conn) *connection {
@@ -94,6 +95,7 @@ func newConnection(l *listener, nc net.Conn) *connection {
 		largeSlot: make(chan struct{}, 1),
 		since:     time.Now(),
 	}
+	c.presence.connection = c
 	// A client that holds memory and does not go on loses its connection when others
 	// need it.
 	c.memory = l.cfg.Memory.Open(func() {
@@ -114,6 +116,8 @@ func (c *connection) serve(ctx context.Context) error {
 	reading, stopReading := context.WithCancelCause(ctx)
 	wake := context.AfterFunc(reading, func() { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) })
 	defer wake()
+	c.presence.stop = stopReading
+	defer c.cfg.Clients.add(&c.presence)()
 
 	writing, stopWriting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopWriting()
@@ -193,6 +197,7 @@ func (c *connection) read(ctx context.Context) error {
 		if err := c.dispatch(ctx, buf); err != nil {
 			return err
 		}
+		c.presence.endRequest()
 		if !known {
 			// Only now is this more than an open socket.
 			known = !c.isStranger
@@ -210,6 +215,9 @@ func (c *connection) readRequest(ctx context.Context) (*buffer, error) {
 	}
 	prefix, err := c.in.peek(4)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.presence.beginRequest(); err != nil {
 		return nil, err
 	}
 	size, least, most := int(int32(binary.BigEndian.Uint32(prefix))), headerMin, c.requestBytesMax()

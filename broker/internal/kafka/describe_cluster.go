@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/membership"
 )
 
 func init() {
@@ -40,11 +42,13 @@ func describeCluster(_ context.Context, l *listener, req *kmsg.DescribeClusterRe
 	resp.ControllerID = controllerID(v)
 	for _, n := range v.Image.SortedNodes() {
 		host, port, ok := v.hostPort(n)
-		if !ok || n.Fenced && !req.IncludeFencedBrokers {
+		// Admin clients reach only the brokers that Metadata lists, and wait in vain for any other that is named here.
+		isFenced := n.Fenced || membership.ShedsClients(v.Image, n.ID)
+		if !ok || isFenced && !req.IncludeFencedBrokers {
 			continue
 		}
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(n.ID), host, port, rackOf(n), n.Fenced
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(n.ID), host, port, rackOf(n), isFenced
 		resp.Brokers = append(resp.Brokers, b)
 	}
 }

@@ -31,6 +31,7 @@
 //	config.go                           Config: the bounds
 //	serve.go                            Serve: accepts connections
 //	connection.go                       one connection: reader and writer
+//	clients.go                          the open connections of a node, and how a drained one sheds them
 //	partition_set.go                    partitions that a request names twice
 //	reader.go                           what a client sends, buffered while there is any
 //	queue.go                            the open requests of a connection, in order

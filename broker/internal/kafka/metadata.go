@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/broker/internal/access"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/xslices"
@@ -302,10 +303,10 @@ func nodesOf(ids []int32) []model.NodeID {
 	return convertEach(ids, func(id int32) model.NodeID { return model.NodeID(id) })
 }
 
-// isListed reports whether clients may be sent to a node: registered, alive, and
-// with an address.
+// isListed reports whether clients may be sent to a node: registered, alive,
+// not shedding its clients, and with an address.
 func (v View) isListed(n *metadata.Node) bool {
-	if n == nil || n.Fenced {
+	if n == nil || n.Fenced || membership.ShedsClients(v.Image, n.ID) {
 		return false
 	}
 	_, _, ok := v.hostPort(n)
@@ -317,6 +318,9 @@ func (v View) isListed(n *metadata.Node) bool {
 func (v View) advertisedNodes() []*metadata.Node {
 	var out []*metadata.Node
 	for _, n := range v.Image.SortedNodes() {
+		if !v.Stale && membership.ShedsClients(v.Image, n.ID) {
+			continue
+		}
 		if _, _, ok := v.hostPort(n); ok && (!n.Fenced || v.Stale && n.ID != v.Self && !slices.Contains(v.Gone, n.ID)) {
 			out = append(out, n)
 		}
@@ -325,12 +329,17 @@ func (v View) advertisedNodes() []*metadata.Node {
 }
 
 // controllerID is where clients send topic changes: the controller, or, while it
-// is not known or not listed, this node, which forwards to it; -1 when this node
-// is not listed either.
+// is not known or not listed, this node, which forwards to it. A node that sheds
+// its clients names any other. -1 when none of these is listed.
 func controllerID(v View) int32 {
 	for _, id := range []model.NodeID{v.Controller, v.Self} {
 		if v.isListed(v.Image.Nodes[id]) {
 			return int32(id)
+		}
+	}
+	if membership.ShedsClients(v.Image, v.Self) {
+		if n, ok := xslices.Find(v.Image.SortedNodes(), v.isListed); ok {
+			return int32(n.ID)
 		}
 	}
 	return -1

@@ -17,7 +17,7 @@ type Relay struct{ l *listener }
 
 // NewRelay makes a relay. It has no goroutine of its own.
 func NewRelay(backend Backend, cfg Config) *Relay {
-	cfg.OthersLogIn, cfg.AutoCreateTopics, cfg.Quotas = false, false, nil
+	cfg.OthersLogIn, cfg.AutoCreateTopics, cfg.Quotas, cfg.Clients = false, false, nil, nil
 	return &Relay{&listener{
 		backend: &withoutRules{Backend: backend, none: access.New()}, cfg: cfg.withDefaults(), began: time.Now(),
 		large: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),

@@ -20,6 +20,7 @@
 //	stages.go       a command of a person who brings a node in or out by stages
 //	onboarding.go   a share for a new node, a few moves at a time
 //	scalein.go      a node that leaves by stages
+//	clients.go      the clients of a node that leaves
 //	requests.go     what the admin API asks of the controller
 //	status.go       a node's identity, and the quorum as it sees it
 //	report.go       what a node tells the controller of its data

@@ -27,6 +27,8 @@ type Evidence struct {
 	// ReachedFrom lists, for a node whose gates are judged, the voters that were asked whether they reach
 	// it, with their answers. A voter that did not answer has no entry.
 	ReachedFrom map[model.NodeID]bool
+	// Clients are those of the node whose removal is judged; nil: not known.
+	Clients *Clients
 }
 
 // Standing is the evidence for changes that are no preflight.

@@ -53,6 +53,8 @@ type Check struct {
 	Findings refusal.Findings `json:"findings"`
 	// Gates of the node that joins.
 	Gates []Gate `json:"gates,omitempty"`
+	// Clients of the node that is removed; nil: not known.
+	Clients *Clients `json:"clients,omitempty"`
 	// PlacementRevision is what this was judged by.
 	PlacementRevision model.Revision `json:"placement_revision"`
 }
@@ -76,7 +78,7 @@ func Judge(e Evidence, q Question) (Check, error) {
 		return Check{}, err
 	}
 	l := &list{}
-	out := Check{PlacementRevision: e.Image.PlacementRevision}
+	out := Check{PlacementRevision: e.Image.PlacementRevision, Clients: e.Clients}
 	switch q.Change {
 	case ChangeAdd:
 		return out, judgeCandidate(e.Image, q.Candidate)
@@ -104,7 +106,8 @@ func Judge(e Evidence, q Question) (Check, error) {
 	case ChangeRemove:
 		l.remove(e, q.Nodes[0], drainAdvice(e.Image, q.Nodes[0]))
 	case ChangeScaleIn:
-		l.findings = JudgeScaleIn(e, q.Nodes[0], BatchMovesMax).Blockers
+		in := JudgeScaleIn(e, q.Nodes[0], BatchMovesMax)
+		l.findings = append(in.Blockers, in.Warnings...)
 	case ChangeDecommission:
 		l.decommission(e, q.Nodes, replaceAdvice(q.Nodes[0]))
 		l.moves(e, q.Nodes)

@@ -30,6 +30,9 @@ type ScaleIn struct {
 	// SafeToRemove: health, revision, inventory, operations and drain evidence are fresh and agree.
 	SafeToRemove bool              `json:"safe_to_remove"`
 	Blockers     []refusal.Finding `json:"blockers"`
+	// Clients are its open connections; nil: not known. They are named in Warnings once it is safe to remove.
+	Clients  *Clients          `json:"clients,omitempty"`
+	Warnings []refusal.Finding `json:"warnings,omitempty"`
 	// Next is the command to run now; "" when there is nothing to do but to wait.
 	Next string `json:"next,omitempty"`
 	// Operation is the batch of moves under way; 0: none.
@@ -67,6 +70,9 @@ func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.R
 	l.replication(e, placement.SeverityError, node)
 	out.Blockers = Skip(distinct(l.findings), skip).Errors()
 	out.SafeToRemove = len(out.Blockers) == 0
+	if out.Clients = e.Clients; out.SafeToRemove {
+		out.Warnings = e.Clients.Warning(node)
+	}
 	out.Next = nextOfScaleIn(n, out)
 	return out
 }

@@ -17,6 +17,7 @@
 //	closed.go          that authorization is on, remembered over restarts
 //	turnaway.go        clients that come while the node starts
 //	connections.go     limits on the connections of a port
+//	clients.go         the clients that a drained node sheds or still has
 //	resources_*.go     memory and file descriptors that the process may use
 //	secure.go          certificates, and who may connect without TLS
 //	oidc.go            the settings and the keys of an OIDC issuer

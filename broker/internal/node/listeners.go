@@ -120,6 +120,7 @@ func (n *Node) serveKafka() {
 		Logger:            n.logger,
 		Memory:            n.memory,
 		Quotas:            n.quotas,
+		Clients:           n.followClients(),
 		Schemas:           n.schemas,
 		OthersLogIn:       !n.cfg.Insecure,
 		Tokens:            n.tokens,

@@ -10,6 +10,10 @@ const (
 	TimestampLatest   int64 = -1 // the high watermark, or with OffsetQuery.Committed the last stable offset
 	TimestampEarliest int64 = -2 // the log start offset
 	TimestampMax      int64 = -3 // the record with the largest timestamp (KIP-734)
+
+	TimestampEarliestLocal int64 = -4 // the first offset on the leader's disk (KIP-405)
+	TimestampLatestTiered  int64 = -5 // the last offset in the remote store (KIP-1005)
+	TimestampPendingUpload int64 = -6 // the first offset that is still to be uploaded (KIP-1023)
 )
 
 // OffsetQuery asks for the first offset at or after a time.

@@ -27,14 +27,14 @@ func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion)
 	for i := range deletions {
 		d := &deletions[i]
 		if d.Err = ctx.Err(); d.Err == nil {
-			epochs[i], d.Err = p.deleteRecords(d)
+			epochs[i], d.Err = p.deleteRecords(ctx, d)
 		}
 	}
 	tick := time.NewTicker(deletedInterval)
 	defer tick.Stop()
 	for i := range deletions {
 		d := &deletions[i]
-		for d.Err == nil {
+		for d.Err == nil && epochs[i] != model.NoEpoch {
 			deleted, err := p.deletedInSync(d, epochs[i])
 			if d.Err = err; deleted || err != nil {
 				break
@@ -50,8 +50,9 @@ func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion)
 	}
 }
 
-// deleteRecords deletes on this node, which leads in the epoch returned.
-func (p *Plane) deleteRecords(d *dataapi.Deletion) (model.LeaderEpoch, error) {
+// deleteRecords deletes on this node, which leads in the epoch returned. That is NoEpoch if no follower has to be
+// waited for, since the metadata has the log start.
+func (p *Plane) deleteRecords(ctx context.Context, d *dataapi.Deletion) (model.LeaderEpoch, error) {
 	l := p.local(d.ID)
 	if l == nil {
 		return 0, errNotLeading(d.ID)
@@ -59,39 +60,49 @@ func (p *Plane) deleteRecords(d *dataapi.Deletion) (model.LeaderEpoch, error) {
 	if err := l.ownForClient(); err != nil {
 		return 0, err
 	}
-	err := l.serving(model.NoEpoch)
-	if err == nil && !p.control.LeaseValid() && !l.followed(time.Now()) {
-		err = errOutOfDate(d.ID)
-	}
-	epoch := model.NoEpoch
-	if err == nil {
-		epoch = l.replica.LeaderEpoch()
-		err = l.deleteRecords(d)
-	}
-	l.mu.Unlock()
-	return epoch, l.appendError(err)
-}
-
-// deleteRecords judges the offset and moves the log start. Under own.
-func (l *local) deleteRecords(d *dataapi.Deletion) error {
-	latest, err := l.replica.LatestOffset()
+	before, err := l.judgeDeletion(d)
 	if err != nil {
-		return err
+		l.mu.Unlock()
+		return 0, err
 	}
-	before := d.Before
-	if before == dataapi.BeforeHighWatermark {
-		before = latest
-	}
-	if before < 0 || before > latest {
-		return refusal.New(refusal.OffsetOutOfRange, l.id.String(),
-			fmt.Sprintf("records before offset %d cannot be deleted, the latest is %d", before, latest), "give an offset up to the latest, or -1 for it")
+	epoch, log := l.replica.LeaderEpoch(), l.log
+	if l.settings.Load().tiering != nil {
+		l.mu.Unlock()
+		err = l.deleteTiered(ctx, epoch, before)
+		start := log.LogStart()
+		d.Start = earliest(start, l.head())
+		return model.NoEpoch, err
 	}
 	err = l.replica.DeleteTo(before)
 	for _, f := range l.follows {
 		f.session.mark(f, false)
 	}
 	d.Start = l.replica.LogStart()
-	return err
+	l.mu.Unlock()
+	return epoch, l.appendError(err)
+}
+
+// judgeDeletion returns the offset before which records are to be deleted. Under own.
+func (l *local) judgeDeletion(d *dataapi.Deletion) (model.Offset, error) {
+	if err := l.serving(model.NoEpoch); err != nil {
+		return 0, err
+	}
+	if !l.plane.control.LeaseValid() && !l.followed(time.Now()) {
+		return 0, errOutOfDate(d.ID)
+	}
+	latest, err := l.replica.LatestOffset()
+	if err != nil {
+		return 0, err
+	}
+	before := d.Before
+	if before == dataapi.BeforeHighWatermark {
+		before = latest
+	}
+	if before < 0 || before > latest {
+		return 0, refusal.New(refusal.OffsetOutOfRange, l.id.String(),
+			fmt.Sprintf("records before offset %d cannot be deleted, the latest is %d", before, latest), "give an offset up to the latest, or -1 for it")
+	}
+	return before, nil
 }
 
 // deletedInSync reports whether all replicas in sync have the log start of d. Another leader

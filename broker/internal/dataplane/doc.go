@@ -21,6 +21,8 @@
 //     acted on before it holds this start's own registration.
 //   - A copy that may lack committed records neither leads nor follows before the
 //     controller has decided what its place in the ISR is worth.
+//   - No replica of a tiered partition deletes a record at or above the end of the committed head, and none leads
+//     with a log that does not go on there.
 //   - A fault of one log takes one replica offline. A full disk takes none.
 //   - Lock order: Plane.mu, local.mu, then session.mu, gathering.mu, or lanes.mu and fetcher.mu; callbacks of
 //     others run without any of them.
@@ -60,6 +62,11 @@
 //	purge.go          removing what was given up
 //	retention.go      what the age of records brings: closing segments, deleting them
 //	ages.go           followers learn how old the records are that they have
+//	tier.go           tiered partitions: their heads, and where a new replica starts
+//	tier_store.go     reaching the remote store, and checking it
+//	tier_upload.go    what a leader does there: uploads, sweeps, going on after its end
+//	tier_read.go      reads below the local start
+//	tier_retention.go  local retention, retention in the store, and deleting objects
 //	compact.go        compaction of this node's copies, each log by itself
 //	holds.go          whether a backup holds compaction, with and without a controller
 //	clean.go          how leaders learn that tombstones may go

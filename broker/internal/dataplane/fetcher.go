@@ -398,9 +398,11 @@ func (f *fetcher) apply() error {
 // append takes one partition's news. It reports whether the position moved.
 func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGroup) (moved bool, err error) {
 	l := m.local
-	batches, producers := news.Batches, []byte(nil)
-	if news.Diverging || news.LogStart > m.asked.Offset {
+	batches, producers, start := news.Batches, []byte(nil), news.LogStart
+	if news.Diverging || start > m.asked.Offset {
 		batches, producers = nil, news.Batches
+	} else if l.head() != nil {
+		start = 0 // The replicas of a tiered partition each keep their own.
 	}
 	refused := len(batches) > 0 && f.plane.disk.full.Load()
 	if refused {
@@ -414,7 +416,7 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 	before := l.replica.HighWatermark()
 	needSync, err := l.replica.FollowerAppend(replica.FetchData{
 		LeaderEpoch: news.LeaderEpoch, From: m.asked.Offset, FromEpoch: m.asked.LastFetchedEpoch,
-		HighWatermark: news.HighWatermark, LogStart: news.LogStart,
+		HighWatermark: news.HighWatermark, LogStart: start,
 		Diverging: news.Diverging, DivergingEpoch: news.DivergingEpoch, DivergingEnd: news.DivergingEnd,
 		Batches: batches, Producers: producers, Origin: news.Origin,
 	}, time.Now())
@@ -445,7 +447,7 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 			syncing.Done()
 		}})
 	}
-	return needSync || end != m.asked.Offset || news.Diverging || news.LogStart > m.start, nil
+	return needSync || end != m.asked.Offset || news.Diverging || start > m.start, nil
 }
 
 // retryLater asks for a partition again after a growing wait: its leader may not

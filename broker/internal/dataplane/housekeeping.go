@@ -174,6 +174,11 @@ func (p *Plane) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to mod
 	}
 	l.own()
 	err := l.serving(epoch)
+	if err == nil && l.settings.Load().tiering != nil {
+		to = min(to, l.replica.HighWatermark())
+		l.mu.Unlock()
+		return l.deleteTiered(p.ctx, epoch, to)
+	}
 	if err == nil {
 		err = l.replica.DeleteTo(to)
 		for _, f := range l.follows {

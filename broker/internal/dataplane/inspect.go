@@ -11,7 +11,8 @@ type ReplicaState struct {
 	Partition     model.Partition
 	Leads         bool
 	LeaderEpoch   model.LeaderEpoch
-	LogStart      model.Offset
+	LogStart      model.Offset // of the local log
+	Earliest      model.Offset // the log start that clients see
 	LogEnd        model.Offset
 	HighWatermark model.Offset
 	Offline       error // why it serves nothing; nil while it works
@@ -28,6 +29,7 @@ func (p *Plane) Replicas() []ReplicaState {
 			out = append(out, ReplicaState{
 				Partition: l.id, Leads: l.offline == nil && l.replica.Role() == replica.RoleLeader, LeaderEpoch: l.replica.LeaderEpoch(),
 				LogStart: l.replica.LogStart(), LogEnd: l.replica.LogEnd(), HighWatermark: l.replica.HighWatermark(), Offline: l.offline,
+				Earliest: l.earliest(),
 			})
 		}
 		l.mu.Unlock()

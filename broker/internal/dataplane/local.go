@@ -41,6 +41,7 @@ type local struct {
 	// cleanFurthest is the greatest offset up to which any replica is compacted, as far as this node knows.
 	cleanFurthest atomic.Int64
 	agesAsked     agesAsked
+	tier          tiered
 
 	mu       sync.Mutex    // guards everything below
 	changing chan struct{} // closed when the change of the log that is under way ends; nil: none is
@@ -138,6 +139,7 @@ type settings struct {
 	segmentAge     time.Duration // at which a segment is closed
 	indexInterval  int
 	compaction     *metadata.Compaction // nil: none
+	tiering        *metadata.Tiering    // nil: none
 	retention      time.Duration        // negative: for ever
 	retentionBytes int64                // negative: no bound
 	maxBatchBytes  int
@@ -150,12 +152,9 @@ func settingsOf(t *metadata.Topic) *settings {
 	s := &settings{
 		flushSync: t.FlushSync(), flushInterval: milliseconds(t.FlushInterval()),
 		segmentBytes: t.SegmentBytes(), segmentAge: milliseconds(t.SegmentMs()), indexInterval: t.IndexInterval(),
-		retentionBytes: t.RetentionBytes(), retention: -1,
+		retentionBytes: t.RetentionBytes(), retention: retentionOf(t.RetentionMs()), tiering: t.Tiering(),
 		maxBatchBytes: t.MaxMessageBytes(), minISR: t.MinISR(), compaction: t.Compaction(),
 		isRestoring: t.Restoring(),
-	}
-	if ms := t.RetentionMs(); ms >= 0 {
-		s.retention = milliseconds(ms)
 	}
 	if t.Name == model.OffsetsTopic {
 		// Snapshots keep this log short. One that is taken during a transaction writes a group's older offset after the
@@ -167,6 +166,14 @@ func settingsOf(t *metadata.Topic) *settings {
 		s.segmentAge = min(s.segmentAge, milliseconds(s.compaction.LagMax))
 	}
 	return s
+}
+
+// retentionOf is a time of that many milliseconds, or -1 for ever.
+func retentionOf(ms int64) time.Duration {
+	if ms < 0 {
+		return -1
+	}
+	return milliseconds(ms)
 }
 
 // milliseconds is a time of that many, or the longest there is.

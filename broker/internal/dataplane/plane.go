@@ -16,7 +16,9 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/objectstore"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/xslices"
 )
@@ -88,6 +90,8 @@ type Config struct {
 	// is asked to lead. Default 3 s.
 	StallAfter time.Duration
 
+	Remote Remote
+
 	Logger  *slog.Logger       // nil: silent
 	Metrics *telemetry.Metrics // nil: a private set
 	// ClockAhead is added to the wall clock, so that simulated nodes can differ in it. Default 0.
@@ -118,6 +122,10 @@ func (c Config) withDefaults() Config {
 	orDuration(&c.CompactionInterval, 15*time.Second)
 	c.CompactionMemoryBytes = cmp.Or(c.CompactionMemoryBytes, 64<<20)
 	orDuration(&c.StallAfter, 3*time.Second)
+	c.Remote.ChunkBytes = cmp.Or(c.Remote.ChunkBytes, tier.DefaultChunkBytes)
+	if c.Remote.Open == nil {
+		c.Remote.Open = objectstore.OpenRemote
+	}
 	if c.Metrics == nil {
 		c.Metrics = telemetry.NewMetrics()
 	}
@@ -171,6 +179,7 @@ type Plane struct {
 	gone      atomic.Value                     // []model.NodeID; see gone.go
 	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
 	trash     trash
+	tier      tiering
 	holds     memoryHolds
 	ready     atomic.Bool // the first image was carried out
 	restored  atomic.Bool // the data directory is an older copy
@@ -224,6 +233,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.retentionLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
 	p.start(p.agesLoop)
+	peers.Handle(methodStore, peer.MembersOnly, p.answerStore)
 	control.OnImage(func(_, _ *metadata.Image) { sleep.Wake(p.imageKick) })
 }
 

@@ -179,7 +179,7 @@ func (p *Plane) produceOne(call *produceCall, index int, lease, patient bool) bo
 		l.mu.Unlock()
 		return call.refuse(index, l.appendError(err))
 	}
-	result.Base, result.LogStart = out.First, out.LogStart
+	result.Base, result.LogStart = out.First, earliest(out.LogStart, l.head())
 	if out.Duplicate && part.Batch.Size() > 0 {
 		result.IsDuplicate, result.Timestamp = true, l.storedTimestamp(part.Batch.Header(), out.First)
 	}

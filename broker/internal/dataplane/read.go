@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -43,6 +44,7 @@ func (q *poll) notify() { sleep.Wake(q.wake) }
 func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {
 	out := &fetched{results: make([]dataapi.FetchResult, len(request.Partitions))}
 	p.fetch(ctx, request, out)
+	out.refuseStalled(request)
 	if out.refused {
 		p.redirected.Add(1)
 	}
@@ -61,6 +63,8 @@ type fetched struct {
 	refused bool // a partition was
 	isAhead bool // the client has read a partition in a later leader epoch than its leader knows
 	short   int  // bytes that there was no memory for, though nothing else was read
+	stalled []stalled
+	wake    chan struct{} // of the poll, for the remote store; nil before it waits
 }
 
 func (f *fetched) release() {
@@ -85,11 +89,18 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 			return
 		}
 	}
-	if enough || request.MaxWait <= 0 || len(request.Partitions) == 0 {
+	limit := request.MaxWait
+	if out.isLoading() {
+		if limit = max(limit, storeWait); request.MaxWait <= 0 {
+			limit = storeWaitMax
+		}
+	}
+	if enough || limit <= 0 || len(request.Partitions) == 0 {
 		return
 	}
 	wait := &poll{wake: make(chan struct{}, 1)}
-	timer := time.NewTimer(request.MaxWait)
+	out.wake = wait.wake
+	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	defer p.leave(request, wait)
 	p.join(request, wait)
@@ -97,6 +108,9 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		// Collected again after joining, so that no move in between is missed.
 		started := time.Now()
 		if p.collect(request, out) || out.short > 0 { // no wake-up would say that there is memory again
+			return
+		}
+		if request.MaxWait <= 0 && !out.isLoading() {
 			return
 		}
 		// Any record wakes a poll over all partitions. It then rests for longer than a
@@ -145,11 +159,16 @@ func (p *Plane) judgeLastEpochs(ctx context.Context, request *dataapi.FetchReque
 func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough bool) {
 	out.release()
 	request.Drop()
-	out.refused, out.isAhead, out.short = false, false, 0
+	out.refused, out.isAhead, out.short, out.stalled = false, false, 0, out.stalled[:0]
 	total := 0
 	for i := range request.Partitions {
 		part := &request.Partitions[i]
-		result, lent := p.read(request, part, min(part.MaxBytes, request.MaxBytes-total), total == 0, out)
+		maxBytes := min(part.MaxBytes, request.MaxBytes-total)
+		result, lent := p.read(request, i, maxBytes, total == 0, out)
+		if result.LogStart <= part.Offset && part.Offset < result.HighWatermark && refusal.Is(result.Err, refusal.OffsetOutOfRange) {
+			// The log has deleted it meanwhile, but the remote store may have it.
+			result, lent = p.read(request, i, maxBytes, total == 0, out)
+		}
 		if lent.memory != nil {
 			out.lent = append(out.lent, lent)
 		}
@@ -158,11 +177,12 @@ func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough boo
 		out.refused = out.refused || result.Err != nil
 		enough = enough || result.Diverging != nil || result.ReadFrom != model.NoNode
 	}
-	return enough || out.refused || total >= request.MinBytes
+	return enough || out.refused || total >= request.MinBytes && (total > 0 || len(out.stalled) == 0)
 }
 
 // read answers one partition. AtLeastOne lets the first batch exceed maxBytes.
-func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition, maxBytes int, atLeastOne bool, out *fetched) (dataapi.FetchResult, buffer) {
+func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeastOne bool, out *fetched) (dataapi.FetchResult, buffer) {
+	part := &request.Partitions[index]
 	l := p.local(part.ID)
 	if l == nil {
 		return dataapi.FetchResult{Err: errNotLeading(part.ID), HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
@@ -177,8 +197,11 @@ func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition
 		l.mu.Unlock()
 		return dataapi.FetchResult{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}, buffer{}
 	}
-	log := l.log
-	result := dataapi.FetchResult{HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: log.LogStart()}
+	log, localStart := l.log, l.log.LogStart()
+	im := p.control.Image()
+	result := dataapi.FetchResult{
+		HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: earliest(localStart, im.Head(l.id)),
+	}
 	readable := result.HighWatermark
 	if request.Committed {
 		readable = result.LastStable
@@ -210,10 +233,19 @@ func (p *Plane) read(request *dataapi.FetchRequest, part *dataapi.FetchPartition
 	case !leads && part.Offset > end:
 		result.Err = errNotCopied(part.ID)
 		return result, buffer{}
+	case !leads && part.Offset < localStart && im.Tier != nil: // The leader knows best what the store has.
+		result.Err = errNotLeading(part.ID)
+		return result, buffer{}
 	case part.Offset < result.LogStart || part.Offset > end:
 		result.Err = outOfRange(part.ID, part.Offset, result.LogStart, end)
 		return result, buffer{}
 	case part.Offset >= readable || maxBytes <= 0 && !atLeastOne:
+		return result, buffer{}
+	case part.Offset < localStart:
+		want := tier.Want{From: part.Offset, UpTo: readable, MaxBytes: maxBytes, AtLeastOne: atLeastOne}
+		if err := l.readStored(request, placeOf(im, l.id), want, &result, out); err != nil {
+			out.stalled = append(out.stalled, stalled{index, err})
+		}
 		return result, buffer{}
 	}
 	// Memory comes first: to read what cannot be kept would only cost time.
@@ -378,7 +410,7 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) 
 		answers[i] = p.listOffset(ctx, q)
 		if l := p.local(q.ID); q.Ages && answers[i].Err == nil && l != nil {
 			if log, _ := l.committed(); log != nil {
-				answers[i].Ages = log.Ages()
+				answers[i].Ages = l.ages(ctx, log)
 			}
 		}
 	}
@@ -407,43 +439,66 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.O
 		err = errOutOfDate(q.ID)
 	}
 
-	switch q.Timestamp {
-	case dataapi.TimestampEarliest:
-		return dataapi.OffsetAnswer{Offset: log.LogStart(), Timestamp: -1, LeaderEpoch: log.EpochAt(log.LogStart())}
-	case dataapi.TimestampLatest:
-		if err != nil {
-			none.Err = err
-			return none
-		}
-		return dataapi.OffsetAnswer{Offset: latest, Timestamp: -1, LeaderEpoch: epoch}
-	}
-	if err != nil {
+	localStart := log.LogStart()
+	place := placeOf(p.control.Image(), q.ID)
+	switch {
+	case q.Timestamp != dataapi.TimestampLatest && place.Head != nil && place.Head.Unsure:
+		none.Err = errStore(q.ID, errNotListed)
+		return none
+	case q.Timestamp == dataapi.TimestampEarliest:
+		start := earliest(localStart, place.Head)
+		return dataapi.OffsetAnswer{Offset: start, Timestamp: -1, LeaderEpoch: log.EpochAt(start)}
+	case q.Timestamp <= dataapi.TimestampEarliestLocal:
+		return storedOffset(q.Timestamp, log, localStart, place)
+	case err != nil:
 		none.Err = err
 		return none
+	case q.Timestamp == dataapi.TimestampLatest:
+		return dataapi.OffsetAnswer{Offset: latest, Timestamp: -1, LeaderEpoch: epoch}
 	}
-	wanted := q.Timestamp
+	found, err := l.offsetForTime(ctx, log, q.Timestamp)
+	if none.Err = err; found == nil || found.Offset >= latest {
+		return none
+	}
+	return dataapi.OffsetAnswer{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.Epoch}
+}
+
+// offsetForTime finds the first record at or after a time, or that with the largest one; nil if there is none.
+func (l *local) offsetForTime(ctx context.Context, log *segment.Log, timestamp int64) (found *tier.Timed, err error) {
+	if head := l.head(); head != nil && log.LogStart() < head.Start {
+		l.retainLocal() // It has records that are deleted.
+	}
+	wanted := timestamp
 	if wanted == dataapi.TimestampMax {
 		wanted = -1
 		for _, s := range log.Segments() {
 			wanted = max(wanted, s.MaxTimestamp)
 		}
 	}
+	searched := log.LogStart() // Nothing below it is left to look at.
+	if place := placeOf(l.plane.control.Image(), l.id); earliest(searched, place.Head) < searched {
+		if found, wanted, err = l.storedForTime(ctx, place, timestamp, wanted); found != nil || err != nil {
+			return found, err
+		}
+		searched = place.Head.End
+	}
 	select {
-	case p.unpacking <- struct{}{}:
-		defer func() { <-p.unpacking }()
+	case l.plane.unpacking <- struct{}{}:
+		defer func() { <-l.plane.unpacking }()
 	case <-ctx.Done():
-		none.Err = errNotLeading(q.ID)
-		return none
+		return nil, errNotLeading(l.id)
 	}
-	offset, at, found, ok, err := log.OffsetForTime(wanted)
-	if err != nil {
-		none.Err = l.readError(err)
-		return none
+	offset, at, epoch, ok, err := log.OffsetForTime(wanted)
+	start := log.LogStart()
+	switch head := l.head(); {
+	case head != nil && (start > searched || ok && offset < head.Start || refusal.Is(err, refusal.OffsetOutOfRange)):
+		return nil, refusal.New(refusal.OffsetNotAvailable, l.id.String(), "the log start has moved during the search", "retry")
+	case err != nil:
+		return nil, l.readError(err)
+	case !ok:
+		return nil, nil
 	}
-	if !ok || offset >= latest {
-		return none
-	}
-	return dataapi.OffsetAnswer{Offset: offset, Timestamp: at, LeaderEpoch: found}
+	return &tier.Timed{Offset: offset, Timestamp: at, Epoch: epoch}, nil
 }
 
 // OffsetForLeaderEpoch implements kafka.Backend.

@@ -94,6 +94,7 @@ func (p *Plane) reconcile(old, im *metadata.Image) {
 		// Node epochs and fences decide who may enter an ISR.
 		partitions = p.withLed(partitions)
 	}
+	p.followTier(im)
 	p.configure(im, self, change.Configured)
 	p.quotas.Store(p.quotas.Load().next(im, self, change.Configured))
 	p.openNew(im, self, partitions)
@@ -131,6 +132,9 @@ func (p *Plane) configure(im *metadata.Image, self model.NodeID, topics []model.
 		for _, state := range im.Topics[id].Partitions {
 			if l := p.local(state.ID); l != nil {
 				l.configure(s)
+				if l.tier.isBehind.Load() { // It may have nothing to wait for any more.
+					p.again.add([]*local{l})
+				}
 			}
 		}
 	}
@@ -279,7 +283,7 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 		p.unfollow(l)
 		return
 	}
-	change, err := l.replica.Assign(state, epochs, now)
+	change, err := l.replica.Assign(l.awaitStore(im, state, self), epochs, now)
 	if err != nil {
 		l.mu.Unlock()
 		l.fault("append", err)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/sleep"
 )
@@ -25,28 +24,21 @@ func (p *Plane) retentionLoop() {
 }
 
 // retain deletes whole segments that are too old or too many, if the partition is led here. Followers take the log
-// start over.
+// start over. Tiered partitions have their own way, in tier_retention.go.
 func (l *local) retain() {
-	keep := l.settings.Load()
-	if !l.leads.Load() || keep.isRestoring || keep.retention < 0 && keep.retentionBytes < 0 {
+	if keep := l.settings.Load(); !l.leads.Load() || keep.retention < 0 && keep.retentionBytes < 0 {
 		return
 	}
 	l.own()
-	if l.dropped || l.offline != nil || l.replica.Role() != replica.RoleLeader {
+	keep := l.settings.Load()
+	if keep.isRestoring || keep.tiering != nil || l.serving(model.NoEpoch) != nil {
 		l.mu.Unlock()
 		return
 	}
-	var rollErr, err error
-	switch {
-	case keep.retentionBytes == 0: // Only then is the active segment alone too much.
-		_, rollErr = l.log.Roll(0)
-	case keep.retention >= 0:
-		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
-		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
-		_, rollErr = l.log.Roll(keep.retention)
-	}
+	var err error
+	rollErr := l.rollExpired(keep.retention, keep.retentionBytes)
 	deleted := int64(0)
-	if to := l.retainTo(keep); to > l.log.LogStart() {
+	if to := l.closedBeyond(keep.retention, keep.retentionBytes); to > l.log.LogStart() {
 		before := l.log.Bytes()
 		err = l.replica.DeleteTo(to)
 		deleted = before - l.log.Bytes()
@@ -59,13 +51,27 @@ func (l *local) retain() {
 	l.plane.metrics.RetentionBytes.Add(float64(max(deleted, 0)))
 }
 
-// retainTo is where the log start may go: past the closed segments that retention drops. Under mu.
-func (l *local) retainTo(keep *settings) model.Offset {
+// rollExpired closes the active segment if a retention would drop it. A negative bound is none. Under own.
+func (l *local) rollExpired(age time.Duration, bytes int64) (err error) {
+	switch {
+	case bytes == 0: // Only then is the active segment alone too much.
+		_, err = l.log.Roll(0)
+	case age >= 0:
+		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
+		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
+		_, err = l.log.Roll(age)
+	}
+	return err
+}
+
+// closedBeyond is the end of the closed segments that are as old as age, or are followed by so many bytes. A negative
+// bound is none. Under mu.
+func (l *local) closedBeyond(age time.Duration, bytes int64) model.Offset {
 	segments, now := l.log.Segments(), l.plane.clock.now()
 	total, to := l.log.Bytes(), l.log.LogStart()
 	for _, s := range segments[:len(segments)-1] {
-		old := keep.retention >= 0 && now.Sub(s.Appended) >= keep.retention
-		large := keep.retentionBytes >= 0 && total-s.Bytes >= keep.retentionBytes
+		old := age >= 0 && now.Sub(s.Appended) >= age
+		large := bytes >= 0 && total-s.Bytes >= bytes
 		if !old && !large {
 			break
 		}
@@ -73,6 +79,17 @@ func (l *local) retainTo(keep *settings) model.Offset {
 		total -= s.Bytes
 	}
 	return to
+}
+
+// closedUpTo is the end of the last closed segment that ends by an offset, or else the log start. Under mu.
+func (l *local) closedUpTo(off model.Offset) model.Offset {
+	for to := l.log.LogStart(); ; {
+		end, isClosed := l.log.SegmentEnd(to)
+		if !isClosed || end > off {
+			return to
+		}
+		to = end
+	}
 }
 
 // expireProducers forgets idle producers of a log that nothing is appended to.
@@ -101,6 +118,9 @@ func (l *local) saveAge() {
 	shortest := s.segmentAge
 	if s.retention >= 0 {
 		shortest = min(shortest, s.retention)
+	}
+	if s.tiering != nil && s.tiering.LocalMs >= 0 {
+		shortest = min(shortest, milliseconds(s.tiering.LocalMs))
 	}
 	if s.compaction != nil && s.compaction.LagMin > 0 {
 		shortest = min(shortest, milliseconds(s.compaction.LagMin))

@@ -246,7 +246,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	}
 	data, err := l.replica.LeaderFetch(replica.FetchFrom{
 		Node: s.from.Node, NodeEpoch: s.from.Epoch, LeaderEpoch: f.position.LeaderEpoch,
-		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch,
+		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch, SkipTo: l.skipTo(f),
 	}, time.Now())
 	if data.HighWatermarkChanged {
 		finished = l.advanced(finished)

@@ -84,6 +84,9 @@ var codes = map[refusal.Reason]*kerr.Error{
 	// A full disk is retriable as storage error: the client looks for a new
 	// leader and backs off meanwhile.
 	refusal.DiskFull: kerr.KafkaStorageError,
+	// So is a remote store that fails: the client asks for the same offset again.
+	refusal.StoreUnavailable: kerr.KafkaStorageError,
+	refusal.StoreDamaged:     kerr.KafkaStorageError,
 
 	// All three are retriable, and none makes an idempotent producer give up.
 	// NOT_CONTROLLER makes an admin client ask again; every node forwards.

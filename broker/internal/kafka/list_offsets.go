@@ -21,17 +21,10 @@ func init() {
 	})
 }
 
-// Special timestamps for tiered storage (KIP-405, KIP-1005, KIP-1023), which is not there.
-const (
-	timestampEarliestLocal int64 = -4 // what is local is everything
-	timestampLatestTiered  int64 = -5 // nothing is tiered
-	timestampPendingUpload int64 = -6 // nothing is to be uploaded
-)
-
 // timestampsSince has the first version that may ask for each special timestamp.
 var timestampsSince = map[int64]int16{
 	dataapi.TimestampLatest: 1, dataapi.TimestampEarliest: 1, dataapi.TimestampMax: 7,
-	timestampEarliestLocal: 8, timestampLatestTiered: 9, timestampPendingUpload: 11,
+	dataapi.TimestampEarliestLocal: 8, dataapi.TimestampLatestTiered: 9, dataapi.TimestampPendingUpload: 11,
 }
 
 // listOffsets answers ListOffsets.
@@ -62,7 +55,8 @@ func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, res
 				Timestamp: p.Timestamp, LeaderEpoch: model.LeaderEpoch(p.CurrentLeaderEpoch), AfterWrites: afterWrites,
 				Committed: req.IsolationLevel == readCommitted, Ages: recordage.Asked(&p.UnknownTags),
 			}
-			if q.Timestamp == timestampEarliestLocal {
+			isLocal := topic == nil || !topic.Tiered()
+			if isLocal && q.Timestamp == dataapi.TimestampEarliestLocal {
 				q.Timestamp = dataapi.TimestampEarliest
 			}
 			since, isSpecial := timestampsSince[p.Timestamp]
@@ -75,7 +69,7 @@ func listOffsets(ctx context.Context, k *call, req *kmsg.ListOffsetsRequest, res
 				out.ErrorCode = kerr.NotLeaderForPartition.Code
 			case p.Timestamp < 0 && (!isSpecial || req.Version < since):
 				out.ErrorCode = kerr.UnsupportedVersion.Code
-			case q.Timestamp == timestampLatestTiered || q.Timestamp == timestampPendingUpload:
+			case isLocal && q.Timestamp <= dataapi.TimestampLatestTiered:
 			default:
 				q.ID = model.Partition{Topic: topic.ID, Index: p.Partition}
 				queries, targets = append(queries, q), append(targets, out)

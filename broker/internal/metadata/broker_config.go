@@ -60,6 +60,11 @@ func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	if err := im.Needs(Level3, "changing the settings of brokers"); err != nil {
 		return Decision{}, err
 	}
+	if config[BrokerRemoteStorage] == "true" && !im.BrokerBool(model.NoNode, BrokerRemoteStorage, false) {
+		if err := im.judgeStore(BrokerRemoteStorage); err != nil {
+			return Decision{}, err
+		}
+	}
 	configured := &BrokersConfigured{Node: c.Node, Config: config}
 	after, _ := im.Apply(Batch{Base: im.Revision, Records: []Record{configured}})
 	if err := after.checkBrokerBounds(); err != nil {

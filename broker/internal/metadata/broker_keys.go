@@ -104,6 +104,9 @@ var ownBrokerKeys = []BrokerKey{
 		"Replicas of a new topic for which no number is given; fewer while there are fewer brokers.").
 		atMost(ReplicasMax).flag("default-replication-factor"),
 
+	{Scope: ClusterWide, ConfigKey: brokerBool(BrokerRemoteStorage, "false",
+		"Whether topics that are created without remote.storage.enable are tiered, unless they are compacted.").ConfigKey},
+
 	brokerInt("log.retention.hours", "168", math.MinInt32,
 		"As log.retention.ms, while neither that nor log.retention.minutes is set.").inUnit(hourMs).of(KeyRetentionMs),
 	brokerInt("log.retention.minutes", "", math.MinInt32, "As log.retention.ms, while that is not set.").

@@ -221,6 +221,7 @@ func (im *Image) complete() error {
 		{"operations", im.Operations == nil || hasNil(im.Operations)},
 		{"join tokens", im.JoinTokens == nil || hasNil(im.JoinTokens)},
 		{"access", im.Access == nil},
+		{"tiered topics", im.Tier != nil && hasNil(im.Tier.Topics)},
 	} {
 		if missing.is {
 			return fmt.Errorf("%s: null where a value is expected", missing.what)

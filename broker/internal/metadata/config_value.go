@@ -163,8 +163,10 @@ func isReadAtLevel2(name, value string) bool {
 		return n <= ReplicasMax
 	case KeyRetentionBytes:
 		return n >= -1
-	case "local.retention.bytes", "local.retention.ms":
-		return n == -2
+	case KeyLocalRetentionBytes, KeyLocalRetentionMs:
+		return n == asRetention
+	case KeyRemoteStorage:
+		return value == "false"
 	}
 	k, _ := LookupConfig(name)
 	return k.Since <= Level2

@@ -31,6 +31,8 @@
 // standby.go (topics that follow others), restore.go (topics that come back from a backup),
 // compaction.go (backups keep compaction away).
 //
+// Tiered storage: tier.go (the remote store), tier_head.go (what it has of each partition), tier_config.go (settings).
+//
 // Partitions: partition.go, isr.go, elect.go (who may lead), copies.go (what nodes report of their replicas),
 // operation.go, move.go, reassign.go, throttle.go (how fast moves may copy), balancing.go (when nodes are evened out).
 //

@@ -49,6 +49,8 @@ type Image struct {
 	MoveThrottle MoveThrottle `json:"move_throttle,omitzero"`
 	// Balancing is when the controller evens out the nodes by itself.
 	Balancing Balancing `json:"balancing,omitzero"`
+	// Tier is the remote store; nil: the cluster has none.
+	Tier *Tier `json:"tier,omitempty"`
 	// CompactionHolds are those of backups that run, or that died a short time ago.
 	CompactionHolds []CompactionHold `json:"compaction_holds,omitempty"`
 	// JoinTokens are good until they expire or are used up; expired ones are dropped when the

@@ -82,7 +82,7 @@ func (im *Image) Recover(r Recovery) (*Image, error) {
 		}
 	}
 	out := *d.Image()
-	out.Lineage = r.Lineage
+	out.Lineage, out.Tier = r.Lineage, out.doubtHeads()
 	out.Revision += skippedRevisions
 	out.PlacementRevision = out.Revision
 	out.NextProducer += skippedProducers

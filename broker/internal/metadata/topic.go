@@ -105,9 +105,12 @@ func (c *CreateTopic) decide(im *Image, env Env) (Decision, error) {
 	// A backup or a source may hold values that are not taken any more, and has no policy where it had the built-in one.
 	config, had := c.Config, c.Config
 	if c.Follows == nil && !c.Name.IsInternal() && !(&Topic{Config: config}).Restoring() {
-		config, had = im.withDefaultCleanup(config), nil
+		config, had = im.withDefaultTiering(im.withDefaultCleanup(config)), nil
 	}
 	if err := checkChanged(had, config); err != nil {
+		return Decision{}, err
+	}
+	if err := im.judgeTiering(false, config); err != nil {
 		return Decision{}, err
 	}
 	t := &Topic{
@@ -329,5 +332,6 @@ func (r *TopicCreated) apply(d *draft) {
 	d.image.index(&t)
 	d.count(r.Topic.Partitions, 1)
 	d.topicOwned[r.Topic.ID] = false
+	d.followTiering(t.ID)
 	d.placementChanged()
 }

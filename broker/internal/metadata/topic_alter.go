@@ -55,6 +55,9 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 	if err := judgeAltered(t, &changed); err != nil {
 		return Decision{}, err
 	}
+	if err := im.judgeTiering(t.Tiered(), changed.Config); err != nil {
+		return Decision{}, err
+	}
 	if c.ValidateOnly {
 		if err := im.checkLevel([]Record{&TopicConfigured{ID: t.ID, Config: changed.Config}}); err != nil {
 			return Decision{}, err
@@ -198,6 +201,7 @@ func (r *TopicConfigured) apply(d *draft) {
 	if t := d.ownTopic(r.ID); t != nil {
 		t.Config = r.Config
 		t.derive(d.image.defaults)
+		d.followTiering(r.ID)
 	}
 }
 

@@ -101,6 +101,7 @@ func (r *TopicDeleted) apply(d *draft) {
 		d.placementChanged()
 	}
 	d.deletedOn(r.ID, r.Nodes)
+	d.followTiering(r.ID)
 }
 
 // TopicCleared is the nodes that are left to delete their data of a deleted topic.

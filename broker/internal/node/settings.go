@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"sort"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/oidc"
+	"github.com/ister-mq/ister/internal/objectstore"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -67,6 +69,8 @@ type Config struct {
 	Rack   string
 	// ClustersFile says how this node reaches other clusters, for standby topics; "": it knows none by name.
 	ClustersFile string
+	// RemoteStore is where tiered topics keep their older records; "": where the metadata says, if anywhere.
+	RemoteStore string
 	// FormatLevel is the format level that a new cluster starts at; 0: the newest.
 	FormatLevel int
 
@@ -196,6 +200,8 @@ var Settings = []Setting{
 	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, so that older builds can join; 0: the newest", count(0, func(c *Config) *int { return &c.FormatLevel })},
 	{"rack", TypeString, "", "rack or zone, for spreading replicas and for consumers that read in their own", text(func(c *Config) *string { return &c.Rack })},
 	{"clusters-file", TypeString, "", "file with the addresses and credentials of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
+	{"remote-store", TypeString, "",
+		"where tiered topics keep older records: a directory that all brokers share, or s3://BUCKET/PREFIX", remoteStore},
 	{"log-level", TypeString, "info", "debug, info, warn or error", oneOf(func(c *Config) *string { return &c.LogLevel }, "debug", "info", "warn", "error")},
 	{"log-format", TypeString, "text", "text or json", oneOf(func(c *Config) *string { return &c.LogFormat }, "text", "json")},
 	{"client-memory-bytes", TypeBytes, "0", "memory for requests and answers of all clients; 0: a quarter of the machine's or container's, at most 512MiB", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.ClientMemoryBytes })},
@@ -352,6 +358,17 @@ func transactionTimeoutMax(c *Config, v string) error {
 	}
 	c.TransactionTimeoutMax = d
 	return nil
+}
+
+// remoteStore makes a directory absolute, since other brokers learn it from the metadata.
+func remoteStore(c *Config, v string) (err error) {
+	if c.RemoteStore = v; v == "" {
+		return nil
+	}
+	if _, err = objectstore.OpenRemote(v); err == nil && !strings.Contains(v, "://") {
+		c.RemoteStore, err = filepath.Abs(v)
+	}
+	return err
 }
 
 func hostNames(c *Config, v string) error {

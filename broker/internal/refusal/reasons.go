@@ -77,6 +77,10 @@ const (
 	NodeNotReady   Reason = "NODE_NOT_READY"
 	LeaseExpired   Reason = "LEASE_EXPIRED"
 	OutcomeUnknown Reason = "OUTCOME_UNKNOWN"
+	// StoreUnavailable means that records in the remote store cannot be read now.
+	StoreUnavailable Reason = "STORE_UNAVAILABLE"
+	// StoreDamaged means that the remote store lacks records, or has them damaged.
+	StoreDamaged Reason = "STORE_DAMAGED"
 
 	OffsetOutOfRange     Reason = "OFFSET_OUT_OF_RANGE"
 	OffsetNotAvailable   Reason = "OFFSET_NOT_AVAILABLE"
@@ -177,10 +181,12 @@ var kinds = map[Reason]Kind{
 
 	NotController: Redirect, NotLeader: Redirect, NotCoordinator: Redirect,
 
+	StoreDamaged: Precondition,
+
 	Overloaded: Exhausted, DiskFull: Exhausted,
 
 	NoController: Unavailable, NodeNotReady: Unavailable, LeaseExpired: Unavailable,
-	OutcomeUnknown: Unavailable, OffsetNotAvailable: Unavailable,
+	OutcomeUnknown: Unavailable, OffsetNotAvailable: Unavailable, StoreUnavailable: Unavailable,
 	CoordinatorLoading: Unavailable, CoordinatorUnavailable: Unavailable,
 
 	ProducerFenced: Stale, InvalidTransactionState: Precondition, InvalidProducerMapping: Stale,

@@ -27,5 +27,6 @@
 //	leader.go        the leader's side: produce, followers' fetches, ISR, readers
 //	follower.go      the follower's side: what to ask, what to do with the answer
 //	restore.go       records of a backup, at the offsets that they had
+//	tiered.go        a log whose older records are in the remote store
 //	transactions.go  the last stable offset, and markers that end transactions
 package replica

@@ -121,6 +121,8 @@ type FetchFrom struct {
 	Offset           model.Offset
 	LastFetchedEpoch model.LeaderEpoch // of its last record; NoEpoch when it has none
 	MaxBytes         int
+	// SkipTo has a follower below it start anew there, since the records before are in the remote store. 0: none.
+	SkipTo model.Offset
 }
 
 // FetchData is a leader's answer. LeaderEpoch, From and FromEpoch repeat the
@@ -160,6 +162,9 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 		LeaderEpoch: f.LeaderEpoch, From: f.Offset, FromEpoch: f.LastFetchedEpoch, LogStart: r.log.LogStart(),
 	}
 	verdict, divergence := replication.Judge(r.log, f.Offset, f.LastFetchedEpoch)
+	if f.Offset < f.SkipTo && f.SkipTo <= r.log.LogEnd() {
+		verdict, d.LogStart = replication.TooOld, max(d.LogStart, f.SkipTo)
+	}
 	switch verdict {
 	case replication.TooOld:
 		d.Producers, d.Origin.Age = r.log.ProducersBefore(d.LogStart), r.log.ProducersIdle(d.LogStart)
@@ -281,10 +286,7 @@ func (r *Replica) DeleteTo(off model.Offset) error {
 	if r.role != RoleLeader {
 		return notLeader(r.id, r.Leader())
 	}
-	if off = min(off, r.leader.HighWatermark()); off <= r.log.LogStart() {
-		return nil
-	}
-	return r.cfg.Change(func() error { return r.log.DeleteTo(off) })
+	return r.DropLocal(off)
 }
 
 // ReplicaProgress is how far a follower is, as its leader sees it.

@@ -21,7 +21,7 @@
 //     back, durably, before the bytes are cut;
 //   - a failed sync is never repeated: it poisons the log.
 //
-// Non-goals: tiered storage. The package decides nothing
+// The package knows no remote store. It decides nothing
 // about leadership, in-sync replicas or the high watermark, and starts no goroutine
 // but the Flusher's.
 //
@@ -33,6 +33,7 @@
 //	log.go           Log: accessors, appending, rolling, epochs, closing
 //	age.go           how old records are, here and in copies; rolling by age
 //	read.go          Read, CRC, OffsetForTime
+//	span.go          the size of a range of offsets
 //	digest.go        checksums to compare replicas with
 //	sync.go          Sync, marks, index files
 //	truncate.go      TruncateTo, DeleteTo

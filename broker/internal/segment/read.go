@@ -390,7 +390,7 @@ func (l *Log) offsetForTime(ms int64) (off model.Offset, ts int64, epoch model.L
 		if h.MaxTimestamp < ms || h.LastOffset() < start {
 			return true
 		}
-		if off, ts, ok = firstInBatch(h, batch, start, ms); ok {
+		if off, ts, ok = FirstInBatch(h, batch, start, ms); ok {
 			epoch = h.LeaderEpoch
 		}
 		return !ok
@@ -409,7 +409,8 @@ func (l *Log) timeFloor(s *segment, ms int64) model.Offset {
 	return s.base + model.Offset(s.entries[i-1].Relative)
 }
 
-func firstInBatch(h record.Header, batch []byte, start model.Offset, ms int64) (model.Offset, int64, bool) {
+// FirstInBatch is the offset and timestamp of a batch's first record from start on with a timestamp of at least ms.
+func FirstInBatch(h record.Header, batch []byte, start model.Offset, ms int64) (model.Offset, int64, bool) {
 	if h.Empty() {
 		return 0, 0, false
 	}

@@ -45,6 +45,11 @@ type Metrics struct {
 	RetentionBytes                                 prometheus.Counter
 	CompactionRead, CompactionFreed                prometheus.Counter
 
+	RemotePending, RemoteStored, RemoteDamaged, RemoteCache prometheus.Gauge
+	remoteRequests, remoteErrors                            *prometheus.CounterVec
+	remoteUp, remoteDown                                    prometheus.Counter
+	remoteStoreUp                                           *prometheus.GaugeVec
+
 	Groups                                                           *prometheus.GaugeVec // label type
 	ShareRejected, ShareOverdone                                     prometheus.Counter
 	TransactionsOpen, TransactionsOldest                             prometheus.Gauge
@@ -204,6 +209,16 @@ func NewMetrics() *Metrics {
 		groupLag:              b.gauges["ister_group_lag_records"],
 		standbyRecords:        b.gauges["ister_standby_lag_records"],
 		standbySeconds:        b.gauges["ister_standby_lag_seconds"],
+
+		RemotePending:  b.gauge("ister_remote_pending_bytes", ""),
+		RemoteStored:   b.gauge("ister_remote_stored_bytes", ""),
+		RemoteDamaged:  b.gauge("ister_remote_damaged_partition_count", ""),
+		RemoteCache:    b.gauge("ister_remote_cache_bytes", ""),
+		remoteRequests: b.counters["ister_remote_requests_total"],
+		remoteErrors:   b.counters["ister_remote_errors_total"],
+		remoteUp:       b.counter("ister_remote_bytes_total", "up"),
+		remoteDown:     b.counter("ister_remote_bytes_total", "down"),
+		remoteStoreUp:  b.gauges["ister_remote_store_up"],
 	}
 }
 

@@ -32,6 +32,8 @@ type Metric struct {
 // latencyBuckets cover 0.25 ms to 10 s.
 var latencyBuckets = []float64{.00025, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 
+var remoteOperations = []string{"put", "get", "list", "delete"}
+
 // Table lists every metric of a node, by area.
 var Table = []Metric{
 	{Name: "ister_node_ready", Kind: Gauge, Unit: "boolean", Help: "1 when the node is admitted, caught up, registered and unfenced"},
@@ -78,6 +80,23 @@ var Table = []Metric{
 	{Name: "ister_compaction_freed_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes that compaction took off compacted topics"},
 	{Name: "ister_compaction_read_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes read by compaction"},
 	{Name: "ister_retention_deleted_bytes_total", Kind: Counter, Unit: "bytes", Help: "bytes deleted by retention"},
+
+	{Name: "ister_remote_store_up", Kind: Gauge, Unit: "boolean",
+		Help: "1 while this node can use the remote store; absent without one"},
+	{Name: "ister_remote_requests_total", Kind: Counter, Unit: "requests", Label: "operation", Values: remoteOperations,
+		Help: "requests to the remote store"},
+	{Name: "ister_remote_errors_total", Kind: Counter, Unit: "requests", Label: "operation", Values: remoteOperations,
+		Help: "requests to the remote store that failed"},
+	{Name: "ister_remote_bytes_total", Kind: Counter, Unit: "bytes", Label: "direction", Values: []string{"up", "down"},
+		Help: "bytes written to and read from the remote store"},
+	{Name: "ister_remote_pending_bytes", Kind: Gauge, Unit: "bytes",
+		Help: "bytes of the tiered partitions led here that are not in the remote store yet"},
+	{Name: "ister_remote_stored_bytes", Kind: Gauge, Unit: "bytes",
+		Help: "bytes of the partitions led here that are in the remote store"},
+	{Name: "ister_remote_damaged_partition_count", Kind: Gauge, Unit: "partitions",
+		Help: "partitions led here of which an object in the remote store was found missing or damaged"},
+	{Name: "ister_remote_cache_bytes", Kind: Gauge, Unit: "bytes",
+		Help: "client memory that holds records read from the remote store"},
 
 	{Name: "ister_group_count", Kind: Gauge, Unit: "groups", Label: "type", Values: []string{"classic", "consumer", "share", "streams"}, Help: "groups coordinated here, by type"},
 	{Name: "ister_share_given_up_total", Kind: Counter, Unit: "records", Label: "reason", Values: []string{"rejected", "delivered"}, Help: "records that share groups gave up at the leaders here: rejected by a consumer, or delivered as often as the group allows"},

@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
 	{"broker/internal/oidc"},
 	{"broker/internal/segment"},
-	{"broker/internal/replica", "broker/internal/dataapi"},
+	{"broker/internal/replica", "broker/internal/dataapi", "broker/internal/tier"},
 	// adapters
 	{"broker/internal/quorum", "broker/internal/kafka", "broker/internal/peer", "broker/internal/adminapi", "broker/internal/telemetry"},
 	// shell

@@ -1,0 +1,7 @@
+//go:build plant_tier_early_delete
+
+package dataplane
+
+// plantEarlyDelete is a planted bug, for the simulator to catch:
+// local retention deletes records that are not in the store.
+const plantEarlyDelete = true

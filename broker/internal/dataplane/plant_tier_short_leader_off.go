@@ -1,0 +1,6 @@
+//go:build !plant_tier_short_leader
+
+package dataplane
+
+// plantShortLeader is a planted bug, for the simulator to catch. It is off.
+const plantShortLeader = false

@@ -1,0 +1,7 @@
+//go:build plant_tier_unstable
+
+package dataplane
+
+// plantUnstable is a planted bug, for the simulator to catch:
+// records of open transactions are uploaded.
+const plantUnstable = true

@@ -1,0 +1,185 @@
+package dataplane
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	memory "github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/objectstore"
+)
+
+// The log of a tiered partition knows nothing of the store: its start is the local start, in which replicas differ.
+// What clients see as the start is in the partition's head, which the controller keeps (decision 32).
+
+// Remote says how a node reaches the remote store.
+type Remote struct {
+	// Location is where the store is; "": where the metadata says, if anywhere.
+	Location string
+	// Open is objectstore.OpenRemote if nil.
+	Open       func(location string) (objectstore.Store, error)
+	ChunkBytes int
+	// Memory is that of all clients.
+	Memory *memory.Budget
+	// OnRefused is told why a node that has just started cannot use the store, if that is its own fault.
+	OnRefused func(error)
+}
+
+// tiering is the plane's part in tiered storage.
+type tiering struct {
+	begin sync.Once // starts its goroutines
+	store atomic.Pointer[tier.Store]
+	// isTried reports that the first attempt to reach the store has ended.
+	isTried atomic.Bool
+	// isLate reports that this node was running when the cluster got its store.
+	isLate  atomic.Bool
+	garbage trash // objects
+}
+
+// tiered is a replica's part in it.
+type tiered struct {
+	// damagedAt is one more than an offset that the store has failed to give whole, and 0 if there is none.
+	damagedAt atomic.Int64
+	// isBusy is held by whoever works on the store for this partition, and guards work.
+	isBusy atomic.Bool
+	// wantsTrim reports that the manifest lists chunks below the head's start.
+	wantsTrim atomic.Bool
+	// isBehind reports that the replica is to lead once its log goes on where the store ends.
+	isBehind atomic.Bool
+	work     leaderWork
+	expiry   tier.Expiry // only tierRetentionLoop's
+}
+
+// followTier starts tiering once this node or its cluster has a store.
+func (p *Plane) followTier(im *metadata.Image) {
+	if im.Tier == nil && p.cfg.Remote.Location == "" {
+		p.tier.isLate.Store(true)
+		return
+	}
+	p.tier.begin.Do(func() {
+		p.start(p.reachLoop)
+		p.start(p.uploadLoop)
+		p.start(p.localRetentionLoop)
+		p.start(p.tierRetentionLoop)
+		p.start(p.tierClockLoop)
+		p.start(p.garbageLoop)
+	})
+}
+
+// reachedStore is the store if its latest requests have worked, and nil otherwise.
+func (p *Plane) reachedStore() *tier.Store {
+	if s := p.tier.store.Load(); s != nil && s.Status().IsReached {
+		return s
+	}
+	return nil
+}
+
+// head is the partition's head by the newest image, or nil. It must be asked after the local start that it is compared
+// with, since that follows it.
+func (l *local) head() *metadata.Head { return l.plane.control.Image().Head(l.id) }
+
+func placeOf(im *metadata.Image, id model.Partition) tier.Place {
+	return tier.Place{Prefix: im.StorePrefix(id), Head: im.Head(id)}
+}
+
+// earliest is the log start that clients see.
+func earliest(localStart model.Offset, head *metadata.Head) model.Offset {
+	if head == nil || head.IsEmpty() && !head.Unsure && localStart > head.Start {
+		return localStart
+	}
+	return head.Start
+}
+
+// earliest is that of this replica. Under mu.
+func (l *local) earliest() model.Offset {
+	start := l.log.LogStart()
+	return earliest(start, l.head())
+}
+
+// pendingBytes is the size of the local records that are not in the store. Under mu.
+func (l *local) pendingBytes() int64 {
+	if head := l.head(); head != nil {
+		return l.log.BytesBetween(head.End, l.log.LogEnd())
+	}
+	return l.log.Bytes()
+}
+
+// skipChunks is how many chunks a follower with records of its own has to be behind before it gives them up.
+const skipChunks = 8
+
+// skipTo is where a follower may start anew instead of copying what is in the store; 0 if it has to copy. Under mu.
+func (l *local) skipTo(f *follow) model.Offset {
+	at := f.position
+	head := l.head()
+	if head == nil || at.Offset >= head.End || head.Unsure || l.tier.damagedAt.Load() != 0 {
+		return 0
+	}
+	if at.LogStart < at.Offset && l.log.BytesBetween(at.Offset, head.End) < skipChunks*int64(l.plane.cfg.Remote.ChunkBytes) {
+		return 0
+	}
+	return head.End
+}
+
+// leaderOf is the replica as the writer of its head, if an image says that this node leads the tiered partition.
+func (l *local) leaderOf(im *metadata.Image) (metadata.HeadWriter, bool) {
+	self, _ := l.plane.control.Self()
+	state := im.Partition(l.id)
+	if state == nil || state.Leader != self || !im.Topics[l.id.Topic].Tiered() {
+		return metadata.HeadWriter{}, false
+	}
+	return metadata.HeadWriter{
+		Partition: l.id, LeaderEpoch: state.LeaderEpoch, Prefix: im.StorePrefix(l.id), Lineage: im.Lineage,
+	}, true
+}
+
+// commit proposes a change of a head, and waits until the image here has it.
+func (p *Plane) commit(ctx context.Context, id model.Partition, cmd metadata.Command, has func(*metadata.Head) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	if _, err := p.control.Propose(ctx, cmd); err != nil {
+		return err
+	}
+	isPending := func(int) bool {
+		head := p.control.Image().Head(id)
+		return head == nil || !has(head)
+	}
+	if p.awaitImages(ctx, proposeTimeout, 1, isPending); isPending(0) {
+		return refusal.New(refusal.OutcomeUnknown, id.String(), "this node has not heard of its own change yet", "retry")
+	}
+	return nil
+}
+
+// raiseHead deletes the records of a tiered partition below an offset, for clients. Its replicas follow by themselves.
+func (p *Plane) raiseHead(ctx context.Context, w metadata.HeadWriter, to model.Offset) error {
+	has := func(head *metadata.Head) bool { return head.Start >= to }
+	if head := p.control.Image().Head(w.Partition); head != nil && has(head) {
+		return nil
+	}
+	return p.commit(ctx, w.Partition, &metadata.RaiseHead{HeadWriter: w, To: to}, has)
+}
+
+// deleteTiered is raiseHead for a client of the leader in an epoch.
+func (l *local) deleteTiered(ctx context.Context, epoch model.LeaderEpoch, to model.Offset) error {
+	w, leads := l.leaderOf(l.plane.control.Image())
+	if !leads || w.LeaderEpoch != epoch {
+		return errNotLeading(l.id)
+	}
+	if log, _ := l.committed(); log != nil && l.head() == nil {
+		to = max(to, log.LogStart()) // The first head must not bring deleted records back.
+	}
+	if err := l.plane.raiseHead(ctx, w, to); refusal.Is(err, refusal.NoController) {
+		return errOutOfDate(l.id)
+	} else if err != nil {
+		return err
+	}
+	l.retainLocal()
+	return nil
+}
+
+// tierInterval is the time between two looks at what takes no request to find out.
+const tierInterval = 250 * time.Millisecond

@@ -1,0 +1,180 @@
+package dataplane
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/recordage"
+)
+
+// A fetch never waits for the store while it has anything else to answer with. What it lacks is loaded meanwhile, and
+// the next fetch finds it in the cache.
+const (
+	// storeWait is the least that a fetch waits when all of its records are in the store.
+	storeWait = 500 * time.Millisecond
+	// storeWaitMax is how long a fetch without a long poll waits for them. It is refused then, since its caller would
+	// take no records for the end of the log.
+	storeWaitMax = 5 * time.Second
+)
+
+var (
+	errNotOpen   = errors.New("this broker has not opened it")
+	errNotListed = errors.New("the leader has yet to look for them there")
+)
+
+// errStore is the refusal for records that the store does not give now. Its cause may name paths and hosts, and is for
+// the node's log and for health.
+func errStore(id model.Partition, cause error) error {
+	what := "the remote store fails"
+	if errors.Is(cause, tier.ErrDamaged) {
+		what = "an object in the remote store is missing or damaged"
+	}
+	return refusal.New(refusal.StoreUnavailable, id.String(), what+", so that older records cannot be read now",
+		"retry; `cluster health` has the cause")
+}
+
+// stalled is a partition of a fetch for which the store has given nothing.
+type stalled struct {
+	index int
+	err   error // tier.ErrPending, or why
+}
+
+// readStored reads records below the local start into a result.
+func (l *local) readStored(request *dataapi.FetchRequest, place tier.Place, want tier.Want, result *dataapi.FetchResult, out *fetched) error {
+	s := l.plane.tier.store.Load()
+	switch {
+	case s == nil:
+		return errNotOpen
+	case want.From >= place.Head.End || place.Head.Unsure:
+		return errNotListed
+	case out.short > 0:
+		return nil
+	}
+	want.Wake = out.wake
+	found, err := s.Read(place, want)
+	if errors.Is(err, tier.ErrDamaged) {
+		l.noteDamage(want.From, err)
+	}
+	if err != nil || len(found.Records) == 0 {
+		return err
+	}
+	if !request.Hold(len(found.Records)) {
+		if want.AtLeastOne {
+			out.short = len(found.Records)
+		}
+		return nil
+	}
+	result.Records = found.Records
+	for i := 0; request.Committed && i < len(found.Aborted); i++ {
+		result.Aborted = append(result.Aborted, dataapi.Aborted{Producer: found.Aborted[i].Producer, First: found.Aborted[i].First})
+	}
+	return nil
+}
+
+// refuseStalled gives a fetch without any record the errors of the store.
+func (f *fetched) refuseStalled(request *dataapi.FetchRequest) {
+	for i := 0; len(f.stalled) > 0 && i < len(f.results); i++ {
+		if len(f.results[i].Records) > 0 {
+			return
+		}
+	}
+	for _, s := range f.stalled {
+		if !errors.Is(s.err, tier.ErrPending) || request.MaxWait <= 0 {
+			f.results[s.index].Err = errStore(request.Partitions[s.index].ID, s.err)
+		}
+	}
+}
+
+// isLoading reports that records of the fetch are on their way from the store.
+func (f *fetched) isLoading() bool {
+	for _, s := range f.stalled {
+		if errors.Is(s.err, tier.ErrPending) {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *local) noteDamage(at model.Offset, err error) {
+	if l.tier.damagedAt.CompareAndSwap(0, int64(at)+1) {
+		l.plane.log(telemetry.StoreDamaged{Partition: l.id, Offset: at, Err: err})
+	}
+}
+
+// recheckDamage forgets damage once the records can be read again, or are deleted.
+func (l *local) recheckDamage(ctx context.Context, s *tier.Store, place tier.Place) {
+	at := model.Offset(l.tier.damagedAt.Load() - 1)
+	if at < 0 {
+		return
+	}
+	if place.Head != nil && at >= place.Head.Start && at < place.Head.End {
+		checked, err := s.Check(ctx, place, tier.Check{From: at, IsDeep: true})
+		if err != nil || len(checked.Faults) > 0 {
+			return
+		}
+	}
+	l.tier.damagedAt.Store(0)
+}
+
+// storedOffset answers the queries for the bounds of what is local and what is in the store.
+func storedOffset(timestamp int64, log *segment.Log, localStart model.Offset, place tier.Place) dataapi.OffsetAnswer {
+	head := place.Head
+	at := max(localStart, earliest(localStart, head))
+	switch {
+	case timestamp == dataapi.TimestampLatestTiered && (head == nil || head.IsEmpty()):
+		return dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch}
+	case timestamp == dataapi.TimestampLatestTiered:
+		return dataapi.OffsetAnswer{Offset: head.End - 1, Timestamp: -1, LeaderEpoch: head.Epoch}
+	case timestamp == dataapi.TimestampPendingUpload && head != nil:
+		at = max(at, head.End)
+	}
+	return dataapi.OffsetAnswer{Offset: at, Timestamp: -1, LeaderEpoch: log.EpochAt(at)}
+}
+
+// storedForTime looks for a time, or for the largest one, in the store. The answer is nil if it is not there. The
+// timestamp is then the one to look for in the log.
+func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, localMax int64) (*tier.Timed, int64, error) {
+	s := l.plane.tier.store.Load()
+	if s == nil || place.Head.Unsure {
+		return nil, 0, errStore(l.id, errNotOpen)
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWaitMax)
+	defer cancel()
+	if timestamp == dataapi.TimestampMax {
+		largest, err := s.MaxTimestamp(ctx, place)
+		if err != nil {
+			return nil, 0, errStore(l.id, err)
+		}
+		timestamp = max(largest, localMax)
+	}
+	found, err := s.OffsetForTime(ctx, place, timestamp)
+	if err != nil {
+		return nil, 0, errStore(l.id, fmt.Errorf("look for a time: %w", err))
+	}
+	return found, timestamp, nil
+}
+
+// ages lists how old all records of a partition are. Those in a store that fails count as old as the oldest local ones.
+func (l *local) ages(ctx context.Context, log *segment.Log) recordage.Ages {
+	ages, start := log.Ages(), log.LogStart()
+	im, s := l.plane.control.Image(), l.plane.reachedStore()
+	place := placeOf(im, l.id)
+	if s == nil || place.Head == nil || place.Head.Start >= start {
+		return ages
+	}
+	if len(ages) > 0 {
+		start = model.Offset(ages[0].Base)
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWaitMax)
+	defer cancel()
+	stored, _ := s.Ages(ctx, place, start, im.Tier.ClockMs)
+	return append(stored, ages...)
+}

@@ -1,0 +1,263 @@
+package dataplane
+
+import (
+	"errors"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+const (
+	// tierWorkersMax bounds the partitions for which a node works on the store at a time.
+	tierWorkersMax = 8
+	// uploadAgain is the first pause after a partition's work has failed, and uploadAgainMax the longest.
+	uploadAgain, uploadAgainMax = 250 * time.Millisecond, 4 * time.Second
+	// sweepGraces is how many grace periods lie between two sweeps for which there is no reason. They find what a
+	// request that was given up has written later.
+	sweepGraces = 360
+)
+
+// leaderWork is what a leader remembers of its work on the store.
+type leaderWork struct {
+	of metadata.HeadWriter
+	// settled is an offset below which all records are committed, and so are the markers of their transactions. A
+	// replica that starts there never sees those records, and could not write such a marker again. The last stable
+	// offset, stable, is settled once the log end of its time, end, is committed.
+	settled, stable, end model.Offset
+	// generation is the latest whose garbage is known. Any other leaves some for a sweep.
+	generation uint64
+	sweepAt    time.Time
+	retryAt    time.Time
+	pause      time.Duration
+}
+
+// task is a step of that work.
+type task func() error
+
+// uploadLoop gives each tiered partition that is led here a goroutine while it has something to do.
+func (p *Plane) uploadLoop() {
+	turns := make(chan struct{}, tierWorkersMax)
+	for range sleep.Every(p.ctx, tierInterval) {
+		for _, l := range p.snapshot() {
+			if !l.tier.isBehind.Load() && (!l.leads.Load() || l.settings.Load().tiering == nil) ||
+				!l.tier.isBusy.CompareAndSwap(false, true) {
+				continue
+			}
+			if l.nextTask() == nil {
+				l.tier.isBusy.Store(false)
+				continue
+			}
+			turns <- struct{}{}
+			p.start(func() {
+				l.work()
+				l.tier.isBusy.Store(false)
+				<-turns
+			})
+		}
+	}
+}
+
+// tasksAtOnce bounds the steps of a partition before others have their turn.
+const tasksAtOnce = 4
+
+func (l *local) work() {
+	w := &l.tier.work
+	for range tasksAtOnce {
+		do := l.nextTask()
+		if do == nil {
+			return
+		}
+		if err := do(); err != nil && l.plane.ctx.Err() == nil {
+			w.pause = min(max(2*w.pause, uploadAgain), uploadAgainMax)
+			w.retryAt = time.Now().Add(w.pause)
+			w.sweepSoon(l.plane.cfg.RetiredGrace)
+			l.plane.log(telemetry.UploadFailed{Partition: l.id, Err: err})
+			return
+		}
+		w.pause = 0
+	}
+}
+
+func (w *leaderWork) sweepSoon(grace time.Duration) {
+	if at := time.Now().Add(grace); w.sweepAt.IsZero() || at.Before(w.sweepAt) {
+		w.sweepAt = at
+	}
+}
+
+// nextTask is what a leader has to do for the store now, or nil. It does no I/O.
+func (l *local) nextTask() task {
+	p, w, now := l.plane, &l.tier.work, time.Now()
+	log, _ := l.committed()
+	if log == nil || p.ctx.Err() != nil || now.Before(w.retryAt) || !p.control.LeaseValid() {
+		return nil
+	}
+	start := log.LogStart()
+	im := p.control.Image()
+	writer, leads := l.leaderOf(im)
+	if !leads {
+		return nil
+	}
+	place, s := placeOf(im, l.id), p.reachedStore()
+	head := place.Head
+	if writer != w.of || head != nil && head.Generation != w.generation {
+		if writer != w.of {
+			*w = leaderWork{of: writer}
+		}
+		if w.sweepSoon(p.cfg.RetiredGrace); head != nil {
+			w.generation = head.Generation
+		}
+	}
+	isBehind := l.tier.isBehind.Load()
+	switch {
+	case isBehind && (head == nil || !head.Unsure && (head.IsEmpty() || s != nil)):
+		return func() error { return l.catchUp(s, place) }
+	case s == nil:
+		return nil
+	case head != nil && (head.Unsure || start > head.End && !head.IsEmpty()):
+		return func() error { return l.findHead(s, place, start) }
+	case isBehind:
+		return nil
+	}
+	upTo := l.uploadable(writer.LeaderEpoch)
+	switch {
+	case head == nil || start > head.End:
+		if s.IsDue(log, start, upTo) {
+			return func() error { return p.raiseHead(p.ctx, writer, start) }
+		}
+	case s.IsDue(log, head.End, upTo) || l.tier.wantsTrim.Load():
+		return func() error { return l.upload(s, place, log, upTo) }
+	case !now.Before(w.sweepAt):
+		return func() error { return l.sweep(s, place) }
+	}
+	return nil
+}
+
+// uploadable is the offset below which records may go to the store.
+func (l *local) uploadable(epoch model.LeaderEpoch) model.Offset {
+	w := &l.tier.work
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	keep := l.settings.Load().tiering
+	if keep == nil || keep.IsPaused || l.changing != nil || l.serving(epoch) != nil {
+		return 0
+	}
+	high := l.replica.HighWatermark()
+	if plantUnstable {
+		return high
+	}
+	if high >= w.end {
+		w.settled, w.stable, w.end = max(w.settled, w.stable), l.replica.LastStable(), l.log.LogEnd()
+	}
+	if high >= w.end {
+		w.settled = max(w.settled, w.stable)
+	}
+	if keep.LagMs == 0 || keep.LagBytes == 0 || keep.LagMs < 0 && keep.LagBytes < 0 {
+		return w.settled
+	}
+	return min(w.settled, l.closedBeyond(retentionOf(keep.LagMs), keep.LagBytes))
+}
+
+// upload writes the next manifest with the chunks that are due, and commits it.
+func (l *local) upload(s *tier.Store, place tier.Place, log *segment.Log, upTo model.Offset) error {
+	p, w := l.plane, &l.tier.work
+	l.tier.wantsTrim.Store(false)
+	change, err := s.Extend(p.ctx, place, tier.Source{
+		Log: log, Epoch: w.of.LeaderEpoch, UpTo: upTo,
+		Producers: func(at model.Offset) []byte {
+			l.own()
+			defer l.mu.Unlock()
+			return log.ProducersBefore(at)
+		},
+	})
+	switch {
+	case errors.Is(err, tier.ErrDamaged):
+		l.noteDamage(place.Head.Start, err)
+	case errors.Is(err, tier.ErrLog) && isDamage(err):
+		_ = l.readError(err) // as for any reader: a copy with a twin is made anew
+	}
+	if change == nil {
+		return err
+	}
+	generation := change.Head.Generation
+	commit := &metadata.CommitHead{HeadWriter: w.of, After: place.Head.Generation, Head: change.Head}
+	if err := p.commit(p.ctx, l.id, commit, func(h *metadata.Head) bool { return h.Generation >= generation }); err != nil {
+		return err
+	}
+	w.generation = generation
+	for _, name := range change.Garbage {
+		p.tier.garbage.add(name, time.Now())
+	}
+	return err
+}
+
+// findHead commits the newest manifest in the store, for a head that may be older. If the log begins after even that
+// one, the records between were deleted before the topic was tiered, and this leader is the first to know.
+func (l *local) findHead(s *tier.Store, place tier.Place, localStart model.Offset) error {
+	p, writer := l.plane, l.tier.work.of
+	newest, err := s.Newest(p.ctx, place)
+	if err != nil {
+		return err
+	}
+	if newest == *place.Head && !newest.Unsure {
+		return p.raiseHead(p.ctx, writer, localStart)
+	}
+	commit := &metadata.CommitHead{HeadWriter: writer, After: place.Head.Generation, Head: newest, IsFound: true}
+	return p.commit(p.ctx, l.id, commit, func(h *metadata.Head) bool { return !h.Unsure && h.Generation >= newest.Generation })
+}
+
+// awaitStore returns the partition as a replica may act on it. One that is to lead waits, as if for a leader of the
+// epoch before, until it is known not to give out offsets that the store has. Under mu.
+func (l *local) awaitStore(im *metadata.Image, state *metadata.Partition, self model.NodeID) *metadata.Partition {
+	head := im.Head(l.id)
+	isBehind := head != nil && state.Leader == self && l.serving(state.LeaderEpoch) != nil &&
+		(head.Unsure || !l.replica.Continues(head) && !plantShortLeader)
+	if l.tier.isBehind.Store(isBehind); !isBehind {
+		return state
+	}
+	waiting := *state
+	waiting.Leader, waiting.LeaderEpoch = model.NoNode, state.LeaderEpoch-1
+	return &waiting
+}
+
+// catchUp has a replica that is to lead go on where the store ends. It gives up nothing that is committed: all that it
+// shares with the store is there, and what follows a record that differs was never committed.
+func (l *local) catchUp(s *tier.Store, place tier.Place) (err error) {
+	p, head := l.plane, place.Head
+	var producers []byte
+	if head != nil && !head.IsEmpty() {
+		if producers, err = s.Producers(p.ctx, place); err != nil {
+			return err
+		}
+	}
+	l.own()
+	writer, _ := l.leaderOf(p.control.Image())
+	if head != nil && writer == l.tier.work.of && l.tier.isBehind.Load() && !l.dropped && l.offline == nil &&
+		!l.replica.Continues(head) {
+		p.log(telemetry.ReplicaBehindStore{Partition: l.id, LogEnd: l.log.LogEnd(), StoreEnd: head.End})
+		err = l.replica.RestartAt(head.End, producers)
+	}
+	l.mu.Unlock()
+	l.tier.work.retryAt = time.Now().Add(tierInterval) // Reconcile takes isBehind back.
+	p.again.add([]*local{l})
+	sleep.Wake(p.imageKick)
+	return l.appendError(err)
+}
+
+func (l *local) sweep(s *tier.Store, place tier.Place) error {
+	w, grace := &l.tier.work, l.plane.cfg.RetiredGrace
+	w.sweepAt = time.Time{}
+	isDone, err := s.Sweep(l.plane.ctx, place, w.of.LeaderEpoch)
+	if errors.Is(err, tier.ErrDamaged) && l.head() == place.Head {
+		l.noteDamage(place.Head.Start, err)
+	}
+	if isDone {
+		grace *= sweepGraces
+	}
+	w.sweepSoon(max(grace, tierInterval))
+	return err
+}

@@ -1,0 +1,181 @@
+package metadata
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+func init() {
+	registerCommand(&ReachStore{}, "reach_store", Repeatable)
+	registerCommand(&AdvanceTierClock{}, "advance_tier_clock", Repeatable)
+	registerCommand(&EndPurge{}, "end_purge", Repeatable)
+	registerRecord(&StoreReached{}, "store_reached", Level3)
+	registerRecord(&TierClockAdvanced{}, "tier_clock_advanced", Level3)
+	registerRecord(&PurgeEnded{}, "purge_ended", Level3)
+}
+
+// Tier is the cluster's remote store, and what is in it.
+type Tier struct {
+	// Location is for the nodes that were not given one.
+	Location string `json:"location"`
+	// Token names the object by which a node knows that it sees this store.
+	Token string `json:"token"`
+	// Nodes have reached the store at some time. Sorted.
+	Nodes []model.NodeID `json:"nodes,omitempty"`
+	// ClockMs is the time by which records in the store age. It runs no faster than the controllers' monotonic clocks,
+	// so no wrong wall clock deletes anything. StepMs bounds its next advance.
+	ClockMs int64 `json:"clock_ms,omitempty"`
+	StepMs  int64 `json:"step_ms,omitempty"`
+	// Topics has an entry for each tiered topic.
+	Topics map[model.TopicID]*StoredTopic `json:"topics,omitempty"`
+	// Purges are the prefixes of topics that were deleted or are no longer tiered, until they are empty.
+	Purges []string `json:"purges,omitempty"`
+}
+
+// StoredTopic is what the store has of one topic.
+type StoredTopic struct {
+	// Era is the revision at which the topic became tiered. It keeps its objects apart from those of an earlier time.
+	Era model.Revision `json:"era"`
+	// Heads is indexed by partition. It may be shorter than the topic, and have nil entries.
+	Heads []*Head `json:"heads,omitempty"`
+}
+
+func (s *StoredTopic) prefix(id model.TopicID) string { return fmt.Sprintf("topics/%s-%d/", id, s.Era) }
+
+// IsUsed reports whether the store holds anything, or may soon.
+func (t *Tier) IsUsed() bool { return t != nil && len(t.Topics)+len(t.Purges) > 0 }
+
+// ownTier returns a Tier that may be changed. Its slices and its map have to be replaced, not written.
+func (d *draft) ownTier() *Tier {
+	var copied Tier
+	if d.image.Tier != nil {
+		copied = *d.image.Tier
+	}
+	d.image.Tier = &copied
+	return &copied
+}
+
+func (t *Tier) setTopic(id model.TopicID, s *StoredTopic) {
+	topics := make(map[model.TopicID]*StoredTopic, len(t.Topics)+1)
+	maps.Copy(topics, t.Topics)
+	if topics[id] = s; s == nil {
+		delete(topics, id)
+	}
+	if t.Topics = topics; len(topics) == 0 {
+		t.Topics = nil
+	}
+}
+
+// followTiering brings Tier.Topics in line with a topic that was created, configured or deleted.
+func (d *draft) followTiering(id model.TopicID) {
+	im := d.image
+	if im.Tier == nil {
+		return
+	}
+	stored, isTiered := im.Tier.Topics[id], im.Topics[id] != nil && im.Topics[id].Tiered()
+	switch {
+	case isTiered && stored == nil:
+		d.ownTier().setTopic(id, &StoredTopic{Era: im.Revision})
+	case !isTiered && stored != nil:
+		t := d.ownTier()
+		t.setTopic(id, nil)
+		t.Purges = append(slices.Clip(t.Purges), stored.prefix(id))
+	}
+}
+
+// ReachStore says that a node has found the token in its store. The first one makes that the cluster's store. A
+// command with another token changes nothing, unless it replaces a store that is not used.
+type ReachStore struct {
+	Node     model.NodeID `json:"node"`
+	Location string       `json:"location"`
+	Token    string       `json:"token"`
+	// Replaces is the token of the store that this one is to replace.
+	Replaces string `json:"replaces,omitempty"`
+}
+
+func (c *ReachStore) decide(im *Image, _ Env) (Decision, error) {
+	if im.Nodes[c.Node] == nil {
+		return Decision{}, nodeNotFound(c.Node)
+	}
+	if c.Location == "" || c.Token == "" {
+		return Decision{}, refusal.New(refusal.InvalidArgument, "remote store", "got no location or no token", "")
+	}
+	reached := &StoreReached{Location: c.Location, Token: c.Token, Nodes: []model.NodeID{c.Node}}
+	switch t := im.Tier; {
+	case t == nil, t.Token == c.Replaces && !t.IsUsed():
+	case t.Token != c.Token, model.HasNode(t.Nodes, c.Node):
+		return Decision{}, nil
+	default:
+		members := slices.DeleteFunc(slices.Clone(t.Nodes), func(id model.NodeID) bool { return im.Nodes[id] == nil })
+		reached.Location, reached.Nodes = t.Location, model.SortNodes(append(members, c.Node))
+	}
+	return Decision{Records: []Record{reached}}, nil
+}
+
+// StoreReached is the cluster's store, and all nodes that have reached it.
+type StoreReached struct {
+	Location string         `json:"location"`
+	Token    string         `json:"token"`
+	Nodes    []model.NodeID `json:"nodes"`
+}
+
+func (r *StoreReached) apply(d *draft) {
+	t := d.ownTier()
+	t.Location, t.Token, t.Nodes = r.Location, r.Token, r.Nodes
+}
+
+// AdvanceTierClock adds the time that has passed since its sender first saw Tier.ClockMs at FromMs.
+type AdvanceTierClock struct {
+	FromMs int64 `json:"from_ms"`
+	ByMs   int64 `json:"by_ms"`
+	StepMs int64 `json:"step_ms"`
+}
+
+func (c *AdvanceTierClock) decide(im *Image, _ Env) (Decision, error) {
+	t := im.Tier
+	if t == nil || t.ClockMs != c.FromMs || c.ByMs < 1 || c.StepMs < 1 {
+		return Decision{}, nil
+	}
+	advanced := &TierClockAdvanced{ClockMs: t.ClockMs + min(c.ByMs, max(t.StepMs, 1)), StepMs: c.StepMs}
+	return Decision{Records: []Record{advanced}}, nil
+}
+
+// TierClockAdvanced is the new time of the store.
+type TierClockAdvanced struct {
+	ClockMs int64 `json:"clock_ms"`
+	StepMs  int64 `json:"step_ms"`
+}
+
+func (r *TierClockAdvanced) apply(d *draft) {
+	t := d.ownTier()
+	t.ClockMs, t.StepMs = r.ClockMs, r.StepMs
+}
+
+// EndPurge says that nothing is left under a prefix of Tier.Purges.
+type EndPurge struct {
+	Prefix string `json:"prefix"`
+}
+
+func (c *EndPurge) decide(im *Image, _ Env) (Decision, error) {
+	if im.Tier == nil || !slices.Contains(im.Tier.Purges, c.Prefix) {
+		return Decision{}, nil
+	}
+	return Decision{Records: []Record{&PurgeEnded{Prefix: c.Prefix}}}, nil
+}
+
+// PurgeEnded takes a prefix off Tier.Purges.
+type PurgeEnded struct {
+	Prefix string `json:"prefix"`
+}
+
+func (r *PurgeEnded) apply(d *draft) {
+	t := d.ownTier()
+	t.Purges = slices.DeleteFunc(slices.Clone(t.Purges), func(prefix string) bool { return prefix == r.Prefix })
+	if len(t.Purges) == 0 {
+		t.Purges = nil
+	}
+}

@@ -1,0 +1,138 @@
+package metadata
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// The settings of tiered storage.
+const (
+	KeyRemoteStorage       = "remote.storage.enable"
+	KeyLocalRetentionMs    = "local.retention.ms"
+	KeyLocalRetentionBytes = "local.retention.bytes"
+	keyCopyDisable         = "remote.log.copy.disable"
+	keyDeleteOnDisable     = "remote.log.delete.on.disable"
+	keyCopyLagMs           = "remote.copy.lag.ms"
+	keyCopyLagBytes        = "remote.copy.lag.bytes"
+	// BrokerRemoteStorage is the KeyRemoteStorage of topics that are created without one.
+	BrokerRemoteStorage = "log.remote.storage.enable"
+)
+
+// asRetention is the value of a local retention that is the topic's whole retention.
+const asRetention = -2
+
+// Tiered reports whether the topic's records go to the remote store.
+func (t *Topic) Tiered() bool { return t.Config[KeyRemoteStorage] == "true" }
+
+// Tiering is what the settings of a tiered topic ask for. A negative number is no bound.
+type Tiering struct {
+	// LocalMs and LocalBytes are how much a replica keeps of what is in the store.
+	LocalMs, LocalBytes int64
+	// A record is uploaded once it is LagMs old, or LagBytes have followed it.
+	LagMs, LagBytes int64
+	// IsPaused stops uploads.
+	IsPaused bool
+}
+
+// Tiering is nil for topics that are not tiered.
+func (t *Topic) Tiering() *Tiering {
+	if !t.Tiered() {
+		return nil
+	}
+	or := func(name string, marker, instead int64) int64 {
+		if n := t.number(name); n != marker {
+			return n
+		}
+		return instead
+	}
+	out := &Tiering{
+		LocalMs:    or(KeyLocalRetentionMs, asRetention, t.RetentionMs()),
+		LocalBytes: or(KeyLocalRetentionBytes, asRetention, t.RetentionBytes()),
+		IsPaused:   t.Config[keyCopyDisable] == "true",
+	}
+	out.LagMs, out.LagBytes = or(keyCopyLagMs, -1, out.LocalMs), or(keyCopyLagBytes, -1, out.LocalBytes)
+	return out
+}
+
+// withDefaultTiering returns the settings of a new topic with the cluster's default. A topic takes it once, since
+// switching tiering off deletes records.
+func (im *Image) withDefaultTiering(config map[string]string) map[string]string {
+	_, hasOwn := config[KeyRemoteStorage]
+	if hasOwn || !im.BrokerBool(model.NoNode, BrokerRemoteStorage, false) || (&Topic{Config: config}).Compacts() {
+		return config
+	}
+	out := map[string]string{KeyRemoteStorage: "true"}
+	maps.Copy(out, config)
+	return out
+}
+
+// judgeTiering refuses the settings of a topic that was tiered before, or not.
+func (im *Image) judgeTiering(wasTiered bool, config map[string]string) error {
+	t := &Topic{Config: config, defaults: im.defaults}
+	switch {
+	case !t.Tiered() && wasTiered && config[keyDeleteOnDisable] != "true":
+		return refusal.New(refusal.InvalidConfig, KeyRemoteStorage,
+			"switching tiered storage off deletes the records that are in the remote store",
+			fmt.Sprintf("set %s=true with it to accept that, or keep it on and stop uploads with %s=true",
+				keyDeleteOnDisable, keyCopyDisable))
+	case !t.Tiered():
+		return nil
+	case t.Compacts():
+		return refusal.New(refusal.InvalidConfig, KeyRemoteStorage, "a compacted topic cannot be tiered",
+			fmt.Sprintf("use %s=delete, or %s=false", KeyCleanup, KeyRemoteStorage))
+	}
+	if err := t.judgeLocalRetention(KeyLocalRetentionMs, KeyRetentionMs, keyCopyLagMs); err != nil {
+		return err
+	}
+	if err := t.judgeLocalRetention(KeyLocalRetentionBytes, KeyRetentionBytes, keyCopyLagBytes); err != nil || wasTiered {
+		return err
+	}
+	return im.judgeStore(KeyRemoteStorage)
+}
+
+// judgeLocalRetention compares the topic's own local retention, in one unit, with its retention and its lag.
+func (t *Topic) judgeLocalRetention(local, whole, lag string) error {
+	_, isOwn := t.Config[local]
+	kept := t.bound(local)
+	if t.number(local) == asRetention {
+		kept = t.bound(whole)
+	}
+	switch {
+	case isOwn && kept > t.bound(whole):
+		return refusal.New(refusal.InvalidConfig, local,
+			fmt.Sprintf("%s is %d, which keeps more than %s with %d", local, t.number(local), whole, t.number(whole)),
+			"lower it, or use -2 for the same")
+	case t.Config[keyCopyDisable] == "true" && kept < t.bound(whole):
+		return refusal.New(refusal.InvalidConfig, local,
+			fmt.Sprintf("%s is %d, but with %s=true new records stay on the disks for all of %s",
+				local, t.number(local), keyCopyDisable, whole), "set it to -2")
+	case t.number(lag) > kept:
+		return refusal.New(refusal.InvalidConfig, lag,
+			fmt.Sprintf("%s is %d, which is more than the local retention of %d", lag, t.number(lag), kept),
+			"lower it, or use -1 for the same")
+	}
+	return nil
+}
+
+// judgeStore refuses a setting that needs the store, unless the cluster has one. The first use needs every live node
+// to have reached it.
+func (im *Image) judgeStore(setting string) error {
+	if err := im.Needs(Level3, "tiered storage"); err != nil {
+		return err
+	}
+	if im.Tier == nil {
+		return refusal.New(refusal.InvalidConfig, setting, setting+" is true, but the cluster has no remote store",
+			"start the brokers with --remote-store DIRECTORY or --remote-store s3://BUCKET/PREFIX")
+	}
+	for _, n := range im.SortedNodes() {
+		if !im.Tier.IsUsed() && !n.Fenced && !model.HasNode(im.Tier.Nodes, n.ID) {
+			return refusal.New(refusal.InvalidConfig, setting,
+				fmt.Sprintf("broker %d has not reached the remote store %s", n.ID, im.Tier.Location),
+				"see `cluster health` for the cause, and try again")
+		}
+	}
+	return nil
+}

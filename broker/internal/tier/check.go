@@ -1,0 +1,173 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/segment"
+)
+
+// Checked is what was found of the records in [From, To).
+type Checked struct {
+	From, To model.Offset
+	// More reports that the head goes on behind To.
+	More   bool
+	Bytes  int64
+	Chunks int
+	Faults []Fault
+}
+
+// Fault is an object that is missing or damaged, with the offsets that cannot be read for it.
+type Fault struct {
+	From, To        model.Offset
+	Object, Message string
+}
+
+// Check says how far to look.
+type Check struct {
+	From model.Offset
+	// IsDeep reads the chunks, about BytesMax of them. Otherwise one listing is compared with all of the manifest.
+	IsDeep   bool
+	BytesMax int64
+	// Log is a replica to compare batches with, below Committed. It may be nil.
+	Log       *segment.Log
+	Committed model.Offset
+}
+
+// Check compares the store with a head. An error means that it could not find out.
+func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
+	from := max(c.From, p.Head.Start)
+	out := Checked{From: from, To: from}
+	if from >= p.Head.End {
+		return out, nil
+	}
+	look := func(chunk entry) error { return s.checkChunk(ctx, p.Prefix+chunk.Name, chunk, c) }
+	if !c.IsDeep {
+		var err error
+		if look, err = s.checkByListing(ctx, p); err != nil {
+			return Checked{}, err
+		}
+	}
+	err := s.checkEach(ctx, p, &out, func(chunk entry) error {
+		if out.More = c.IsDeep && out.Chunks > 0 && out.Bytes >= c.BytesMax; out.More {
+			return errStop
+		}
+		return look(chunk)
+	})
+	if err == nil && len(out.Faults) > 0 {
+		err = s.confirm(ctx)
+	}
+	if err != nil && !errors.Is(err, errStop) {
+		return Checked{}, err
+	}
+	return out, nil
+}
+
+// checkEach looks at the chunks from out.To on. It reads the manifest and its pages from the store, not the cache.
+func (s *Store) checkEach(ctx context.Context, p Place, out *Checked, look func(entry) error) error {
+	var visit func(e entry, isList bool) error
+	visit = func(e entry, isList bool) (err error) {
+		switch {
+		case e.End <= out.To:
+			return nil
+		case isList:
+			err = s.visitList(ctx, p.Prefix+e.Name, visit)
+			if err == nil && out.To < e.End {
+				err = damaged(p.Prefix+e.Name, "it lists no chunk with these offsets")
+			}
+		case e.Start > out.To:
+			err = damaged(p.Prefix+e.Name, fmt.Sprintf("it begins at offset %d, expected %d", e.Start, out.To))
+		default:
+			if err = look(e); err == nil {
+				out.Bytes, out.Chunks = out.Bytes+e.Bytes, out.Chunks+1
+			}
+		}
+		if errors.Is(err, ErrDamaged) {
+			out.Faults, err = append(out.Faults, Fault{out.To, e.End, p.Prefix + e.Name, err.Error()}), nil
+		}
+		if err == nil {
+			out.To = e.End
+		}
+		return err
+	}
+	return visit(entry{Name: p.Head.Manifest, End: p.Head.End}, true)
+}
+
+func (s *Store) visitList(ctx context.Context, name string, visit func(e entry, isList bool) error) error {
+	b, err := s.get(ctx, name)
+	if err != nil {
+		return err
+	}
+	m, err := decodeManifest(name, b)
+	for i := 0; err == nil && i < len(m.Pages); i++ {
+		err = visit(m.Pages[i], true)
+	}
+	for i := 0; err == nil && i < len(m.Chunks); i++ {
+		err = visit(m.Chunks[i], false)
+	}
+	return err
+}
+
+func (s *Store) checkByListing(ctx context.Context, p Place) (func(entry) error, error) {
+	objects, err := s.list(ctx, p.Prefix+chunks)
+	sizes := make(map[string]int64, len(objects))
+	for _, o := range objects {
+		sizes[o.Name] = o.Bytes
+	}
+	return func(chunk entry) error {
+		name, size := p.Prefix+chunk.Name, chunk.Bytes+chunk.FooterBytes
+		if sizes[name] == size {
+			return nil
+		}
+		_, err := s.getRange(ctx, name, size-1, 1) // A listing may lag behind.
+		return err
+	}, err
+}
+
+func (s *Store) checkChunk(ctx context.Context, name string, chunk entry, c Check) error {
+	data, err := s.getRange(ctx, name, 0, chunk.Bytes+chunk.FooterBytes)
+	if err != nil {
+		return err
+	}
+	f, err := decodeFooter(name, data[chunk.Bytes:], chunk)
+	if err != nil {
+		return err
+	}
+	next := chunk.Start
+	for _, k := range f.blocks {
+		batches := data[k.At : k.At+int64(k.Size)]
+		if err := k.check(name, batches); err != nil {
+			return err
+		}
+		first := next
+		err := eachBatch(batches, func(h record.Header, _ int) bool {
+			if h.BaseOffset <= next {
+				next = h.NextOffset()
+			}
+			return next == h.NextOffset()
+		})
+		if err != nil || next != k.End {
+			return damaged(name, fmt.Sprintf("its batches have a gap at offset %d", next))
+		}
+		if c.differs(first, k.End, batches) {
+			return damaged(name, fmt.Sprintf("offsets %d to %d are not what the replica has", first, k.End-1))
+		}
+	}
+	return nil
+}
+
+// differs reports that the replica has other batches in [from, to). Logs that were compacted may differ in bytes.
+func (c Check) differs(from, to model.Offset, batches []byte) bool {
+	if c.Log == nil || to > c.Committed || c.Log.CleanTo() > 0 {
+		return false
+	}
+	own, err := c.Log.Read(from, len(batches), to, true)
+	if h, _, parsed := record.Parse(own); err != nil || parsed != nil || h.Gap() {
+		return false
+	}
+	return !bytes.HasPrefix(batches, own) // Its segments may end elsewhere.
+}

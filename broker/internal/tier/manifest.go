@@ -1,0 +1,186 @@
+package tier
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+)
+
+// entry is a chunk, or a page of chunks, with the offsets in [Start, End).
+type entry struct {
+	Name         string       `json:"name"` // after the partition's prefix
+	Start        model.Offset `json:"start"`
+	End          model.Offset `json:"end"`
+	Bytes        int64        `json:"bytes"` // of its batches
+	MaxTimestamp int64        `json:"max_timestamp"`
+	// AtMs is no earlier than the append of its last record, by metadata.Tier.ClockMs.
+	AtMs        int64  `json:"at_ms"`
+	FooterBytes int64  `json:"footer_bytes,omitempty"`
+	FooterCRC   uint32 `json:"footer_crc,omitempty"`
+}
+
+// manifest lists what the store has of a partition. A page has Chunks only. Neither changes once it is written.
+type manifest struct {
+	// Start and Epoch are as in the head that it was written for.
+	Start model.Offset      `json:"start,omitempty"`
+	Epoch model.LeaderEpoch `json:"epoch,omitempty"`
+	// The entry of the first page may begin later than the page does. The chunks before it are no longer listed.
+	Pages  []entry `json:"pages,omitempty"`
+	Chunks []entry `json:"chunks"`
+	// Fresh counts the last chunks whose AtMs is relative to that of the head, which only the commit gives.
+	Fresh int `json:"fresh,omitempty"`
+	// Producers is their state at the end, unless that is large.
+	Producers []byte `json:"producers,omitempty"`
+}
+
+const (
+	manifestMagic = "ISTM"
+	// pageChunks is how many chunks become a page, so that the manifest of a terabyte has about 100 KB.
+	pageChunks = 256
+	// manifestBytesGuess is what the cache sets aside for a manifest that it has not seen.
+	manifestBytesGuess = 32 << 10
+)
+
+// The folders of a partition.
+const (
+	chunks    = "c/"
+	pages     = "p/"
+	manifests = "m/"
+)
+
+// writer is who writes objects, and for which generation.
+type writer struct {
+	generation uint64
+	epoch      model.LeaderEpoch
+}
+
+func (w writer) name(folder string) string {
+	return fmt.Sprintf("%s%012d-%d-%s", folder, w.generation, w.epoch, strings.ToLower(rand.Text()[:16]))
+}
+
+// writerOf reads a name. False: it is not one of this package.
+func writerOf(name string) (w writer, isOurs bool) {
+	var random string
+	folder, rest, _ := strings.Cut(name, "/")
+	n, _ := fmt.Sscanf(rest, "%d-%d-%s", &w.generation, &w.epoch, &random)
+	return w, n == 3 && slices.Contains([]string{chunks, pages, manifests}, folder+"/")
+}
+
+func (m *manifest) encode() ([]byte, error) {
+	body, err := json.Marshal(m)
+	b := append([]byte(manifestMagic), body...)
+	return le.AppendUint32(b, record.CRC32C(0, b)), err
+}
+
+func decodeManifest(name string, b []byte) (*manifest, error) {
+	end := len(b) - 4
+	if end < len(manifestMagic) || record.CRC32C(0, b[:end]) != le.Uint32(b[end:]) {
+		return nil, damaged(name, "it has the wrong checksum")
+	}
+	m := &manifest{}
+	err := json.Unmarshal(b[len(manifestMagic):end], m)
+	if err != nil || string(b[:len(manifestMagic)]) != manifestMagic || m.Fresh < 0 || m.Fresh > len(m.Chunks) {
+		return nil, damaged(name, "it is no manifest that this build reads")
+	}
+	return m, nil
+}
+
+// sum makes one entry of several that follow each other.
+func sum(name string, entries []entry) entry {
+	out := entry{Name: name, MaxTimestamp: noTimestamp}
+	for i, e := range entries {
+		if i == 0 {
+			out.Start, out.AtMs = e.Start, e.AtMs
+		}
+		out.End, out.Bytes = e.End, out.Bytes+e.Bytes
+		out.MaxTimestamp, out.AtMs = max(out.MaxTimestamp, e.MaxTimestamp), max(out.AtMs, e.AtMs)
+	}
+	return out
+}
+
+func (m *manifest) whole() entry { return sum("", slices.Concat(m.Pages, m.Chunks)) }
+
+// after is the entries that have records from an offset on.
+func after(entries []entry, off model.Offset) []entry {
+	return entries[sort.Search(len(entries), func(i int) bool { return entries[i].End > off }):]
+}
+
+// manifest is a manifest or page, from the cache.
+func (s *Store) manifest(name string, r reader) (*manifest, error) {
+	value, err := s.indexes.use(key{name: name}, manifestBytesGuess, r, func(ctx context.Context) (any, int, error) {
+		b, err := s.get(ctx, name)
+		if err != nil {
+			return nil, 0, err
+		}
+		m, err := decodeManifest(name, b)
+		return m, len(b), err
+	})
+	m, _ := value.(*manifest)
+	return m, err
+}
+
+// await is manifest for those who can wait.
+func (s *Store) await(ctx context.Context, name string) (m *manifest, err error) {
+	err = Wait(ctx, func(wake chan<- struct{}) error {
+		m, err = s.manifest(name, reader{wake: wake})
+		return err
+	})
+	return m, err
+}
+
+// current is a copy of the head's manifest in which no time is relative. It is empty if the head has none.
+func (s *Store) current(ctx context.Context, p Place) (*manifest, error) {
+	if p.Head.Manifest == "" {
+		return &manifest{Epoch: model.NoEpoch}, nil
+	}
+	cached, err := s.await(ctx, p.Prefix+p.Head.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	m := *cached
+	m.Pages, m.Chunks = slices.Clone(m.Pages), slices.Clone(m.Chunks)
+	for ; m.Fresh > 0; m.Fresh-- {
+		m.Chunks[len(m.Chunks)-m.Fresh].AtMs += p.Head.AtMs
+	}
+	return &m, nil
+}
+
+// chunksOf is the listed chunks of a page.
+func (s *Store) chunksOf(ctx context.Context, p Place, page entry) ([]entry, error) {
+	m, err := s.await(ctx, p.Prefix+page.Name)
+	if err != nil {
+		return nil, err
+	}
+	return after(m.Chunks, page.Start), nil
+}
+
+// errStop ends a walk.
+var errStop = errors.New("stop")
+
+// walk gives the chunks of a manifest to look, in order, until that fails. It leaves out the pages that skip takes.
+func (s *Store) walk(ctx context.Context, p Place, m *manifest, skip func(page entry) bool, look func(entry) error) error {
+	visit := func(chunks []entry, err error) error {
+		for i := 0; i < len(chunks) && err == nil; i++ {
+			err = look(chunks[i])
+		}
+		return err
+	}
+	var err error
+	for i := 0; i < len(m.Pages) && err == nil; i++ {
+		if !skip(m.Pages[i]) {
+			err = visit(s.chunksOf(ctx, p, m.Pages[i]))
+		}
+	}
+	if err = visit(m.Chunks, err); errors.Is(err, errStop) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+package tier
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/objectstore"
+)
+
+// The first node that reaches a store writes a marker into it, and the metadata keeps the marker's token. A location
+// says too little: the same path may be another disk on each machine, or an empty mount point.
+
+const (
+	owners = "owner/"
+	// ownership stands among the operations for what the store's markers say.
+	ownership Operation = "ownership"
+)
+
+// ErrOtherStore means that the location does not have the cluster's marker.
+var ErrOtherStore = errors.New("it is not the store that the cluster uses")
+
+var errForeign = errors.New("it belongs to another cluster")
+
+// IsPermanent reports an error that trying again does not help with.
+func IsPermanent(err error) bool {
+	return errors.Is(err, ErrOtherStore) || errors.Is(err, errForeign) || objectstore.IsPermanent(err)
+}
+
+// Advice says what to do about an error.
+func Advice(err error) string {
+	switch {
+	case errors.Is(err, errForeign):
+		return "give this cluster a bucket, prefix or directory of its own"
+	case errors.Is(err, ErrOtherStore):
+		return "give all brokers the same --remote-store; a directory must be one that all of them have mounted"
+	case objectstore.Advice(err) != "":
+		return objectstore.Advice(err)
+	}
+	return "check that the store runs, and that the broker can reach it"
+}
+
+func markerName(cluster model.ClusterID, token string) string {
+	return owners + string(cluster) + "/" + token
+}
+
+// Claim writes a new marker, unless the store has one of another cluster.
+func (s *Store) Claim(ctx context.Context, cluster model.ClusterID) (token string, err error) {
+	if err := s.refuseForeign(ctx, cluster); err != nil {
+		return "", err
+	}
+	token = strings.ToLower(rand.Text())
+	return token, s.put(ctx, markerName(cluster, token), []byte("The remote store of an Ister cluster. Keep this.\n"))
+}
+
+// Disclaim deletes a marker that has not become the cluster's.
+func (s *Store) Disclaim(ctx context.Context, cluster model.ClusterID, token string) error {
+	return s.delete(ctx, markerName(cluster, token))
+}
+
+func (s *Store) refuseForeign(ctx context.Context, cluster model.ClusterID) error {
+	markers, err := s.list(ctx, owners)
+	for _, m := range markers {
+		if other, _, _ := strings.Cut(strings.TrimPrefix(m.Name, owners), "/"); other != string(cluster) {
+			err = fmt.Errorf("%w: got cluster %s, expected %s", errForeign, other, cluster)
+			s.note(ownership, err)
+			break
+		}
+	}
+	return err
+}
+
+// Reach makes sure that the store is the one with the token, and that every kind of request works. It sends those
+// kinds only that it has not seen work.
+func (s *Store) Reach(ctx context.Context, cluster model.ClusterID, token string) error {
+	marker := markerName(cluster, token)
+	isNew := s.knownMarker() != marker
+	if isNew || s.hasFailed(List) {
+		if err := s.refuseForeign(ctx, cluster); err != nil {
+			return err
+		}
+	}
+	if err := s.find(ctx, marker); err != nil {
+		return err
+	}
+	if isNew || s.hasFailed(Put) || s.hasFailed(Delete) {
+		probe := markerName(cluster, "probe")
+		if err := s.put(ctx, probe, []byte("probe\n")); err != nil {
+			return err
+		}
+		if err := s.delete(ctx, probe); err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.marker = marker
+	return nil
+}
+
+func (s *Store) knownMarker() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.marker
+}
+
+func (s *Store) find(ctx context.Context, marker string) error {
+	_, err := s.get(ctx, marker)
+	if errors.Is(err, ErrDamaged) {
+		err = fmt.Errorf("%w: it has no object %s", ErrOtherStore, marker)
+		s.note(ownership, err)
+	} else if err == nil {
+		s.note(ownership, nil)
+	}
+	return err
+}
+
+// confirm makes sure that the requests before it went to the cluster's store.
+func (s *Store) confirm(ctx context.Context) error {
+	marker := s.knownMarker()
+	if marker == "" {
+		return errors.New("the broker has not reached the remote store yet")
+	}
+	return s.find(ctx, marker)
+}

@@ -1,0 +1,196 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/objectstore"
+)
+
+// DefaultChunkBytes is the size at which a chunk is cut. It bounds what a new replica copies of a partition.
+const DefaultChunkBytes = 8 << 20
+
+// Operation is a kind of request to the store.
+type Operation string
+
+// The operations.
+const (
+	Put    Operation = "put"
+	Get    Operation = "get"
+	List   Operation = "list"
+	Delete Operation = "delete"
+)
+
+var deadlines = map[Operation]time.Duration{
+	Put: time.Minute, Get: 15 * time.Second, List: 5 * time.Minute, Delete: 15 * time.Second,
+}
+
+// Config describes a Store.
+type Config struct {
+	Objects  objectstore.Store
+	Location string
+	// ChunkBytes is DefaultChunkBytes if 0.
+	ChunkBytes int
+	// Memory is that of all clients, of which the cache takes a part.
+	Memory *budget.Budget
+	// OnRequest is told of each request and the bytes that it carried. It may be nil.
+	OnRequest func(op Operation, bytes int, err error)
+}
+
+// Store is one node's access to the remote store. Its methods may be called from many goroutines.
+type Store struct {
+	cfg    Config
+	memory *budget.Account
+	// Blocks have a cache of their own, or many readers would push out the footers by which they find theirs.
+	blocks, indexes *cache
+	uploads         chan struct{} // has a token for each chunk in memory
+
+	mu       sync.Mutex // guards the fields below
+	marker   string
+	failures map[Operation]error // of the latest request of each kind
+	since    time.Time           // when the first of them failed
+}
+
+// The caches take so many parts of the memory for clients, and blockBytesMax at most.
+const (
+	blockPart, indexPart = 4, 32
+	blockBytesMax        = 128 << 20
+)
+
+// Open sends no request. Loads of the cache end with ctx.
+func Open(ctx context.Context, cfg Config) *Store {
+	if cfg.ChunkBytes <= 0 {
+		cfg.ChunkBytes = DefaultChunkBytes
+	}
+	memory := cfg.Memory.Open(func() {}) // It never waits for a client, and so is never closed.
+	return &Store{
+		cfg: cfg, memory: memory, uploads: make(chan struct{}, uploadsMax), failures: map[Operation]error{},
+		blocks:  newCache(ctx, memory, int(min(cfg.Memory.Limit()/blockPart, blockBytesMax))),
+		indexes: newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
+	}
+}
+
+// Close waits for the loads of the cache, after the context of Open has ended.
+func (s *Store) Close() {
+	s.blocks.close()
+	s.indexes.close()
+	s.memory.Close()
+}
+
+// Tidy frees what no reader has come for. It is to be called a few times a second, and returns the bytes in use.
+func (s *Store) Tidy(now time.Time) int { return s.blocks.tidy(now) + s.indexes.tidy(now) }
+
+// Place is a partition in the store, by one image.
+type Place struct {
+	Prefix string
+	Head   *metadata.Head
+}
+
+// ErrDamaged is wrapped by the error for an object that is missing, or is not what was written.
+var ErrDamaged = errors.New("the object is missing or damaged")
+
+func damaged(name, how string) error { return fmt.Errorf("%s: %w: %s", name, ErrDamaged, how) }
+
+// Status is how the store has answered of late.
+type Status struct {
+	Location string
+	// IsReached reports that the latest request of each kind has worked.
+	IsReached       bool
+	Problem, Advice string
+	// IsPermanent reports a problem that trying again does not help with.
+	IsPermanent bool
+	FailingFor  time.Duration
+}
+
+// Status describes the store.
+func (s *Store) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, op := range []Operation{ownership, Get, Put, List, Delete} {
+		if err := s.failures[op]; err != nil {
+			return Status{
+				Location: s.cfg.Location, Problem: err.Error(), Advice: Advice(err), IsPermanent: IsPermanent(err),
+				FailingFor: time.Since(s.since),
+			}
+		}
+	}
+	if s.marker == "" {
+		return Status{Location: s.cfg.Location, Problem: "the broker has not reached it yet", Advice: "wait"}
+	}
+	return Status{Location: s.cfg.Location, IsReached: true}
+}
+
+func (s *Store) note(op Operation, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.failures) == 0 {
+		s.since = time.Now()
+	}
+	if s.failures[op] = err; err == nil {
+		delete(s.failures, op)
+	}
+}
+
+func (s *Store) hasFailed(op Operation) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failures[op] != nil
+}
+
+// request sends one request about an object.
+func (s *Store) request(ctx context.Context, op Operation, name string, send func(context.Context) (int, error)) error {
+	limited, cancel := context.WithTimeout(ctx, deadlines[op])
+	defer cancel()
+	n, err := send(limited)
+	if errors.Is(ctx.Err(), context.Canceled) && err != nil {
+		return err // That says nothing of the store.
+	}
+	failure := err
+	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrTooShort) {
+		failure, err = nil, damaged(name, err.Error())
+	}
+	s.note(op, failure)
+	if s.cfg.OnRequest != nil {
+		s.cfg.OnRequest(op, n, failure)
+	}
+	return err
+}
+
+func (s *Store) put(ctx context.Context, name string, data []byte) error {
+	return s.request(ctx, Put, name, func(ctx context.Context) (int, error) {
+		return len(data), s.cfg.Objects.Put(ctx, name, data)
+	})
+}
+
+func (s *Store) get(ctx context.Context, name string) (data []byte, err error) {
+	err = s.request(ctx, Get, name, func(ctx context.Context) (int, error) {
+		data, err = s.cfg.Objects.Get(ctx, name, nil)
+		return len(data), err
+	})
+	return data, err
+}
+
+func (s *Store) getRange(ctx context.Context, name string, at, size int64) (data []byte, err error) {
+	err = s.request(ctx, Get, name, func(ctx context.Context) (int, error) {
+		data, err = s.cfg.Objects.GetRange(ctx, name, at, size)
+		return len(data), err
+	})
+	return data, err
+}
+
+func (s *Store) list(ctx context.Context, prefix string) (objects []objectstore.Object, err error) {
+	err = s.request(ctx, List, prefix, func(ctx context.Context) (int, error) {
+		objects, err = s.cfg.Objects.List(ctx, prefix)
+		return 0, err
+	})
+	return objects, err
+}
+
+func (s *Store) delete(ctx context.Context, name string) error {
+	return s.request(ctx, Delete, name, func(ctx context.Context) (int, error) { return 0, s.cfg.Objects.Delete(ctx, name) })
+}

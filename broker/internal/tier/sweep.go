@@ -1,0 +1,143 @@
+package tier
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+const deletesAtOnce = 8
+
+// Delete deletes objects, manifests first, so that one which is found has its chunks. It stops at an error.
+func (s *Store) Delete(ctx context.Context, names []string) error {
+	for _, isManifest := range []bool{true, false} {
+		var group errgroup.Group
+		group.SetLimit(deletesAtOnce)
+		failed, fail := context.WithCancel(ctx)
+		for _, name := range names {
+			if strings.HasSuffix(path.Dir(name)+"/", "/"+manifests) != isManifest || failed.Err() != nil {
+				continue
+			}
+			group.Go(func() error {
+				err := s.delete(ctx, name)
+				if err != nil {
+					fail()
+				}
+				return err
+			})
+		}
+		err := group.Wait()
+		if fail(); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// Sweep deletes the objects of a partition that no head can list any more. The caller leads it in an epoch, and has
+// the head from an image that says so. False: some objects may yet come to be listed, and were kept.
+func (s *Store) Sweep(ctx context.Context, p Place, epoch model.LeaderEpoch) (isDone bool, err error) {
+	objects, err := s.list(ctx, p.Prefix)
+	if err != nil {
+		return false, err
+	}
+	m, err := s.current(ctx, p)
+	if err != nil {
+		return false, err
+	}
+	isListed := map[string]bool{p.Head.Manifest: true}
+	err = s.walk(ctx, p, m,
+		func(page entry) bool { isListed[page.Name] = true; return false },
+		func(chunk entry) error { isListed[chunk.Name] = true; return nil })
+	if err != nil {
+		return false, err
+	}
+	var garbage []string
+	isDone = true
+	for _, o := range objects {
+		name := strings.TrimPrefix(o.Name, p.Prefix)
+		switch w, isOurs := writerOf(name); {
+		case !isOurs || isListed[name]:
+		case w.generation <= p.Head.Generation || w.epoch < epoch:
+			garbage = append(garbage, o.Name)
+		default:
+			isDone = false
+		}
+	}
+	return isDone, s.Delete(ctx, garbage)
+}
+
+// Purge deletes everything under a prefix. It reports whether there was nothing.
+func (s *Store) Purge(ctx context.Context, prefix string) (wasEmpty bool, err error) {
+	objects, err := s.list(ctx, prefix)
+	if err != nil {
+		return false, err
+	}
+	var names, folders []string
+	for _, o := range objects {
+		names = append(names, o.Name)
+		for dir := path.Dir(o.Name); strings.HasPrefix(dir+"/", prefix); dir = path.Dir(dir) {
+			folders = append(folders, dir)
+		}
+	}
+	if err := s.Delete(ctx, names); err != nil {
+		return false, err
+	}
+	slices.Sort(folders)
+	for _, dir := range slices.Backward(slices.Compact(folders)) {
+		limited, cancel := context.WithTimeout(ctx, deadlines[Delete])
+		_ = s.cfg.Objects.Delete(limited, dir) // An empty folder that stays does no harm.
+		cancel()
+	}
+	return len(objects) == 0, s.confirm(ctx)
+}
+
+// Newest finds the head of the newest manifest in the store, which is the given one unless the metadata has lost
+// changes. A manifest that was never committed will do as well, since it has committed records only.
+func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
+	objects, err := s.list(ctx, p.Prefix+manifests)
+	if err != nil {
+		return metadata.Head{}, err
+	}
+	var rivals []string
+	generation := p.Head.Generation + 1
+	for _, o := range objects {
+		name := strings.TrimPrefix(o.Name, p.Prefix)
+		switch w, isOurs := writerOf(name); {
+		case isOurs && w.generation > generation:
+			rivals, generation = []string{name}, w.generation
+		case isOurs && w.generation == generation:
+			rivals = append(rivals, name)
+		}
+	}
+	// Any of the rivals may be the one that was committed. Replicas may then have deleted up to its end, and a sweep
+	// what lies before its start.
+	best, start := *p.Head, p.Head.Start
+	for _, name := range rivals {
+		m, err := s.await(ctx, p.Prefix+name)
+		if err != nil {
+			return metadata.Head{}, err
+		}
+		head := m.head(name, generation)
+		if start = max(start, head.Start); head.End >= best.End {
+			best = head
+		}
+	}
+	best.Start = min(start, best.End)
+	return best, s.confirm(ctx)
+}
+
+// Producers is their state at the end of a head, for segment.Log.ResetTo.
+func (s *Store) Producers(ctx context.Context, p Place) ([]byte, error) {
+	m, err := s.current(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return m.Producers, nil
+}

@@ -1,0 +1,230 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/segment"
+)
+
+const (
+	// uploadsMax bounds the chunks that a node uploads at a time, and so their memory.
+	uploadsMax = 4
+	// chunksPerRound bounds the chunks of one manifest, so that a long backlog frees the disk as it goes.
+	chunksPerRound = 16
+	blocksPerChunk = 8
+	// producersBytesMax bounds the state of producers in a manifest: about 2,000 of them.
+	producersBytesMax = 256 << 10
+)
+
+// ErrLog is wrapped by the error for a log that could not be read.
+var ErrLog = errors.New("read the log for an upload")
+
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Source is the log of a leader.
+type Source struct {
+	Log   *segment.Log
+	Epoch model.LeaderEpoch
+	// UpTo is an offset below which all records are committed, and so are the markers of their transactions.
+	UpTo model.Offset
+	// Producers gives segment.Log.ProducersBefore.
+	Producers func(model.Offset) []byte
+}
+
+// Change is a manifest that is in the store, and does not count yet.
+type Change struct {
+	Head metadata.Head
+	// Garbage names the objects that nothing lists once Head is committed.
+	Garbage []string
+}
+
+// IsDue reports whether a chunk is to be cut at an offset: a whole one is there, or the rest of a closed segment.
+func (s *Store) IsDue(log *segment.Log, from, upTo model.Offset) bool {
+	end, isClosed := log.SegmentEnd(from)
+	return from < upTo && (isClosed && end <= upTo || log.BytesBetween(from, min(end, upTo)) >= int64(s.cfg.ChunkBytes))
+}
+
+// Extend uploads the chunks that are due, and writes a manifest with those and without the chunks below the head's
+// start. The change is nil if there is nothing to do. It may come with an error: then it ends before the first chunk
+// that failed.
+func (s *Store) Extend(ctx context.Context, p Place, src Source) (*Change, error) {
+	m, err := s.current(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	garbage, err := s.trim(ctx, p, m)
+	if err != nil {
+		return nil, err
+	}
+	w, cuts := writer{p.Head.Generation + 1, src.Epoch}, src.Log.Cuts()
+	added, epoch, failed := s.uploadChunks(ctx, p, src, w)
+	if len(added)+len(garbage) == 0 {
+		return nil, failed
+	}
+	if src.Log.Cuts() != cuts {
+		return nil, errors.New("the log was cut during an upload")
+	}
+	if len(m.Chunks) >= pageChunks {
+		page := sum(w.name(pages), m.Chunks)
+		if err := s.putManifest(ctx, p.Prefix+page.Name, &manifest{Chunks: m.Chunks}); err != nil {
+			return nil, err
+		}
+		m.Pages, m.Chunks = append(m.Pages, page), nil
+	}
+	m.Start, m.Chunks, m.Fresh = p.Head.Start, append(m.Chunks, added...), len(added)
+	if len(added) > 0 {
+		if m.Epoch, m.Producers = epoch, src.Producers(added[len(added)-1].End); len(m.Producers) > producersBytesMax {
+			m.Producers = nil
+		}
+	}
+	change := &Change{Head: m.head(w.name(manifests), w.generation), Garbage: garbage}
+	if p.Head.Manifest != "" {
+		change.Garbage = append(change.Garbage, p.Prefix+p.Head.Manifest)
+	}
+	if err := s.putManifest(ctx, p.Prefix+change.Head.Manifest, m); err != nil {
+		return nil, err
+	}
+	if err := s.confirm(ctx); err != nil {
+		return nil, err
+	}
+	return change, failed
+}
+
+func (m *manifest) head(name string, generation uint64) metadata.Head {
+	all := m.whole()
+	return metadata.Head{
+		Start: max(m.Start, all.Start), End: all.End, Epoch: m.Epoch, Bytes: all.Bytes, Generation: generation, Manifest: name,
+	}
+}
+
+func (s *Store) putManifest(ctx context.Context, name string, m *manifest) error {
+	b, err := m.encode()
+	if err == nil {
+		err = s.put(ctx, name, b)
+	}
+	if err == nil {
+		s.indexes.put(key{name: name}, m, len(b))
+	}
+	return err
+}
+
+// trim takes the chunks below the head's start off its manifest, and returns the objects that it lists no more.
+func (s *Store) trim(ctx context.Context, p Place, m *manifest) (garbage []string, err error) {
+	drop := func(entries []entry) []entry {
+		kept := after(entries, p.Head.Start)
+		for _, e := range entries[:len(entries)-len(kept)] {
+			garbage = append(garbage, p.Prefix+e.Name)
+		}
+		return kept
+	}
+	for i := 0; i < len(m.Pages) && m.Pages[i].Start < p.Head.Start; i++ {
+		listed, err := s.chunksOf(ctx, p, m.Pages[i])
+		if errors.Is(err, ErrDamaged) && m.Pages[i].End <= p.Head.Start {
+			continue // A sweep finds its chunks.
+		} else if err != nil {
+			return nil, err
+		}
+		if kept := drop(listed); len(kept) > 0 {
+			m.Pages[i] = sum(m.Pages[i].Name, kept)
+		}
+	}
+	m.Pages, m.Chunks = drop(m.Pages), drop(m.Chunks)
+	return garbage, nil
+}
+
+// upload is a chunk on its way.
+type upload struct {
+	entry entry
+	epoch model.LeaderEpoch
+	err   error
+}
+
+// uploadChunks returns the chunks before the first that failed, and the leader epoch of their last record.
+func (s *Store) uploadChunks(ctx context.Context, p Place, src Source, w writer) ([]entry, model.LeaderEpoch, error) {
+	var uploads []*upload
+	var running sync.WaitGroup
+	var hasFailed atomic.Bool
+	for from := p.Head.End; len(uploads) < chunksPerRound && !hasFailed.Load() && s.IsDue(src.Log, from, src.UpTo); {
+		s.uploads <- struct{}{}
+		buf, _ := buffers.Get().(*[]byte)
+		u := &upload{}
+		if uploads = append(uploads, u); s.readChunk(src, from, buf, u) != nil {
+			<-s.uploads
+			break
+		}
+		from, u.entry.Name = u.entry.End, w.name(chunks)
+		running.Go(func() {
+			defer func() { <-s.uploads }()
+			if u.err = s.put(ctx, p.Prefix+u.entry.Name, *buf); u.err != nil {
+				hasFailed.Store(true) // The store may still be reading the buffer.
+			} else {
+				buffers.Put(buf)
+			}
+		})
+	}
+	running.Wait()
+	var added []entry
+	epoch := model.NoEpoch
+	for i, u := range uploads {
+		if u.err != nil && (!plantHeadPastFailure || u.entry.Name == "" || i == len(uploads)-1) {
+			return added, epoch, u.err
+		}
+		added, epoch = append(added, u.entry), u.epoch
+	}
+	return added, epoch, nil
+}
+
+// readChunk makes the chunk that begins at an offset, in buf. It lies in one segment, and has that one's age.
+func (s *Store) readChunk(src Source, from model.Offset, buf *[]byte, u *upload) (err error) {
+	defer func() {
+		if err != nil {
+			u.err = fmt.Errorf("%w: %w", ErrLog, err)
+		}
+	}()
+	end, _ := src.Log.SegmentEnd(from)
+	end = min(end, src.UpTo)
+	blockBytes := s.cfg.ChunkBytes / blocksPerChunk
+	expected := int(min(src.Log.BytesBetween(from, end), int64(s.cfg.ChunkBytes))) + 2*blockBytes
+	c := newChunk(slices.Grow((*buf)[:0], expected), from)
+	for c.entry.End < end && len(c.data) < s.cfg.ChunkBytes {
+		// The batches are read into the room behind the chunk, and stay there unless the read began before them.
+		batches, err := src.Log.ReadInto(c.data[len(c.data):], c.entry.End, blockBytes, end, true)
+		if err == nil && len(batches) == 0 {
+			err = fmt.Errorf("no batch from offset %d on ends by %d", c.entry.End, end)
+		}
+		if err == nil {
+			u.epoch, err = c.add(batches)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	aborted, err := src.Log.Aborted(from, c.entry.End)
+	if err != nil {
+		return err
+	}
+	if start := src.Log.LogStart(); start > from { // Markers may be missing from the list.
+		return fmt.Errorf("the records below offset %d were deleted meanwhile", start)
+	}
+	for _, a := range aborted {
+		c.footer.aborted = append(c.footer.aborted, Aborted{a.Producer, a.First, a.Marker})
+	}
+	// What an empty or lost page cache would take from the log must not be in the store alone: the partition would
+	// wait for the store after a power cut.
+	if src.Log.Durable() < c.entry.End {
+		if err := src.Log.Sync(); err != nil {
+			return err
+		}
+	}
+	c.entry.AtMs = -src.Log.OriginAt(from).Age.Milliseconds()
+	err = c.seal()
+	*buf, u.entry = c.data, c.entry
+	return err
+}

@@ -21,6 +21,8 @@ type Load struct {
 	// down by one segment for each partition.
 	SegmentBytes int64
 	SegmentTime  time.Duration
+	// LocalRetention is how long the disks keep the records of a tiered load, at most Retention; 0: it is not tiered.
+	LocalRetention time.Duration
 }
 
 // Machine is one broker's.
@@ -45,6 +47,9 @@ const (
 	brokerOwnBytes = 128 << 20
 	// retentionRound is the time between two looks of a broker for segments to delete.
 	retentionRound = 30 * time.Second
+	// A remote store deletes chunks of up to chunkBytes as a whole, storeGrace after retention has passed them.
+	chunkBytes = 8 << 20
+	storeGrace = time.Minute
 
 	// BrokersMax is the largest cluster that a plan considers.
 	BrokersMax = 10_000
@@ -66,6 +71,11 @@ type Need struct {
 	Out float64 `json:"network_out_bytes_per_second"`
 	// Brokers is how many machines that takes.
 	Brokers int `json:"brokers"`
+	// StoreBytes is what the remote store holds of a tiered load at most. Upload goes there, and is a part of Out.
+	StoreBytes int64   `json:"store_bytes,omitempty"`
+	Upload     float64 `json:"upload_bytes_per_second,omitempty"`
+	// OutageSeconds is how long the fullest disk lasts while the store takes nothing.
+	OutageSeconds float64 `json:"store_outage_seconds,omitempty"`
 }
 
 // Limit is something that a number of brokers runs out of.
@@ -136,13 +146,42 @@ func (l Load) partitions(brokers int) float64 {
 // for each partition.
 func (l Load) disk(storedPerByte float64, brokers int) float64 {
 	stored := l.BytesPerSecond * storedPerByte
-	kept := stored * (l.Retention.Seconds() + retentionRound.Seconds())
+	kept := stored * (cmp.Or(l.LocalRetention, l.Retention).Seconds() + retentionRound.Seconds())
 	segment := min(float64(l.SegmentBytes)*l.partitions(brokers), stored*l.SegmentTime.Seconds())
 	return (kept + segment) * float64(l.Replicas)
 }
 
 func (l Load) in() float64  { return l.BytesPerSecond * float64(l.Replicas) }
-func (l Load) out() float64 { return l.BytesPerSecond * (l.Readers + float64(l.Replicas) - 1) }
+func (l Load) out() float64 { return l.BytesPerSecond*(l.Readers+float64(l.Replicas)-1) + l.upload() }
+
+// upload is what leaders send to the remote store: each record once, however many replicas it has.
+func (l Load) upload() float64 {
+	if l.LocalRetention == 0 {
+		return 0
+	}
+	return l.BytesPerSecond
+}
+
+// withStore adds what a tiered load needs of its remote store.
+func (l Load) withStore(n Need, m Machine, storedPerByte float64) Need {
+	if n.Upload = l.upload() * storedPerByte; n.Upload == 0 {
+		return n
+	}
+	kept := n.Upload * (l.Retention.Seconds() + (retentionRound + storeGrace).Seconds())
+	chunks := min(float64(min(chunkBytes, l.SegmentBytes))*float64(n.Partitions), n.Upload*l.SegmentTime.Seconds())
+	n.StoreBytes = int64(min(kept+chunks, math.MaxInt64/2))
+	share := l.fullestShare(n.Brokers)
+	free := float64(m.DiskBytes) - brokerOwnBytes - share*l.disk(storedPerByte, n.Brokers)
+	n.OutageSeconds = math.Floor(max(0, free) / (share * n.In))
+	return n
+}
+
+// fullestShare is the part of all replicas that the fullest broker holds. A replica cannot be divided, so with few
+// partitions that is more than the mean.
+func (l Load) fullestShare(brokers int) float64 {
+	replicas := l.partitions(brokers) * float64(l.Replicas)
+	return math.Ceil(replicas/float64(brokers)) / replicas
+}
 
 // need finds the smallest cluster in which no broker runs out of anything.
 func (l Load) need(m Machine, storedPerByte float64) Need {
@@ -150,23 +189,20 @@ func (l Load) need(m Machine, storedPerByte float64) Need {
 		if slices.ContainsFunc(resources, func(what string) bool { return l.used(what, m, storedPerByte, brokers) > 1 }) {
 			continue
 		}
-		return Need{
+		return l.withStore(Need{
 			Brokers:    brokers,
 			Partitions: int(l.partitions(brokers)),
 			DiskBytes:  int64(l.disk(storedPerByte, brokers)) + int64(brokers)*brokerOwnBytes,
 			In:         l.in() * storedPerByte,
 			Out:        l.out() * storedPerByte,
-		}
+		}, m, storedPerByte)
 	}
 	return Need{}
 }
 
-// used is the share of one thing that the fullest broker uses; not a number where it is not known. A replica cannot be
-// divided, so with few partitions the fullest broker has more than the mean.
+// used is the share of one thing that the fullest broker uses; not a number where it is not known.
 func (l Load) used(what string, m Machine, storedPerByte float64, brokers int) float64 {
-	replicas := l.partitions(brokers) * float64(l.Replicas)
-	held := math.Ceil(replicas / float64(brokers))
-	share := held / replicas
+	share := l.fullestShare(brokers)
 	switch what {
 	case "disk":
 		return share * l.disk(storedPerByte, brokers) / max(1, float64(m.DiskBytes)*diskShare-brokerOwnBytes)
@@ -176,7 +212,7 @@ func (l Load) used(what string, m Machine, storedPerByte float64, brokers int) f
 		}
 		return share * max(l.in(), l.out()) * storedPerByte / (m.NetworkBytesPerSecond * networkShare)
 	case "partitions":
-		return held / brokerPartitions
+		return math.Round(share*l.partitions(brokers)*float64(l.Replicas)) / brokerPartitions
 	}
 	return float64(l.Replicas) / float64(brokers)
 }

@@ -51,3 +51,24 @@ func TestPlans(t *testing.T) {
 		}
 	}
 }
+
+// 20 MiB a second are 1,728,000 MiB a day and 72,000 MiB an hour.
+func TestLocalRetentionSizesTheDisksAndRetentionTheStore(t *testing.T) {
+	const mb = 1 << 20
+	load := Load{
+		BytesPerSecond: 20 * mb, Readers: 2, Retention: 24 * time.Hour, LocalRetention: time.Hour, Replicas: 3,
+		SegmentBytes: 256 * mb, SegmentTime: 7 * 24 * time.Hour,
+	}
+	const onEach = 72_000 + 30*20 + 3*256 + 128 // with a round of retention, three segments and the broker's own
+	want := Need{
+		Brokers: 3, Partitions: 3, DiskBytes: 3 * onEach * mb, In: 60 * mb, Out: 100 * mb,
+		StoreBytes: (1_728_000 + 90*20 + 3*8) * mb, Upload: 20 * mb, OutageSeconds: 1500,
+	}
+	if got := Plan(load, Machine{DiskBytes: (onEach + 1500*20) * mb}, 1, 3).Now; got != want {
+		t.Errorf("got      %+v\nexpected %+v", got, want)
+	}
+	load.LocalRetention = 0
+	if got := Plan(load, Machine{DiskBytes: 1 << 50}, 1, 3).Now; got.StoreBytes != 0 || got.Out != 80*mb {
+		t.Errorf("without tiering: got %+v", got)
+	}
+}

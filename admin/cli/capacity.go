@@ -19,7 +19,7 @@ import (
 type capacityOptions struct {
 	rate, recordSize, disk, network, like string
 	records, growth, readers              float64
-	retention                             time.Duration
+	retention, localRetention             time.Duration
 	replicas, partitions, brokers         int
 }
 
@@ -58,6 +58,8 @@ Disks are planned to be full to 80 %, networks to half: the rest is for copies t
 	f.Float64Var(&o.records, "records", 0, "records written in a second, instead of --rate")
 	f.StringVar(&o.recordSize, "record-size", "", "bytes of one record (default: as measured; 1KB with --records)")
 	f.DurationVar(&o.retention, "retention", o.retention, "how long records are kept")
+	f.DurationVar(&o.localRetention, "local-retention", 0,
+		"plan a tiered topic, whose disks keep records this long (default: not tiered)")
 	f.IntVar(&o.replicas, "replicas", o.replicas, "copies of each record")
 	f.Float64Var(&o.readers, "readers", o.readers, "how often each record is read")
 	f.Float64Var(&o.growth, "growth", 0, "percent by which the load grows each month")
@@ -123,6 +125,7 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 	load := capacity.Load{
 		BytesPerSecond: float64(bytes["--rate"]), Readers: o.readers, Retention: o.retention, Replicas: o.replicas,
 		Partitions: o.partitions, GrowthPerMonth: o.growth / 100, RecordBytes: float64(bytes["--record-size"]),
+		LocalRetention: o.localRetention,
 	}
 	if o.rate == "" {
 		load.RecordBytes = cmp.Or(load.RecordBytes, humanize.KByte)
@@ -134,6 +137,9 @@ func (c *call) loadOf(o capacityOptions) (capacity.Load, capacity.Machine, error
 		return load, machine, c.wrong("--rate", "no load", "--rate 20MB, or --records 50000 --record-size 400B")
 	case o.retention <= 0:
 		return load, machine, c.wrong("--retention", o.retention.String(), "a time such as 72h")
+	case o.localRetention < 0 || o.localRetention > o.retention:
+		return load, machine, c.wrong("--local-retention", o.localRetention.String(),
+			fmt.Sprintf("a time of at most --retention, which is %v", o.retention))
 	}
 	for _, n := range []struct {
 		flag             string
@@ -178,6 +184,16 @@ func printCapacity(w io.Writer, a planned, load capacity.Load) {
 		t.row(n.when, strconv.Itoa(n.Need.Brokers), strconv.Itoa(n.Partitions), size(n.DiskBytes), size(int64(n.In))+"/s", size(int64(n.Out))+"/s")
 	}
 	t.print(w)
+	if load.LocalRetention > 0 && a.Now.Brokers > 0 {
+		store := newTable("", "IN THE STORE", "UPLOADS", "DISKS LAST WITHOUT THE STORE")
+		for _, n := range needs {
+			if n.Need.Brokers > 0 {
+				store.row(n.when, size(n.StoreBytes), size(int64(n.Upload))+"/s", outage(n.OutageSeconds))
+			}
+		}
+		fmt.Fprintln(w)
+		store.print(w)
+	}
 	if !allFit {
 		fmt.Fprintf(w, "\nNone: no cluster of up to %d such brokers is enough. Each partition has to fit on one broker.\n"+
 			"Plan with more --partitions, a larger --disk or --network, or a shorter --retention.\n", capacity.BrokersMax)
@@ -195,4 +211,17 @@ func printCapacity(w io.Writer, a planned, load capacity.Load) {
 		limits.row(l.What, fmt.Sprintf("%.0f %%", l.Used*100), enough)
 	}
 	limits.print(w)
+}
+
+// outage is a time in its largest unit that has at least two, rounded down.
+func outage(seconds float64) string {
+	for _, unit := range []struct {
+		name   string
+		length time.Duration
+	}{{"days", 24 * time.Hour}, {"hours", time.Hour}, {"minutes", time.Minute}} {
+		if n := math.Floor(seconds / unit.length.Seconds()); n >= 2 {
+			return fmt.Sprintf("%.0f %s", n, unit.name)
+		}
+	}
+	return fmt.Sprintf("%.0f s", seconds)
 }

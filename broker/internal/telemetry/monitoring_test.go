@@ -188,5 +188,13 @@ func alerts() []object {
 		rule("IsterTransactionHangs", "warning", "ister_transaction_oldest_seconds > 900", "5m", "A transaction on {{ $labels.instance }} has been open for more than 15 minutes; readers wait for it."),
 		rule("IsterStandbyBehind", "warning", "ister_standby_lag_seconds > 300", "5m",
 			"Standby topic {{ $labels.topic }} on {{ $labels.instance }} is more than five minutes behind its source."),
+		rule("IsterRemoteStoreDown", "critical", "ister_remote_store_up == 0", "5m",
+			"Requests of {{ $labels.instance }} to the remote store fail: old records cannot be read, and its disk fills."),
+		// Every partition has some bytes that wait for a full chunk, so only a share of the disk is a backlog.
+		rule("IsterRemoteUploadsBehind", "warning", "ister_remote_pending_bytes > 0.05 * ister_disk_capacity_bytes "+
+			"and delta(ister_remote_pending_bytes[15m]) > 0", "15m",
+			"{{ $value | humanize1024 }}B on {{ $labels.instance }} are not in the remote store, and the backlog grows."),
+		rule("IsterRemoteObjectsDamaged", "critical", "ister_remote_damaged_partition_count > 0", "0m",
+			"{{ $value }} partitions on {{ $labels.instance }} have a missing or damaged object in the remote store."),
 	}
 }

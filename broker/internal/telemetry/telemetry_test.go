@@ -69,6 +69,7 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetCluster(telemetry.Cluster{ID: "gone", IsController: true})
 	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
+	m.SetRemoteUp(true)
 	w := httptest.NewRecorder()
 	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	body, err := io.ReadAll(w.Result().Body)

@@ -106,3 +106,27 @@ groups:
           for: 5m
           labels:
             severity: warning
+        - alert: IsterRemoteStoreDown
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: 'Requests of {{ $labels.instance }} to the remote store fail: old records cannot be read, and its disk fills.'
+          expr: ister_remote_store_up == 0
+          for: 5m
+          labels:
+            severity: critical
+        - alert: IsterRemoteUploadsBehind
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: '{{ $value | humanize1024 }}B on {{ $labels.instance }} are not in the remote store, and the backlog grows.'
+          expr: ister_remote_pending_bytes > 0.05 * ister_disk_capacity_bytes and delta(ister_remote_pending_bytes[15m]) > 0
+          for: 15m
+          labels:
+            severity: warning
+        - alert: IsterRemoteObjectsDamaged
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: '{{ $value }} partitions on {{ $labels.instance }} have a missing or damaged object in the remote store.'
+          expr: ister_remote_damaged_partition_count > 0
+          for: 0m
+          labels:
+            severity: critical

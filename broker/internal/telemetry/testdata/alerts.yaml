@@ -117,3 +117,25 @@ tests:
           - {labels: '{alertname="IsterCertificateEnds"}', value: 1}
           - {labels: '{alertname="IsterTransactionHangs"}', value: 1}
           - {labels: '{alertname="IsterStandbyBehind"}', value: 1}
+
+  - name: the remote store fails one broker, is slow for one, has lost an object of one, and has a short outage
+    interval: 1m
+    input_series:
+      - {series: 'ister_node_ready{job="down"}', values: 1+0x40}
+      - {series: 'ister_remote_store_up{job="down"}', values: 1+0x20 0+0x19}
+      - {series: 'ister_remote_store_up{job="blip"}', values: 1+0x36 0+0x3}
+      - {series: 'ister_remote_pending_bytes{job="slow"}', values: 0+5x40}
+      - {series: 'ister_remote_pending_bytes{job="catching-up"}', values: 500-5x40}
+      - {series: 'ister_remote_pending_bytes{job="filling-chunks"}', values: 0+1x40}
+      - {series: 'ister_disk_capacity_bytes{job="slow"}', values: 1000+0x40}
+      - {series: 'ister_disk_capacity_bytes{job="catching-up"}', values: 1000+0x40}
+      - {series: 'ister_disk_capacity_bytes{job="filling-chunks"}', values: 1000+0x40}
+      - {series: 'ister_remote_damaged_partition_count{job="damaged"}', values: 0+0x39 1}
+      - {series: 'ister_remote_damaged_partition_count{job="slow"}', values: 0+0x40}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="IsterRemoteStoreDown",job="down"}', value: 1}
+          - {labels: '{alertname="IsterRemoteUploadsBehind",job="slow"}', value: 1}
+          - {labels: '{alertname="IsterRemoteObjectsDamaged",job="damaged"}', value: 1}

@@ -49,6 +49,9 @@ var sets = map[string]string{
 	"narrow network": `{networkPolicy: {clientsFrom: [{namespaceSelector: {matchLabels: {team: shop}}}], adminFrom: [{podSelector: {}}]}}`,
 	"placed": `{nodeSelector: {disk: nvme}, tolerations: [{key: broker, operator: Exists}], priorityClassName: high, podLabels: {team: shop},
 		podAnnotations: {a: b}, storage: {className: fast, size: 2Ti, deleteRetired: false}, image: {repository: registry.example.com/ister, tag: "9.9", pullSecrets: [{name: pull}]}}`,
+	"a bucket": `{remoteStore: {location: "s3://records/shop?endpoint=minio:9000&region=r", credentialsSecret: "2026",
+		caSecret: "true", serviceAccountAnnotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::1:role/ister"}}}`,
+	"a shared volume": `{remoteStore: {existingClaim: "no"}}`,
 	"closed by hand": `{logins: {enabled: false}, operator: {tokenSecret: operator-login},
 		waits: {restart: 30m, leave: 72h}}`,
 }

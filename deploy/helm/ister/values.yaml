@@ -36,6 +36,19 @@ storage:
   # The volume of a broker that was decommissioned is deleted. Never one that may hold the last copy of anything.
   deleteRetired: true
 
+# Tiered storage: where old records of topics with remote.storage.enable=true go. Set location or existingClaim. To
+# tier new topics by default, run `ister admin config set log.remote.storage.enable=true` afterwards.
+remoteStore:
+  location: ""                 # such as s3://BUCKET/PREFIX?region=eu-west-1, or ...?endpoint=HOST:PORT
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Brokers read it when they start.
+  credentialsSecret: ""
+  # Or a role for the brokers' ServiceAccount, such as {eks.amazonaws.com/role-arn: "arn:aws:iam::123:role/ister"}.
+  serviceAccountAnnotations: {}
+  # A Secret with the key ca.crt, if the service's certificate comes from a CA of your own.
+  caSecret: ""
+  # In place of a bucket: a ReadWriteMany PersistentVolumeClaim, which every broker mounts.
+  existingClaim: ""
+
 resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}

@@ -5,6 +5,9 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}-{{ $who }}
   labels: {{- include "ister.labels" $ | nindent 4 }}
+  {{- with and (eq $who "broker") (include "ister.strings" ($.Values.remoteStore).serviceAccountAnnotations) }}
+  annotations: {{- . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1

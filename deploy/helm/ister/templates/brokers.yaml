@@ -1,6 +1,12 @@
 {{- $name := include "ister.name" . }}
 {{- $host := include "ister.podHost" . }}
 {{- $external := .Values.external }}
+{{- $store := .Values.remoteStore | default dict }}
+{{- if and $store.location $store.existingClaim }}
+{{- fail "remoteStore: got both location and existingClaim, expected one of them" }}
+{{- else if and (not $store.location) (or $store.credentialsSecret $store.caSecret $store.serviceAccountAnnotations) }}
+{{- fail "remoteStore: got credentials or a CA without a bucket, expected location: s3://BUCKET/PREFIX" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -110,6 +116,9 @@ spec:
             {{- if (.Values.mqtt).enabled }}
             - {{ join "," .Values.mqtt.rules | required "mqtt.enabled needs mqtt.rules, such as sensors/#=readings" | replace "$" "$$" | print "--mqtt-rules=" | quote }}
             {{- end }}
+            {{- if or $store.location $store.existingClaim }}
+            - {{ $store.location | default "/remote/ister" | replace "$" "$$" | print "--remote-store=" | quote }}
+            {{- end }}
             - --advertised-broker-addr={{ $host }}:6650
             - --advertised-admin-addr={{ $host }}:50051
             - --advertised-raft-addr={{ $host }}:7650
@@ -126,6 +135,15 @@ spec:
             {{- fail "logins need TLS: set tls.enabled=true, or logins.enabled=false to serve everybody" }}
             {{- end }}
           env: {{- include "ister.podEnv" . | nindent 12 }}
+            {{- with $store.credentialsSecret }}
+            {{- range $key := list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ $key }}
+              valueFrom: {secretKeyRef: {name: {{ $store.credentialsSecret | quote }}, key: {{ $key }}}}
+            {{- end }}
+            {{- end }}
+            {{- if $store.caSecret }}
+            - {name: AWS_CA_BUNDLE, value: /run/ister-store/ca.crt}
+            {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
             - name: ISTER_{{ upper $key }}
@@ -178,12 +196,24 @@ spec:
             - {name: data, mountPath: /data}
             - {name: run, mountPath: /run/ister, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- if $store.caSecret }}
+            - {name: store-ca, mountPath: /run/ister-store, readOnly: true}
+            {{- end }}
+            {{- if $store.existingClaim }}
+            - {name: store, mountPath: /remote}
+            {{- end }}
             {{- if and $external.enabled $external.certificateSecret }}
             - {name: external-certificate, mountPath: /run/ister-external, readOnly: true}
             {{- end }}
       volumes:
         - {name: run, emptyDir: {medium: Memory}}
         - {name: tmp, emptyDir: {}}
+        {{- with $store.caSecret }}
+        - {name: store-ca, secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- end }}
+        {{- with $store.existingClaim }}
+        - {name: store, persistentVolumeClaim: {claimName: {{ . | quote }}}}
+        {{- end }}
         {{- include "ister.apiAccess" . | nindent 8 }}
         {{- if and $external.enabled $external.certificateSecret }}
         - {name: external-certificate, secret: {secretName: {{ $external.certificateSecret | quote }}, defaultMode: 0440}}

@@ -25,6 +25,8 @@ type Progress struct {
 const (
 	pollFirst = 50 * time.Millisecond
 	pollLast  = 500 * time.Millisecond
+	// pollPart is the part of the time so far by which the end of an operation may be seen late.
+	pollPart = 20
 	// lookFailuresFor is how long looks may fail in a row before the wait gives up.
 	lookFailuresFor = 30 * time.Second
 )
@@ -37,7 +39,6 @@ const (
 func (c *Client) WaitOperation(ctx context.Context, id uint64, progress func(Progress)) (*adminv1.Operation, error) {
 	var last *adminv1.Operation
 	started, lastGood := time.Now(), time.Now()
-	interval := pollFirst
 	for {
 		answer, err := c.Operations.GetOperation(ctx, &adminv1.GetOperationRequest{OperationId: id})
 		if ctx.Err() != nil {
@@ -57,10 +58,9 @@ func (c *Client) WaitOperation(ctx context.Context, id uint64, progress func(Pro
 		if err == nil && Ended(last.GetState()) {
 			return last, nil
 		}
-		if pauseErr := pause(ctx, interval); pauseErr != nil {
+		if pauseErr := pause(ctx, min(max(look.Elapsed/pollPart, pollFirst), pollLast)); pauseErr != nil {
 			return last, pauseErr
 		}
-		interval = min(interval*3/2, pollLast)
 	}
 }
 

@@ -158,6 +158,12 @@ lint: ## golangci-lint, and the linters of other languages, on the files that th
 chaos: ## kill -9 and restart random brokers under load, ROUNDS=20 times
 	go run ./cmd/scenario run kill-and-recover --param rounds=$(ROUNDS)
 
+.PHONY: elastic
+elastic: build ## scale with 50 MB and LARGE_MB=5000 retained, then with the store away for OUTAGE_S=60; STORES='directory s3' (needs rclone)
+	trap 'bin/scenario clean --all --runs-dir runs/elastic' EXIT; for store in $(or $(STORES),directory s3); do \
+	  bin/scenario run elastic-scaling --ister-bin bin/ister --runs-dir runs/elastic --param store=$$store \
+	    --param small_mb=50 --param large_mb=$(or $(LARGE_MB),5000) --param outage_s=$(or $(OUTAGE_S),60) || exit; done
+
 .PHONY: abuse
 abuse: ## attack brokers of its own as a stranger could; an honest client must not notice; ONLY=attacks
 	go run ./cmd/internal/abuse $(if $(ONLY),-only $(ONLY))

@@ -19,6 +19,7 @@ const (
 	AbilityAdmin    Ability = "admin"    // the cluster answers Ister's admin API
 	AbilityScale    Ability = "scale"    // brokers are pods, of which somebody else keeps the wanted number
 	AbilityGateways Ability = "gateways" // give brokers ports for the schema registry, HTTP and MQTT
+	AbilityStore    Ability = "store"    // give brokers a remote store on this machine
 	AbilityCutOff           = Ability(FaultCutOff)
 	AbilitySlow             = Ability(FaultSlow)
 	AbilityFillDisk         = Ability(FaultFillDisk)
@@ -42,6 +43,7 @@ var Abilities = []struct {
 	{AbilityAdmin, "ask the admin API"},
 	{AbilityScale, "change the wanted number of pods"},
 	{AbilityGateways, "give brokers ports for the schema registry, HTTP or MQTT"},
+	{AbilityStore, "give brokers a remote store"},
 	{AbilityCutOff, "cut a broker off from the others"},
 	{AbilitySlow, "slow the network between brokers down"},
 	{AbilityFillDisk, "fill a broker's disk"},
@@ -82,6 +84,9 @@ func StartsBrokers(name string, ability Ability) *Refused {
 	switch ability {
 	case AbilityAdd, AbilityStart, AbilityStop, AbilityKill, AbilityPause, AbilityAdmin:
 		return nil
+	case AbilityStore:
+		why := "its brokers do not share the files and the loopback address of this machine"
+		return &Refused{Setup: name, What: ability.What(), Why: why, Remedy: "use the setup process"}
 	}
 	return &Refused{Setup: name, What: ability.What(), Why: "it has no means to", Remedy: "use another setup"}
 }

@@ -123,7 +123,7 @@ func (b *broker) set(flag, value string) {
 func (Setup) Cannot(ability setups.Ability) *setups.Refused {
 	switch ability {
 	case setups.AbilityMistake, setups.AbilityUpgrade, setups.AbilityJoin, setups.AbilityWipe, setups.AbilityRacks,
-		setups.AbilityGateways:
+		setups.AbilityGateways, setups.AbilityStore:
 		return nil
 	}
 	return setups.StartsBrokers("process", ability)

@@ -117,6 +117,7 @@ type cluster struct {
 	racks             []string                                   // of the brokers in turn; none: no broker has one
 	flags             []string                                   // further arguments of every broker
 	gateways          setups.GatewayChoice
+	store             setups.RemoteStore
 
 	mu      sync.Mutex
 	brokers []*broker // guarded by mu
@@ -335,6 +336,9 @@ func (c *cluster) prepare() (*broker, error) {
 		return nil, fmt.Errorf("find ports for %s: %w", name, err)
 	}
 	b.args = slices.Concat(b.args, c.secure, c.flags)
+	if c.store.Location != "" {
+		b.args = append(b.args, "--remote-store", c.store.Location)
+	}
 	if place.AdvertisedKafka != "" {
 		b.args, b.Kafka = append(b.args, "--advertised-broker-addr", place.AdvertisedKafka), place.AdvertisedKafka
 	}
@@ -370,6 +374,7 @@ func (c *cluster) launch(b *broker) error {
 	cmd := exec.Command(b.path, b.args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, log, log
 	cmd.Env = environment(len(c.secure) > 0)
+	c.giveStore(cmd)
 	if b.place.Adjust != nil {
 		b.place.Adjust(cmd)
 	}

@@ -8,6 +8,7 @@
 //
 //	doc.go          this page
 //	load.go         Config, Load, sending
+//	fill.go         large records, as fast as they are acknowledged
 //	client.go       options of the Kafka clients
 //	driver.go       a producer and a reader in another language
 //	gateway.go      a producer that speaks another protocol

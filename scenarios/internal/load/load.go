@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,6 +106,9 @@ type Load struct {
 	// suspend has the sender wait until the channel that it gets is closed. That is resume, which is nil while it sends.
 	suspend chan chan struct{}
 	resume  chan struct{}
+	// fillers are the records of a Fill, and filled the bytes of all that the sender has taken.
+	fillers chan filler
+	filled  atomic.Int64
 
 	failOnce sync.Once
 	failed   chan struct{} // closed when a driver has ended by itself
@@ -130,6 +134,7 @@ func Start(ctx context.Context, config Config, recorder *history.Recorder) (*Loa
 		resumed:  make(chan struct{}, len(config.Holds)),
 		early:    make(chan chan struct{}),
 		suspend:  make(chan chan struct{}),
+		fillers:  make(chan filler),
 		failed:   make(chan struct{}),
 	}
 	producer, err := l.connect(ctx, config.Bootstrap)
@@ -260,6 +265,8 @@ func (l *Load) send(ctx context.Context) {
 				n++
 			}
 			close(done)
+		case f := <-l.fillers:
+			l.sendRecord(f)
 		case resume := <-l.suspend:
 			at := time.Now()
 			l.await(ctx, resume)
@@ -304,10 +311,13 @@ func (l *Load) await(ctx context.Context, goOn <-chan struct{}) {
 	}
 }
 
-func (l *Load) sendOne() {
+func (l *Load) sendOne() { l.sendRecord(filler{}) }
+
+// sendRecord sends the next record: a steady one when f is zero.
+func (l *Load) sendRecord(f filler) {
 	at, seq, size := l.turns.next()
 	topic := l.config.Topics[at]
-	p := newPayload(l.config, topic, l.keys[topic], seq, size)
+	p := newPayload(l.config, topic, l.keys[topic], seq, cmp.Or(f.size, size))
 	handle := l.recorder.BeginSend(history.Send{
 		Slot: history.Slot{Topic: topic, Partition: -1}, Load: l.config.ID, Producer: l.config.producerOf(p.key), UID: p.uid, Key: p.key, Seq: seq, CRC: p.crc, Idempotent: l.config.Only == "",
 	})
@@ -324,6 +334,9 @@ func (l *Load) sendOne() {
 		}
 		l.recorder.EndSend(handle, outcome, partition, r.Offset, -1, l.acker.of(slot), err)
 		l.pending.Add(-1)
+		if f.done != nil {
+			f.done(err)
+		}
 	})
 }
 

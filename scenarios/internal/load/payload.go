@@ -32,13 +32,15 @@ func newPayload(c Config, topic string, keys []string, seq int64, size int) payl
 	if seq < c.Large {
 		size = largeSize
 	}
-	p.value = append(append(make([]byte, 0, max(size, len(p.uid)+1)), p.uid...), '\n')
+	size = max(size, len(p.uid)+1)
+	p.value = append(append(make([]byte, 0, size+8), p.uid...), '\n')
 	for state := uint64(crc32.Checksum(p.value, castagnoli)) | 1; len(p.value) < size; {
 		state ^= state << 13 // xorshift64
 		state ^= state >> 7
 		state ^= state << 17
-		p.value = append(p.value, byte(state))
+		p.value = binary.LittleEndian.AppendUint64(p.value, state)
 	}
+	p.value = p.value[:size]
 	if c.Frame != nil {
 		p.value = c.Frame(topic, p.value)
 	}

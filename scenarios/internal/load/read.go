@@ -199,7 +199,7 @@ func (l *Load) markUnexpired(ctx context.Context, admin *kadm.Client, marks []hi
 	for i, m := range marks {
 		reached := map[string]int64{
 			"retention.ms":    (time.Since(l.began) + clockSlack).Milliseconds(),
-			"retention.bytes": m.HighWatermark*(size+recordOverhead) + l.config.Large*largeSize,
+			"retention.bytes": m.HighWatermark*(size+recordOverhead) + l.config.Large*largeSize + l.filled.Load(),
 		}
 		topic, _ := all.On(m.Topic, nil)
 		marks[i].Unexpired = !slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool {

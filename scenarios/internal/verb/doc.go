@@ -36,6 +36,10 @@
 //	kafka.go         topics and brokers of a cluster without the admin API
 //	hand.go          hand.run: a command of the cluster's own tools
 //	load.go          load.*: traffic, and its verdict
+//	fill.go          load.fill: much data, quickly
+//	store.go         store.start, store.stop: the remote store of tiered topics, and its outage
+//	tiers.go         store.status, store.wait, store.read: what is in that store, and what on disk
+//	copied.go        replicas.copied: what moves cost
 //	window.go        the time of a disturbance, and waiting until it can be measured
 //	login.go         the user as whom clients log in
 //	groups.go        groups.*: consumer groups that read a load

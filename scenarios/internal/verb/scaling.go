@@ -18,6 +18,7 @@ import (
 type joinInputs struct {
 	Brokers  int64  `json:"brokers" default:"1" min:"1" max:"9" doc:"how many brokers"`
 	Replaces string `json:"replaces" doc:"name of a dead broker whose place the new one takes, with its addresses and an empty disk; the step ends when the old one is removed"`
+	Share    bool   `json:"share" doc:"also wait until the rebalance that gives them their share has ended"`
 }
 
 type joinOutputs struct {
@@ -26,6 +27,7 @@ type joinOutputs struct {
 	Count      int64    `json:"count" doc:"how many"`
 	TookMS     float64  `json:"took_ms" doc:"from the first start until all are active, alive and ready"`
 	ReplacedMS float64  `json:"replaced_ms" doc:"until the broker that was replaced was removed; 0 without one"`
+	ShareMS    float64  `json:"share_ms" doc:"from the first start until they carry their share; 0 without share"`
 }
 
 type decommissionInputs struct {
@@ -112,7 +114,25 @@ func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
 		err = env.gone(ctx, nil, []int32{int32(how.ReplacesID)})
 		out.ReplacedMS = since(start)
 	}
+	if err == nil && in.Share {
+		err = env.inService(ctx, out.NodeIDs)
+		out.ShareMS = since(start)
+	}
 	return out, err
+}
+
+// inService waits as `ister admin brokers add --wait` does: until nodes have their share, and enough of them vote.
+func (e *Env) inService(ctx context.Context, ids []int64) error {
+	admin, err := e.Admin()
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if err := (ops.Cluster{Client: admin}).WaitInService(ctx, int32(id)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // activeBrokers waits until nodes are active and alive.

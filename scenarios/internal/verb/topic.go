@@ -28,15 +28,25 @@ type createInputs struct {
 
 	RetentionBytes int64 `json:"retention_bytes" default:"0" min:"0" doc:"bytes kept of each partition; 0: no bound"`
 	SegmentBytes   int64 `json:"segment_bytes" default:"0" min:"0" doc:"bytes at which a segment file is closed, since retention deletes whole ones; 0: the cluster's default"`
+	SegmentMS      int64 `json:"segment_ms" default:"0" min:"0" doc:"age at which it is closed; 0: the cluster's default"`
+
+	Tiered           bool  `json:"tiered" doc:"its records are uploaded to the remote store of store.start"`
+	LocalRetentionMS int64 `json:"local_retention_ms" default:"0" min:"0" doc:"how long those stay on disk; 0: as long as they are kept"`
 }
 
 // config is the settings that the inputs ask for, by name.
 func (in createInputs) config() map[string]string {
 	config := map[string]string{}
-	for name, value := range map[string]int64{"retention.bytes": in.RetentionBytes, "segment.bytes": in.SegmentBytes} {
+	for name, value := range map[string]int64{
+		"retention.bytes": in.RetentionBytes, "segment.bytes": in.SegmentBytes,
+		"segment.ms": in.SegmentMS, "local.retention.ms": in.LocalRetentionMS,
+	} {
 		if value > 0 {
 			config[name] = strconv.FormatInt(value, 10)
 		}
+	}
+	if in.Tiered {
+		config["remote.storage.enable"] = "true"
 	}
 	return config
 }
@@ -102,7 +112,9 @@ func init() {
 		name: "topic.create", risk: spec.Additive, doc: "Create topics.",
 		command: "for i in $(seq {count}); do ister admin topics create {name}$i --dispatch-strategy {dispatch}" +
 			"[ --partitions {partitions}][ --replication-factor {replication_factor}]" +
-			"[ --config retention.bytes={retention_bytes}][ --config segment.bytes={segment_bytes}]; done",
+			"[ --config retention.bytes={retention_bytes}][ --config segment.bytes={segment_bytes}]" +
+			"[ --config segment.ms={segment_ms}][ --config remote.storage.enable=true?tiered]" +
+			"[ --config local.retention.ms={local_retention_ms}]; done",
 		note: "count {count}",
 	}, topicCreate, nil)
 	define(meta{

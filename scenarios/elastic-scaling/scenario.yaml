@@ -1,0 +1,205 @@
+# yaml-language-server: $schema=../schema/scenario.v1.json
+# Adds and removes a broker with little and with much data in a remote store, and while that store is away.
+#
+# Adding is timed from the start of the new broker's process until the rebalance that gives it its share has ended.
+# Removing is timed from the request until the broker is out of the cluster and its process has ended.
+apiVersion: scenario/v1
+id: elastic-scaling
+title: Add and remove a broker in seconds, however much data is retained
+description: >-
+  Three brokers keep their topics in a remote store, under idempotent and transactional load. A fourth broker joins and
+  leaves with little data retained, with much, and while the store is away. It copies only what is not uploaded, so each
+  takes about the same time. Then every record is read from offset 0.
+risk: destructive
+setups: [process]
+deadline: 60m
+cluster: {brokers: 3}
+
+params:
+  store: {type: string, default: directory, enum: [directory, s3], doc: "a directory, or an S3 server that the run starts on loopback"}
+  small_mb: {type: int, default: 20, min: 10, max: 100000, doc: "megabytes retained at first"}
+  large_mb: {type: int, default: 200, min: 10, max: 100000, doc: "megabytes retained later; at least small_mb"}
+  outage_s: {type: int, default: 1, min: 1, max: 600, doc: "seconds that the store is away at least; --aspect large --aspect read has no outage"}
+  partitions: {type: int, default: 12, min: 4, max: 100, doc: "partitions of the topic that is filled"}
+  rate: {type: int, default: 200, min: 50, max: 2000, doc: "records of 100 bytes per second on that topic"}
+  time_max: {type: float, default: 5000, doc: "bound on adding and on removing a broker, ms"}
+  difference_max: {type: float, default: 1000, doc: "bound on the difference between the two sizes, ms; 20 % of time_max"}
+  gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
+
+setup:
+  - {id: store, title: Start the remote store, use: store.start, with: {kind: "${params.store}"}, timeout: 5m}
+  - {id: cluster, title: Start 3 brokers, use: cluster.start, otherwise: "all three must be up: see their logs"}
+  # Segments are closed after a second, so that a short run has records which are only in the store.
+  - id: orders
+    title: Create the topic that is filled
+    use: topic.create
+    with: {name: /default/orders, partitions: "${params.partitions}", tiered: true, segment_ms: 1000, local_retention_ms: 1}
+  - id: transfers
+    title: Create the topic of transfers
+    use: topic.create
+    with: {name: /default/transfers, partitions: 4, tiered: true, segment_ms: 1000, local_retention_ms: 3000}
+  - id: accounts
+    title: Create the topic of accounts
+    use: topic.create
+    with: {name: /default/accounts, partitions: 4, tiered: true, segment_ms: 1000, local_retention_ms: 1}
+  - id: load
+    title: Start writing orders
+    use: load.start
+    with: {id: orders, topics: "${orders.kafka_names}", rate: "${params.rate}", keys: "${params.partitions * 20}", consume: false}
+  - {id: source, title: Start writing transfers, use: load.start, with: {id: transfers, topics: "${transfers.kafka_names}", rate: 40, keys: 40}}
+  - id: bank
+    title: Have a group make them in transactions, of which some are aborted
+    use: transactions.start
+    with: {id: accounts, load: "${source.id}", into: "${accounts.kafka_name}", processors: 1}
+
+aspects:
+  - id: small
+    title: A broker joins and leaves with little data retained
+    steps:
+      - {id: fill_small, title: Write the small size, use: load.fill, with: {load: "${load.id}", mb: "${params.small_mb}"}, timeout: 20m}
+      - id: cold_small
+        title: Wait until it has left the brokers' disks
+        use: store.status
+        with: {topics: "${orders.kafka_names}"}
+        until: {path: local_bytes, op: "<", value: "${params.small_mb * 100000}", within: 5m}
+        timeout: 6m
+        otherwise: "`ister admin cluster health` says why the store takes no uploads"
+      - {id: warm, title: See transactions commit, use: transactions.wait, with: {id: "${bank.id}", more: 1}}
+      - {id: before_small, title: Count the bytes copied so far, use: replicas.copied}
+      - {id: add_small, title: Start a broker and wait until it carries its share, use: broker.join, with: {share: true}}
+      - {id: share_small, title: See which replicas it has, use: store.status, with: {topics: "${orders.kafka_names}"}}
+      - {id: leaders_small, title: See what it leads, use: brokers.balance}
+      - {id: between_small, title: Count what it copied, use: replicas.copied}
+      - {id: remove_small, title: Decommission it and wait until it is gone, use: cluster.decommission, with: {brokers: "${add_small.names}"}}
+      - {id: after_small, title: Count what the others copied, use: replicas.copied}
+      - {id: adding_small, title: Look at the load while it joined, use: load.during, with: {load: "${load.id}", step: add_small, settle: 0s}}
+      - {id: removing_small, title: Look at the load while it left, use: load.during, with: {load: "${load.id}", step: remove_small, settle: 0s}}
+    guards:
+      - {id: cold, title: partitions whose old records were only in the store, metric: cold_small.cold_partitions, op: "==", value: "${params.partitions}", detail: "${cold_small.local_bytes} bytes on all disks"}
+      - {id: share, title: replicas of the filled topic on the broker with the fewest, metric: share_small.min_replicas, op: ">=", value: "${params.partitions / 2}"}
+      - {id: leads, title: leaders of the broker with the fewest, metric: leaders_small.min_leaders, op: ">=", value: "${leaders_small.leaders / 5}", detail: "${leaders_small.vector}"}
+      - {id: tails, title: "bytes copied while it joined and left: only tails and new records", metric: after_small.bytes - before_small.bytes, op: "<", value: "${params.small_mb * 250000}"}
+    criteria:
+      - {id: add, title: "from the start of its process until it carries its share, ms", metric: add_small.share_ms, op: "<", value: "${params.time_max}", detail: "it served after ${add_small.took_ms} ms"}
+      - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", metric: remove_small.took_ms, op: "<", value: "${params.time_max}", detail: "${remove_small.replicas} replicas"}
+      - {id: gap_add, title: "longest produce gap while it joined, ms", metric: adding_small.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+      - {id: gap_remove, title: "longest produce gap while it left, ms", metric: removing_small.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+
+  - id: large
+    title: It takes the same time with much data retained
+    needs: [small]
+    steps:
+      - {id: fill_large, title: Write up to the large size, use: load.fill, with: {load: "${load.id}", mb: "${params.large_mb}"}, timeout: 20m}
+      - id: cold_large
+        title: Wait until it has left the brokers' disks
+        use: store.status
+        with: {topics: "${orders.kafka_names}"}
+        until: {path: local_bytes, op: "<", value: "${params.small_mb * 100000}", within: 20m}
+        timeout: 21m
+        otherwise: "`ister admin cluster health` says why the store takes no uploads"
+      - {id: before_large, title: Count the bytes copied so far, use: replicas.copied}
+      - {id: add_large, title: Start a broker and wait until it carries its share, use: broker.join, with: {share: true}}
+      - {id: share_large, title: See which replicas it has, use: store.status, with: {topics: "${orders.kafka_names}"}}
+      - {id: leaders_large, title: See what it leads, use: brokers.balance}
+      - {id: between_large, title: Count what it copied, use: replicas.copied}
+      - {id: remove_large, title: Decommission it and wait until it is gone, use: cluster.decommission, with: {brokers: "${add_large.names}"}}
+      - {id: after_large, title: Count what the others copied, use: replicas.copied}
+      - {id: adding_large, title: Look at the load while it joined, use: load.during, with: {load: "${load.id}", step: add_large, settle: 0s}}
+      - {id: removing_large, title: Look at the load while it left, use: load.during, with: {load: "${load.id}", step: remove_large, settle: 0s}}
+      - id: stored
+        title: Ask how much the store has
+        use: store.status
+        with: {topics: "${orders.kafka_names}"}
+        until: {path: stored_bytes, op: ">=", value: "${fill_large.bytes}"}
+    guards:
+      - {id: stored, title: megabytes in the store, metric: stored.stored_bytes / 1000000, op: ">=", value: "${params.large_mb}", detail: "${cold_large.local_bytes} bytes on all disks"}
+      - {id: share, title: replicas of the filled topic on the broker with the fewest, metric: share_large.min_replicas, op: ">=", value: "${params.partitions / 2}"}
+      - {id: leads, title: leaders of the broker with the fewest, metric: leaders_large.min_leaders, op: ">=", value: "${leaders_large.leaders / 5}", detail: "${leaders_large.vector}"}
+      - {id: tails, title: "bytes copied while it joined and left: within the bound of the small size", metric: after_large.bytes - before_large.bytes, op: "<", value: "${params.small_mb * 250000}"}
+    criteria:
+      - {id: add, title: "from the start of its process until it carries its share, ms", metric: add_large.share_ms, op: "<", value: "${params.time_max}", detail: "it served after ${add_large.took_ms} ms"}
+      - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", metric: remove_large.took_ms, op: "<", value: "${params.time_max}", detail: "${remove_large.replicas} replicas"}
+      - {id: add_slower, title: "adding: longer than with the small size, ms", metric: add_large.share_ms - add_small.share_ms, op: "<", value: "${params.difference_max}"}
+      - {id: add_faster, title: "adding: shorter, ms", metric: add_small.share_ms - add_large.share_ms, op: "<", value: "${params.difference_max}"}
+      - {id: remove_slower, title: "removing: longer than with the small size, ms", metric: remove_large.took_ms - remove_small.took_ms, op: "<", value: "${params.difference_max}"}
+      - {id: remove_faster, title: "removing: shorter, ms", metric: remove_small.took_ms - remove_large.took_ms, op: "<", value: "${params.difference_max}"}
+      - {id: gap_add, title: "longest produce gap while it joined, ms", metric: adding_large.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+      - {id: gap_remove, title: "longest produce gap while it left, ms", metric: removing_large.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+
+  - id: outage
+    title: Writing and scaling go on while the store is away
+    needs: [large]
+    steps:
+      - {id: away, title: Take the store away, use: store.stop}
+      - id: reader
+        title: Read the transfers from offset 0 with a consumer, which has to wait for the store
+        use: load.verify
+        with: {load: "${source.id}"}
+        timeout: 15m
+        meanwhile:
+          - {id: add_away, title: Start a broker and wait until it carries its share, use: broker.join, with: {share: true}}
+          - {id: share_away, title: See which replicas it has, use: store.status, with: {topics: "${orders.kafka_names}"}}
+          - {id: refused, title: Fetch the oldest records, use: store.read, with: {topics: ["${orders.kafka_name}", "${transfers.kafka_name}"]}}
+          - {id: writing, title: Write on for the time of the outage, use: load.wait, with: {load: "${load.id}", more: "${params.outage_s * params.rate}"}, timeout: 12m}
+          # It leaves last, when there is most to copy.
+          - {id: remove_away, title: Decommission it and wait until it is gone, use: cluster.decommission, with: {brokers: "${add_away.names}"}}
+          - {id: behind, title: See what waits for its upload, use: store.status, with: {topics: "${orders.kafka_names}"}}
+          - {id: back, title: Bring the store back, use: store.start}
+      - id: caught_up
+        title: Wait until the uploads have caught up
+        use: store.wait
+        with: {topics: ["${orders.kafka_name}", "${transfers.kafka_name}", "${accounts.kafka_name}"]}
+      - {id: served, title: Fetch the oldest records again, use: store.read, with: {topics: "${orders.kafka_names}"}, until: {path: retriable, op: "==", value: 0}}
+      - {id: writes, title: Look at the load during the outage, use: load.during, with: {load: "${load.id}", step: away, settle: 0s}}
+      - {id: commits, title: Look at the transactions during the outage, use: load.during, with: {load: "${bank.id}", step: away, settle: 0s}}
+    guards:
+      - {id: lasted, title: "the store was away, ms", metric: back.away_ms, op: ">=", value: "${params.outage_s * 1000}"}
+      - {id: pending, title: records that waited for their upload, metric: behind.pending, op: ">=", value: "${params.outage_s * params.rate}"}
+      - {id: refused, title: partitions that answered a cold read with a retriable error, metric: refused.retriable, op: ">", value: "${params.partitions}"}
+      - {id: share, title: replicas of the filled topic on the broker with the fewest, metric: share_away.min_replicas, op: ">=", value: "${params.partitions / 2}"}
+    criteria:
+      - {id: add, title: "from the start of its process until it carries its share, ms", metric: add_away.share_ms, op: "<", value: "${params.time_max}"}
+      - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", metric: remove_away.took_ms, op: "<", value: "${params.time_max}"}
+      - {id: errors, title: writes that failed, metric: writes.errors, op: "==", value: 0, detail: "${writes.acked} acknowledged"}
+      - {id: gap, title: "longest produce gap, ms", metric: writes.produce_gap_ms, op: "<", value: "${params.gap_max}"}
+      - {id: gap_commit, title: "longest time without a commit, ms", metric: commits.produce_gap_ms, op: "<", value: "${params.time_max}"}
+      - {id: wrong, title: cold reads with a gap or an error that is not retriable, metric: refused.wrong + served.wrong, op: "==", value: 0, detail: "${refused.first_wrong}${served.first_wrong}"}
+      - {id: reader, title: violations that the waiting consumer saw, metric: reader.violations, op: "==", value: 0, detail: "${reader.offsets} ${reader.first_violation}"}
+      - {id: caught_up, title: "until the uploads had caught up, ms", metric: caught_up.took_ms, op: "<", value: "${params.time_max * 2}", detail: "${caught_up.pending} records"}
+
+  - id: read
+    title: Every record is read from offset 0
+    needs: [large]
+    steps:
+      - {id: stop, title: Stop writing orders, use: load.stop, with: {load: "${load.id}"}}
+      - {id: stop_source, title: Stop writing transfers, use: load.stop, with: {load: "${source.id}"}}
+      - {id: made, title: Wait until all of them are made, use: transactions.wait, with: {id: "${bank.id}"}}
+      - id: cold_accounts
+        title: See that most accounts are only in the store
+        use: store.status
+        with: {topics: "${accounts.kafka_names}"}
+        until: {path: only_in_store * 2 - offsets, op: ">", value: 0}
+      - {id: verify_accounts, title: "Read the committed accounts, add them up and judge their history", use: transactions.verify, with: {id: "${bank.id}"}}
+      - {id: verify_source, title: Read the transfers and judge their history, use: load.verify, with: {load: "${source.id}"}}
+      - id: verify
+        title: Read the orders and judge their history
+        use: load.verify
+        with: {load: "${load.id}"}
+        timeout: 20m
+        otherwise: "keep the run's directory: a loss is a fault of the broker"
+      - id: starts
+        title: See where the partitions begin
+        use: store.status
+        with: {topics: ["${orders.kafka_name}", "${transfers.kafka_name}", "${accounts.kafka_name}"]}
+    guards:
+      - {id: filled, title: "records read, the large ones included", metric: verify.in_log, op: ">", value: "${params.large_mb * 5}"}
+      - {id: some, title: transactions were aborted, metric: verify_accounts.aborted, op: ">=", value: 1, detail: "${verify_accounts.transactions} were committed"}
+    criteria:
+      - {id: from_zero, title: sum of the earliest offsets, metric: starts.earliest, op: "==", value: 0}
+      - {id: lost, title: acknowledged records lost, metric: verify.acked_missing + verify_source.acked_missing + verify_accounts.committed_lost, op: "==", value: 0, detail: "${verify.offsets}"}
+      - {id: aborted, title: aborted entries that a reader of committed records saw, metric: verify_accounts.aborted_visible, op: "==", value: 0}
+      - {id: once, title: transfers that were made twice or never, metric: verify_accounts.processed_twice + verify_accounts.never_processed, op: "==", value: 0}
+      - {id: all, title: violations of any kind, metric: verify.violations + verify_source.violations + verify_accounts.violations, op: "==", value: 0, detail: "${verify.first_violation}${verify_source.first_violation}${verify_accounts.first_violation}"}
+
+on_failure:
+  - {id: captured, title: Keep the state of the cluster, use: capture.state}

@@ -1,0 +1,40 @@
+package verb
+
+import (
+	"context"
+	"time"
+
+	"github.com/ister-mq/ister/scenarios/internal/spec"
+)
+
+const megabyte = 1_000_000
+
+type loadFillInputs struct {
+	Load string `json:"load" required:"true" doc:"name of the load"`
+	MB   int64  `json:"mb" required:"true" min:"1" max:"1000000" doc:"megabytes, those of its earlier fills included"`
+	Size int64  `json:"size" default:"200000" min:"1000" max:"900000" doc:"bytes per record"`
+}
+
+type loadFillOutputs struct {
+	Bytes  int64   `json:"bytes" doc:"bytes of all fills of the load"`
+	TookMS float64 `json:"took_ms" doc:"until the last record was acknowledged"`
+}
+
+func init() {
+	define(meta{
+		name: "load.fill", risk: spec.Additive,
+		doc: "Have a running load write large incompressible records as fast as they are acknowledged. " +
+			"They are judged with its other records.",
+		command: "<have the producer write records of {size} bytes, up to {mb} MB>", note: "bytes {bytes}",
+	}, loadFill, nil)
+}
+
+func loadFill(ctx context.Context, env *Env, in loadFillInputs) (loadFillOutputs, error) {
+	l, err := env.load(in.Load)
+	if err != nil {
+		return loadFillOutputs{}, err
+	}
+	start := time.Now()
+	filled, err := l.Fill(ctx, in.MB*megabyte, int(in.Size))
+	return loadFillOutputs{Bytes: filled, TookMS: since(start)}, env.explained(ctx, err)
+}

@@ -114,6 +114,12 @@ func showCertificate(ctx context.Context, s *Server, in input) (*answer, error) 
 
 func describeCertificate(c *adminv1.DrainCertificate) string {
 	text := fmt.Sprintf("Broker %d is %s and holds %d leaders, %d replicas, %d moves", c.GetBrokerId(), c.GetState(), c.GetLeaders(), c.GetReplicas(), c.GetMoves())
+	switch store := c.GetStore(); store.GetVerdict() {
+	case adminv1.StoreCheck_DAMAGED:
+		return text + ": not safe to remove, " + store.GetMessage()
+	case adminv1.StoreCheck_UNCHECKED:
+		text += "; the remote store is unchecked"
+	}
 	if c.GetEmpty() {
 		return text + ": empty, it can be removed"
 	}
@@ -128,11 +134,15 @@ func planOf(p *adminv1.Plan, what string, subject map[string]any) *effect {
 		moves = append(moves, map[string]any{"topic": m.GetTopic(), "partition": m.GetPartition(), "from": m.GetFrom(), "to": m.GetTo(), "leader": m.GetLeader()})
 	}
 	subject["moves"] = moves
-	return &effect{
+	e := &effect{
 		what: subject, revision: p.GetPlacementRevision(),
 		note:    map[string]any{"bytes_moved": fmt.Sprint(p.GetBytesMoved()), "variation_before": variation(p.GetBefore()), "variation_after": variation(p.GetAfter()), "findings": blockers(p.GetFindings())},
 		summary: fmt.Sprintf("%s: %s, %s, about %d bytes", what, plural(int(p.GetReplicaMoves()), "replica gets a new home", "replicas get a new home"), plural(int(p.GetLeaderMoves()), "partition another leader", "partitions another leader"), p.GetBytesMoved()),
 	}
+	if stored := p.GetBytesStored(); stored > 0 {
+		e.summary += fmt.Sprintf("; %d bytes stay in the remote store", stored)
+	}
+	return e
 }
 
 // started answers for a call that began an operation. The plan itself was shown

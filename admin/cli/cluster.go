@@ -81,6 +81,7 @@ func printStatus(w io.Writer, s *adminv1.GetStatusResponse) {
 	if n := s.GetUndersizedPartitions().GetValue(); n > 0 {
 		f.add("Undersized", knownPartitions(s.GetUndersizedPartitions())+" with fewer replicas than wanted: add brokers")
 	}
+	f.addStore(s.GetRemoteStore())
 	f.print(w)
 	if s.GetActiveBrokers() == nil && s.GetSelfNodeId() != 0 {
 		fmt.Fprintf(w, "\nNo controller answers, so this is only what node %d knew. A majority of the voters must run and reach each other.\n", s.GetAnsweredBy())

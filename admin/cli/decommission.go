@@ -129,6 +129,7 @@ func printDepartures(w io.Writer, request *adminv1.DecommissionRequest, r *admin
 	}
 	t.print(w)
 	for _, d := range r.GetDepartures() {
+		printCopySize(w, d.GetNodeId(), d.GetCopy())
 		if d.GetRemoved() {
 			fmt.Fprintf(w, "Broker %d is removed: nothing is left on it, and its machine may go.\n", d.GetNodeId())
 		}

@@ -20,6 +20,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -173,17 +174,7 @@ func idOrNone(id int32) string {
 }
 
 // size prints bytes for people.
-func size(n int64) string {
-	const step = 1024
-	if n < step {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, unit := float64(n)/step, 0
-	for value >= step && unit < 4 {
-		value, unit = value/step, unit+1
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[unit])
-}
+func size(n int64) string { return userinput.FormatSize(n) }
 
 func knownSize(v *wrapperspb.Int64Value) string {
 	if v == nil {

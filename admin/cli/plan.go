@@ -91,10 +91,10 @@ func planSummary(p *adminv1.Plan) string {
 	if n := p.GetLeaderMoves(); n > 0 {
 		words = append(words, plural(int(n), "leader change", "leader changes"))
 	}
-	if p.GetBytesMoved() > 0 {
+	if p.GetBytesMoved() > 0 || p.GetBytesStored() > 0 {
 		words = append(words, "about "+size(p.GetBytesMoved()))
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(words, ", ") + besideStored(p.GetBytesStored())
 }
 
 // printMoves prints moves, with their progress when withState is set.
@@ -179,8 +179,8 @@ func printOperation(w io.Writer, op *adminv1.Operation) {
 	f.add("Updated", moment(op.GetUpdatedAt()))
 	f.add("Ended", moment(op.GetEndedAt()))
 	f.add("Moves", fmt.Sprintf("%d of %d done, %d failed", op.GetMovesDone(), op.GetMovesTotal(), op.GetMovesFailed()))
-	if op.GetBytesTotal() > 0 {
-		f.add("Copied", size(op.GetBytesDone())+" of "+size(op.GetBytesTotal()))
+	if op.GetBytesTotal() > 0 || op.GetBytesStored() > 0 {
+		f.add("Copied", size(op.GetBytesDone())+" of "+size(op.GetBytesTotal())+besideStored(op.GetBytesStored()))
 	}
 	f.print(w)
 	if len(op.GetMoves()) > 0 {
@@ -214,7 +214,10 @@ func printCertificate(w io.Writer, c *adminv1.DrainCertificate) {
 	f.add("  Replicas", number(c.GetReplicas()))
 	f.add("  Moves", number(c.GetMoves()))
 	f.add("  Retiring", number(c.GetRetiring()))
+	f.addStoreCheck(c.GetStore())
 	switch {
+	case c.GetEmpty() && c.GetStore().GetVerdict() == adminv1.StoreCheck_DAMAGED:
+		f.add("  Drained", "yes, and empty, but not safe to remove: `verify` says more")
 	case c.GetEmpty():
 		f.add("  Drained", "yes, and empty: it can be removed")
 		defer fmt.Fprintf(w, "To take it away for ever: `cluster remove-node --node-id %d`\n", c.GetBrokerId())

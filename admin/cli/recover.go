@@ -76,6 +76,13 @@ func printRecovery(w io.Writer, r *adminv1.RecoverClusterResponse, command strin
 			case d.GetLeader() == 0:
 				left = "unknown: it waits for topics recover"
 			}
+			if end := d.GetStoredEndOffset(); end > d.GetLogEndOffset() {
+				stored := fmt.Sprintf("records before offset %d, in the remote store", end)
+				if d.GetLeader() == 0 && !d.GetEmpty() {
+					stored += "; it waits for topics recover"
+				}
+				left = stored
+			}
 			t.row(d.GetTopic(), number(d.GetPartition()), left)
 		}
 		t.print(w)

@@ -96,6 +96,7 @@ command is fine, also after a failure.`,
 			case dryRun:
 				return c.print(added, func(w io.Writer) {
 					fmt.Fprintf(w, "Dry run: the broker at %s can be added, and then take the place of broker %d; nothing was changed.\n", address, old[0])
+					printCopySize(w, old[0], added.GetCopy())
 				})
 			}
 			return anyBroker.followReplacement(old[0], added, waits)

@@ -185,6 +185,7 @@ func printTopic(w io.Writer, topic *adminv1.Topic) {
 		t.row(number(p.GetIndex()), idOrNone(p.GetLeader()), number(p.GetLeaderEpoch()), set(p.GetReplicas()), set(p.GetIsr()), move, knownNumber(p.GetLogEndOffset()), knownSize(p.GetBytes()))
 	}
 	t.print(w)
+	printStoredLogs(w, topic.GetPartitions())
 	for _, p := range topic.GetPartitions() {
 		if why := p.GetOfflineReason(); why != "" {
 			fmt.Fprintf(w, "\nPartition %d is offline: %s.\n", p.GetIndex(), why)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +14,7 @@ import (
 // verification sums up what was found.
 type verification struct {
 	Compared, Differing, Unknown int // partitions
-	Bytes                        int64
+	Bytes, StoredBytes           int64
 	Problems                     []*adminv1.PartitionCheck // of the partitions that have any
 }
 
@@ -45,7 +46,10 @@ the controller compares them. Of compacted topics the last record of each key is
 since each broker compacts by itself. A replica that does not answer, or that has not
 caught up, is listed as unknown.
 
-The exit status is 1 when replicas differ, and 6 when some could not be compared.`,
+Of tiered topics every record in the remote store is downloaded and checked, and compared
+with the leader's replica where that still has it. A store that is away is unknown.
+
+The exit status is 1 when replicas differ or the store is damaged, and 6 when some could not be compared.`,
 		Example: "  ister admin verify\n  ister admin verify --topic /default/orders", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			checks, err := c.VerifyReplicas(c.context, topic, nil)
@@ -72,6 +76,7 @@ func verified(checks []*adminv1.PartitionCheck) verification {
 	v := verification{Compared: len(checks)}
 	for _, check := range checks {
 		v.Bytes += check.GetBytes()
+		v.StoredBytes += check.GetStored().GetBytes()
 		switch {
 		case slices.ContainsFunc(check.GetProblems(), func(p *adminv1.ReplicaProblem) bool { return !p.GetUnknown() }):
 			v.Differing++
@@ -98,7 +103,11 @@ func (v verification) print(w io.Writer) {
 				if p.GetFromOffset() == p.GetToOffset() {
 					offsets = "-"
 				}
-				t.row(check.GetTopic(), number(check.GetPartition()), number(p.GetNodeId()), found, offsets)
+				where := number(p.GetNodeId())
+				if strings.HasPrefix(p.GetFinding().GetCode(), "STORE_") {
+					where = "store"
+				}
+				t.row(check.GetTopic(), number(check.GetPartition()), where, found, offsets)
 				findings = append(findings, p.GetFinding())
 			}
 		}
@@ -108,4 +117,7 @@ func (v verification) print(w io.Writer) {
 	good := v.Compared - v.Differing - v.Unknown
 	fmt.Fprintf(w, "%s compared, about %s of each replica: %d agree, %d differ, %d unknown.\n",
 		capital(plural(v.Compared, "partition", "partitions")), size(v.Bytes), good, v.Differing, v.Unknown)
+	if v.StoredBytes > 0 {
+		fmt.Fprintf(w, "%s were read from the remote store.\n", size(v.StoredBytes))
+	}
 }

@@ -44,6 +44,11 @@ func appendCheck(all []*adminv1.PartitionCheck, part *adminv1.PartitionCheck) []
 		return append(all, part)
 	}
 	last.ToOffset, last.Bytes = part.GetToOffset(), last.GetBytes()+part.GetBytes()
+	if last.GetStored() == nil {
+		last.Stored = part.GetStored()
+	} else if more := part.GetStored(); more != nil {
+		last.Stored.ToOffset, last.Stored.Bytes = more.GetToOffset(), last.GetStored().GetBytes()+more.GetBytes()
+	}
 	last.Agreeing = xslices.Filter(last.GetAgreeing(), func(id int32) bool { // in every part
 		return slices.Contains(part.GetAgreeing(), id)
 	})

@@ -20,5 +20,6 @@
 //	judge_foreign.go  brokers of another cluster
 //	judge_nodes.go    what each broker says: disks, replicas, clocks, versions
 //	judge_certificates.go how long certificates are good
+//	judge_store.go    the remote store of tiered topics
 //	group.go          equal findings together, causes first
 package health

@@ -31,7 +31,11 @@ func Judge(f Facts) Report {
 	}{
 		{"controller", j.controller}, {"voters", j.voters}, {"brokers", j.brokers}, {"partitions", j.partitions}, {"balance", j.balance},
 		{"operations", j.operations}, {"replicas", j.replicas}, {"disk", j.disk}, {"clocks", j.clocks}, {"versions", j.versions}, {"certificates", j.certificates},
+		{"store", j.store},
 	} {
+		if c.name == "store" && !j.hasStore() {
+			continue
+		}
 		before := len(j.report.Findings)
 		says := c.run()
 		worst := OK

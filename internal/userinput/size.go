@@ -2,6 +2,7 @@ package userinput
 
 import (
 	"errors"
+	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
@@ -87,4 +88,17 @@ func byteCount(text string, malformed error) (int64, error) {
 		return 0, errors.New("it is less than one byte")
 	}
 	return n, nil
+}
+
+// FormatSize writes bytes for people, such as 1.5 MiB.
+func FormatSize(n int64) string {
+	const step = 1024
+	if n < step {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, unit := float64(n)/step, 0
+	for value >= step && unit < 4 {
+		value, unit = value/step, unit+1
+	}
+	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[unit])
 }

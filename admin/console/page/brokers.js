@@ -84,6 +84,8 @@ function removal(b, { certificate: c, removal: r }) {
       step(c.leaders === 0, c.leaders === 0 ? "It leads no partition." : `It leads ${number(c.leaders)} partitions: others have to take over.`),
       step(c.empty, c.empty ? "It holds no replica." : `It holds ${number(c.replicas)} replicas, ${number(c.movable)} of them have another home.`),
       step(c.moves + c.retiring === 0, c.moves + c.retiring === 0 ? "Nothing moves from or to it." : `${number(c.moves + c.retiring)} moves are not finished.`),
+      c.store && step(c.store.verdict === "COMPLETE", c.store.verdict === "COMPLETE" ? `The remote store has all ${bytes(c.store.bytes)} of its partitions.`
+        : `The remote store is ${word(c.store.verdict)}: ${c.store.message}.`),
       step(r.safe_to_remove, r.safe_to_remove ? "It is safe to remove: nothing is lost without it." : "It is not safe to remove yet.")),
     connections(r.clients, c.leaders === 0),
     !r.safe_to_remove && found.length > 0 && blockers(found),

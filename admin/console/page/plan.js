@@ -22,6 +22,7 @@ export async function propose({ title, service, method, request, command, goOn }
 export function view(plan) {
   return [
     element("p", null, `Replicas that get another home: ${number(plan.replica_moves)} (${bytes(plan.bytes_moved)}). ` +
+      (plan.bytes_stored ? `${bytes(plan.bytes_stored)} stay in the remote store. ` : "") +
       `Partitions that get another leader: ${number(plan.leader_moves)}. Clients go on meanwhile.`),
     findings(plan),
     balances(plan.before, plan.after),

@@ -32,12 +32,15 @@ function condition(t) {
 }
 
 function detail(state, t) {
+  const isTiered = t.partitions.every((p) => p.stored);
   const size = t.partitions.reduce((sum, p) => (isKnown(sum) && isKnown(p.bytes) ? sum + Number(p.bytes) : null), 0);
   return [
     element("div", { class: "title" }, element("h1", null, t.name), condition(t), button("Add partitions", "addPartitions", { topic: t.name, now: t.partition_count }),
       button("Change a setting", "alterTopic", { topic: t.name }), button("Delete", "deleteTopic", { topic: t.name })),
-    element("p", { class: "dim" }, `Clients call it ${t.kafka_name}. ${plural(t.partition_count, "partition")}, ${t.replication_factor} replicas of each, ${bytes(size)}.`),
+    element("p", { class: "dim" }, `Clients call it ${t.kafka_name}. ${plural(t.partition_count, "partition")}, ${t.replication_factor} replicas of each, ${bytes(size)}` +
+      (isTiered ? ` local, ${bytes(t.partitions.reduce((sum, p) => sum + Number(p.stored.bytes), 0))} in the remote store.` : ".")),
     element("div", { class: "card" }, copies(state, t)),
+    isTiered && element("div", { class: "card" }, stored(t)),
     element("details", { class: "card" }, element("summary", null, "Settings"), table("", ["setting", "value"], Object.entries(t.config).sort().map(([k, v]) => [k, v]), "All are as the broker sets them.")),
     records(t),
   ];
@@ -55,6 +58,14 @@ function copies(state, t) {
     element("thead", null, element("tr", null, element("th", { scope: "col" }, "partition"), ids.map((id) => element("th", { scope: "col" }, "broker " + id)), element("th", { scope: "col" }, "next offset"), element("th", { scope: "col" }, "size"))),
     element("tbody", null, t.partitions.slice(0, mappedMax).map((p) => element("tr", null, element("th", { scope: "row" }, String(p.index), p.offline_reason && ": " + p.offline_reason),
       ids.map((id) => element("td", null, cell(p, id))), element("td", null, number(p.log_end_offset)), element("td", null, bytes(p.bytes))))));
+}
+
+// stored shows where the records of a tiered topic lie.
+function stored(t) {
+  const offsets = (s) => (s.start_offset === s.end_offset ? "none" : `${number(s.start_offset)} to ${number(s.end_offset - 1)}`);
+  return table("In the remote store, and on the leader's disk", ["partition", "#stored offsets", "#stored", "#local start", "#local", "#to upload"],
+    t.partitions.slice(0, mappedMax).map(({ index, bytes: local, stored: s }) =>
+      [String(index), offsets(s), bytes(s.bytes), number(s.local_start_offset), bytes(local), bytes(s.pending_bytes)]));
 }
 
 function records(t) {

@@ -43,7 +43,7 @@ func (s brokersService) ListBrokers(ctx context.Context, _ *adminv1.ListBrokersR
 }
 
 func (s *service) brokers(ctx context.Context) []*adminv1.Broker {
-	im, quorum, sizes := s.backend.Image(), s.backend.Status(ctx), s.backend.World().Bytes
+	im, quorum, world := s.backend.Image(), s.backend.Status(ctx), s.backend.World()
 	loads := make(map[model.NodeID]*adminv1.Broker, len(im.Nodes))
 	var out []*adminv1.Broker
 	for _, n := range im.SortedNodes() {
@@ -64,9 +64,14 @@ func (s *service) brokers(ctx context.Context) []*adminv1.Broker {
 				continue
 			}
 			b.Replicas++
-			if bytes, ok := sizes[p.ID]; ok {
+			if bytes, ok := world.Bytes[p.ID]; ok {
 				b.Bytes = wrapperspb.Int64(b.GetBytes().GetValue() + bytes)
 			}
+		}
+	}
+	for id, bytes := range world.Held {
+		if b := loads[id]; b != nil {
+			b.Bytes = wrapperspb.Int64(bytes)
 		}
 	}
 	return out
@@ -122,21 +127,19 @@ func (s brokersService) Unload(ctx context.Context, request *adminv1.UnloadReque
 	if err != nil {
 		return nil, err
 	}
-	im := s.backend.Image()
 	return &adminv1.UnloadResponse{
 		Plan: s.explained(started.Plan, request.GetDryRun()), Operation: s.operation(started.Operation, true), Attached: started.Attached, DryRun: request.GetDryRun(),
-		Certificate: certificate(membership.CertificateOf(im, id), im),
+		Certificate: s.certify(ctx, id),
 	}, nil
 }
 
 // GetDrainCertificate says what a broker still holds.
-func (s brokersService) GetDrainCertificate(_ context.Context, request *adminv1.GetDrainCertificateRequest) (*adminv1.GetDrainCertificateResponse, error) {
+func (s brokersService) GetDrainCertificate(ctx context.Context, request *adminv1.GetDrainCertificateRequest) (*adminv1.GetDrainCertificateResponse, error) {
 	id, err := s.member("broker_id", request.GetBrokerId())
 	if err != nil {
 		return nil, err
 	}
-	im := s.backend.Image()
-	return &adminv1.GetDrainCertificateResponse{Certificate: certificate(membership.CertificateOf(im, id), im)}, nil
+	return &adminv1.GetDrainCertificateResponse{Certificate: s.certify(ctx, id)}, nil
 }
 
 // stateChange is a wanted change of a node's state.

@@ -104,6 +104,7 @@ func (s *service) ownStatus(ctx context.Context) *adminv1.GetStatusResponse {
 		AnsweredBy: int32(self), Revision: uint64(im.Revision), PlacementRevision: uint64(im.PlacementRevision),
 		Brokers: int32(len(im.Nodes)), Topics: int32(len(im.Topics)), WantedVoters: int32(im.Voters),
 	}
+	out.RemoteStore = s.remoteStore(im)
 	if n := im.Nodes[self]; n != nil {
 		out.SelfState = nodeStates[n.State]
 	}
@@ -210,6 +211,7 @@ func (s clusterService) AddNode(ctx context.Context, request *adminv1.AddNodeReq
 	out := &adminv1.AddNodeResponse{
 		NodeId: int32(info.Node), DryRun: request.GetDryRun(), RaftAddress: info.Endpoints.Raft, Incarnation: string(info.Incarnation),
 		Role: adminv1.Member_LEARNER, Replaces: request.GetReplaces(),
+		Copy: s.copySize(model.NodeID(request.GetReplaces())),
 	}
 	for _, n := range before.Nodes {
 		out.Already = out.Already || n.Incarnation == info.Incarnation

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // departuresMax bounds the nodes that one request names.
@@ -43,11 +44,13 @@ func (s clusterService) Decommission(ctx context.Context, request *adminv1.Decom
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.DecommissionResponse{Departures: s.departures(nodes), Obstacles: findings(obstacles), DryRun: request.GetDryRun()}, nil
+	return &adminv1.DecommissionResponse{
+		Departures: s.departures(ctx, nodes), Obstacles: findings(obstacles), DryRun: request.GetDryRun(),
+	}, nil
 }
 
 // GetDecommission tells how far nodes are on their way out.
-func (s clusterService) GetDecommission(_ context.Context, request *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
+func (s clusterService) GetDecommission(ctx context.Context, request *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
 	nodes, err := s.named(request.GetNodeIds())
 	if err != nil {
 		return nil, err
@@ -63,11 +66,18 @@ func (s clusterService) GetDecommission(_ context.Context, request *adminv1.GetD
 			}
 		}
 	}
-	return &adminv1.GetDecommissionResponse{Departures: s.departures(nodes)}, nil
+	return &adminv1.GetDecommissionResponse{Departures: s.departures(ctx, nodes)}, nil
 }
 
-func (s clusterService) departures(nodes []model.NodeID) []*adminv1.Departure {
+func (s clusterService) departures(ctx context.Context, nodes []model.NodeID) []*adminv1.Departure {
+	var stores map[model.NodeID]*membership.StoreCheck
+	if store, isKnown := s.backend.(RemoteStore); isKnown {
+		im := s.backend.Image() // Only a node that is not being unloaded can be waiting for the store.
+		waiting := xslices.Filter(nodes, func(id model.NodeID) bool { return im.LiveUnload(id) == nil })
+		stores = store.CheckStores(ctx, waiting...)
+	}
 	e := s.backend.Standing()
+	e.Stores = stores
 	var out []*adminv1.Departure
 	for _, id := range nodes {
 		d := membership.DepartureOf(e, id)
@@ -75,6 +85,7 @@ func (s clusterService) departures(nodes []model.NodeID) []*adminv1.Departure {
 			NodeId: int32(id), State: nodeStates[d.State], Leaving: d.Leaving, Removed: d.Removed, Emptied: d.Emptied,
 			Leaders: int32(d.Certificate.Leaders), Replicas: int32(d.Certificate.Replicas),
 			Moves: int32(d.Certificate.Moves), OperationId: uint64(d.Operation), Blockers: findings(d.Blockers),
+			Copy: s.copySize(id),
 		})
 	}
 	return out

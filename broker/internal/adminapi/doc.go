@@ -56,6 +56,7 @@
 //	groups.go         GroupsService, which needs no controller
 //	transactions.go   transactions
 //	verify.go         VerifyReplicas
+//	store.go          what answers say of the remote store
 //	moves.go          moves under way, and how fast they may be
 //	operations.go     OperationsService, and plans and moves as messages
 //

@@ -91,7 +91,9 @@ func (s *service) operation(op *metadata.Operation, withMoves bool) *adminv1.Ope
 		Reason: op.Reason, Message: op.Message, StartedAt: timestamp(op.StartedAt), UpdatedAt: timestamp(op.UpdatedAt), EndedAt: timestamp(op.EndedAt),
 		MovesTotal: int32(len(op.Moves)), Revision: uint64(op.Revision), NodeId: int32(op.Node),
 	}
-	for _, m := range s.moves(op.Moves) {
+	moves := s.moves(op.Moves)
+	out.BytesStored = storedOf(moves)
+	for _, m := range moves {
 		m.OperationId = uint64(op.ID)
 		switch m.GetState() {
 		case adminv1.Move_DONE:
@@ -109,9 +111,11 @@ func (s *service) operation(op *metadata.Operation, withMoves bool) *adminv1.Ope
 }
 
 func (s *service) plan(p placement.Plan) *adminv1.Plan {
+	moves := s.moves(p.Moves)
 	return &adminv1.Plan{
-		Moves: s.moves(p.Moves), Before: balance(p.Before), After: balance(p.After), PlacementRevision: uint64(p.PlacementRevision),
+		Moves: moves, Before: balance(p.Before), After: balance(p.After), PlacementRevision: uint64(p.PlacementRevision),
 		Findings: findings(p.Findings), BytesMoved: p.BytesMoved, ReplicaMoves: int32(p.ReplicaMoves), LeaderMoves: int32(p.LeaderMoves),
+		BytesStored: storedOf(moves),
 	}
 }
 
@@ -135,7 +139,7 @@ func (s *service) moves(in []*metadata.Move) []*adminv1.Move {
 	if len(in) == 0 {
 		return nil
 	}
-	im, obs, sizes := s.backend.Image(), s.backend.Observations(), s.backend.World().Bytes
+	im, obs, world := s.backend.Image(), s.backend.Observations(), s.backend.World()
 	out := make([]*adminv1.Move, 0, len(in))
 	for _, m := range in {
 		move := &adminv1.Move{
@@ -146,11 +150,16 @@ func (s *service) moves(in []*metadata.Move) []*adminv1.Move {
 		if t := im.Topics[m.Partition.Topic]; t != nil {
 			move.Topic = t.Name.String()
 		}
-		whole := sizes[m.Partition] // zero when unknown, and for a deleted topic
+		_, isTiered := world.Tails[m.Partition]
 		for _, id := range m.To {
 			if model.HasNode(m.From, id) {
 				continue
 			}
+			whole := world.BytesToCopy(m.Partition) // zero when unknown, and for a deleted topic
+			if r := obs.Progress[m.Partition][id]; isTiered && m.State == metadata.MoveAdding {
+				whole = max(whole, r.Bytes) // The tail shrinks as it is uploaded, but what was copied counts.
+			}
+			move.BytesStored = unlessZero(move.GetBytesStored() + storedBytes(im, m.Partition))
 			move.BytesTotal += whole
 			switch m.State {
 			case metadata.MoveDone, metadata.MoveSwitched:

@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -55,7 +56,7 @@ func (s salvageService) DescribeHoldings(ctx context.Context,
 		out.ConfiguredGroups = append(out.ConfiguredGroups, &adminv1.Group{GroupId: id, Config: maps.Clone(im.Groups[id])})
 	}
 	for _, t := range im.SortedTopics() {
-		out.Topics = append(out.Topics, topic(t, seen{}, true))
+		out.Topics = append(out.Topics, topic(t, seen{world: placement.World{Image: im}}, true))
 		for _, p := range t.Partitions {
 			log := s.logOf(p.ID)
 			if log == nil {

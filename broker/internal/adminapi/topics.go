@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -119,7 +120,7 @@ func (s topicsService) DescribeTopic(_ context.Context, request *adminv1.Describ
 	if err != nil {
 		return nil, err
 	}
-	out := topic(t, seen{s.backend.Observations().Progress, s.backend.World().Bytes}, true)
+	out := topic(t, seen{s.backend.Observations().Progress, s.backend.World()}, true)
 	for i, p := range t.Partitions {
 		out.Partitions[i].OfflineReason = s.backend.Image().WhyOffline(p)
 	}
@@ -201,7 +202,7 @@ func (s topicsService) MoveTopic(ctx context.Context, request *adminv1.MoveTopic
 // seen is what the nodes reported of their replicas; zero where it is not needed.
 type seen struct {
 	progress map[model.Partition]map[model.NodeID]operation.ReplicaProgress
-	bytes    map[model.Partition]int64
+	world    placement.World // without an Image, nothing is said of the remote store
 }
 
 func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic {
@@ -262,8 +263,14 @@ func partition(p *metadata.Partition, reports seen) *adminv1.Partition {
 	if r, ok := reports.progress[p.ID][p.Leader]; ok {
 		out.LogEndOffset = wrapperspb.Int64(int64(r.LogEnd))
 	}
-	if bytes, ok := reports.bytes[p.ID]; ok {
+	if bytes, ok := reports.world.Bytes[p.ID]; ok {
 		out.Bytes = wrapperspb.Int64(bytes)
+	}
+	if tail, ok := reports.world.Tails[p.ID]; ok { // Tiered replicas differ in size.
+		out.Bytes = wrapperspb.Int64(tail.LocalBytes)
+	}
+	if im := reports.world.Image; im != nil && im.StorePrefix(p.ID) != "" {
+		out.Stored = storedLog(reports.world, p.ID)
 	}
 	return out
 }

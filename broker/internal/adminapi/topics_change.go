@@ -104,8 +104,9 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 	out := &adminv1.RecoverTopicResponse{DryRun: request.GetDryRun()}
 	for _, r := range recoveries {
 		one := &adminv1.RecoveredPartition{Partition: r.Partition.Index, Leader: int32(r.Leader), KnownEndOffset: offset(r.KnownEnd)}
+		one.StoredEndOffset = storedEnd(s.backend.Image(), r.Partition)
 		if r.Leader != model.NoNode {
-			one.LogEndOffset = wrapperspb.Int64(int64(r.End))
+			one.LogEndOffset = wrapperspb.Int64(max(int64(r.End), one.GetStoredEndOffset()))
 		}
 		if r.Refusal != nil {
 			one.Error = r.Refusal.Error()

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -19,6 +20,8 @@ const (
 	// Partitions are compared together up to so many of them, and so many bytes.
 	verifiedTogether = 512
 	verifiedBytes    = 64 << 20
+	// storedBytesMin is what a partition in the remote store counts for at least, since each takes requests.
+	storedBytesMin = 1 << 20
 )
 
 // Comparison is a partition to be compared from an offset on, and what was found.
@@ -28,6 +31,24 @@ type Comparison struct {
 	Result    verify.Result
 	Stale     bool // it changed all the time, so that nothing is known
 	Gone      bool // it was deleted meanwhile
+	// StoredFrom is From for the records in the remote store, and Stored the result; nil: none are left to read.
+	StoredFrom model.Offset
+	Stored     *verify.Stored
+}
+
+// rest is where the comparison of a long log goes on, unless it has ended. The replicas and the remote store are each
+// gone through at their own pace.
+func (c Comparison) rest(topic string) (at checkpoint, hasMore bool) {
+	at = checkpoint{topic, c.Partition.Index, max(c.From, c.Result.To), c.StoredFrom}
+	hasMore = c.Result.More && !c.Stale
+	switch {
+	case c.Stored == nil:
+	case c.Stored.More:
+		at.stored, hasMore = c.Stored.To, true
+	default:
+		at.stored = math.MaxInt64 // It was read to its end, or cannot be read.
+	}
+	return at, hasMore && !c.Gone
 }
 
 // checkpoint is where a comparison goes on.
@@ -35,15 +56,22 @@ type checkpoint struct {
 	topic  string
 	index  int32
 	offset model.Offset
+	stored model.Offset // the offset in the remote store
 }
 
-func (c checkpoint) String() string { return fmt.Sprintf("%s %d %d", c.topic, c.index, c.offset) }
+func (c checkpoint) String() string {
+	if c.stored == 0 {
+		return fmt.Sprintf("%s %d %d", c.topic, c.index, c.offset)
+	}
+	return fmt.Sprintf("%s %d %d %d", c.topic, c.index, c.offset, c.stored)
+}
 
 func readCheckpoint(text string) (c checkpoint, err error) {
 	if text == "" {
 		return c, nil
 	}
-	if n, _ := fmt.Sscanf(text, "%s %d %d", &c.topic, &c.index, &c.offset); n != 3 || c.index < 0 || c.offset < 0 {
+	n, _ := fmt.Sscanf(text, "%s %d %d %d", &c.topic, &c.index, &c.offset, &c.stored)
+	if n < 3 || c.index < 0 || c.offset < 0 || c.stored < 0 {
 		return c, invalid("after", text, "what next was in the response before")
 	}
 	return c, nil
@@ -72,13 +100,14 @@ func (s operationsService) VerifyReplicas(ctx context.Context, request *adminv1.
 			return out, ctx.Err()
 		}
 		s.backend.Verify(ctx, comparisons)
-		for i, c := range comparisons {
+		for _, c := range comparisons {
 			t := im.Topics[c.Partition.Topic]
 			if !c.Gone {
 				out.Partitions = append(out.Partitions, partitionCheck(t, c))
 			}
-			if last := i == len(comparisons)-1; last && c.Result.More && !c.Stale {
-				next = checkpoint{t.Name.String(), c.Partition.Index, c.Result.To}
+			if rest, hasMore := c.rest(t.Name.String()); hasMore {
+				next = rest
+				break // It is the last one, unless its size was not known.
 			}
 		}
 		at = next
@@ -102,10 +131,13 @@ func nextComparisons(im *metadata.Image, only string, at checkpoint, sizes map[m
 			}
 			c := Comparison{Partition: p.ID}
 			if name == at.topic && p.ID.Index == at.index {
-				c.From = at.offset
+				c.From, c.StoredFrom = at.offset, at.stored
 			}
 			out = append(out, c)
-			next = checkpoint{name, p.ID.Index + 1, 0}
+			next = checkpoint{name, p.ID.Index + 1, 0, 0}
+			if stored := storedBytes(im, p.ID); stored > 0 {
+				bytes += max(stored, storedBytesMin)
+			}
 			if bytes += sizes[p.ID]; bytes >= verifiedBytes || len(out) == verifiedTogether {
 				return out, next
 			}
@@ -130,6 +162,16 @@ func partitionCheck(t *metadata.Topic, c Comparison) *adminv1.PartitionCheck {
 			NodeId: int32(p.Node), Unknown: !p.Known(), FromOffset: int64(p.From), ToOffset: int64(p.To),
 			Finding: finding(*new(refusal.Findings).Add(severity, p.Code, object, p.Message, p.Remedy)),
 		})
+	}
+	if c.Stored != nil {
+		if c.Stored.From < c.Stored.To {
+			out.Stored = &adminv1.StoredRange{
+				FromOffset: int64(c.Stored.From), ToOffset: int64(c.Stored.To), Bytes: c.Stored.Bytes,
+			}
+		}
+		for _, p := range c.Stored.Problems {
+			problem(p)
+		}
 	}
 	if c.Stale {
 		out.Agreeing, out.ToOffset = nil, out.FromOffset

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/sleep"
 )
@@ -286,10 +287,10 @@ func (t *told) next(now time.Time, every, usual time.Duration, report func() mem
 	r := report()
 	sizes := r.Bytes
 	r.Partial = !t.at.IsZero()
-	r.Bytes = t.news(sizes)
+	r.Bytes, r.Tails = t.news(sizes), t.tailNews(r.Tails, len(sizes))
 	r.Progress = r.Progress[:min(len(r.Progress), reportReplicasMax)]
 	r.Retired = r.Retired[:min(len(r.Retired), reportReplicasMax)]
-	if now.Sub(t.at) < reportRefresh && len(r.Bytes) == 0 && t.report.Same(r) {
+	if now.Sub(t.at) < reportRefresh && len(r.Bytes)+len(r.Tails) == 0 && t.report.Same(r) {
 		return nil
 	}
 	return &r
@@ -297,23 +298,39 @@ func (t *told) next(now time.Time, every, usual time.Duration, report func() mem
 
 // news are the sizes that the controller does not have.
 func (t *told) news(sizes map[model.Partition]int64) map[model.Partition]int64 {
-	out := map[model.Partition]int64{}
-	for id, size := range sizes {
+	return changes(t.report.Bytes, sizes, -1, func(known, size int64) bool { return isNews(known, size, len(sizes)) })
+}
+
+// tailNews is the same for the tails of tiered replicas.
+func (t *told) tailNews(tails map[model.Partition]placement.Tail, replicas int) map[model.Partition]placement.Tail {
+	return changes(t.report.Tails, tails, placement.Tail{Bytes: -1}, func(known, tail placement.Tail) bool {
+		return known.LocalStart != tail.LocalStart || isNews(known.Bytes, tail.Bytes, replicas)
+	})
+}
+
+// isNews reports whether a change of size is worth telling, on a node with so many replicas.
+func isNews(known, size int64, replicas int) bool {
+	change := max(size-known, known-size)
+	return change > 0 && (replicas < manyReplicas || change > max(muchBytes, known/8))
+}
+
+// changes has at most reportReplicasMax of the entries that are new or differ, and gone for those that are no more.
+func changes[V any](known, now map[model.Partition]V, gone V, differs func(known, now V) bool) map[model.Partition]V {
+	out := map[model.Partition]V{}
+	for id, value := range now {
 		if len(out) == reportReplicasMax {
 			return out
 		}
-		known, ok := t.report.Bytes[id]
-		change := max(size-known, known-size)
-		if !ok || change > 0 && (len(sizes) < manyReplicas || change > max(muchBytes, known/8)) {
-			out[id] = size
+		if before, ok := known[id]; !ok || differs(before, value) {
+			out[id] = value
 		}
 	}
-	for id := range t.report.Bytes {
+	for id := range known {
 		if len(out) == reportReplicasMax {
 			return out
 		}
-		if _, ok := sizes[id]; !ok {
-			out[id] = -1
+		if _, ok := now[id]; !ok {
+			out[id] = gone
 		}
 	}
 	return out
@@ -340,7 +357,9 @@ func (p *Plane) report() membership.Report {
 	if p.cfg.Report == nil {
 		return membership.Report{}
 	}
-	return p.cfg.Report()
+	r := p.cfg.Report()
+	p.backlog.note(r, p.Image().Tier, time.Now())
+	return r
 }
 
 // StepDown prepares an orderly stop: the node sends no more heartbeats and asks

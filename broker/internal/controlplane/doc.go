@@ -58,6 +58,7 @@
 //	succession.go       recovering the cluster when its quorum is lost for ever
 //	securing.go         from a cluster without TLS to one with it, and from one CA to the next
 //	clients.go          asking a node that leaves for its clients
+//	store.go            the remote store: checks before a node leaves, and the backlog of uploads
 //	pursue.go           bringing nodes to their goals: joining and leaving without a hand
 //	membership.go       promoting, demoting, removing, transferring
 //	requests.go         plans and operations on request

@@ -101,6 +101,9 @@ func (term *controllerTerm) check(ctx context.Context, q membership.Question) (m
 	if q.Change == membership.ChangeJoin && len(q.Nodes) == 1 {
 		e.ReachedFrom = term.reachedFrom(ctx, q.Nodes[0])
 	}
+	if q.Change == membership.ChangeScaleIn || q.Change == membership.ChangeDecommission {
+		e.Stores = term.plane.CheckStores(ctx, q.Nodes...)
+	}
 	if q.Change == membership.ChangeScaleIn && len(q.Nodes) == 1 && e.Nodes[q.Nodes[0]].Answered {
 		e.Clients = term.clientsOf(ctx, q.Nodes[0])
 	}
@@ -130,7 +133,7 @@ func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Ch
 	}
 	e := membership.Standing(p.Image(), v)
 	if q.Change == membership.ChangeRemove && len(q.Nodes) == 1 {
-		e.Clients = term.clientsOf(ctx, q.Nodes[0])
+		e.Clients, e.Stores = term.clientsOf(ctx, q.Nodes[0]), p.CheckStores(ctx, q.Nodes...)
 	}
 	return membership.Judge(e, q)
 }

@@ -38,6 +38,8 @@ type nodeRequest struct {
 type removeRequest struct {
 	Node    model.NodeID             `json:"node"`
 	Options membership.RemoveOptions `json:"options"`
+	// isStoreJudged: the caller has checked the remote store, and may have been told to skip what it found.
+	isStoreJudged bool
 }
 
 type nothing struct{}
@@ -290,6 +292,11 @@ func (term *controllerTerm) remove(ctx context.Context, r removeRequest) error {
 	im := p.Image()
 	if im.Nodes[r.Node] == nil && im.Tombstones[r.Node] != nil {
 		return nil
+	}
+	if !r.isStoreJudged {
+		if blockers := p.CheckStores(ctx, r.Node)[r.Node].Blockers(r.Node); len(blockers) > 0 {
+			return refusal.Blocked(r.Node, "", blockers)
+		}
 	}
 	if err := term.claim(ctx); err != nil {
 		return err

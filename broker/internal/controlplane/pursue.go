@@ -137,7 +137,9 @@ func (term *controllerTerm) decommission(ctx context.Context, r membership.Decom
 		if err != nil {
 			return out, err
 		}
-		check, err := membership.Judge(membership.Standing(im, v), membership.ChangeDecommission.Of(members...))
+		e := membership.Standing(im, v)
+		e.Stores = term.plane.CheckStores(ctx, members...)
+		check, err := membership.Judge(e, membership.ChangeDecommission.Of(members...))
 		if err != nil {
 			return out, err
 		}

@@ -66,6 +66,10 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Reques
 	if err != nil {
 		return operation.Started{}, err
 	}
+	var stores map[model.NodeID]*membership.StoreCheck
+	if r.Kind == metadata.OpUnload {
+		stores = term.plane.CheckStores(ctx, r.Node)
+	}
 	w := term.world()
 	if err := w.Image.CheckPlacement(r.PlacementRevision); err != nil {
 		return operation.Started{}, err
@@ -74,7 +78,7 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Reques
 	if r.Kind == metadata.OpRebalance && r.MaxMoves == 0 && w.Image.PartitionCount() > operation.MovesPerPlan {
 		bounded.MaxMoves = operation.MovesPerPlan
 	}
-	plan, findings := operation.Preflight(membership.Evidence{World: w, Quorum: v}, bounded)
+	plan, findings := operation.Preflight(membership.Evidence{World: w, Quorum: v, Stores: stores}, bounded)
 	plan.Findings = findings
 	out := operation.Started{Plan: plan}
 	if errors := obstacles(w.Image, r, plan); len(errors) > 0 && (!r.DryRun || plan.Kind == "") {
@@ -131,11 +135,35 @@ func (term *controllerTerm) world() placement.World {
 		for id, bytes := range c.report.Bytes {
 			w.Bytes[id] = max(w.Bytes[id], bytes)
 		}
+		if w.Image.Tier.IsUsed() {
+			addTails(&w, node, c.report)
+		}
 		for id, rate := range c.traffic.rates {
 			w.Traffic[id] = max(w.Traffic[id], rate)
 		}
 	}
 	return w
+}
+
+// addTails takes in what a node reported of its tiered replicas. The leader's word counts; another's stands in for it.
+func addTails(w *placement.World, node model.NodeID, r membership.Report) {
+	if w.Tails == nil {
+		w.Tails, w.Held = make(map[model.Partition]placement.Tail, len(r.Tails)), map[model.NodeID]int64{}
+	}
+	for id, tail := range r.Tails {
+		p := w.Image.Partition(id)
+		if p == nil || !model.HasNode(p.ISR, node) {
+			continue
+		}
+		if _, isKnown := w.Tails[id]; !isKnown || p.Leader == node {
+			tail.LocalBytes = r.Bytes[id]
+			w.Tails[id] = tail
+		}
+	}
+	w.Held[node] = 0
+	for _, bytes := range r.Bytes {
+		w.Held[node] += bytes
+	}
 }
 
 // Observations are the latest reports; complete on the controller only.
@@ -153,7 +181,7 @@ func (term *controllerTerm) observations() operation.Observations {
 	}
 	if operation.NeedsSizes(term.plane.Image()) {
 		w := term.world()
-		obs.Bytes, obs.Disk = w.Bytes, w.Disk
+		obs.Bytes, obs.Tails, obs.Disk = w.Bytes, w.Tails, w.Disk
 	}
 	obs.Throttles = map[model.NodeID]operation.Throttle{}
 	giving := map[model.NodeID]bool{}

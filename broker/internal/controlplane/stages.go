@@ -75,6 +75,7 @@ func (term *controllerTerm) scaleIn(ctx context.Context, r membership.StageReque
 		if e.Nodes[r.Node].Answered {
 			e.Clients = term.clientsOf(ctx, r.Node)
 		}
+		e.Stores = term.plane.CheckStores(ctx, r.Node)
 		now := membership.JudgeScaleIn(e, r.Node, r.MaxMoves, r.Skip...)
 		if acted {
 			return now, nil
@@ -101,7 +102,8 @@ func (term *controllerTerm) act(ctx context.Context, r membership.StageRequest, 
 	if !a.Remove {
 		return nil
 	}
-	return term.remove(ctx, removeRequest{Node: r.Node, Options: membership.RemoveOptions{PlacementRevision: r.Revision, Reason: r.Reason}})
+	options := membership.RemoveOptions{PlacementRevision: r.Revision, Reason: r.Reason}
+	return term.remove(ctx, removeRequest{Node: r.Node, Options: options, isStoreJudged: true})
 }
 
 // seen is the batch that was shown last under the key of its operation, or nil.

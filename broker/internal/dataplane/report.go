@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/replica"
 )
 
@@ -15,6 +16,7 @@ func (p *Plane) Report() membership.Report {
 			TotalBytes: p.disk.total.Load(), FreeBytes: p.disk.free.Load(), Known: p.disk.known.Load(), Full: p.disk.full.Load(),
 		},
 		Bytes:        map[model.Partition]int64{},
+		Tails:        map[model.Partition]placement.Tail{},
 		MoveBytesMax: p.throttle.rate.Load(), MoveBytes: p.pace.given.Load(),
 		Known: p.ready.Load() && p.ctx.Err() == nil,
 	}
@@ -24,6 +26,9 @@ func (p *Plane) Report() membership.Report {
 		l.mu.Lock()
 		if !l.dropped && l.log != nil {
 			report.Bytes[l.id] = l.log.Bytes()
+			if t := p.control.Image().Tier; t != nil && t.Topics[l.id.Topic] != nil {
+				report.Tails[l.id] = placement.Tail{Bytes: l.pendingBytes(), LocalStart: l.log.LogStart()}
+			}
 			if l.offline == nil && l.replica.Role() == replica.RoleLeader {
 				report.Progress = append(report.Progress, l.progress(now, len(locals) <= progressAllMax)...)
 			}

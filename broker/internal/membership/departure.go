@@ -41,6 +41,8 @@ func DepartureOf(e Evidence, id model.NodeID) Departure {
 			l.advise(refusal.Reason(unload.Reason), refusal.OfOperation(unload.ID), unload.Message,
 				await(unload.ID, "it goes on by itself as soon as that has changed"))
 		}
+	case len(e.Stores[id].Blockers(id)) > 0:
+		l.store(e, id)
 	case c.Empty:
 		l.remove(e, id, drainAdvice(im, id))
 	case n.Fenced && c.LastCopy > 0:

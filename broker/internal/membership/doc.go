@@ -16,6 +16,7 @@
 //	quorum.go       promotion, and what the voters that stay must be able to do
 //	removal.go      drain, remove and decommission
 //	certificate.go  what a node still has
+//	store.go        whether the remote store has the records of its partitions
 //	departure.go    how far a decommission is
 //	stages.go       a command of a person who brings a node in or out by stages
 //	onboarding.go   a share for a new node, a few moves at a time

@@ -29,6 +29,8 @@ type Evidence struct {
 	ReachedFrom map[model.NodeID]bool
 	// Clients are those of the node whose removal is judged; nil: not known.
 	Clients *Clients
+	// Stores has the checks of the remote store for nodes that are to give up their replicas.
+	Stores map[model.NodeID]*StoreCheck
 }
 
 // Standing is the evidence for changes that are no preflight.

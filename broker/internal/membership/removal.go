@@ -35,6 +35,7 @@ func (l *list) remove(e Evidence, node model.NodeID, drain advice) {
 		}
 	}
 	l.removeHoldings(e.Image, node, drain)
+	l.store(e, node)
 	l.findings = append(l.findings, homes.findings...)
 	if l.knowQuorum(e.Quorum) {
 		l.keepQuorum(e.Quorum, leaving)
@@ -47,6 +48,7 @@ func (l *list) decommission(e Evidence, nodes []model.NodeID, grow advice) {
 	leaving := model.SortNodes(append(e.Image.Decommissioning(), nodes...))
 	leaving = slices.Compact(leaving)
 	l.homes(e.Image, leaving, grow)
+	l.store(e, nodes...)
 	l.racks(e.Image, func(id model.NodeID) bool { return model.HasNode(leaving, id) })
 	// A successor is promoted before a voter leaves.
 	if l.knowQuorum(e.Quorum) && !successor(e.Image, leaving, e.Quorum) {

@@ -4,14 +4,17 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement"
 )
 
 // Report is what a node tells the controller about itself.
 type Report struct {
 	Disk  Disk                      `json:"disk"`
 	Bytes map[model.Partition]int64 `json:"bytes,omitempty"` // of each local replica
-	// Partial: Bytes has only what changed since the report before; a replica that is
-	// gone has -1.
+	// Tails has each local replica of a tiered partition.
+	Tails map[model.Partition]placement.Tail `json:"tails,omitempty"`
+	// Partial: Bytes and Tails have only what changed since the report before; a replica
+	// that is gone has -1 bytes.
 	Partial  bool       `json:"partial,omitempty"`
 	Progress []Progress `json:"progress,omitempty"` // from leaders: followers under reassignment or behind
 	// Retired are copies given up after a switch, repeated until the image no
@@ -48,19 +51,26 @@ type Progress struct {
 
 // Merge is what is known after another report. It keeps no map of next.
 func (r Report) Merge(next Report) Report {
-	sizes := r.Bytes
-	if !next.Partial || sizes == nil {
-		sizes = make(map[model.Partition]int64, len(next.Bytes))
+	if !next.Partial || r.Bytes == nil {
+		r.Bytes, r.Tails = make(map[model.Partition]int64, len(next.Bytes)), nil
 	}
-	for id, size := range next.Bytes {
-		if size < 0 {
-			delete(sizes, id)
+	if r.Tails == nil && len(next.Tails) > 0 {
+		r.Tails = make(map[model.Partition]placement.Tail, len(next.Tails))
+	}
+	merge(r.Bytes, next.Bytes, func(size int64) bool { return size < 0 })
+	merge(r.Tails, next.Tails, func(t placement.Tail) bool { return t.Bytes < 0 })
+	next.Bytes, next.Tails, next.Partial = r.Bytes, r.Tails, false
+	return next
+}
+
+func merge[V any](known, news map[model.Partition]V, isGone func(V) bool) {
+	for id, value := range news {
+		if isGone(value) {
+			delete(known, id)
 		} else {
-			sizes[id] = size
+			known[id] = value
 		}
 	}
-	next.Bytes, next.Partial = sizes, false
-	return next
 }
 
 // Same reports that b says nothing that r did not, apart from the sizes of replicas.

@@ -35,5 +35,7 @@
 //	recover.go         partitions that lost their leader for ever
 //	succession.go      a cluster that lost its quorum for ever
 //	verify.go          comparing replicas, by asking every node
+//	verify_store.go    reading the records in the remote store for that
+//	store_check.go     whether the remote store has what a node gives up, and its state for the admin API
 //	delete_records.go  deleting records, by asking the leaders
 package node

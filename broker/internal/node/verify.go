@@ -30,6 +30,7 @@ const (
 
 // handleVerify tells other nodes what the replicas here hold.
 func (n *Node) handleVerify() {
+	n.handleVerifyStored()
 	n.endpoint.Handle(extentsCall, peer.MembersOnly, peer.Decoded(func(_ context.Context, _ peer.Identity, ids []model.Partition) (any, error) {
 		return n.data.Extents(ids), nil
 	}))
@@ -54,6 +55,7 @@ func (b *backend) Verify(ctx context.Context, comparisons []adminapi.Comparison)
 	for look := 1; len(left) > 0 && look <= looksMax && ctx.Err() == nil; look++ {
 		left = b.compare(ctx, left)
 	}
+	b.verifyStored(ctx, comparisons)
 }
 
 // compare compares once, and returns what has to be looked at again.

@@ -21,9 +21,10 @@ type Observations struct {
 	Copying map[Copy]Copying
 	// Throttles are what nodes said of the data that they give to replicas outside the ISR.
 	Throttles map[model.NodeID]Throttle
-	// Bytes and Disk are those of placement.World. They are looked at only when
+	// Bytes, Tails and Disk are those of placement.World. They are looked at only when
 	// NeedsSizes says so.
 	Bytes map[model.Partition]int64
+	Tails map[model.Partition]placement.Tail
 	Disk  map[model.NodeID]placement.Disk
 }
 

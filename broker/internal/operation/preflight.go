@@ -67,6 +67,9 @@ func Preflight(e membership.Evidence, req Request) (placement.Plan, refusal.Find
 	if req.Kind == metadata.OpUnload {
 		check, _ := membership.Judge(e, membership.ChangeDrain.Of(req.Node)) // The plan has refused an unknown node.
 		found = append(found, check.Findings...)
+		if plan.ReplicaMoves > 0 {
+			found = append(found, e.Stores[req.Node].Blockers(req.Node)...)
+		}
 	}
 	for _, o := range e.Image.LiveOperations() { // The plan left their partitions out.
 		isMoving := slices.ContainsFunc(o.Moves, func(m *metadata.Move) bool { return !m.State.Done() })

@@ -16,7 +16,7 @@ import (
 func Step(im *metadata.Image, obs Observations) []metadata.Command {
 	limits := obs.Limits.withDefaults()
 	s := newSlots(im, limits)
-	s.world = placement.World{Image: im, Bytes: obs.Bytes, Disk: obs.Disk}
+	s.world = placement.World{Image: im, Bytes: obs.Bytes, Tails: obs.Tails, Disk: obs.Disk}
 	var out []metadata.Command
 	for _, o := range im.LiveOperations() {
 		if drives(o.Kind) {

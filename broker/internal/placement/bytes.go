@@ -148,10 +148,10 @@ func better(best, x exchange, gap int64, from, to *node) exchange {
 // copies is how many more bytes a plan copies when p moves: one that returns to where it is now costs nothing.
 func copies(p *part, from, to *node) (bytes int64) {
 	if !p.held(to.ID) {
-		bytes += p.bytes
+		bytes += p.toCopy
 	}
 	if !p.held(from.ID) {
-		bytes -= p.bytes
+		bytes -= p.toCopy
 	}
 	return bytes
 }

@@ -79,7 +79,7 @@ func (s *state) fits(n *node, p *part, in model.NodeID) bool {
 	if !d.Known || d.TotalBytes <= 0 || model.HasNode(p.Replicas, in) {
 		return true // unknown: a warning says so; held already: nothing to copy
 	}
-	peak := d.TotalBytes - d.FreeBytes + n.arriving + p.bytes
+	peak := d.TotalBytes - d.FreeBytes + n.arriving + p.toCopy
 	return peak < d.TotalBytes/100*diskPeakPercent
 }
 

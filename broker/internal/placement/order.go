@@ -46,7 +46,7 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 		}
 		for _, r := range p.arrivals() {
 			plan.ReplicaMoves++
-			plan.BytesMoved += p.bytes
+			plan.BytesMoved += p.toCopy
 			s.noteDisk(s.byID[r])
 		}
 	}

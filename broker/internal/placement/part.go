@@ -28,7 +28,7 @@ func Part(w World, whole Plan, maxMoves int, keep func(*metadata.Move) bool) (ou
 			if !model.HasNode(m.From, in) {
 				s.place(p, model.NoNode, in)
 				out.ReplicaMoves++
-				out.BytesMoved += p.bytes
+				out.BytesMoved += p.toCopy
 			}
 		}
 		for _, gone := range m.From {

@@ -17,11 +17,32 @@ type World struct {
 	// Bytes is the size of one replica of each partition, in bytes.
 	Bytes map[model.Partition]int64
 	Disk  map[model.NodeID]Disk
+	// Tails has the tiered partitions, as their leaders reported them. Held is what each node has on its disk; it is
+	// there only with Tails, since replicas of other partitions are all of one size.
+	Tails map[model.Partition]Tail
+	Held  map[model.NodeID]int64
 	// Traffic is what clients write to each partition, in bytes per second, as far as it is known.
 	Traffic map[model.Partition]int64
 	// Avoid are nodes that failed to take a partition of late. They get it only where no
 	// other node can.
 	Avoid map[model.Partition][]model.NodeID
+}
+
+// Tail is the part of a tiered replica that is not in the remote store. A new replica copies only that.
+type Tail struct {
+	Bytes int64 `json:"b"`
+	// LocalStart is where the replica's local log starts.
+	LocalStart model.Offset `json:"s,omitempty"`
+	// LocalBytes is the size of that log. Reports have it in another place.
+	LocalBytes int64 `json:"-"`
+}
+
+// BytesToCopy is what a new replica of a partition copies, as far as it is known.
+func (w World) BytesToCopy(id model.Partition) int64 {
+	if tail, isTiered := w.Tails[id]; isTiered {
+		return tail.Bytes
+	}
+	return w.Bytes[id]
 }
 
 // Disk is a node's data disk as it last reported it. Known false means that no

@@ -47,6 +47,8 @@ type part struct {
 	traffic int64
 	// locked: an operation under way owns it.
 	locked bool
+	// toCopy is what a new replica copies. It is less than bytes if the topic is tiered.
+	toCopy int64
 
 	// As it will be: replicas in order, its leader, and who will be in sync.
 	replicas []model.NodeID
@@ -125,6 +127,7 @@ func liveMoves(im *metadata.Image) map[model.Partition]*liveMove {
 func (s *state) add(t *metadata.Topic, ref *metadata.Partition, m *liveMove) {
 	p := &part{
 		Partition: ref, topic: t, bytes: s.world.Bytes[ref.ID], traffic: s.world.Traffic[ref.ID],
+		toCopy:   s.world.BytesToCopy(ref.ID),
 		replicas: slices.Clone(ref.Replicas), leader: ref.Leader, insync: slices.Clone(ref.ISR), minISR: s.image.MinISR(ref),
 	}
 	switch {
@@ -150,7 +153,7 @@ func (s *state) add(t *metadata.Topic, ref *metadata.Partition, m *liveMove) {
 			n.bytes += p.bytes
 			n.held = append(n.held, p)
 			if !model.HasNode(ref.Replicas, r) || model.HasNode(ref.Adding, r) {
-				n.arriving += p.bytes
+				n.arriving += p.toCopy
 			}
 		}
 	}
@@ -190,7 +193,7 @@ func (s *state) place(p *part, out, in model.NodeID) {
 		s.byID[in].bytes += p.bytes
 		s.byID[in].held = withPart(s.byID[in].held, p)
 		if !model.HasNode(p.Replicas, in) {
-			s.byID[in].arriving += p.bytes
+			s.byID[in].arriving += p.toCopy
 		}
 		if !model.HasNode(p.Replicas, in) || model.HasNode(p.ISR, in) {
 			p.insync = append(p.insync, in)
@@ -205,7 +208,7 @@ func (s *state) place(p *part, out, in model.NodeID) {
 			n.bytes -= p.bytes
 			n.held = withoutPart(n.held, p)
 			if !model.HasNode(p.Replicas, out) {
-				n.arriving -= p.bytes
+				n.arriving -= p.toCopy
 			}
 		}
 	}

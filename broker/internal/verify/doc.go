@@ -9,9 +9,13 @@
 // value. Keys that were deleted do not count, since a replica may have dropped the
 // tombstone already.
 //
+// Replicas of a tiered partition start at different offsets. What lies before the latest
+// start is in the remote store, whose records are read and checked by themselves.
+//
 // What is unknown is never called equal: a replica that does not answer, or that
 // is still catching up, is listed with the reason.
 //
 //	verify.go  Extent, Question, Answer, Result: the values
 //	check.go   Check: the comparison of one partition, question by question
+//	stored.go  Stored: the result for the records in the remote store
 package verify

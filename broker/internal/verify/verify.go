@@ -87,7 +87,9 @@ type Problem struct {
 }
 
 // Known reports that the replica was looked at.
-func (p Problem) Known() bool { return p.Code == ReplicasDiffer || p.Code == ReplicaUnreadable }
+func (p Problem) Known() bool {
+	return p.Code == ReplicasDiffer || p.Code == ReplicaUnreadable || p.Code == refusal.StoreDamaged
+}
 
 // Differs reports a replica that holds other records than the rest.
 func (r Result) Differs() bool {

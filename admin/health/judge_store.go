@@ -1,0 +1,108 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
+)
+
+// diskLastsLeast is how long a disk has to last without the store for an outage to be only a warning.
+const diskLastsLeast = time.Hour
+
+// hasStore reports whether any broker knows of a remote store.
+func (j *judge) hasStore() bool {
+	return slices.ContainsFunc(j.facts.Nodes, func(n Node) bool { return n.Status.GetRemoteStore() != nil })
+}
+
+// store checks that every broker reaches the remote store of tiered topics, and that nothing in it is damaged.
+func (j *judge) store() string {
+	var cluster *adminv1.RemoteStore // as the controller has it, or else any broker
+	asked, reached := 0, 0
+	for _, n := range j.facts.Nodes {
+		s := n.Status.GetRemoteStore()
+		if s == nil {
+			continue
+		}
+		if asked++; cluster == nil || n.ID == j.report.Controller {
+			cluster = s
+		}
+		switch s.GetState() {
+		case adminv1.RemoteStore_REACHED:
+			reached++
+		case adminv1.RemoteStore_AWAY, adminv1.RemoteStore_REFUSED:
+			j.storeFails(n, s)
+		default:
+			j.found(Unknown, "NOT_READ", node(n.ID), "ask again", "%s has no answer of the remote store yet", broker(n.ID))
+		}
+		if damaged := int(s.GetDamagedPartitions()); damaged > 0 {
+			j.found(Error, "STORE_DAMAGED", node(n.ID),
+				"`verify` names the objects: put them back, or give the records up with `topics delete-records`",
+				"%s found objects of %s missing or damaged in the remote store, and deletes nothing local of them: %s",
+				broker(n.ID), count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
+		}
+	}
+	j.neverReached(cluster)
+	if stuck := cluster.GetStuckPurges(); len(stuck) > 0 {
+		j.found(Warning, "STORE_PURGE_STUCK", object{name: "remote store"},
+			"check that the brokers may list and delete objects; the controller's log has the cause",
+			"objects of deleted topics are still in the remote store, under %s", strings.Join(stuck, ", "))
+	}
+	return fmt.Sprintf("%s has %s of %s; reached by %d of %s", cluster.GetLocation(),
+		userinput.FormatSize(cluster.GetStoredBytes()), count(int(cluster.GetTieredTopics()), "topic"),
+		reached, count(asked, "broker"))
+}
+
+// storeFails tells of a broker whose requests fail: why, what waits, and how long its disk can take that.
+func (j *judge) storeFails(n Node, s *adminv1.RemoteStore) {
+	severity, code, what := Warning, "STORE_AWAY", "has not reached"
+	remedy := "bring the store back, or the way to it; writes go on, and uploads resume by themselves"
+	if s.GetState() == adminv1.RemoteStore_REFUSED {
+		severity, code, what = Error, "STORE_REFUSED", "has been refused by"
+		remedy = "check the credentials of the broker, and its --remote-store"
+	}
+	free, isFreeKnown := n.Metrics["ister_disk_free_bytes"]
+	var outlook string
+	switch rate := s.GetPendingBytesPerSecond(); {
+	case rate == nil || !isFreeKnown:
+		outlook = "how long its disk lasts is not known yet"
+	case rate.GetValue() == 0:
+		outlook = "that does not grow at present"
+	default:
+		seconds := free / float64(rate.GetValue())
+		if seconds < diskLastsLeast.Seconds() {
+			severity = Error
+		}
+		outlook = fmt.Sprintf("at %s/s its disk lasts %s", userinput.FormatSize(rate.GetValue()), lasts(seconds))
+	}
+	j.found(severity, code, node(n.ID), cmp.Or(s.GetAdvice(), remedy),
+		"%s %s the remote store for %s (%s): %s wait for upload, and %s", broker(n.ID), what,
+		time.Duration(s.GetFailingSeconds())*time.Second, s.GetProblem(), userinput.FormatSize(s.GetPendingBytes()), outlook)
+}
+
+// neverReached tells of members that run and have never proved that they see the cluster's store.
+func (j *judge) neverReached(cluster *adminv1.RemoteStore) {
+	for _, b := range j.facts.Brokers {
+		id := b.GetBrokerId()
+		if slices.Contains(cluster.GetUnreachedBy(), id) && !b.GetFenced() && b.GetState() != adminv1.Node_JOINING {
+			j.found(Warning, "STORE_NEVER_REACHED", node(id),
+				"give it the credentials of the store, or mount the directory; --remote-store names another path for it",
+				"%s has never reached the remote store, so it can neither upload nor read old records", broker(id))
+		}
+	}
+}
+
+// lasts is a time that is left, in words.
+func lasts(seconds float64) string {
+	switch {
+	case seconds > (365 * 24 * time.Hour).Seconds():
+		return "more than a year"
+	case seconds < (2 * time.Hour).Seconds():
+		return "about " + count(int(seconds/60), "minute")
+	}
+	return "about " + span(time.Duration(seconds)*time.Second)
+}

@@ -1,0 +1,50 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+)
+
+func TestStoreFindings(t *testing.T) {
+	away := func(rate *wrapperspb.Int64Value) *adminv1.RemoteStore {
+		return &adminv1.RemoteStore{
+			State: adminv1.RemoteStore_AWAY, Problem: "connection refused", FailingSeconds: 90, PendingBytes: 3 << 20,
+			PendingBytesPerSecond: rate,
+		}
+	}
+	const reached = adminv1.RemoteStore_REACHED
+	for _, c := range []struct {
+		store      *adminv1.RemoteStore
+		status     Status
+		code, says string
+	}{
+		{&adminv1.RemoteStore{State: reached, Purges: 1}, Healthy, "", ""},
+		{&adminv1.RemoteStore{}, NotKnown, "NOT_READ", "no answer of the remote store"},
+		{away(nil), Degraded, "STORE_AWAY", "1m30s (connection refused): 3.0 MiB wait for upload, and how long"},
+		{away(wrapperspb.Int64(0)), Degraded, "STORE_AWAY", "does not grow"},
+		{away(wrapperspb.Int64(1)), Degraded, "STORE_AWAY", "more than a year"},
+		{away(wrapperspb.Int64(1e6)), Degraded, "STORE_AWAY", "lasts about 10 hours"},
+		{away(wrapperspb.Int64(20e6)), Unhealthy, "STORE_AWAY", "lasts about 30 minutes"},
+		{&adminv1.RemoteStore{State: adminv1.RemoteStore_REFUSED, Advice: "mend it"}, Unhealthy, "STORE_REFUSED", "mend it"},
+		{&adminv1.RemoteStore{State: reached, DamagedPartitions: 1, DamagedSample: []string{"t/0"}}, Unhealthy, "STORE_DAMAGED", "t/0"},
+		{&adminv1.RemoteStore{State: reached, UnreachedBy: []int32{2}}, Degraded, "STORE_NEVER_REACHED", "broker 2"},
+		{&adminv1.RemoteStore{State: reached, StuckPurges: []string{"topics/a/"}}, Degraded, "STORE_PURGE_STUCK", "topics/a/"},
+	} {
+		f := well()
+		n := f.Nodes[0]
+		n.Status.RemoteStore, n.Metrics["ister_disk_free_bytes"], n.Metrics["ister_disk_capacity_bytes"] = c.store, 36e9, 72e9
+		r := Judge(f)
+		if r.Status != c.status || r.Checks[len(r.Checks)-1].Name != "store" {
+			t.Errorf("%v: %s with %+v", c.store, r.Status, r.Findings)
+		}
+		if c.code != "" {
+			if found := finding(t, r, c.code); !strings.Contains(found.Message+found.Remedy, c.says) {
+				t.Errorf("%v: %+v, expected %q", c.store, found, c.says)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package membership
+
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// StoreCheck says whether the remote store has what the manifests of a node's partitions name. A partition is checked,
+// or unknown; a checked one is complete or damaged.
+type StoreCheck struct {
+	Partitions, Checked, Damaged int
+	Bytes                        int64 // of the checked ones
+	// Sample names the first damaged partitions, and Fault says what the first one lacks.
+	Sample []string
+	Fault  string
+	// Unchecked says why Checked is less than Partitions.
+	Unchecked string
+}
+
+// StoredPartitions are the partitions with records in the remote store that a node holds, or has given up in an
+// operation that the metadata still has. Its disk may have the last copy of what the store lacks.
+func StoredPartitions(im *metadata.Image, node model.NodeID) []model.Partition {
+	if !im.Tier.IsUsed() {
+		return nil
+	}
+	left := map[model.Partition]bool{}
+	for _, o := range im.Operations {
+		for _, m := range o.Moves {
+			if model.HasNode(m.From, node) && !model.HasNode(m.To, node) {
+				left[m.Partition] = true
+			}
+		}
+	}
+	var out []model.Partition
+	for _, p := range im.SortedPartitions() {
+		if h := im.Head(p.ID); h != nil && !h.IsEmpty() && (left[p.ID] || model.HasNode(p.Replicas, node)) {
+			out = append(out, p.ID)
+		}
+	}
+	return out
+}
+
+// Damage says what the store lacks, in a sentence.
+func (c *StoreCheck) Damage() string {
+	return fmt.Sprintf("the remote store lacks records of %s (%s: %s)", count(c.Damaged, "partition"), c.Sample[0], c.Fault)
+}
+
+// Blockers keep a node from giving up its replicas while the store is damaged. Here alone the unknown blocks nothing:
+// scaling must go on while the store is away, and every upload was confirmed before it counted.
+func (c *StoreCheck) Blockers(node model.NodeID) refusal.Findings {
+	var out refusal.Findings
+	if c == nil || c.Damaged == 0 {
+		return out
+	}
+	f := out.Add(refusal.SeverityError, refusal.StoreDamaged, refusal.OfNode(node),
+		fmt.Sprintf("%s, and node %d may have the last copy", c.Damage(), node),
+		"run `verify` for the offsets; put the objects back, or give the records up with `topics delete-records`")
+	f.Count, f.Sample = c.Damaged, c.Sample
+	return out
+}
+
+// store blocks on what is known of the store for nodes that are to give up their replicas.
+func (l *list) store(e Evidence, nodes ...model.NodeID) {
+	for _, node := range nodes {
+		l.findings = append(l.findings, e.Stores[node].Blockers(node)...)
+	}
+}

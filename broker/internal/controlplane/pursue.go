@@ -48,7 +48,27 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 				}
 			}
 		}
-		_ = sleep.For(ctx, rest)
+		if hasGoals(im) {
+			_ = sleep.For(ctx, rest)
+		} else {
+			term.awaitGoal(ctx, rest)
+		}
+	}
+}
+
+// awaitGoal rests, but only until a node gets a goal: whoever adds or removes a broker waits for the first step.
+func (term *controllerTerm) awaitGoal(ctx context.Context, rest time.Duration) {
+	over := time.NewTimer(rest)
+	defer over.Stop()
+	for changed := term.plane.machine.changed.C(); !hasGoals(term.plane.Image()); {
+		select {
+		case <-changed:
+			changed = term.plane.machine.changed.C()
+		case <-over.C:
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

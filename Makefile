@@ -213,6 +213,10 @@ bench: ## figures: throughput, idle cost, gaps, a broker more and one less (prin
 bench-kafka: build ## the same works on Ister and Apache Kafka, in turns, into bin/bench-kafka.md and .svg; ONLY=works, FLAGS=-help (needs Java, Maven)
 	go run ./cmd/internal/bench -kafka -ister-bin bin/ister -out bin/bench-kafka $(if $(ONLY),-only $(ONLY)) $(FLAGS)
 
+.PHONY: bench-tiering
+bench-tiering: build ## tiered storage in a directory and in S3: cost to producers, cold reads, memory, requests; FLAGS=-help (S3 needs rclone)
+	go run ./cmd/internal/bench -only tiering -ister-bin bin/ister $(FLAGS)
+
 .PHONY: capacity
 capacity: build ## plan a load, run it for 75 s, and fail unless disk and network are within 20 % of the plan (needs ss)
 	go run ./cmd/internal/bench -only capacity -ister-bin bin/ister

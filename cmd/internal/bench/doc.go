@@ -22,4 +22,5 @@
 //	stats.go     medians and percentiles
 //
 // backup.go, capacity.go, groups.go, idle.go, pipelined.go and tls.go each measure one thing of Ister alone.
+// tiering.go measures what tiered storage costs producers, and tiering_cold.go reads from the store.
 package main

@@ -32,6 +32,8 @@ var measures = []measure{
 	{"scaling", scalingFigures},
 	{"backup", backupFigures},
 	{"capacity", capacityFigures},
+	{"tiering-directory", tieringInDirectory},
+	{"tiering-s3", tieringInS3},
 }
 
 // The flags.

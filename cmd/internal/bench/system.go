@@ -58,23 +58,32 @@ func (s *system) cpu() (sum time.Duration) {
 func (s *system) memory() ([]float64, error) {
 	most := make([]float64, 2)
 	for _, pid := range s.pids() {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		if err != nil {
-			return nil, err
-		}
 		for i, field := range []string{"VmHWM:", "VmRSS:"} {
-			_, rest, _ := strings.Cut(string(status), field)
-			var kib float64
-			if _, err := fmt.Sscan(rest, &kib); err != nil {
-				return nil, fmt.Errorf("read %s of process %d: %w", field, pid, err)
+			mib, err := processMemory(pid, field)
+			if err != nil {
+				return nil, err
 			}
-			most[i] = max(most[i], kib/1024)
+			most[i] = max(most[i], mib)
 		}
 	}
 	if most[0] == 0 {
 		return nil, errors.New("no broker runs")
 	}
 	return most, nil
+}
+
+// processMemory is a field of /proc/PID/status, in MiB.
+func processMemory(pid int, field string) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(status), field)
+	var kib float64
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return 0, fmt.Errorf("read %s of process %d: %w", field, pid, err)
+	}
+	return kib / 1024, nil
 }
 
 func (s *system) awaitDiskUse(ctx context.Context, bytes int64, most time.Duration) error {

@@ -77,6 +77,10 @@ sim-long: ## SEEDS=5000 clusters of 1 to 7 whole nodes with faults of 40 s and m
 sim-backup: ## SEEDS=1000 clusters of whole nodes that are backed up, restored and followed by a standby (2 s of CPU each)
 	go run ./broker/internal/sim/realnode/cmd -parts backup,standby -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS))
 
+.PHONY: sim-tier
+sim-tier: ## SEEDS=2000 clusters of whole nodes with tiered topics, a store that fails, and recoveries; FIRST=1 is the first seed
+	go run ./broker/internal/sim/realnode/cmd -parts tier -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),2000,$(SEEDS))
+
 .PHONY: growth
 growth: ## judging 1,000,000 records costs at most 12 times as much as 100,000 (2 GB of memory)
 	go test -tags growth -count=1 -v -run TenTimes ./scenarios/internal/effect

@@ -45,7 +45,7 @@ type Setup struct {
 	// Keep names the faults to keep, by number; nil: all.
 	Keep []int
 	// Parts are what the clients do beside writing to one topic, see plan.go; nil: some, drawn. If it has only
-	// namedParts, these run beside the drawn ones.
+	// namedParts, these run beside the drawn ones, unless "tier" is among them.
 	Parts []string
 	// WritesWithin is the bound of the invariant "available"; 0: availableBound.
 	WritesWithin time.Duration
@@ -128,6 +128,17 @@ func (c *cluster) count(what string, n int) {
 	c.counts.addNamed(what, n)
 }
 
+// countAnswer counts a record whose producer has got its answer.
+func (c *cluster) countAnswer(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.counts.Unknown++
+	} else {
+		c.counts.Acked++
+	}
+}
+
 // String is one line.
 func (c Counts) String() string {
 	named := ""
@@ -170,6 +181,9 @@ type cluster struct {
 	operator *operator
 	load     *load
 	watcher  *watcher
+	// store and tiering are nil without the part "tier".
+	store   *remoteStore
+	tiering *tiering
 }
 
 // Run simulates one seed. It takes a test because bubbles of virtual time need one.
@@ -185,6 +199,9 @@ func run(setup Setup) Result {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.operator, c.watcher = newOperator(c), newWatcher(c)
+	if c.plan.has(tierPart) {
+		c.store = newRemoteStore(c)
+	}
 	for i := range c.plan.nodes {
 		c.addMachine(i + 1)
 	}
@@ -208,6 +225,11 @@ func (c *cluster) live() {
 	if !c.until("form", formBound, c.allReady) || !c.operator.createTopics() {
 		return
 	}
+	if c.store != nil {
+		if c.tiering = newTiering(c); c.tiering == nil {
+			return
+		}
+	}
 	c.load = newLoad(c)
 	defer c.load.close()
 	c.load.begin()
@@ -216,9 +238,13 @@ func (c *cluster) live() {
 	c.sayf("all faults are over")
 	c.load.calm.Store(true)
 	if c.until("settle", healBound, c.settled) && c.until("be healthy", healBound, c.operator.unhealthy()) && c.load.finish() {
-		_ = sleep.For(c.ctx, 2*retentionInterval) // what it has to take is gone then
+		if len(c.plan.parts) > 1 || c.tiering == nil { // That part waits for retention by itself.
+			_ = sleep.For(c.ctx, 2*retentionInterval) // what it has to take is gone then
+		}
 		c.load.judge()
-		c.judgeDisks()
+		if stopped := c.judgeDisks(); stopped != nil && c.plan.hasFault(oldMetadataKind) {
+			c.tiering.recoverCluster(stopped)
+		}
 	}
 }
 
@@ -267,9 +293,12 @@ func (c *cluster) newMachine(number int) *machine {
 	}
 	host := c.hostOf(number)
 	m := &machine{cluster: c, number: number, host: host, disk: vfs.NewMemory(), config: node.Config{
-		Insecure: true, DataDir: dataDir, BrokerAddr: host + ":6650", AdminAddr: host + ":50051", RaftAddr: host + ":7650", RetiredGrace: retiredGrace,
+		Insecure: true, DataDir: dataDir, BrokerAddr: host + ":6650", AdminAddr: host + ":50051", RaftAddr: host + ":7650", RetiredGrace: c.plan.retiredGrace,
 	}}
 	if number <= c.plan.nodes {
+		if c.store != nil {
+			m.config.RemoteStore = remoteLocation // Later ones learn it from the metadata.
+		}
 		if c.plan.nodes > 1 {
 			for i := range c.plan.nodes {
 				m.config.SeedNodes = append(m.config.SeedNodes, c.hostOf(i+1)+":7650")

@@ -17,16 +17,18 @@ import (
 const cleanBound = retiredGrace + 40*time.Second
 
 // judgeDisks looks at what a settled cluster has on its disks: nothing that no
-// metadata names, and the same records in every copy.
-func (c *cluster) judgeDisks() {
+// metadata names, and the same records in every copy. It stops the nodes for that, and returns nil unless all is well.
+func (c *cluster) judgeDisks() *stoppedCluster {
 	if !c.until("clean up", cleanBound, c.leftovers) {
-		return
+		return nil
 	}
 	im := c.image()
 	ids := map[*machine]model.NodeID{}
+	var voters []model.NodeID
 	for _, m := range c.all() {
 		if n := m.running(); n != nil && !m.isRemoved() {
 			ids[m], _ = n.Self()
+			voters = n.Voters()
 		}
 	}
 	for m := range ids {
@@ -35,6 +37,17 @@ func (c *cluster) judgeDisks() {
 	for _, p := range im.SortedPartitions() {
 		c.compareCopies(im, p, ids)
 	}
+	if c.ctx.Err() != nil {
+		return nil
+	}
+	return &stoppedCluster{im, ids, voters}
+}
+
+// stoppedCluster is what a cluster was when all its nodes were stopped.
+type stoppedCluster struct {
+	image  *metadata.Image
+	ids    map[*machine]model.NodeID
+	voters []model.NodeID
 }
 
 // leftovers names a directory that no metadata names. What was set aside for a person

@@ -68,6 +68,15 @@
 //	standby-honest        what it says it lacks is never less than the source had acknowledged
 //	standby-whole         a forced promotion beside a source that answers leaves nothing behind
 //	standby-groups        groups go on in it where they were at the source
+//	read-whole            a reader of a tiered topic gets every offset in turn with the bytes that were written, a
+//	                      search by time finds its record, and every error can be retried
+//	earliest-monotone     the earliest offset of a tiered topic never goes back
+//	uploaded-once         no offset that is in the store is given out again, also after a recovery
+//	uploads-stable        nothing of an open transaction is uploaded
+//	local-above-head      no replica lacks a record that the store does not have
+//	head-whole            the store has every object that a committed head names, without a gap
+//	objects-immutable     no object is written again with other bytes
+//	store-swept           in the end the store holds exactly what the manifests name, and nothing of deleted topics
 //	runs                  no node panics or stops virtual time
 //
 // Files:
@@ -97,6 +106,15 @@
 //	standby.go        a standby topic, from its creation to its promotion
 //	standby_ledger.go   the clients of its source, and what they were told
 //	standby_verdict.go  what the standby must say and have
+//	tier.go           tiered topics, their producers, and what must be done in the end
+//	tier_store.go         a remote store, and how it fails
+//	tier_faults.go        the kinds of faults that come with it
+//	tier_recovery.go      `topics recover` to a short replica, `cluster recover` with old metadata
+//	tier_ledger.go        what each offset holds, and what retention may take
+//	tier_readers.go       readers that begin at the earliest offset again and again
+//	tier_transactions.go  transactions that span chunks
+//	tier_heads.go         committed heads, and replicas beside them
+//	tier_objects.go       what the manifests name
 //	watcher.go        the invariants that are looked at while the cluster lives
 //	disks.go          what must be on the disks in the end
 //	raftstore.go      raft's log on vfs
@@ -105,5 +123,5 @@
 //	workers.go        seeds in processes of their own, which repeat
 //	shrink.go         the fewest faults that still fail
 //
-// The command in cmd is what `make sim-node` and `make sim-long` run.
+// The command in cmd is what `make sim-node`, `make sim-long` and `make sim-tier` run.
 package realnode

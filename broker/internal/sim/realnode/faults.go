@@ -292,8 +292,10 @@ func aim(content []byte, random *rand.Rand) int {
 	return at
 }
 
+func allKinds() []*kind { return slices.Concat(kinds, identityKinds, storeKinds, tierKinds) }
+
 func kindNamed(name string) *kind {
-	found, _ := xslices.Find(slices.Concat(kinds, identityKinds), func(k *kind) bool { return k.name == name })
+	found, _ := xslices.Find(allKinds(), func(k *kind) bool { return k.name == name })
 	return found
 }
 
@@ -305,7 +307,7 @@ func KnownKinds(names []string) bool {
 // DescribeKinds lists the kinds, and why some are not drawn by default.
 func DescribeKinds() string {
 	var b strings.Builder
-	for _, k := range slices.Concat(kinds, identityKinds) {
+	for _, k := range allKinds() {
 		state := "on"
 		if k.off != "" {
 			state = "off: " + k.off

@@ -124,6 +124,7 @@ func startClone(c *cluster, f fault) func() {
 			return network.Dial(ctx, kind, address)
 		},
 		OpenStore: openRaftStores(disk, func(error) {}), Timing: c.plan.timing, InternalPartitions: c.plan.internal,
+		OpenRemote: c.opener(m.number, func() bool { return m.running() != original }),
 	})
 	if err != nil {
 		c.sayf("the clone of %v does not start: %v", m, err)

@@ -131,9 +131,7 @@ func newLoad(c *cluster) *load {
 				topic: t.name, partition: p, rolling: t.name == rollingTopic, compacted: t.name == compactedTopic,
 				ahead: clocks[(c.setup.Seed+uint64(len(l.streams)))%uint64(len(clocks))],
 				acked: map[int64]int{}, read: map[int64]int{}, last: time.Now(),
-				producer: l.client(kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-					kgo.UnknownTopicRetries(-1), kgo.ProduceRequestTimeout(requestTimeout), kgo.ProducerBatchCompression(kgo.NoCompression()),
-					kgo.ProducerBatchMaxBytes(batchBytes)),
+				producer: l.producer(),
 			})
 			from[t.name][p] = kgo.NewOffset().AtStart()
 		}
@@ -160,6 +158,14 @@ func newLoad(c *cluster) *load {
 		}
 	}
 	return l
+}
+
+// producer is an idempotent one, whose batches are small and as large as their records.
+func (l *load) producer(options ...kgo.Opt) *kgo.Client {
+	return l.client(append(options,
+		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(-1), kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(batchBytes))...)
 }
 
 func (l *load) client(options ...kgo.Opt) *kgo.Client {
@@ -287,18 +293,13 @@ func (l *load) identified(s *stream) bool {
 
 func (l *load) answered(s *stream, number int, offset int64, err error) {
 	c := l.cluster
+	c.countAnswer(err)
 	if err != nil {
 		if c.ctx.Err() == nil {
 			c.sayf("producer: record %d of %v: %v", number, s, err)
 		}
-		c.mu.Lock()
-		c.counts.Unknown++
-		c.mu.Unlock()
 		return
 	}
-	c.mu.Lock()
-	c.counts.Acked++
-	c.mu.Unlock()
 	s.mu.Lock()
 	other, taken := s.acked[offset]
 	s.acked[offset], s.last, s.end = number, time.Now(), max(s.end, offset+1)

@@ -143,8 +143,10 @@ func (p *process) runOnce() error {
 	n, err := node.Start(p.machine.config, node.Options{
 		Version: "sim", Logger: slog.New(p.machine.cluster.trace.handler(p.machine.String())),
 		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
-		OpenStore: openRaftStores(p.drive, broken), RetentionInterval: retentionInterval, CompactionInterval: retentionInterval,
-		Timing: p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
+		OpenStore: openRaftStores(p.drive, broken), CompactionInterval: retentionInterval,
+		RetentionInterval: p.machine.cluster.plan.retentionInterval, ChunkBytes: p.machine.cluster.plan.chunkBytes,
+		OpenRemote: p.machine.cluster.opener(p.machine.number, p.isCutOff),
+		Timing:     p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
 	})
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
@@ -176,6 +178,13 @@ func (p *process) crash() {
 	defer p.machine.mu.Unlock()
 	p.crashed = true
 	p.net.PowerOff()
+}
+
+// isCutOff reports that nothing which the process does reaches anybody.
+func (p *process) isCutOff() bool {
+	p.machine.mu.Lock()
+	defer p.machine.mu.Unlock()
+	return p.crashed || p.machine.process != p && !p.orderly
 }
 
 // revive takes back a crash. False: the process must end.

@@ -10,6 +10,7 @@ func (c *cluster) newNeighbour(name string, nodes int) *cluster {
 		setup: c.setup, net: c.net, trace: c.trace, ctx: c.ctx, cancel: c.cancel, first: c, name: name,
 		plan: plan{nodes: nodes, pause: c.plan.pause, burst: c.plan.burst, timing: c.plan.timing, internal: c.plan.internal},
 	}
+	n.plan.retentionInterval, n.plan.retiredGrace = c.plan.retentionInterval, c.plan.retiredGrace
 	c.mu.Lock()
 	c.neighbours = append(c.neighbours, n)
 	n.subnet = 1 + len(c.neighbours) // Subnet 1 is that of the clients.

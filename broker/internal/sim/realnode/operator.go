@@ -107,7 +107,10 @@ func (o *operator) topics(url string) adminv1connect.TopicsServiceClient {
 
 // createTopic makes a topic; one that is there is what was wanted.
 func (o *operator) createTopic(name string, partitions int32, config map[string]string) bool {
-	copies := int32(min(3, o.cluster.plan.nodes))
+	return o.createReplicated(name, partitions, int32(min(3, o.cluster.plan.nodes)), config)
+}
+
+func (o *operator) createReplicated(name string, partitions, copies int32, config map[string]string) bool {
 	return o.do("create "+name, func(ctx context.Context, url string) error {
 		_, err := o.topics(url).CreateTopic(ctx, &adminv1.CreateTopicRequest{
 			Name: "/default/" + name, Partitions: partitions, ReplicationFactor: copies, Dispatch: adminv1.Dispatch_RELIABLE, Config: config,

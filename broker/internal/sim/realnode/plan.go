@@ -41,6 +41,9 @@ type plan struct {
 	// timing is that of the control plane, internal how many partitions the topics of coordinators have.
 	timing   controlplane.Timing
 	internal int
+	// retentionInterval, retiredGrace and chunkBytes are those of every node.
+	retentionInterval, retiredGrace time.Duration
+	chunkBytes                      int
 }
 
 // What the clients of a seed may do. One cluster that has it all costs three times as much as one with a third of it,
@@ -62,15 +65,19 @@ var (
 	allParts = slices.Concat(dataParts, coordinatedParts, []string{ageingPart})
 )
 
-// namedParts run only where Setup.Parts names them, because each needs a second cluster. The file of a part adds it
-// here.
+// namedParts run only where Setup.Parts names them, because each needs a second cluster or a remote store. The file of
+// a part adds it here.
 var namedParts = map[string]func(*load) activity{}
 
 func (p plan) has(part string) bool { return slices.Contains(p.parts, part) }
 
+func (p plan) hasFault(kind string) bool {
+	return slices.ContainsFunc(p.faults, func(f fault) bool { return f.kind.name == kind })
+}
+
 // losesMachine reports that a node is lost for ever in this run.
 func (p plan) losesMachine() bool {
-	return slices.ContainsFunc(p.faults, func(f fault) bool { return f.kind.name == "replace" || f.kind.name == "disk-lost" })
+	return p.hasFault("replace") || p.hasFault("disk-lost")
 }
 
 const (
@@ -94,8 +101,15 @@ func draw(s Setup) plan {
 		p.pause, p.burst = 400*time.Millisecond, 4 // a request costs more to simulate than a record
 		count, gap = longFaults, longGaps[random.IntN(len(longGaps))]
 	}
+	p.retentionInterval, p.retiredGrace = retentionInterval, retiredGrace
 	p.drawClients(s)
 	at, harmed := time.Duration(0), false
+	if p.has(tierPart) {
+		if !s.Long {
+			count = tieredFaults
+		}
+		at, harmed = tieredLead, p.drawTier(s, count+2, time.Duration(count)*gap/2)
+	}
 	for i := range count {
 		at += time.Duration(random.Int64N(int64(gap)))
 		f := fault{
@@ -105,7 +119,7 @@ func draw(s Setup) plan {
 		if s.Long && random.IntN(2) == 0 {
 			f.length = longMin + time.Duration(random.Int64N(int64(longMax-longMin)))
 		}
-		if f.kind = drawKind(random, s.Kinds, p.nodes, harmed); f.kind == nil {
+		if f.kind = drawKind(random, kinds, s.Kinds, p.nodes, harmed); f.kind == nil {
 			continue
 		}
 		harmed = harmed || f.kind.harms
@@ -124,13 +138,17 @@ func KnownParts(names []string) bool {
 	})
 }
 
+var busyTiming = controlplane.Timing{
+	Heartbeat: 300 * time.Millisecond, Tick: 200 * time.Millisecond, Report: time.Second, Patience: 4,
+}
+
 // drawClients draws what is no fault, by itself, so that the faults of a seed stay what they are when this changes.
 func (p *plan) drawClients(s Setup) {
 	random := rand.New(rand.NewPCG(s.Seed, 0xc11e))
 	p.internal = 2
 	if random.IntN(4) > 0 {
 		// Most of what a cluster says is signs of life. Three of four have fewer, as on machines that are busy.
-		p.timing = controlplane.Timing{Heartbeat: 300 * time.Millisecond, Tick: 200 * time.Millisecond, Report: time.Second, Patience: 4}
+		p.timing = busyTiming
 	}
 	for _, part := range dataParts {
 		if random.IntN(2) == 0 {
@@ -145,7 +163,7 @@ func (p *plan) drawClients(s Setup) {
 	if random.IntN(3) == 0 {
 		p.parts = append(p.parts, ageingPart)
 	}
-	if slices.ContainsFunc(s.Parts, func(part string) bool { return namedParts[part] == nil }) {
+	if slices.ContainsFunc(s.Parts, func(part string) bool { return namedParts[part] == nil || part == tierPart }) {
 		p.parts = nil
 	}
 	p.parts = append(p.parts, s.Parts...)
@@ -153,9 +171,9 @@ func (p *plan) drawClients(s Setup) {
 
 // drawKind draws by weight among the kinds that fit. Only one fault of a run may take
 // data that was durable: a second could take the last copy, and no broker helps then.
-func drawKind(random *rand.Rand, wanted []string, nodes int, harmed bool) *kind {
+func drawKind(random *rand.Rand, from []*kind, wanted []string, nodes int, harmed bool) *kind {
 	var fit []*kind
-	for _, k := range kinds {
+	for _, k := range from {
 		on := k.off == ""
 		if wanted != nil {
 			on = slices.Contains(wanted, k.name)

@@ -51,7 +51,8 @@ func (c *cluster) sayState() {
 			ready, waits := n.Ready()
 			c.sayf("state: %v is node %v epoch %d, revision %d, voters %v, ready %v %v", m, id, epoch, n.Image().Revision, n.Voters(), ready, waits)
 			for _, r := range n.Replicas() {
-				c.sayf("state: %v holds %v: leads %v in epoch %d, high watermark %d, log end %d", m, r.Partition, r.Leads, r.LeaderEpoch, r.HighWatermark, r.LogEnd)
+				c.sayf("state: %v holds %v: leads %v in epoch %d, log start %d, high watermark %d, log end %d",
+					m, r.Partition, r.Leads, r.LeaderEpoch, r.LogStart, r.HighWatermark, r.LogEnd)
 			}
 		} else {
 			c.sayf("state: %v does not run", m)
@@ -69,6 +70,9 @@ func (c *cluster) sayState() {
 	for _, p := range im.SortedPartitions() {
 		c.sayf("state: %s-%d (%v) leader %v in epoch %d, replicas %v, ISR %v, target %v, retiring %v, eligible %v, impaired %v",
 			im.Topics[p.ID.Topic].Name, p.ID.Index, p.ID, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.Target, p.Retiring, p.Eligible, p.Impaired)
+		if head := im.Head(p.ID); head != nil {
+			c.sayf("state: %v has the head %+v", p.ID, *head)
+		}
 	}
 }
 

@@ -73,13 +73,17 @@ func (t *transfers) close() {
 
 // client makes a new instance of the producer, which has its id: see load.identified.
 func (t *transfers) client() *kgo.Client {
-	cl := t.load.client(kgo.TransactionalID("bank"), kgo.TransactionTimeout(transferTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.ProduceRequestTimeout(requestTimeout))
-	for t.load.cluster.ctx.Err() == nil {
-		if _, _, err := cl.ProducerID(t.load.cluster.ctx); err == nil {
+	return t.load.initialized(t.load.client(kgo.TransactionalID("bank"), kgo.TransactionTimeout(transferTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.ProduceRequestTimeout(requestTimeout)))
+}
+
+// initialized returns a transactional producer once it has its id, or the run has ended.
+func (l *load) initialized(cl *kgo.Client) *kgo.Client {
+	for l.cluster.ctx.Err() == nil {
+		if _, _, err := cl.ProducerID(l.cluster.ctx); err == nil {
 			break
 		}
-		_ = sleep.For(t.load.cluster.ctx, transferPauses*t.load.cluster.plan.pause)
+		_ = sleep.For(l.cluster.ctx, transferPauses*l.cluster.plan.pause)
 	}
 	return cl
 }

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataplane"
@@ -34,6 +35,8 @@ type watcher struct {
 	pace    map[model.Partition]pace
 	looked  map[*process]*metadata.Image // the latest image that was checked of each
 	able    map[*stream]able
+	// isOutdated says that the nodes which knew the latest leader epochs are lost, so that these are given out again.
+	isOutdated atomic.Bool
 }
 
 type leaderKey struct {
@@ -66,10 +69,14 @@ func newWatcher(c *cluster) *watcher {
 
 func (w *watcher) run() {
 	pause := watchInterval
-	if w.cluster.setup.Long {
+	if w.cluster.setup.Long || w.cluster.tiering != nil {
 		pause = longWatchInterval
 	}
 	for w.cluster.ctx.Err() == nil {
+		if w.isOutdated.Swap(false) {
+			clear(w.leaders)
+			clear(w.acting)
+		}
 		for _, m := range w.cluster.all() {
 			m.mu.Lock()
 			p := m.process
@@ -82,8 +89,12 @@ func (w *watcher) run() {
 					w.looked[p] = im
 					w.checkImage(m, im)
 				}
-				for _, r := range n.Replicas() {
+				replicas := n.Replicas()
+				for _, r := range replicas {
 					w.checkReplica(p, r)
+				}
+				if t := w.cluster.tiering; t != nil {
+					t.heads.check(m, n, replicas)
 				}
 			}
 		}
@@ -161,7 +172,7 @@ func (w *watcher) checkAvailable() {
 	core := w.core(machines)
 	im := c.image()
 	bound := cmp.Or(c.setup.WritesWithin, availableBound)
-	for _, s := range c.load.streams {
+	for _, s := range slices.Concat(c.load.streams, c.tiering.streams()) {
 		now := able{machines: w.servants(im, s, machines, core)}
 		if before := w.able[s]; before.machines == now.machines {
 			now.since = before.since

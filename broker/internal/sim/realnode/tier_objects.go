@@ -1,0 +1,161 @@
+package realnode
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+// The simulator reads manifests by the format in the documentation of package tier, and not with that package's code.
+
+// sweepBound is how long objects that no manifest names may stay in the store of a settled cluster.
+const sweepBound = time.Minute
+
+// storedList is a manifest or a page.
+type storedList struct {
+	Pages  []storedEntry `json:"pages"`
+	Chunks []storedEntry `json:"chunks"`
+}
+
+type storedEntry struct {
+	Name        string       `json:"name"`
+	Start       model.Offset `json:"start"`
+	End         model.Offset `json:"end"`
+	Bytes       int          `json:"bytes"`
+	FooterBytes int          `json:"footer_bytes"`
+}
+
+func readList(objects map[string][]byte, name string) (list storedList, _ error) {
+	const magicBytes, checksumBytes = 4, 4
+	data := objects[name]
+	if len(data) < magicBytes+checksumBytes {
+		return list, fmt.Errorf("the store lacks %s", name)
+	}
+	return list, json.Unmarshal(data[magicBytes:len(data)-checksumBytes], &list)
+}
+
+// namedObjects are all that the head of a partition leads to. The error says what of that is missing among the objects.
+func namedObjects(objects map[string][]byte, im *metadata.Image, id model.Partition) ([]string, error) {
+	head, prefix := im.Head(id), im.StorePrefix(id)
+	if head == nil || head.Manifest == "" && head.Start >= head.End {
+		return nil, nil
+	}
+	names := []string{prefix + head.Manifest}
+	manifest, err := readList(objects, names[0])
+	if err != nil {
+		return nil, err
+	}
+	var chunks []storedEntry
+	for _, entry := range manifest.Pages {
+		page, err := readList(objects, prefix+entry.Name)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, prefix+entry.Name)
+		isDropped := func(chunk storedEntry) bool { return chunk.End <= entry.Start }
+		chunks = append(chunks, slices.DeleteFunc(page.Chunks, isDropped)...)
+	}
+	next := head.Start
+	for _, chunk := range append(chunks, manifest.Chunks...) {
+		name := prefix + chunk.Name
+		if chunk.End <= head.Start {
+			continue // Its records are deleted, so it has to go as well.
+		}
+		if chunk.Start > next || next > head.Start && chunk.Start != next {
+			return nil, fmt.Errorf("%s begins at offset %d, expected %d", name, chunk.Start, next)
+		}
+		if size := chunk.Bytes + chunk.FooterBytes; len(objects[name]) != size {
+			return nil, fmt.Errorf("the store has %d of the %d bytes of %s", len(objects[name]), size, name)
+		}
+		names, next = append(names, name), chunk.End
+	}
+	if next != head.End {
+		return nil, fmt.Errorf("the chunks of %s end at offset %d", names[0], next)
+	}
+	return names, nil
+}
+
+// strayObjects are the objects of topics that no head leads to, sorted.
+func (c *cluster) strayObjects(im *metadata.Image) ([]string, error) {
+	objects := c.store.contents(storedTopics)
+	for _, p := range im.SortedPartitions() {
+		names, err := namedObjects(objects, im, p.ID)
+		if err != nil {
+			return nil, fmt.Errorf("%v: %w", p.ID, err)
+		}
+		for _, name := range names {
+			delete(objects, name)
+		}
+	}
+	return slices.Sorted(maps.Keys(objects)), nil
+}
+
+// unawareLeader is the leader of a stray object's partition, if that cannot know of it: the object has landed after the
+// latest sweep, from a request that failed or from an earlier leader. Otherwise it is nil.
+func (c *cluster) unawareLeader(im *metadata.Image, name string) *machine {
+	c.store.mu.Lock()
+	isUnlisted, isUnconfirmed := !c.store.unlisted[name].IsZero(), c.store.unconfirmed[name]
+	c.store.mu.Unlock()
+	for _, p := range im.SortedPartitions() {
+		if prefix := im.StorePrefix(p.ID); prefix != "" && strings.HasPrefix(name, prefix) && isUnlisted {
+			if isUnconfirmed || strings.Split(path.Base(name), "-")[1] != fmt.Sprint(p.LeaderEpoch) {
+				return c.machineOf(p.Leader)
+			}
+		}
+	}
+	return nil
+}
+
+// removeOverdue takes away the objects of a deleted topic that landed after its last purge, and more than the grace
+// period after its deletion. Brokers count on that period being longer than a request, which it is not here.
+func (s *remoteStore) removeOverdue(prefix string, deleted time.Time) (count int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, landed := range s.unlisted {
+		if strings.HasPrefix(name, prefix) && landed.Sub(deleted) > s.cluster.plan.retiredGrace && s.data[name] != nil {
+			delete(s.data, name)
+			count++
+		}
+	}
+	return count
+}
+
+// judgeObjects waits until the store holds exactly what the manifests name. What no leader can know of is left to a
+// sweep that comes too seldom to be simulated, so that leader is restarted: each begins with a sweep.
+func (c *cluster) judgeObjects() {
+	for began := time.Now(); c.ctx.Err() == nil; _ = sleep.For(c.ctx, tieredPause) {
+		im := c.image()
+		if len(im.Tier.Purges) == 0 && c.tiering.deletedPrefix != "" {
+			if n := c.store.removeOverdue(c.tiering.deletedPrefix, c.tiering.deletedAt); n > 0 {
+				c.count("objects that outlasted a purge", n)
+			}
+		}
+		strays, err := c.strayObjects(im)
+		if err == nil && len(strays)+len(im.Tier.Purges) == 0 {
+			return
+		}
+		if time.Since(began) > sweepBound {
+			c.fail("store-swept", "after %v the store has the stray objects %v, and the purges %v are open (error: %v)",
+				sweepBound, strays, im.Tier.Purges, err)
+		}
+		if len(strays) == 0 || time.Since(began) < 2*c.plan.retiredGrace {
+			continue
+		}
+		if m := c.unawareLeader(im, strays[0]); m != nil {
+			c.sayf("%v is restarted for %s", m, strays[0])
+			c.count("restarts for a sweep", 1)
+			m.off(true)
+			m.on()
+			c.until("come back", healBound, c.allReady)
+			began = time.Now()
+		}
+	}
+}

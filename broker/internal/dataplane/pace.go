@@ -18,6 +18,9 @@ const (
 	// than suffersFrom.
 	suffersTimes = 4
 	suffersFrom  = 50 * time.Millisecond
+	// A move is harmless while they wait at most so many times longer, or harmlessBy more.
+	harmlessTimes = 2
+	harmlessBy    = 2 * time.Millisecond
 )
 
 // movePace has the throttle of moves follow the waits of producers, unless the metadata
@@ -32,6 +35,7 @@ type movePace struct {
 	at     time.Time
 	usual  time.Duration // wait of a produce while nothing is moved
 	chosen int64         // bytes per second; 0: none was chosen yet
+	risen  int64         // the same, above the node's floor
 }
 
 func (p *movePace) produced(took time.Duration) {
@@ -56,6 +60,9 @@ func (p *Plane) paceMoves(now time.Time) {
 		wait = time.Duration(waited / produces)
 	}
 	auto := p.pace.choose(p.cfg.MoveBytesPerSecond, wait, given)
+	if p.cfg.MovesMayRise {
+		auto = p.pace.rise(auto, p.cfg.MoveBytesPerSecond, wait, given)
+	}
 	switch t := p.image.Load().MoveThrottle; t.Mode {
 	case metadata.ThrottleFixed:
 		p.throttle.rate.Store(t.BytesPerSecond)
@@ -92,4 +99,19 @@ func (p *movePace) choose(most int64, wait time.Duration, given int64) int64 {
 	}
 	p.chosen = min(max(p.chosen, least), most)
 	return p.chosen
+}
+
+// rise lifts what choose gave above the floor: it doubles the bound while moves use it up and are harmless, and halves
+// it when they are not. Each move begins at the floor.
+func (p *movePace) rise(chosen, floor int64, wait time.Duration, given int64) int64 {
+	switch {
+	case chosen < floor || given == 0:
+		p.risen = 0
+		return chosen
+	case wait > max(harmlessTimes*p.usual, p.usual+harmlessBy):
+		p.risen = min(p.risen, given) / 2
+	case given >= max(p.risen, floor)*2/3:
+		p.risen = min(2*max(p.risen, floor), paceMost)
+	}
+	return max(p.risen, floor)
 }

@@ -53,6 +53,8 @@ type Config struct {
 	// MoveBytesPerSecond bounds what is sent to replicas outside the ISR, over
 	// all partitions; 0 is no bound.
 	MoveBytesPerSecond int64
+	// MovesMayRise makes that a floor, above which moves go while they do not hold producers up.
+	MovesMayRise bool
 	// DiskReserveBytes is the free space below which appends are refused; 0 none.
 	DiskReserveBytes int64
 	// RetiredGrace is how long a given-up copy stays on disk. Default 1 minute.

@@ -27,7 +27,7 @@ type ThrottleMode string
 
 // The modes.
 const (
-	// ThrottleAuto: each node goes slower while its producers wait longer than usual.
+	// ThrottleAuto: each node goes faster while its producers wait as usual, and slower while they suffer.
 	ThrottleAuto  ThrottleMode = ""
 	ThrottleFixed ThrottleMode = "fixed"
 	ThrottleOff   ThrottleMode = "off"

@@ -65,6 +65,7 @@ func Load(src Sources) (Config, error) {
 			return c, usage("%s: value %q: %v", from, value, err)
 		}
 		c.Given = append(c.Given, GivenSetting{Setting: s, Value: value, Source: source})
+		c.MovesMayRise = c.MovesMayRise || s.Name == "move-bytes-per-second" && source == "default"
 	}
 	return c, c.check()
 }

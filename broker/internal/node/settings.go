@@ -93,6 +93,8 @@ type Config struct {
 	// MoveBytesPerSecond bounds what this node sends to replicas outside the
 	// ISR, in bytes/s over all partitions; 0 is no bound.
 	MoveBytesPerSecond int64
+	// MovesMayRise makes that a floor, since nobody has set it.
+	MovesMayRise bool
 	// CompactionMemoryBytes bounds the memory for keys while a log is compacted, and
 	// CompactionBytesPerSecond what that reads and writes; 0 is no bound.
 	CompactionMemoryBytes, CompactionBytesPerSecond int64
@@ -210,7 +212,9 @@ var Settings = []Setting{
 	{"auto-create-topics", TypeBool, "true", "create topics when Kafka clients ask for them and allow it", boolean(func(c *Config) *bool { return &c.AutoCreateTopics })},
 	{"default-partitions", TypeInteger, "1", "partitions of topics for which a Kafka client gives no number", between(1, metadata.TopicPartitionsMax, func(c *Config) *int { return &c.DefaultPartitions })},
 	{"default-replication-factor", TypeInteger, "3", "replicas of topics for which a Kafka client gives no number; fewer while there are fewer brokers", between(1, metadata.ReplicasMax, func(c *Config) *int { return &c.DefaultReplicas })},
-	{"move-bytes-per-second", TypeBytes, "64MiB", "bound on what this node sends to replicas being moved; 0: none", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
+	{"move-bytes-per-second", TypeBytes, "64MiB",
+		"bound on what this node sends to replicas being moved; 0: none; unless it is set, moves go faster while that is harmless",
+		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
 	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
 	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
 	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.DiskReserveBytes })},

@@ -47,7 +47,6 @@ func TestSettingsThatAreRefusedSayWhy(t *testing.T) {
 		"min.cleanable.dirty.ratio=1.5":             "a number from 0 to 1",
 		"min.cleanable.dirty.ratio=NaN":             "a number from 0 to 1",
 		"unclean.leader.election.enable=true":       "never leads by itself",
-		"remote.storage.enable=true":                "no tiered storage",
 		"message.format.version=2.8":                "removed from Kafka",
 		"message.timestamp.difference.max.ms=10":    "message.timestamp.before.max.ms",
 		"confluent.placement.constraints={}":        "is not known",

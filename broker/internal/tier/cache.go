@@ -146,9 +146,16 @@ func (c *cache) get(k key, size int, r reader, load loader) (any, error) {
 	return nil, ErrPending
 }
 
-// use is get for an item that is not needed after the call.
-func (c *cache) use(k key, size int, r reader, load loader) (any, error) {
-	value, err := c.get(k, size, r, load)
+// use gives an item that is not needed after the call. It waits for it, unless isAhead is set.
+func (c *cache) use(ctx context.Context, k key, size int, isAhead bool, load loader) (value any, err error) {
+	if isAhead {
+		value, err = c.get(k, size, reader{isAhead: true}, load)
+	} else {
+		err = Wait(ctx, func(wake chan<- struct{}) error {
+			value, err = c.get(k, size, reader{wake: wake}, load)
+			return err
+		})
+	}
 	if err == nil {
 		c.release(k)
 	}

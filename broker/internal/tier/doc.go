@@ -9,7 +9,7 @@
 //   - Each object has the generation that it was written for in its name. If a head of that generation or a later
 //     one does not list it, no head ever will. That alone allows a sweep to delete it, whatever the time.
 //   - Every byte that is read is compared with a checksum. What is missing or damaged is an error, never a gap.
-//   - A reader never waits in this package, except in Wait: it is woken when what it lacks is in the cache.
+//   - Read never waits: its caller is woken when what it lacks is in the cache.
 //
 // # Format (level 3)
 //

@@ -43,11 +43,13 @@ type manifest struct {
 
 const (
 	manifestMagic = "ISTM"
-	// pageChunks is how many chunks become a page, so that the manifest of a terabyte has about 100 KB.
-	pageChunks = 256
 	// manifestBytesGuess is what the cache sets aside for a manifest that it has not seen.
 	manifestBytesGuess = 32 << 10
 )
+
+// pageChunks is how many chunks become a page, so that the manifest of a terabyte has about 100 KB. The small chunks
+// of a simulation make small pages.
+func (s *Store) pageChunks() int { return min(max(s.cfg.ChunkBytes>>15, 4), 256) }
 
 // The folders of a partition.
 const (
@@ -114,25 +116,17 @@ func after(entries []entry, off model.Offset) []entry {
 }
 
 // manifest is a manifest or page, from the cache.
-func (s *Store) manifest(name string, r reader) (*manifest, error) {
-	value, err := s.indexes.use(key{name: name}, manifestBytesGuess, r, func(ctx context.Context) (any, int, error) {
+func (s *Store) manifest(ctx context.Context, name string, isAhead bool) (*manifest, error) {
+	load := func(ctx context.Context) (any, int, error) {
 		b, err := s.get(ctx, name)
 		if err != nil {
 			return nil, 0, err
 		}
 		m, err := decodeManifest(name, b)
 		return m, len(b), err
-	})
+	}
+	value, err := s.indexes.use(ctx, key{name: name}, manifestBytesGuess, isAhead, load)
 	m, _ := value.(*manifest)
-	return m, err
-}
-
-// await is manifest for those who can wait.
-func (s *Store) await(ctx context.Context, name string) (m *manifest, err error) {
-	err = Wait(ctx, func(wake chan<- struct{}) error {
-		m, err = s.manifest(name, reader{wake: wake})
-		return err
-	})
 	return m, err
 }
 
@@ -141,7 +135,7 @@ func (s *Store) current(ctx context.Context, p Place) (*manifest, error) {
 	if p.Head.Manifest == "" {
 		return &manifest{Epoch: model.NoEpoch}, nil
 	}
-	cached, err := s.await(ctx, p.Prefix+p.Head.Manifest)
+	cached, err := s.manifest(ctx, p.Prefix+p.Head.Manifest, false)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +149,7 @@ func (s *Store) current(ctx context.Context, p Place) (*manifest, error) {
 
 // chunksOf is the listed chunks of a page.
 func (s *Store) chunksOf(ctx context.Context, p Place, page entry) ([]entry, error) {
-	m, err := s.await(ctx, p.Prefix+page.Name)
+	m, err := s.manifest(ctx, p.Prefix+page.Name, false)
 	if err != nil {
 		return nil, err
 	}

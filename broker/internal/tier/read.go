@@ -2,6 +2,8 @@ package tier
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -42,7 +44,7 @@ func (at spot) key() key { return key{at.chunk, at.At} }
 
 // Read gives records that the head has, from the cache, or else ErrPending.
 func (s *Store) Read(p Place, w Want) (Found, error) {
-	at, err := s.locate(p, w.From, reader{wake: w.Wake})
+	at, err := s.spotOf(p, w)
 	if err != nil {
 		return Found{}, err
 	}
@@ -54,6 +56,7 @@ func (s *Store) Read(p Place, w Want) (Found, error) {
 	if err != nil {
 		return Found{}, err
 	}
+	s.spots.release(key{p.Prefix, int64(w.From)})
 	records, next, err := take(batches, w)
 	if err != nil {
 		return Found{}, damaged(at.chunk, err.Error())
@@ -97,7 +100,7 @@ func take(batches []byte, w Want) (records []byte, next model.Offset, err error)
 
 func (s *Store) readAhead(p Place, from model.Offset) {
 	for i := 0; i < blocksAhead && from < p.Head.End; i++ {
-		at, err := s.locate(p, from, reader{isAhead: true})
+		at, err := s.locate(context.Background(), p, from, true)
 		if err != nil {
 			return
 		}
@@ -106,14 +109,31 @@ func (s *Store) readAhead(p Place, from model.Offset) {
 	}
 }
 
-// locate finds the block with an offset.
-func (s *Store) locate(p Place, off model.Offset, r reader) (spot, error) {
-	m, err := s.manifest(p.Prefix+p.Head.Manifest, r)
+// spotOf is locate for a reader. The way to a block takes up to three loads, and with many readers the first may have
+// left the cache when the last is there. So one load goes the whole way, and the spot is held for the reader.
+func (s *Store) spotOf(p Place, w Want) (spot, error) {
+	if at, err := s.locate(context.Background(), p, w.From, true); !errors.Is(err, ErrPending) {
+		return at, err
+	}
+	value, err := s.spots.get(key{p.Prefix, int64(w.From)}, 0, reader{wake: w.Wake}, func(ctx context.Context) (any, int, error) {
+		at, err := s.locate(ctx, p, w.From, false)
+		if err != nil {
+			return nil, 0, err
+		}
+		return at, binary.Size(at.footer.blocks) + binary.Size(at.footer.aborted), nil
+	})
+	at, _ := value.(spot)
+	return at, err
+}
+
+// locate finds the block with an offset. With isAhead it does not wait.
+func (s *Store) locate(ctx context.Context, p Place, off model.Offset, isAhead bool) (spot, error) {
+	m, err := s.manifest(ctx, p.Prefix+p.Head.Manifest, isAhead)
 	if err != nil {
 		return spot{}, err
 	}
 	if pages := after(m.Pages, off); len(pages) > 0 {
-		if m, err = s.manifest(p.Prefix+pages[0].Name, r); err != nil {
+		if m, err = s.manifest(ctx, p.Prefix+pages[0].Name, isAhead); err != nil {
 			return spot{}, err
 		}
 	}
@@ -121,26 +141,27 @@ func (s *Store) locate(p Place, off model.Offset, r reader) (spot, error) {
 	if len(listed) == 0 || listed[0].Start > off {
 		return spot{}, damaged(p.Prefix+p.Head.Manifest, fmt.Sprintf("it lists no chunk with offset %d", off))
 	}
-	f, err := s.footer(p, listed[0], r)
+	f, err := s.footer(ctx, p, listed[0], isAhead)
 	if err != nil {
 		return spot{}, err
 	}
-	if r.isAhead && len(listed) > 1 {
-		_, _ = s.footer(p, listed[1], r) // Its reader is told of a failure.
+	if isAhead && len(listed) > 1 {
+		_, _ = s.footer(ctx, p, listed[1], true) // Its reader is told of a failure.
 	}
 	return spot{f.blocks[f.blockOf(off)], p.Prefix + listed[0].Name, f}, nil
 }
 
-func (s *Store) footer(p Place, chunk entry, r reader) (*footer, error) {
+func (s *Store) footer(ctx context.Context, p Place, chunk entry, isAhead bool) (*footer, error) {
 	name := p.Prefix + chunk.Name
-	value, err := s.indexes.use(key{name, chunk.Bytes}, int(chunk.FooterBytes), r, func(ctx context.Context) (any, int, error) {
+	load := func(ctx context.Context) (any, int, error) {
 		b, err := s.getRange(ctx, name, chunk.Bytes, chunk.FooterBytes)
 		if err != nil {
 			return nil, 0, err
 		}
 		f, err := decodeFooter(name, b, chunk)
 		return f, len(b), err
-	})
+	}
+	value, err := s.indexes.use(ctx, key{name, chunk.Bytes}, int(chunk.FooterBytes), isAhead, load)
 	f, _ := value.(*footer)
 	return f, err
 }
@@ -175,27 +196,26 @@ func (s *Store) OffsetForTime(ctx context.Context, p Place, ms int64) (found *Ti
 		if isBefore(chunk) {
 			return nil
 		}
-		next := 0 // A block that was searched in vain is not loaded again.
-		return Wait(ctx, func(wake chan<- struct{}) error {
-			f, err := s.footer(p, chunk, reader{wake: wake})
-			for ; err == nil && next < len(f.blocks); next++ {
-				if k := f.blocks[next]; k.MaxTimestamp >= ms && k.End > p.Head.Start {
-					if found, err = s.firstSince(spot{k, p.Prefix + chunk.Name, f}, p.Head.Start, ms, wake); err != nil {
-						return err
-					}
-				}
-				if found != nil {
-					return errStop
-				}
+		f, err := s.footer(ctx, p, chunk, false)
+		for i := 0; err == nil && i < len(f.blocks); i++ {
+			if k := f.blocks[i]; k.MaxTimestamp >= ms && k.End > p.Head.Start {
+				found, err = s.firstSince(ctx, spot{k, p.Prefix + chunk.Name, f}, p.Head.Start, ms)
 			}
-			return err
-		})
+			if found != nil {
+				return errStop
+			}
+		}
+		return err
 	})
 	return found, err
 }
 
-func (s *Store) firstSince(at spot, start model.Offset, ms int64, wake chan<- struct{}) (found *Timed, err error) {
-	batches, err := s.block(at, reader{wake: wake})
+func (s *Store) firstSince(ctx context.Context, at spot, start model.Offset, ms int64) (found *Timed, err error) {
+	var batches []byte
+	err = Wait(ctx, func(wake chan<- struct{}) error {
+		batches, err = s.block(at, reader{wake: wake})
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

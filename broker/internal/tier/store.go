@@ -47,8 +47,8 @@ type Store struct {
 	cfg    Config
 	memory *budget.Account
 	// Blocks have a cache of their own, or many readers would push out the footers by which they find theirs.
-	blocks, indexes *cache
-	uploads         chan struct{} // has a token for each chunk in memory
+	blocks, indexes, spots *cache
+	uploads                chan struct{} // has a token for each chunk in memory
 
 	mu       sync.Mutex // guards the fields below
 	marker   string
@@ -72,18 +72,22 @@ func Open(ctx context.Context, cfg Config) *Store {
 		cfg: cfg, memory: memory, uploads: make(chan struct{}, uploadsMax), failures: map[Operation]error{},
 		blocks:  newCache(ctx, memory, int(min(cfg.Memory.Limit()/blockPart, blockBytesMax))),
 		indexes: newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
+		spots:   newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
 	}
 }
 
 // Close waits for the loads of the cache, after the context of Open has ended.
 func (s *Store) Close() {
 	s.blocks.close()
+	s.spots.close()
 	s.indexes.close()
 	s.memory.Close()
 }
 
 // Tidy frees what no reader has come for. It is to be called a few times a second, and returns the bytes in use.
-func (s *Store) Tidy(now time.Time) int { return s.blocks.tidy(now) + s.indexes.tidy(now) }
+func (s *Store) Tidy(now time.Time) int {
+	return s.blocks.tidy(now) + s.indexes.tidy(now) + s.spots.tidy(now)
+}
 
 // Place is a partition in the store, by one image.
 type Place struct {

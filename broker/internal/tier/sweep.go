@@ -120,7 +120,7 @@ func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
 	// what lies before its start.
 	best, start := *p.Head, p.Head.Start
 	for _, name := range rivals {
-		m, err := s.await(ctx, p.Prefix+name)
+		m, err := s.manifest(ctx, p.Prefix+name, false)
 		if err != nil {
 			return metadata.Head{}, err
 		}

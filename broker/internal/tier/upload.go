@@ -71,7 +71,7 @@ func (s *Store) Extend(ctx context.Context, p Place, src Source) (*Change, error
 	if src.Log.Cuts() != cuts {
 		return nil, errors.New("the log was cut during an upload")
 	}
-	if len(m.Chunks) >= pageChunks {
+	if len(m.Chunks) >= s.pageChunks() {
 		page := sum(w.name(pages), m.Chunks)
 		if err := s.putManifest(ctx, p.Prefix+page.Name, &manifest{Chunks: m.Chunks}); err != nil {
 			return nil, err

@@ -65,6 +65,8 @@ type fetched struct {
 	short   int  // bytes that there was no memory for, though nothing else was read
 	stalled []stalled
 	wake    chan struct{} // of the poll, for the remote store; nil before it waits
+
+	hasStored bool // some of the records are from the remote store
 }
 
 func (f *fetched) release() {
@@ -160,6 +162,7 @@ func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough boo
 	out.release()
 	request.Drop()
 	out.refused, out.isAhead, out.short, out.stalled = false, false, 0, out.stalled[:0]
+	out.hasStored = false
 	total := 0
 	for i := range request.Partitions {
 		part := &request.Partitions[i]
@@ -177,6 +180,7 @@ func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough boo
 		out.refused = out.refused || result.Err != nil
 		enough = enough || result.Diverging != nil || result.ReadFrom != model.NoNode
 	}
+	enough = enough || out.hasStored // The store gives one block at a time, however long the fetch waits for more.
 	return enough || out.refused || total >= request.MinBytes && (total > 0 || len(out.stalled) == 0)
 }
 
@@ -233,7 +237,8 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 	case !leads && part.Offset > end:
 		result.Err = errNotCopied(part.ID)
 		return result, buffer{}
-	case !leads && part.Offset < localStart && im.Tier != nil: // The leader knows best what the store has.
+	case !leads && part.Offset < localStart && im.Tier != nil && !isStored(im.Head(l.id), part.Offset):
+		// The leader knows best. It may not know this replica's start, so what is in the store is served here.
 		result.Err = errNotLeading(part.ID)
 		return result, buffer{}
 	case part.Offset < result.LogStart || part.Offset > end:

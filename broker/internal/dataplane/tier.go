@@ -73,7 +73,7 @@ func (p *Plane) followTier(im *metadata.Image) {
 
 // reachedStore is the store if its latest requests have worked, and nil otherwise.
 func (p *Plane) reachedStore() *tier.Store {
-	if s := p.tier.store.Load(); s != nil && s.Status().IsReached {
+	if s := p.tier.store.Load(); s != nil && s.IsUsable() {
 		return s
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
@@ -47,6 +48,11 @@ type stalled struct {
 	err   error // tier.ErrPending, or why
 }
 
+// isStored reports that the head alone decides about a read at an offset.
+func isStored(head *metadata.Head, off model.Offset) bool {
+	return head != nil && !head.Unsure && off < head.End
+}
+
 // readStored reads records below the local start into a result.
 func (l *local) readStored(request *dataapi.FetchRequest, place tier.Place, want tier.Want, result *dataapi.FetchResult, out *fetched) error {
 	s := l.plane.tier.store.Load()
@@ -72,7 +78,7 @@ func (l *local) readStored(request *dataapi.FetchRequest, place tier.Place, want
 		}
 		return nil
 	}
-	result.Records = found.Records
+	result.Records, out.hasStored = found.Records, true
 	for i := 0; request.Committed && i < len(found.Aborted); i++ {
 		result.Aborted = append(result.Aborted, dataapi.Aborted{Producer: found.Aborted[i].Producer, First: found.Aborted[i].First})
 	}
@@ -139,9 +145,12 @@ func storedOffset(timestamp int64, log *segment.Log, localStart model.Offset, pl
 	return dataapi.OffsetAnswer{Offset: at, Timestamp: -1, LeaderEpoch: log.EpochAt(at)}
 }
 
-// storedForTime looks for a time, or for the largest one, in the store. The answer is nil if it is not there. The
-// timestamp is then the one to look for in the log.
-func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, localMax int64) (*tier.Timed, int64, error) {
+// storedForTime looks for a time, or for the largest one, in the store. Least is that time, or the log's largest. The
+// answer is nil if it is not there. The timestamp is then the one to look for in the log.
+func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, least int64) (*tier.Timed, int64, error) {
+	if place.Head.MaxTimestamp < least {
+		return nil, least, nil
+	}
 	s := l.plane.tier.store.Load()
 	if s == nil || place.Head.Unsure {
 		return nil, 0, errStore(l.id, errNotOpen)
@@ -153,7 +162,7 @@ func (l *local) storedForTime(ctx context.Context, place tier.Place, timestamp, 
 		if err != nil {
 			return nil, 0, errStore(l.id, err)
 		}
-		timestamp = max(largest, localMax)
+		timestamp = max(largest, least)
 	}
 	found, err := s.OffsetForTime(ctx, place, timestamp)
 	if err != nil {

@@ -46,15 +46,25 @@ func (p *Plane) localRetentionLoop() {
 // below the head's start. Each replica does so by itself: a new leader with a short log does not empty the others.
 func (l *local) retainLocal() {
 	l.own()
-	keep := l.settings.Load().tiering
+	all := l.settings.Load()
+	keep := all.tiering
 	if keep == nil || l.dropped || l.offline != nil || l.log == nil {
 		l.mu.Unlock()
 		return
 	}
 	age := retentionOf(keep.LocalMs)
 	var err error
-	rollErr := l.rollExpired(age, keep.LocalBytes)
-	if head := l.head(); head != nil && !head.Unsure {
+	head := l.head()
+	rollErr := l.rollExpired(all.retention, all.retentionBytes)
+	// While a closed segment waits for its upload, closing more frees nothing, and an outage would leave thousands.
+	uploaded := l.log.LogStart()
+	if head != nil {
+		uploaded = max(uploaded, head.End)
+	}
+	if _, isWaiting := l.log.SegmentEnd(uploaded); !isWaiting && rollErr == nil {
+		rollErr = l.rollExpired(age, keep.LocalBytes)
+	}
+	if head != nil && !head.Unsure {
 		to := head.Start
 		if plantEarlyDelete {
 			to = l.closedBeyond(age, keep.LocalBytes)

@@ -22,6 +22,8 @@ type Head struct {
 	Epoch model.LeaderEpoch `json:"epoch"`
 	// Bytes counts the batches of all chunks in the manifest, which may begin before Start.
 	Bytes int64 `json:"bytes,omitempty"`
+	// MaxTimestamp is the largest in those chunks.
+	MaxTimestamp int64 `json:"max_timestamp,omitempty"`
 	// Generation grows with every new Manifest, and when the head becomes empty.
 	Generation uint64 `json:"generation,omitempty"`
 	Manifest   string `json:"manifest,omitempty"`

@@ -86,19 +86,17 @@ func (s *Store) Reach(ctx context.Context, cluster model.ClusterID, token string
 	if err := s.find(ctx, marker); err != nil {
 		return err
 	}
-	if isNew || s.hasFailed(Put) || s.hasFailed(Delete) {
-		probe := markerName(cluster, "probe")
-		if err := s.put(ctx, probe, []byte("probe\n")); err != nil {
-			return err
-		}
-		if err := s.delete(ctx, probe); err != nil {
-			return err
-		}
+	if !isNew && !s.hasFailed(Put) && !s.hasFailed(Delete) {
+		return nil
+	}
+	probe := markerName(cluster, "probe")
+	if err := s.put(ctx, probe, []byte("probe\n")); err != nil {
+		return err
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.marker = marker
-	return nil
+	s.mu.Unlock()
+	return s.delete(ctx, probe)
 }
 
 func (s *Store) knownMarker() string {

@@ -129,6 +129,13 @@ func (s *Store) Status() Status {
 	return Status{Location: s.cfg.Location, IsReached: true}
 }
 
+// IsUsable is Status.IsReached, but for deletions. A store that refuses those only grows.
+func (s *Store) IsUsable() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.marker != "" && (len(s.failures) == 0 || len(s.failures) == 1 && s.failures[Delete] != nil)
+}
+
 func (s *Store) note(op Operation, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

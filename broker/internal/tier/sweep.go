@@ -64,6 +64,9 @@ func (s *Store) Sweep(ctx context.Context, p Place, epoch model.LeaderEpoch) (is
 		name := strings.TrimPrefix(o.Name, p.Prefix)
 		switch w, isOurs := writerOf(name); {
 		case !isOurs || isListed[name]:
+		case w.generation > p.Head.Generation+1 && w.epoch <= epoch:
+			// No leader before this one can have known so late a head. The metadata is from a snapshot of the disks.
+			return false, damaged(p.Prefix+p.Head.Manifest, "the store is newer than the metadata: it has "+name)
 		case w.generation <= p.Head.Generation || w.epoch < epoch:
 			garbage = append(garbage, o.Name)
 		default:

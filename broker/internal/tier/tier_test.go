@@ -275,4 +275,8 @@ func TestSweepKeepsWhatAHeadMayComeToList(t *testing.T) {
 			t.Errorf("%s: kept is %v", name, isKept)
 		}
 	}
+	f.objects.objects[f.place.Prefix+writer{generation + 2, 4}.name(manifests)] = nil
+	if _, err := f.store.Sweep(t.Context(), f.place, 7); err == nil || len(f.names("")) != listed+4 {
+		t.Errorf("a store that is newer than the head: %v, with %v", err, f.names(""))
+	}
 }

@@ -100,7 +100,8 @@ func (s *Store) Extend(ctx context.Context, p Place, src Source) (*Change, error
 func (m *manifest) head(name string, generation uint64) metadata.Head {
 	all := m.whole()
 	return metadata.Head{
-		Start: max(m.Start, all.Start), End: all.End, Epoch: m.Epoch, Bytes: all.Bytes, Generation: generation, Manifest: name,
+		Start: max(m.Start, all.Start), End: all.End, Epoch: m.Epoch, Bytes: all.Bytes, MaxTimestamp: all.MaxTimestamp,
+		Generation: generation, Manifest: name,
 	}
 }
 

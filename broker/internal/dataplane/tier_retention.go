@@ -164,7 +164,7 @@ func (p *Plane) isController() bool {
 // garbageLoop deletes the objects that leaders here have replaced and, on the controller, those of deleted topics.
 // Both wait for the grace period, in which readers and uploads that knew nothing of it end.
 func (p *Plane) garbageLoop() {
-	quietSince := map[string]time.Time{}
+	var purges map[string]purging
 	for now := range sleep.Every(p.ctx, p.tierPace(time.Second)) {
 		s, im := p.reachedStore(), p.control.Image()
 		if s == nil || im.Tier == nil {
@@ -175,25 +175,35 @@ func (p *Plane) garbageLoop() {
 				p.tier.garbage.add(name, time.Time{})
 			}
 		}
-		seen := quietSince
-		quietSince = map[string]time.Time{}
+		before := purges
+		purges = map[string]purging{}
 		for _, prefix := range im.Tier.Purges {
-			since, isSeen := seen[prefix]
-			if !isSeen || p.isController() && now.Sub(since) >= p.cfg.RetiredGrace && p.purge(s, prefix) {
-				since = time.Now()
+			one, isSeen := before[prefix]
+			if !isSeen {
+				one = purging{began: now, nextAt: now.Add(p.cfg.RetiredGrace)}
 			}
-			quietSince[prefix] = since
+			if p.isController() && !now.Before(one.nextAt) && p.purge(s, prefix, now.Sub(one.began)) == nil {
+				one.nextAt = time.Now().Add(p.cfg.RetiredGrace)
+			}
+			purges[prefix] = one
 		}
 	}
 }
 
-// purge empties a prefix, and reports whether that had objects. One that had none is forgotten.
-func (p *Plane) purge(s *tier.Store, prefix string) (hadObjects bool) {
+// purging is when a node first saw a prefix that is to be emptied, and when it does that next.
+type purging struct{ began, nextAt time.Time }
+
+// purgeGraces is for how many grace periods a prefix is watched: an upload that knew of no deletion may land late.
+const purgeGraces = 3
+
+// purge empties a prefix. One that was empty and has been watched for long enough is forgotten.
+func (p *Plane) purge(s *tier.Store, prefix string, watched time.Duration) error {
 	wasEmpty, err := s.Purge(p.ctx, prefix)
-	if err == nil && wasEmpty {
-		ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
-		defer cancel()
-		_, _ = p.control.Propose(ctx, &metadata.EndPurge{Prefix: prefix}) // The next round tries again.
+	if err != nil || !wasEmpty || watched < purgeGraces*p.cfg.RetiredGrace {
+		return err
 	}
-	return err == nil && !wasEmpty
+	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
+	defer cancel()
+	_, err = p.control.Propose(ctx, &metadata.EndPurge{Prefix: prefix})
+	return err
 }

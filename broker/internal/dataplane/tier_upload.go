@@ -30,10 +30,10 @@ type leaderWork struct {
 	// offset, stable, is settled once the log end of its time, end, is committed.
 	settled, stable, end model.Offset
 	// generation is the latest whose garbage is known. Any other leaves some for a sweep.
-	generation uint64
-	sweepAt    time.Time
-	retryAt    time.Time
-	pause      time.Duration
+	generation        uint64
+	sweepAt           time.Time
+	failedAt, retryAt time.Time
+	pause             time.Duration
 }
 
 // task is a step of that work.
@@ -74,7 +74,7 @@ func (l *local) work() {
 		}
 		if err := do(); err != nil && l.plane.ctx.Err() == nil {
 			w.pause = min(max(2*w.pause, uploadAgain), uploadAgainMax)
-			w.retryAt = time.Now().Add(w.pause)
+			w.failedAt, w.retryAt = time.Now(), time.Now().Add(w.pause)
 			w.sweepSoon(l.plane.cfg.RetiredGrace)
 			l.plane.log(telemetry.UploadFailed{Partition: l.id, Err: err})
 			return
@@ -255,7 +255,7 @@ func (l *local) sweep(s *tier.Store, place tier.Place) error {
 	if errors.Is(err, tier.ErrDamaged) && l.head() == place.Head {
 		l.noteDamage(place.Head.Start, err)
 	}
-	if isDone {
+	if isDone && time.Since(w.failedAt) >= grace { // A request that failed may still land.
 		grace *= sweepGraces
 	}
 	w.sweepSoon(max(grace, tierInterval))

@@ -131,11 +131,11 @@ func (s *Server) Start(ctx context.Context) error {
 }
 
 func (s *Server) spawn() error {
-	// With ETags the server would hash a whole object for each range that it serves. Its removal of empty folders would
-	// race with uploads into them.
+	// The server checks the MD5 of an upload, and is spared its further hashes: for ETags it would hash a whole object
+	// for each range that it serves. Its removal of empty folders would race with uploads into them.
 	cmd := exec.Command(s.program, "serve", "s3", s.options.Dir, "--addr", s.address,
 		"--auth-key", s.key+","+s.secret, "--etag-hash", "", "--no-cleanup", "--config", "",
-		"--no-checksum", "--buffer-size", "0", "--dir-cache-time", "1s")
+		"--no-checksum", "--ignore-checksum", "--buffer-size", "0", "--dir-cache-time", "1s")
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "RCLONE_") })
 	cmd.Stdout, cmd.Stderr = s.options.Log, s.options.Log
 	if err := s.options.StartProcess(cmd); err != nil {

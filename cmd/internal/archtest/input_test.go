@@ -27,6 +27,7 @@ var notFromUsers = map[string]string{
 	"setups/":             "ledgers, logs and files of the system",
 
 	"admin/backup/":                          "objects of a backup",
+	"internal/objectstore/":                  "objects, and the files of the AWS tools",
 	"admin/cli/health.go":                    "its own JSON, on the way to YAML",
 	"admin/cli/output.go":                    "its own JSON, on the way to YAML",
 	"admin/cli/login.go":                     "opens the file for userinput.FirstLine, since it may be a terminal",

@@ -37,6 +37,9 @@ func (o Options) saveClusterConfig(ctx context.Context, m *Manifest) error {
 // retention would delete their records.
 func (r *restore) restoreClusterConfig(ctx context.Context) error {
 	lacking := maps.Clone(r.manifest.BrokerConfig)
+	if r.lacksStore {
+		delete(lacking, brokerSettingTiered)
+	}
 	if len(lacking) == 0 {
 		return nil
 	}

@@ -73,7 +73,8 @@ type Created struct {
 	Restoring []string
 	// Denied says what a backup of the whole cluster lacks because its maker may not see it.
 	Denied []string
-	// Lost says what a backup without a quorum lacks because the brokers that had it do not answer.
+	// Lost says what a backup without a quorum lacks because the brokers that had it do not answer, or because only
+	// the remote store has it.
 	Lost []string
 	// Expired names the records that the cluster deleted after the moment, before they could be copied.
 	Expired []string
@@ -85,6 +86,9 @@ func (c Created) Refusal() error {
 	case len(c.Denied) > 0:
 		return incomplete(c.Manifest.ID, c.Denied,
 			"let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic")
+	case len(c.Lost) > 0 && c.Manifest.lacks.isInStore:
+		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, the remote store and the disks of all brokers: "+
+			"`ister admin cluster recover` brings a cluster back that reads the store")
 	case len(c.Lost) > 0:
 		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
 	}
@@ -96,6 +100,8 @@ type lacks struct {
 	restoring, lost            []string
 	hiddenTopics, hiddenGroups int
 	hiddenSubjects             int
+	// isInStore reports that some of lost is in the remote store.
+	isInStore bool
 }
 
 // Create makes a backup of the topics named, or of all. What the caller may not see does not keep it from saving the

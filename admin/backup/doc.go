@@ -45,6 +45,7 @@
 //	target.go     what the cluster has under a topic's name; creating, closing and opening it
 //	replace.go    replacing a topic that applications created before the restore
 //	broker_config.go  the settings of brokers, and what topics inherit from them
+//	tiering.go    tiered topics in a cluster without a remote store, or without a quorum
 //	settings.go   namespaces, and the settings of groups
 //	schemas.go    the schema registry
 //	ages.go       how old records are

@@ -50,6 +50,9 @@ type Restored struct {
 	ConfigLeftOut []string `json:"broker_config_left_out,omitempty"`
 	// Schemas counts the versions that the schema registry did not have.
 	Schemas int `json:"schema_versions,omitempty"`
+	// WithoutRemoteStore reports that the backup uses tiered storage and the cluster has no remote store. Its topics
+	// are local, and new ones are not tiered by default.
+	WithoutRemoteStore bool `json:"without_remote_store,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -64,6 +67,8 @@ type RestoredTopic struct {
 	// Replaced reports that another topic had its name. If that had records, SetAside names the topic that has them.
 	Replaced bool   `json:"replaced,omitempty"`
 	SetAside string `json:"set_aside,omitempty"`
+	// Untiered reports that it was a tiered topic and is a local one now: every replica holds all of its records.
+	Untiered bool `json:"untiered,omitempty"`
 }
 
 // Restore brings topics of a backup back, with the positions of groups. Applications may run meanwhile: they wait
@@ -126,6 +131,8 @@ type restore struct {
 	schemas int
 	// configLeftOut becomes Restored.ConfigLeftOut.
 	configLeftOut []string
+	// lacksStore becomes Restored.WithoutRemoteStore.
+	lacksStore bool
 }
 
 // plan looks at what the cluster has of each topic. It changes nothing.
@@ -143,6 +150,9 @@ func (r *restore) plan(ctx context.Context, topics []Topic) error {
 	isLeft := func(t *target) bool { return t.found != finished }
 	if len(r.targets) > 0 && !slices.ContainsFunc(r.targets, isLeft) && !r.what.Access {
 		return restoredAlready(r.manifest.ID, r.targets[0].Name, len(r.targets))
+	}
+	if err := r.planTiering(ctx, topics); err != nil {
+		return err
 	}
 	if r.what.SetAside {
 		return r.findSetAside(ctx)
@@ -283,6 +293,7 @@ func (r *restore) openTopics(ctx context.Context) error {
 func (r *restore) result() Restored {
 	out := Restored{Backup: r.manifest.ID, Groups: len(r.groups()), Access: r.access, DryRun: r.what.DryRun}
 	out.Topics, out.ConfigLeftOut, out.Schemas = []RestoredTopic{}, r.configLeftOut, r.schemas
+	out.WithoutRemoteStore = r.lacksStore
 	for _, t := range r.targets {
 		if t.found == occupied {
 			out.Occupied = append(out.Occupied, t.Name)
@@ -291,7 +302,7 @@ func (r *restore) result() Restored {
 		out.Topics = append(out.Topics, RestoredTopic{
 			Name: t.Name, Partitions: len(t.Partitions), Offsets: t.offsets(),
 			Continued: t.found == begun, Finished: t.found == finished,
-			Replaced: t.found == replaceable, SetAside: t.setAside,
+			Replaced: t.found == replaceable, SetAside: t.setAside, Untiered: r.isUntiered(t),
 		})
 	}
 	return out

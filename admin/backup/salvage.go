@@ -205,6 +205,9 @@ func (m *Manifest) takeHoldings(newest *adminv1.DescribeHoldingsResponse, best m
 				m.lacks.lost = append(m.lacks.lost,
 					fmt.Sprintf("perhaps the last %s in %s, whose best replica was not in sync", what, name))
 			}
+			if left := onlyInStore(p, name, r.GetLogStart()); left != "" {
+				m.lacks.lost, m.lacks.isInStore = append(m.lacks.lost, left), true
+			}
 			if saved != nil {
 				// With stable at the start, the whole log is read as one in which a transaction may be open.
 				saved[i] = Partition{Start: r.GetLogStart(), End: r.GetLogEnd(), stable: r.GetLogStart(), Lost: !exists}

@@ -170,6 +170,9 @@ func (r *restore) prepare(ctx context.Context, t *target) (err error) {
 // create makes a closed topic. Where it has more replicas than there are brokers, it gets them when the cluster grows.
 func (r *restore) create(ctx context.Context, t Topic) (*adminv1.Topic, error) {
 	config := r.ownConfig(ctx, t)
+	if r.lacksStore && t.isTiered() {
+		withoutTiering(config)
+	}
 	config[settingRestoring], config[settingBackup] = "true", r.manifest.origin(t)
 	request := &adminv1.CreateTopicRequest{
 		Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor,

@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/admin/adminv1"
+)
+
+const (
+	settingTiered = "remote.storage.enable"
+	// brokerSettingTiered is the default of new topics, which a cluster without a remote store refuses.
+	brokerSettingTiered = "log.remote.storage.enable"
+)
+
+func (t Topic) isTiered() bool { return t.Config[settingTiered] == "true" }
+
+// planTiering finds out whether the backup has tiered storage and the cluster has not. Its records come back all the
+// same: a local topic is better than none.
+func (r *restore) planTiering(ctx context.Context, topics []Topic) error {
+	if !slices.ContainsFunc(topics, Topic.isTiered) && r.manifest.BrokerConfig[brokerSettingTiered] != "true" {
+		return nil
+	}
+	// A broker that waits to be added answers GetStatus too, and knows no store. This call passes it over.
+	if _, err := r.Admin.Cluster.GetUpgrade(ctx, &adminv1.GetUpgradeRequest{}); err != nil {
+		return err
+	}
+	status, err := r.Admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+	if err != nil {
+		return fmt.Errorf("ask whether the cluster has a remote store: %w", err)
+	}
+	r.lacksStore = status.GetRemoteStore() == nil
+	return nil
+}
+
+// withoutTiering removes the settings of tiered storage, which a cluster of an older format level does not know.
+func withoutTiering(config map[string]string) {
+	maps.DeleteFunc(config, func(name, _ string) bool {
+		return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.")
+	})
+}
+
+// isUntiered reports whether a topic was tiered in the backup, and is or will be local in the cluster.
+func (r *restore) isUntiered(t *target) bool {
+	if t.found == begun || t.found == finished {
+		return t.isTiered() && !topicOf(t.existing).isTiered()
+	}
+	return t.isTiered() && r.lacksStore
+}
+
+// onlyInStore describes the records of a tiered partition that a replica with this log start does not have, or is
+// empty. A backup without a quorum reads replicas only.
+func onlyInStore(p *adminv1.Partition, name string, logStart int64) string {
+	stored := p.GetStored()
+	if stored == nil || logStart <= stored.GetStartOffset() {
+		return ""
+	}
+	return fmt.Sprintf("the records in %s from offset %d to %d, which are only in the remote store",
+		name, stored.GetStartOffset(), logStart-1)
+}

@@ -16,11 +16,11 @@ by_seeds() {
 	"$program" -expect-failure -seeds "$seeds" || missed=1
 }
 
-# by_nodes TAG PARTS: seeds of whole nodes
+# by_nodes TAG PARTS [KINDS]: seeds of whole nodes, with any faults or only those of some kinds
 by_nodes() {
 	printf '%-30s ' "$1"
 	go build -tags "$1" -o "$program" ./broker/internal/sim/realnode/cmd || exit 2
-	"$program" -expect-failure -seeds "$seeds" -parts "$2" || missed=1
+	"$program" -expect-failure -seeds "$seeds" -parts "$2" -kinds "${3:-}" || missed=1
 }
 
 # by_story TAG PACKAGE TEST
@@ -41,6 +41,10 @@ done
 by_nodes plant_backup_keeps_aborted backup
 by_nodes plant_restore_forgets_groups backup
 by_nodes plant_standby_stable_end standby
+by_nodes plant_tier_head_past_failure tier store-throttles
+by_nodes plant_tier_unstable tier store-slow
+by_nodes plant_tier_short_leader tier short-leader
+by_nodes plant_tier_early_delete tier store-away
 by_story plant_isr_below_epoch_start replication TestStories
 by_story plant_switch_without_min_isr operation TestStories
 by_story plant_any_node_epoch metadata TestStories

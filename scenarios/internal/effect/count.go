@@ -8,26 +8,22 @@ import (
 )
 
 // count compares the number of each input's outputs with what it wants.
-// It also validates the inputs: at a million records, one more pass over them costs more than the checks.
-func (j *judge) count() error {
+func (j *judge) count() {
 	var parts []string // reused
 	var firstMissing *Input
 	indistinct := 0
 	for i := range int32(len(j.Inputs)) {
-		in, outputs := &j.Inputs[i], j.outputsOf(i)
-		if err := in.validate(); err != nil {
-			return err
-		}
+		in, outputs := &j.inputs[i], j.outputsOf(i)
 		switch {
 		case len(outputs) > 0:
-		case in.Outcome == Aborted:
+		case in.isAborted:
 			j.v.Aborted++
-		case in.Want.Min == 0:
+		case in.want.Min == 0:
 			j.v.Filtered++
-		case in.Outcome == Unknown:
+		case in.isUnknown:
 			j.v.Unacknowledged++
 		}
-		if in.Outcome == Aborted || in.Want == None {
+		if in.isForbidden() {
 			j.forbid(i)
 			continue
 		}
@@ -44,8 +40,8 @@ func (j *judge) count() error {
 			distinct = unnamed + len(slices.Compact(parts))
 		}
 		extra := len(outputs) - distinct
-		if in.Want.Max != Unbounded {
-			extra += max(0, distinct-in.Want.Max)
+		if in.want.Max != Unbounded {
+			extra += max(0, distinct-in.want.Max)
 		} else if unnamed > 1 {
 			indistinct++
 		}
@@ -53,11 +49,11 @@ func (j *judge) count() error {
 			j.duplicated(i, extra)
 		}
 		switch {
-		case in.Want.Min > 0 && distinct >= in.Want.Min:
+		case in.want.Min > 0 && distinct >= in.want.Min:
 			j.v.Complete++
-		case distinct < in.Want.Min && in.Outcome == Acknowledged && !j.lost(i, distinct):
+		case distinct < in.want.Min && !in.isUnknown && !j.lost(i, distinct):
 			j.v.Missing++
-			firstMissing = cmp.Or(firstMissing, in)
+			firstMissing = cmp.Or(firstMissing, &j.Inputs[i])
 		}
 	}
 	j.unknownIDs()
@@ -71,7 +67,6 @@ func (j *judge) count() error {
 		j.doubt("duplicates cannot be told from the several outputs of %s: name what tells one input's outputs apart, "+
 			"or their number", plural(indistinct, "input"))
 	}
-	return nil
 }
 
 // forbid reports an input that must have no output and has one.
@@ -220,8 +215,8 @@ func (j *judge) neighborsOf(input int32) neighbors {
 	}
 	for i, p := range j.sourceOf {
 		j.neighbors[i] = neighbors{none, none}
-		if in := &j.Inputs[i]; in.Offset >= 0 {
-			p.inputs = append(p.inputs, located{in.Offset, int32(i)})
+		if in := &j.inputs[i]; in.offset >= 0 {
+			p.inputs = append(p.inputs, located{in.offset, int32(i)})
 		}
 	}
 	for _, p := range j.partitions {

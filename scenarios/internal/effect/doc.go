@@ -8,6 +8,7 @@
 //	file.go       the evidence as a file
 //	verdict.go    Judge, and what it returns
 //	count.go      lost, duplicated and unexpected outputs
+//	survey.go     one pass over the records, into what the checks need
 //	order.go      order per key
 //	trace.go      indexes of what the proxy saw
 //	exposure.go   which faults can have affected an input, and what they excuse

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-
-	"github.com/ister-mq/ister/scenarios/internal/intern"
 )
 
 // keyOrder is what one output topic holds of one input key so far.
@@ -20,9 +18,8 @@ type keyOrder struct {
 }
 
 // order reports each input whose first output comes after that of a later input with the same key. Only first
-// outputs count, since a replay repeats earlier ones.
-func (j *judge) order() {
-	keyOf := intern.First(len(j.Inputs), func(i int) string { return j.Inputs[i].Key })
+// outputs count, since a replay repeats earlier ones. keyOf says where each input's key first occurs.
+func (j *judge) order(keyOf []int32) {
 	keyCount := int32(0) // Keys are numbered densely, so that their state stays in the processor's cache.
 	for i, first := range keyOf {
 		if int(first) == i {
@@ -33,7 +30,7 @@ func (j *judge) order() {
 	}
 	reported := make([]bool, len(j.Inputs))
 	compared := 0
-	for _, topic := range j.outputTopics {
+	for topic := range int32(len(j.outputTopics)) {
 		compared += j.orderIn(topic, keyOf, make([]keyOrder, keyCount), reported)
 	}
 	if compared == 0 {
@@ -43,26 +40,26 @@ func (j *judge) order() {
 }
 
 // orderIn checks one output topic, and returns how many pairs of outputs it compared.
-func (j *judge) orderIn(topic string, keyOf []int32, keys []keyOrder, reported []bool) (compared int) {
+func (j *judge) orderIn(topic int32, keyOf []int32, keys []keyOrder, reported []bool) (compared int) {
 	seen := make([]bool, len(j.Inputs))
 	type overtaking struct{ late, early int32 }
 	var overtakings []overtaking
 	anySpread := false
 	for o, i := range j.inputOf {
-		if i == none || j.Outputs[o].Topic != topic {
+		if i == none || j.outputs[o].topic != topic {
 			continue
 		}
-		in, out, key := &j.Inputs[i], &j.Outputs[o], &keys[keyOf[i]]
-		if in.Key == "" || in.Offset < 0 || in.Outcome == Aborted || in.Want == None {
+		in, out, key := &j.inputs[i], &j.outputs[o], &keys[keyOf[i]]
+		if !in.hasKey || in.offset < 0 || in.isForbidden() {
 			continue
 		}
 		if key.source == nil {
-			key.partition = out.Partition
+			key.partition = out.partition
 		}
-		if key.partition != out.Partition && !key.spread {
+		if key.partition != out.partition && !key.spread {
 			key.spread, anySpread = true, true
 			j.doubt("the outputs of key %s are in several partitions of %s, between which there is no order: "+
-				"give each output its input's key", quote(in.Key), topic)
+				"give each output its input's key", quote(j.Inputs[i].Key), j.outputTopics[topic])
 		}
 		if seen[i] {
 			continue
@@ -71,12 +68,12 @@ func (j *judge) orderIn(topic string, keyOf []int32, keys []keyOrder, reported [
 		// Inputs have an order only within a partition; a key moves when its topic gets more partitions.
 		if key.source == j.sourceOf[i] {
 			compared++
-			if in.Offset < key.offset {
+			if in.offset < key.offset {
 				overtakings = append(overtakings, overtaking{int32(o), key.newest})
 				continue
 			}
 		}
-		key.source, key.offset, key.newest = j.sourceOf[i], in.Offset, int32(o)
+		key.source, key.offset, key.newest = j.sourceOf[i], in.offset, int32(o)
 	}
 	if anySpread && !j.Settled {
 		return compared // what looks like a first output may repeat one in a partition that is not yet read

@@ -29,7 +29,8 @@ type trace struct {
 	partitions map[Position]*partition // by topic and partition, with offset 0
 	copies     map[string]*copyTrace
 	// sourceOf is the partition of each input.
-	sourceOf []*partition
+	sourceOf     []*partition
+	latestSource Position
 	// usesCommits: the program keeps its offsets in Kafka.
 	usesCommits bool
 	// staged: it also consumes other topics than the inputs', so an input's deliveries and commits do not bound the
@@ -71,21 +72,31 @@ type copyTrace struct {
 	exposed               bool
 }
 
+// newTrace is empty. It is given the inputs, and then the rest.
 func newTrace(e *Evidence) *trace {
-	t := &trace{
+	return &trace{
 		partitions: map[Position]*partition{}, copies: map[string]*copyTrace{}, hitBy: map[string]*Fault{},
-		sourceOf: make([]*partition, len(e.Inputs)), usesCommits: len(e.Commits) > 0,
+		sourceOf: make([]*partition, 0, len(e.Inputs)), usesCommits: len(e.Commits) > 0,
 	}
+}
+
+func (t *trace) addInput(at Position) {
+	at.Offset = 0
+	if len(t.sourceOf) > 0 && at == t.latestSource {
+		t.sourceOf = append(t.sourceOf, last(t.sourceOf))
+	} else {
+		t.sourceOf, t.latestSource = append(t.sourceOf, t.partition(at)), at
+	}
+	last(t.sourceOf).inputCount++
+}
+
+func (t *trace) addTraffic(e *Evidence) {
 	var topics []string
-	for i := range e.Inputs {
-		in := &e.Inputs[i]
-		if i > 0 && in.Partition == e.Inputs[i-1].Partition && in.Topic == e.Inputs[i-1].Topic {
-			t.sourceOf[i] = t.sourceOf[i-1]
-		} else if t.sourceOf[i] = t.partition(in.Position); !slices.Contains(topics, in.Topic) {
-			topics = append(topics, in.Topic)
-		}
-		t.sourceOf[i].inputCount++
+	for at := range t.partitions { // So far these are the inputs'.
+		topics = append(topics, at.Topic)
 	}
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
 	for i := range e.Deliveries {
 		d := &e.Deliveries[i]
 		t.partition(d.Position).deliveries.add(d.Offset, d.Last, d)
@@ -119,7 +130,6 @@ func newTrace(e *Evidence) *trace {
 		t.partition(c).committed = max(c.Offset, 0)
 		t.usesCommits = t.usesCommits || c.Offset >= 0
 	}
-	return t
 }
 
 func (t *trace) addCommit(commit *Commit) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/text"
-	"github.com/ister-mq/ister/scenarios/internal/intern"
 )
 
 // Kind is a kind of violation.
@@ -93,6 +92,8 @@ type judge struct {
 	*trace
 	v *Verdict
 
+	inputs       []inputBrief
+	outputs      []outputBrief
 	outputTopics []string
 	inputOf      []int32 // by output; none for an unknown id
 	// The outputs of input i are grouped[starts[i]:starts[i+1]], in the order of the evidence.
@@ -113,17 +114,20 @@ func Judge(e *Evidence) (*Verdict, error) {
 	}
 	j := &judge{Evidence: e, trace: newTrace(e), v: v, found: map[Kind][]Violation{}}
 	v.judge = j
-	if err := j.join(); err != nil {
+	ids, keys, err := j.survey()
+	if err != nil {
+		return nil, err
+	}
+	j.addTraffic(e)
+	if err := j.join(ids.First()); err != nil {
 		return nil, err
 	}
 	if !e.Settled {
 		j.doubt("the program had not finished when the evidence was taken")
 	}
-	if err := j.count(); err != nil {
-		return nil, err
-	}
+	j.count()
 	if e.Ordered {
-		j.order()
+		j.order(keys.First())
 	}
 	v.Violations = []Violation{}
 	for _, kind := range Kinds {
@@ -158,21 +162,11 @@ func (in *Input) validate() error {
 	return nil
 }
 
-// join matches outputs to inputs by id.
-func (j *judge) join() error {
+// join matches outputs to inputs, given where each of their ids first occurs.
+func (j *judge) join(first []int32) error {
 	inputs := len(j.Inputs)
-	first := intern.First(inputs+len(j.Outputs), func(i int) string {
-		if i < inputs {
-			return j.Inputs[i].ID
-		}
-		out := &j.Outputs[i-inputs]
-		if !slices.Contains(j.outputTopics, out.Topic) {
-			j.outputTopics = append(j.outputTopics, out.Topic)
-		}
-		return out.ID
-	})
 	for i := range j.Inputs {
-		if int(first[i]) != i && j.Inputs[i].ID != "" {
+		if int(first[i]) != i {
 			return fmt.Errorf("two inputs have the id %s: ids must be unique", quote(j.Inputs[i].ID))
 		}
 	}

@@ -18,15 +18,37 @@ type digest [2]uint64
 
 // First returns for each of n keys the index of the first that equals it. at gives the key with an index.
 func First[K comparable](n int, at func(int) K) []int32 {
-	high, low := maphash.MakeSeed(), maphash.MakeSeed()
+	keys := NewKeys[K](n)
+	for i := range n {
+		keys.Add(at(i))
+	}
+	return keys.First()
+}
+
+// Keys is First for a caller that takes more from each record than one key, and reads the records only once.
+type Keys[K comparable] struct {
+	high, low maphash.Seed
+	digests   []digest
+}
+
+// NewKeys has room for n keys.
+func NewKeys[K comparable](n int) *Keys[K] {
+	return &Keys[K]{high: maphash.MakeSeed(), low: maphash.MakeSeed(), digests: make([]digest, 0, n)}
+}
+
+// Add appends a key.
+func (k *Keys[K]) Add(key K) {
+	k.digests = append(k.digests, digest{maphash.Comparable(k.high, key), maphash.Comparable(k.low, key)})
+}
+
+// First returns for each key the index of the first that equals it.
+func (k *Keys[K]) First() []int32 {
+	digests, n := k.digests, len(k.digests)
 	bucketBits := bits.Len(uint(n / bucketSize))
 	bucketOf := func(d digest) uint64 { return d[0] >> (64 - bucketBits) }
-	digests := make([]digest, n)
 	next := make([]int32, 1<<bucketBits+1) // where each bucket's next entry goes; at last, where it ends
-	for i := range digests {
-		key := at(i)
-		digests[i] = digest{maphash.Comparable(high, key), maphash.Comparable(low, key)}
-		next[bucketOf(digests[i])+1]++
+	for _, d := range digests {
+		next[bucketOf(d)+1]++
 	}
 	for b := 1; b < len(next); b++ {
 		next[b] += next[b-1]

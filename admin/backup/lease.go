@@ -19,6 +19,16 @@ import (
 //
 // A lease is an empty object whose name says everything, and it lies beside the manifests. So a restore that runs as
 // root leaves no directory or file that the user of a schedule would have to open.
+//
+// Its name is backups/.lease-KIND-HOLDER-EXPIRY-ID. HOLDER is random, and EXPIRY is Unix time, 30 minutes ahead; the
+// holder writes a new object every 2 minutes. The store has to show what was written, in any order. While there is a
+// lease of the kind
+//
+//	backup  no chunk is deleted;
+//	read    backup ID is kept;
+//	sweep   no backup begins, for a minute at most. Its holder deletes for at most 45 s under one lease.
+//
+// A backup checks that all its chunks are there before it writes its manifest, so an expired lease breaks none.
 const (
 	leases = manifests + ".lease-"
 

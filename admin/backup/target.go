@@ -16,7 +16,7 @@ import (
 const (
 	// settingRestoring closes a topic for applications.
 	settingRestoring = "restore.in.progress"
-	// settingBackup says what a closed topic is closed for. docs/formats/backup.md lists its forms.
+	// settingBackup says what a closed topic is closed for. broker/internal/metadata/restore.go lists its forms.
 	settingBackup  = "restore.backup"
 	replacedSuffix = " replaces this topic"
 )

@@ -69,7 +69,8 @@ func (c storedTopic) verify() *adminv1.PartitionCheck {
 
 func (c storedTopic) awaitVerdict(broker int32, want adminv1.StoreCheck_Verdict) {
 	eventually(c.t, "the certificate says "+want.String(), func() bool {
-		r, err := c.admin.Brokers.GetDrainCertificate(c.context(), &adminv1.GetDrainCertificateRequest{BrokerId: broker})
+		request := &adminv1.GetDrainCertificateRequest{BrokerId: broker}
+		r, err := c.admin.Brokers.GetDrainCertificate(c.context(), request)
 		return err == nil && r.GetCertificate().GetStore().GetVerdict() == want
 	})
 }
@@ -86,7 +87,8 @@ func TestPlansCertificatesAndVerifyCoverTheStore(t *testing.T) {
 	before := c.partition()
 	leaving, stored := before.GetLeader(), before.GetStored()
 	unload, err := c.admin.Brokers.Unload(c.context(), &adminv1.UnloadRequest{BrokerId: leaving})
-	if plan := unload.GetPlan(); err != nil || plan.GetBytesStored() != stored.GetBytes() || plan.GetBytesMoved() >= 1<<20 {
+	plan := unload.GetPlan()
+	if err != nil || plan.GetBytesStored() != stored.GetBytes() || plan.GetBytesMoved() >= 1<<20 {
 		t.Fatalf("the plan for %v: %v, %v", stored, plan, err)
 	}
 	c.wait(unload.GetOperation())

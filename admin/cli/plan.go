@@ -217,7 +217,7 @@ func printCertificate(w io.Writer, c *adminv1.DrainCertificate) {
 	f.addStoreCheck(c.GetStore())
 	switch {
 	case c.GetEmpty() && c.GetStore().GetVerdict() == adminv1.StoreCheck_DAMAGED:
-		f.add("  Drained", "yes, and empty, but not safe to remove: `verify` says more")
+		f.add("  Drained", "yes, and empty, but not safe to remove while the store is damaged")
 	case c.GetEmpty():
 		f.add("  Drained", "yes, and empty: it can be removed")
 		defer fmt.Fprintf(w, "To take it away for ever: `cluster remove-node --node-id %d`\n", c.GetBrokerId())

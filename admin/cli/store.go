@@ -38,7 +38,7 @@ func (f *fields) addStoreCheck(c *adminv1.StoreCheck) {
 	case adminv1.StoreCheck_DAMAGED:
 		f.add("  Store", "damaged: "+c.GetMessage())
 	case adminv1.StoreCheck_UNCHECKED:
-		f.add("  Store", fmt.Sprintf("unchecked, but for %d of %s: %s", c.GetChecked(), partitions, c.GetMessage()))
+		f.add("  Store", fmt.Sprintf("unchecked (%d of %s done): %s", c.GetChecked(), partitions, c.GetMessage()))
 	}
 }
 
@@ -53,7 +53,8 @@ func besideStored(bytes int64) string {
 // printCopySize says what it takes to make the replicas of a broker anew.
 func printCopySize(w io.Writer, id int32, c *adminv1.CopySize) {
 	if c.GetBytesStored() > 0 {
-		fmt.Fprintf(w, "To copy for broker %d: %s%s.\n", id, knownSize(c.GetBytesToCopy()), besideStored(c.GetBytesStored()))
+		fmt.Fprintf(w, "To copy for broker %d: %s%s.\n", id,
+			knownSize(c.GetBytesToCopy()), besideStored(c.GetBytesStored()))
 	}
 }
 

@@ -201,8 +201,8 @@ func printRecovered(w io.Writer, topic string, r *adminv1.RecoverTopicResponse) 
 	t.print(w)
 	for _, p := range r.GetPartitions() {
 		if end := p.GetStoredEndOffset(); end > 0 {
-			fmt.Fprintf(w, "Partition %d keeps its records before offset %d: they are in the remote store.\n",
-				p.GetPartition(), end)
+			fmt.Fprintf(w, "Partition %d has its records before offset %d in the remote store, "+
+				"where they stay unless the topic is deleted.\n", p.GetPartition(), end)
 		}
 		if p.GetError() != "" {
 			fmt.Fprintf(w, "Partition %d stays without a leader: %s.\n", p.GetPartition(), p.GetError())

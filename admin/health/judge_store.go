@@ -37,11 +37,13 @@ func (j *judge) store() string {
 		case adminv1.RemoteStore_AWAY, adminv1.RemoteStore_REFUSED:
 			j.storeFails(n, s)
 		default:
-			j.found(Unknown, "NOT_READ", node(n.ID), "ask again", "%s has no answer of the remote store yet", broker(n.ID))
+			j.found(Unknown, "NOT_READ", node(n.ID), "ask again",
+				"%s has no answer of the remote store yet", broker(n.ID))
 		}
 		if damaged := int(s.GetDamagedPartitions()); damaged > 0 {
 			j.found(Error, "STORE_DAMAGED", node(n.ID),
-				"`verify` names the objects: put them back, or give the records up with `topics delete-records`",
+				"`verify --topic NAME` names the objects: put them back, "+
+					"or give the records up with `topics delete-records`",
 				"%s found objects of %s missing or damaged in the remote store, and deletes nothing local of them: %s",
 				broker(n.ID), count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
 		}
@@ -79,9 +81,18 @@ func (j *judge) storeFails(n Node, s *adminv1.RemoteStore) {
 		}
 		outlook = fmt.Sprintf("at %s/s its disk lasts %s", userinput.FormatSize(rate.GetValue()), lasts(seconds))
 	}
-	j.found(severity, code, node(n.ID), cmp.Or(s.GetAdvice(), remedy),
-		"%s %s the remote store for %s (%s): %s wait for upload, and %s", broker(n.ID), what,
-		time.Duration(s.GetFailingSeconds())*time.Second, s.GetProblem(), userinput.FormatSize(s.GetPendingBytes()), outlook)
+	// Equal findings are joined into one sentence, which names a cause once.
+	remedy = cmp.Or(s.GetAdvice(), remedy)
+	cause := " (" + s.GetProblem() + ")"
+	if slices.ContainsFunc(j.report.Findings, func(f Finding) bool {
+		return f.Code == code && f.Severity == severity && f.Remedy == remedy && strings.Contains(f.Message, cause)
+	}) {
+		cause = ""
+	}
+	j.found(severity, code, node(n.ID), remedy,
+		"%s %s the remote store for %s%s: %s wait for upload, and %s", broker(n.ID), what,
+		time.Duration(s.GetFailingSeconds())*time.Second, cause,
+		userinput.FormatSize(s.GetPendingBytes()), outlook)
 }
 
 // neverReached tells of members that run and have never proved that they see the cluster's store.

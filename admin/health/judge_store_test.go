@@ -29,14 +29,18 @@ func TestStoreFindings(t *testing.T) {
 		{away(wrapperspb.Int64(1)), Degraded, "STORE_AWAY", "more than a year"},
 		{away(wrapperspb.Int64(1e6)), Degraded, "STORE_AWAY", "lasts about 10 hours"},
 		{away(wrapperspb.Int64(20e6)), Unhealthy, "STORE_AWAY", "lasts about 30 minutes"},
-		{&adminv1.RemoteStore{State: adminv1.RemoteStore_REFUSED, Advice: "mend it"}, Unhealthy, "STORE_REFUSED", "mend it"},
-		{&adminv1.RemoteStore{State: reached, DamagedPartitions: 1, DamagedSample: []string{"t/0"}}, Unhealthy, "STORE_DAMAGED", "t/0"},
+		{&adminv1.RemoteStore{State: adminv1.RemoteStore_REFUSED, Advice: "mend it"},
+			Unhealthy, "STORE_REFUSED", "mend it"},
+		{&adminv1.RemoteStore{State: reached, DamagedPartitions: 1, DamagedSample: []string{"t/0"}},
+			Unhealthy, "STORE_DAMAGED", "t/0"},
 		{&adminv1.RemoteStore{State: reached, UnreachedBy: []int32{2}}, Degraded, "STORE_NEVER_REACHED", "broker 2"},
-		{&adminv1.RemoteStore{State: reached, StuckPurges: []string{"topics/a/"}}, Degraded, "STORE_PURGE_STUCK", "topics/a/"},
+		{&adminv1.RemoteStore{State: reached, StuckPurges: []string{"topics/a/"}},
+			Degraded, "STORE_PURGE_STUCK", "topics/a/"},
 	} {
 		f := well()
 		n := f.Nodes[0]
-		n.Status.RemoteStore, n.Metrics["ister_disk_free_bytes"], n.Metrics["ister_disk_capacity_bytes"] = c.store, 36e9, 72e9
+		n.Status.RemoteStore = c.store
+		n.Metrics["ister_disk_free_bytes"], n.Metrics["ister_disk_capacity_bytes"] = 36e9, 72e9
 		r := Judge(f)
 		if r.Status != c.status || r.Checks[len(r.Checks)-1].Name != "store" {
 			t.Errorf("%v: %s with %+v", c.store, r.Status, r.Findings)

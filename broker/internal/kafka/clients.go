@@ -22,8 +22,10 @@ import (
 const (
 	// shedQuiet is how long a connection from before the shedding must have been without a request to be closed.
 	shedQuiet = 50 * time.Millisecond
-	// newcomerQuiet is the same for later connections, and for those in their handshake. It is long enough for a
-	// bootstrap, and keeps a client that always reconnects from spinning.
+	// handshakeQuiet is the same for one that has got no further than its handshake.
+	handshakeQuiet = time.Second
+	// newcomerQuiet is the same for later connections. It is long enough for a bootstrap, and keeps a client that
+	// always reconnects from spinning.
 	newcomerQuiet = 5 * time.Second
 	// shedWait bounds the wait for the earlier connections, from the beginning of the shedding.
 	shedWait   = 500 * time.Millisecond
@@ -146,9 +148,11 @@ func (c *Clients) sweep() {
 		return
 	}
 	for p := range c.open {
-		quiet := newcomerQuiet
-		if c.isEarlier(p) && p.isSettled.Load() {
-			quiet = shedQuiet
+		quiet := shedQuiet
+		if !c.isEarlier(p) {
+			quiet = newcomerQuiet
+		} else if !p.isSettled.Load() {
+			quiet = handshakeQuiet
 		}
 		if idle, from := p.idle(); idle >= quiet && p.quietFrom.CompareAndSwap(from, isShed) {
 			p.stop(errShed)

@@ -45,7 +45,8 @@ func StoredPartitions(im *metadata.Image, node model.NodeID) []model.Partition {
 
 // Damage says what the store lacks, in a sentence.
 func (c *StoreCheck) Damage() string {
-	return fmt.Sprintf("the remote store lacks records of %s (%s: %s)", count(c.Damaged, "partition"), c.Sample[0], c.Fault)
+	return fmt.Sprintf("the remote store lacks records of %s (%s: %s)",
+		count(c.Damaged, "partition"), c.Sample[0], c.Fault)
 }
 
 // Blockers keep a node from giving up its replicas while the store is damaged. Here alone the unknown blocks nothing:
@@ -57,7 +58,7 @@ func (c *StoreCheck) Blockers(node model.NodeID) refusal.Findings {
 	}
 	f := out.Add(refusal.SeverityError, refusal.StoreDamaged, refusal.OfNode(node),
 		fmt.Sprintf("%s, and node %d may have the last copy", c.Damage(), node),
-		"run `verify` for the offsets; put the objects back, or give the records up with `topics delete-records`")
+		"`verify --topic NAME` names the objects: put them back, or give the records up with `topics delete-records`")
 	f.Count, f.Sample = c.Damaged, c.Sample
 	return out
 }

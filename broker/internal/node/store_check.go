@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -48,7 +49,9 @@ func init() {
 // checkedStore is the data plane, as far as checks need it.
 type checkedStore interface {
 	StoreStatus() (tier.Status, bool)
-	CheckStored(ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool) (tier.Checked, error)
+	CheckStored(
+		ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool,
+	) (tier.Checked, error)
 }
 
 // storeChecker compares listings of the remote store with manifests, one run at a time for each node.
@@ -120,7 +123,8 @@ func (c *storeChecker) join(node model.NodeID, ids []model.Partition) (*storeRun
 	run := c.runs[node]
 	if run == nil || run.isOutdated() {
 		before := run
-		run = &storeRun{began: time.Now(), done: make(chan struct{}), found: membership.StoreCheck{Partitions: len(ids)}}
+		run = &storeRun{began: time.Now(), done: make(chan struct{})}
+		run.found.Partitions = len(ids)
 		if before != nil && time.Since(before.ended) < storeCheckAgeMax {
 			run.before = before
 		}
@@ -155,7 +159,9 @@ func (c *storeChecker) run(run *storeRun, ids []model.Partition) {
 			if found.Damaged++; found.Damaged <= refusal.SampleMax {
 				found.Sample = append(found.Sample, c.name(ids[i]))
 			}
-			found.Fault = cmp.Or(found.Fault, checked.Faults[0].Message)
+			if f := checked.Faults[0]; found.Damaged == 1 {
+				found.Fault = fmt.Sprintf("offsets %d to %d, in %s", f.From, f.To-1, f.Object)
+			}
 		}
 	})
 	c.mu.Lock()

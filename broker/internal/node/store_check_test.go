@@ -21,7 +21,9 @@ type slowStore struct {
 
 func (s *slowStore) StoreStatus() (tier.Status, bool) { return s.status, true }
 
-func (s *slowStore) CheckStored(ctx context.Context, _ model.Partition, _ model.Offset, _ int64, _ bool) (tier.Checked, error) {
+func (s *slowStore) CheckStored(
+	ctx context.Context, _ model.Partition, _ model.Offset, _ int64, _ bool,
+) (tier.Checked, error) {
 	s.requests.Add(1)
 	select {
 	case <-time.After(s.delay):
@@ -47,7 +49,8 @@ func TestSlowStoreDelaysScalingOnlyOnce(t *testing.T) {
 		store := &slowStore{status: tier.Status{IsReached: true}, delay: 3 * time.Second}
 		check := checks(t, store)
 		for _, want := range []time.Duration{storeCheckWait, 0} {
-			if found, took := check(); took != want || found.Checked != 0 || found.Unchecked == "" || len(found.Blockers(1)) > 0 {
+			found, took := check()
+			if took != want || found.Checked != 0 || found.Unchecked == "" || len(found.Blockers(1)) > 0 {
 				t.Errorf("while the store has not answered: %+v after %s", found, took)
 			}
 		}

@@ -32,7 +32,8 @@ func withRemoteStore(t *testing.T, nodes int) *testCluster {
 func (c *testCluster) fillArchive() {
 	c.t.Helper()
 	_, err := c.admin.Topics.CreateTopic(c.context(), &adminv1.CreateTopicRequest{
-		Name: archive, Partitions: 1, Config: map[string]string{"segment.bytes": "1048576", "local.retention.bytes": "1"},
+		Name: archive, Partitions: 1,
+		Config: map[string]string{"segment.bytes": "1048576", "local.retention.bytes": "1"},
 	})
 	c.mustNot(err)
 	c.fill(archive)
@@ -119,7 +120,9 @@ func TestBackupWithoutAQuorumNamesWhatOnlyTheStoreHas(t *testing.T) {
 	c.nodes[2].kill()
 	store, _ := newStore(t)
 	options := c.backupOptions(store)
-	admin, err := client.New(client.Options{Endpoints: []string{c.nodes[0].config.AdminAddr}, RetryFor: time.Millisecond})
+	admin, err := client.New(client.Options{
+		Endpoints: []string{c.nodes[0].config.AdminAddr}, RetryFor: time.Millisecond,
+	})
 	c.mustNot(err)
 	defer admin.Close()
 	options.Admin, options.WithoutQuorum = admin, true

@@ -222,6 +222,9 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 			at, expired = got.logStart, min(got.logStart, end) // retention was faster
 			continue
 		}
+		if errors.Is(err, kerr.KafkaStorageError) { // Kafka's text for it names only the disk.
+			err = fmt.Errorf("the leader cannot read its disk or the remote store (see `cluster health`): %w", err)
+		}
 		if err != nil {
 			return 0, fmt.Errorf("copy %s from offset %d: %w", p, at, err)
 		}

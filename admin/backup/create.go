@@ -87,8 +87,8 @@ func (c Created) Refusal() error {
 		return incomplete(c.Manifest.ID, c.Denied,
 			"let this user describe and read them (`ister admin acls list`), or name the topics to save with --topic")
 	case len(c.Lost) > 0 && c.Manifest.lacks.isInStore:
-		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, the remote store and the disks of all brokers: "+
-			"`ister admin cluster recover` brings a cluster back that reads the store")
+		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, the remote store and the brokers' "+
+			"disks: `ister admin cluster recover` brings a cluster back that reads the store")
 	case len(c.Lost) > 0:
 		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
 	}

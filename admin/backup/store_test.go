@@ -61,7 +61,8 @@ func TestFailuresOfAStoreAreRefusals(t *testing.T) {
 		}
 	}
 	_, err = openStore(t, t.TempDir()).Get(t.Context(), "none", nil)
-	if !errors.Is(err, ErrNotFound) || client.AsRefusal(err) != nil || !strings.HasPrefix(err.Error(), "read backup: ") {
+	if !errors.Is(err, ErrNotFound) || client.AsRefusal(err) != nil ||
+		!strings.HasPrefix(err.Error(), "read backup: ") {
 		t.Error("an object that is not there:", err)
 	}
 }

@@ -372,8 +372,8 @@ func printRestored(w io.Writer, r backup.Restored) {
 	}
 	t.print(w)
 	if r.WithoutRemoteStore {
-		fmt.Fprintln(w, "The cluster has no remote store, so no topic is tiered, and the disks hold all records. To change "+
-			"that, start the brokers with --remote-store and set remote.storage.enable and local.retention.ms.")
+		fmt.Fprintln(w, "The cluster has no remote store, so no topic is tiered, and the disks hold all records. "+
+			"To change that, start the brokers with --remote-store and set remote.storage.enable and local.retention.ms.")
 	}
 	if len(r.ConfigLeftOut) > 0 {
 		fmt.Fprintf(w, "The cluster has other topics, so these settings of brokers were not set: %s. See config set.\n",

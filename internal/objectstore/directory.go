@@ -50,7 +50,7 @@ func (d directory) write(ctx context.Context, via, name string, data []byte) err
 	if err != nil {
 		return d.failed("write", err)
 	}
-	defer os.Remove(f.Name()) // fails once it is renamed
+	defer func() { _ = os.Remove(f.Name()) }() // fails once it is renamed
 	_, err = f.Write(data)
 	if err == nil {
 		err = f.Sync()
@@ -136,7 +136,7 @@ func (d directory) Get(_ context.Context, name string, buf []byte) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
 	if err == nil {
 		buf, err = readInto(buf, f, info.Size())
@@ -155,7 +155,7 @@ func (d directory) GetRange(_ context.Context, name string, at, size int64) ([]b
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	data := make([]byte, size)
 	if _, err = f.ReadAt(data, at); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s: %d bytes at %d of %s: %w", d.use.action("read"), size, at, f.Name(), ErrTooShort)

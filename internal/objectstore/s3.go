@@ -39,7 +39,9 @@ func openBucket(place string, use purpose) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := &minio.Options{Creds: credentials.New(&credentialChain{profile: p}), Secure: !l.isPlain, Region: l.region}
+	options := &minio.Options{
+		Creds: credentials.New(&credentialChain{profile: p}), Secure: !l.isPlain, Region: l.region,
+	}
 	if l.isAnonymous {
 		options.Creds = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
 	}
@@ -135,7 +137,7 @@ func (b *bucket) Get(ctx context.Context, name string, buf []byte) ([]byte, erro
 	if err != nil {
 		return nil, b.readFailed(name, err)
 	}
-	defer body.Close()
+	defer func() { _ = body.Close() }()
 	if buf, err = readInto(buf, body, info.Size); err != nil {
 		return nil, b.failed("read", err)
 	}
@@ -152,7 +154,7 @@ func (b *bucket) GetRange(ctx context.Context, name string, at, size int64) ([]b
 	if err != nil {
 		return nil, b.readFailed(name, err)
 	}
-	defer body.Close()
+	defer func() { _ = body.Close() }()
 	if err := checkServed(header.Get("Content-Range"), info.Size, at, size); err != nil {
 		return nil, b.readFailed(name, err)
 	}
@@ -188,7 +190,8 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the listing where an error ends this loop
 	var out []Object
-	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
+	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
+	for o := range b.client.ListObjects(ctx, b.name, options) {
 		if o.Err != nil {
 			return nil, b.failed("list", o.Err)
 		}

@@ -49,7 +49,7 @@ func tieringInS3(ctx context.Context, like *cluster) error {
 	dir := filepath.Join(like.dir, "s3")
 	defer removeUnless(like.keep, dir)
 	server, err := s3test.New(ctx, s3test.Options{Dir: dir})
-	if errors.Is(err, s3test.ErrNotInstalled) && flag.Lookup("only").Value.String() == "" { // Nobody asked for it by name.
+	if isNamed := flag.Lookup("only").Value.String() != ""; errors.Is(err, s3test.ErrNotInstalled) && !isNamed {
 		like.row("S3: tiered storage", "left out", err.Error())
 		return nil
 	} else if err != nil {
@@ -149,7 +149,9 @@ func (t tiered) inTurns(ctx context.Context, w perf.Workload) (off, on []produce
 	for turn := range 2 * *rounds {
 		isOn := (turn+1)/2%2 == 1
 		w.Config = map[string]string{"remote.storage.enable": strconv.FormatBool(isOn)}
-		one, err := withSession(ctx, t.endpoint, w, func(s *perf.Session) (produced, error) { return t.produce(ctx, s) })
+		one, err := withSession(ctx, t.endpoint, w, func(s *perf.Session) (produced, error) {
+			return t.produce(ctx, s)
+		})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -208,7 +210,8 @@ func (t tiered) uploadRow(turns []produced) {
 		total.add(one.change)
 		written += float64(one.Bytes)
 	}
-	t.row("  uploaded meanwhile", fmt.Sprintf("%.0f %%", 100*total.bytes("up")/written), total.requests(total.bytes("up")))
+	up := total.bytes("up")
+	t.row("  uploaded meanwhile", fmt.Sprintf("%.0f %%", 100*up/written), total.requests(up))
 }
 
 // metrics are values by series, as /metrics spells them.

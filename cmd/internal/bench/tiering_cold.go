@@ -181,7 +181,8 @@ func (t tiered) consume(ctx context.Context, topic string, spans []span) (bytes 
 				continue
 			}
 			if record.Offset != s.first {
-				return bytes, fmt.Errorf("read partition %d: got offset %d, expected %d", s.partition, record.Offset, s.first)
+				return bytes, fmt.Errorf("read partition %d: got offset %d, expected %d",
+					s.partition, record.Offset, s.first)
 			}
 			bytes += int64(len(record.Value))
 			if s.first++; s.first == s.end {

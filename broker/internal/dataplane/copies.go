@@ -92,7 +92,7 @@ func (p *Plane) reportCopies(candidates []*local) {
 	if !p.current(im) {
 		return // older metadata says nothing of this start
 	}
-	command := metadata.ReportCopies{Node: self, Epoch: epoch}
+	command := metadata.ReportCopies{Node: self, Epoch: epoch, IsRestored: p.restored.Load()}
 	var owners []*local
 	for _, l := range candidates {
 		state := im.Partition(l.id)

@@ -65,6 +65,9 @@ type ReportCopies struct {
 	Node   model.NodeID    `json:"node"`
 	Epoch  model.NodeEpoch `json:"epoch"`
 	Copies []CopyReport    `json:"copies"`
+	// IsRestored says that the node's data directory is an older copy. Where no other node leads, the metadata may be
+	// as old, and so may the heads of tiered partitions.
+	IsRestored bool `json:"is_restored,omitempty"`
 }
 
 func (c *ReportCopies) decide(im *Image, _ Env) (Decision, error) {
@@ -84,6 +87,10 @@ func (c *ReportCopies) decide(im *Image, _ Env) (Decision, error) {
 		}
 		if np := im.afterReport(p, c.Node, report); np != nil && done[p.ID] == nil {
 			d.Records = append(d.Records, &PartitionChanged{Partition: np})
+			isUnled := p.Leader == model.NoNode || p.Leader == c.Node
+			if c.IsRestored && isUnled && report.State.Suspect() && im.storedTopic(p.ID.Topic) != nil {
+				d.Records = append(d.Records, &HeadChanged{Partition: p.ID, Head: im.doubted(p.ID)})
+			}
 			p = np
 		}
 		done[p.ID] = p

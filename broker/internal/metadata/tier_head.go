@@ -177,6 +177,16 @@ func (r *HeadChanged) apply(d *draft) {
 	d.ownTier().setTopic(r.Partition.Topic, &StoredTopic{Era: old.Era, Heads: heads})
 }
 
+// doubted is a partition's head, marked as one that the store may be ahead of.
+func (im *Image) doubted(id model.Partition) *Head {
+	head := Head{Epoch: model.NoEpoch}
+	if known := im.Head(id); known != nil {
+		head = *known
+	}
+	head.Unsure = true
+	return &head
+}
+
 // doubtHeads returns the tier of an image that may lack the latest changes.
 func (im *Image) doubtHeads() *Tier {
 	if im.Tier == nil || len(im.Tier.Topics) == 0 {
@@ -187,12 +197,7 @@ func (im *Image) doubtHeads() *Tier {
 	for id, old := range im.Tier.Topics {
 		s := &StoredTopic{Era: old.Era}
 		for _, p := range im.Topics[id].Partitions {
-			head := Head{Epoch: model.NoEpoch}
-			if known := im.Head(p.ID); known != nil {
-				head = *known
-			}
-			head.Unsure = true
-			s.Heads = append(s.Heads, &head)
+			s.Heads = append(s.Heads, im.doubted(p.ID))
 		}
 		t.Topics[id] = s
 	}

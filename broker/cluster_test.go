@@ -31,7 +31,8 @@ type testNode struct {
 	config Config
 	broker *Broker
 
-	compactionInterval time.Duration // 0 is the default.
+	compactionInterval time.Duration  // 0 is the default.
+	adjust             func(*Options) // nil: none
 }
 
 type testCluster struct {
@@ -39,6 +40,8 @@ type testCluster struct {
 	nodes []*testNode
 	admin *client.Client
 	tls   *tls.Config // of clients; nil: the cluster speaks no TLS
+
+	adjust func(*Options) // of the nodes that form it; nil: none
 }
 
 // newTestCluster forms a cluster of n nodes, each in a rack of its own, and waits until all
@@ -61,7 +64,7 @@ func (c *testCluster) form(n int, settings map[string]string) *testCluster {
 	for i := range n {
 		own := map[string]string{"seed-nodes": strings.Join(seeds, ","), "rack": fmt.Sprint("rack-", i+1)}
 		maps.Copy(own, settings)
-		c.nodes = append(c.nodes, &testNode{config: testConfig(t, dir, i+1, ports[3*i:3*i+3], own)})
+		c.nodes = append(c.nodes, &testNode{config: testConfig(t, dir, i+1, ports[3*i:3*i+3], own), adjust: c.adjust})
 	}
 	c.finish()
 	var wait sync.WaitGroup
@@ -125,6 +128,9 @@ func (n *testNode) start(t *testing.T) {
 	eventually(t, "node starts", func() bool {
 		options := Options{Version: "test", Logger: logger, CompactionInterval: n.compactionInterval}
 		options.Timing.Patience = 3 // A disk that other tests keep busy must not cause elections.
+		if n.adjust != nil {
+			n.adjust(&options)
+		}
 		b, err := New(n.config, options)
 		if ExitStatus(err) == ExitAddressInUse {
 			return false

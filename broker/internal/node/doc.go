@@ -30,6 +30,7 @@
 //	listeners.go       further ports for Kafka clients
 //	gateway.go         the optional ports for other protocols, and how features register
 //	registry.go        the schema registry, on its port and on the admin port
+//	remote_store.go    the location of the remote store
 //	mqtt.go            the MQTT port and its settings
 //	http.go            the port for records over HTTP
 //	recover.go         partitions that lost their leader for ever

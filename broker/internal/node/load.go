@@ -61,7 +61,9 @@ func Load(src Sources) (Config, error) {
 		if v, ok := lookup(src.Flag, s.Name); ok {
 			value, from, source = v, "flag --"+s.Name, "flag"
 		}
-		if err := s.set(&c, value); err != nil {
+		if err := s.set(&c, value); err != nil && s.Name == remoteStoreSetting {
+			return c, usage("%s: %v", from, err) // People put keys into a location, and those must not reach a log.
+		} else if err != nil {
 			return c, usage("%s: value %q: %v", from, value, err)
 		}
 		c.Given = append(c.Given, GivenSetting{Setting: s, Value: value, Source: source})
@@ -101,6 +103,9 @@ func (c *Config) check() error {
 			return usage("--%s and --%s are both %s; give each its own port", other, l.flag, l.address)
 		}
 		byAddress[l.address] = l.flag
+	}
+	if err := c.checkRemoteStore(); err != nil {
+		return err
 	}
 	return c.checkMQTT()
 }

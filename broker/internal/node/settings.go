@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"slices"
 	"sort"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/oidc"
-	"github.com/ister-mq/ister/internal/objectstore"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -202,7 +200,7 @@ var Settings = []Setting{
 	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, so that older builds can join; 0: the newest", count(0, func(c *Config) *int { return &c.FormatLevel })},
 	{"rack", TypeString, "", "rack or zone, for spreading replicas and for consumers that read in their own", text(func(c *Config) *string { return &c.Rack })},
 	{"clusters-file", TypeString, "", "file with the addresses and credentials of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
-	{"remote-store", TypeString, "",
+	{remoteStoreSetting, TypeString, "",
 		"where tiered topics keep older records: a directory that all brokers share, or s3://BUCKET/PREFIX", remoteStore},
 	{"log-level", TypeString, "info", "debug, info, warn or error", oneOf(func(c *Config) *string { return &c.LogLevel }, "debug", "info", "warn", "error")},
 	{"log-format", TypeString, "text", "text or json", oneOf(func(c *Config) *string { return &c.LogFormat }, "text", "json")},
@@ -362,17 +360,6 @@ func transactionTimeoutMax(c *Config, v string) error {
 	}
 	c.TransactionTimeoutMax = d
 	return nil
-}
-
-// remoteStore makes a directory absolute, since other brokers learn it from the metadata.
-func remoteStore(c *Config, v string) (err error) {
-	if c.RemoteStore = v; v == "" {
-		return nil
-	}
-	if _, err = objectstore.OpenRemote(v); err == nil && !strings.Contains(v, "://") {
-		c.RemoteStore, err = filepath.Abs(v)
-	}
-	return err
 }
 
 func hostNames(c *Config, v string) error {

@@ -85,7 +85,7 @@ func StartsBrokers(name string, ability Ability) *Refused {
 	case AbilityAdd, AbilityStart, AbilityStop, AbilityKill, AbilityPause, AbilityAdmin:
 		return nil
 	case AbilityStore:
-		why := "its brokers do not share the files and the loopback address of this machine"
+		why := "a run starts its store on this machine, for brokers that are plain processes"
 		return &Refused{Setup: name, What: ability.What(), Why: why, Remedy: "use the setup process"}
 	}
 	return &Refused{Setup: name, What: ability.What(), Why: "it has no means to", Remedy: "use another setup"}

@@ -78,7 +78,7 @@ aspects:
       - {id: cold, title: partitions whose old records were only in the store, metric: cold_small.cold_partitions, op: "==", value: "${params.partitions}", detail: "${cold_small.local_bytes} bytes on all disks"}
       - {id: share, title: replicas of the filled topic on the broker with the fewest, metric: share_small.min_replicas, op: ">=", value: "${params.partitions / 2}"}
       - {id: leads, title: leaders of the broker with the fewest, metric: leaders_small.min_leaders, op: ">=", value: "${leaders_small.leaders / 5}", detail: "${leaders_small.vector}"}
-      - {id: tails, title: "bytes copied while it joined and left: only tails and new records", metric: after_small.bytes - before_small.bytes, op: "<", value: "${params.small_mb * 250000}"}
+      - {id: tails, title: "bytes copied while it joined and left: only tails and new records", metric: after_small.bytes - before_small.bytes, op: "<", value: "${params.small_mb * 250000}", detail: "${between_small.bytes - before_small.bytes} while it joined"}
     criteria:
       - {id: add, title: "from the start of its process until it carries its share, ms", metric: add_small.share_ms, op: "<", value: "${params.time_max}", detail: "it served after ${add_small.took_ms} ms"}
       - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", metric: remove_small.took_ms, op: "<", value: "${params.time_max}", detail: "${remove_small.replicas} replicas"}
@@ -115,7 +115,7 @@ aspects:
       - {id: stored, title: megabytes in the store, metric: stored.stored_bytes / 1000000, op: ">=", value: "${params.large_mb}", detail: "${cold_large.local_bytes} bytes on all disks"}
       - {id: share, title: replicas of the filled topic on the broker with the fewest, metric: share_large.min_replicas, op: ">=", value: "${params.partitions / 2}"}
       - {id: leads, title: leaders of the broker with the fewest, metric: leaders_large.min_leaders, op: ">=", value: "${leaders_large.leaders / 5}", detail: "${leaders_large.vector}"}
-      - {id: tails, title: "bytes copied while it joined and left: within the bound of the small size", metric: after_large.bytes - before_large.bytes, op: "<", value: "${params.small_mb * 250000}"}
+      - {id: tails, title: "bytes copied while it joined and left: within the bound of the small size", metric: after_large.bytes - before_large.bytes, op: "<", value: "${params.small_mb * 250000}", detail: "${between_large.bytes - before_large.bytes} while it joined"}
     criteria:
       - {id: add, title: "from the start of its process until it carries its share, ms", metric: add_large.share_ms, op: "<", value: "${params.time_max}", detail: "it served after ${add_large.took_ms} ms"}
       - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", metric: remove_large.took_ms, op: "<", value: "${params.time_max}", detail: "${remove_large.replicas} replicas"}

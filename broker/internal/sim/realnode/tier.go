@@ -23,7 +23,7 @@ func init() { namedParts[tierPart] = func(l *load) activity { return l.cluster.t
 const (
 	// archiveTopic keeps all its records. Retention or DeleteRecords takes those of trimmedTopic.
 	archiveTopic, trimmedTopic = "archive", "trimmed"
-	trimmedRetention           = 4 * time.Second
+	trimmedRetention           = 3 * time.Second
 	trimmedBytes               = 48 << 10
 	tieredSegmentBytes         = 16 << 10
 

@@ -24,9 +24,9 @@ var (
 		{name: "store-garbles", weight: 2, nodesMin: 1, begin: afflictStore(garbles)},
 	}
 	tierKinds = []*kind{
-		{name: "tiered-topic", weight: 2, nodesMin: 1, begin: passingTieredTopic},
-		{name: "tiered-move", weight: 1, nodesMin: 1, begin: moveTieredTopics},
-		{name: shortLeaderKind, weight: 2, nodesMin: 3, harms: true, begin: leaveShortReplica},
+		{name: "tiered-topic", weight: 3, nodesMin: 1, begin: passingTieredTopic},
+		{name: "tiered-move", weight: 2, nodesMin: 1, begin: moveTieredTopics},
+		{name: shortLeaderKind, weight: 3, nodesMin: 3, harms: true, begin: leaveShortReplica},
 		{name: oldMetadataKind, weight: 1, nodesMin: 3, begin: func(*cluster, fault) func() { return nil }},
 	}
 )

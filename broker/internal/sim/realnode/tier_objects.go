@@ -55,6 +55,9 @@ func namedObjects(objects map[string][]byte, im *metadata.Image, id model.Partit
 	}
 	var chunks []storedEntry
 	for _, entry := range manifest.Pages {
+		if entry.End <= head.Start {
+			continue
+		}
 		page, err := readList(objects, prefix+entry.Name)
 		if err != nil {
 			return nil, err
@@ -98,15 +101,15 @@ func (c *cluster) strayObjects(im *metadata.Image) ([]string, error) {
 	return slices.Sorted(maps.Keys(objects)), nil
 }
 
-// unawareLeader is the leader of a stray object's partition, if that cannot know of it: the object has landed after the
-// latest sweep, from a request that failed or from an earlier leader. Otherwise it is nil.
+// unawareLeader is the leader of a stray object's partition, if that cannot know of it: the object is from an earlier
+// leader, and has landed after the latest sweep. Otherwise it is nil.
 func (c *cluster) unawareLeader(im *metadata.Image, name string) *machine {
 	c.store.mu.Lock()
-	isUnlisted, isUnconfirmed := !c.store.unlisted[name].IsZero(), c.store.unconfirmed[name]
+	_, isUnlisted := c.store.unlisted[name]
 	c.store.mu.Unlock()
 	for _, p := range im.SortedPartitions() {
 		if prefix := im.StorePrefix(p.ID); prefix != "" && strings.HasPrefix(name, prefix) && isUnlisted {
-			if isUnconfirmed || strings.Split(path.Base(name), "-")[1] != fmt.Sprint(p.LeaderEpoch) {
+			if strings.Split(path.Base(name), "-")[1] != fmt.Sprint(p.LeaderEpoch) {
 				return c.machineOf(p.Leader)
 			}
 		}
@@ -114,13 +117,13 @@ func (c *cluster) unawareLeader(im *metadata.Image, name string) *machine {
 	return nil
 }
 
-// removeOverdue takes away the objects of a deleted topic that landed after its last purge, and more than the grace
-// period after its deletion. Brokers count on that period being longer than a request, which it is not here.
+// removeOverdue takes away the objects of a deleted topic that landed after its last purge, and more than three grace
+// periods after its deletion. Brokers count on that being longer than any request, which it is not here.
 func (s *remoteStore) removeOverdue(prefix string, deleted time.Time) (count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, landed := range s.unlisted {
-		if strings.HasPrefix(name, prefix) && landed.Sub(deleted) > s.cluster.plan.retiredGrace && s.data[name] != nil {
+		if strings.HasPrefix(name, prefix) && landed.Sub(deleted) > 3*tieredGrace && s.data[name] != nil {
 			delete(s.data, name)
 			count++
 		}

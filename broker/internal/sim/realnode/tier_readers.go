@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	fetchPause = 200 * time.Millisecond // between two requests of a reader
+	fetchPause = 300 * time.Millisecond // between two requests of a reader
 	fetchWait  = 500 * time.Millisecond
 	// fetchBytesMax is the highest limit of a fetch. The others are halves of it, down to less than one record.
 	fetchBytesMax = 128 << 10

@@ -23,7 +23,7 @@ const (
 	storedTopics = "topics/"
 
 	slowMax = 1500 * time.Millisecond // that a slow store adds to each half of a request
-	lateMax = 3 * time.Second         // after which a request that failed still takes effect
+	lateMax = tieredGrace             // after which a request that failed still takes effect
 )
 
 // ailment is one way in which the remote store fails.
@@ -56,9 +56,8 @@ type remoteStore struct {
 	// sums has the checksum of every object that there ever was.
 	sums        map[string]uint32
 	afflictions map[affliction]int // how many faults cause each
-	// unlisted says when the objects landed that no listing has had yet. unconfirmed are those whose Put has failed.
-	unlisted    map[string]time.Time
-	unconfirmed map[string]bool
+	// unlisted says when the objects landed that no listing has had yet.
+	unlisted map[string]time.Time
 }
 
 func newRemoteStore(c *cluster) *remoteStore {
@@ -66,7 +65,7 @@ func newRemoteStore(c *cluster) *remoteStore {
 	return &remoteStore{
 		cluster: c, dice: d, latency: []time.Duration{0, 5 * time.Millisecond, 60 * time.Millisecond}[d.intN(3)],
 		data: map[string][]byte{}, sums: map[string]uint32{}, afflictions: map[affliction]int{},
-		unlisted: map[string]time.Time{}, unconfirmed: map[string]bool{},
+		unlisted: map[string]time.Time{},
 	}
 }
 
@@ -164,7 +163,7 @@ func (a remoteAccess) request(ctx context.Context, isWrite bool, effect func()) 
 // Put implements objectstore.Store.
 func (a remoteAccess) Put(ctx context.Context, name string, data []byte) error {
 	data, sum := bytes.Clone(data), crc32.Checksum(data, castagnoli)
-	err := a.request(ctx, true, func() {
+	return a.request(ctx, true, func() {
 		a.mu.Lock()
 		before, existed := a.sums[name]
 		a.data[name], a.sums[name], a.unlisted[name] = data, sum, time.Now()
@@ -175,11 +174,10 @@ func (a remoteAccess) Put(ctx context.Context, name string, data []byte) error {
 		if strings.HasPrefix(name, storedTopics) {
 			a.cluster.count("objects uploaded", 1)
 		}
+		if strings.Contains(name, "/p/") {
+			a.cluster.count("pages uploaded", 1)
+		}
 	})
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.unconfirmed[name] = err != nil
-	return err
 }
 
 // Delete implements objectstore.Store.

@@ -203,7 +203,8 @@ func diagnoseRemoval(ctx context.Context, s *Server, in input) (*answer, error) 
 		return nil, err
 	}
 	if blocked == nil {
-		return &answer{body: body, summary: fmt.Sprintf("Node %d can be removed", id), next: []step{{"cluster_remove_node", map[string]any{"node_id": id}, "shows the plan"}}}, nil
+		summary := fmt.Sprintf("Node %d can be removed", id) + warningsOf(r.GetWarnings())
+		return &answer{body: body, summary: summary, next: []step{{"cluster_remove_node", map[string]any{"node_id": id}, "shows the plan"}}}, nil
 	}
 	a := &answer{body: body, summary: blocked.Message}
 	if len(blocked.Blockers) > 0 {

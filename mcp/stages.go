@@ -140,15 +140,15 @@ func scaleInStatus(ctx context.Context, s *Server, in input) (*answer, error) {
 	case r.GetRemoved():
 		return message(r, fmt.Sprintf("Node %d is removed", r.GetNodeId()))
 	case r.GetSafeToRemove():
-		return message(r, fmt.Sprintf("Node %d is safe to remove", r.GetNodeId())+warningsOf(r),
+		return message(r, fmt.Sprintf("Node %d is safe to remove", r.GetNodeId())+warningsOf(r.GetWarnings()),
 			step{"cluster_scale_in", map[string]any{"node_id": r.GetNodeId(), "step": "remove"}, "removes it"})
 	}
 	return message(r, fmt.Sprintf("Node %d is not safe to remove: %s", r.GetNodeId(), ops.FirstError(r.GetBlockers()).GetMessage()))
 }
 
 // warningsOf continues a summary with what does not block a removal.
-func warningsOf(r *adminv1.ScaleIn) string {
-	return strings.Join(xslices.Map(r.GetWarnings(), func(f *adminv1.Finding) string { return "; " + f.GetMessage() }), "")
+func warningsOf(warnings []*adminv1.Finding) string {
+	return strings.Join(xslices.Map(warnings, func(f *adminv1.Finding) string { return "; " + f.GetMessage() }), "")
 }
 
 func planScaleIn(ctx context.Context, s *Server, in input) (*effect, error) {
@@ -168,7 +168,8 @@ func planScaleIn(ctx context.Context, s *Server, in input) (*effect, error) {
 	case "cancel":
 		e.summary = fmt.Sprintf("node %d is active again", r.GetNodeId())
 	case "remove":
-		e.summary = fmt.Sprintf("node %d leaves the cluster and its id is retired for ever", r.GetNodeId()) + warningsOf(r)
+		e.summary = fmt.Sprintf("node %d leaves the cluster and its id is retired for ever", r.GetNodeId()) +
+			warningsOf(r.GetWarnings())
 		e.blocked = blockedBy(fmt.Sprintf("node %d cannot be removed", r.GetNodeId()), r.GetBlockers(), in)
 	}
 	return e, nil

@@ -53,7 +53,7 @@ func besideStored(bytes int64) string {
 // printCopySize says what it takes to make the replicas of a broker anew.
 func printCopySize(w io.Writer, id int32, c *adminv1.CopySize) {
 	if c.GetBytesStored() > 0 {
-		fmt.Fprintf(w, "To copy for broker %d: %s%s.\n", id,
+		_, _ = fmt.Fprintf(w, "To copy for broker %d: %s%s.\n", id,
 			knownSize(c.GetBytesToCopy()), besideStored(c.GetBytesStored()))
 	}
 }
@@ -72,6 +72,6 @@ func printStoredLogs(w io.Writer, partitions []*adminv1.Partition) {
 		t.row(number(p.GetIndex()), offsets, size(s.GetBytes()), knownNumber(s.GetLocalStartOffset()),
 			knownSize(p.GetBytes()), knownSize(s.GetPendingBytes()))
 	}
-	fmt.Fprintln(w)
+	_, _ = fmt.Fprintln(w)
 	t.print(w)
 }

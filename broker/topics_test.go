@@ -181,8 +181,8 @@ func (c *testCluster) listed(list func(context.Context, ...string) (kadm.ListedO
 	var found kadm.ListedOffset
 	eventually(c.t, "the offsets of "+topic+" are listed", func() bool {
 		all, err := list(c.context(), topic)
-		if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-			err = shards.Errs[0].Err
+		if each, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+			err = each.Errs[0].Err
 		}
 		if err = cmp.Or(err, all.Error()); err != nil && !kerr.IsRetriable(err) {
 			c.t.Fatal(err)

@@ -51,6 +51,7 @@ package segment
 //     gone: the log gets a `damaged` file, which quarantines it, and the journal's files are renamed to
 //     `journal-N.kept-K`.
 //  5. Sync and close every log, then remove the journal. A crash before that replays it again, to the same effect.
+//     An I/O error in any step ends the start, and leaves the journal for the next one.
 //
 // Why a batch may be written without looking at what stands there: everything before an entry was durable in the
 // segment or in earlier entries when it was written, and a truncation cuts the journal first. When every header of a

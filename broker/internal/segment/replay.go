@@ -10,6 +10,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
@@ -247,11 +248,16 @@ func replayLog(fsys vfs.FS, dir string, entries []entry, report *Replay) error {
 		report.Damaged = append(report.Damaged, name)
 		return markDamaged(fsys, dir, recovery)
 	}
-	if err != nil && !vfs.IsNoSpace(err) {
-		// One log must not keep the others from starting. Whoever opens it once it can be
-		// read, perhaps with a later release, has to know that the journal had more of it.
+	if refusal.As(err) != nil {
+		// A log of another format must not keep the others from starting. Whoever opens it once it
+		// can be read, perhaps with a later release, has to know that the journal had more of it.
 		report.Damaged = append(report.Damaged, name)
 		return (&Log{cfg: Config{FS: fsys, Dir: dir}}).leaveDoubt(0)
+	}
+	if err != nil && !vfs.IsNoSpace(err) {
+		// The error may pass, and the journal may have the only copy of acknowledged records.
+		return fmt.Errorf("%w; start again once %s can be read and written, or move it out of the data directory "+
+			"to give up this replica", err, dir)
 	}
 	if err != nil {
 		return err

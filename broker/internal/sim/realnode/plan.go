@@ -103,16 +103,12 @@ func draw(s Setup) plan {
 	}
 	p.retentionInterval, p.retiredGrace = retentionInterval, retiredGrace
 	p.drawClients(s)
-	at, harmed, from := time.Duration(0), false, kinds
+	at, harmed := time.Duration(0), false
 	if p.has(tierPart) {
 		if !s.Long {
 			count = tieredFaults
 		}
 		at, harmed = tieredLead, p.drawTier(s, count+2, time.Duration(count)*gap/2)
-	}
-	if harmed {
-		// The topic of the fault "short-leader" has one copy at times, from which I/O errors can take durable records.
-		from = slices.DeleteFunc(slices.Clone(kinds), func(k *kind) bool { return k.name == "disk-fails" })
 	}
 	for i := range count {
 		at += time.Duration(random.Int64N(int64(gap)))
@@ -123,7 +119,7 @@ func draw(s Setup) plan {
 		if s.Long && random.IntN(2) == 0 {
 			f.length = longMin + time.Duration(random.Int64N(int64(longMax-longMin)))
 		}
-		if f.kind = drawKind(random, from, s.Kinds, p.nodes, harmed); f.kind == nil {
+		if f.kind = drawKind(random, kinds, s.Kinds, p.nodes, harmed); f.kind == nil {
 			continue
 		}
 		harmed = harmed || f.kind.harms

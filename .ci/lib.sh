@@ -37,6 +37,13 @@ need_golangci_lint() {
   fi
 }
 
+# A real S3 server for tests. That of Debian is too old to serve.
+need_rclone() {
+  rclone serve s3 --help 2>/dev/null | grep -q auth-key && return
+  [ -x "$tools/rclone/bin/rclone" ] || micromamba create -q -y -p "$tools/rclone" -c conda-forge rclone
+  PATH=$tools/rclone/bin:$PATH
+}
+
 need_rust_example() {
   command -v cargo >/dev/null || { echo 'clients/rust needs Cargo, with clippy: install them with rustup' >&2; return 1; }
   need gcc gcc libc6-dev

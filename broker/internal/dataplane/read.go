@@ -247,7 +247,7 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 	case part.Offset >= readable || maxBytes <= 0 && !atLeastOne:
 		return result, buffer{}
 	case part.Offset < localStart:
-		want := tier.Want{From: part.Offset, UpTo: readable, MaxBytes: maxBytes, AtLeastOne: atLeastOne}
+		want := tier.Want{From: part.Offset, UpTo: readable, LocalStart: localStart, MaxBytes: maxBytes, AtLeastOne: atLeastOne}
 		if err := l.readStored(request, placeOf(im, l.id), want, &result, out); err != nil {
 			out.stalled = append(out.stalled, stalled{index, err})
 		}

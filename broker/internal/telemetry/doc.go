@@ -17,5 +17,6 @@
 //	table.go    the table of metrics and its text form
 //	metrics.go  Metrics: one field per row, and the HTTP handler
 //	guard.go    Guard: a fault of metrics is counted and logged, and the node goes on
+//	tier.go     the counters and events of the remote store
 //	events.go   Event, the event types, and Log, which writes them
 package telemetry

@@ -19,6 +19,8 @@ const blocksAhead = 8
 // Want is a read of the records from From on, and below UpTo.
 type Want struct {
 	From, UpTo model.Offset
+	// LocalStart is where the reader will need the store no more.
+	LocalStart model.Offset
 	MaxBytes   int
 	// AtLeastOne lets the first batch exceed MaxBytes.
 	AtLeastOne bool
@@ -51,7 +53,7 @@ func (s *Store) Read(p Place, w Want) (Found, error) {
 	batches, err := s.block(at, reader{wake: w.Wake})
 	// A client that looks at a few records of each partition does not have megabytes loaded.
 	if w.MaxBytes >= int(at.Size)/16 {
-		s.readAhead(p, at.End)
+		s.readAhead(p, at.End, min(w.LocalStart, p.Head.End))
 	}
 	if err != nil {
 		return Found{}, err
@@ -98,8 +100,8 @@ func take(batches []byte, w Want) (records []byte, next model.Offset, err error)
 	return slices.Clip(batches[first : first+size]), next, err
 }
 
-func (s *Store) readAhead(p Place, from model.Offset) {
-	for i := 0; i < blocksAhead && from < p.Head.End; i++ {
+func (s *Store) readAhead(p Place, from, to model.Offset) {
+	for i := 0; i < blocksAhead && from < to; i++ {
 		at, err := s.locate(context.Background(), p, from, true)
 		if err != nil {
 			return

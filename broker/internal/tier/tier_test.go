@@ -139,7 +139,8 @@ func (f *fixture) extend() bool {
 
 func (f *fixture) read(from model.Offset) (found Found, err error) {
 	err = Wait(f.Context(), func(wake chan<- struct{}) error {
-		found, err = f.store.Read(f.place, Want{From: from, UpTo: f.place.Head.End, MaxBytes: 1, AtLeastOne: true, Wake: wake})
+		end := f.place.Head.End
+		found, err = f.store.Read(f.place, Want{From: from, UpTo: end, LocalStart: end, MaxBytes: 100, AtLeastOne: true, Wake: wake})
 		return err
 	})
 	return found, err

@@ -42,7 +42,10 @@ func (c tierCluster) headStopsAtFailure() {
 		return storeRefuses
 	})
 	p.send(p.producer, records...)
-	eventually(c.t, "the chunk is tried again", func() bool { return refused.Load() >= 3 })
+	eventually(c.t, "the chunk is tried again", func() bool {
+		_, end := p.head()
+		return refused.Load() >= 3 || end > 40
+	})
 	if _, end := p.head(); end > 40 {
 		c.t.Fatalf("the head ends at %d, though offset 40 was never stored", end)
 	}

@@ -146,6 +146,8 @@ func (s *Server) verbsAbout(all []scenarios.VerbSummary, words string) []scenari
 		for _, v := range all {
 			if has(v.Name) {
 				weights[v.Name] = 4
+			} else if action, _, _ := strings.Cut(v.Doc, " "); has(action) { // "Freeze a broker"
+				weights[v.Name] = 2
 			} else if has(v.Doc + " " + strings.Join(v.With, " ")) {
 				weights[v.Name] = 1
 			}

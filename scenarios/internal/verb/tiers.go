@@ -54,7 +54,7 @@ func init() {
 	needs := []setups.Ability{setups.AbilityAdmin}
 	define(meta{
 		name: "store.status", needs: needs, risk: spec.ReadOnly,
-		doc:     "Tell how much of tiered topics is in the remote store, and how much on the brokers' disks.",
+		doc:     "Tell how much of tiered topics is in the remote store, and how much the brokers hold.",
 		command: "<ListOffsets -1, -2, -4 and -5, and DescribeLogDirs, of {topics}>",
 		note:    "stored bytes {stored_bytes}, local bytes {local_bytes}",
 	}, withKafka(storeStatus), nil)

@@ -31,7 +31,7 @@ type createInputs struct {
 	SegmentMS      int64 `json:"segment_ms" default:"0" min:"0" doc:"age at which it is closed; 0: the cluster's default"`
 
 	Tiered           bool  `json:"tiered" doc:"its records are uploaded to the remote store of store.start"`
-	LocalRetentionMS int64 `json:"local_retention_ms" default:"0" min:"0" doc:"how long those stay on disk; 0: as long as they are kept"`
+	LocalRetentionMS int64 `json:"local_retention_ms" default:"0" min:"0" doc:"how long brokers keep those too; 0: as long as the store"`
 }
 
 // config is the settings that the inputs ask for, by name.

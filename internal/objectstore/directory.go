@@ -55,6 +55,9 @@ func (d directory) write(ctx context.Context, via, name string, data []byte) err
 	if err == nil {
 		err = f.Sync()
 	}
+	if d.use.isBroker { // Nobody reads it soon, and its pages would push out those of the logs.
+		platform.Uncache(f, 0, int64(len(data)))
+	}
 	// A write that its caller has given up on must not replace the object of a later one.
 	if err := errors.Join(err, f.Close(), ctx.Err()); err != nil {
 		return d.failed("write", err)

@@ -7,6 +7,7 @@
 //
 //	doc.go          this page
 //	process*.go     process groups, sessions, signals and the shell
+//	cache*.go       files that leave the page cache
 //	crash*.go       how a crash ends the process
 //	inspect*.go     when a process started, and whether it is stopped
 //	descriptor*.go  locks, durable directories, and sockets that never wait

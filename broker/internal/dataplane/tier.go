@@ -39,6 +39,8 @@ type tiering struct {
 	// isLate reports that this node was running when the cluster got its store.
 	isLate  atomic.Bool
 	garbage trash // objects
+	// uploadedAt is when the latest upload began that had waited for its turn.
+	uploadedAt atomic.Pointer[time.Time]
 }
 
 // tiered is a replica's part in it.

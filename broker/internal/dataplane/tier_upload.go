@@ -17,6 +17,8 @@ const (
 	tierWorkersMax = 8
 	// uploadAgain is the first pause after a partition's work has failed, and uploadAgainMax the longest.
 	uploadAgain, uploadAgainMax = 250 * time.Millisecond, 4 * time.Second
+	// largeUpload is the least size of an upload that waits for its turn.
+	largeUpload = 1 << 20
 	// sweepGraces is how many grace periods lie between two sweeps for which there is no reason. They find what a
 	// request that was given up has written later.
 	sweepGraces = 360
@@ -48,13 +50,14 @@ func (p *Plane) uploadLoop() {
 				!l.tier.isBusy.CompareAndSwap(false, true) {
 				continue
 			}
-			if l.nextTask() == nil {
+			first := l.nextTask()
+			if first == nil {
 				l.tier.isBusy.Store(false)
 				continue
 			}
 			turns <- struct{}{}
 			p.start(func() {
-				l.work()
+				l.work(first)
 				l.tier.isBusy.Store(false)
 				<-turns
 			})
@@ -65,13 +68,9 @@ func (p *Plane) uploadLoop() {
 // tasksAtOnce bounds the steps of a partition before others have their turn.
 const tasksAtOnce = 4
 
-func (l *local) work() {
+func (l *local) work(do task) {
 	w := &l.tier.work
-	for range tasksAtOnce {
-		do := l.nextTask()
-		if do == nil {
-			return
-		}
+	for left := tasksAtOnce; do != nil; left-- {
 		if err := do(); err != nil && l.plane.ctx.Err() == nil {
 			w.pause = min(max(2*w.pause, uploadAgain), uploadAgainMax)
 			w.failedAt, w.retryAt = time.Now(), time.Now().Add(w.pause)
@@ -79,7 +78,9 @@ func (l *local) work() {
 			l.plane.log(telemetry.UploadFailed{Partition: l.id, Err: err})
 			return
 		}
-		w.pause = 0
+		if w.pause, do = 0, nil; left > 1 {
+			do = l.nextTask()
+		}
 	}
 }
 
@@ -129,12 +130,23 @@ func (l *local) nextTask() task {
 		if s.IsDue(log, start, upTo) {
 			return func() error { return p.raiseHead(p.ctx, writer, start) }
 		}
-	case s.IsDue(log, head.End, upTo) || l.tier.wantsTrim.Load():
+	case s.IsDue(log, head.End, upTo) && p.mayUpload(log.BytesBetween(head.End, upTo), now) || l.tier.wantsTrim.Load():
 		return func() error { return l.upload(s, place, log, upTo) }
 	case !now.Before(w.sweepAt):
 		return func() error { return l.sweep(s, place) }
 	}
 	return nil
+}
+
+// mayUpload has large uploads begin one in each interval, as long as that keeps up. Partitions that are written alike
+// are due at the same moment, and their chunks together would hold producers up on the network or the disk.
+func (p *Plane) mayUpload(backlog int64, now time.Time) bool {
+	chunk := int64(p.cfg.Remote.ChunkBytes)
+	if backlog < max(chunk/2, largeUpload) || backlog >= 2*chunk {
+		return true
+	}
+	last := p.tier.uploadedAt.Load()
+	return (last == nil || now.Sub(*last) >= tierInterval/2) && p.tier.uploadedAt.CompareAndSwap(last, &now)
 }
 
 // uploadable is the offset below which records may go to the store.

@@ -14,7 +14,7 @@ import (
 )
 
 // blocksAhead is how many blocks are loaded beyond the one that a reader is in.
-const blocksAhead = 8
+const blocksAhead = 4
 
 // Want is a read of the records from From on, and below UpTo.
 type Want struct {
@@ -52,7 +52,7 @@ func (s *Store) Read(p Place, w Want) (Found, error) {
 	}
 	batches, err := s.block(at, reader{wake: w.Wake})
 	// A client that looks at a few records of each partition does not have megabytes loaded.
-	if w.MaxBytes >= int(at.Size)/16 {
+	if w.MaxBytes >= int(at.Size)/32 {
 		s.readAhead(p, at.End, min(w.LocalStart, p.Head.End))
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	uploadsMax = 4
 	// chunksPerRound bounds the chunks of one manifest, so that a long backlog frees the disk as it goes.
 	chunksPerRound = 16
-	blocksPerChunk = 8
+	blocksPerChunk = 4
 	// producersBytesMax bounds the state of producers in a manifest: about 2,000 of them.
 	producersBytesMax = 256 << 10
 )

@@ -1,5 +1,7 @@
 package vfs
 
+import "github.com/ister-mq/ister/internal/platform"
+
 // Evict tells the system that a synced range of a file is unlikely to be read, so that its memory can be used again. What
 // the file holds does not change, which is why a file that cannot do it need not.
 func Evict(f File, from, to int64) {
@@ -7,3 +9,5 @@ func Evict(f File, from, to int64) {
 		e.evict(from, to)
 	}
 }
+
+func (f osFile) evict(from, to int64) { platform.Uncache(f.File, from, to) }

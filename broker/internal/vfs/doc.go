@@ -18,7 +18,7 @@
 //	vfs.go       FS, File, WriteFile, ReadFile, errors
 //	os.go        OS: the real file system
 //	os_*.go      its calls that differ between systems: fdatasync, statfs, flock
-//	cache*.go    Evict: advice to the page cache
+//	cache.go     Evict: advice to the page cache
 //	memory.go    Memory: files in memory
 //	crash.go     CrashClone: what a power failure leaves
 //	faulty.go    Faulty: errors on demand

@@ -16,9 +16,9 @@ const (
 	gcPercent = 400
 	// garbageMax is how much garbage gcPercent may lead to. Thousands of idle connections are alive, and make no garbage
 	// that would be worth five times their memory.
-	garbageMax = 72 << 20
+	garbageMax = 32 << 20
 	// gcPercentMin keeps the cost of collections in proportion when much is alive.
-	gcPercentMin = 75
+	gcPercentMin = 50
 )
 
 // collectAt is the percentage of what is alive after which the collector runs.

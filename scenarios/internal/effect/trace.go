@@ -24,6 +24,14 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// push is append that doubles. append grows a long list by a quarter, and so copies it five times over.
+func push[T any](list []T, one T) []T {
+	if len(list) == cap(list) {
+		list = append(make([]T, 0, 2*len(list)+1), list...)
+	}
+	return append(list, one)
+}
+
 // trace indexes what the proxy saw, so that each question about one record takes logarithmic time.
 type trace struct {
 	partitions map[Position]*partition // by topic and partition, with offset 0
@@ -135,14 +143,14 @@ func (t *trace) addTraffic(e *Evidence) {
 func (t *trace) addCommit(commit *Commit) {
 	if commit.Applied {
 		p := t.partition(commit.Position)
-		p.commits = append(p.commits, appliedCommit{Commit: commit})
+		p.commits = push(p.commits, appliedCommit{Commit: commit})
 	}
 	c := t.copy(commit.Copy)
 	switch {
 	case commit.Error != "":
 		c.failed = append(c.failed, commit)
 	case commit.Applied:
-		c.acknowledged = append(c.acknowledged, commit.At)
+		c.acknowledged = push(c.acknowledged, commit.At)
 	}
 }
 
@@ -233,7 +241,7 @@ type span[T any] struct {
 }
 
 func (s *spans[T]) add(first, last int64, value T) {
-	*s = append(*s, span[T]{first: first, last: last, value: value})
+	*s = push(*s, span[T]{first: first, last: last, value: value})
 }
 
 func (s spans[T]) sort() {

@@ -12,9 +12,9 @@ import (
 // bucketSize is about how many keys share a bucket.
 const bucketSize = 4096
 
-// digest stands for a key. Comparing the keys themselves would miss the cache again. With 128 bits from fresh seeds,
-// two of a billion keys have the same digest less than once in 10^20 calls.
-type digest [2]uint64
+// digest stands for a key. Comparing the keys themselves would miss the cache again. With 96 bits from fresh seeds,
+// two of ten million keys have the same digest less than once in 10^15 calls.
+type digest [3]uint32
 
 // First returns for each of n keys the index of the first that equals it. at gives the key with an index.
 func First[K comparable](n int, at func(int) K) []int32 {
@@ -38,14 +38,15 @@ func NewKeys[K comparable](n int) *Keys[K] {
 
 // Add appends a key.
 func (k *Keys[K]) Add(key K) {
-	k.digests = append(k.digests, digest{maphash.Comparable(k.high, key), maphash.Comparable(k.low, key)})
+	high, low := maphash.Comparable(k.high, key), maphash.Comparable(k.low, key)
+	k.digests = append(k.digests, digest{uint32(high >> 32), uint32(high), uint32(low)})
 }
 
 // First returns for each key the index of the first that equals it.
 func (k *Keys[K]) First() []int32 {
 	digests, n := k.digests, len(k.digests)
 	bucketBits := bits.Len(uint(n / bucketSize))
-	bucketOf := func(d digest) uint64 { return d[0] >> (64 - bucketBits) }
+	bucketOf := func(d digest) uint32 { return d[0] >> (32 - bucketBits) }
 	next := make([]int32, 1<<bucketBits+1) // where each bucket's next entry goes; at last, where it ends
 	for _, d := range digests {
 		next[bucketOf(d)+1]++
@@ -57,22 +58,22 @@ func (k *Keys[K]) First() []int32 {
 		digest digest
 		index  int32
 	}
-	entries := make([]entry, n)
+	entries, first := make([]entry, n), make([]int32, n)
 	for i, d := range digests {
+		first[i] = int32(i)
 		entries[next[bucketOf(d)]] = entry{d, int32(i)}
 		next[bucketOf(d)]++
 	}
-	first := make([]int32, n)
 	seen := make(map[digest]int32, min(n, bucketSize))
 	start := int32(0)
 	for _, end := range next[:len(next)-1] {
 		clear(seen)
 		for _, e := range entries[start:end] {
-			index, ok := seen[e.digest]
-			if !ok {
-				index, seen[e.digest] = e.index, e.index
+			if index, ok := seen[e.digest]; ok {
+				first[e.index] = index
+			} else {
+				seen[e.digest] = e.index
 			}
-			first[e.index] = index
 		}
 		start = end
 	}

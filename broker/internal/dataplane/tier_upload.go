@@ -263,11 +263,12 @@ func (l *local) catchUp(s *tier.Store, place tier.Place) (err error) {
 func (l *local) sweep(s *tier.Store, place tier.Place) error {
 	w, grace := &l.tier.work, l.plane.cfg.RetiredGrace
 	w.sweepAt = time.Time{}
+	isQuiet := time.Since(w.failedAt) >= 2*grace // A request that has failed may still land.
 	isDone, err := s.Sweep(l.plane.ctx, place, w.of.LeaderEpoch)
 	if errors.Is(err, tier.ErrDamaged) && l.head() == place.Head {
 		l.noteDamage(place.Head.Start, err)
 	}
-	if isDone && time.Since(w.failedAt) >= grace { // A request that failed may still land.
+	if isDone && isQuiet {
 		grace *= sweepGraces
 	}
 	w.sweepSoon(max(grace, tierInterval))

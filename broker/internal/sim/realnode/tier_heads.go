@@ -53,9 +53,13 @@ func (w *headWatcher) check(m *machine, n *node.Node, replicas []dataplane.Repli
 	if !w.seen[n] {
 		w.seen[n], w.nodes = true, append(w.nodes, n)
 	}
+	newest := n.Image() // What an older head names may be swept already.
 	for _, one := range w.nodes {
-		w.checkImage(one.Image())
+		if im := one.Image(); im.Revision > newest.Revision {
+			newest = im
+		}
 	}
+	w.checkImage(newest)
 	for _, r := range replicas {
 		for _, l := range w.logs {
 			if r.Partition == l.id && r.Offline == nil {

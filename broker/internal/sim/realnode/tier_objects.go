@@ -97,6 +97,10 @@ func (c *cluster) strayObjects(im *metadata.Image) ([]string, error) {
 		for _, name := range names {
 			delete(objects, name)
 		}
+		if prefix := im.StorePrefix(p.ID); prefix != "" && p.Leader == model.NoNode && im.Lineage != "" {
+			// The recovered cluster waits for `topics recover`, and only leaders sweep.
+			maps.DeleteFunc(objects, func(name string, _ []byte) bool { return strings.HasPrefix(name, prefix) })
+		}
 	}
 	return slices.Sorted(maps.Keys(objects)), nil
 }
@@ -146,8 +150,8 @@ func (c *cluster) judgeObjects() {
 			return
 		}
 		if time.Since(began) > sweepBound {
-			c.fail("store-swept", "after %v the store has the stray objects %v, and the purges %v are open (error: %v)",
-				sweepBound, strays, im.Tier.Purges, err)
+			c.fail("store-swept", "after %v the store has the stray objects %v, and the purges %v are open (error: %v): %s",
+				sweepBound, strays, im.Tier.Purges, err, describeHeads(im))
 		}
 		if len(strays) == 0 || time.Since(began) < 2*c.plan.retiredGrace {
 			continue
@@ -161,4 +165,14 @@ func (c *cluster) judgeObjects() {
 			began = time.Now()
 		}
 	}
+}
+
+func describeHeads(im *metadata.Image) string {
+	var heads []string
+	for _, p := range im.SortedPartitions() {
+		if head := im.Head(p.ID); head != nil {
+			heads = append(heads, fmt.Sprintf("%s in epoch %d has %+v", im.StorePrefix(p.ID), p.LeaderEpoch, *head))
+		}
+	}
+	return strings.Join(heads, "; ")
 }

@@ -29,8 +29,12 @@ type progress struct {
 	silent   bool
 	last     string // without what changes with time alone
 	lastAt   time.Time
+	step     string // of an operation, without its bytes
 	width    int
 }
+
+// bytesEvery is the least time between two lines of a log that differ only in the bytes copied.
+const bytesEvery = time.Second
 
 func newProgress(c *call) *progress {
 	file, ok := c.stderr.(*os.File)
@@ -39,6 +43,12 @@ func newProgress(c *call) *progress {
 }
 
 func (p *progress) show(look client.Progress) {
+	op := look.Operation
+	step := fmt.Sprint(look.Err, op.GetState(), op.GetMovesDone(), op.GetReason())
+	if !p.terminal && step == p.step && time.Since(p.lastAt) < bytesEvery {
+		return
+	}
+	p.step = step
 	p.line(progressLine(look))
 }
 

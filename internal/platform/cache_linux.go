@@ -12,3 +12,24 @@ func Uncache(f *os.File, from, to int64) {
 	_ = unix.Fadvise(int(f.Fd()), from, to-from, unix.FADV_DONTNEED) // only advice
 	runtime.KeepAlive(f)
 }
+
+// KeepAccessTime has reads leave a file's access time alone, if this user owns it. Even with relatime, each read that
+// follows a write would change the inode.
+func KeepAccessTime(f *os.File) {
+	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_NOATIME) // only cheaper
+	runtime.KeepAlive(f)
+}
+
+// BlockInPlace is the size of a file's blocks if its file system is known to overwrite them in place, else 0.
+func BlockInPlace(f *os.File) int {
+	defer runtime.KeepAlive(f)
+	var st unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &st) != nil {
+		return 0
+	}
+	switch st.Type {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+		return int(st.Bsize)
+	}
+	return 0
+}

@@ -6,3 +6,9 @@ import "os"
 
 // Uncache does nothing, since this system takes no such advice.
 func Uncache(*os.File, int64, int64) {}
+
+// KeepAccessTime does nothing, since this system decides that for a whole file system.
+func KeepAccessTime(*os.File) {}
+
+// BlockInPlace is 0, since no file system here is known to overwrite blocks in place.
+func BlockInPlace(*os.File) int { return 0 }

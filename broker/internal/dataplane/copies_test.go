@@ -439,6 +439,7 @@ func TestDamagedHeaderInTheOnlyCopyCausesNoElection(t *testing.T) {
 	id, m := c.topic("orders", nil, 1), c.nodes[0]
 	c.send(id, "first")
 	c.send(id, "second")
+	m.leaveToDisk(t, id)
 	for at := range record.HeaderSize {
 		flip := func(b []byte) []byte {
 			b[bytes.Index(b, []byte("first"))-6-record.HeaderSize+at] ^= 0x40 // 6 bytes stand before the value
@@ -464,9 +465,18 @@ func TestEligibleCopyTakesOverFromADamagedLeader(t *testing.T) {
 	first.produceLater(id, dataapi.AcksAll, time.Second, batch("pending"))
 	eventually(t, "the leader has appended the record", func() bool { return first.logEnd(id) == 2 })
 	c.must(&metadata.FenceNode{ID: second.id, Epoch: second.epoch, Reason: "the node stops"})
+	first.leaveToDisk(t, id)
 	flipBit(t, first.memory, id, "pending")
 	c.start(second, true)
 	c.isr(id, 1, 2)
 	c.send(id, "after")
 	c.holds(t, id, 2)
+}
+
+// leaveToDisk has the newest batches read from their file, and not from memory.
+func (m *testNode) leaveToDisk(t *testing.T, id model.Partition) {
+	t.Helper()
+	if err := m.plane.local(id).log.Sync(); err != nil {
+		t.Fatal(err)
+	}
 }

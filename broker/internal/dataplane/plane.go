@@ -170,6 +170,7 @@ type Plane struct {
 	isr       isrQueue
 	early     early
 	gathering gathering
+	tails     segment.Tails
 	resting   atomic.Int32  // polls over many partitions, between two looks
 	unpacking chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
 	news      sleep.Signal  // fires when another image was carried out

@@ -48,8 +48,8 @@ func (r *Replica) FollowerAppend(d FetchData, _ time.Time) (needSync bool, err e
 		}
 	}
 	r.watermark = max(r.watermark, min(d.HighWatermark, r.log.LogEnd()))
-	if d.LogStart > r.log.LogStart() {
-		if err := r.cfg.Change(func() error { return r.log.DeleteTo(d.LogStart) }); err != nil {
+	if start := d.LogStart; start > r.log.LogStart() {
+		if err := r.cfg.Change(func() error { return r.log.DeleteTo(start) }); err != nil {
 			return false, fmt.Errorf("advance the log start of %s to %d: %w", r.id, d.LogStart, err)
 		}
 	}
@@ -59,11 +59,12 @@ func (r *Replica) FollowerAppend(d FetchData, _ time.Time) (needSync bool, err e
 // append writes to the page cache. Only an empty log may have to move its start first,
 // which waits for the disk.
 func (r *Replica) append(d FetchData) error {
-	write := func() error { _, err := r.log.AppendCopy(d.Batches, d.Origin); return err }
+	batches, origin := d.Batches, d.Origin // A closure over d would put it on the heap each time.
 	if r.log.LogStart() == r.log.LogEnd() {
-		return r.cfg.Change(write)
+		return r.cfg.Change(func() error { _, err := r.log.AppendCopy(batches, origin); return err })
 	}
-	return write()
+	_, err := r.log.AppendCopy(batches, origin)
+	return err
 }
 
 // truncate drops what the leader does not have.

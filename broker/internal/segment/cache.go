@@ -27,7 +27,7 @@ func (l *Log) Uncache() {
 	}
 	l.mu.Unlock()
 	for _, s := range spans {
-		vfs.Evict(s.handle.file, s.from, s.to)
+		vfs.Evict(s.handle.file.File, s.from, s.to)
 		l.release(s.handle)
 	}
 }

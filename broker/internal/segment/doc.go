@@ -44,6 +44,7 @@
 //	rebuild.go       producer state from snapshots and batches
 //	gate.go          a lock that may be held across I/O
 //	segment.go       one file: its summary, handle and eviction
+//	tail.go          the newest bytes of a file, in memory
 //	scan.go          walking the batches of a file
 //	index.go         the sparse index
 //	epochs.go        leader epochs, the checkpoint file

@@ -68,6 +68,7 @@ type Flusher struct {
 	cfg     FlusherConfig
 	journal *journal // nil without one
 	replay  Replay
+	members []member // scratch of whoever forms a round
 
 	mu           sync.Mutex
 	wake         *sync.Cond    // of the planner

@@ -9,6 +9,7 @@ import (
 	"path"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -438,4 +439,25 @@ func FuzzJournal(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestRequestForWhatWasCutIsAnswered(t *testing.T) {
+	fl := newFleet(t, newMemory(t), 1)
+	defer fl.close()
+	fl.append(0, 1)
+	l, kept := fl.logs[0], fl.logs[0].LogEnd()
+	fl.append(0, 2)
+	asked, answered := l.LogEnd(), make(chan model.Offset, 1)
+	if err := l.TruncateTo(kept); err != nil {
+		t.Fatal(err)
+	}
+	fl.f.Request(l, asked, func(durable model.Offset, _ error) { answered <- durable })
+	select {
+	case durable := <-answered:
+		if durable != kept {
+			t.Errorf("durable up to %d, want %d", durable, kept)
+		}
+	case <-time.After(5 * time.Second):
+		t.Error("the request is not answered")
+	}
 }

@@ -305,8 +305,11 @@ func (j *journal) put(h *half, b []byte, spare int64) error {
 	return nil
 }
 
-// journalZeros is never written to, so that the system gives it no memory.
-var journalZeros [journalStep]byte
+// zerosAtOnce is small since Linux caches a file in pieces as large as the writes that made them, and each sync goes
+// through all blocks of a piece.
+const zerosAtOnce = 16 << 10
+
+var journalZeros [zerosAtOnce]byte
 
 // extend fills the file with zeros ahead of an entry that ends at end. Only written
 // space is used for entries, so that a full disk is met before any of them is written,
@@ -320,7 +323,7 @@ func (j *journal) extend(h *half, end, spare int64) error {
 	var err error
 	for err == nil && h.allocated < to {
 		var n int
-		n, err = h.file.WriteAt(journalZeros[:min(to-h.allocated, journalStep)], h.allocated)
+		n, err = h.file.WriteAt(journalZeros[:min(to-h.allocated, zerosAtOnce)], h.allocated)
 		h.allocated += int64(n)
 	}
 	switch {

@@ -55,6 +55,7 @@ type world struct {
 	disk    *vfs.Memory
 	process *vfs.Faulty // the disk as the running process sees it
 	flusher *Flusher
+	tails   *Tails // of the running process, with every second seed
 	logs    []*modelLog
 	serial  int
 	full    bool
@@ -130,13 +131,16 @@ func (w *world) must(err error) {
 
 func (w *world) config(m *modelLog) Config {
 	cfg := testConfig(w.process)
-	cfg.Dir = m.dir
+	cfg.Dir, cfg.Tails = m.dir, w.tails
 	return cfg
 }
 
 // start runs a new process on the disk, and checks what it finds.
 func (w *world) start() {
 	w.process = vfs.NewFaulty(w.disk)
+	if w.seed%2 == 1 {
+		w.tails = new(Tails)
+	}
 	var err error
 	if w.flusher, err = NewFlusher(flusherConfig(w.process)); err != nil {
 		w.fatalf("new flusher: %v", err)
@@ -307,6 +311,9 @@ func (w *world) end() {
 	w.must(w.flusher.Close())
 	for _, m := range w.logs {
 		w.must(m.Close(true))
+	}
+	if w.tails != nil && w.tails.lent.Load() != 0 {
+		w.fatalf("%d tails were not given back", w.tails.lent.Load())
 	}
 }
 
@@ -669,6 +676,7 @@ func (w *world) compact(m *modelLog) {
 // deleted are the batches below the log start that are still in the first file. They are back when the
 // checkpoint is lost.
 func deleted(disk vfs.FS, l *Log) [][]byte {
+	_ = l.active().handle.file.settle()
 	first := l.Segments()[0]
 	b, err := vfs.ReadFile(disk, l.path(segmentName(first.Base)), 1<<30)
 	if err != nil {

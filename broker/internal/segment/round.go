@@ -32,13 +32,12 @@ func (l *Log) unsecuredBytes() int64 {
 	return n
 }
 
-// unsecured lists what is durable nowhere, oldest first; l.mu is held.
-func (l *Log) unsecured() []piece {
+// unsecured appends what is durable nowhere, oldest first; l.mu is held.
+func (l *Log) unsecured(out []piece) []piece {
 	first := len(l.segments)
 	for first > 0 && (l.segments[first-1].secured < l.segments[first-1].size || l.segments[first-1].size == segmentHeader) {
 		first--
 	}
-	var out []piece
 	for _, s := range l.segments[first:] {
 		at := max(s.secured, segmentHeader)
 		if at == s.size {
@@ -64,7 +63,8 @@ type member struct {
 // Lock order: the syncing of each log, by TryLock, since a truncation may hold one
 // while it waits for journal.writing; then journal.writing.
 func (f *Flusher) journalRound(logs []*Log) (rest []*Log) {
-	var members []member
+	members := f.members[:0]
+	defer func() { clear(members); f.members = members }()
 	entries, payload := 0, 0
 	for _, l := range logs {
 		if entries >= maxJournalEntries || !l.syncing.TryLock() {
@@ -104,13 +104,14 @@ func (f *Flusher) journalRound(logs []*Log) (rest []*Log) {
 	return rest
 }
 
-// takeEarlier takes the waiters that a round has served: those up to its end.
+// takeEarlier takes the waiters that a round has served: those up to its end, and those whose records were cut.
 func (f *Flusher) takeEarlier(m member) []waiter {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	end := m.log.LogEnd() // under f.mu, so that it covers the appends of all waiters
 	all := m.log.flush.waiters
 	n := 0
-	for n < len(all) && all[n].end <= m.end {
+	for n < len(all) && (all[n].end <= m.end || all[n].end > end) {
 		n++
 	}
 	served := all[:n:n]
@@ -127,7 +128,8 @@ func (l *Log) join() (member, bool) {
 	if l.usable() != nil {
 		return m, false
 	}
-	m.pieces = l.unsecured()
+	l.pieces = l.unsecured(l.pieces[:0])
+	m.pieces = l.pieces
 	return m, true
 }
 
@@ -136,6 +138,7 @@ func (m *member) leave() {
 	for _, p := range m.pieces {
 		m.log.release(p.handle)
 	}
+	clear(m.pieces)
 	m.log.syncing.Unlock()
 }
 

@@ -49,7 +49,7 @@ type segment struct {
 
 // handle is an open file shared by the users that hold a reference to it.
 type handle struct {
-	file   vfs.File
+	file   *tailed
 	refs   int  // guarded by Log.mu
 	doomed bool // guarded by Log.mu: close at the last release
 }
@@ -87,7 +87,7 @@ func (l *Log) acquire(s *segment) (*handle, error) {
 			return nil, err
 		}
 	}
-	h := &handle{file: f, refs: 1}
+	h := &handle{file: newTailed(f, l.cfg.Tails), refs: 1}
 	var surplus []vfs.File
 	l.mu.Lock()
 	switch {
@@ -205,13 +205,13 @@ func (l *Log) createSegment(base model.Offset) (*segment, error) {
 		_ = l.cfg.FS.Remove(name)
 		return nil, fmt.Errorf("write segment header: %w", err)
 	}
-	return newSegment(base, f, l.now()), nil
+	return l.newSegment(base, f, l.now()), nil
 }
 
 // newSegment describes a file that holds a header and no batch.
-func newSegment(base model.Offset, f vfs.File, appended time.Time) *segment {
+func (l *Log) newSegment(base model.Offset, f vfs.File, appended time.Time) *segment {
 	return &segment{
 		base: base, next: base, size: segmentHeader, maxTimestamp: noTimestamp, syncedNext: base, securedNext: base,
-		appended: appended, first: appended, handle: &handle{file: f}, abortedFrom: noAborted,
+		appended: appended, first: appended, handle: &handle{file: newTailed(f, l.cfg.Tails)}, abortedFrom: noAborted,
 	}
 }

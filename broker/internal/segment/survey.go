@@ -114,7 +114,7 @@ func (r *recoverer) openSegment(base model.Offset) (*segment, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open segment: %w", err)
 	}
-	s := newSegment(base, f, r.log.began)
+	s := r.log.newSegment(base, f, r.log.began)
 	r.readIndex(s)
 	if err := r.readHeader(s); err != nil {
 		f.Close()

@@ -19,6 +19,7 @@
 //	os.go        OS: the real file system
 //	os_*.go      its calls that differ between systems: fdatasync, statfs, flock
 //	cache.go     Evict: advice to the page cache
+//	spare.go     Spare: what can be appended even to a full disk
 //	memory.go    Memory: files in memory
 //	crash.go     CrashClone: what a power failure leaves
 //	faulty.go    Faulty: errors on demand

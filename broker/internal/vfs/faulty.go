@@ -180,8 +180,9 @@ func (f *Faulty) Lock(name string) (io.Closer, error) { return f.inner.Lock(name
 
 type faultyFile struct {
 	File
-	fs   *Faulty
-	name string
+	fs       *Faulty
+	name     string
+	promised atomic.Int64 // the length up to which Spare has allowed writes
 }
 
 func (f *faultyFile) ReadAt(b []byte, at int64) (int, error) {
@@ -192,7 +193,7 @@ func (f *faultyFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func (f *faultyFile) WriteAt(b []byte, at int64) (int, error) {
-	if err := f.fs.check(OpWrite, f.name); err != nil {
+	if err := f.fs.check(OpWrite, f.name); err != nil && (!IsNoSpace(err) || !f.isPromised(at, len(b))) {
 		n, _ := f.File.WriteAt(b[:len(b)/2], at)
 		return n, err
 	}

@@ -28,15 +28,19 @@ var _ FS = (*Memory)(nil)
 type memoryNode struct {
 	dir bool
 
-	data    []byte
-	durable []byte        // data as of the last Sync
-	changes []memoryWrite // since the last Sync, in order
-	lost    bool          // a Sync failed: data has bytes that are neither durable nor among changes
+	data     []byte
+	durable  []byte        // data as of the last Sync
+	changes  []memoryWrite // since the last Sync, in order
+	promised int64         // the length up to which Spare has taken space
+	lost     bool          // a Sync failed: data has bytes that are neither durable nor among changes
 
 	names        map[string]*memoryNode
 	durableNames map[string]*memoryNode
 	nameChanges  []memoryName // since the last SyncDir, in order
 }
+
+// taken is the space that a file has.
+func (n *memoryNode) taken() int64 { return max(int64(len(n.data)), n.promised) }
 
 // memoryWrite is one WriteAt, or a Truncate when data is nil.
 type memoryWrite struct {
@@ -116,7 +120,7 @@ func (m *Memory) freed(n *memoryNode) {
 	if n == nil {
 		return
 	}
-	m.free += int64(len(n.data))
+	m.free += n.taken()
 	for _, child := range n.names {
 		m.freed(child)
 	}
@@ -359,10 +363,10 @@ func (f *memoryFile) WriteAt(b []byte, at int64) (int, error) {
 		return 0, pathError("write", f.name, fs.ErrInvalid)
 	}
 	var full error
-	if growth := at + int64(len(b)) - int64(len(f.node.data)); growth > 0 {
+	if growth := at + int64(len(b)) - f.node.taken(); growth > 0 {
 		if missing := growth - f.m.free; missing > 0 { // what fits is written
 			b = b[:max(int64(len(b))-missing, 0)]
-			growth = max(at+int64(len(b))-int64(len(f.node.data)), 0)
+			growth = max(at+int64(len(b))-f.node.taken(), 0)
 			full = pathError("write", f.name, errNoSpace)
 		}
 		f.m.free -= growth
@@ -407,7 +411,7 @@ func (f *memoryFile) Truncate(size int64) error {
 		return pathError("truncate", f.name, fs.ErrInvalid)
 	}
 	change := memoryWrite{at: size}
-	f.m.free += max(int64(len(f.node.data))-size, 0)
+	f.m.free, f.node.promised = f.m.free+max(f.node.taken()-size, 0), 0
 	f.node.data = change.apply(f.node.data)
 	f.node.changes = append(f.node.changes, change)
 	return nil

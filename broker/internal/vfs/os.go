@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"sort"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // IsNotExist reports that a name is missing.
@@ -38,7 +40,8 @@ func openOS(name string, flags int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osFile{f}, nil
+	platform.KeepAccessTime(f)
+	return osFile{f, platform.BlockInPlace(f)}, nil
 }
 
 // Remove implements FS.
@@ -113,7 +116,10 @@ func (OS) Space(dir string) (Space, error) { return spaceOS(dir) }
 // Lock implements FS.
 func (OS) Lock(name string) (io.Closer, error) { return lockOS(name) }
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	block int // see Spare
+}
 
 func (f osFile) Size() (int64, error) {
 	st, err := f.Stat()

@@ -1,0 +1,195 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/ister-mq/ister/broker/internal/vfs"
+)
+
+// newTailedFile has a header and nothing else.
+func newTailedFile(t *testing.T, fsys vfs.FS, name string, tails *Tails) *tailed {
+	t.Helper()
+	f, err := fsys.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt(make([]byte, segmentHeader), 0); err != nil {
+		t.Fatal(err)
+	}
+	return newTailed(f, tails)
+}
+
+func randomBytes(random *rand.Rand, n int) []byte {
+	b := make([]byte, n)
+	for i := range b {
+		b[i] = byte(random.Uint32())
+	}
+	return b
+}
+
+func TestTailedFileIsLikeAnyFile(t *testing.T) {
+	for name, fsys := range map[string]vfs.FS{"memory": vfs.NewMemory(), "disk": vfs.OS{}} {
+		t.Run(name, func(t *testing.T) {
+			dir, random, tails := t.TempDir(), rand.New(rand.NewPCG(1, 2)), new(Tails)
+			if err := fsys.MkdirAll(dir); err != nil {
+				t.Fatal(err)
+			}
+			f, want := newTailedFile(t, fsys, dir+"/f", tails), make([]byte, segmentHeader)
+			for step := range 5000 {
+				var err error
+				switch n := random.IntN(100); {
+				case n == 0:
+					want = want[:max(segmentHeader, len(want)-random.IntN(6000))]
+					err = f.Truncate(int64(len(want)))
+				case n == 1:
+					err = f.settle()
+				default:
+					b := randomBytes(random, 1+random.IntN([]int{200, 200, 200, 2 * tailKept}[n%4]))
+					err = f.append(b, int64(len(want)))
+					want = append(want, b...)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				at, got := max(0, len(want)+50-random.IntN(2*tailBytes)), make([]byte, 1+random.IntN(tailBytes))
+				n, err := f.ReadAt(got, int64(at))
+				there := want[min(at, len(want)):min(at+len(got), len(want))]
+				if !bytes.Equal(got[:n], there) || errors.Is(err, io.EOF) != (n < len(got)) {
+					t.Fatalf("step %d: read %d of %d bytes at %d of %d: %v", step, n, len(got), at, len(want), err)
+				}
+			}
+			if err := errors.Join(f.Sync(), f.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := vfs.ReadFile(fsys, dir+"/f", 1<<30); err != nil || !bytes.Equal(got, want) || tails.lent.Load() != 0 {
+				t.Errorf("the file has %d bytes of %d, %d tails are lent: %v", len(got), len(want), tails.lent.Load(), err)
+			}
+		})
+	}
+}
+
+func TestTailIsReadAndSyncedBesideAppends(t *testing.T) {
+	fsys := vfs.NewMemory()
+	f, want := newTailedFile(t, fsys, "f", new(Tails)), randomBytes(rand.New(rand.NewPCG(3, 4)), 1<<20)
+	clear(want[:segmentHeader])
+	var end atomic.Int64
+	end.Store(segmentHeader)
+	var others sync.WaitGroup
+	for _, look := range []func(end int64) []byte{
+		func(end int64) []byte {
+			b := make([]byte, min(end, 700))
+			_, _ = f.ReadAt(b, end-int64(len(b)))
+			return b
+		},
+		func(end int64) []byte {
+			b := make([]byte, min(end, 700))
+			_ = f.Sync()
+			_, _ = f.File.ReadAt(b, end-int64(len(b)))
+			return b
+		},
+	} {
+		others.Go(func() {
+			for at := end.Load(); at < int64(len(want)); at = end.Load() {
+				if got := look(at); !bytes.HasSuffix(want[:at], got) {
+					t.Errorf("the bytes before %d are wrong", at)
+					return
+				}
+			}
+		})
+	}
+	for at := end.Load(); at < int64(len(want)); at = end.Add(32) {
+		if err := f.append(want[at:at+32], at); err != nil {
+			t.Error(err)
+		}
+	}
+	others.Wait()
+}
+
+// counted is a file that counts its reads and writes, and has no spare room.
+type counted struct {
+	vfs.File
+	reads, writes int
+}
+
+func (c *counted) ReadAt(b []byte, at int64) (int, error) {
+	c.reads++
+	return c.File.ReadAt(b, at)
+}
+
+func (c *counted) WriteAt(b []byte, at int64) (int, error) {
+	c.writes++
+	return c.File.WriteAt(b, at)
+}
+
+func TestWithoutSpareRoomEachAppendIsWrittenAndNoneIsReadBack(t *testing.T) {
+	f := newTailedFile(t, vfs.NewMemory(), "f", new(Tails))
+	file := &counted{File: f.File}
+	f.File = file
+	for i := range int64(100) {
+		b, at := make([]byte, 100), segmentHeader+100*i
+		err := f.append(b, at)
+		if _, readErr := f.ReadAt(b, at); err != nil || readErr != nil {
+			t.Fatal(err, readErr)
+		}
+	}
+	if file.reads != 0 || file.writes != 100 {
+		t.Errorf("%d reads and %d writes, want 0 and 100", file.reads, file.writes)
+	}
+}
+
+func TestWhatIsHeldBackFitsAFullDisk(t *testing.T) {
+	for name, fill := range map[string]func(*vfs.Memory, *vfs.Faulty){
+		"no room": func(m *vfs.Memory, _ *vfs.Faulty) { m.SetFree(0) },
+		"writes fail": func(_ *vfs.Memory, f *vfs.Faulty) {
+			f.Fail(func(op vfs.Op, _ string) error {
+				if op == vfs.OpWrite {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		},
+	} {
+		memory := vfs.NewMemory()
+		fsys := vfs.NewFaulty(memory)
+		f, end := newTailedFile(t, fsys, "f", new(Tails)), int64(segmentHeader)
+		var err error
+		for err == nil {
+			if err = f.append([]byte("0123456789"), end); err == nil {
+				end += 10
+			}
+			if f.held == 50 {
+				fill(memory, fsys)
+			}
+		}
+		if !vfs.IsNoSpace(err) {
+			t.Fatalf("%s: %v", name, err)
+		}
+		err = errors.Join(f.Truncate(end), f.Sync())
+		if got, _ := vfs.ReadFile(memory, "f", end); err != nil || int64(len(got)) != end || bytes.Contains(got[segmentHeader:], []byte{0}) {
+			t.Errorf("%s: the file has %d bytes of %d: %v", name, len(got), end, err)
+		}
+	}
+}
+
+func TestTailsAreBounded(t *testing.T) {
+	tails := new(Tails)
+	var last []byte
+	for range tailsMax {
+		last = tails.borrow()
+	}
+	f := newTailedFile(t, vfs.NewMemory(), "f", tails)
+	if err := f.append([]byte("a"), segmentHeader); err != nil || f.tail != nil {
+		t.Fatalf("a tail of %d bytes beyond the bound: %v", len(f.tail), err)
+	}
+	tails.giveBack(last)
+	if err := f.append([]byte("b"), segmentHeader+1); err != nil || string(f.tail) != "b" {
+		t.Fatalf("the tail is %q: %v", f.tail, err)
+	}
+}

@@ -18,12 +18,6 @@ func Peek(fd uintptr, b []byte) (int, error) {
 	return n, err
 }
 
-// Receive reads what a non-blocking socket has now.
-func Receive(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
-
-// Send writes what a non-blocking socket takes now.
-func Send(fd uintptr, b []byte) (int, error) { return syscall.Write(int(fd), b) }
-
 // DescriptorsMax is how many files and connections the process may have open; 0: unknown.
 func DescriptorsMax() int {
 	var limit syscall.Rlimit

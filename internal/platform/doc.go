@@ -7,8 +7,9 @@
 //
 //	doc.go          this page
 //	process*.go     process groups, sessions, signals and the shell
-//	cache*.go       files that leave the page cache
+//	cache*.go       the page cache, and what files cost the disk
 //	crash*.go       how a crash ends the process
 //	inspect*.go     when a process started, and whether it is stopped
-//	descriptor*.go  locks, durable directories, and sockets that never wait
+//	descriptor*.go  locks and durable directories
+//	transfer*.go    sockets that never wait
 package platform

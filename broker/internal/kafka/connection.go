@@ -430,6 +430,9 @@ func (c *connection) flush() error {
 	if c.out.empty() {
 		return nil
 	}
+	if sent, err := c.sendSmall(); sent || err != nil {
+		return err
+	}
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.stallTimeout(c.out.size()))); err != nil {
 		return err
 	}

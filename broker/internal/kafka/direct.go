@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // directBytes is the largest answer that the reader sends by itself.
@@ -49,7 +51,7 @@ func (d *direct) try(b []byte) (int, error) {
 // writeNow makes one attempt. It never asks to be called again once the socket has room.
 func (d *direct) writeNow(fd uintptr) bool {
 	for {
-		n, err := send(fd, d.b)
+		n, err := platform.Send(fd, d.b)
 		switch err {
 		case nil:
 			d.n = n
@@ -68,7 +70,12 @@ func (d *direct) writeNow(fd uintptr) bool {
 func (c *connection) sendNow(k *call) (sent bool, err error) {
 	c.out.add(k)
 	k.encoded = true
-	if len(c.out.cuts) > 0 || len(c.out.encoded) > directBytes {
+	return c.sendSmall()
+}
+
+// sendSmall sends what the socket takes now of an output that is small, and leaves the rest in it.
+func (c *connection) sendSmall() (sent bool, err error) {
+	if !c.direct.possible() || len(c.out.cuts) > 0 || len(c.out.encoded) > directBytes {
 		return false, nil
 	}
 	n, err := c.direct.try(c.out.encoded)

@@ -39,8 +39,6 @@
 //	nulls.go                            lists that are sent empty, never null
 //	output.go                           answers on their way to one vectored write
 //	direct.go                           small answers that need no writer
-//	socket_linux.go                     reads and writes that never wait, on Linux
-//	socket_other.go                     the same on other systems
 //	buffers.go                          pooled request buffers
 //	wire.go                             primitive types and the request header
 //	apis.go                             the table of APIs, which their files fill

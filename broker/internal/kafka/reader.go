@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"syscall"
+
+	"github.com/ister-mq/ister/internal/platform"
 )
 
 // readBufferBytes holds many small pipelined requests for one read call.
@@ -120,7 +122,7 @@ func (r *reader) acquire() {
 func (r *reader) readNow(fd uintptr) bool {
 	r.acquire()
 	for {
-		n, err := receive(fd, r.buf.b[r.to:])
+		n, err := platform.Receive(fd, r.buf.b[r.to:])
 		switch {
 		case err == syscall.EINTR:
 			continue

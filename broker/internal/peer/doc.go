@@ -26,6 +26,7 @@
 //	identity.go      Identity, Target
 //	handshake.go     the opening of a connection, its bytes and its refusals
 //	secure.go        the TLS below the handshake
+//	prompt.go        the socket below that
 //	dial.go          outgoing connections, back-off, Probe, Unsent
 //	layout.go        the bytes of the handshake and of control calls, in words
 //	control.go       control calls: frames, connection reuse, dispatch

@@ -65,7 +65,7 @@ type serving struct {
 	response FetchResponse
 	out      []byte
 	vectors  net.Buffers
-	whole    *bufio.Writer // puts vectors together where TLS would make a record of each
+	whole    *bufio.Writer // puts vectors together that are small, or of which TLS would make a record each
 }
 
 // read takes requests until the connection ends.
@@ -214,11 +214,10 @@ func (t *serving) answer() (err error) {
 		t.memory.Give(size)
 	}()
 	_ = t.conn.SetWriteDeadline(time.Now().Add(fetchWriteTimeout))
-	if _, secure := t.conn.(*tls.Conn); secure {
+	if _, secure := t.conn.(*tls.Conn); secure || size <= readAheadBytes {
 		err = t.writeWhole()
 	} else {
-		vectors := t.vectors // WriteTo eats its receiver
-		_, err = vectors.WriteTo(t.conn)
+		err = writeVectors(t.conn, t.vectors)
 	}
 	clear(t.vectors)
 	return err

@@ -13,7 +13,7 @@ import (
 // identity is nil without TLS, and has no role when the caller has shown no certificate. With
 // a certificate that cannot be verified there are a connection and an error.
 func (e *Endpoint) secureIncoming(raw net.Conn) (net.Conn, *certs.Identity, error) {
-	if e.keyring == nil {
+	if raw = promptly(raw); e.keyring == nil {
 		return raw, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(e.lifetime, handshakeTimeout)
@@ -23,6 +23,7 @@ func (e *Endpoint) secureIncoming(raw net.Conn) (net.Conn, *certs.Identity, erro
 
 // secureAndGreet does the TLS of an outgoing connection and then shakes hands on it.
 func (e *Endpoint) secureAndGreet(raw net.Conn, s stream, to Target, deadline time.Time) (net.Conn, Identity, *refusal.Refusal, error) {
+	raw = promptly(raw)
 	c, known := raw, (*certs.Identity)(nil)
 	if e.keyring != nil {
 		ctx, cancel := context.WithDeadline(e.lifetime, deadline)

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package kafka
+package platform
 
 import (
 	"syscall"
@@ -10,11 +10,11 @@ import (
 // These calls never wait, and copy a few kilobytes at most, so Go's scheduler is not told of them. Telling it wakes its
 // monitor thread whenever the node was idle, which costs more than a heartbeat does.
 
-// receive reads what a socket has now.
-func receive(fd uintptr, b []byte) (int, error) { return transfer(syscall.SYS_RECVFROM, fd, b, 0) }
+// Receive reads what a socket has now.
+func Receive(fd uintptr, b []byte) (int, error) { return transfer(syscall.SYS_RECVFROM, fd, b, 0) }
 
-// send writes what a socket takes now.
-func send(fd uintptr, b []byte) (int, error) {
+// Send writes what a socket takes now.
+func Send(fd uintptr, b []byte) (int, error) {
 	return transfer(syscall.SYS_SENDTO, fd, b, syscall.MSG_NOSIGNAL)
 }
 

@@ -4,10 +4,11 @@ import "time"
 
 const (
 	// A busy node begins a round once in periodRounds times what its quickest round took, and at least once in periodMax.
-	// Below periodMin it does not wait at all, since timers are not that exact.
-	periodRounds = 4
-	periodMin    = time.Millisecond
-	periodMax    = 3 * time.Millisecond
+	// For a client that waits for its response it is half of that. Below periodMin it does not wait at all, since timers
+	// are not that exact.
+	periodRounds = 8
+	periodMin    = 2 * time.Millisecond
+	periodMax    = 8 * time.Millisecond
 	// busyBatches is how many batches a node takes in a window when it is busy, as leader and follower together.
 	busyBatches   = 120
 	cadenceWindow = 100 * time.Millisecond
@@ -82,5 +83,9 @@ func (c *cadence) wait(now time.Time, isPipelined bool) time.Duration {
 	if c.requests >= expected || c.bytes >= roundBytes || expected < crowd && !isPipelined {
 		return 0
 	}
-	return max(0, c.period()-now.Sub(c.began))
+	period := c.period()
+	if !isPipelined {
+		period /= 2
+	}
+	return max(0, period-now.Sub(c.began))
 }

@@ -22,7 +22,7 @@ func TestOnlyABusyNodePutsRoundsOff(t *testing.T) {
 		isPipelined bool
 		want        time.Duration
 	}{
-		"busy":                {cadence: cadence{before: busy, requests: 1}, want: periodMax},
+		"busy":                {cadence: cadence{before: busy, requests: 1}, want: periodMax / 2},
 		"light":               {cadence: cadence{before: with(func(w *window) { w.batches-- }), requests: 1}},
 		"quicker":             {cadence: cadence{before: with(func(w *window) { w.quickest /= 2 })}, want: 2 * time.Millisecond},
 		"too quick for timer": {cadence: cadence{before: with(func(w *window) { w.quickest /= 5 })}},

@@ -40,6 +40,7 @@
 //	produce.go        Produce and the queues of waiters
 //	gather.go         appended batches that wait for the next round
 //	cadence.go        when a round begins
+//	share.go          syncs that wait for the rest of a round
 //	standing.go       who may act as a leader, also while no controller answers
 //	gone.go           fenced nodes that are dead, of which clients are not told meanwhile
 //	early.go          produces that came before the news that this node leads

@@ -372,7 +372,7 @@ func (f *fetcher) apply() error {
 			again = append(again, m)
 		}
 	}
-	f.syncs = f.plane.joinRound(f.syncs)
+	f.syncs = f.plane.joinRound(f, f.syncs)
 	f.plane.flusher.Help(f.syncs)
 	clear(f.syncs)
 	f.syncs = f.syncs[:0]

@@ -14,8 +14,11 @@ type gathering struct {
 	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	cadence cadence
 	locals  []*local
-	timer   *time.Timer // begins the round
-	isTimed bool
+	roundAt time.Time // when it begins at the latest; zero: nothing waits for it
+	sharing sharing
+
+	timer   *time.Timer // for the earlier of roundAt and sharing.until
+	timerAt time.Time   // zero: it is not set
 }
 
 // gather notes that a leader has appended from an offset on. Under l.mu. The caller has to see to a round.
@@ -50,14 +53,58 @@ func (g *gathering) answered(took time.Duration) {
 	g.cadence.answered(took)
 }
 
+// earlier takes the zero time for never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// setTimer follows each change of roundAt or sharing. Under mu.
+func (g *gathering) setTimer(now time.Time) {
+	at := earlier(g.roundAt, g.sharing.until)
+	switch {
+	case at.Equal(g.timerAt):
+	case at.IsZero():
+		g.timer.Stop()
+	default:
+		g.timer.Reset(at.Sub(now))
+	}
+	g.timerAt = at
+}
+
+// catchUp does what was put off and whose time is over.
+func (p *Plane) catchUp() {
+	g := &p.gathering
+	g.mu.Lock()
+	now := time.Now()
+	isDue := func(at time.Time) bool { return !at.IsZero() && !at.After(now) }
+	begins := isDue(g.roundAt)
+	g.timerAt = time.Time{}
+	g.mu.Unlock()
+	var syncs []segment.SyncRequest
+	if begins {
+		syncs = g.share(p.release(nil), nil)
+	}
+	g.mu.Lock()
+	if isDue(g.sharing.until) {
+		syncs = g.sharing.take(syncs)
+	}
+	g.setTimer(time.Now())
+	g.mu.Unlock()
+	p.flusher.Help(syncs)
+}
+
 // beginRoundSoon follows the appends of a request.
 func (p *Plane) beginRoundSoon(isPipelined bool) {
 	g := &p.gathering
 	g.mu.Lock()
-	wait := g.cadence.wait(time.Now(), isPipelined)
-	if wait > 0 && len(g.locals) > 0 && !g.isTimed {
-		g.isTimed = true
-		g.timer.Reset(wait)
+	now := time.Now()
+	wait := g.cadence.wait(now, isPipelined)
+	if wait > 0 && len(g.locals) > 0 {
+		g.roundAt = earlier(g.roundAt, now.Add(wait))
+		g.setTimer(now)
 	}
 	g.mu.Unlock()
 	if wait == 0 {
@@ -67,32 +114,48 @@ func (p *Plane) beginRoundSoon(isPipelined bool) {
 
 func (p *Plane) beginRound() {
 	var space [8]segment.SyncRequest
-	p.flusher.RequestAll(p.release(space[:0]))
+	p.flusher.RequestAll(p.gathering.share(p.release(space[:0]), nil))
 }
 
-// joinRound is given the syncs of a follower. If this node's own round is nearly due, it begins now and shares them. That
-// also brings the rounds of the nodes into step.
-func (p *Plane) joinRound(syncs []segment.SyncRequest) []segment.SyncRequest {
-	g, now := &p.gathering, time.Now()
-	g.mu.Lock()
-	g.cadence.copied(now, len(syncs))
-	isDue := g.isTimed && now.Sub(g.cadence.began) >= g.cadence.period()/2
-	g.mu.Unlock()
-	if isDue && len(syncs) > 0 {
-		return p.release(syncs)
+// joinRound is given the syncs of a fetcher, and returns those that it has to ask for. If this node's own round is nearly
+// due, it begins now and shares them. That also brings the rounds of the nodes into step.
+func (p *Plane) joinRound(f *fetcher, syncs []segment.SyncRequest) []segment.SyncRequest {
+	if len(syncs) == 0 {
+		return syncs
 	}
+	g := &p.gathering
+	g.mu.Lock()
+	now := time.Now()
+	g.cadence.copied(now, len(syncs))
+	isDue := !g.roundAt.IsZero() && now.Sub(g.cadence.began) >= g.roundAt.Sub(now)
+	g.mu.Unlock()
+	if isDue {
+		syncs = p.release(syncs)
+	}
+	return g.share(syncs, f)
+}
+
+// share returns the syncs that are to be asked for now. f brought them, unless it is nil.
+func (g *gathering) share(syncs []segment.SyncRequest, f *fetcher) []segment.SyncRequest {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now, period := time.Now(), g.cadence.period()
+	if f == nil || f == f.lanes.quick {
+		if f != nil {
+			g.sharing.came(f, now, period)
+		}
+		syncs = g.sharing.add(syncs, now, period)
+	}
+	g.setTimer(now)
 	return syncs
 }
 
-// release gives what has gathered to the followers, and appends the syncs that the caller has to ask for.
+// release gives what has gathered to the followers, and appends its syncs. The caller has to share them.
 func (p *Plane) release(syncs []segment.SyncRequest) []segment.SyncRequest {
 	g, now := &p.gathering, time.Now()
 	g.mu.Lock()
 	locals := g.locals
-	if g.isTimed {
-		g.timer.Stop()
-	}
-	g.locals, g.isTimed = nil, false
+	g.locals, g.roundAt = nil, time.Time{}
 	g.cadence.begin(now)
 	g.mu.Unlock()
 	for _, l := range locals {

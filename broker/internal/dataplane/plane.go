@@ -203,8 +203,6 @@ func Open(cfg Config) (*Plane, error) {
 	}
 	p.image.Store(metadata.Empty())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.gathering.timer = time.AfterFunc(time.Hour, p.beginRound)
-	p.gathering.timer.Stop()
 	p.isr.kick = make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
@@ -213,6 +211,8 @@ func Open(cfg Config) (*Plane, error) {
 		return nil, err
 	}
 	p.checkDisk()
+	p.gathering.timer = time.AfterFunc(time.Hour, p.catchUp)
+	p.gathering.timer.Stop()
 	return p, nil
 }
 

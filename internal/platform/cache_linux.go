@@ -33,3 +33,23 @@ func BlockInPlace(f *os.File) int {
 	}
 	return 0
 }
+
+// WriteBack has the system begin to write a range of a file. It does not wait, so the next sync reports what fails.
+func WriteBack(f *os.File, from, to int64) {
+	_ = unix.SyncFileRange(int(f.Fd()), from, to-from, unix.SYNC_FILE_RANGE_WRITE) // only advice
+	runtime.KeepAlive(f)
+}
+
+// IsLastHandle reports that a file has no name, and that nobody has it open but by f.
+func IsLastHandle(f *os.File) bool {
+	defer runtime.KeepAlive(f)
+	var st unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &st) != nil || st.Nlink != 0 {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil { // It is granted only then.
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}

@@ -12,3 +12,9 @@ func KeepAccessTime(*os.File) {}
 
 // BlockInPlace is 0, since no file system here is known to overwrite blocks in place.
 func BlockInPlace(*os.File) int { return 0 }
+
+// WriteBack does nothing, like Uncache.
+func WriteBack(*os.File, int64, int64) {}
+
+// IsLastHandle is false, since this system does not tell.
+func IsLastHandle(*os.File) bool { return false }

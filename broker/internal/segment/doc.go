@@ -56,7 +56,9 @@
 //	exchange.go      a compacted segment, and how it takes the place of others
 //	clean.go         how far a log is compacted, and since when
 //	directory.go     MarkDeleted, Quarantine, Purge
-//	flusher.go       Flusher: rounds, waiters, checkpoints
+//	flusher.go       Flusher: rounds and waiters
+//	trickle.go       what the journal has goes to the segments little by little
+//	checkpoint.go    freeing a file of the journal
 //	bulk.go          syncs of much data beside small ones
 //	cache.go         Uncache: copies that nobody reads leave the page cache
 //	rest.go          marks for logs that have come to rest

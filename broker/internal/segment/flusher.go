@@ -21,8 +21,6 @@ const (
 	// bulkParallel bounds the syncs of much data, which must not hold up the small.
 	bulkParallel = 4
 	bulkQueue    = 1024
-	// checkpointParallel bounds the syncs that free a journal file.
-	checkpointParallel = 4
 
 	// A sync of the journal beats that of even one segment, whose length has to be written too. But bytes are written
 	// twice that way. So these are synced in place: a log with more than journalLogBytes, what exceeds
@@ -62,8 +60,8 @@ type FlusherConfig struct {
 // nowhere but in the time it took.
 //
 // It owns a goroutine that plans the rounds, Parallel that sync small logs, a few
-// that sync large ones, one that marks logs at rest, and one that checkpoints the
-// journal.
+// that sync large ones, one that marks logs at rest, and two that see to the segments
+// of what is in the journal.
 type Flusher struct {
 	cfg     FlusherConfig
 	journal *journal // nil without one
@@ -86,6 +84,7 @@ type Flusher struct {
 	restWake  chan struct{} // resting is no longer empty
 	smallWork chan *Log
 	bulkWork  chan *Log
+	trickling chan *Log
 	planned   chan struct{} // closed when no round follows
 	owned     sync.WaitGroup
 }
@@ -120,6 +119,7 @@ func NewFlusher(cfg FlusherConfig) (*Flusher, error) {
 	f := &Flusher{
 		cfg: cfg, smallWork: make(chan *Log), bulkWork: make(chan *Log, bulkQueue),
 		planned: make(chan struct{}), restWake: make(chan struct{}, 1), bulkTurn: newGate(),
+		trickling: make(chan *Log, trickleQueue),
 	}
 	f.wake, f.ended = sync.NewCond(&f.mu), sync.NewCond(&f.mu)
 	if cfg.Dir != "" {
@@ -132,6 +132,7 @@ func NewFlusher(cfg FlusherConfig) (*Flusher, error) {
 		}
 		f.journal = newJournal(cfg.FS, cfg.Dir, cfg.JournalBytes)
 		f.own(f.checkpointer)
+		f.own(f.trickler)
 	}
 	for range cfg.Parallel {
 		f.own(func() { work(f.smallWork, func(l *Log) { f.serve(l, &f.small) }) })
@@ -454,44 +455,6 @@ func answer(waiters []waiter, durable model.Offset, err error) {
 		if w.done != nil {
 			w.done(durable, err)
 		}
-	}
-}
-
-// checkpointer frees the journal files that have filled up.
-func (f *Flusher) checkpointer() {
-	for {
-		select {
-		case i := <-f.journal.drains:
-			f.checkpoint(i)
-		case <-f.planned:
-			return // Close sees to what is left
-		}
-	}
-}
-
-// checkpoint frees one journal file by syncing the logs with entries in it.
-func (f *Flusher) checkpoint(i int) {
-	work := make(chan *Log)
-	failed := make([]bool, checkpointParallel)
-	var group sync.WaitGroup
-	for w := range checkpointParallel {
-		group.Add(1)
-		go func() {
-			defer group.Done()
-			for l := range work {
-				if err := l.Sync(); err != nil && !errors.Is(err, ErrClosed) {
-					failed[w] = true // the log is poisoned and says so itself
-				}
-			}
-		}()
-	}
-	for _, l := range f.journal.holders(i) {
-		work <- l
-	}
-	close(work)
-	group.Wait()
-	if !slices.Contains(failed, true) || plantFreeUnsyncedJournal {
-		f.journal.release(i)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -29,7 +30,7 @@ const (
 	minJournalBytes     = 24 << 10
 	// journalStep is how far a file is filled with zeros ahead of its entries: a
 	// sync within written space need not change the file's metadata.
-	journalStep = 1 << 20
+	journalStep = 256 << 10
 	// cutRoomBytes is the written space that rounds leave for cuts on a full disk.
 	cutRoomBytes = 4 << 10
 	// cutReserveShare sets an eighth of each file aside for cuts, so that a
@@ -180,7 +181,8 @@ type journal struct {
 	active int
 	failed error // the journal is no longer written
 
-	drains chan int // halves to be checkpointed; at most one at a time
+	filled atomic.Int64 // of the active file, for those who must not wait for writing
+	drains chan int     // halves to be checkpointed; at most one at a time
 }
 
 func newJournal(fsys vfs.FS, dir string, size int64) *journal {
@@ -216,6 +218,7 @@ func (j *journal) reserve(n int64, cut bool) (h *half, ok bool) {
 		if !j.halves[other].free {
 			return nil, false
 		}
+		j.filled.Store(0)
 		j.drains <- j.active
 		j.active = other
 		h = &j.halves[other]
@@ -302,6 +305,7 @@ func (j *journal) put(h *half, b []byte, spare int64) error {
 		return fmt.Errorf("sync journal: %w", err)
 	}
 	h.at = end
+	j.filled.Store(end)
 	return nil
 }
 

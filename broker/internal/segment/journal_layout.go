@@ -13,7 +13,7 @@ package segment
 //   - `ver` 1, `len` 4096. `crc` (CRC32C) covers bytes 0 to 12 and 16 to 24. Integers are little endian.
 //   - `generation` grows by one each time one of the files begins anew; the file with the higher one was written later.
 //   - The header is synced before any entry of its generation is written.
-//   - Zeros are written up to 1 MiB ahead of the entries, so that most syncs change no metadata of the file. Entries
+//   - Zeros are written about 256 KiB ahead of the entries, so that most syncs change no metadata of the file. Entries
 //     use only such space, at least 4 KiB of which stay free for cuts. A full disk is met before an entry is written:
 //     the round then syncs the segments instead.
 //

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -84,6 +85,7 @@ func (f *Flusher) journalRound(logs []*Log) (rest []*Log) {
 		members = append(members, m)
 	}
 	written, err := f.writeRound(members, entries, payload)
+	now := time.Now()
 	for i := range members {
 		if !written && err == nil {
 			rest = append(rest, members[i].log)
@@ -99,6 +101,7 @@ func (f *Flusher) journalRound(logs []*Log) (rest []*Log) {
 		}
 		members[i].leave()
 		answer(waiters, members[i].log.Durable(), fault)
+		f.trickleSoon(members[i].log, now)
 		f.served(members[i].log, nil)
 	}
 	return rest

@@ -31,6 +31,7 @@ type segment struct {
 	named       bool         // the directory entry is durable
 	mark        mark         // the last one written to the header
 	uncached    int64        // bytes that Uncache has been through
+	trickled    int64        // bytes that trickle has been through
 	indexed     int64        // bytes covered by the index file; 0 without one
 
 	// entries is the sparse index; it is in memory whenever handle is set, and

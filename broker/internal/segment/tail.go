@@ -12,7 +12,7 @@ const (
 	// tailKept is how much of what was written a tail keeps. What it holds back is less than a block, and follows that.
 	tailKept  = 4 << 10
 	tailBytes = tailKept + vfs.SpareMax
-	tailsMax  = 1024
+	tailsMax  = 512
 )
 
 // Tails is the memory in which the logs of a node keep their newest bytes. The zero value is ready.

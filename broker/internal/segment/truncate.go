@@ -279,7 +279,7 @@ func (l *Log) publishCut(i int, cut segment) {
 	s.next, s.size, s.maxTimestamp, s.entries, s.mark = cut.next, cut.size, cut.maxTimestamp, cut.entries, cut.mark
 	s.aborted, s.abortedFrom = cut.aborted, cut.abortedFrom
 	s.synced, s.syncedNext, s.named, s.indexed = s.size, s.next, true, 0
-	s.secured, s.securedNext = s.size, s.next
+	s.secured, s.securedNext, s.trickled = s.size, s.next, 0
 	l.end = s.next
 	l.start, l.durable = min(l.start, l.end), l.end // everything left was synced
 	l.epochs = l.epochs.truncateTo(l.end)

@@ -11,3 +11,13 @@ func Evict(f File, from, to int64) {
 }
 
 func (f osFile) evict(from, to int64) { platform.Uncache(f.File, from, to) }
+
+// WriteBack tells the system that a range of a file may be written to the disk now, so that a later Sync has less to do.
+// It makes nothing durable.
+func WriteBack(f File, from, to int64) {
+	if w, ok := f.(interface{ writeBack(from, to int64) }); ok && from < to {
+		w.writeBack(from, to)
+	}
+}
+
+func (f osFile) writeBack(from, to int64) { platform.WriteBack(f.File, from, to) }

@@ -182,6 +182,7 @@ type Plane struct {
 	gone      atomic.Value                     // []model.NodeID; see gone.go
 	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
 	trash     trash
+	gradual   *vfs.Gradual
 	tier      tiering
 	holds     memoryHolds
 	ready     atomic.Bool // the first image was carried out
@@ -206,6 +207,7 @@ func Open(cfg Config) (*Plane, error) {
 	p.isr.kick = make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
+	p.freeGradually()
 	if err := p.openDirectories(); err != nil {
 		p.cancel()
 		return nil, err
@@ -290,6 +292,7 @@ func (p *Plane) Abandon() {
 
 func (p *Plane) stopWorkers() {
 	p.cancel()
+	p.gradual.Close()
 	p.mu.Lock()
 	fetchers := p.fetchers
 	p.fetchers = map[model.NodeID]*lanes{}

@@ -8,13 +8,18 @@ import (
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
-const (
-	// purgeStep is how much of a file leaves the page cache at a time. The system is not interrupted meanwhile.
-	purgeStep = 4 << 20
-	// purgeRest is how many times longer than a step purging rests after it, up to purgeRestMax.
-	purgeRest    = 4
-	purgeRestMax = 200 * time.Millisecond
-)
+// roomToSpare is how much must be free beyond the reserve for removed files to be freed slowly.
+const roomToSpare = 2 << 30
+
+// freeGradually has the plane remove files so that producers do not notice, if they are on a real disk.
+func (p *Plane) freeGradually() {
+	p.gradual = vfs.NewGradual(func() bool {
+		return p.disk.full.Load() || p.disk.free.Load() < p.cfg.DiskReserveBytes+roomToSpare
+	})
+	if p.cfg.FS == (vfs.OS{}) {
+		p.cfg.FS = p.gradual
+	}
+}
 
 // purgeLoop removes what is past its grace period. A failed removal is tried again.
 func (p *Plane) purgeLoop() {
@@ -31,31 +36,14 @@ func (p *Plane) purgeLoop() {
 	}
 }
 
-// removeLargeFiles goes in steps, so that producers do not notice. What fails is left for RemoveAll. Files are not
-// truncated, since somebody may have linked them elsewhere.
+// removeLargeFiles goes one by one. What fails is left for RemoveAll.
 func (p *Plane) removeLargeFiles(dir string) {
 	names, _ := p.cfg.FS.List(dir)
 	for _, name := range names {
 		name = path.Join(dir, name)
-		info, err := p.cfg.FS.Stat(name)
-		if err != nil || info.Bytes < purgeStep || p.ctx.Err() != nil {
-			continue
+		if info, err := p.cfg.FS.Stat(name); err == nil && info.Bytes > vfs.FreeStep/4 && p.ctx.Err() == nil {
+			p.gradual.Gently(func() { _ = p.cfg.FS.Remove(name) })
+			p.gradual.Await(p.ctx)
 		}
-		if f, err := p.cfg.FS.Open(name); err == nil {
-			for at := int64(0); at < info.Bytes; at += purgeStep {
-				p.gently(func() { vfs.Evict(f, at, at+purgeStep) })
-			}
-			_ = f.Close() // nothing was written
-		}
-		p.gently(func() { _ = p.cfg.FS.Remove(name) })
-	}
-}
-
-// gently takes a step, and rests unless the space is needed.
-func (p *Plane) gently(step func()) {
-	began := time.Now()
-	step()
-	if !p.disk.full.Load() {
-		_ = sleep.For(p.ctx, min(purgeRest*time.Since(began), purgeRestMax))
 	}
 }

@@ -10,16 +10,18 @@ import (
 )
 
 func TestOnlyABusyNodePutsRoundsOff(t *testing.T) {
-	busy := window{batches: busyBatches, openMost: 8, quickest: time.Millisecond}
+	busy := window{batches: busyBatches, small: busyBatches, openMost: 8, quickest: time.Millisecond}
 	with := func(change func(*window)) window {
 		w := busy
 		change(&w)
 		return w
 	}
 	few := with(func(w *window) { w.openMost = crowd - 1 })
+	ofLarge := with(func(w *window) { w.small-- })
 	for name, c := range map[string]struct {
 		cadence     cadence
 		isPipelined bool
+		bytes       int
 		want        time.Duration
 	}{
 		"busy":                {cadence: cadence{before: busy, requests: 1}, want: periodMax / 2},
@@ -31,13 +33,15 @@ func TestOnlyABusyNodePutsRoundsOff(t *testing.T) {
 		"much has gathered":   {cadence: cadence{before: busy, requests: 1, bytes: roundBytes}},
 		"few that wait":       {cadence: cadence{before: few, requests: 1}},
 		"few that pipeline":   {cadence: cadence{before: few, requests: 1}, isPipelined: true, want: periodMax},
+		"small beside large":  {cadence: cadence{before: ofLarge}, isPipelined: true},
+		"large":               {cadence: cadence{before: ofLarge}, isPipelined: true, bytes: smallBytes + 1, want: periodMax / 2},
 	} {
 		now := time.Now()
 		c.cadence.began = now
-		if got := c.cadence.wait(now, c.isPipelined); got != c.want {
+		if got := c.cadence.wait(now, load{1, c.bytes}, c.isPipelined); got != c.want {
 			t.Errorf("%s: waits %v, want %v", name, got, c.want)
 		}
-		if got := c.cadence.wait(now.Add(periodMax), c.isPipelined); got != 0 {
+		if got := c.cadence.wait(now.Add(periodMax), load{1, c.bytes}, c.isPipelined); got != 0 {
 			t.Errorf("%s: waits %v after a whole period", name, got)
 		}
 	}
@@ -47,15 +51,15 @@ func TestCadenceForgetsABusyTime(t *testing.T) {
 	var c cadence
 	now := time.Now()
 	for range busyBatches / 2 {
-		c.requested(now, 1)
-		c.copied(now, 1)
+		c.requested(now, load{1, 100})
+		c.copied(now, load{1, 100})
 		c.answered(time.Millisecond)
 	}
-	if c.advance(now.Add(cadenceWindow + 1)); c.period() != periodMax {
-		t.Errorf("the period after a busy window is %v", c.period())
+	if c.advance(now.Add(cadenceWindow + 1)); c.period(true) != periodMax {
+		t.Errorf("the period after a busy window is %v", c.period(true))
 	}
-	if c.advance(now.Add(4 * cadenceWindow)); c.period() != 0 || c.open != 0 {
-		t.Errorf("the period after a rest is %v, with %d requests open", c.period(), c.open)
+	if c.advance(now.Add(4 * cadenceWindow)); c.period(true) != 0 || c.open != 0 {
+		t.Errorf("the period after a rest is %v, with %d requests open", c.period(true), c.open)
 	}
 }
 
@@ -64,7 +68,7 @@ func (m *testNode) keepBusy() {
 	g := &m.plane.gathering
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cadence.since, g.cadence.before = time.Now(), window{batches: busyBatches, openMost: 1000, quickest: time.Second}
+	g.cadence.since, g.cadence.before = time.Now(), window{batches: busyBatches, small: busyBatches, openMost: 1000, quickest: time.Second}
 	g.cadence.begin(time.Now())
 }
 

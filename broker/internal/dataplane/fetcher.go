@@ -347,6 +347,7 @@ func (f *fetcher) syncThenQueue(m *member, log *segment.Log, end model.Offset) {
 func (f *fetcher) apply() error {
 	var syncing sync.WaitGroup
 	var again []*member
+	bytes := 0
 	for i := range f.news.Partitions {
 		news := &f.news.Partitions[i]
 		l := f.plane.local(news.Partition)
@@ -362,6 +363,7 @@ func (f *fetcher) apply() error {
 			continue
 		}
 		moved, err := f.append(m, news, &syncing)
+		bytes += len(news.Batches)
 		switch {
 		case err != nil:
 			if refusal.Is(err, refusal.InternalInconsistency) {
@@ -372,7 +374,7 @@ func (f *fetcher) apply() error {
 			again = append(again, m)
 		}
 	}
-	f.syncs = f.plane.joinRound(f, f.syncs)
+	f.syncs = f.plane.joinRound(f, f.syncs, bytes)
 	f.plane.flusher.Help(f.syncs)
 	clear(f.syncs)
 	f.syncs = f.syncs[:0]

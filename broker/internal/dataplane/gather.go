@@ -41,10 +41,10 @@ func (l *local) released() model.Offset {
 	return l.replica.LogEnd()
 }
 
-func (g *gathering) requested(now time.Time, batches int) {
+func (g *gathering) requested(now time.Time, l load) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cadence.requested(now, batches)
+	g.cadence.requested(now, l)
 }
 
 func (g *gathering) answered(took time.Duration) {
@@ -97,11 +97,11 @@ func (p *Plane) catchUp() {
 }
 
 // beginRoundSoon follows the appends of a request.
-func (p *Plane) beginRoundSoon(isPipelined bool) {
+func (p *Plane) beginRoundSoon(l load, isPipelined bool) {
 	g := &p.gathering
 	g.mu.Lock()
 	now := time.Now()
-	wait := g.cadence.wait(now, isPipelined)
+	wait := g.cadence.wait(now, l, isPipelined)
 	if wait > 0 && len(g.locals) > 0 {
 		g.roundAt = earlier(g.roundAt, now.Add(wait))
 		g.setTimer(now)
@@ -119,14 +119,14 @@ func (p *Plane) beginRound() {
 
 // joinRound is given the syncs of a fetcher, and returns those that it has to ask for. If this node's own round is nearly
 // due, it begins now and shares them. That also brings the rounds of the nodes into step.
-func (p *Plane) joinRound(f *fetcher, syncs []segment.SyncRequest) []segment.SyncRequest {
+func (p *Plane) joinRound(f *fetcher, syncs []segment.SyncRequest, bytes int) []segment.SyncRequest {
 	if len(syncs) == 0 {
 		return syncs
 	}
 	g := &p.gathering
 	g.mu.Lock()
 	now := time.Now()
-	g.cadence.copied(now, len(syncs))
+	g.cadence.copied(now, load{len(syncs), bytes})
 	isDue := !g.roundAt.IsZero() && now.Sub(g.cadence.began) >= g.roundAt.Sub(now)
 	g.mu.Unlock()
 	if isDue {
@@ -139,7 +139,7 @@ func (p *Plane) joinRound(f *fetcher, syncs []segment.SyncRequest) []segment.Syn
 func (g *gathering) share(syncs []segment.SyncRequest, f *fetcher) []segment.SyncRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now, period := time.Now(), g.cadence.period()
+	now, period := time.Now(), g.cadence.period(true)
 	if f == nil || f == f.lanes.quick {
 		if f != nil {
 			g.sharing.came(f, now, period)

@@ -102,7 +102,11 @@ func (q *waitQueue) expire(now time.Time, mayAct, isStalled bool, finished []wai
 // Produce implements kafka.Backend.
 func (p *Plane) Produce(request *dataapi.ProduceRequest, done func()) {
 	call := &produceCall{plane: p, request: request, done: done, started: time.Now()}
-	p.gathering.requested(call.started, len(request.Partitions))
+	brought := load{batches: len(request.Partitions)}
+	for i := range request.Partitions {
+		brought.bytes += request.Partitions[i].Batch.Size()
+	}
+	p.gathering.requested(call.started, brought)
 	call.left.Store(int32(len(request.Partitions)) + 1)
 	lease := p.control.LeaseValid()
 	for i := range request.Partitions {
@@ -111,7 +115,7 @@ func (p *Plane) Produce(request *dataapi.ProduceRequest, done func()) {
 			call.answered()
 		}
 	}
-	p.beginRoundSoon(request.IsPipelined)
+	p.beginRoundSoon(brought, request.IsPipelined)
 	call.answered()
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"time"
 )
 
@@ -17,13 +18,16 @@ const (
 	// garbageMax is how much garbage gcPercent may lead to. Thousands of idle connections are alive, and make no garbage
 	// that would be worth five times their memory.
 	garbageMax = 32 << 20
-	// gcPercentMin keeps the cost of collections in proportion when much is alive.
-	gcPercentMin = 50
+	// When much is alive, these keep the cost of collections in proportion. It is that of following pointers, of which
+	// buffers have none.
+	gcPercentMin      = 25
+	scannedPercentMin = 50
 )
 
 // collectAt is the percentage of what is alive after which the collector runs.
-func collectAt(liveBytes int64) int {
-	return int(max(gcPercentMin, min(gcPercent, 100*garbageMax/max(liveBytes, 1))))
+func collectAt(liveBytes, scannedBytes int64) int {
+	garbage := max(garbageMax, min(scannedBytes, liveBytes)*scannedPercentMin/100)
+	return int(max(gcPercentMin, min(gcPercent, 100*garbage/max(liveBytes, 1))))
 }
 
 // heapBound is the memory that the collector tries to stay within. gcPercent alone
@@ -38,8 +42,8 @@ func heapBound(clientBytes, liveBytes int64) int64 {
 // stays.
 func boundHeap(clientBytes int64) (stop func()) {
 	last := 0
-	fit := func(liveBytes, stackBytes int64) {
-		if percent := collectAt(liveBytes + stackBytes); percent != last && os.Getenv("GOGC") == "" {
+	fit := func(liveBytes, stackBytes, scannedBytes int64) {
+		if percent := collectAt(liveBytes+stackBytes, scannedBytes); percent != last && os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(percent) // which stops everything for a moment
 			last = percent
 		}
@@ -47,18 +51,18 @@ func boundHeap(clientBytes int64) (stop func()) {
 			debug.SetMemoryLimit(heapBound(clientBytes, liveBytes))
 		}
 	}
-	fit(0, 0)
+	fit(0, 0, 0)
 	ended := make(chan struct{})
 	go func() {
 		tick := time.NewTicker(heapLook)
 		defer tick.Stop()
-		alive := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
+		alive := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/total:bytes"}}
 		for {
 			select {
 			case <-tick.C:
 				metrics.Read(alive)
-				if alive[0].Value.Kind() == metrics.KindUint64 && alive[1].Value.Kind() == metrics.KindUint64 {
-					fit(int64(alive[0].Value.Uint64()), int64(alive[1].Value.Uint64()))
+				if !slices.ContainsFunc(alive, func(s metrics.Sample) bool { return s.Value.Kind() != metrics.KindUint64 }) {
+					fit(int64(alive[0].Value.Uint64()), int64(alive[1].Value.Uint64()), int64(alive[2].Value.Uint64()))
 				}
 			case <-ended:
 				return

@@ -210,7 +210,7 @@ func compaction(ctx context.Context, t turn, observe observer) ([]float64, error
 // deletion is observed until the files are gone, and a second more for what the file system does then.
 func deletion(ctx context.Context, t turn, observe observer) ([]float64, error) {
 	return withBacklog(ctx, t, backlog(), func(topic string, admin *kadm.Client) ([]float64, error) {
-		full, all := diskUse(t.dir), 3*backlogBytes()
+		full, all := t.diskUse(), 3*backlogBytes()
 		return observe(func() (float64, error) {
 			began := time.Now()
 			if _, err := admin.DeleteTopic(ctx, topic); err != nil {

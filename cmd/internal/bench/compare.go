@@ -196,11 +196,11 @@ func (c *comparison) turn(ctx context.Context, w *work, s *system) ([]float64, e
 	if err := s.enter(ctx); err != nil {
 		return nil, err
 	}
-	before := diskUse(s.dir)
+	before := s.diskUse()
 	values, err := w.run(ctx, turn{s, turnLength(), turnLength() / 5})
 	if !w.isLast {
 		// The files of the turn's topics go a moment after the topics, and that must not fall into the next turn.
-		_ = s.awaitDiskUse(ctx, before+journalRoom, 3*time.Second) // What stays is no longer being deleted.
+		_ = s.awaitDiskUse(ctx, before+journalRoom, 20*time.Second) // What stays is no longer being deleted.
 	}
 	c.settle(ctx, cmp.Or(w.settles, 2*time.Second))
 	return values, err

@@ -48,8 +48,11 @@ func (c *comparison) value(w *work, figure int, s *system) (float64, bool) {
 		return value, true
 	}
 	small, _ := xslices.Find(c.works, func(w *work) bool { return w.name == smallAlone })
-	alone, ok := c.value(small, 0, s)
-	return value / alone, ok
+	if _, ok := c.value(small, 0, s); !ok {
+		return 0, false
+	}
+	// The best round, since a stall of the machine in the others would make every bulk work look harmless.
+	return value / slices.Min(xslices.Map(c.samples[cell{small, s}], func(values []float64) float64 { return values[0] })), true
 }
 
 // lead is how many times better Ister is than another system.

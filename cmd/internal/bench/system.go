@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ister-mq/ister/internal/certs"
@@ -86,10 +87,25 @@ func processMemory(pid int, field string) (float64, error) {
 	return kib / 1024, nil
 }
 
+// diskUse counts files that have lost their names too, while a broker has them open.
+func (s *system) diskUse() int64 {
+	sum := diskUse(s.dir)
+	for _, pid := range s.pids() {
+		open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // The pattern is sound.
+		for _, name := range open {
+			var st syscall.Stat_t
+			if syscall.Stat(name, &st) == nil && st.Nlink == 0 {
+				sum += st.Blocks * 512
+			}
+		}
+	}
+	return sum
+}
+
 func (s *system) awaitDiskUse(ctx context.Context, bytes int64, most time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	return poll(ctx, "files to be deleted", func() (bool, error) { return diskUse(s.dir) <= bytes, nil })
+	return poll(ctx, "files to be deleted", func() (bool, error) { return s.diskUse() <= bytes, nil })
 }
 
 // serverCertificate writes a key and a certificate for 127.0.0.1 to a file, and returns what clients trust it with.

@@ -109,6 +109,7 @@ func works() []*work {
 			name: "java", title: "Java's ProducerPerformance, 1 KiB", figures: []figure{rate.aiming(3), cpuEach},
 			run: producerPerformance, comparesFlush: true, needsJava: true,
 		},
+		{name: "sustained", title: "6 MB/s in small batches for 20 s, end to end", figures: []figure{p50, p99}, run: sustained, isOnce: true},
 		load("consume", "100 B in batches, with a consumer", paced(0, 6), rate, cpuEach),
 		{
 			name: "backlog", title: "reading a backlog of 1 KiB records", figures: []figure{rate, cpuEach},
@@ -195,6 +196,13 @@ func (m measured) values(of ...figure) ([]float64, error) {
 		values[i] = f.of(m)
 	}
 	return values, nil
+}
+
+// sustained lasts until what is put off falls due: here, two checkpoints of the journal.
+func sustained(ctx context.Context, t turn) ([]float64, error) {
+	w := paced(20_000, 12)
+	w.RecordBytes, t.length = 300, 20*time.Second
+	return t.figures(ctx, t.endpoint, w, p50, p99)
 }
 
 // backlog is a topic of -backlog-mib.

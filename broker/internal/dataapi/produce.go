@@ -40,11 +40,11 @@ type ProduceRequest struct {
 	Results []ProduceResult
 }
 
-// Order keeps the batches of an idempotent producer in order in a log that has no sequence to compare them with. Its
+// Order keeps the batches of an idempotent producer in order where the sequences in a log cannot. Its
 // methods take an index into ProduceRequest.Partitions, do not wait, and are called in the order of the appends.
 type Order interface {
-	// Refused notes that a batch was not appended.
-	Refused(index int, err error)
+	// Refused notes that a batch was not appended, and returns what the producer is to be told.
+	Refused(index int, err error) error
 	// MayResume returns nil if the batch may be its producer's first in the log although its sequence is not 0, or else
 	// what the producer is to be told.
 	MayResume(index int) error

@@ -31,10 +31,10 @@ func (c *produceCall) answered() {
 
 // refuse answers a partition whose batch was not appended. It returns true, for produceOne.
 func (c *produceCall) refuse(index int, err error) bool {
-	c.request.Results[index].Err = err
 	if c.request.Order != nil {
-		c.request.Order.Refused(index, err)
+		err = c.request.Order.Refused(index, err)
 	}
+	c.request.Results[index].Err = err
 	return true
 }
 

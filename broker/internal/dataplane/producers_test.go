@@ -60,7 +60,10 @@ func sequenced(sequence int32, timestamp int64) record.Checked {
 // secondTry is an Order that lets a producer resume once it has been refused.
 type secondTry struct{ refusals int }
 
-func (o *secondTry) Refused(int, error) { o.refusals++ }
+func (o *secondTry) Refused(_ int, err error) error {
+	o.refusals++
+	return err
+}
 
 func (o *secondTry) MayResume(int) error {
 	if o.refusals == 0 {

@@ -265,8 +265,7 @@ func (n *fakeNode) Produce(req *dataapi.ProduceRequest, done func()) {
 			err = req.Order.MayResume(i)
 		}
 		if err != nil {
-			req.Results[i].Err = err
-			req.Order.Refused(i, err)
+			req.Results[i].Err = req.Order.Refused(i, err)
 			continue
 		}
 		req.Results[i] = log.append(part.Batch.Bytes(), p.LeaderEpoch)

@@ -98,9 +98,18 @@ func (p *produceCall) noteRefusal(part *producePart, code int16) {
 	}
 }
 
-// Refused implements dataapi.Order.
-func (p *produceCall) Refused(slot int, err error) {
-	p.noteRefusal(&p.parts[p.slots[slot]], dataCodeOf(err))
+// Refused implements dataapi.Order. A gap that a refused batch has left is no fault of the client. Told that it is,
+// librdkafka gives up, or sends all that is unanswered again under a new epoch, also what the log already has.
+func (p *produceCall) Refused(slot int, err error) error {
+	part := &p.parts[p.slots[slot]]
+	if s, h, ok := part.stream(); ok && refusal.Is(err, refusal.OutOfOrderSequence) {
+		if follows, _ := p.call.connection.refused.place(s, h); follows {
+			err = refusal.New(refusal.NodeNotReady, fmt.Sprintf("producer %d", h.ProducerID),
+				fmt.Sprintf("the batch before sequence %d was refused", h.BaseSequence), "send the earlier batches first")
+		}
+	}
+	p.noteRefusal(part, dataCodeOf(err))
+	return err
 }
 
 // MayResume implements dataapi.Order.

@@ -12,7 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// Each step sends one batch of a producer that the log does not know.
+// Each step sends one batch of a producer that the log does not know, or in whose sequence it sees a gap.
 func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 	type step struct {
 		sequence int32
@@ -40,6 +40,13 @@ func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 		"the client gave the first batch up": {2, []step{
 			{0, 1, "min ISR", kerr.NotEnoughReplicas}, {1, 1, "", retry}, {1, 1, "", retry}, {1, 1, "", nil},
 		}},
+		"a gap is a refused batch": {1, []step{
+			{0, 1, "", nil}, {1, 1, "min ISR", kerr.NotEnoughReplicas}, {2, 1, "gap", retry}, {3, 1, "gap", retry}, {1, 1, "", nil},
+		}},
+		"a gap stays": {1, []step{
+			{0, 1, "", nil}, {1, 1, "min ISR", kerr.NotEnoughReplicas}, {2, 1, "gap", retry}, {2, 1, "gap", kerr.OutOfOrderSequenceNumber},
+		}},
+		"a gap follows no refusal":      {1, []step{{0, 1, "", nil}, {2, 1, "gap", kerr.OutOfOrderSequenceNumber}}},
 		"the first batch will be split": {1, []step{{0, 2, "large", kerr.MessageTooLarge}, {2, 1, "", retry}}},
 		"the first batch is dropped":    {1, []step{{0, 1, "large", kerr.MessageTooLarge}, {1, 1, "", nil}}},
 	} {
@@ -55,6 +62,8 @@ func TestUnknownProducerResumesUnlessAnEarlierBatchMayCome(t *testing.T) {
 				switch s.trouble {
 				case "min ISR":
 					f.setRefusal(refusal.New(refusal.NotEnoughReplicas, "t", "too few", ""))
+				case "gap":
+					f.setRefusal(refusal.New(refusal.OutOfOrderSequence, "t", "a gap", ""))
 				case "large":
 					records[0].Value = []byte(strings.Repeat("x", 2<<20))
 				}

@@ -46,6 +46,16 @@ func promptly(c net.Conn) net.Conn {
 	return p
 }
 
+// SyscallConn implements syscall.Conn, by which the keyring sees whether a caller speaks TLS.
+func (p *prompt) SyscallConn() (syscall.RawConn, error) { return p.raw, nil }
+
+// Secured passes on that it does. Connections that are not told are closed when TLS becomes required.
+func (p *prompt) Secured() {
+	if counted, ok := p.Conn.(interface{ Secured() }); ok {
+		counted.Secured()
+	}
+}
+
 // Read implements net.Conn.
 func (p *prompt) Read(b []byte) (int, error) {
 	if len(b) == 0 || len(b) > promptBytes {

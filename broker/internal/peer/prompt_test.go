@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -63,5 +64,24 @@ func TestPromptSocketKeepsDeadlinesAndEndsWhenClosed(t *testing.T) {
 	time.AfterFunc(time.Millisecond, func() { _ = a.Close() })
 	if _, err := a.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("read: %v", err)
+	}
+}
+
+type countedSocket struct {
+	*net.TCPConn
+	isSecured bool
+}
+
+func (c *countedSocket) Secured() { c.isSecured = true }
+
+func TestPromptSocketHidesNothingFromTheKeyring(t *testing.T) {
+	a, _ := promptPair(t)
+	counted := &countedSocket{TCPConn: a.(*prompt).Conn.(*net.TCPConn)}
+	promptly(counted).(interface {
+		syscall.Conn
+		Secured()
+	}).Secured()
+	if !counted.isSecured {
+		t.Error("the listener is not told of TLS")
 	}
 }

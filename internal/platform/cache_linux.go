@@ -20,7 +20,8 @@ func KeepAccessTime(f *os.File) {
 	runtime.KeepAlive(f)
 }
 
-// BlockInPlace is the size of a file's blocks if its file system is known to overwrite them in place, else 0.
+// BlockInPlace is the size of a file's blocks if its file system is known to overwrite them in place, else 0. XFS is not:
+// a copy of a file may share its blocks.
 func BlockInPlace(f *os.File) int {
 	defer runtime.KeepAlive(f)
 	var st unix.Statfs_t
@@ -28,7 +29,7 @@ func BlockInPlace(f *os.File) int {
 		return 0
 	}
 	switch st.Type {
-	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+	case unix.EXT4_SUPER_MAGIC, unix.TMPFS_MAGIC:
 		return int(st.Bsize)
 	}
 	return 0

@@ -33,7 +33,7 @@ func (f *Flusher) trickleSoon(l *Log, now time.Time) {
 	}
 	select {
 	case f.trickling <- l:
-		l.isTrickling = true
+		l.isTrickling, l.trickledAt = true, now
 	default:
 	}
 }

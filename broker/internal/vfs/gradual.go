@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -129,12 +130,15 @@ func (g *Gradual) Gently(step func()) {
 	}
 }
 
-// Await returns when all is freed, or ctx ends.
+// Await returns when all is freed that was removed before, or ctx ends.
 func (g *Gradual) Await(ctx context.Context) {
-	for {
+	g.mu.Lock()
+	before := g.waiting
+	g.mu.Unlock()
+	for len(before) > 0 {
 		next := g.freed.C()
 		g.mu.Lock()
-		isLeft := len(g.waiting) > 0
+		isLeft := slices.Contains(g.waiting, before[len(before)-1])
 		g.mu.Unlock()
 		if !isLeft {
 			return

@@ -45,7 +45,7 @@ package segment
 //  2. Both files' entries, by generation, then in order, per log: apply the cuts; leave out entries of another
 //     identity.
 //  3. Open the log with them (ordering.go). Where the scan finds a bad batch, or the end, and an entry has the batch of
-//     that offset, it is written there and the scan goes on. So what a power failure took from the segment comes back,
+//     that offset, it is written there and the scan goes on. So what a crash took from the segment comes back,
 //     and damage to what is still in the journal is mended.
 //  4. Entries prove what was durable. If the log ends before the last of them all the same, bytes of a segment are
 //     gone: the log gets a `damaged` file, which quarantines it, and the journal's files are renamed to

@@ -44,11 +44,11 @@ func TestTailedFileIsLikeAnyFile(t *testing.T) {
 			f, want := newTailedFile(t, fsys, dir+"/f", tails), make([]byte, segmentHeader)
 			for step := range 5000 {
 				var err error
-				switch n := random.IntN(100); {
-				case n == 0:
+				switch n := random.IntN(100); n {
+				case 0:
 					want = want[:max(segmentHeader, len(want)-random.IntN(6000))]
 					err = f.Truncate(int64(len(want)))
-				case n == 1:
+				case 1:
 					err = f.settle()
 				default:
 					b := randomBytes(random, 1+random.IntN([]int{200, 200, 200, 2 * tailKept}[n%4]))

@@ -272,18 +272,29 @@ func TestWholeClusterCrashKeepsWhatWasAcknowledged(t *testing.T) {
 			for _, m := range c.nodes {
 				c.start(m, false)
 			}
-			eventually(t, "the acknowledged records are there", func() bool {
-				m := c.leader(id)
-				return m.plane.local(id).leads.Load() && len(m.values(t, id, 0)) >= 10
+			// Copies that were cut are reported a moment after the start, which may change the leader once more.
+			var got []string
+			var base model.Offset
+			eventually(t, "a leader takes a record and serves it", func() bool {
+				p := c.image().Partition(id)
+				if p.Leader == model.NoNode {
+					return false
+				}
+				m := c.nodes[p.Leader-1]
+				result := m.produce(id, dataapi.AcksAll, batch("after"))
+				if result.Err != nil {
+					return false
+				}
+				base, got = result.Base, m.values(t, id, 0)
+				return true
 			})
-			got := c.leader(id).values(t, id, 0)
+			if len(got) <= 10 || base != model.Offset(len(got)-1) || got[base] != "after" {
+				t.Fatalf("the next record has offset %d in %q", base, got)
+			}
 			for i := range 10 {
 				if got[i] != fmt.Sprint("v", i) {
 					t.Fatalf("record %d is %q", i, got[i])
 				}
-			}
-			if base := c.send(id, "after"); base != model.Offset(len(got)) {
-				t.Fatalf("the next record has offset %d after %d records", base, len(got))
 			}
 		})
 	}

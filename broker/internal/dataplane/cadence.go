@@ -54,13 +54,13 @@ func (c *cadence) advance(now time.Time) {
 }
 
 func (c *cadence) requested(now time.Time, l load) {
-	c.copied(now, l)
+	c.count(now, l)
 	c.open, c.requests = c.open+1, c.requests+1
 	c.current.openMost = max(c.current.openMost, c.open)
 }
 
-// copied counts what this node got as a follower, each partition as one batch.
-func (c *cadence) copied(now time.Time, l load) {
+// count notes what this node got. For a follower each partition is one batch.
+func (c *cadence) count(now time.Time, l load) {
 	c.advance(now)
 	c.current.batches += l.batches
 	if l.isSmall() {

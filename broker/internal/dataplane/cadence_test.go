@@ -52,7 +52,7 @@ func TestCadenceForgetsABusyTime(t *testing.T) {
 	now := time.Now()
 	for range busyBatches / 2 {
 		c.requested(now, load{1, 100})
-		c.copied(now, load{1, 100})
+		c.count(now, load{1, 100})
 		c.answered(time.Millisecond)
 	}
 	if c.advance(now.Add(cadenceWindow + 1)); c.period(true) != periodMax {
@@ -68,7 +68,8 @@ func (m *testNode) keepBusy() {
 	g := &m.plane.gathering
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cadence.since, g.cadence.before = time.Now(), window{batches: busyBatches, small: busyBatches, openMost: 1000, quickest: time.Second}
+	g.cadence.since = time.Now()
+	g.cadence.before = window{batches: busyBatches, small: busyBatches, openMost: 1000, quickest: time.Second}
 	g.cadence.begin(time.Now())
 }
 

@@ -132,7 +132,13 @@ func (p *Plane) openLog(id model.Partition, s *settings, newest model.LeaderEpoc
 }
 
 func (p *Plane) segmentConfig(id model.Partition, s *settings) segment.Config {
-	cfg := segment.Config{FS: p.cfg.FS, Dir: p.logDir(id), SegmentBytes: s.segmentBytes, IndexIntervalBytes: s.indexInterval, Now: p.clock.now}
+	cfg := segment.Config{
+		FS:                 p.cfg.FS,
+		Dir:                p.logDir(id),
+		SegmentBytes:       s.segmentBytes,
+		IndexIntervalBytes: s.indexInterval,
+		Now:                p.clock.now,
+	}
 	if s.flushSync { // Others acknowledge what the page cache has, which outlives the process.
 		cfg.Tails = &p.tails
 	}

@@ -126,7 +126,7 @@ func (p *Plane) joinRound(f *fetcher, syncs []segment.SyncRequest, bytes int) []
 	g := &p.gathering
 	g.mu.Lock()
 	now := time.Now()
-	g.cadence.copied(now, load{len(syncs), bytes})
+	g.cadence.count(now, load{len(syncs), bytes})
 	isDue := !g.roundAt.IsZero() && now.Sub(g.cadence.began) >= g.roundAt.Sub(now)
 	g.mu.Unlock()
 	if isDue {

@@ -171,8 +171,11 @@ func TestWhatIsHeldBackFitsAFullDisk(t *testing.T) {
 		if !vfs.IsNoSpace(err) {
 			t.Fatalf("%s: %v", name, err)
 		}
-		err = errors.Join(f.Truncate(end), f.Sync())
-		if got, _ := vfs.ReadFile(memory, "f", end); err != nil || int64(len(got)) != end || bytes.Contains(got[segmentHeader:], []byte{0}) {
+		if err := errors.Join(f.Truncate(end), f.Sync()); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got, err := vfs.ReadFile(memory, "f", end)
+		if err != nil || int64(len(got)) != end || bytes.Contains(got[segmentHeader:], []byte{0}) {
 			t.Errorf("%s: the file has %d bytes of %d: %v", name, len(got), end, err)
 		}
 	}

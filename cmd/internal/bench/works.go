@@ -109,7 +109,10 @@ func works() []*work {
 			name: "java", title: "Java's ProducerPerformance, 1 KiB", figures: []figure{rate.aiming(3), cpuEach},
 			run: producerPerformance, comparesFlush: true, needsJava: true,
 		},
-		{name: "sustained", title: "6 MB/s in small batches for 20 s, end to end", figures: []figure{p50, p99}, run: sustained, isOnce: true},
+		{
+			name: "sustained", title: "6 MB/s in small batches for 20 s, end to end",
+			figures: []figure{p50, p99}, run: sustained, isOnce: true,
+		},
 		load("consume", "100 B in batches, with a consumer", paced(0, 6), rate, cpuEach),
 		{
 			name: "backlog", title: "reading a backlog of 1 KiB records", figures: []figure{rate, cpuEach},

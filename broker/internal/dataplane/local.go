@@ -265,13 +265,13 @@ func (l *local) advanced(finished []waiter) []waiter {
 }
 
 // leaderFlushed is the flusher's answer to a leader: whatever was appended while
-// the sync ran goes into the next.
+// the sync ran goes into the next, also if somebody else has synced it: the replica has to be told.
 func (l *local) leaderFlushed(durable model.Offset, err error) {
 	l.onFlushed(durable, err)
 	now := time.Now()
 	l.mu.Lock()
 	log, took := l.log, now.Sub(l.askedAt)
-	again := err == nil && !l.dropped && l.offline == nil && log.Durable() < l.released()
+	again := err == nil && !l.dropped && l.offline == nil && durable < l.released()
 	l.flushing, l.askedAt = again, now
 	recovered := l.condition.state == metadata.CopyStalled && l.noteStall(now)
 	l.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/segment"
 )
 
@@ -53,5 +54,34 @@ func TestRecordsAreCommittedWhenAnExpectedLeaderStaysSilent(t *testing.T) {
 		if durable := m.plane.local(id).log.Durable(); durable != 1 {
 			t.Errorf("node %d has synced %d records of 1", m.id, durable)
 		}
+	}
+}
+
+// Compaction and checkpoints sync a log too, and tell its replica nothing.
+func TestBatchIsCommittedThatSomebodyElseSyncedDuringTheLeadersSync(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id, m := c.topic("orders", nil, 1), c.nodes[0]
+	c.send(id, "first")
+	l := m.plane.local(id)
+	eventually(t, "a sync seems to be under way", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.wantFlush(time.Now())
+	})
+	produce := func(value string, done func()) *dataapi.ProduceResult {
+		request := &dataapi.ProduceRequest{
+			Acks: dataapi.AcksAll, Timeout: 2 * time.Second, Results: make([]dataapi.ProduceResult, 1),
+			Partitions: []dataapi.ProducePartition{{ID: id, Batch: batch(value)}},
+		}
+		m.plane.Produce(request, done)
+		m.leaveToDisk(t, id)
+		return &request.Results[0]
+	}
+	results, answered := make(chan *dataapi.ProduceResult, 1), make(chan struct{})
+	produce("second", func() { results <- produce("third", func() { close(answered) }) })
+	l.leaderFlushed(2, nil)
+	third := <-results
+	if <-answered; third.Err != nil {
+		t.Fatal(third.Err)
 	}
 }

@@ -155,7 +155,7 @@ portable: ## type-check for macOS and Windows, then run SCENARIO=broker-scaling 
 	./.ci/portable $(SCENARIO)
 
 .PHONY: lint
-lint: ## golangci-lint, and the linters of other languages, on the files that the last release did not have
+lint: ## golangci-lint, and the linters of other languages, on the files that release a61aa02 did not have
 	./.ci/lint
 
 .PHONY: chaos

@@ -1,9 +1,12 @@
 # shellcheck shell=bash
 # What the scripts of CI share. They source it from the root of the repository.
 
-# The newest release: programs written against it keep working, and its files are not linted.
+# The newest release: programs written against it keep working.
 # shellcheck disable=SC2034 # for the scripts that source this
-release=a61aa02
+release=f797d7f2
+# The files of this release are older than the linters, and are left alone.
+# shellcheck disable=SC2034
+unlinted=a61aa02
 
 # Tools that are no Debian packages are installed here.
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/ister-ci

@@ -31,8 +31,10 @@ const (
 	Level2 Level = 2
 	// Level3 adds to Level2 in the same three ways.
 	Level3 Level = 3
+	// Level4 adds to Level3 in the same three ways.
+	Level4 Level = 4
 
-	LevelNewest = Level3
+	LevelNewest = Level4
 )
 
 // fieldLevels lists values in older records that a build without the level would ignore or

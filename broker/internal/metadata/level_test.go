@@ -27,6 +27,7 @@ func TestEveryRecordHasALevel(t *testing.T) {
 		Level2: `group_configured topic_resized topic_promoted compaction_held join_token_changed join_token_removed
 			voters_wanted moves_throttled balancing_changed security_changed access_switched rules_changed user_changed
 			user_removed token_changed token_removed quota_changed`,
+		Level3: `head_changed store_reached tier_clock_advanced purge_ended brokers_configured source_identified`,
 	}
 	want := map[string]Level{}
 	for name := range records.byName {

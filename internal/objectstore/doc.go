@@ -4,6 +4,7 @@
 // What holds:
 //   - An object appears whole or not at all, and is durable when Put returns.
 //   - An upload to a bucket carries a checksum, so the service refuses one that was damaged on the way.
+//   - Status 200 alone proves nothing: an upload counts with a checksum or an ETag, or once it was read back.
 //   - A read returns all bytes that were asked for, or an error.
 //   - ErrNotFound and ErrTooShort are statements about an object. Any other error leaves its state unknown.
 //
@@ -17,6 +18,7 @@
 //	mount.go           a directory that brokers share, which may be unmounted or hang
 //	s3.go              a store in a bucket
 //	s3_upload.go       uploads, and which checksum they carry
+//	s3_response.go     responses with status 200 that are failures
 //	s3_location.go     which bucket at which service
 //	s3_credentials.go  as whom requests are signed
 package objectstore

@@ -52,7 +52,7 @@ func openBucket(place string, use purpose) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport.MaxIdleConnsPerHost, options.Transport = idleConnectionsMax, transport
+	transport.MaxIdleConnsPerHost, options.Transport = idleConnectionsMax, strictTransport{transport}
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" && options.Secure {
 		if transport.TLSClientConfig.RootCAs, err = trusting(file); err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
@@ -104,6 +104,9 @@ func (b *bucket) failed(verb string, err error) error {
 		kind, advice = Unusable, "use the name in the service's certificate, and name its CA in AWS_CA_BUNDLE"
 	case answer.Code == minio.NoSuchBucket:
 		kind, advice = Unusable, "create the bucket, or correct its name or the endpoint"
+	case answer.Code == "InvalidObjectState":
+		kind, advice = Denied, "the object is archived: bring it back to a storage class that can be read at once, "+
+			"and remove the lifecycle rule that archived it"
 	case answer.Code == "RequestTimeTooSkewed":
 		advice = "set the clock of this machine, and try again"
 	case status == http.StatusUnauthorized, status == http.StatusForbidden, strings.HasSuffix(answer.Code, "Token"):
@@ -204,7 +207,9 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	if err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
+	err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	// S3 answers 204 for an object that is not there, and Google Cloud Storage 404.
+	if answer, _ := errors.AsType[minio.ErrorResponse](err); err != nil && answer.Code != minio.NoSuchKey {
 		return b.failed("delete", err)
 	}
 	return nil

@@ -34,11 +34,24 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	}
 	// Object Lock requires a checksum. Directory buckets do not know MD5.
 	options := minio.PutObjectOptions{SendContentMd5: !s3utils.IsS3ExpressBucket(b.name)}
-	if _, err := b.upload(ctx, name, data, options); err != nil {
+	info, err := b.upload(ctx, name, data, options)
+	if err == nil && info.ETag == "" {
+		err = b.readBack(ctx, name, data)
+	}
+	if err != nil {
 		return b.failed("write", err)
 	}
 	b.checksum.Store(checksumMD5)
 	return nil
+}
+
+// readBack is the proof of an upload whose response had neither a checksum nor an ETag.
+func (b *bucket) readBack(ctx context.Context, name string, data []byte) error {
+	stored, err := b.Get(ctx, name, nil)
+	if errors.Is(err, ErrNotFound) || err == nil && !bytes.Equal(stored, data) {
+		return errors.New("the service accepted the upload without an ETag, and does not have the object")
+	}
+	return err
 }
 
 func (b *bucket) upload(

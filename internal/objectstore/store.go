@@ -34,6 +34,13 @@ type Object struct {
 	Bytes int64
 }
 
+// KeepsChecksums reports a store that verifies each upload and guards its bytes from then on, as a bucket does. A
+// directory does not: only reading a whole object shows that it is intact.
+func KeepsChecksums(s Store) bool {
+	_, isBucket := s.(*bucket)
+	return isBucket
+}
+
 var (
 	// ErrNotFound is wrapped by the errors of Get and GetRange.
 	ErrNotFound = errors.New("there is no such object")

@@ -47,6 +47,18 @@ type verb[Req, Resp any] struct {
 	run        func(*controllerTerm, context.Context, Req) (Resp, error)
 	// check, when set, refuses a request that the node which sent it may not make.
 	check func(from model.NodeID, req *Req) error
+	// needsNoProof has it run also on a controller that cannot show that it has led lately; see awaitProof.
+	needsNoProof bool
+}
+
+// runOn runs the verb on this node, which is the controller in its own eyes.
+func (v verb[Req, Resp]) runOn(ctx context.Context, term *controllerTerm, req Req) (resp Resp, err error) {
+	if !v.needsNoProof {
+		if err := term.awaitProof(ctx); err != nil {
+			return resp, err
+		}
+	}
+	return v.run(term, ctx, req)
 }
 
 func always[T any](*T) bool { return true }
@@ -138,7 +150,7 @@ func (p *Plane) waitController(ctx context.Context, changed <-chan struct{}) boo
 
 func askOnce[Req, Resp any](p *Plane, ctx context.Context, v verb[Req, Resp], req Req) (Resp, error) {
 	if term := p.term.Load(); term != nil {
-		return v.run(term, ctx, req)
+		return v.runOn(ctx, term, req)
 	}
 	var resp Resp
 	to, ok := p.controllerTarget()
@@ -299,7 +311,7 @@ func serve[Req, Resp any](p *Plane, v verb[Req, Resp]) {
 			ctx, cancel = context.WithDeadline(ctx, d.Add(-askReserve))
 			defer cancel()
 		}
-		return v.run(term, ctx, req)
+		return v.runOn(ctx, term, req)
 	})
 }
 

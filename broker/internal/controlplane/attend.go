@@ -43,16 +43,25 @@ type heartbeatAnswer struct {
 	Wanted bool `json:"report_wanted,omitempty"`
 	// Unreached: the heartbeat came in, and the controller has not reached the node
 	// for a lease, or the node takes in no metadata. It may have missed that others lead
-	// its partitions.
+	// its partitions. It is also set when no lease is granted for another reason.
 	Unreached bool `json:"unreached,omitempty"`
+	// Age is by how much the lease is shorter: the time since the controller last provably led, or since it last
+	// reached the node. See lease.go.
+	Age time.Duration `json:"age,omitempty"`
 }
 
 var verbHeartbeat = verb[heartbeat, heartbeatAnswer]{
-	name:       "heartbeat",
-	repeatable: always[heartbeat],
-	check:      func(from model.NodeID, h *heartbeat) error { return checkOwn(from, h.Node) },
+	name:         "heartbeat",
+	repeatable:   always[heartbeat],
+	check:        func(from model.NodeID, h *heartbeat) error { return checkOwn(from, h.Node) },
+	needsNoProof: true,
 	run: func(term *controllerTerm, _ context.Context, h heartbeat) (heartbeatAnswer, error) {
+		age := term.proofAge()
 		answer, err := term.hear(h)
+		if !plantUnprovenLease {
+			// Nodes of earlier releases do not read Age, so they are told in their own words that nothing is left.
+			answer.Age, answer.Unreached = max(answer.Age, age), answer.Unreached || age >= term.plane.timing.Lease
+		}
 		if err == nil && term.quorum.DiskHangs() {
 			// It stays the controller in its own eyes, while others elect the next one. Leases that it went on to give, also
 			// to itself, would keep clients with leaders that have been replaced.
@@ -193,7 +202,7 @@ func (p *Plane) beat(ctx context.Context) {
 			case err == nil && h.Report != nil:
 				told.took(*h.Report, time.Now())
 			case refusal.Is(err, refusal.StaleNodeEpoch):
-				p.lease.Store(0)
+				p.dropLease()
 				p.log.Info("node registers again", "node", h.Node, "reason", err)
 				return
 			case err != nil:
@@ -250,7 +259,7 @@ func (p *Plane) beatOnce(ctx context.Context, h heartbeat, bound time.Duration) 
 		sent = time.Since(p.born)
 	}
 	if !answer.Unreached && !p.stepped.Load() && p.ended.Load() == nil {
-		p.lease.Store(int64(sent + p.timing.Lease))
+		p.takeGrants(grant{revision: answer.Revision, end: sent + p.timing.Lease - answer.Age})
 	}
 	return answer, nil
 }

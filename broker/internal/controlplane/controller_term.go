@@ -29,6 +29,7 @@ type controllerTerm struct {
 	plane  *Plane
 	quorum *quorum.Quorum
 	self   model.NodeID
+	number model.Term     // raft's
 	began  model.Revision // of the metadata when the term began
 	// answered is when a member last answered a message of raft; see quorum.Answered.
 	answered func(quorum.Member) time.Time
@@ -38,6 +39,7 @@ type controllerTerm struct {
 
 	suspects chan model.NodeID // nodes to probe at once
 	reported sleep.Signal      // a report came
+	isrs     isrLog
 
 	mu       sync.Mutex // guards the fields below
 	contacts map[model.NodeID]*contact
@@ -91,6 +93,7 @@ func (p *Plane) govern(ctx context.Context) {
 // hold is one term from its beginning to its end.
 func (p *Plane) hold(ctx context.Context) error {
 	q := p.quorum.Load()
+	number := q.Status().Term // read first, so that the barrier is of this term or of a later one
 	bctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
 	if err := q.Barrier(bctx); err != nil {
@@ -106,7 +109,7 @@ func (p *Plane) hold(ctx context.Context) error {
 		plane: p, quorum: q, self: p.store.get().Node, began: p.Image().Revision, answered: q.Answered,
 		queue: make(chan *request, queueSize), done: ctx.Done(),
 		suspects: make(chan model.NodeID, 64), contacts: make(map[model.NodeID]*contact),
-		changing: make(chan struct{}, 1),
+		changing: make(chan struct{}, 1), number: number,
 	}
 	term.wait.Go(func() { term.decide(ctx) })
 	if err := term.formCluster(ctx); err != nil {
@@ -130,6 +133,7 @@ func (p *Plane) hold(ctx context.Context) error {
 	p.controllers.Fire()
 	term.wait.Wait()
 	term.drain()
+	term.isrs.endWindow(p.log, time.Now().Add(isrLogWindow))
 	p.log.Info("node stopped being the controller", "node", term.self)
 	return nil
 }

@@ -112,6 +112,7 @@ type verdict struct {
 	request *request
 	outcome outcome
 	batch   int // its index in the entry; -1: nothing to write
+	isrs    []isrChange
 }
 
 // round decides and commits some requests; each gets its reply.
@@ -158,6 +159,7 @@ func (term *controllerTerm) judge(requests []*request) ([]verdict, []byte, error
 			v.outcome.result = d.Result
 		default:
 			b := metadata.Batch{Base: im.Revision, Records: d.Records}
+			v.isrs = isrChanges(im, d.Records)
 			draft.Apply(b)
 			v.outcome.result, v.batch = d.Result, len(batches)
 			batches = append(batches, b)
@@ -205,6 +207,7 @@ func (term *controllerTerm) commit(ctx context.Context, verdicts []verdict, entr
 			again = append(again, v.request)
 			continue
 		}
+		term.isrs.write(term.plane.log, v.request.cmd, term.plane.Image(), v.isrs, time.Now())
 		v.request.reply <- v.outcome
 	}
 	return again

@@ -16,7 +16,7 @@
 //   - A caller is told NOT_CONTROLLER only when nothing was written, and
 //     OUTCOME_UNKNOWN whenever something may have been.
 //   - Liveness uses the monotonic clock. The lease a node believes in ends before
-//     the one the controller grants. A silent node is fenced when its lease is
+//     the one the controller grants, and rests on proof that the controller led. A silent node is fenced when its lease is
 //     out; a node whose process is gone is fenced at once.
 //   - The voters never change by themselves, except to finish a removal that was
 //     asked for, and to keep the number of voters that was asked for.
@@ -37,11 +37,13 @@
 //	restored.go         a data directory that is an older copy
 //	streams.go          raft's connections
 //	machine.go          the metadata image and its listeners
-//	attend.go           registration, heartbeats and the lease of a node
+//	attend.go           registration and heartbeats of a node
+//	lease.go            the lease of a node, and the proof of leadership that it rests on
 //	ask.go              calling the controller from any node
 //	trust.go            what other nodes may send, and which of them are believed
 //	controller_term.go  becoming, being and ceasing to be the controller
 //	decide.go           the controller's queue of commands
+//	isr_log.go          the log lines about ISRs that shrink and grow
 //	reach.go            links that fail in one direction, and a controller that nobody reaches
 //	links.go            giving the controller role to a voter that reaches more nodes
 //	liveness.go         contacts, probes, fencing and unfencing

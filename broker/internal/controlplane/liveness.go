@@ -95,9 +95,11 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 		c.report, c.reported = c.report.Merge(*h.Report), true
 	}
 	lease := term.plane.timing.Lease
-	a = heartbeatAnswer{
-		Revision: im.Revision, Wanted: !c.reported,
-		Unreached: h.Node != term.self && (term.linkTo(n, now).mute > lease || c.hangs(lease)),
+	// The node gets no lease while its fence is being decided. One that was decided since im is in the newest image.
+	a = heartbeatAnswer{Revision: term.plane.Image().Revision, Wanted: !c.reported, Unreached: c.changed && !n.Fenced}
+	if h.Node != term.self {
+		a.Age = term.linkTo(n, now).mute
+		a.Unreached = a.Unreached || a.Age > lease || c.hangs(lease)
 	}
 	unfence := n.Fenced && c.ready(n) && !c.changed
 	term.mu.Unlock()
@@ -181,6 +183,7 @@ func (term *controllerTerm) watch(ctx context.Context) {
 			}
 		case <-tick.C:
 			term.survey(time.Now())
+			term.isrs.endWindow(term.plane.log, time.Now())
 			term.handOverIfDeaf(ctx)
 			term.handOverIfOthersReachMore(ctx)
 			for _, n := range term.plane.Image().SortedNodes() {

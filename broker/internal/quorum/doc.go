@@ -22,6 +22,7 @@
 //	campaign.go       an election without the wait for a leader
 //	member.go         members, configurations, membership changes
 //	machine.go        the state machine port and raft's calls of it, restore alarm
+//	proof.go          when this member last provably led
 //	patience.go       longer timeouts where no leader lasts
 //	succeed.go        a new quorum out of one that lost its majority for ever
 //	transport.go      raft's transport over Streams

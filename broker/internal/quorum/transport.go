@@ -107,6 +107,7 @@ type transport struct {
 	// abstaining: this member asks nobody for a vote; see Quorum.Abstain.
 	abstaining atomic.Bool
 	answered   answers
+	accepted   acceptances
 
 	// beats counts the heartbeats being handled. Raft does that on the connection's
 	// goroutine, which its Shutdown does not wait for, and a new term is written to
@@ -165,10 +166,14 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	if t.hangs() {
 		return errDiskHangs
 	}
+	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
 	switch {
 	case err == nil:
 		t.answered.note(id, time.Now())
+		if resp.Term == req.Term {
+			t.accepted.note(id, acceptance{term: req.Term, sent: sent})
+		}
 	case !isHeartbeat(req):
 		t.awaitMember(id, req.Term)
 	}

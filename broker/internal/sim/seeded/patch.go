@@ -61,6 +61,14 @@ var edits = []edit{
 	// A mutex turns to first come, first served when a waiter has waited for a real millisecond.
 	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", "if getg().bubble != nil { return 1 }"),
 
+	// A goroutine of a paused process sleeps on when it is woken, before it does anything else. See Pause.
+	// The call is through a pointer, since naming a function here would change the numbers of the symbols.
+	after("runtime/proc.go", "mcall(park_m)", `;
+		if gp.labels != nil && gp.bubble != nil && isIdleInSynctest[reason] {
+		label := (*[2]string)(*(*unsafe.Pointer)(gp.labels));
+		if label != nil && len(label[0]) == `+fmt.Sprint(len(pauseLabel))+` && label[0][0] == '`+pauseLabel[:1]+`' {
+		(*(*func())(unsafe.Pointer(unsafe.StringData(label[1]))))() } }`),
+
 	// Garbage is collected by the count of instants, while the whole bubble waits.
 	after("runtime/synctest.go", "bubble.now = next", `;
 		if `+instants+`++; `+instants+`%`+collectEvery+` == 0 {

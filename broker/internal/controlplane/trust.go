@@ -26,6 +26,8 @@ func checkSender(from model.NodeID, cmd metadata.Command) error {
 		return checkOwn(from, c.ID)
 	case *metadata.AlterISR:
 		return checkOwn(from, c.Leader)
+	case *metadata.RaiseLogStarts:
+		return checkOwn(from, c.Leader)
 	case *metadata.ReportCopies:
 		return checkOwn(from, c.Node)
 	case *metadata.ReplicaRetired:

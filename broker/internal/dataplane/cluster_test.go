@@ -114,8 +114,13 @@ const testCluster = model.ClusterID("test-cluster")
 
 func newCluster(t testing.TB, n int, change func(*Config)) *cluster {
 	t.Helper()
+	return newClusterAt(t, metadata.LevelNewest, n, change)
+}
+
+func newClusterAt(t testing.TB, level metadata.Level, n int, change func(*Config)) *cluster {
+	t.Helper()
 	c := &cluster{quorum: &quorum{t: t, im: metadata.Empty()}}
-	form := &metadata.FormCluster{Cluster: testCluster}
+	form := &metadata.FormCluster{Cluster: testCluster, Level: level}
 	for i := range n {
 		m := c.newMember(i+1, change)
 		form.Nodes = append(form.Nodes, m.asNew())
@@ -156,6 +161,7 @@ func (m *testNode) asNew() metadata.NewNode { return m.asNewOn(m.listener.Addr()
 func (m *testNode) asNewOn(address string) metadata.NewNode {
 	return metadata.NewNode{
 		ID: m.id, Incarnation: model.Incarnation(fmt.Sprintf("incarnation-%d", m.id)), Rack: fmt.Sprintf("rack-%d", m.id),
+		Levels:    metadata.Supported,
 		Endpoints: metadata.Endpoints{Kafka: fmt.Sprintf("kafka-%d:1", m.id), Admin: fmt.Sprintf("admin-%d:1", m.id), Raft: address},
 	}
 }

@@ -3,17 +3,11 @@ package dataplane
 import (
 	"context"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
-
-// deletedInterval is how often DeleteRecords looks whether the followers have deleted too.
-// They hear of it when their parked fetch ends.
-const deletedInterval = 10 * time.Millisecond
 
 // DeleteRecords implements kafka.Backend.
 func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion) {
@@ -23,47 +17,36 @@ func (p *Plane) DeleteRecords(ctx context.Context, deletions []dataapi.Deletion)
 	p.awaitWrites(ctx, len(deletions), func(i int) (model.Partition, bool) {
 		return deletions[i].ID, deletions[i].AfterWrites
 	})
-	epochs := make([]model.LeaderEpoch, len(deletions))
+	standing := p.confirm(ctx, len(deletions), func(i int) model.Partition { return deletions[i].ID })
+	begun := make([]*local, len(deletions))
 	for i := range deletions {
 		d := &deletions[i]
 		if d.Err = ctx.Err(); d.Err == nil {
-			epochs[i], d.Err = p.deleteRecords(ctx, d)
+			begun[i], d.Err = p.deleteRecords(ctx, d, standing)
 		}
 	}
-	tick := time.NewTicker(deletedInterval)
-	defer tick.Stop()
-	for i := range deletions {
-		d := &deletions[i]
-		for d.Err == nil && epochs[i] != model.NoEpoch {
-			deleted, err := p.deletedInSync(d, epochs[i])
-			if d.Err = err; deleted || err != nil {
-				break
-			}
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				d.Err = ctx.Err()
-			case <-p.ctx.Done():
-				d.Err = errNotLeading(d.ID)
-			}
+	for i, l := range begun {
+		if d := &deletions[i]; l != nil {
+			d.Start, d.Err = l.awaitDeletion(ctx, d.Start)
 		}
 	}
 }
 
-// deleteRecords deletes on this node, which leads in the epoch returned. That is NoEpoch if no follower has to be
-// waited for, since the metadata has the log start.
-func (p *Plane) deleteRecords(ctx context.Context, d *dataapi.Deletion) (model.LeaderEpoch, error) {
+// deleteRecords begins a deletion up to the start that it sets in d. It returns the replica if that has to be waited
+// for, which a tiered one has not: the metadata has its log start.
+func (p *Plane) deleteRecords(ctx context.Context, d *dataapi.Deletion, s standing) (*local, error) {
 	l := p.local(d.ID)
 	if l == nil {
-		return 0, errNotLeading(d.ID)
+		return nil, errNotLeading(d.ID)
 	}
+	isConfirmed := l.isConfirmed(s)
 	if err := l.ownForClient(); err != nil {
-		return 0, err
+		return nil, err
 	}
-	before, err := l.judgeDeletion(d)
+	before, err := l.judgeDeletion(d, isConfirmed)
 	if err != nil {
 		l.mu.Unlock()
-		return 0, err
+		return nil, err
 	}
 	epoch, log := l.replica.LeaderEpoch(), l.log
 	if l.settings.Load().tiering != nil {
@@ -71,23 +54,21 @@ func (p *Plane) deleteRecords(ctx context.Context, d *dataapi.Deletion) (model.L
 		err = l.deleteTiered(ctx, epoch, before)
 		start := log.LogStart()
 		d.Start = earliest(start, l.head())
-		return model.NoEpoch, err
+		return nil, err
 	}
-	err = l.replica.DeleteTo(before)
-	for _, f := range l.follows {
-		f.session.mark(f, false)
-	}
-	d.Start = l.replica.LogStart()
+	d.Start = before
+	l.beginDeletion(before, false)
 	l.mu.Unlock()
-	return epoch, l.appendError(err)
+	l.pursueDeletion()
+	return l, nil
 }
 
 // judgeDeletion returns the offset before which records are to be deleted. Under own.
-func (l *local) judgeDeletion(d *dataapi.Deletion) (model.Offset, error) {
+func (l *local) judgeDeletion(d *dataapi.Deletion, isConfirmed bool) (model.Offset, error) {
 	if err := l.serving(model.NoEpoch); err != nil {
 		return 0, err
 	}
-	if !l.plane.control.LeaseValid() && !l.followed(time.Now()) {
+	if !isConfirmed {
 		return 0, errOutOfDate(d.ID)
 	}
 	latest, err := l.replica.LatestOffset()
@@ -105,22 +86,28 @@ func (l *local) judgeDeletion(d *dataapi.Deletion) (model.Offset, error) {
 	return before, nil
 }
 
-// deletedInSync reports whether all replicas in sync have the log start of d. Another leader
-// may have taken over before it heard of that.
-func (p *Plane) deletedInSync(d *dataapi.Deletion, epoch model.LeaderEpoch) (bool, error) {
-	l := p.local(d.ID)
+// DeleteBefore moves the log start of a partition that this node leads in an epoch up
+// to an offset, at most to the high watermark. If it fails for want of time, the deletion goes on.
+func (p *Plane) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error {
+	l := p.local(id)
 	if l == nil {
-		return false, errNotLeading(d.ID)
+		return errNotLeading(id)
 	}
-	self, _ := p.control.Self()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.own()
 	if err := l.serving(epoch); err != nil {
-		return false, err
+		l.mu.Unlock()
+		return err
 	}
-	return !slices.ContainsFunc(l.assigned.ISR, func(id model.NodeID) bool {
-		return id != self && !slices.ContainsFunc(l.follows, func(f *follow) bool {
-			return f.session.from.Node == id && f.position.LogStart >= d.Start
-		})
-	}), nil
+	to = min(to, l.replica.HighWatermark())
+	if l.settings.Load().tiering != nil {
+		l.mu.Unlock()
+		return l.deleteTiered(p.ctx, epoch, to)
+	}
+	l.beginDeletion(to, false)
+	l.mu.Unlock()
+	l.pursueDeletion()
+	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
+	defer cancel()
+	_, err := l.awaitDeletion(ctx, to)
+	return err
 }

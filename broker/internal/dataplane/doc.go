@@ -5,7 +5,8 @@
 // Decisions are in replica and replication; this package carries them out, in
 // few goroutines: one that carries images out, two fetchers per leader node, as many
 // sessions per follower node (the peer endpoint's), one that purges, one that proposes ISR changes,
-// one for the clock, one for what can wait for the disk, one for retention, one that asks leaders for the ages of
+// one for the clock, one for what can wait for the disk, one for retention, one that finishes deletions,
+// one that asks leaders for the ages of
 // records, and one that compacts. A produce runs on its
 // connection's goroutine up to the append, and is answered from whichever goroutine
 // moved the high watermark.
@@ -23,6 +24,7 @@
 //     controller has decided what its place in the ISR is worth.
 //   - No replica of a tiered partition deletes a record at or above the end of the committed head, and none leads
 //     with a log that does not go on there.
+//   - A leader deletes records only when no other replica can come to lead with them.
 //   - A fault of one log takes one replica offline. A full disk takes none.
 //   - Lock order: Plane.mu, local.mu, then session.mu, gathering.mu, or lanes.mu and fetcher.mu; callbacks of
 //     others run without any of them.
@@ -42,6 +44,7 @@
 //	cadence.go        when a round begins
 //	share.go          syncs that wait for the rest of a round
 //	standing.go       who may act as a leader, also while no controller answers
+//	confirm.go        when a leader may say what the newest state is
 //	gone.go           fenced nodes that are dead, of which clients are not told meanwhile
 //	early.go          produces that came before the news that this node leads
 //	news.go           reads that came before the news of a new partition or leader epoch
@@ -57,7 +60,8 @@
 //	isr.go            ISR proposals
 //	copies.go         copies that cannot lead: what the controller is told of them
 //	restored.go       a data directory that is an older copy
-//	delete.go         DeleteRecords
+//	delete.go         DeleteRecords and DeleteBefore
+//	deletion.go       moving the log start so that it never goes back
 //	growth.go         how fast the disk fills
 //	housekeeping.go   what time brings: timeouts, syncs that are due, disk space
 //	purge.go          removing what was given up

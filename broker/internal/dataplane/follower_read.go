@@ -69,6 +69,14 @@ func (l *local) readableCopy(epoch model.LeaderEpoch, rack string) error {
 		l.assigned == nil || !model.HasNode(l.assigned.ISR, self) {
 		return errNotLeading(l.id)
 	}
+	// Outside the ISR it may have missed a deletion. Only the newest image under a lease says that it is inside.
+	if !l.plane.control.LeaseValid() {
+		return errOutOfDate(l.id)
+	}
+	state := l.plane.control.Image().Partition(l.id)
+	if state == nil || !model.HasNode(state.ISR, self) || state.LogStart > l.log.LogStart() {
+		return errNotLeading(l.id)
+	}
 	return l.sameEpoch(epoch)
 }
 

@@ -69,9 +69,7 @@ func TestFollowerRefusesReadersItCannotServe(t *testing.T) {
 	wantRefusal(t, near.fetchFrom(t, id, "rack-2", 0, 0, epoch-1).Err, refusal.FencedLeaderEpoch)
 	near.lease.Store(false)
 	wantRefusal(t, near.fetchFrom(t, id, "rack-2", 1, 0, epoch).Err, refusal.LeaseExpired)
-	if got := near.fetchFrom(t, id, "rack-2", 0, 0, epoch); got.Err != nil || len(got.Records) == 0 {
-		t.Errorf("what is committed stays so, whoever is heard: got %+v", got)
-	}
+	wantRefusal(t, near.fetchFrom(t, id, "rack-2", 0, 0, epoch).Err, refusal.LeaseExpired) // it may be deleted
 	near.lease.Store(true)
 
 	for _, rack := range []string{"", "rack-1"} {

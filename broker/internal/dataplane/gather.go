@@ -16,6 +16,7 @@ type gathering struct {
 	locals  []*local
 	roundAt time.Time // when it begins at the latest; zero: nothing waits for it
 	sharing sharing
+	delayed int64 // rounds that were put off
 
 	timer   *time.Timer // for the earlier of roundAt and sharing.until
 	timerAt time.Time   // zero: it is not set
@@ -103,6 +104,9 @@ func (p *Plane) beginRoundSoon(l load, isPipelined bool) {
 	now := time.Now()
 	wait := g.cadence.wait(now, l, isPipelined)
 	if wait > 0 && len(g.locals) > 0 {
+		if g.roundAt.IsZero() {
+			g.delayed++
+		}
 		g.roundAt = earlier(g.roundAt, now.Add(wait))
 		g.setTimer(now)
 	}

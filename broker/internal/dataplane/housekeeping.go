@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/internal/sleep"
@@ -16,6 +15,7 @@ import (
 func (p *Plane) clockLoop() {
 	stalled := stalls{lockedSince: map[*local]time.Time{}}
 	for now := range sleep.Every(p.ctx, tickInterval) {
+		p.confirmations.tick()
 		p.expireWaiters(now)
 		p.expireEarly(now)
 		p.flushIntervals(now)
@@ -163,28 +163,4 @@ func (p *Plane) noticeFaults() {
 			l.fault("sync", err)
 		}
 	}
-}
-
-// DeleteBefore moves the log start of a partition that this node leads in an epoch up
-// to an offset, at most to the high watermark. Followers take it over.
-func (p *Plane) DeleteBefore(id model.Partition, epoch model.LeaderEpoch, to model.Offset) error {
-	l := p.local(id)
-	if l == nil {
-		return errNotLeading(id)
-	}
-	l.own()
-	err := l.serving(epoch)
-	if err == nil && l.settings.Load().tiering != nil {
-		to = min(to, l.replica.HighWatermark())
-		l.mu.Unlock()
-		return l.deleteTiered(p.ctx, epoch, to)
-	}
-	if err == nil {
-		err = l.replica.DeleteTo(to)
-		for _, f := range l.follows {
-			f.session.mark(f, false)
-		}
-	}
-	l.mu.Unlock()
-	return l.appendError(err)
 }

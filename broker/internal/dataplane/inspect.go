@@ -51,3 +51,10 @@ func (p *Plane) LogOf(id model.Partition) *segment.Log {
 	}
 	return l.log
 }
+
+// DelayedRounds counts the rounds of replication that this node has put off because it was busy.
+func (p *Plane) DelayedRounds() int64 {
+	p.gathering.mu.Lock()
+	defer p.gathering.mu.Unlock()
+	return p.gathering.delayed
+}

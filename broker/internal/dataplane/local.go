@@ -61,6 +61,8 @@ type local struct {
 
 	appended int64 // bytes that producers have added while this node led
 
+	deletion deletion
+
 	readAt time.Time // when a consumer last read from it as a follower
 
 	refused bool // records of its leader, since the disk is full
@@ -247,6 +249,9 @@ func (l *local) advanced(finished []waiter) []waiter {
 			break
 		}
 		committed, err := l.replica.Committed(w.last, w.epoch)
+		if plantAckGathered && l.isGathered && l.replica.HighWatermark() >= l.released() {
+			committed = true
+		}
 		if !committed && err == nil {
 			break
 		}
@@ -322,7 +327,7 @@ func (l *local) onFlushed(durable model.Offset, err error) {
 // only what is committed, so they then wait for that. Under mu.
 func (l *local) synced(durable model.Offset, finished []waiter) []waiter {
 	w, ok := l.durables.front()
-	lease := !ok || l.plane.control.LeaseValid()
+	lease := !ok || l.plane.control.LeaseValid() && l.leadsByNewest()
 	for ; ok && w.last < durable; w, ok = l.durables.front() {
 		l.durables.pop()
 		if !lease {

@@ -167,26 +167,29 @@ type Plane struct {
 	imageKick chan struct{}
 	again     again // replicas that reconcile has to look at although no image is new
 
-	isr       isrQueue
-	early     early
-	gathering gathering
-	tails     segment.Tails
-	resting   atomic.Int32  // polls over many partitions, between two looks
-	unpacking chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
-	news      sleep.Signal  // fires when another image was carried out
-	throttle  throttle
-	pace      movePace
-	quotas    atomic.Pointer[replicaQuotas]
-	disk      diskState
-	producers producerIDs
-	gone      atomic.Value                     // []model.NodeID; see gone.go
-	marks     map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
-	trash     trash
-	gradual   *vfs.Gradual
-	tier      tiering
-	holds     memoryHolds
-	ready     atomic.Bool // the first image was carried out
-	restored  atomic.Bool // the data directory is an older copy
+	isr           isrQueue
+	deletions     isrQueue     // leaders whose deletion may go on
+	deleted       sleep.Signal // fires when one has ended
+	confirmations confirmations
+	early         early
+	gathering     gathering
+	tails         segment.Tails
+	resting       atomic.Int32  // polls over many partitions, between two looks
+	unpacking     chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
+	news          sleep.Signal  // fires when another image was carried out
+	throttle      throttle
+	pace          movePace
+	quotas        atomic.Pointer[replicaQuotas]
+	disk          diskState
+	producers     producerIDs
+	gone          atomic.Value                     // []model.NodeID; see gone.go
+	marks         map[model.Partition]model.Offset // high watermarks of the checkpoint; reconcile's after Open
+	trash         trash
+	gradual       *vfs.Gradual
+	tier          tiering
+	holds         memoryHolds
+	ready         atomic.Bool // the first image was carried out
+	restored      atomic.Bool // the data directory is an older copy
 	// redirected counts the answers that sent a client to another node.
 	redirected atomic.Int64
 }
@@ -204,7 +207,7 @@ func Open(cfg Config) (*Plane, error) {
 	}
 	p.image.Store(metadata.Empty())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.isr.kick = make(chan struct{}, 1)
+	p.isr.kick, p.deletions.kick = make(chan struct{}, 1), make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
 	p.freeGradually()
@@ -236,6 +239,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	peers.Handle(methodHold, peer.MembersOnly, p.answerHold)
 	p.start(p.compactLoop)
 	p.start(p.retentionLoop)
+	p.start(p.deletionLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
 	p.start(p.agesLoop)
 	peers.Handle(methodStore, peer.MembersOnly, p.answerStore)

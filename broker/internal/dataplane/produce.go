@@ -228,7 +228,7 @@ func (l *local) enqueue(w waiter, lease bool) (answered bool) {
 	switch acks := w.call.request.Acks; {
 	case acks == dataapi.AcksNone:
 		return true
-	case acks == dataapi.AcksLeader && lease:
+	case acks == dataapi.AcksLeader && lease && l.leadsByNewest():
 		if !l.settings.Load().flushSync || l.log.Durable() > w.last {
 			return true
 		}

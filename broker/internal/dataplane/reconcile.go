@@ -283,7 +283,14 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 		p.unfollow(l)
 		return
 	}
-	change, err := l.replica.Assign(l.awaitStore(im, state, self), epochs, now)
+	var change replica.Change
+	var err error
+	if state.Leader == self {
+		err = l.replica.TakeStart(state.LogStart)
+	}
+	if err == nil {
+		change, err = l.replica.Assign(l.awaitStore(im, state, self), epochs, now)
+	}
 	if err != nil {
 		l.mu.Unlock()
 		l.fault("append", err)
@@ -300,6 +307,12 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 		finished = l.advanced(nil) // waiters of epochs that another node led in between fail
 	}
 	leading := change.After == replica.RoleLeader
+	if leading && state.LogStart > l.replica.LogStart() {
+		l.beginDeletion(state.LogStart, false) // Its own note may have arrived after it had given up.
+	}
+	if _, isDeleting := l.replica.Deletion(); isDeleting {
+		p.deletions.add(l)
+	}
 	if l.leads.Swap(leading) && !leading {
 		l.steppedDown.Store(now.UnixNano())
 	}

@@ -35,20 +35,17 @@ func (l *local) retain() {
 		l.mu.Unlock()
 		return
 	}
-	var err error
 	rollErr := l.rollExpired(keep.retention, keep.retentionBytes)
-	deleted := int64(0)
-	if to := l.closedBeyond(keep.retention, keep.retentionBytes); to > l.log.LogStart() {
-		before := l.log.Bytes()
-		err = l.replica.DeleteTo(to)
-		deleted = before - l.log.Bytes()
-		for _, f := range l.follows {
-			f.session.mark(f, false)
-		}
+	to := l.closedBeyond(keep.retention, keep.retentionBytes)
+	isDue := to > l.log.LogStart()
+	if isDue {
+		l.beginDeletion(to, true)
 	}
 	l.mu.Unlock()
-	_, _ = l.appendError(rollErr), l.appendError(err)
-	l.plane.metrics.RetentionBytes.Add(float64(max(deleted, 0)))
+	_ = l.appendError(rollErr)
+	if isDue {
+		l.pursueDeletion()
+	}
 }
 
 // rollExpired closes the active segment if a retention would drop it. A negative bound is none. Under own.

@@ -31,6 +31,9 @@ type session struct {
 
 	began time.Time
 	asked atomic.Int64 // when the latest request came, in nanoseconds since began
+	// answered is when the latest response was complete, and confirmed the same of the latest one that a request has
+	// followed. Both are in nanoseconds since began, plus one so that 0 is never.
+	answered, confirmed atomic.Int64
 
 	wake   chan struct{}
 	refill *time.Timer // wakes a request that a throttle has held back
@@ -49,6 +52,8 @@ type follow struct {
 	queued  bool
 	// readUntil is how long consumers may read from the follower, in Unix nanoseconds; 0: none do.
 	readUntil atomic.Int64
+	// isAwaited asks for a response although there is no news: a read waits for the request after it.
+	isAwaited atomic.Bool
 	// ahead: the follower knows newer metadata than this node. It is answered when
 	// the image is here. Guarded by local.mu.
 	ahead bool
@@ -112,6 +117,10 @@ func (s *session) Begin(request *peer.FetchRequest, response *peer.FetchResponse
 		s.follow(&request.Changed[i], response)
 	}
 	s.left = budget{bytes: request.MaxBytes, move: moveBytesPerFetch}
+	s.confirmed.Store(s.answered.Load()) // last, when the partitions that it has left are gone from the session
+	if c := &s.plane.confirmations; c.waiting.Load() > 0 {
+		c.asked.Fire()
+	}
 	return nil
 }
 
@@ -121,6 +130,7 @@ func (s *session) Collect(response *peer.FetchResponse, isLast bool) error {
 		s.collect(&s.left, response)
 		if isLast || len(response.Partitions) > 0 {
 			s.addCalm(response)
+			s.answered.Store(int64(time.Since(s.began)) + 1)
 			return nil
 		}
 	}
@@ -183,6 +193,9 @@ func (s *session) follow(position *peer.FetchPosition, response *peer.FetchRespo
 		l.follows = append(l.follows, f)
 	}
 	f.position = *position
+	if position.LogStart < f.sentStart && l.head() == nil {
+		f.sentStart = position.LogStart // It could not delete, and is told again.
+	}
 	s.mark(f, false)
 }
 
@@ -244,10 +257,16 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 			return // it starts anew: what it needs for that may be megabytes
 		}
 	}
+	deleting, isDeleting := l.replica.Deletion()
+	keepsOwnStart, hadDeleted := l.head() != nil, l.replica.HasDeleted(s.from.Node, deleting)
 	data, err := l.replica.LeaderFetch(replica.FetchFrom{
 		Node: s.from.Node, NodeEpoch: s.from.Epoch, LeaderEpoch: f.position.LeaderEpoch,
 		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch, SkipTo: l.skipTo(f),
+		LogStart: f.position.LogStart, KeepsOwnStart: keepsOwnStart,
 	}, time.Now())
+	if isDeleting && !hadDeleted && l.replica.HasDeleted(s.from.Node, deleting) {
+		s.plane.deletions.add(l)
+	}
 	if data.HighWatermarkChanged {
 		finished = l.advanced(finished)
 	}
@@ -282,7 +301,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		s.plane.isr.add(l)
 	}
 	s.plane.spend(left, len(data.Batches), inSync, &f.fresh)
-	f.note(data, response)
+	f.note(data, !keepsOwnStart && data.LogStart > max(f.sentStart, f.position.LogStart), response)
 }
 
 // read reads batches for a follower without the replica's lock. What was read
@@ -305,9 +324,10 @@ func (s *session) read(f *follow, log *segment.Log, want int, end model.Offset) 
 }
 
 // note puts the answer of one partition into the response, or aside when it is
-// only a moved high watermark.
-func (f *follow) note(data replica.FetchData, response *peer.FetchResponse) {
+// only a moved high watermark. hasToDelete says that the follower has not been told of a deletion.
+func (f *follow) note(data replica.FetchData, hasToDelete bool, response *peer.FetchResponse) {
 	s := f.session
+	isAwaited := f.isAwaited.Swap(false)
 	switch {
 	case len(data.Batches) > 0, data.Diverging, data.LogStart > f.position.Offset:
 		response.Partitions = append(response.Partitions, peer.FetchResult{
@@ -316,7 +336,7 @@ func (f *follow) note(data replica.FetchData, response *peer.FetchResponse) {
 			Origin: data.Origin,
 		})
 		f.sentHigh, f.sentStart, f.calm = data.HighWatermark, data.LogStart, false
-	case data.HighWatermark != f.sentHigh && f.hasReaders():
+	case isAwaited, hasToDelete, data.HighWatermark != f.sentHigh && f.hasReaders():
 		response.Partitions = append(response.Partitions, peer.FetchResult{
 			Partition: f.local.id, LeaderEpoch: data.LeaderEpoch, HighWatermark: data.HighWatermark, LogStart: data.LogStart,
 		})
@@ -349,7 +369,7 @@ func (s *session) addCalm(response *peer.FetchResponse) {
 			l.mu.Unlock()
 			continue
 		}
-		f.sentHigh, f.sentStart = l.replica.HighWatermark(), l.replica.LogStart()
+		f.sentHigh, f.sentStart = l.replica.HighWatermark(), l.replica.StartFor(f.position.Offset)
 		l.mu.Unlock()
 		response.Partitions = append(response.Partitions, peer.FetchResult{
 			Partition: l.id, LeaderEpoch: f.position.LeaderEpoch, HighWatermark: f.sentHigh, LogStart: f.sentStart,

@@ -15,7 +15,8 @@ import (
 // What is acknowledged does not rest on either word. A record is committed when the whole ISR has it;
 // a node that was elected meanwhile has stopped asking, so its predecessor commits nothing more. The
 // two words only decide whether clients are served or sent to look for another leader. The exception
-// is acks=1, which rests on the leader alone: without the lease it waits for the commit instead.
+// is acks=1, which rests on the leader alone: without the lease it waits for the commit instead. Reads of the newest
+// state need more than that followers have asked lately: see confirm.go.
 
 // followedFor is how old the latest request of a follower may be. A leader holds a request without
 // news for Config.FetchWait, so a live follower asks at least that often.
@@ -58,16 +59,7 @@ func (l *local) followedBy(id model.NodeID, now time.Time, silenceMax time.Durat
 
 // mayAct reports whether this node may act as the leader of a partition that it leads by its metadata.
 func (p *Plane) mayAct(l *local) bool {
-	if p.control.LeaseValid() {
-		return true
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.followed(time.Now())
-}
-
-// Leads reports whether this node leads a partition and may act as its leader now.
-func (p *Plane) Leads(id model.Partition) bool {
-	l := p.local(id)
-	return l != nil && l.leads.Load() && p.mayAct(l)
+	return l.leadsByNewest() && (p.control.LeaseValid() || l.followed(time.Now()))
 }

@@ -33,7 +33,8 @@
 //
 // Tiered storage: tier.go (the remote store), tier_head.go (what it has of each partition), tier_config.go (settings).
 //
-// Partitions: partition.go, isr.go, elect.go (who may lead), copies.go (what nodes report of their replicas),
+// Partitions: partition.go, isr.go, log_start.go (deletions that a replica has missed),
+// elect.go (who may lead), copies.go (what nodes report of their replicas),
 // operation.go, move.go, reassign.go, throttle.go (how fast moves may copy), balancing.go (when nodes are evened out).
 //
 // A further command goes into a file named for its family, which needs no entry here:

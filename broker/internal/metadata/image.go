@@ -220,6 +220,10 @@ type Partition struct {
 	// Retiring are nodes that left the replica set by a SWITCH and have not yet
 	// confirmed that they gave up their copy.
 	Retiring []model.NodeID `json:"retiring,omitempty"`
+
+	// LogStart is an offset before which all records are deleted, although some replica may still have them. It is
+	// noted only for deletions that a replica has missed, so the log may begin later. Level 4.
+	LogStart model.Offset `json:"log_start,omitempty"`
 }
 
 // OperationKind names what an operation does.

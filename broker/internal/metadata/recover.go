@@ -105,7 +105,8 @@ func (im *Image) beginAgain(p *Partition) *Partition {
 		return cmp.Or(cmp.Compare(unready(a), unready(b)), cmp.Compare(im.NodeLoad(a.ID).Replicas, im.NodeLoad(b.ID).Replicas), cmp.Compare(a.ID, b.ID))
 	})
 	np := &Partition{
-		ID: p.ID, Replicas: []model.NodeID{home.ID}, ISR: []model.NodeID{home.ID},
+		LogStart: p.LogStart,
+		ID:       p.ID, Replicas: []model.NodeID{home.ID}, ISR: []model.NodeID{home.ID},
 		LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1,
 	}
 	if !home.Fenced {

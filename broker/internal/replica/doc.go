@@ -26,6 +26,7 @@
 //	replica.go       Replica: configuration, assignment, roles
 //	leader.go        the leader's side: produce, followers' fetches, ISR, readers
 //	follower.go      the follower's side: what to ask, what to do with the answer
+//	deletion.go      moving the log start, on the followers first
 //	restore.go       records of a backup, at the offsets that they had
 //	tiered.go        a log whose older records are in the remote store
 //	transactions.go  the last stable offset, and markers that end transactions

@@ -18,7 +18,7 @@ func (r *Replica) FetchPosition() (FetchFrom, bool) {
 	}
 	return FetchFrom{
 		Node: r.cfg.Self, LeaderEpoch: r.partition.LeaderEpoch,
-		Offset: r.log.LogEnd(), LastFetchedEpoch: r.log.LastEpoch(),
+		Offset: r.log.LogEnd(), LastFetchedEpoch: r.log.LastEpoch(), LogStart: r.log.LogStart(),
 	}, true
 }
 

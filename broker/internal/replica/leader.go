@@ -121,6 +121,9 @@ type FetchFrom struct {
 	Offset           model.Offset
 	LastFetchedEpoch model.LeaderEpoch // of its last record; NoEpoch when it has none
 	MaxBytes         int
+	// LogStart is that of the follower. With KeepsOwnStart it does not take the leader's over.
+	LogStart      model.Offset
+	KeepsOwnStart bool
 	// SkipTo has a follower below it start anew there, since the records before are in the remote store. 0: none.
 	SkipTo model.Offset
 }
@@ -174,6 +177,8 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 		d.Producers, d.Origin.Age = r.log.ProducersBefore(d.LogStart), r.log.ProducersIdle(d.LogStart)
 	case replication.Prefix:
 		d.HighWatermarkChanged = r.leader.Fetched(f.Node, f.NodeEpoch, f.Offset, now)
+		r.leader.Starts(f.Node, f.LogStart, f.KeepsOwnStart)
+		d.LogStart = r.StartFor(f.Offset)
 		if f.Offset < r.log.LogEnd() && f.MaxBytes > 0 {
 			var err error
 			if d.Batches, err = r.log.Read(f.Offset, f.MaxBytes, r.log.LogEnd(), true); err != nil {
@@ -219,6 +224,7 @@ func (r *Replica) ISRProposal(now time.Time) (metadata.ISRChange, bool) {
 	if r.leader == nil {
 		return metadata.ISRChange{}, false
 	}
+	r.leader.RequireStart(max(r.log.LogStart(), r.deleting))
 	p, ok := r.leader.Propose(now)
 	if !ok {
 		return metadata.ISRChange{}, false
@@ -228,6 +234,11 @@ func (r *Replica) ISRProposal(now time.Time) (metadata.ISRChange, bool) {
 		change.ISR = append(change.ISR, metadata.ISRMember{Node: m.Node, Epoch: m.Epoch})
 	}
 	return change, true
+}
+
+// MayBeInSync reports whether the controller may have a follower of this leader in the ISR.
+func (r *Replica) MayBeInSync(node model.NodeID) bool {
+	return r.leader != nil && r.leader.MayBeInSync(node)
 }
 
 // ISRProposalDone takes the outcome of a proposal: the partition as the

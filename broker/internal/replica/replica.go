@@ -72,6 +72,7 @@ type Replica struct {
 	// leadingSince is the first epoch of an unbroken run of epochs that this node
 	// led: what it appended in any of them is still where it was.
 	leadingSince model.LeaderEpoch
+	deleting     model.Offset // the log start that followers are told while it is beyond the leader's own
 }
 
 // New makes a replica over an open log. It has no role until Assign.
@@ -258,7 +259,7 @@ func (r *Replica) assignment(epochs map[model.NodeID]model.NodeEpoch) replicatio
 func (r *Replica) resign() {
 	if r.leader != nil {
 		r.watermark = r.leader.HighWatermark()
-		r.leader = nil
+		r.leader, r.deleting = nil, 0
 	}
 }
 

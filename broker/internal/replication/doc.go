@@ -6,7 +6,7 @@
 //     and eligible followers that keep up. It never goes back, and it stands
 //     still while the ISR is below min ISR.
 //   - A follower may join the ISR when its log end has reached the high watermark
-//     and the start of the leader's epoch, and it is known by the node epoch
+//     and the start of the leader's epoch, it has deleted what the leader has, and it is known by the node epoch
 //     under which it fetches (KIP-903). At most one proposal is in flight.
 //   - A log is a prefix of its leader's log when the epoch of its last record
 //     ends there no earlier than here (KIP-101, KIP-279, KIP-320).
@@ -22,6 +22,7 @@
 //
 //	leader.go      Leader: progress of followers, high watermark
 //	isr.go         Leader: proposals to shrink and expand the ISR
+//	start.go       Leader: where the logs of followers begin
 //	nearest.go     which follower a consumer should read from
 //	truncation.go  where a follower's log leaves its leader's, and what it drops
 //

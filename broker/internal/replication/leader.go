@@ -46,6 +46,7 @@ type Leader struct {
 	logEnd    model.Offset
 	counted   model.Offset // own log end as it counts for the high watermark
 	watermark model.Offset
+	start     model.Offset // that a follower must have to join the ISR
 	followers map[model.NodeID]*follower
 
 	proposed  *Proposal // in flight
@@ -56,11 +57,13 @@ type Leader struct {
 // follower is the progress of one other replica. Zero node epoch: it has not
 // asked under this leader epoch.
 type follower struct {
-	epoch      model.NodeEpoch
-	end        model.Offset
-	caughtUpAt time.Time // when it last had all that the leader had
-	askedAt    time.Time
-	askedEnd   model.Offset // the leader's log end at askedAt
+	epoch         model.NodeEpoch
+	end           model.Offset
+	caughtUpAt    time.Time // when it last had all that the leader had
+	askedAt       time.Time
+	askedEnd      model.Offset // the leader's log end at askedAt
+	start         model.Offset
+	keepsOwnStart bool
 }
 
 // NewLeader begins a leader epoch on a log that ends at logEnd, of which counted
@@ -202,10 +205,12 @@ func (l *Leader) advance(now time.Time) bool {
 // counts reports whether a follower is in the maximal ISR: it is a member, it
 // may have become one by a proposal, or it would be proposed any moment.
 func (l *Leader) counts(id model.NodeID, f *follower, now time.Time) bool {
-	return model.HasNode(l.assigned.ISR, id) ||
-		l.proposed != nil && l.proposed.has(id) ||
-		model.HasNode(l.uncertain, id) ||
-		l.eligible(id, f) && l.keepsUp(f, now)
+	return l.MayBeInSync(id) || l.eligible(id, f) && l.keepsUp(f, now)
+}
+
+// MayBeInSync reports whether the controller may have a replica in the ISR.
+func (l *Leader) MayBeInSync(id model.NodeID) bool {
+	return model.HasNode(l.assigned.ISR, id) || l.proposed != nil && l.proposed.has(id) || model.HasNode(l.uncertain, id)
 }
 
 // UnderMinISR reports whether nothing can be committed now.

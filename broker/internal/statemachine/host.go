@@ -378,6 +378,9 @@ func (h *Host[M]) find(key string) (*Partition[M], error) {
 	self, _ := h.cfg.Control.Self()
 	switch {
 	case err == nil && h.cfg.Log.Leads(t.Partitions[index].ID):
+		if now := h.cfg.Control.Image().Partition(p.id); now == nil || now.LeaderEpoch > p.epoch+1 {
+			return nil, ErrLoading // Another node may have led since this machine was loaded.
+		}
 		if !p.hasBegun.Load() && time.Since(p.began) < startBound {
 			return nil, ErrLoading
 		}

@@ -1,0 +1,53 @@
+package dataplane
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// The followers' last requests are recent and still parked at the old leader, so nothing there shows that they have
+// left.
+func TestReplacedLeaderAnswersNothingFromThePast(t *testing.T) {
+	for name, doubt := range map[string]func(*testNode){
+		"without a lease": func(m *testNode) { m.lease.Store(false) },
+		"leaving":         func(m *testNode) { m.plane.Leaving() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 3, func(cfg *Config) { cfg.FetchWait, cfg.LagMax = 20*time.Second, time.Minute })
+			id, old := c.topic("orders", nil, 1, 2, 3), c.nodes[0]
+			c.send(id, "a", "b")
+			doubt(old)
+			if got := old.offset(t, id, dataapi.TimestampLatest); got.Offset != 2 || !old.plane.Leads(id) {
+				t.Fatalf("its followers confirm it, and it answers %+v", got)
+			}
+			old.frozen.Store(c.image())
+			c.must(&metadata.FenceNode{ID: 1, Epoch: old.epoch, Reason: "no heartbeat"})
+			eventually(t, "node 2 leads", func() bool { return c.nodes[1].plane.Leads(id) })
+			c.send(id, "c")
+			for _, timestamp := range []int64{dataapi.TimestampLatest, dataapi.TimestampEarliest} {
+				wantRefusal(t, old.offset(t, id, timestamp).Err, refusal.LeaseExpired)
+			}
+			wantRefusal(t, old.deleteRecords(t.Context(), id, dataapi.BeforeHighWatermark).Err, refusal.LeaseExpired)
+			if old.plane.Leads(id) {
+				t.Error("its coordinators would answer")
+			}
+		})
+	}
+}
+
+func TestLeaderThatHasJustWokenServesNoRecordsUnconfirmed(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, old := c.topic("orders", nil, 1, 2), c.nodes[0]
+	c.send(id, "a")
+	old.frozen.Store(c.image())
+	old.lease.Store(false)
+	c.stop(c.nodes[1])
+	now := time.Now()
+	old.plane.confirmations.wokeAt.Store(&now)
+	wantRefusal(t, old.fetchFrom(t, id, "", 0, 0, model.NoEpoch).Err, refusal.LeaseExpired)
+}

@@ -1,0 +1,233 @@
+package dataplane
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// The log start that clients see is the leader's own, and it must not go back whichever replica leads later. So the
+// leader deletes last, when one of these holds (decision 37):
+//
+//   - Every other replica has deleted.
+//   - The metadata has the new start. A replica takes it from there before it leads.
+//   - The metadata cannot be written, and every replica that can be elected has deleted. The others do so before they
+//     join the ISR.
+
+// deletionRetry is the time between two looks at deletions that wait.
+const deletionRetry = 250 * time.Millisecond
+
+// deletion is what a leader knows of its pending deletion, beside replica.Deletion. Guarded by local.mu.
+type deletion struct {
+	since       time.Time
+	isRetention bool
+	err         error // why the latest one was given up
+}
+
+// beginDeletion has the records before an offset deleted on all replicas. Under own, on the leader.
+func (l *local) beginDeletion(before model.Offset, isRetention bool) {
+	if _, isPending := l.replica.Deletion(); !isPending {
+		l.deletion = deletion{since: time.Now(), isRetention: isRetention}
+	}
+	l.replica.BeginDeletion(before)
+	for _, f := range l.follows {
+		f.session.mark(f, true)
+	}
+}
+
+// laggards are the followers that have not deleted the records before an offset, by what they may become.
+type laggards struct {
+	inSync   bool         // one is in the ISR, or has been proposed for it
+	eligible model.NodeID // one that can be elected from outside the ISR; NoNode: there is none
+	any      bool
+}
+
+// laggards is called under mu, on the leader.
+func (l *local) laggards(before model.Offset) (out laggards) {
+	for _, id := range l.assigned.Replicas {
+		if id == l.assigned.Leader || l.replica.HasDeleted(id, before) {
+			continue
+		}
+		out.any = true
+		if l.replica.MayBeInSync(id) {
+			out.inSync = true
+		} else if l.assigned.Member(id) {
+			out.eligible = id
+		}
+	}
+	return out
+}
+
+// canNoteStarts reports whether log starts can be written to the metadata now.
+func (p *Plane) canNoteStarts() bool {
+	return p.control.Image().Level >= metadata.Level4 && p.control.LeaseValid()
+}
+
+// advanceDeletion finishes a pending deletion if that is safe, and reports whether it still waits. note is set if the
+// metadata should get the start, which mayNote allows.
+func (l *local) advanceDeletion(mayNote bool) (waits bool, note *metadata.LogStart) {
+	p := l.plane
+	l.own()
+	if l.serving(model.NoEpoch) != nil {
+		l.mu.Unlock()
+		return false, nil
+	}
+	if l.settings.Load().tiering != nil {
+		l.replica.AbandonDeletion() // Followers do not take the start of a tiered partition over.
+	}
+	before, isPending := l.replica.Deletion()
+	if !isPending {
+		l.mu.Unlock()
+		return false, nil
+	}
+	lag, state := l.laggards(before), p.control.Image().Partition(l.id)
+	// Followers in the ISR are waited for also when the metadata has the start, since consumers may read from them.
+	isPatient := lag.inSync && time.Since(l.deletion.since) < p.cfg.LagMax
+	switch {
+	case isPatient:
+		waits = true
+	case !lag.any || state != nil && state.LogStart >= before:
+	case mayNote:
+		waits, note = true, &metadata.LogStart{Partition: l.id, LeaderEpoch: l.replica.LeaderEpoch(), Offset: before}
+	default:
+		waits = lag.inSync || lag.eligible != model.NoNode
+	}
+	if waits {
+		l.mu.Unlock()
+		return true, note
+	}
+	l.finishDeletion(before)
+	return false, nil
+}
+
+// finishDeletion deletes the leader's own records. It is called under own, and lets go of the lock.
+func (l *local) finishDeletion(before model.Offset) {
+	log := l.log
+	size := log.Bytes()
+	err := l.replica.DeleteTo(before)
+	if l.deletion.isRetention {
+		l.plane.metrics.RetentionBytes.Add(float64(max(size-log.Bytes(), 0)))
+	}
+	for _, f := range l.follows {
+		f.session.mark(f, false)
+	}
+	l.mu.Unlock()
+	if err = l.appendError(err); err != nil {
+		l.mu.Lock()
+		l.deletion.err = err
+		l.replica.AbandonDeletion()
+		l.mu.Unlock()
+	}
+	l.plane.deleted.Fire()
+}
+
+// pursueDeletion follows beginDeletion, without the lock. A partition without followers is done when it returns.
+func (l *local) pursueDeletion() {
+	if waits, _ := l.advanceDeletion(l.plane.canNoteStarts()); waits {
+		l.plane.deletions.add(l)
+	}
+}
+
+// deletionLoop finishes deletions that wait for followers or for the metadata.
+func (p *Plane) deletionLoop() {
+	waiting := map[*local]struct{}{}
+	var retry <-chan time.Time
+	for {
+		var due []*local
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-p.deletions.kick:
+			due = p.deletions.take()
+		case <-retry:
+			retry, due = nil, slices.SortedFunc(maps.Keys(waiting), func(a, b *local) int { return a.id.Compare(b.id) })
+			clear(waiting)
+		}
+		for some := range slices.Chunk(due, metadata.PropagateMax) {
+			for _, l := range p.advanceDeletions(some) {
+				waiting[l] = struct{}{}
+			}
+		}
+		if retry == nil && len(waiting) > 0 {
+			retry = time.After(deletionRetry)
+		}
+	}
+}
+
+// advanceDeletions notes the starts that need it in one command, and returns the replicas that still wait.
+func (p *Plane) advanceDeletions(locals []*local) (waiting []*local) {
+	var command metadata.RaiseLogStarts
+	var noted []*local
+	for _, l := range locals {
+		if waits, note := l.advanceDeletion(p.canNoteStarts()); note != nil {
+			command.Starts, noted = append(command.Starts, *note), append(noted, l)
+		} else if waits {
+			waiting = append(waiting, l)
+		}
+	}
+	if len(noted) == 0 {
+		return waiting
+	}
+	command.Leader, _ = p.control.Self()
+	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
+	_, err := p.control.Propose(ctx, &command)
+	cancel()
+	for _, l := range noted {
+		// A controller that cannot write must not keep a full disk from being freed.
+		if waits, _ := l.advanceDeletion(err == nil); waits {
+			waiting = append(waiting, l)
+		}
+	}
+	return waiting
+}
+
+// awaitDeletion waits until this leader has deleted the records before an offset, and returns its log start.
+func (l *local) awaitDeletion(ctx context.Context, before model.Offset) (model.Offset, error) {
+	for {
+		next := l.plane.deleted.C()
+		if start, err := l.deletionOutcome(before); err != nil || start >= before {
+			return start, err
+		}
+		select {
+		case <-next:
+		case <-time.After(tickInterval): // It may have stopped leading.
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-l.plane.ctx.Done():
+			return 0, errNotLeading(l.id)
+		}
+	}
+}
+
+// deletionOutcome returns the log start, or why the deletion before an offset is not worth waiting for.
+func (l *local) deletionOutcome(before model.Offset) (model.Offset, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.serving(model.NoEpoch); err != nil {
+		return 0, err
+	}
+	start := l.replica.LogStart()
+	if start >= before {
+		return start, nil
+	}
+	if pending, _ := l.replica.Deletion(); pending < before {
+		if l.deletion.err != nil {
+			return 0, l.deletion.err
+		}
+		return 0, errNotLeading(l.id)
+	}
+	if away := l.laggards(before).eligible; away != model.NoNode && !l.plane.canNoteStarts() &&
+		time.Since(l.deletion.since) > l.plane.cfg.LagMax {
+		return 0, refusal.New(refusal.NotEnoughReplicas, l.id.String(),
+			fmt.Sprintf("the records before offset %d are not deleted yet: broker %d still has them, and may be elected",
+				before, away),
+			fmt.Sprintf("start broker %d, and the deletion goes on by itself", away))
+	}
+	return start, nil
+}

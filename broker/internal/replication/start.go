@@ -1,0 +1,21 @@
+package replication
+
+import "github.com/ister-mq/ister/broker/internal/model"
+
+// Starts notes where the log of a follower begins, after Fetched. A follower that keeps its own start has its older
+// records in the remote store, so its local start says nothing of what is deleted.
+func (l *Leader) Starts(node model.NodeID, start model.Offset, keepsOwn bool) {
+	if f := l.followers[node]; f != nil {
+		f.start, f.keepsOwnStart = start, keepsOwn
+	}
+}
+
+// RequireStart keeps followers out of the ISR until their logs begin at an offset or later. Otherwise one could be
+// elected with records that are deleted.
+func (l *Leader) RequireStart(start model.Offset) { l.start = start }
+
+// HasStart reports whether a follower has said, in this leader epoch, that its log begins at an offset or later.
+func (l *Leader) HasStart(node model.NodeID, start model.Offset) bool {
+	f := l.followers[node]
+	return f != nil && f.start >= start
+}

@@ -1166,11 +1166,13 @@ func (x *DemoteNodeRequest) GetDryRun() bool {
 }
 
 type DemoteNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Already       bool                   `protobuf:"varint,2,opt,name=already,proto3" json:"already,omitempty"`
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	Voters        []int32                `protobuf:"varint,4,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NodeId  int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Already bool                   `protobuf:"varint,2,opt,name=already,proto3" json:"already,omitempty"`
+	DryRun  bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Voters  []int32                `protobuf:"varint,4,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	// warnings say what the quorum no longer survives afterwards.
+	Warnings      []*Finding `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1229,6 +1231,13 @@ func (x *DemoteNodeResponse) GetDryRun() bool {
 func (x *DemoteNodeResponse) GetVoters() []int32 {
 	if x != nil {
 		return x.Voters
+	}
+	return nil
+}
+
+func (x *DemoteNodeResponse) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1314,7 +1323,7 @@ type RemoveNodeResponse struct {
 	SafeToRemove bool       `protobuf:"varint,5,opt,name=safe_to_remove,json=safeToRemove,proto3" json:"safe_to_remove,omitempty"`
 	Blockers     []*Finding `protobuf:"bytes,6,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	Voters       []int32    `protobuf:"varint,7,rep,packed,name=voters,proto3" json:"voters,omitempty"`
-	// clients and warnings are as in ScaleIn. Only a dry run has them.
+	// clients and warnings are as in ScaleIn. Only a dry run names clients.
 	Clients       *ClientConnections `protobuf:"bytes,8,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
 	Warnings      []*Finding         `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2236,10 +2245,12 @@ func (x *SetVotersRequest) GetVoters() int32 {
 }
 
 type SetVotersResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	WantedVoters  int32                  `protobuf:"varint,1,opt,name=wanted_voters,json=wantedVoters,proto3" json:"wanted_voters,omitempty"`
-	Voters        []int32                `protobuf:"varint,2,rep,packed,name=voters,proto3" json:"voters,omitempty"`
-	Already       bool                   `protobuf:"varint,3,opt,name=already,proto3" json:"already,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	WantedVoters int32                  `protobuf:"varint,1,opt,name=wanted_voters,json=wantedVoters,proto3" json:"wanted_voters,omitempty"`
+	Voters       []int32                `protobuf:"varint,2,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	Already      bool                   `protobuf:"varint,3,opt,name=already,proto3" json:"already,omitempty"`
+	// warnings say that fewer than three voters are wanted.
+	Warnings      []*Finding `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2293,6 +2304,13 @@ func (x *SetVotersResponse) GetAlready() bool {
 		return x.Already
 	}
 	return false
+}
+
+func (x *SetVotersResponse) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Balancing says when the controller evens out the nodes by itself.
@@ -2634,8 +2652,10 @@ type DecommissionResponse struct {
 	Departures []*Departure           `protobuf:"bytes,1,rep,name=departures,proto3" json:"departures,omitempty"`
 	// obstacles are what keeps the nodes from leaving. Only a dry run has them; else
 	// the request is refused.
-	Obstacles     []*Finding `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
-	DryRun        bool       `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Obstacles []*Finding `protobuf:"bytes,2,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	DryRun    bool       `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// warnings say what the quorum no longer survives afterwards. They block nothing.
+	Warnings      []*Finding `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2689,6 +2709,13 @@ func (x *DecommissionResponse) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *DecommissionResponse) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Departure is how far one node is on its way out.
@@ -3662,12 +3689,13 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x06voters\x18\x04 \x03(\x05R\x06voters\"E\n" +
 	"\x11DemoteNodeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"x\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xad\x01\n" +
 	"\x12DemoteNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aalready\x18\x02 \x01(\bR\aalready\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06voters\x18\x04 \x03(\x05R\x06voters\"\x8c\x01\n" +
+	"\x06voters\x18\x04 \x03(\x05R\x06voters\x123\n" +
+	"\bwarnings\x18\x05 \x03(\v2\x17.ister.admin.v1.FindingR\bwarnings\"\x8c\x01\n" +
 	"\x11RemoveNodeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x16\n" +
@@ -3737,11 +3765,12 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x19\n" +
 	"\x17RevokeJoinTokenResponse\"*\n" +
 	"\x10SetVotersRequest\x12\x16\n" +
-	"\x06voters\x18\x01 \x01(\x05R\x06voters\"j\n" +
+	"\x06voters\x18\x01 \x01(\x05R\x06voters\"\x9f\x01\n" +
 	"\x11SetVotersResponse\x12#\n" +
 	"\rwanted_voters\x18\x01 \x01(\x05R\fwantedVoters\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\x05R\x06voters\x12\x18\n" +
-	"\aalready\x18\x03 \x01(\bR\aalready\"\xa4\x01\n" +
+	"\aalready\x18\x03 \x01(\bR\aalready\x123\n" +
+	"\bwarnings\x18\x04 \x03(\v2\x17.ister.admin.v1.FindingR\bwarnings\"\xa4\x01\n" +
 	"\tBalancing\x122\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1e.ister.admin.v1.Balancing.ModeR\x04mode\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x14\n" +
@@ -3767,13 +3796,14 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x06cancel\x18\x02 \x01(\bR\x06cancel\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12-\n" +
-	"\x12placement_revision\x18\x05 \x01(\x04R\x11placementRevision\"\xa1\x01\n" +
+	"\x12placement_revision\x18\x05 \x01(\x04R\x11placementRevision\"\xd6\x01\n" +
 	"\x14DecommissionResponse\x129\n" +
 	"\n" +
 	"departures\x18\x01 \x03(\v2\x19.ister.admin.v1.DepartureR\n" +
 	"departures\x125\n" +
 	"\tobstacles\x18\x02 \x03(\v2\x17.ister.admin.v1.FindingR\tobstacles\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x84\x03\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x123\n" +
+	"\bwarnings\x18\x04 \x03(\v2\x17.ister.admin.v1.FindingR\bwarnings\"\x84\x03\n" +
 	"\tDeparture\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x18\n" +
@@ -3967,79 +3997,82 @@ var file_admin_adminv1_cluster_proto_depIdxs = []int32{
 	54, // 12: ister.admin.v1.WaitingBroker.endpoints:type_name -> ister.admin.v1.Endpoints
 	58, // 13: ister.admin.v1.AddNodeResponse.role:type_name -> ister.admin.v1.Member.Role
 	5,  // 14: ister.admin.v1.AddNodeResponse.copy:type_name -> ister.admin.v1.CopySize
-	59, // 15: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
-	60, // 16: ister.admin.v1.RemoveNodeResponse.clients:type_name -> ister.admin.v1.ClientConnections
-	59, // 17: ister.admin.v1.RemoveNodeResponse.warnings:type_name -> ister.admin.v1.Finding
-	21, // 18: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
-	61, // 19: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	61, // 20: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	24, // 21: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
-	24, // 22: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
-	1,  // 23: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
-	33, // 24: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	33, // 25: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
-	33, // 26: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	40, // 27: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	59, // 28: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
-	53, // 29: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
-	59, // 30: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
-	5,  // 31: ister.admin.v1.Departure.copy:type_name -> ister.admin.v1.CopySize
-	40, // 32: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	45, // 33: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
-	46, // 34: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
-	49, // 35: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
-	50, // 36: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	61, // 37: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
-	50, // 38: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	2,  // 39: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
-	6,  // 40: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
-	9,  // 41: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
-	11, // 42: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
-	13, // 43: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
-	15, // 44: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
-	17, // 45: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
-	25, // 46: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
-	27, // 47: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
-	29, // 48: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
-	31, // 49: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
-	34, // 50: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
-	36, // 51: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
-	38, // 52: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
-	41, // 53: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
-	43, // 54: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
-	62, // 55: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
-	63, // 56: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
-	19, // 57: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
-	22, // 58: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
-	47, // 59: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
-	51, // 60: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
-	3,  // 61: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
-	7,  // 62: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
-	10, // 63: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
-	12, // 64: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
-	14, // 65: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
-	16, // 66: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
-	18, // 67: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
-	26, // 68: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
-	28, // 69: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
-	30, // 70: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
-	32, // 71: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
-	35, // 72: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
-	37, // 73: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
-	39, // 74: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
-	42, // 75: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
-	44, // 76: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
-	64, // 77: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
-	65, // 78: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
-	20, // 79: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
-	23, // 80: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
-	48, // 81: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
-	52, // 82: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
-	61, // [61:83] is the sub-list for method output_type
-	39, // [39:61] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	59, // 15: ister.admin.v1.DemoteNodeResponse.warnings:type_name -> ister.admin.v1.Finding
+	59, // 16: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
+	60, // 17: ister.admin.v1.RemoveNodeResponse.clients:type_name -> ister.admin.v1.ClientConnections
+	59, // 18: ister.admin.v1.RemoveNodeResponse.warnings:type_name -> ister.admin.v1.Finding
+	21, // 19: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
+	61, // 20: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	61, // 21: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	24, // 22: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
+	24, // 23: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
+	59, // 24: ister.admin.v1.SetVotersResponse.warnings:type_name -> ister.admin.v1.Finding
+	1,  // 25: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
+	33, // 26: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	33, // 27: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
+	33, // 28: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	40, // 29: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	59, // 30: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
+	59, // 31: ister.admin.v1.DecommissionResponse.warnings:type_name -> ister.admin.v1.Finding
+	53, // 32: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
+	59, // 33: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
+	5,  // 34: ister.admin.v1.Departure.copy:type_name -> ister.admin.v1.CopySize
+	40, // 35: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	45, // 36: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
+	46, // 37: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
+	49, // 38: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
+	50, // 39: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	61, // 40: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
+	50, // 41: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	2,  // 42: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
+	6,  // 43: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
+	9,  // 44: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
+	11, // 45: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
+	13, // 46: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
+	15, // 47: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
+	17, // 48: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
+	25, // 49: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
+	27, // 50: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
+	29, // 51: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
+	31, // 52: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
+	34, // 53: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
+	36, // 54: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
+	38, // 55: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
+	41, // 56: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
+	43, // 57: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
+	62, // 58: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
+	63, // 59: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
+	19, // 60: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
+	22, // 61: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
+	47, // 62: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
+	51, // 63: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
+	3,  // 64: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
+	7,  // 65: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
+	10, // 66: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
+	12, // 67: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
+	14, // 68: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
+	16, // 69: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
+	18, // 70: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
+	26, // 71: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
+	28, // 72: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
+	30, // 73: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
+	32, // 74: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
+	35, // 75: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
+	37, // 76: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
+	39, // 77: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
+	42, // 78: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
+	44, // 79: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
+	64, // 80: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
+	65, // 81: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
+	20, // 82: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
+	23, // 83: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
+	48, // 84: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
+	52, // 85: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
+	64, // [64:86] is the sub-list for method output_type
+	42, // [42:64] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_cluster_proto_init() }

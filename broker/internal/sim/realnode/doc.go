@@ -37,6 +37,8 @@
 //	image-sane            the ISR is within the replicas
 //	watermark-monotone    a leader's high watermark does not go back in its epoch
 //	watermark-within-log  nor is it beyond the log end
+//	offsets-monotone      no broker gives a latest or an earliest offset below what any had told before
+//	rounds-delayed        a busy load makes nodes put off their rounds, or it has proved nothing
 //	available             while a majority of nodes can talk to each other and hold the
 //	                      data, writes go on within a bound, also during the faults;
 //	                      and without a majority where all replicas can do so
@@ -87,11 +89,14 @@
 //	plan.go           what a seed draws
 //	faults.go         the kinds of faults
 //	identity.go       new addresses, clones, and snapshots of a disk
+//	pause.go          a whole process that stands still
 //	machine.go        one machine: its disk, its power, the process that it keeps running
 //	operator.go       adding, draining, replacing and removing nodes, topics
 //	lifecycle.go      any command for a node in any order, join tokens, changes of topics
 //	health.go         what `cluster health` says in the end
 //	load.go           producers and consumers, and what they were promised
+//	offsets.go        the latest and earliest offsets that each broker tells
+//	busy.go           so many batches that nodes delay their rounds
 //	ageing.go         the age of records, and a topic that expires by time
 //	table.go          a compacted topic, and what must be left of it
 //	transfers.go      transactions, and what was promised of them

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/node"
+	"github.com/ister-mq/ister/broker/internal/sim/seeded"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/sleep"
@@ -46,6 +47,8 @@ type machine struct {
 	trouble trouble
 	// clockAhead is how wrong the wall clock of its next process is.
 	clockAhead time.Duration
+	// syncTime is how long a sync takes on its disk when nothing is wrong with it.
+	syncTime time.Duration
 }
 
 // trouble is what is wrong with a disk now. The zero value is a sound disk.
@@ -69,6 +72,7 @@ type process struct {
 	end     context.CancelFunc
 	orderly bool          // how it ends; set before end is called
 	ended   chan struct{} // closed when nothing of it is left
+	pause   seeded.Pause
 
 	// Guarded by machine.mu.
 	node *node.Node // nil until it has started
@@ -110,6 +114,7 @@ func (m *machine) start() {
 // run keeps the node running until the process must end.
 func (p *process) run() {
 	defer close(p.ended)
+	p.pause.Join()
 	for p.ctx.Err() == nil {
 		err := p.runOnce()
 		if err == nil {
@@ -269,6 +274,7 @@ func (p *process) beforeIO(op vfs.Op, _ string) {
 		}
 	}
 	t := m.trouble
+	t.slow += m.syncTime
 	m.mu.Unlock()
 	if op != vfs.OpSync && op != vfs.OpSyncDir {
 		return // the page cache takes the rest at once
@@ -324,7 +330,8 @@ func (m *machine) running() *node.Node {
 func (m *machine) sound() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.process != nil && m.process.node != nil && !m.trouble.any() && m.refusal == nil && !m.behind
+	return m.process != nil && m.process.node != nil && !m.trouble.any() && m.refusal == nil && !m.behind &&
+		!m.process.pause.IsOn()
 }
 
 // String names the machine in traces.

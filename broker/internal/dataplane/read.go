@@ -43,6 +43,7 @@ func (q *poll) notify() { sleep.Wake(q.wake) }
 // Fetch implements kafka.Backend.
 func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {
 	out := &fetched{results: make([]dataapi.FetchResult, len(request.Partitions))}
+	out.standing = p.confirmFetch(ctx, request)
 	p.fetch(ctx, request, out)
 	out.refuseStalled(request)
 	if out.refused {
@@ -67,6 +68,7 @@ type fetched struct {
 	wake    chan struct{} // of the poll, for the remote store; nil before it waits
 
 	hasStored bool // some of the records are from the remote store
+	standing  standing
 }
 
 func (f *fetched) release() {
@@ -231,13 +233,13 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 	}
 	l.mu.Unlock()
 	switch {
-	case part.Offset >= result.HighWatermark && !(leads && p.mayAct(l) || !leads && p.control.LeaseValid()):
+	case leads && !l.mayServe(out.standing, part.Offset < result.HighWatermark):
 		result.Err = errOutOfDate(part.ID)
 		return result, buffer{}
 	case !leads && part.Offset > end:
 		result.Err = errNotCopied(part.ID)
 		return result, buffer{}
-	case !leads && part.Offset < localStart && im.Tier != nil && !isStored(im.Head(l.id), part.Offset):
+	case !leads && part.Offset < localStart && !isStored(im.Head(l.id), part.Offset):
 		// The leader knows best. It may not know this replica's start, so what is in the store is served here.
 		result.Err = errNotLeading(part.ID)
 		return result, buffer{}
@@ -406,13 +408,14 @@ func (p *Plane) leaderEnds(id model.Partition) (high, end model.Offset) {
 func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].LeaderEpoch })
 	p.awaitWrites(ctx, len(queries), func(i int) (model.Partition, bool) { return queries[i].ID, queries[i].AfterWrites })
+	standing := p.confirm(ctx, len(queries), func(i int) model.Partition { return queries[i].ID })
 	answers := make([]dataapi.OffsetAnswer, len(queries))
 	for i, q := range queries {
 		if ctx.Err() != nil || p.ctx.Err() != nil {
 			answers[i] = dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch, Err: errNotLeading(q.ID)}
 			continue
 		}
-		answers[i] = p.listOffset(ctx, q)
+		answers[i] = p.listOffset(ctx, q, standing)
 		if l := p.local(q.ID); q.Ages && answers[i].Err == nil && l != nil {
 			if log, _ := l.committed(); log != nil {
 				answers[i].Ages = l.ages(ctx, log)
@@ -422,7 +425,7 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) 
 	return answers
 }
 
-func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.OffsetAnswer {
+func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standing) dataapi.OffsetAnswer {
 	none := dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch}
 	l := p.local(q.ID)
 	if l == nil {
@@ -440,8 +443,9 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery) dataapi.O
 		latest = min(latest, l.replica.LastStable())
 	}
 	l.mu.Unlock()
-	if err == nil && !p.mayAct(l) {
-		err = errOutOfDate(q.ID)
+	if !l.isConfirmed(s) {
+		none.Err = errOutOfDate(q.ID)
+		return none
 	}
 
 	localStart := log.LogStart()
@@ -511,7 +515,7 @@ func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []dataapi.Epoc
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].CurrentEpoch })
 	p.awaitImages(ctx, p.cfg.MetadataLagMax, len(queries), func(i int) bool {
 		q := queries[i]
-		return q.CurrentEpoch <= p.heardEpoch(q.ID) && p.Leads(q.ID) && p.isUnknownEpoch(q.ID, q.Epoch)
+		return q.CurrentEpoch <= p.heardEpoch(q.ID) && p.isUnknownEpoch(q.ID, q.Epoch) && p.Leads(q.ID)
 	})
 	hasWaited := ctx.Err() == nil && p.ctx.Err() == nil
 	answers := make([]dataapi.EpochAnswer, len(queries))

@@ -192,6 +192,10 @@ func TestMQTTOnOneNode(t *testing.T) {
 	c.expectRecords("small", "small/1=fits", "small/2=fits")
 	c.expectRecords("mqtt-dead-letters",
 		"small/2=xxxxxxxxxx __dlq.errors.topic:small __dlq.errors.message:BATCH_TOO_LARGE")
+	// The largest packet is too large for a topic with default settings, but not for that of the dead letters.
+	d = dial(t).connect311()
+	d.send(publish311(1, "a/2", strings.Repeat("y", 1<<20-16)))
+	d.expectBytes("\x40\x02\x00\x01")
 
 	dial(t).connect(packets.Connect{WillTopic: "other"}, 0x90).expectEnd()
 	d = dial(t).connect(packets.Connect{WillTopic: "will/polite"}, 0)

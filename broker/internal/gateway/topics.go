@@ -40,7 +40,7 @@ func (g *Gateway) Topic(ctx context.Context, name string) (*metadata.Topic, erro
 
 // CreateTopic creates a topic with the broker's defaults, unless it exists, and returns when this node knows it. It
 // asks no ACL.
-func (g *Gateway) CreateTopic(ctx context.Context, name string) error {
+func (g *Gateway) CreateTopic(ctx context.Context, name string, config map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	defer context.AfterFunc(g.lifetime, cancel)()
@@ -58,9 +58,13 @@ func (g *Gateway) CreateTopic(ctx context.Context, name string) error {
 		return err
 	}
 	defer conn.Close()
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for key, value := range config {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
 	resp, err := conn.Request(ctx, &kmsg.CreateTopicsRequest{
 		Version: createTopicsVersion, TimeoutMillis: int32(createTimeout.Milliseconds()),
-		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: -1, ReplicationFactor: -1}},
+		Topics: []kmsg.CreateTopicsRequestTopic{topic},
 	})
 	if err != nil {
 		return err

@@ -146,11 +146,27 @@ var sessionKeys = []struct{ session, heartbeat string }{
 }
 
 const (
-	// groupsConfiguredMax bounds the groups with settings of their own.
-	groupsConfiguredMax = 10_000
+	// GroupsConfiguredMax bounds the groups with settings of their own.
+	GroupsConfiguredMax = 10_000
 	// groupNameMax bounds their names, in bytes.
 	groupNameMax = 1024
 )
+
+const (
+	// BatchBytesCeiling is the most that max.message.bytes counts for.
+	BatchBytesCeiling = maxMessageBytes
+	// deadLetterOverhead is room for the headers that say where a dead letter comes from. They hold a group id.
+	deadLetterOverhead = 64 << 10
+)
+
+// DeadLetterConfig is the settings of a dead letter topic that a broker creates for records of up to some size. They do
+// not follow the cluster's defaults, by which letters could be too large, or be compacted away.
+func DeadLetterConfig(recordBytesMax int) map[string]string {
+	return map[string]string{
+		KeyMaxMessage: strconv.Itoa(min(recordBytesMax+deadLetterOverhead, BatchBytesCeiling)),
+		KeyCleanup:    "delete",
+	}
+}
 
 // isoDuration matches what java.time.Duration parses: the sign, days, hours, minutes and seconds.
 var isoDuration = regexp.MustCompile(
@@ -339,9 +355,10 @@ func (c *ConfigureGroup) decide(im *Image, _ Env) (Decision, error) {
 	case c.Group == "" || len(c.Group) > groupNameMax:
 		return Decision{}, refusal.New(refusal.InvalidGroup, refusal.OfGroup(c.Group),
 			fmt.Sprintf("a group's name has 1 to %d bytes, this one has %d", groupNameMax, len(c.Group)), "correct the name")
-	case old == nil && len(im.Groups) >= groupsConfiguredMax:
+	case old == nil && len(config) > 0 && len(im.Groups) >= GroupsConfiguredMax:
 		return Decision{}, refusal.New(refusal.InvalidConfig, refusal.OfGroup(c.Group),
-			fmt.Sprintf("%d groups have settings of their own, which is the most", len(im.Groups)), "take those of groups back that are not used")
+			fmt.Sprintf("%d groups have settings of their own, which is the most", len(im.Groups)),
+			"take back those of groups that are not used, with --delete-config of `groups alter`")
 	}
 	for _, name := range sortedKeys(set) {
 		if err := im.checkGroupSetting(name, set[name], c.AsKafka); err != nil {

@@ -72,7 +72,7 @@ func (c *session) start(ctx context.Context, d *delivery, w *gateway.Writer) *fa
 	var topic *metadata.Topic
 	var f *failure
 	if d.target, f = c.route(d.topic); f == nil {
-		topic, f = c.find(ctx, d.target, c.mayCreate)
+		topic, f = c.find(ctx, d.target, c.mayCreate, nil)
 	}
 	if f != nil {
 		d.isDone, d.failure = true, f
@@ -105,13 +105,16 @@ func (c *session) mayCreate(topic string) bool {
 			g.Allows(c.caller, access.Create, access.ClusterResource))
 }
 
-func (c *session) find(ctx context.Context, name string, mayCreate func(string) bool) (*metadata.Topic, *failure) {
+// find looks a topic up. One that is missing and may be created gets the config.
+func (c *session) find(
+	ctx context.Context, name string, mayCreate func(string) bool, config map[string]string,
+) (*metadata.Topic, *failure) {
 	g := c.cfg.Gateway
 	if topic := g.Image().TopicByKafkaName(name); topic != nil {
 		return topic, nil
 	}
 	if mayCreate(name) {
-		if err := g.CreateTopic(ctx, name); err != nil {
+		if err := g.CreateTopic(ctx, name, config); err != nil {
 			return nil, failureOf(err)
 		}
 	}
@@ -170,7 +173,8 @@ func (c *session) bury(ctx context.Context, done []*delivery) {
 			gateway.Header{Key: headerMessage, Value: []byte(d.failure.message)},
 		)}
 	}
-	topic, missing := c.find(ctx, c.cfg.DeadLetterTopic, func(string) bool { return true })
+	topic, missing := c.find(ctx, c.cfg.DeadLetterTopic, func(string) bool { return true },
+		metadata.DeadLetterConfig(c.cfg.PacketBytesMax))
 	var results []gateway.Result
 	if missing == nil {
 		results = c.cfg.Gateway.NewOwnWriter().WriteAll(topic, letters)

@@ -22,6 +22,11 @@ type View struct {
 // Walk gives the records of one checked batch to look, in order, until it returns false. A View holds only during the
 // call. A compressed batch is unpacked as it is read, up to maxBytes. Error: ErrOpaque.
 func Walk(b []byte, maxBytes int, look func(View) bool) error {
+	return WalkWithin(b, maxBytes, maxBytes, look)
+}
+
+// WalkWithin is Walk for a batch that may unpack to more bytes than may be in memory at once.
+func WalkWithin(b []byte, maxBytes, memoryMax int, look func(View) bool) error {
 	h, size, err := Parse(b)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOpaque, err)
@@ -29,12 +34,12 @@ func Walk(b []byte, maxBytes int, look func(View) bool) error {
 	plain := reader{b: b[HeaderSize:size]}
 	next := func() ([]byte, error) { return plain.bytes(), nil }
 	if h.Compressed() {
-		unpacked, end, err := unpack(h.Codec(), plain.b, maxBytes)
+		unpacked, end, err := unpack(h.Codec(), plain.b, memoryMax)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrOpaque, err)
 		}
 		defer end()
-		next = bodiesOf(bufio.NewReaderSize(&bounded{r: unpacked, left: maxBytes}, sinceBuffer))
+		next = bodiesOf(bufio.NewReaderSize(&bounded{r: unpacked, left: maxBytes}, sinceBuffer), memoryMax)
 	}
 	before := h.BaseOffset - 1
 	for i := range h.Records {
@@ -55,13 +60,16 @@ func Walk(b []byte, maxBytes int, look func(View) bool) error {
 
 // bodiesOf reads one record after the other into one buffer, which grows with the bytes that come and not with the
 // length that a record claims.
-func bodiesOf(in *bufio.Reader) func() ([]byte, error) {
+func bodiesOf(in *bufio.Reader, sizeMax int) func() ([]byte, error) {
 	var body bytes.Buffer
 	part := &io.LimitedReader{R: in}
 	return func() ([]byte, error) {
 		size, err := binary.ReadVarint(in)
 		if err != nil {
 			return nil, err
+		}
+		if size > int64(sizeMax) {
+			return nil, errTooLarge
 		}
 		body.Reset()
 		part.N = size

@@ -10,6 +10,7 @@
 //
 //   - A record is locked by one member at a time.
 //   - Everything before the start is done, and nothing that is done is delivered again.
+//   - A record that was given up is not done before Buried says that its dead letter is written.
 //   - Acknowledgements of one request are applied all or not at all.
 //   - From the start to the last record delivered there are at most Limits.LocksMax records, beside
 //     those of one batch.
@@ -20,6 +21,7 @@
 // Files:
 //
 //	partition.go  Partition: what is locked, done and free
+//	dead.go       records that were given up, and wait for their dead letters
 //	order.go      order per key: which records wait for an earlier one
 //	state.go      State: what is kept of it
 package share

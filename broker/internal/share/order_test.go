@@ -150,8 +150,8 @@ func (m *orderModel) answer(who Member, r *rand.Rand) {
 // write begins a write of the state, or ends the one that is under way.
 func (m *orderModel) write() {
 	if m.writing == nil {
-		if m.p.IsChanged() {
-			s, _ := m.p.State()
+		if m.p.Buried(m.p.Dead()); m.p.IsChanged() {
+			s := m.p.State()
 			m.writing = &s
 		}
 		return

@@ -50,28 +50,25 @@ type Locked struct {
 	Deliveries int16
 }
 
-// Dead is records that were given up.
-type Dead struct {
-	Range
-	Deliveries int16
-	IsRejected bool // by a member; else they were delivered too often
-}
-
 type run struct {
 	first, last model.Offset
 	fate        Fate
 	deliveries  int16
 	member      Member // who has it locked; "" for nobody
 	until       time.Time
+	isRejected  bool // why it is givenUp
 }
+
+// isAvailable reports whether the records can be delivered.
+func (r run) isAvailable() bool { return r.fate == Free && r.member == "" }
 
 // Partition is what one group knows of one partition while its leader serves it.
 type Partition struct {
 	limits  Limits
 	start   model.Offset
-	runs    []run // from start on, without a gap
-	changed bool  // since State was called last
-	dead    []Dead
+	runs    []run    // from start on, without a gap
+	changed bool     // since State was called last
+	giveUps int      // see GiveUps
 	keys    keyIndex // empty unless limits.IsOrdered
 }
 
@@ -116,7 +113,7 @@ func (p *Partition) find(at model.Offset) int {
 // Next is where to read for somebody who wants records; false while nothing can be delivered.
 func (p *Partition) Next() (model.Offset, bool) {
 	for _, r := range p.runs {
-		if r.fate == Free && r.member == "" {
+		if r.isAvailable() {
 			for part := range p.unblocked(Range{r.first, r.last}) {
 				return part.First, true
 			}
@@ -180,7 +177,7 @@ func (p *Partition) suspect(batch Range, size int) (found Range, portion int, ok
 			break
 		}
 		n := int(r.deliveries)
-		if r.fate == Done || r.member != "" || n < threshold {
+		if !r.isAvailable() || n < threshold {
 			continue
 		}
 		found = Range{max(r.first, batch.First), min(r.last, batch.Last)}
@@ -223,7 +220,7 @@ func (p *Partition) nothing(r Range) {
 		p.runs = append(p.runs, run{first: end, last: r.Last})
 	}
 	p.each(r, func(r *run) {
-		if r.member == "" && r.fate != Done {
+		if r.isAvailable() {
 			r.fate = Done
 			p.changed = p.changed || p.limits.IsOrdered // its key is free once that is kept
 		}
@@ -235,7 +232,7 @@ func (p *Partition) lockIn(now time.Time, member Member, within Range, most int)
 	var out []Locked
 	for i := p.find(within.First); i < len(p.runs) && most > 0 && within.First <= within.Last; i++ {
 		r := p.runs[i]
-		if r.fate == Done || r.member != "" {
+		if !r.isAvailable() {
 			continue
 		}
 		if r.first > within.Last {
@@ -361,8 +358,7 @@ func (p *Partition) settle(now time.Time, r *run, answer Answer) {
 	case Accept, Gap:
 		r.fate = Done
 	case Reject:
-		r.fate = Done
-		p.dead = append(p.dead, Dead{Range{r.first, r.last}, r.deliveries, true})
+		p.giveUp(r, true)
 	case Release:
 		p.free(r)
 	}
@@ -373,8 +369,7 @@ func (p *Partition) free(r *run) {
 	r.member, r.until = "", time.Time{}
 	p.changed = true
 	if int(r.deliveries) >= p.limits.Deliveries {
-		r.fate = Done
-		p.dead = append(p.dead, Dead{Range{r.first, r.last}, r.deliveries, false})
+		p.giveUp(r, false)
 	}
 }
 
@@ -427,14 +422,13 @@ func (p *Partition) freeIf(isOver func(*run) bool) bool {
 	return freed
 }
 
-// Trim follows the start of the log: what it no longer holds is done.
+// Trim follows the start of the log: what it no longer holds is done. Records that are locked or given up are left
+// alone, since they may still be owed a dead letter.
 func (p *Partition) Trim(start model.Offset) {
 	if start <= p.start {
 		return
 	}
-	p.skipTo(start)
-	p.each(Range{p.start, start - 1}, func(r *run) { r.fate, r.member = Done, "" })
-	p.tidy()
+	p.nothing(Range{p.start, start - 1})
 }
 
 // tidy moves the start behind what is done, and joins neighbours to which the same happened.
@@ -444,7 +438,8 @@ func (p *Partition) tidy() {
 	for _, r := range p.runs {
 		if n := len(out); n > 0 {
 			l := &out[n-1]
-			if l.fate == r.fate && l.member == r.member && l.until.Equal(r.until) && (l.deliveries == r.deliveries || r.fate == Done) {
+			isAlike := l.deliveries == r.deliveries && l.isRejected == r.isRejected || r.fate == Done
+			if l.fate == r.fate && l.member == r.member && l.until.Equal(r.until) && isAlike {
 				l.last = r.last
 				continue
 			}
@@ -467,13 +462,13 @@ func (p *Partition) advance() {
 // IsChanged reports whether State gives another one than before.
 func (p *Partition) IsChanged() bool { return p.changed }
 
-// State is what has to be kept, and the records that were given up since it was asked last. A locked
-// record is kept as it was before: another leader delivers it again.
-func (p *Partition) State() (State, []Dead) {
+// State is what has to be kept. A record that is locked, or waits for its dead letter, is kept as it was before its
+// last delivery: another leader delivers it again.
+func (p *Partition) State() State {
 	s := State{Start: p.start}
 	for _, r := range p.runs {
-		if r.member != "" {
-			r.deliveries--
+		if r.member != "" || r.fate == givenUp {
+			r.fate, r.deliveries = Free, r.deliveries-1
 		}
 		if r.fate == Free && r.deliveries == 0 {
 			continue
@@ -486,9 +481,8 @@ func (p *Partition) State() (State, []Dead) {
 		}
 		s.Runs = append(s.Runs, one)
 	}
-	dead := p.dead
-	p.dead, p.changed = nil, false
-	return s, dead
+	p.changed = false
+	return s
 }
 
 // String is one line for traces.
@@ -500,6 +494,8 @@ func (p *Partition) String() string {
 		switch {
 		case r.fate == Done:
 			b.WriteString("done")
+		case r.fate == givenUp:
+			b.WriteString("given up")
 		case r.member != "":
 			fmt.Fprintf(&b, "%s has it", r.member)
 		default:
@@ -512,8 +508,5 @@ func (p *Partition) String() string {
 	return b.String()
 }
 
-// Unkept notes that what State returned last may not have been kept, with the records given up then.
-func (p *Partition) Unkept(dead []Dead) {
-	p.changed = true
-	p.dead = append(dead, p.dead...)
-}
+// Unkept notes that what State returned last may not have been kept.
+func (p *Partition) Unkept() { p.changed = true }

@@ -31,7 +31,7 @@ var answers = map[string]Answer{"gap": Gap, "accept": Accept, "release": Release
 // TestStories runs testdata: what a group does with one partition.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		p, now := New(standard, State{}), time.Unix(0, 0)
+		p, now, isAway := New(standard, State{}), time.Unix(0, 0), false
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out, told := "", func(err error) string {
 				if err != nil {
@@ -80,11 +80,10 @@ func TestStories(t *testing.T) {
 			case "next":
 				at, ok := p.Next()
 				return fmt.Sprintln(at, ok)
+			case "dead-letters": // dead-letters away|back: whether they can be written
+				isAway = d.HasArg("away")
 			case "move": // another leader goes on
-				s, dead := p.State()
-				for _, one := range dead {
-					out += fmt.Sprintf("given up %d-%d (%d) rejected=%v\n", one.First, one.Last, one.Deliveries, one.IsRejected)
-				}
+				s := p.State()
 				if err := s.Check(); err != nil {
 					t.Error(err)
 				}
@@ -92,6 +91,12 @@ func TestStories(t *testing.T) {
 				return out + s.String() + "\n"
 			default:
 				t.Fatalf("%s: no such command", d.Pos)
+			}
+			if dead := p.Dead(); !isAway {
+				for _, one := range dead {
+					out += fmt.Sprintf("given up %d-%d (%d) rejected=%v\n", one.First, one.Last, one.Deliveries, one.IsRejected)
+				}
+				p.Buried(dead)
 			}
 			return out + p.String() + "\n"
 		})
@@ -105,7 +110,7 @@ func TestEveryRecordIsDealtWith(t *testing.T) {
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		p, now := New(standard, State{}), time.Unix(0, 0)
-		kept, _ := p.State()
+		kept := p.State()
 		ends := map[model.Offset]bool{}
 		holder := map[model.Offset]Member{}
 		until := map[model.Offset]time.Time{}
@@ -148,7 +153,8 @@ func TestEveryRecordIsDealtWith(t *testing.T) {
 					}
 					break
 				}
-				kept, _ = p.State()
+				p.Buried(p.Dead())
+				kept = p.State()
 			case 6:
 				now = now.Add(time.Duration(r.IntN(20)) * time.Second)
 				p.Tick(now)

@@ -13,7 +13,10 @@ type Fate int8
 // The fates.
 const (
 	Free Fate = 0 // to be delivered, possibly again
-	Done Fate = 2 // accepted, or given up
+	Done Fate = 2 // accepted, or given up and in the dead letter topic
+	// givenUp is Kafka's ARCHIVING: never delivered again by this leader, and not done until its dead letter is
+	// written. It is in no State.
+	givenUp Fate = 3
 )
 
 // State is what a group knows of a partition beyond the life of its leader.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -66,6 +67,8 @@ type Metrics struct {
 
 	standbyRecords, standbySeconds *prometheus.GaugeVec
 	standbys                       map[string]StandbyLag // the topics in them; of the one who sets them
+
+	groupMetrics
 }
 
 // Cluster is what a node knows of its cluster as a whole.
@@ -125,14 +128,7 @@ func (m *Metrics) SetStandbyLag(lags map[string]StandbyLag) {
 
 // SetGroupLag replaces the lag of all groups. One goroutine calls it.
 func (m *Metrics) SetGroupLag(lags map[string]int64) {
-	for id := range m.lagging {
-		if _, ok := lags[id]; !ok {
-			m.groupLag.DeleteLabelValues(label(id))
-		}
-	}
-	for id, records := range lags {
-		m.groupLag.WithLabelValues(label(id)).Set(float64(records))
-	}
+	replaceSeries(m.groupLag, m.lagging, lags, func(id string) []string { return []string{label(id)} })
 	m.lagging = lags
 }
 
@@ -219,12 +215,18 @@ func NewMetrics() *Metrics {
 		remoteUp:       b.counter("ister_remote_bytes_total", "up"),
 		remoteDown:     b.counter("ister_remote_bytes_total", "down"),
 		remoteStoreUp:  b.gauges["ister_remote_store_up"],
+
+		groupMetrics: b.groupMetrics(),
 	}
 }
 
 // Handler serves the metrics in the Prometheus text format. A collector that fails is left out of the page.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: m.guard})
+	page := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: m.guard})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m.Guard("dead letters", m.measureDeadLetters)
+		page.ServeHTTP(w, r)
+	})
 }
 
 // Registry lets another adapter of the node add collectors of its own.
@@ -241,7 +243,7 @@ type builder struct {
 func (b *builder) register(m Metric) {
 	var labels []string
 	if m.Label != "" {
-		labels = []string{m.Label}
+		labels = strings.Split(m.Label, ", ")
 	}
 	switch m.Kind {
 	case Gauge:

@@ -131,7 +131,7 @@ func targets(m telemetry.Metric) []object {
 	const chosen, broker = `{namespace=~"$namespace",job=~"$job"}`, cluster + ", instance"
 	by, legend := broker, "{{instance}}"
 	if m.Label != "" {
-		by, legend = broker+", "+m.Label, "{{instance}} {{"+m.Label+"}}"
+		by, legend = broker+", "+m.Label, "{{instance}} {{"+strings.ReplaceAll(m.Label, ", ", "}} {{")+"}}"
 	}
 	switch m.Kind {
 	case telemetry.Counter:
@@ -186,6 +186,11 @@ func alerts() []object {
 		rule("IsterDiskLow", "warning", "ister_disk_free_bytes / ister_disk_capacity_bytes < 0.1", "5m", "The disk of {{ $labels.instance }} is nearly full."),
 		rule("IsterCertificateEnds", "warning", "ister_certificate_remaining_seconds < 7 * 86400", "1h", "The {{ $labels.of }} certificate of {{ $labels.instance }} ends within a week."),
 		rule("IsterTransactionHangs", "warning", "ister_transaction_oldest_seconds > 900", "5m", "A transaction on {{ $labels.instance }} has been open for more than 15 minutes; readers wait for it."),
+		rule("IsterDeadLettersWait", "critical", "ister_share_dead_letters_waiting_records > 0", "5m",
+			"{{ $value }} records of share group {{ $labels.group }} cannot be written to {{ $labels.topic }}."),
+		rule("IsterGroupLimitNear", "warning",
+			`ister_group_limit_used{limit!="transactional_id_bytes"} > 0.8 * ister_group_limit_max`, "15m",
+			"Groups on {{ $labels.instance }} use more than four fifths of the limit {{ $labels.limit }}."),
 		rule("IsterStandbyBehind", "warning", "ister_standby_lag_seconds > 300", "5m",
 			"Standby topic {{ $labels.topic }} on {{ $labels.instance }} is more than five minutes behind its source."),
 		rule("IsterRemoteStoreDown", "critical", "ister_remote_store_up == 0", "5m",

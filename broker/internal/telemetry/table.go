@@ -20,7 +20,7 @@ type Metric struct {
 	Name   string
 	Kind   Kind
 	Unit   string // bytes, seconds, or what is counted
-	Label  string // "" for none; every label has the fixed Values, unless it is open
+	Label  string // "" for none; every label has the fixed Values, unless it is open. Open ones may be several: "a, b"
 	Values []string
 	// IsOpen: the label's values are names that people gave. Whoever sets them bounds their
 	// number.
@@ -99,6 +99,18 @@ var Table = []Metric{
 		Help: "client memory that holds records read from the remote store"},
 
 	{Name: "ister_group_count", Kind: Gauge, Unit: "groups", Label: "type", Values: []string{"classic", "consumer", "share", "streams"}, Help: "groups coordinated here, by type"},
+	{Name: "ister_group_limit_used", Kind: Gauge, Unit: "as the limit", Label: "limit", Values: groupLimits,
+		Help: "how much of a limit of groups is used here, in the coordinator partition or group that uses most"},
+	{Name: "ister_group_limit_max", Kind: Gauge, Unit: "as the limit", Label: "limit", Values: groupLimits,
+		Help: "that limit; 0 until it is measured"},
+	{Name: "ister_share_dead_letters_total", Kind: Counter, Unit: "records", Label: "content",
+		Values: []string{LetterWhole, LetterWithoutHeaders, LetterWithoutRecord},
+		Help:   "dead letters that share groups wrote from the leaders here, by what they lack"},
+	{Name: "ister_share_dead_letters_waiting_records", Kind: Gauge, Unit: "records", Label: "group, topic, cause",
+		IsOpen: true,
+		Help:   "records given up at the leaders here whose dead letters cannot be written now; absent if there are none"},
+	{Name: "ister_share_dead_letter_needed_bytes", Kind: Gauge, Unit: "bytes", Label: "topic", IsOpen: true,
+		Help: "max.message.bytes that a dead letter of the last day would have needed; absent once its topic allows that"},
 	{Name: "ister_share_given_up_total", Kind: Counter, Unit: "records", Label: "reason", Values: []string{"rejected", "delivered"}, Help: "records that share groups gave up at the leaders here: rejected by a consumer, or delivered as often as the group allows"},
 	{Name: "ister_http_requests_total", Kind: Counter, Unit: "requests", Label: "route",
 		Values: []string{"produce", "receive", "acknowledge", "other"}, Help: "requests at the port of --http-addr"},

@@ -70,6 +70,11 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
 	m.SetRemoteUp(true)
+	m.WatchDeadLetters(func() telemetry.DeadLetterTroubles {
+		return telemetry.DeadLetterTroubles{
+			Waiting: map[telemetry.LetterQueue]int64{{}: 1}, NeededBytes: map[string]int{"dead": 1},
+		}
+	})
 	w := httptest.NewRecorder()
 	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	body, err := io.ReadAll(w.Result().Body)

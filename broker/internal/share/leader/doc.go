@@ -6,6 +6,8 @@
 // Invariants:
 //
 //   - A member is told that its answer was taken when the coordinator has committed it.
+//   - A record that was given up is done only once its dead letter is committed, however long that takes. A crash in
+//     between repeats some letters and loses none.
 //   - A leader builds on what all leaders before it have kept, and these can change nothing afterwards:
 //     the coordinator knows the newest leader epoch.
 //   - When an operator changes the position of a group, its coordinator has the leader drop what it holds. In case
@@ -20,5 +22,9 @@
 //	fetch.go      reading and locking
 //	keys.go       reading the keys of records, for order per key
 //	receiver.go   consumers without a session, which package queue speaks for
-//	dead.go       records that were given up
+//	dead.go       records that were given up: the attempts to write their dead letters
+//	dead_read.go  reading those records from the log
+//	dead_batch.go letters, and how they are fitted into batches
+//	dead_topic.go the dead letter topic: finding it, and appending to it at any node
+//	dead_watch.go what logs, metrics and health are told of letters that wait or are incomplete
 package leader

@@ -8,8 +8,13 @@ import (
 	"github.com/ister-mq/ister/broker/internal/share"
 )
 
-// unpackersMax bounds the compressed batches that a node unpacks for share groups at one time.
-const unpackersMax = 4
+const (
+	// unpackersMax bounds the compressed batches that a node unpacks for share groups at one time.
+	unpackersMax = 4
+	// unpackedBytesMax bounds what one compressed batch may become, and unpackedRecordBytesMax each record in it.
+	unpackedBytesMax       = 256 << 20
+	unpackedRecordBytesMax = 64 << 20
+)
 
 // keySeed is random so that no producer can choose keys that block the keys of others.
 var keySeed = maphash.MakeSeed()
@@ -64,5 +69,5 @@ func (s *Sharing) walk(batch []byte, look func(record.View) bool) error {
 		s.unpackers <- struct{}{}
 		defer func() { <-s.unpackers }()
 	}
-	return record.Walk(batch, unpackedBytesMax, look)
+	return record.WalkWithin(batch, unpackedBytesMax, unpackedRecordBytesMax, look)
 }

@@ -49,6 +49,7 @@ type partition struct {
 	pending *write
 	writing bool
 	waiting map[*waiter]struct{}
+	burials burials
 }
 
 // write keeps the state once. Those who wait for it share it.
@@ -168,8 +169,30 @@ func (p *partition) do(change func(*share.Partition) (freed bool, err error)) er
 	return err
 }
 
-// keep returns once all that happened so far is kept.
-func (p *partition) keep(ctx context.Context) error { return p.save().wait(ctx) }
+// acknowledge applies what a member says, and begins to keep it. The function that it returns waits until the dead
+// letters of the records that were given up are committed, and then the state.
+func (p *partition) acknowledge(apply func(*share.Partition) error) (wait func(context.Context) error, err error) {
+	hasGivenUp := false
+	err = p.do(func(state *share.Partition) (bool, error) {
+		before := state.GiveUps()
+		err := apply(state)
+		hasGivenUp = state.GiveUps() != before
+		return true, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !hasGivenUp {
+		return p.save().wait, nil
+	}
+	burial := p.bury()
+	return func(ctx context.Context) error {
+		if err := burial.wait(ctx); err != nil {
+			return err
+		}
+		return p.save().wait(ctx)
+	}, nil
+}
 
 // save has what happened kept by the next write; nil when nothing did.
 func (p *partition) save() *write {
@@ -207,7 +230,7 @@ func (p *partition) confirm(hasRecords bool) *write {
 	isDue := p.state.IsOrdered() || time.Since(p.confirmed) > confirmedMax
 	isOld := p.gone == nil && (p.verified != p.arrivals || hasRecords && isDue)
 	if isOld {
-		p.state.Unkept(nil)
+		p.state.Unkept()
 	}
 	p.mu.Unlock()
 	if !isOld {
@@ -226,20 +249,16 @@ func (p *partition) write() {
 			p.mu.Unlock()
 			return
 		}
-		state, dead := p.state.State()
+		state := p.state.State()
 		r, arrivals := p.request(), p.arrivals
 		p.mu.Unlock()
 		r.State = &state
 		ctx, cancel := context.WithTimeout(p.owner.ctx, keepTimeout)
 		began := time.Now()
-		if w.err = p.bury(ctx, dead); w.err == nil {
-			p.countGivenUp(dead)
-			dead = nil // They are not sent again when only the state has to be repeated.
-			w.err = p.owner.cfg.States.KeepShared(ctx, r)
-		}
+		w.err = p.owner.cfg.States.KeepShared(ctx, r)
 		cancel()
 		if w.err != nil {
-			p.failed(w.err, dead)
+			p.failed(w.err)
 		} else {
 			p.succeeded(began, arrivals, state)
 		}
@@ -254,18 +273,10 @@ func (p *partition) succeeded(began time.Time, arrivals int, kept share.State) {
 	})
 }
 
-func (p *partition) countGivenUp(dead []share.Dead) {
-	for _, d := range dead {
-		if p.owner.cfg.OnGivenUp != nil {
-			p.owner.cfg.OnGivenUp(d.IsRejected, int(d.Last-d.First)+1)
-		}
-	}
-}
-
 // failed notes that the state may not be kept. When others have changed it, it is void.
-func (p *partition) failed(err error, dead []share.Dead) {
+func (p *partition) failed(err error) {
 	p.mu.Lock()
-	p.state.Unkept(dead)
+	p.state.Unkept()
 	p.mu.Unlock()
 	if refusal.Is(err, refusal.FencedLeaderEpoch) || refusal.Is(err, refusal.FencedShareState) ||
 		refusal.Is(err, refusal.GroupNotFound) || !p.isLedHere() {
@@ -289,11 +300,11 @@ func (p *partition) void() {
 	p.end()
 }
 
-// voidIfIdle is void unless a record is locked or a change is not kept yet.
+// voidIfIdle is void unless a record is locked or waits for its dead letter, or a change is not kept yet.
 func (p *partition) voidIfIdle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state != nil && p.gone == nil && (p.state.HasLocks() || p.state.IsChanged() || p.writing) {
+	if p.state != nil && p.gone == nil && (p.state.HasLocks() || p.state.HasDead() || p.state.IsChanged() || p.writing) {
 		return false
 	}
 	p.end()

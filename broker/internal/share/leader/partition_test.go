@@ -115,19 +115,3 @@ func TestLeaderThatItsCoordinatorDoesNotAnswerDeliversNothing(t *testing.T) {
 		t.Errorf("once it answers: %v", err)
 	}
 }
-
-// A write that the coordinator does not take is repeated at every tick. Its dead letters have been sent by then.
-func TestDeadLettersAreNotSentAgainWhileTheCoordinatorIsAway(t *testing.T) {
-	s := &Sharing{cfg: Config{Control: &control{}, States: &coordinator{err: errors.New("no answer")}}, ctx: t.Context()}
-	p := &partition{owner: s, state: share.New(share.Limits{Deliveries: 1, LocksMax: 100}, share.State{})}
-	p.state.Lock(time.Now(), "m", []share.Range{{}}, 1, true)
-	p.state.Leave("m")
-	err := p.keep(t.Context())
-	s.work.Wait()
-	if err == nil || !p.state.IsChanged() {
-		t.Fatalf("the state counts as kept, error %v", err)
-	}
-	if _, dead := p.state.State(); len(dead) > 0 {
-		t.Errorf("the next write sends %v again", dead)
-	}
-}

@@ -254,26 +254,20 @@ var ErrUnconfirmed = refusal.New(refusal.OutcomeUnknown, "acknowledgement",
 
 // Settle applies claims, and waits until the coordinator has committed them.
 func (s *Sharing) Settle(ctx context.Context, id group.ID, claims []Claim) []Settled {
-	out, changed := make([]Settled, len(claims)), make([]*partition, len(claims))
+	out, waits := make([]Settled, len(claims)), make([]func(context.Context) error, len(claims))
 	for i, c := range claims {
-		changed[i], out[i] = s.settle(id, c)
+		waits[i], out[i] = s.settle(id, c)
 	}
-	writes := map[*partition]*write{}
-	for _, p := range changed {
-		if _, isSaved := writes[p]; p != nil && !isSaved {
-			writes[p] = p.save() // all are written at the same time
-		}
-	}
-	for i, p := range changed {
-		if writes[p].wait(ctx) != nil {
+	for i, wait := range waits { // All are being written at the same time.
+		if wait != nil && wait(ctx) != nil {
 			out[i].Refusal = ErrUnconfirmed
 		}
 	}
 	return out
 }
 
-// settle applies one claim, and returns the partition if that changed it.
-func (s *Sharing) settle(id group.ID, c Claim) (*partition, Settled) {
+// settle applies one claim. If that changed anything, it returns a function that waits until the change is committed.
+func (s *Sharing) settle(id group.ID, c Claim) (func(context.Context) error, Settled) {
 	if _, err := s.leaderEpoch(c.ID); err != nil {
 		return nil, Settled{Refusal: refusalOf(err)}
 	}
@@ -282,7 +276,7 @@ func (s *Sharing) settle(id group.ID, c Claim) (*partition, Settled) {
 		return nil, Settled{Stale: c.Offsets}
 	}
 	var out Settled
-	err := p.do(func(state *share.Partition) (bool, error) {
+	wait, err := p.acknowledge(func(state *share.Partition) error {
 		var all []share.Acknowledgement
 		answers := []share.Answer{c.Answer}
 		for _, at := range c.Offsets {
@@ -295,7 +289,7 @@ func (s *Sharing) settle(id group.ID, c Claim) (*partition, Settled) {
 				all = append(all, share.Acknowledgement{First: at, Last: at, Answers: answers})
 			}
 		}
-		return len(all) > 0, state.Acknowledge(time.Now(), member, all)
+		return state.Acknowledge(time.Now(), member, all)
 	})
 	if errors.Is(err, errMoved) {
 		return nil, Settled{Stale: c.Offsets}
@@ -303,7 +297,7 @@ func (s *Sharing) settle(id group.ID, c Claim) (*partition, Settled) {
 	if out.Refusal = refusalOf(err); err != nil || len(out.Stale) == len(c.Offsets) {
 		return nil, out
 	}
-	return p, out
+	return wait, out
 }
 
 // held is the partition whose locks stand at this node; nil when there is none. Unlike open it loads nothing.

@@ -214,14 +214,3 @@ func TestReceiverGetsNoOffsetThatCompactionEmptied(t *testing.T) {
 		}
 	})
 }
-
-func TestBrokenBatchGivesDeadLettersThatSayWhereItWas(t *testing.T) {
-	var got []model.Offset
-	next, err := useBatches(brokenBatchOf(5, "abc"), 6, share.Range{First: 6, Last: 9}, func(r record.Rec) error {
-		got = append(got, r.Offset)
-		return nil
-	})
-	if err != nil || next != 8 || !slices.Equal(got, []model.Offset{6, 7}) {
-		t.Errorf("got letters for %v, next offset %d, error %v", got, next, err)
-	}
-}

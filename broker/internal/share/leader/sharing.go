@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share"
+	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -58,7 +59,8 @@ type Config struct {
 	Memory *budget.Budget
 	// OnGivenUp is told of records that a group gave up. nil: nobody.
 	OnGivenUp func(isRejected bool, records int)
-	Logger    *slog.Logger // nil: silent
+	Metrics   *telemetry.Metrics // nil: a private set
+	Logger    *slog.Logger       // nil: silent
 }
 
 // tickInterval is how exact the times of locks are.
@@ -72,6 +74,8 @@ type Sharing struct {
 	work   sync.WaitGroup
 	// unpackers is a semaphore of unpackersMax.
 	unpackers chan struct{}
+	transfers transfers
+	shortages shortages
 
 	mu         sync.Mutex // guards partitions and their members; taken before a partition's own
 	partitions map[key]*partition
@@ -91,9 +95,14 @@ var (
 // Start returns one that serves.
 func Start(cfg Config) *Sharing {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Metrics == nil {
+		cfg.Metrics = telemetry.NewMetrics()
+	}
 	s := &Sharing{cfg: cfg, partitions: map[key]*partition{}, unpackers: make(chan struct{}, unpackersMax)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.transfers.turn = make(chan struct{}, 1)
 	s.answerPeers()
+	cfg.Metrics.WatchDeadLetters(s.deadLetterTroubles)
 	cfg.States.OnShareReset(s.drop)
 	return s
 }
@@ -217,6 +226,9 @@ func (s *Sharing) tick() {
 				state.Configure(limits)
 				return state.Tick(now) || isUnblocked, nil
 			})
+			if p.isBurialDue(now) {
+				p.bury()
+			}
 			if p.save() == nil {
 				s.forgetUnused(p)
 			}
@@ -251,7 +263,7 @@ func (s *Sharing) all() []*partition {
 // AcknowledgeShares implements kafka.Shares.
 func (s *Sharing) AcknowledgeShares(ctx context.Context, who kafka.ShareMember, all []kafka.ShareAcknowledgement) []error {
 	errs := make([]error, len(all))
-	partitions := make([]*partition, len(all))
+	waits := make([]func(context.Context) error, len(all))
 	now := time.Now()
 	for i, a := range all {
 		p, err := s.open(who, a.ID)
@@ -262,18 +274,15 @@ func (s *Sharing) AcknowledgeShares(ctx context.Context, who kafka.ShareMember, 
 			err = errNoRenewal
 		}
 		if err == nil {
-			err = p.do(func(state *share.Partition) (bool, error) {
-				return true, state.Acknowledge(now, who.Member, a.Answers)
+			waits[i], err = p.acknowledge(func(state *share.Partition) error {
+				return state.Acknowledge(now, who.Member, a.Answers)
 			})
 		}
-		if errs[i] = err; err == nil {
-			partitions[i] = p
-			p.save() // all are written at the same time
-		}
+		errs[i] = err
 	}
-	for i, p := range partitions {
-		if p != nil {
-			errs[i] = p.keep(ctx)
+	for i, wait := range waits { // All are being written at the same time.
+		if wait != nil {
+			errs[i] = wait(ctx)
 		}
 	}
 	return errs

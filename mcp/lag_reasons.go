@@ -40,6 +40,14 @@ func (w *watchedGroup) reasons() []lagReason {
 			Remedy: "bring their brokers back", next: &step{"diagnose_health", map[string]any{}, "names the brokers"},
 		})
 	}
+	if ps := w.where(isBeyondEnd); len(ps) > 0 {
+		out = append(out, lagReason{
+			Code: "OFFSET_BEYOND_END",
+			Message: "the committed offset is beyond the log end in " + partitionsIn(ps) +
+				", so the consumer's auto.offset.reset decides what it reads there",
+			Remedy: "start its consumers, or stop them and reset the group's offsets",
+		})
+	}
 	if len(w.where(lags)) == 0 {
 		return out
 	}
@@ -59,6 +67,10 @@ func (w *watchedGroup) reasons() []lagReason {
 		})
 	}
 	return slices.Concat(out, w.standstills(), w.pace())
+}
+
+func isBeyondEnd(p position) bool {
+	return p.GetLag() == nil && p.GetLogEnd() != nil && p.GetCommitted().GetValue() > p.GetLogEnd().GetValue()
 }
 
 func lags(p position) bool { return p.GetLag().GetValue() > 0 }

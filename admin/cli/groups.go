@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -129,7 +131,8 @@ func (a *app) groupsLagCommand() *cobra.Command {
 
 With an ID by partition, without one the sum for each group. Every partition of the topics
 that a group reads counts; one without a committed offset counts from the start of its log.
-A dash is what is not known, such as the lag in a partition without a leader.`,
+Records that were deleted do not count. A dash is what is not known: the lag in a partition
+without a leader, or after a commit beyond the end of its log.`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
 			if len(c.args) == 1 {
@@ -257,17 +260,60 @@ how long records are locked, and what becomes of those that nobody accepts.`,
 
 func (a *app) groupsDeleteCommand() *cobra.Command {
 	var request adminv1.DeleteGroupRequest
+	var isPrefix bool
 	c := &cobra.Command{
 		Use: "delete ID", Short: "Delete a group without members, and what it committed",
+		Example: `  ister admin groups delete billing
+  ister admin groups delete --prefix report- --dry-run`,
 		Args:              oneArgument("ID", groupExample),
 		ValidArgsFunction: a.complete(groupIDs),
 		RunE: a.run(func(c *call) error {
+			if isPrefix {
+				return c.deleteGroups(c.args[0], request.DryRun)
+			}
 			request.GroupId = c.args[0]
 			return show(c, c.Groups.DeleteGroup, &request, func(w io.Writer, r *adminv1.DeleteGroupResponse) {
 				deleted(w, "group "+shown(r.GetGroupId()), r.GetDryRun())
 			})
 		}),
 	}
+	c.Flags().BoolVar(&isPrefix, "prefix", false, "delete every group without members whose id begins with ID")
 	dryRunFlag(c, &request.DryRun)
 	return c
+}
+
+// deleteGroups deletes the groups without members whose ids begin with a prefix, and lists them.
+func (c *call) deleteGroups(prefix string, dryRun bool) error {
+	if prefix == "" { // It is more likely a variable that was not set than a wish to delete all groups.
+		return c.unreadable("ID", prefix, errors.New("expected the beginning of group ids, such as report-"))
+	}
+	all, err := c.Groups.ListGroups(c.context, &adminv1.ListGroupsRequest{})
+	if err != nil {
+		return err
+	}
+	gone, inUse := &adminv1.ListGroupsResponse{}, 0
+	for _, g := range all.GetGroups() {
+		if !strings.HasPrefix(text.Decode(g.GetGroupId()), text.Decode(prefix)) {
+			continue
+		}
+		_, err := c.Groups.DeleteGroup(c.context, &adminv1.DeleteGroupRequest{GroupId: g.GetGroupId(), DryRun: dryRun})
+		switch {
+		case err == nil:
+			gone.Groups = append(gone.Groups, g)
+		case client.IsReason(err, "GROUP_NOT_EMPTY"):
+			inUse++
+		case !client.IsReason(err, "GROUP_NOT_FOUND"): // It may have expired since the list.
+			return err
+		}
+	}
+	return c.print(gone, func(w io.Writer) {
+		for _, g := range gone.GetGroups() {
+			deleted(w, "group "+shown(g.GetGroupId()), dryRun)
+		}
+		if inUse > 0 {
+			fmt.Fprintf(w, "Left %s with members.\n", plural(inUse, "group", "groups"))
+		} else if len(gone.GetGroups()) == 0 {
+			fmt.Fprintf(w, "No group id begins with %s.\n", shown(prefix))
+		}
+	})
 }

@@ -21,7 +21,7 @@ func (s *State) canUpgrade(g *group, kind Kind) error {
 		return errKind(g.id, Classic)
 	}
 	if len(g.members) >= s.limits.MembersMax {
-		return errFull
+		return errFull(s.limits)
 	}
 	for _, m := range g.members {
 		if _, ok := readSubscription(m.said(g.protocol)); !ok {
@@ -183,7 +183,10 @@ func (s *State) joinModern(now time.Time, t Ticket, g *group, r *JoinRequest, pr
 		s.refuseJoin(t, r.Member, errFenced)
 		return
 	case current == nil && former == nil && len(g.modern.members) >= s.limits.MembersMax:
-		s.refuseJoin(t, r.Member, errFull)
+		s.refuseJoin(t, r.Member, errFull(s.limits))
+		return
+	case current == nil && former == nil && s.isBusy():
+		s.refuseJoin(t, r.Member, s.roomToJoin(g))
 		return
 	case r.Member == "" && r.Instance == "" && r.NeedsID:
 		s.refuseJoin(t, r.NewMember, errNeedsID)

@@ -17,7 +17,7 @@
 //     requests of an older generation, or of a replaced static member, change nothing.
 //   - Where the coordinator assigns, a partition is given to a member only when the one before
 //     has said that it no longer reads it, has left, or its session is over.
-//   - What clients make grow is bounded by Limits.
+//   - What clients make grow is bounded by Limits. What groups leave behind never keeps the members of another out.
 //   - The last record of a key is all that counts, so that a Snapshot of every group,
 //     appended again, makes everything before it superfluous.
 //
@@ -28,6 +28,7 @@
 //
 //	types.go         what requests and answers carry
 //	state.go         State, Limits, Output; time that passes
+//	room.go          who is refused when a State is full
 //	viewer.go        which topics a member's regular expression may match
 //	group.go         one group and its members
 //	join.go          joining and rejoining

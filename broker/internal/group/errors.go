@@ -47,12 +47,6 @@ var (
 		"the group reads this topic now",
 		"stop its clients, or have them read other topics",
 	)
-	errFull = refusal.New(
-		refusal.GroupFull,
-		"group",
-		"the group has as many members as it may have, or its members say more than it may hold",
-		"run fewer clients in the group",
-	)
 	errStateFull = refusal.New(
 		refusal.GroupStateFull,
 		"group",

@@ -151,8 +151,8 @@ func (s *State) arrive(now time.Time, b *Beat) (*group, *subscriber, error) {
 		}
 		return g, m, err
 	}
-	if s.bytes > s.limits.StateBytesMax {
-		return nil, nil, errFull
+	if err := s.roomToJoin(g); err != nil {
+		return nil, nil, err
 	}
 	if err := s.admits(g, b); err != nil {
 		return nil, nil, err
@@ -214,7 +214,7 @@ func (s *State) admits(g *group, b *Beat) error {
 		return nil
 	}
 	if g.modern.members[b.Member] == nil && len(g.modern.members) >= s.limits.MembersMax {
-		return errFull
+		return errFull(s.limits)
 	}
 	return nil
 }

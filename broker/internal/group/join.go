@@ -16,6 +16,7 @@ func (s *State) Join(now time.Time, t Ticket, r *JoinRequest) Output {
 func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	protocols := unique(r.Protocols)
 	g := s.groups[r.Group]
+	noRoom := s.roomToJoin(g)
 	switch {
 	case r.Group == "":
 		s.refuseJoin(t, r.Member, errInvalidGroup)
@@ -35,8 +36,8 @@ func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	case g != nil && g.modern != nil && (len(g.modern.members) > 0 || g.modern.kind == Share):
 		s.joinModern(now, t, g, r, protocols)
 		return
-	case s.bytes > s.limits.StateBytesMax:
-		s.refuseJoin(t, r.Member, errFull)
+	case noRoom != nil:
+		s.refuseJoin(t, r.Member, noRoom)
 		return
 	case g == nil:
 		g = s.create(r.Group, now)
@@ -50,10 +51,10 @@ func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	switch {
 	case !s.accepts(g, current, protocols):
 		if current != nil {
-			s.remove(g, current, errFull)
+			s.remove(g, current, errFull(s.limits))
 			s.membersLeft(now, g)
 		}
-		s.refuseJoin(t, r.Member, errFull)
+		s.refuseJoin(t, r.Member, errFull(s.limits))
 	case !g.supports(r.ProtocolType, protocols):
 		s.refuseJoin(t, r.Member, errProtocol)
 	case r.Member != "":
@@ -61,7 +62,7 @@ func (s *State) join(now time.Time, t Ticket, r *JoinRequest) {
 	case current != nil:
 		s.replace(now, t, g, current, r, protocols)
 	case r.Instance == "" && r.NeedsID && len(g.pending) >= s.limits.MembersMax:
-		s.refuseJoin(t, r.Member, errFull)
+		s.refuseJoin(t, r.Member, errFull(s.limits))
 	case r.Instance == "" && r.NeedsID:
 		s.expect(g, r.NewMember, now.Add(r.SessionTimeout))
 		s.refuseJoin(t, r.NewMember, errNeedsID)
@@ -241,7 +242,7 @@ func (s *State) update(g *group, m *member, r *JoinRequest, protocols []Protocol
 
 func (s *State) grow(g *group, by int) {
 	g.bytes += by
-	s.bytes += by
+	s.growActive(by)
 }
 
 // openJoin keeps a join until the generation begins. An older one of the same member

@@ -344,14 +344,15 @@ func (c *crowd) check() {
 			c.fault("%v is committed at %d, the group has %d", at, want, got.Offset)
 		}
 	}
-	bytes := 0
+	bytes, active := 0, 0
 	for id, g := range c.state.groups {
 		bytes += groupBytes + len(id) + len(g.record) + g.bytes
+		active += g.bytes
 		for at, o := range g.offsets {
 			bytes += sizeOf(at, o)
 		}
 	}
-	if bytes != c.state.bytes {
+	if bytes != c.state.bytes || active != c.state.activeBytes {
 		c.fault("%d bytes are counted as %d", bytes, c.state.bytes)
 	}
 }

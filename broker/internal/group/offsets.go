@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -35,8 +36,8 @@ func (s *State) Commit(now time.Time, r *CommitRequest) ([]error, Output, error)
 		switch {
 		case len(c.Metadata) > s.limits.CommitTextMax:
 			errs[i] = errCommitText(len(c.Metadata), s.limits.CommitTextMax)
-		case !isKnown && s.bytes > s.limits.StateBytesMax:
-			errs[i] = errStateFull
+		case !isKnown && !s.hasRoomForPosition():
+			errs[i] = s.errNoPosition()
 		default:
 			c.CommittedAt = s.commitTime(now, g.id, c.TopicPartition)
 			s.setOffset(g, c.TopicPartition, c.Offset)
@@ -56,8 +57,8 @@ func (s *State) committer(now time.Time, r *CommitRequest) (*group, error) {
 		return nil, errTooLong
 	case g == nil && r.Generation >= 0:
 		return nil, errGeneration
-	case g == nil && s.bytes > s.limits.StateBytesMax:
-		return nil, errStateFull
+	case g == nil && !s.hasRoomForGroup():
+		return nil, s.errNoGroup(refusal.GroupStateFull)
 	case g == nil:
 		return s.create(r.Group, now), nil
 	case g.kind() == Share: // it has no offsets that anybody commits

@@ -22,25 +22,44 @@ type Position struct {
 	Committed *Offset // nil: nothing yet
 	// End is the high watermark; nil when the partition's leader does not answer.
 	End *model.Offset
-	// Unread says that nothing is committed, and that the whole log counts as lag. Start is then
-	// the log start offset; nil when the partition's leader does not answer.
+	// Start is the first offset that the group can read: the log start offset, of the remote store if the topic is
+	// tiered, or where a share group will begin. It is nil when the partition's leader does not say.
+	Start *model.Offset
+	// Unread says that nothing is committed, and that all from Start on counts as lag.
 	Unread bool
-	Start  *model.Offset
-	// Done is how many records between the two a share group is done with.
-	Done   int64
-	Member MemberID // who reads it now; "" for nobody
+	// IsShared marks the position of a share group. Done is how many records after the committed offset such a group is
+	// done with, and DoneRuns says which. Older coordinators give only Done.
+	IsShared bool `json:",omitempty"`
+	Done     int64
+	DoneRuns []share.Range `json:",omitempty"`
+	Member   MemberID      // who reads it now; "" for nobody
 }
 
-// Lag is how many records the group has still to read; false when that is not known.
+// Lag is how many records the group has still to read; false when that is not known. Everything that shows a lag has it
+// from here. Records that were deleted do not count.
 func (p Position) Lag() (records int64, known bool) {
-	from := p.Start
-	if p.Committed != nil {
-		from = &p.Committed.Offset
-	}
-	if from == nil || p.End == nil {
+	if p.End == nil || p.Committed == nil && !p.Unread {
 		return 0, false
 	}
-	return max(0, int64(*p.End-*from)-p.Done), true
+	var from model.Offset
+	if p.Committed != nil {
+		from = p.Committed.Offset
+	}
+	switch {
+	case from > *p.End:
+		// A share group waits there. A consumer goes on where its auto.offset.reset says, which no broker knows.
+		return 0, p.IsShared
+	case from == *p.End:
+		return 0, true
+	case p.Start == nil:
+		return 0, false
+	}
+	from = max(from, *p.Start)
+	done := p.Done
+	for _, r := range p.DoneRuns {
+		done -= max(0, int64(min(r.Last+1, from)-r.First))
+	}
+	return max(0, int64(*p.End-from)-done), true
 }
 
 // Lag is the sum over the partitions; false when one that has a commit or is unread is not known.
@@ -66,11 +85,19 @@ func (s *State) Positions(id ID) []Position {
 	}
 	starts, _ := s.ShareStarts(id) // It fails only for groups of other kinds.
 	for _, at := range starts {
-		one := Position{TopicPartition: at.TopicPartition, Done: at.Done}
-		if at.Start != share.NoStart {
-			one.Committed = &Offset{Offset: at.Start, LeaderEpoch: model.NoEpoch, TopicID: at.ID.Topic}
-		}
-		out = append(out, one)
+		out = append(out, at.Position())
+	}
+	return out
+}
+
+// Position is the same as any group has it.
+func (at ShareStart) Position() Position {
+	out := Position{TopicPartition: at.TopicPartition, IsShared: true, DoneRuns: at.Done}
+	if at.Start != share.NoStart {
+		out.Committed = &Offset{Offset: at.Start, LeaderEpoch: model.NoEpoch, TopicID: at.ID.Topic}
+	}
+	for _, r := range at.Done {
+		out.Done += int64(r.Last-r.First) + 1
 	}
 	return out
 }

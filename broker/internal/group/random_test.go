@@ -40,7 +40,7 @@ func TestAnyRequestsKeepTheInvariants(t *testing.T) {
 			r.take(r.state.Tick(r.now))
 		}
 		r.take(r.state.Expire(r.now.Add(r.limits.OffsetsRetention)))
-		if len(r.open) > 0 || len(r.state.groups) > 0 || r.state.bytes != 0 {
+		if len(r.open) > 0 || len(r.state.groups) > 0 || r.state.bytes != 0 || r.state.activeBytes != 0 {
 			t.Fatalf(
 				"seed %d: at the end %d requests are open, %d groups are left, of %d bytes",
 				seed,

@@ -53,8 +53,8 @@ func (s *State) Shared(now time.Time, r *ShareRequest) (Shared, Output, error) {
 	}
 	kept := g.modern.shared[r.Partition]
 	switch {
-	case kept == nil && s.bytes > s.limits.StateBytesMax:
-		return Shared{}, Output{}, errStateFull
+	case kept == nil && !s.hasRoomForPosition():
+		return Shared{}, Output{}, s.errNoPosition()
 	case kept == nil:
 		s.trackPartition(now, g, r.Partition, 0)
 		kept = g.modern.shared[r.Partition]
@@ -134,11 +134,12 @@ func (g *modern) sharedPartitions() []model.Partition {
 type ShareStart struct {
 	TopicPartition
 	ID    model.Partition
-	Start model.Offset  // share.NoStart: it has not begun
-	End   *model.Offset // the high watermark; nil when it is not known
+	Start model.Offset // share.NoStart: it has not begun
 	Epoch model.LeaderEpoch
-	// Done is how many records after the start need no delivery any more.
-	Done int64
+	// Done is the records after the start that need no delivery any more.
+	Done []share.Range
+	// Lag is nil when it is not known. The coordinator fills it, since it has to ask the partition's leader.
+	Lag *int64
 }
 
 // ShareStarts lists where a share group is, by topic and partition.
@@ -157,7 +158,7 @@ func (s *State) ShareStarts(id ID) ([]ShareStart, error) {
 		one := ShareStart{TopicPartition: TopicPartition{Topic: t.Name, Partition: at.Index}, ID: at, Start: kept.Start, Epoch: kept.LeaderEpoch}
 		for _, r := range kept.Runs {
 			if r.Fate == share.Done {
-				one.Done += int64(r.Last-r.First) + 1
+				one.Done = append(one.Done, share.Range{First: r.First, Last: r.Last})
 			}
 		}
 		out = append(out, one)
@@ -198,8 +199,8 @@ func (s *State) areClosed(starts map[model.Partition]model.Offset) bool {
 func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]model.Offset) (Output, error) {
 	g := s.groups[id]
 	if id != "" && (g == nil || g.modern == nil) {
-		if g == nil && s.bytes > s.limits.StateBytesMax {
-			return Output{}, errStateFull
+		if g == nil && !s.hasRoomForGroup() {
+			return Output{}, s.errNoGroup(refusal.GroupStateFull)
 		}
 		if g == nil {
 			g = s.create(id, now)

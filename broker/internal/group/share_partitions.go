@@ -29,7 +29,7 @@ func (s *State) trackTopics(now time.Time, g *group, earlier Cluster) {
 	restores, _ := s.cluster.(Restores)
 	for _, first := range slices.SortedFunc(maps.Keys(topics), model.Partition.Compare) {
 		t, exists := s.cluster.WithID(first.Topic)
-		if !exists || s.bytes > s.limits.StateBytesMax {
+		if !exists || !s.hasRoomForPosition() {
 			continue
 		}
 		_, existed := earlier.WithID(t.ID)

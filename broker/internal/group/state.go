@@ -25,7 +25,7 @@ type Limits struct {
 	// GroupBytesMax bounds what the members and the leader of one group say, since it
 	// becomes one record.
 	GroupBytesMax int
-	// StateBytesMax bounds a State.
+	// StateBytesMax bounds a State, in the three ways that room.go describes.
 	StateBytesMax int
 	// Session and Heartbeat are the defaults of Settings.
 	Session, Heartbeat time.Duration
@@ -54,6 +54,7 @@ type State struct {
 	transactions map[model.ProducerID]*transaction
 	ended        map[model.ProducerID]endedTransaction
 	bytes        int // about what the groups hold
+	activeBytes  int // the part of it that ends by itself: members, and offsets of open transactions
 	out          Output
 	// cluster is the newest metadata, never nil.
 	cluster Cluster

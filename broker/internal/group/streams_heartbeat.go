@@ -162,9 +162,8 @@ func (s *State) findStreamsMember(_ time.Time, h *StreamsHeartbeat) (*group, *su
 	if h.Generation != m.epoch && !m.hasMissedEpoch(h) {
 		return nil, nil, errFencedMember(h.Generation, m.epoch)
 	}
-	if next := h.client(m.streams.StreamsClient); s.bytes > s.limits.StateBytesMax &&
-		next.size() > m.streams.StreamsClient.size() {
-		return nil, nil, errFull
+	if next := h.client(m.streams.StreamsClient); s.isBusy() && next.size() > m.streams.StreamsClient.size() {
+		return nil, nil, s.roomToJoin(g)
 	}
 	if plan := &g.modern.streams.plan; plan.IsReady() && h.Owned != nil {
 		// A task that the member was given may be gone, when its topic was created again with fewer partitions.
@@ -254,7 +253,7 @@ func (s *State) updateStreamsMember(g *group, m *subscriber, h *StreamsHeartbeat
 	sm.StreamsClient = h.client(client)
 	m.isNew, m.clientID, m.clientHost = false, h.ClientID, h.ClientHost
 	m.rack, m.rebalance = cmp.Or(h.Rack, m.rack), cmp.Or(h.RebalanceTimeout, m.rebalance)
-	if s.bytes <= s.limits.StateBytesMax {
+	if !s.isBusy() {
 		sm.offsets = g.modern.streams.knownOffsets(h.Offsets, sm.offsets)
 		sm.endOffsets = g.modern.streams.knownOffsets(h.EndOffsets, sm.endOffsets)
 	}

@@ -50,7 +50,7 @@ func (s *State) assign(now time.Time, g *group, leader *member, assignments map[
 		}
 	}
 	if said > s.limits.GroupBytesMax {
-		s.refuse(leader.sync, errFull)
+		s.refuse(leader.sync, errFull(s.limits))
 		leader.sync = 0
 		return
 	}

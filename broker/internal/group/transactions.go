@@ -67,11 +67,14 @@ func (s *State) CommitInTransaction(now time.Time, r *CommitRequest, t Transacti
 	}
 	errs := make([]error, len(r.Offsets))
 	for i, c := range r.Offsets {
+		_, isKnown := g.offsets[c.TopicPartition]
 		switch {
 		case len(c.Metadata) > s.limits.CommitTextMax:
 			errs[i] = errCommitText(len(c.Metadata), s.limits.CommitTextMax)
-		case s.bytes > s.limits.StateBytesMax:
-			errs[i] = errStateFull
+		case !isKnown && !s.hasRoomForPosition():
+			errs[i] = s.errNoPosition()
+		case s.isBusy():
+			errs[i] = s.errBusy(refusal.GroupStateFull)
 		default:
 			c.CommittedAt = max(s.commitTime(now, g.id, c.TopicPartition), g.offsets[c.TopicPartition].CommittedAt)
 			s.setPending(t, r.Group, c.TopicPartition, c.Offset)
@@ -131,7 +134,7 @@ func (s *State) setPending(t Transaction, id ID, at TopicPartition, o Offset) {
 		grown -= sizeOf(at, was)
 	}
 	one.bytes += grown
-	s.bytes += grown
+	s.growActive(grown)
 	one.offsets[id][at] = o
 }
 
@@ -153,7 +156,7 @@ func (s *State) deletePending(id ID, at TopicPartition) {
 			continue
 		}
 		one.bytes -= sizeOf(at, was)
-		s.bytes -= sizeOf(at, was)
+		s.growActive(-sizeOf(at, was))
 		delete(one.offsets[id], at)
 		if len(one.offsets[id]) == 0 {
 			delete(one.offsets, id)
@@ -163,7 +166,7 @@ func (s *State) deletePending(id ID, at TopicPartition) {
 
 func (s *State) dropPending(one *transaction) {
 	if one != nil {
-		s.bytes -= one.bytes
+		s.growActive(-one.bytes)
 		delete(s.transactions, one.Producer)
 	}
 }

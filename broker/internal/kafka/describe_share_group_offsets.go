@@ -55,8 +55,8 @@ func shareOffsets(
 		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		// Where no leader has served the group yet, Kafka says epoch 0.
 		p.Partition, p.StartOffset, p.LeaderEpoch = s.Partition, int64(s.Start), max(0, int32(s.Epoch))
-		if p.Lag = -1; s.End != nil && s.Start != share.NoStart {
-			p.Lag = max(0, int64(*s.End-s.Start)-s.Done)
+		if p.Lag = -1; s.Lag != nil {
+			p.Lag = *s.Lag
 		}
 		last := &out.Topics[len(out.Topics)-1]
 		last.Partitions = append(last.Partitions, p)

@@ -60,6 +60,12 @@ func (c *ConfigureBrokers) decide(im *Image, _ Env) (Decision, error) {
 	if err := im.Needs(Level3, "changing the settings of brokers"); err != nil {
 		return Decision{}, err
 	}
+	for _, name := range sortedKeys(config) {
+		k, _ := LookupBrokerKey(name)
+		if err := im.Needs(k.Since, name); err != nil {
+			return Decision{}, err
+		}
+	}
 	if config[BrokerRemoteStorage] == "true" && !im.BrokerBool(model.NoNode, BrokerRemoteStorage, false) {
 		if err := im.judgeStore(BrokerRemoteStorage); err != nil {
 			return Decision{}, err

@@ -192,6 +192,18 @@ func TestSettingsOfBrokersAreReadInTheirUnits(t *testing.T) {
 	}
 }
 
+// A controller of level 3 would refuse every change of settings beside one that it does not know.
+func TestLimitOfGroupStateWaitsForLevel4(t *testing.T) {
+	s := threeBrokers(t)
+	for level, isRefused := range map[Level]bool{Level3: true, Level4: false} {
+		s.image.Level = level
+		_, err := Decide(s.image, &ConfigureBrokers{Set: settingsOf(BrokerGroupStateBytesMax + "=67108864")}, s.env())
+		if refusal.Is(err, refusal.LevelTooLow) != isRefused || (err != nil) != isRefused {
+			t.Errorf("at level %d: %v", level, err)
+		}
+	}
+}
+
 // Builds of level 2 fail on a snapshot with a value that they do not take.
 func TestNewSettingsWaitForLevel3(t *testing.T) {
 	s := threeBrokers(t, "create orders")

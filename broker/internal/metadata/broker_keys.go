@@ -19,6 +19,7 @@ const (
 	BrokerConnectionsPerIP   = "max.connections.per.ip"
 	BrokerDeleteTopics       = "delete.topic.enable"
 	BrokerFollowerRate       = "follower.replication.throttled.rate"
+	BrokerGroupStateBytesMax = "group.coordinator.state.max.bytes"
 	BrokerInitialDelay       = "group.initial.rebalance.delay.ms"
 	BrokerLeaderRate         = "leader.replication.throttled.rate"
 	BrokerMembersMax         = "group.max.size"
@@ -85,6 +86,7 @@ func brokerFact(name string, kind ConfigType, doc string) BrokerKey {
 
 func (k BrokerKey) flag(name string) BrokerKey  { k.Flag = name; return k }
 func (k BrokerKey) atMost(most int64) BrokerKey { k.Max = most; return k }
+func (k BrokerKey) since(l Level) BrokerKey     { k.Since = l; return k }
 func (k BrokerKey) inUnit(ms int64) BrokerKey   { k.unitMs = ms; return k }
 func (k BrokerKey) of(topicKey string) BrokerKey {
 	k.Topic, k.HasNoDefault = topicKey, k.Default == ""
@@ -136,6 +138,9 @@ var ownBrokerKeys = []BrokerKey{
 	brokerInt(BrokerInitialDelay, "3000", 0,
 		"Milliseconds that an empty classic group waits for more members after the first.").flag("group-initial-delay"),
 	brokerInt(BrokerMembersMax, "10000", 1, "Members that a group of any kind may have.").flag("group-members-max"),
+	brokerInt(BrokerGroupStateBytesMax, "33554432", 1<<20,
+		"Bytes of offsets, or of members, in one partition of __consumer_offsets beyond which it takes no new group. "+
+			"Kafka has no such limit. Needs format level 4.").since(Level4),
 	brokerInt(BrokerOffsetsRetention, "10080", 1,
 		"Minutes that committed offsets outlive the last member of their group.").
 		inUnit(minuteMs).flag("offsets-retention"),

@@ -18,7 +18,7 @@ type Limits struct {
 	Expiry time.Duration
 	// PartitionsMax bounds the partitions of one transaction.
 	PartitionsMax int
-	// StateBytesMax bounds a State: beyond it the ids that have been idle for longest are forgotten.
+	// StateBytesMax bounds a State: beyond it idle ids are forgotten, as makeRoom chooses them.
 	StateBytesMax int
 }
 
@@ -156,14 +156,28 @@ func (s *State) makeRoom() bool {
 	if s.bytes <= s.limits.StateBytesMax {
 		return true
 	}
-	for _, t := range s.idle() {
-		if s.bytes <= s.limits.StateBytesMax*7/8 {
-			break
+	// Ids that were used once at most go first, so that throw-away producers do not push established ones out. The
+	// newest of them are spared, since their first transaction may be yet to come.
+	idle, spared := s.idle(), s.limits.StateBytesMax/8
+	isThrowAway := map[*transaction]bool{}
+	for _, t := range slices.Backward(idle) {
+		if t.number <= 1 {
+			spared -= t.bytes
+			isThrowAway[t] = spared < 0
 		}
-		s.forget(t)
+	}
+	for _, takesAny := range []bool{false, true} {
+		for _, t := range idle {
+			if s.bytes > s.limits.StateBytesMax*7/8 && isThrowAway[t] != takesAny {
+				s.forget(t)
+			}
+		}
 	}
 	return s.bytes <= s.limits.StateBytesMax
 }
+
+// Usage is about how many bytes the ids take, and how many they may.
+func (s *State) Usage() (bytes, most int) { return s.bytes, s.limits.StateBytesMax }
 
 // partitionsOf lists the partitions of a transaction, sorted.
 func partitionsOf(t *transaction) []model.TopicPartition {

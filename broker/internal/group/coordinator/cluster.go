@@ -99,12 +99,16 @@ func (c *Coordinator) show(_ context.Context, id group.ID) (group.Overview, erro
 	return o, err
 }
 
-// offsets answers queries for partitions led here; -1 is unknown.
+// unknownOffset is the answer of a leader that gives none. Nodes of format level 3 say -1 for it, which otherwise means
+// that no record is as young as a time.
+const unknownOffset model.Offset = -2
+
+// offsets answers queries for partitions led here.
 func (c *Coordinator) offsets(ctx context.Context, queries []dataapi.OffsetQuery) ([]model.Offset, error) {
 	out := make([]model.Offset, len(queries))
 	for i, a := range c.cfg.Log.ListOffsets(ctx, queries) {
 		if out[i] = a.Offset; a.Err != nil {
-			out[i] = -1
+			out[i] = unknownOffset
 		}
 	}
 	return out, nil
@@ -144,20 +148,22 @@ func (c *Coordinator) Overview(ctx context.Context, id group.ID) (group.Overview
 	if err != nil {
 		return o, err
 	}
-	addUnread(c.cfg.Control.Image(), &o)
-	c.fillBounds(ctx, o.Positions)
-	return o, nil
+	return c.withBounds(ctx, o)[0], nil
 }
 
-// find asks the leaders of partitions for an offset by time; -1 is unknown, and also the
-// answer to a time after the last record.
+// find asks the leaders of partitions for an offset by time, once for each partition however often it is listed. The
+// answer may be unknownOffset, or -1 for a time after the last record.
 func (c *Coordinator) find(ctx context.Context, positions []group.TopicPartition, timestamp int64) []model.Offset {
 	im := c.cfg.Control.Image()
 	out := make([]model.Offset, len(positions))
 	byLeader := map[model.NodeID][]int{}
 	queries := make([]dataapi.OffsetQuery, len(positions))
+	first := map[group.TopicPartition]int{}
 	for i, at := range positions {
-		out[i] = -1
+		if _, isAsked := first[at]; isAsked {
+			continue
+		}
+		first[at], out[i] = i, unknownOffset
 		if p := partitionNamed(im, at); p != nil && p.Leader != model.NoNode {
 			queries[i] = dataapi.OffsetQuery{ID: p.ID, Timestamp: timestamp, LeaderEpoch: model.NoEpoch}
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
@@ -177,6 +183,9 @@ func (c *Coordinator) find(ctx context.Context, positions []group.TopicPartition
 		})
 	}
 	asked.Wait()
+	for i, at := range positions {
+		out[i] = out[first[at]]
+	}
 	return out
 }
 
@@ -278,7 +287,7 @@ func (c *Coordinator) aim(ctx context.Context, r group.Reset, changes []group.Ch
 	}
 	for i := range changes {
 		ch := &changes[i]
-		if starts[i] < 0 || ends[i] < 0 {
+		if starts[i] < 0 || ends[i] < 0 || times[i] == unknownOffset {
 			return refusal.New(refusal.CoordinatorUnavailable, fmt.Sprintf("%s/%d", ch.Topic, ch.Partition),
 				"the leader of the partition does not answer; nothing was changed", "retry")
 		}

@@ -78,6 +78,7 @@ func Start(cfg Config) *Coordinator {
 	})
 	if cfg.OnLag != nil {
 		c.work.Go(c.watchLag)
+		c.work.Go(c.watchLimits)
 	}
 	if cfg.Peers != nil {
 		c.handle(cfg.Peers)
@@ -133,6 +134,7 @@ func (c *Coordinator) limits() group.Limits {
 	l.InitialDelay = im.BrokerDuration(self, metadata.BrokerInitialDelay, l.InitialDelay)
 	l.OffsetsRetention = im.BrokerDuration(self, metadata.BrokerOffsetsRetention, l.OffsetsRetention)
 	l.MembersMax = im.BrokerInt(self, metadata.BrokerMembersMax, l.MembersMax)
+	l.StateBytesMax = im.BrokerInt(self, metadata.BrokerGroupStateBytesMax, l.StateBytesMax)
 	l.CommitTextMax = im.BrokerInt(self, metadata.BrokerCommitTextMax, l.CommitTextMax)
 	return l
 }

@@ -24,4 +24,5 @@
 //	cluster.go       groups of other nodes, for people: lists, lag, resets
 //	standby.go       the positions of all groups in one topic, read and written for standby topics
 //	lag.go           the lag of the groups coordinated here, as metrics
+//	limits.go        how much of their limits they use, as metrics and in the log
 package coordinator

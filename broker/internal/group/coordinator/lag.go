@@ -9,7 +9,9 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -44,8 +46,6 @@ func (c *Coordinator) count() {
 // are left out.
 func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 	var groups []group.Overview
-	var positions []group.Position
-	im := c.cfg.Control.Image()
 	for _, m := range c.host.Partitions() {
 		_ = read(m, func(s *group.State) error { // one that is loading is left out
 			for _, id := range s.IDs() {
@@ -56,20 +56,13 @@ func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 			return nil
 		})
 	}
-	for i := range groups {
-		addUnread(im, &groups[i])
-		positions = append(positions, groups[i].Positions...)
-	}
-	c.fillBounds(ctx, positions) // for all groups at once, so that each node is asked at most twice
 	type lag struct {
 		id      string
 		records int64
 	}
 	var found []lag
-	for _, o := range groups {
-		n := len(o.Positions)
-		o.Positions, positions = positions[:n], positions[n:]
-		if records, known := o.Lag(); known {
+	for _, o := range c.withBounds(ctx, groups...) {
+		if records, isKnown := o.Lag(); isKnown {
 			found = append(found, lag{string(o.ID), records})
 		}
 	}
@@ -84,11 +77,58 @@ func (c *Coordinator) lags(ctx context.Context) map[string]int64 {
 	return out
 }
 
+// withBounds completes groups with all that their lag depends on. It asks each leader for all groups at once.
+func (c *Coordinator) withBounds(ctx context.Context, groups ...group.Overview) []group.Overview {
+	im := c.cfg.Control.Image()
+	var positions []group.Position
+	for i := range groups {
+		addUnread(im, &groups[i])
+		positions = append(positions, groups[i].Positions...)
+	}
+	c.fillBounds(ctx, positions)
+	for i := range groups {
+		o := &groups[i]
+		positions = positions[copy(o.Positions, positions):]
+		if age, isAge := metadata.ResetAge(shareResetOf(im, o)); isAge {
+			c.skipOlder(ctx, o.Positions, time.Now().Add(-age))
+		}
+	}
+	return groups
+}
+
+// shareResetOf is share.auto.offset.reset of a share group, and "" for other groups.
+func shareResetOf(im *metadata.Image, o *group.Overview) string {
+	if o.Kind != group.Share {
+		return ""
+	}
+	reset, _ := im.GroupSetting(string(o.ID), metadata.KeyShareReset)
+	return reset
+}
+
+// skipOlder has unread partitions start at a time, as a share group with by_duration will.
+func (c *Coordinator) skipOlder(ctx context.Context, positions []group.Position, since time.Time) {
+	var unread []*group.Position
+	var asked []group.TopicPartition
+	for i, p := range positions {
+		if p.Unread {
+			unread, asked = append(unread, &positions[i]), append(asked, p.TopicPartition)
+		}
+	}
+	for i, at := range c.find(ctx, asked, max(0, since.UnixMilli())) {
+		if unread[i].Start = known(at); at == -1 {
+			unread[i].Start = unread[i].End
+		}
+	}
+}
+
 // addUnread completes a group's positions with every partition of the topics that it reads, and marks those without
 // a commit as unread. The broker does not know a consumer's auto.offset.reset, so it assumes earliest, which never
 // hides a backlog. A share group has that setting in the cluster.
 func addUnread(im *metadata.Image, o *group.Overview) {
-	if o.Kind == group.Share && im.Groups[string(o.ID)][metadata.KeyShareReset] != metadata.ResetEarliest {
+	for i := range o.Positions {
+		o.Positions[i].IsShared = o.Kind == group.Share
+	}
+	if shareResetOf(im, o) == metadata.ResetLatest {
 		return
 	}
 	listed, topics := map[group.TopicPartition]bool{}, map[string]*metadata.Topic{}
@@ -110,24 +150,18 @@ func addUnread(im *metadata.Image, o *group.Overview) {
 	slices.SortFunc(o.Positions, func(a, b group.Position) int { return a.Compare(b.TopicPartition) })
 }
 
-// fillBounds asks the leaders for the high watermarks, and for the log start offsets of unread partitions.
+// fillBounds asks the leaders for the log start offsets, and then for the high watermarks, which are thus no lower.
 func (c *Coordinator) fillBounds(ctx context.Context, positions []group.Position) {
-	var all, unreadAt []group.TopicPartition
-	var unread []*group.Position
-	for i, p := range positions {
-		all = append(all, p.TopicPartition)
-		if p.Unread {
-			unread, unreadAt = append(unread, &positions[i]), append(unreadAt, p.TopicPartition)
-		}
+	asked := xslices.Map(positions, func(p group.Position) group.TopicPartition { return p.TopicPartition })
+	starts := c.find(ctx, asked, dataapi.TimestampEarliest)
+	for i, end := range c.find(ctx, asked, dataapi.TimestampLatest) {
+		positions[i].Start, positions[i].End = known(starts[i]), known(end)
 	}
-	for i, start := range c.find(ctx, unreadAt, dataapi.TimestampEarliest) {
-		if start >= 0 {
-			unread[i].Start = &start
-		}
+}
+
+func known(at model.Offset) *model.Offset {
+	if at < 0 {
+		return nil
 	}
-	for i, end := range c.find(ctx, all, dataapi.TimestampLatest) {
-		if end >= 0 {
-			positions[i].End = &end
-		}
-	}
+	return &at
 }

@@ -13,7 +13,7 @@ func TestUnreadPartitionsByKindOfGroup(t *testing.T) {
 	for kind, want := range map[group.Kind]int{group.Classic: 4, group.Consumer: 4, group.Share: 1} {
 		o := group.Overview{Positions: []group.Position{
 			{TopicPartition: group.TopicPartition{Topic: "t", Partition: 2},
-				Committed: &group.Offset{Offset: 4}, End: &end},
+				Committed: &group.Offset{Offset: 4}, Start: new(model.Offset), End: &end},
 		}}
 		o.Kind = kind
 		addUnread(im, &o)

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // What share groups know of partitions is kept by their coordinator, for the leaders of those
@@ -155,13 +155,11 @@ func (c *Coordinator) ShareStarts(ctx context.Context, id group.ID) (out []group
 		out, err = s.ShareStarts(id)
 		return err
 	})
-	positions := make([]group.TopicPartition, len(out))
-	for i := range out {
-		positions[i] = out[i].TopicPartition
-	}
-	for i, end := range c.find(ctx, positions, dataapi.TimestampLatest) {
-		if end >= 0 {
-			out[i].End = &end
+	positions := xslices.Map(out, group.ShareStart.Position)
+	c.fillBounds(ctx, positions)
+	for i, p := range positions {
+		if lag, isKnown := p.Lag(); isKnown {
+			out[i].Lag = &lag
 		}
 	}
 	return out, err

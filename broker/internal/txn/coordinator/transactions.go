@@ -110,13 +110,17 @@ func (c *Coordinator) watch() {
 // measure sets the metrics of the open transactions.
 func (c *Coordinator) measure(now time.Time) {
 	count, longest := 0, time.Duration(0)
+	fullest, most := 0, 0
 	for _, m := range c.host.Partitions() {
 		_ = m.Do(func(p *partition, _ time.Time, _ statemachine.Writer) { // one that is loading has none to show
 			if n, oldest := p.state.Open(); n > 0 {
 				count, longest = count+n, max(longest, now.Sub(oldest))
 			}
+			bytes, limit := p.state.Usage()
+			fullest, most = max(fullest, bytes), limit
 		})
 	}
+	c.cfg.Metrics.SetGroupLimit(telemetry.LimitTransactionBytes, fullest, most)
 	c.cfg.Metrics.TransactionsOpen.Set(float64(count))
 	c.cfg.Metrics.TransactionsOldest.Set(longest.Seconds())
 }

@@ -20,7 +20,7 @@ import (
 const (
 	shareLock = 4 * time.Second
 	// shareDeliveries is more often than any record is delivered, so that none is given up. One cluster of
-	// fewDeliveriesEvery has shareDeliveriesFew instead, and gives records up.
+	// fewDeliveriesEvery has shareDeliveriesFew instead, rejects records too, and has a dead letter topic.
 	shareDeliveries    = 1000
 	shareDeliveriesFew = 3
 	fewDeliveriesEvery = 4
@@ -34,12 +34,15 @@ const (
 	shareLife = 20
 	// One range of locked records in releaseEvery is given back, one in silentEvery is never answered.
 	releaseEvery, silentEvery = 7, 19
+	// With few deliveries, one in rejectEvery is rejected.
+	rejectEvery = 5
 )
 
 // Answers to records that were delivered.
 const (
 	acceptShare  int8 = 1
 	releaseShare int8 = 2
+	rejectShare  int8 = 3
 )
 
 // shares is a share group (KIP-932) whose members speak the protocol by hand.
@@ -54,6 +57,7 @@ type shares struct {
 	mu     sync.Mutex // guards what follows
 	fates  map[int32]map[int64]*fate
 	fronts map[partitionKey]keyFront // nil without order per key
+	buried map[letterKey]bool        // the records whose dead letters were read
 	lives  int
 	takes  int // ranges of records that were delivered
 }
@@ -92,7 +96,9 @@ func (g *shares) close() { g.work.Wait() }
 func (g *shares) live(isOver func() bool) {
 	client := g.load.client(kgo.RequestRetries(0))
 	defer client.Close()
-	if !g.load.configure(client, g.id, map[string]string{
+	letters, isCreated := g.deadLetterTopic()
+	if !isCreated || !g.load.configure(client, g.id, map[string]string{
+		metadata.KeyDeadLetterTopic: letters,
 		metadata.KeyShareReset:      metadata.ResetEarliest,
 		metadata.KeyShareLock:       strconv.FormatInt(shareLock.Milliseconds(), 10),
 		metadata.KeyShareSession:    strconv.FormatInt(modernSession.Milliseconds(), 10),
@@ -296,6 +302,8 @@ func (g *shares) delivered(member string, index int32, r kmsg.ShareFetchResponse
 		a.answer = 0
 	case g.takes%releaseEvery == 0:
 		a.answer = releaseShare
+	case g.takes%rejectEvery == 0 && g.givesUp():
+		a.answer = rejectShare
 	}
 	return a
 }
@@ -339,9 +347,10 @@ func (m *sharer) leave() {
 // goesOn is for judge to see to.
 func (g *shares) goesOn() bool { return true }
 
-// judge has one more member read on until every acknowledged record was accepted.
+// judge has one more member read on until every acknowledged record was accepted, or has its dead letter.
 func (g *shares) judge() {
 	done := make(chan struct{})
+	stopReading := g.readLetters()
 	g.work.Go(func() {
 		g.live(func() bool {
 			select {
@@ -352,13 +361,13 @@ func (g *shares) judge() {
 			}
 		})
 	})
-	g.cluster.until("every record is accepted by share group "+g.id, readBound, g.missing)
+	g.cluster.until("every record is accepted or buried by share group "+g.id, readBound, g.missing)
 	close(done)
+	stopReading()
 	g.work.Wait()
 }
 
-// missing names a record that nobody accepted. With few deliveries some are given up, and it is enough that each
-// partition was read.
+// missing names a record that nobody accepted, and that has no dead letter.
 func (g *shares) missing() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -367,14 +376,8 @@ func (g *shares) missing() string {
 			continue
 		}
 		fates := g.fates[s.partition]
-		if g.limit == shareDeliveriesFew {
-			if len(fates) == 0 && len(s.acked) > 0 {
-				return fmt.Sprintf("nothing of %v was delivered", s)
-			}
-			continue
-		}
 		for offset, number := range s.acked {
-			if f := fates[offset]; f == nil || !f.isSaid {
+			if f := fates[offset]; (f == nil || !f.isSaid) && !g.buried[letterKey{s.partition, offset}] {
 				return fmt.Sprintf("record %d at offset %d of %v (delivered: %v)", number, offset, s, f != nil)
 			}
 		}

@@ -45,7 +45,7 @@ func main() {
 	flag.BoolVar(&o.keep, "keep", false, "keep the brokers' data and logs")
 	flag.IntVar(&o.below, "below", 0, "play each sequence once, so many versions below the highest; implies -kafka")
 	flag.IntVar(&o.parallel, "j", 12, "sequences that are played at once against each broker")
-	flag.IntVar(&o.tries, "tries", 1, "play a sequence up to so many times while it differs without a reason")
+	flag.IntVar(&o.tries, "tries", 1, "play a sequence up to so many times while it times out")
 	flag.Parse()
 	o.live = o.live || o.record || o.below > 0
 
@@ -85,7 +85,7 @@ func run(ctx context.Context, o options) (passed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	c := comparison{kafka: answers{}, ister: answers{}}
+	c := comparison{kafka: answers{}, ister: answers{}, isLive: o.live}
 	if c.table, err = parseTable(string(page)); err != nil {
 		return false, fmt.Errorf("%s: %w", tablePage, err)
 	}
@@ -149,6 +149,7 @@ type comparison struct {
 	sequences    []*sequence
 	probes       []string
 	kafka, ister answers
+	isLive       bool // Kafka is asked, and not its recording
 }
 
 // play starts the brokers and collects their answers.
@@ -178,14 +179,7 @@ func (c *comparison) play(ctx context.Context, o options) (err error) {
 		}
 		into[kafka] = c.kafka
 	}
-	// On a busy machine a session may time out, or a wait end early. A true difference shows at every try.
-	sequences := c.sequences
-	for try := 1; try <= o.tries && len(sequences) > 0; try++ {
-		if try > 1 {
-			for _, probe := range c.failing(probeNames(sequences)) {
-				fmt.Printf("playing again: %s\n", c.describe(probe))
-			}
-		}
+	return c.playTries(o.tries, func(sequences []*sequence) error {
 		var playing errgroup.Group
 		for b, known := range into {
 			playing.Go(func() error {
@@ -194,14 +188,34 @@ func (c *comparison) play(ctx context.Context, o options) (err error) {
 				return err
 			})
 		}
-		if err := playing.Wait(); err != nil {
+		return playing.Wait()
+	})
+}
+
+// playTries plays the sequences, and again those that went wrong by a time-out, as they may on a busy machine. A
+// different answer stands, since a race in the broker may show only once.
+func (c *comparison) playTries(tries int, play func([]*sequence) error) error {
+	for sequences := c.sequences; len(sequences) > 0 && tries > 0; tries-- {
+		if err := play(sequences); err != nil {
 			return err
 		}
-		sequences = slices.DeleteFunc(slices.Clone(sequences), func(seq *sequence) bool {
-			return len(c.failing(seq.probeNames())) == 0
-		})
+		var again []*sequence
+		for _, seq := range sequences {
+			// What differs after a time-out may follow from it.
+			if failing := c.failing(seq.probeNames()); tries > 1 && len(failing) > 0 && c.isTimeout(failing[0]) {
+				fmt.Printf("playing again: %s\n", c.describe(failing[0]))
+				again = append(again, seq)
+			}
+		}
+		sequences = again
 	}
 	return nil
+}
+
+// isTimeout reports that a probe differs because one of the brokers has not answered in time.
+func (c *comparison) isTimeout(probe string) bool {
+	kafka, ister := c.kafka[probe], c.ister[probe]
+	return kafka != nil && (ister.isTimeout() && !kafka.isTimeout() || c.isLive && kafka.isTimeout() && !ister.isTimeout())
 }
 
 // failing gives those of some probes that differ without a reason.

@@ -44,6 +44,11 @@ var (
 
 func outcome(what string) answer { return answer{"outcome": what} }
 
+// isTimeout reports that the broker gave no answer in time, or says that it has none.
+func (x answer) isTimeout() bool {
+	return x["outcome"] == errSilent.Error() || slices.Contains(slices.Collect(maps.Values(x)), "REQUEST_TIMED_OUT")
+}
+
 // normalize flattens a response, and replaces what may differ between two brokers.
 func (p *player) normalize(resp kmsg.Response) answer {
 	out := answer{}

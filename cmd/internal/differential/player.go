@@ -55,7 +55,7 @@ type player struct {
 	aliases   map[string][]string
 	lastTopic string
 	marks     int
-	stopped   bool // a topic was refused
+	stopped   answer // the outcome of all further probes, once a step that they need has failed
 	answers   answers
 }
 
@@ -139,8 +139,8 @@ func (p *player) play(ctx context.Context, seq *sequence) (err error) {
 		if ctx.Err() != nil {
 			return nil
 		}
-		got := outcome("a topic for this probe was refused")
-		if !p.stopped {
+		got := p.stopped
+		if got == nil {
 			got = p.step(st)
 		}
 		if st.probe != "" {
@@ -204,7 +204,10 @@ func (p *player) createTopic(variable, partitions string, settings []string) {
 	}
 	got := p.do("CreateTopics %s/{NumPartitions:%s ReplicationFactor:1 Configs:[%s]}",
 		variable, partitions, strings.Join(configs, " "))
-	if p.stopped = !strings.Contains(got.String(), "ErrorCode=OK"); p.stopped {
+	if !strings.Contains(got.String(), "ErrorCode=OK") {
+		if p.stopped = outcome("a topic for this probe was refused"); got.isTimeout() {
+			p.stopped = outcome(errSilent.Error())
+		}
 		return
 	}
 	last, _ := strconv.Atoi(partitions)
@@ -226,6 +229,9 @@ func (p *player) exchange(st step) (answer, kmsg.Request) {
 			resp, err = p.conn(st.conn).ask(req)
 		}
 		if err != nil {
+			if st.probe == "" && errors.Is(err, errSilent) { // Nothing else would show the time-out.
+				p.stopped = outcome(err.Error())
+			}
 			p.captureAll(st, reflect.Value{})
 			return outcome(err.Error()), nil
 		}

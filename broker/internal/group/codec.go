@@ -17,6 +17,8 @@ const (
 	groupKeyVersion    int16 = 2
 	groupValueVersion  int16 = 3
 	offsetValueVersion int16 = 4 // with compact types and the topic's id as tag 0
+	// tagFromSource is an empty tagged field of an offset, which Kafka does not have.
+	tagFromSource = 2
 )
 
 func appendInt16(b []byte, v int16) []byte { return binary.BigEndian.AppendUint16(b, uint16(v)) }
@@ -51,11 +53,14 @@ func offsetRecord(id ID, at TopicPartition, o Offset) record.Rec {
 	b = binary.AppendUvarint(b, uint64(len(o.Metadata)+1))
 	b = append(b, o.Metadata...)
 	b = appendInt64(b, o.CommittedAt)
-	if o.TopicID.IsZero() {
-		b = append(b, 0)
-	} else {
-		b = append(b, 1, 0, byte(len(o.TopicID)))
-		b = append(b, o.TopicID[:]...)
+	tags := len(b)
+	if b = append(b, 0); !o.TopicID.IsZero() {
+		b[tags]++
+		b = append(append(b, 0, byte(len(o.TopicID))), o.TopicID[:]...)
+	}
+	if o.Origin == FromSourceLogged {
+		b[tags]++
+		b = append(b, tagFromSource, 0)
 	}
 	return record.Rec{Timestamp: o.CommittedAt, Key: offsetKey(id, at), Value: b}
 }
@@ -172,6 +177,8 @@ func decodeOffset(b []byte) (Offset, error) {
 		tag, value := c.Uvarint(), c.Take(c.Uvarint())
 		if tag == 0 && len(value) == len(o.TopicID) {
 			o.TopicID = model.TopicID(value)
+		} else if tag == tagFromSource {
+			o.Origin = FromSourceLogged
 		}
 	}
 	return o, c.end("an offset")

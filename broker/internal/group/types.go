@@ -123,7 +123,19 @@ type Offset struct {
 	TopicID model.TopicID
 	// CommittedAt is in milliseconds since 1970. Commit sets it.
 	CommittedAt int64
+	// Origin is set by Carry only.
+	Origin Origin `json:",omitempty"`
 }
+
+// Origin says who has committed an offset.
+type Origin int8
+
+// The origins. The log has the last one only, from format level 4 on.
+const (
+	FromClient Origin = iota
+	FromSource        // A standby has copied it from its source. A replay turns this into FromClient.
+	FromSourceLogged
+)
 
 // Commit is one position to commit.
 type Commit struct {

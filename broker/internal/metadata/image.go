@@ -182,6 +182,8 @@ type Topic struct {
 	Partitions      []*Partition      `json:"partitions"`
 	// Follows is where the records of a standby topic come from; nil: clients write them.
 	Follows *Source `json:"follows,omitempty"`
+	// CompactionStops counts how often compaction was switched off, from Level4 on. Backups go by it.
+	CompactionStops int32 `json:"compaction_stops,omitempty"`
 
 	// These are derived from Config and the image's defaults, once the topic is in an image.
 	rules     *record.Rules

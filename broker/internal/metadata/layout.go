@@ -34,7 +34,8 @@ package metadata
 //     next partition epoch. Level 3.
 //   - topic_configured: all explicit settings of a topic. Level 3 for those that isReadAtLevel2 rejects.
 //   - a topic's follows: the source of a standby, until topic_promoted; follows.id, its topic id, may come later by
-//     source_identified. Level 3 for the id.
+//     source_identified. Level 3 for the id. follows.marks, by source_marked, say how far its source was when. Level 4.
+//   - a topic's compaction_stops: how many topic_configured have switched its compaction off. Level 4.
 //   - a partition's eligible: nodes outside the ISR that hold everything committed.
 //   - a partition's impaired: replicas that cannot lead like the others: node, state, last leader epoch, log end.
 //   - the image's deleted: by topic id, the nodes that may still have data of a deleted topic; only they delete data

@@ -199,8 +199,12 @@ type TopicConfigured struct {
 
 func (r *TopicConfigured) apply(d *draft) {
 	if t := d.ownTopic(r.ID); t != nil {
+		compacted := t.Compacts()
 		t.Config = r.Config
 		t.derive(d.image.defaults)
+		if compacted && !t.Compacts() && d.image.Level >= Level4 {
+			t.CompactionStops++
+		}
 		d.followTiering(r.ID)
 	}
 }

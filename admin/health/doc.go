@@ -21,5 +21,6 @@
 //	judge_nodes.go    what each broker says: disks, replicas, clocks, versions
 //	judge_certificates.go how long certificates are good
 //	judge_store.go    the remote store of tiered topics
+//	judge_groups.go   the limits of groups, and the dead letters of share groups
 //	group.go          equal findings together, causes first
 package health

@@ -31,9 +31,9 @@ func Judge(f Facts) Report {
 	}{
 		{"controller", j.controller}, {"voters", j.voters}, {"brokers", j.brokers}, {"partitions", j.partitions}, {"balance", j.balance},
 		{"operations", j.operations}, {"replicas", j.replicas}, {"disk", j.disk}, {"clocks", j.clocks}, {"versions", j.versions}, {"certificates", j.certificates},
-		{"store", j.store},
+		{"store", j.store}, {"groups", j.groups},
 	} {
-		if c.name == "store" && !j.hasStore() {
+		if c.name == "store" && !j.hasStore() || c.name == "groups" && !j.hasGroupMetrics() {
 			continue
 		}
 		before := len(j.report.Findings)

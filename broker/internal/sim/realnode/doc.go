@@ -103,6 +103,7 @@
 //	members.go        a consumer group of the classic protocol, and what it was promised
 //	consumers.go      one whose partitions the coordinator assigns
 //	shares.go         a share group
+//	shares_dead.go    its dead letters
 //	shares_order.go   its order per key
 //	backup.go         backups during the faults, and a restore into another cluster
 //	backup_store.go         a store that fails, is slow and lists in any order

@@ -38,6 +38,8 @@ by_story() {
 for tag in plant_ack_early plant_hw_below_min_isr plant_remove_early plant_stale_epoch_ack; do
 	by_seeds "$tag"
 done
+by_nodes plant_ack_gathered busy
+by_nodes plant_unproven_lease "" pause
 by_nodes plant_backup_keeps_aborted backup
 by_nodes plant_restore_forgets_groups backup
 by_nodes plant_standby_stable_end standby

@@ -292,7 +292,9 @@ func aim(content []byte, random *rand.Rand) int {
 	return at
 }
 
-func allKinds() []*kind { return slices.Concat(kinds, identityKinds, storeKinds, tierKinds) }
+func allKinds() []*kind {
+	return slices.Concat(kinds, identityKinds, storeKinds, tierKinds, []*kind{pauseKind})
+}
 
 func kindNamed(name string) *kind {
 	found, _ := xslices.Find(allKinds(), func(k *kind) bool { return k.name == name })

@@ -137,6 +137,7 @@ func newLoad(c *cluster) *load {
 		}
 	}
 	l.consumer = l.client(kgo.ConsumePartitions(from), kgo.FetchMaxWait(500*time.Millisecond))
+	l.parts = append(l.parts, newOffsets(l))
 	if c.plan.has(ageingPart) {
 		l.parts = append(l.parts, newAgeing(l))
 	}

@@ -110,6 +110,10 @@ func draw(s Setup) plan {
 		}
 		at, harmed = tieredLead, p.drawTier(s, count+2, time.Duration(count)*gap/2)
 	}
+	if p.has(busyPart) {
+		at = max(at, busyLead)
+	}
+	first := at
 	for i := range count {
 		at += time.Duration(random.Int64N(int64(gap)))
 		f := fault{
@@ -128,6 +132,7 @@ func draw(s Setup) plan {
 		}
 	}
 	p.drawIdentityFault(s, count+1, at, harmed)
+	p.drawPause(s, first, at)
 	return p
 }
 
@@ -167,6 +172,9 @@ func (p *plan) drawClients(s Setup) {
 		p.parts = nil
 	}
 	p.parts = append(p.parts, s.Parts...)
+	if s.Parts == nil && s.Seed%busyOneIn == 5 {
+		p.parts = append(p.parts, busyPart)
+	}
 }
 
 // drawKind draws by weight among the kinds that fit. Only one fault of a run may take

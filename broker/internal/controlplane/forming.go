@@ -162,6 +162,8 @@ func (p *Plane) form(ctx context.Context) {
 			}
 			break
 		}
+		why := seedsAwaited(seeds, missing)
+		p.waits.Store(&why)
 		if len(missing) > 0 && time.Since(said) > formingWords {
 			said = time.Now()
 			p.log.Info("waiting for every seed node before the cluster is formed", "peer", strings.Join(missing, ", "))
@@ -170,7 +172,18 @@ func (p *Plane) form(ctx context.Context) {
 			return
 		}
 	}
+	p.waits.Store(nil)
 	p.spreadIntent(ctx)
+}
+
+// seedsAwaited says which seeds keep the cluster from forming, and what to do about it.
+func seedsAwaited(seeds, missing []string) string {
+	if len(missing) == 0 {
+		return fmt.Sprintf("all of them answer, and the first, %s, forms it once it reaches them too: "+
+			"if this stays so, its log names those that it does not reach", seeds[0])
+	}
+	return fmt.Sprintf("no seed node answers at %s: start a broker there with --seed-nodes %s and without --join "+
+		"or --auto-join, or check the network", strings.Join(missing, ", "), strings.Join(seeds, ","))
 }
 
 // spreadIntent sends the intent to every other seed until each has it on its

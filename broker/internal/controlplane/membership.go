@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // How a node is removed. The mark "leaving" is the point of no return: from
@@ -273,6 +274,9 @@ func (term *controllerTerm) demoteVoter(ctx context.Context, node model.NodeID) 
 		member, ok := m.Get(node)
 		if !ok || !member.Voter {
 			return nil, nil
+		}
+		if left := xslices.Count(m.All, func(one quorum.Member) bool { return one.Voter }) - 1; left < 3 {
+			term.plane.log.Warn("quorum is reduced to fewer than three voters", "node", node, "voters", left)
 		}
 		return func() error { return term.quorum.DemoteVoter(ctx, member, m.Index) }, nil
 	})

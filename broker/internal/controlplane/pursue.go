@@ -26,6 +26,7 @@ const (
 
 // pursue brings nodes to their goals, which the metadata holds, and keeps the wanted number of voters.
 func (term *controllerTerm) pursue(ctx context.Context) {
+	arrivals := operation.Arrivals{}
 	for ctx.Err() == nil {
 		changed := term.plane.machine.changed.C()
 		im := term.plane.Image()
@@ -41,7 +42,8 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 			rest = pursueRest
 		}
 		if v, err := term.view(); err == nil {
-			for _, step := range operation.Pursue(im, v, term.plane.now()) {
+			now := term.plane.now()
+			for _, step := range arrivals.Hold(operation.Pursue(im, v, now), im, now) {
 				if err := term.take(ctx, step, im.PlacementRevision); err != nil && ctx.Err() == nil {
 					rest = pursueRest
 					term.plane.log.Debug("node was not brought nearer to its goal yet", "node", step.Node, "step", string(step.Do), "reason", err)

@@ -50,11 +50,17 @@ func (term *controllerTerm) replace(ctx context.Context, old, id model.NodeID) e
 	if err != nil {
 		return err
 	}
-	if err := term.submit(ctx, &metadata.Serve{Nodes: []model.NodeID{id}, Voters: votersNow(m)}).err; err != nil {
-		return err
+	// The replacement is recorded first. Otherwise healing could take the new node for one more broker, and give it
+	// replicas beside those of the old one, which then would have nowhere to go.
+	isRemembered := term.plane.Image().Level >= metadata.Level3
+	if isRemembered {
+		if err := term.submit(ctx, &metadata.ReplaceNode{Old: old, New: id}).err; err != nil {
+			return err
+		}
 	}
-	if term.plane.Image().Level >= metadata.Level3 {
-		return term.submit(ctx, &metadata.ReplaceNode{Old: old, New: id}).err
+	err = term.submit(ctx, &metadata.Serve{Nodes: []model.NodeID{id}, Voters: votersNow(m)}).err
+	if err != nil || isRemembered {
+		return err
 	}
 	// The next controller may be of a build that would forget it, so it has to be finished within the request.
 	waiting, cancel := context.WithTimeout(ctx, activeWait)

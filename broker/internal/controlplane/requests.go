@@ -84,6 +84,11 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Reques
 	if errors := obstacles(w.Image, r, plan); len(errors) > 0 && (!r.DryRun || plan.Kind == "") {
 		return out, refusal.Blocked(errors[0].Of(), "", errors)
 	}
+	if r.Kind == metadata.OpResize && !r.DryRun && plan.Empty() {
+		if err := term.submit(ctx, &metadata.LowerDesiredReplicas{Name: r.Topic, Replicas: r.Factor}).err; err != nil {
+			return out, err
+		}
+	}
 	// An unload without a move still marks its node drained.
 	if r.DryRun || plan.Empty() && r.Kind != metadata.OpUnload {
 		return out, nil

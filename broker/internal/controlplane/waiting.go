@@ -111,3 +111,19 @@ func (p *Plane) handleWaiting(ctx context.Context, _ peer.Identity, info members
 	}
 	return ask(p, ctx, verbWaiting, info)
 }
+
+// waitsForCluster says what a node that is in no cluster waits for. The admin API, health and /readyz all repeat it.
+func (p *Plane) waitsForCluster() []string {
+	if p.cfg.Join {
+		return []string{fmt.Sprintf("waits to be added: run `ister admin brokers add %s --wait --admin-addr MEMBER`, "+
+			"where MEMBER is the admin address of a broker of the cluster", p.cfg.Endpoints.Admin)}
+	}
+	waits := []string{"waits for the other seed nodes, to form the cluster"}
+	if p.joinsByItself() {
+		waits[0] = "waits to be let in by the seed nodes " + strings.Join(p.cfg.SeedNodes, ", ")
+	}
+	if why := p.waits.Load(); why != nil {
+		waits = append(waits, *why)
+	}
+	return waits
+}

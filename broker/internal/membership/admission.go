@@ -67,9 +67,7 @@ func (l *list) replace(e Evidence, old model.NodeID, candidate NodeInfo) error {
 	if !e.Quorum.IsVoter(id) {
 		e.Quorum.Learners = append(slices.Clone(e.Quorum.Learners), MemberView{Node: id, Known: true, Alive: true})
 	}
-	l.decommission(e, []model.NodeID{old}, advice{
-		"start one more broker with --join and run `brokers add ADDRESS --wait` first", refusal.Next{Do: refusal.Add},
-	})
+	l.decommission(e, []model.NodeID{old}, addAdvice)
 	return nil
 }
 

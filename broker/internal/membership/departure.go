@@ -51,6 +51,9 @@ func DepartureOf(e Evidence, id model.NodeID) Departure {
 			fmt.Sprintf("node %d holds the only in-sync copy of a partition and does not answer", id),
 			"start it again; if it is lost for ever, `cluster health` names the topics and what helps")
 	case n.State == metadata.NodeDrained:
+		if l.decommission(e, []model.NodeID{id}, addAdvice); len(l.findings) > 0 {
+			break
+		}
 		l.block(refusal.NoPlacement, refusal.OfNode(id),
 			fmt.Sprintf("node %d holds %d replicas that no other broker can take: they would be on fewer racks, or a disk is full", id, c.Replicas),
 			"add a broker, in a rack of its own where there are racks, or free disk space on the others")

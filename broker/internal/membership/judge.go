@@ -101,15 +101,18 @@ func Judge(e Evidence, q Question) (Check, error) {
 		if l.knowQuorum(e.Quorum) {
 			l.keepQuorum(e.Quorum, q.Nodes)
 		}
+		l.findings = append(l.findings, QuorumWarnings(e, q.Change, q.Nodes...)...)
 	case ChangeDrain:
 		l.drain(e.Image, q.Nodes[0], e.Quorum)
 	case ChangeRemove:
 		l.remove(e, q.Nodes[0], drainAdvice(e.Image, q.Nodes[0]))
+		l.findings = append(l.findings, QuorumWarnings(e, q.Change, q.Nodes...)...)
 	case ChangeScaleIn:
 		in := JudgeScaleIn(e, q.Nodes[0], BatchMovesMax)
 		l.findings = append(in.Blockers, in.Warnings...)
 	case ChangeDecommission:
 		l.decommission(e, q.Nodes, replaceAdvice(q.Nodes[0]))
+		l.findings = append(l.findings, QuorumWarnings(e, q.Change, q.Nodes...)...)
 		l.moves(e, q.Nodes)
 		l.replication(e, placement.SeverityWarning, q.Nodes...)
 		l.clocks(e, placement.SeverityWarning)

@@ -127,16 +127,21 @@ func (l *list) learner(node model.NodeID, q QuorumView) {
 // them.
 func (l *list) keepQuorum(q QuorumView, leaving []model.NodeID) {
 	live, left := l.knowVoters(q, leaving...)
+	promote := "start another broker with --join and run `brokers add ADDRESS --wait` first"
+	if m, ok := xslices.Find(q.Learners, func(m MemberView) bool {
+		return m.alive() && !model.HasNode(leaving, m.Node)
+	}); ok {
+		promote = fmt.Sprintf("run `cluster promote-node --node-id %d` first", m.Node)
+	}
 	switch {
 	case left == len(q.Voters): // only learners leave
 	case left == 0 && len(leaving) == 1:
-		l.block(refusal.LastVoter, refusal.OfNode(leaving[0]), fmt.Sprintf("node %d is the last voter", leaving[0]),
-			"promote another node first")
+		l.block(refusal.LastVoter, refusal.OfNode(leaving[0]), fmt.Sprintf("node %d is the last voter", leaving[0]), promote)
 	case left == 0:
-		l.block(refusal.LastVoter, theQuorum, "every voter would leave", "promote another node first")
+		l.block(refusal.LastVoter, theQuorum, "every voter would leave", promote)
 	case live < quorum(left):
 		l.block(refusal.QuorumAtRisk, theQuorum,
 			fmt.Sprintf("%d of the %s left would be alive, %d are needed to commit", live, count(left, "voter"), quorum(left)),
-			"bring back the voters that do not answer, or promote another node first")
+			"bring back the voters that do not answer, or "+promote)
 	}
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // Every way to take a broker away is judged by the same three rules: the topics keep enough brokers (homes), the
@@ -56,6 +59,11 @@ func (l *list) decommission(e Evidence, nodes []model.NodeID, grow advice) {
 	}
 }
 
+// addAdvice is what helps where a replacement is not enough, or has begun already.
+var addAdvice = advice{
+	"start one more broker with --join and run `brokers add ADDRESS --wait` first", refusal.Next{Do: refusal.Add},
+}
+
 // replaceAdvice is what helps where the copies of a node have no other home.
 func replaceAdvice(node model.NodeID) advice {
 	return onNode(refusal.Replace, node,
@@ -73,10 +81,11 @@ func drainAdvice(im *metadata.Image, node model.NodeID) advice {
 	return onNode(refusal.Drain, node, "run `brokers unload --broker-id %d --wait` first")
 }
 
-// homes blocks when a topic wants more replicas than the brokers left can hold.
+// homes blocks when a partition has more replicas than the brokers left can hold. What a topic wants beyond what it has
+// does not count: a cluster that is too small for it loses nothing when one broker takes the place of another.
 func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
 	var cordoned []model.NodeID
-	active, gone, otherwise := 0, 0, ", or give the topic fewer replicas"
+	active, gone, isAnyDown := 0, 0, false
 	for _, n := range im.SortedNodes() {
 		switch {
 		case n.State == metadata.NodeJoining:
@@ -84,13 +93,14 @@ func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
 			gone++
 		case !n.Stays():
 		case n.Fenced:
-			otherwise = ", or bring back one that is down"
+			isAnyDown = true
 		case n.State == metadata.NodeActive:
 			active++
 		case n.State == metadata.NodeCordoned:
 			cordoned = append(cordoned, n.ID)
 		}
 	}
+	planned := plannedReplicas(im)
 	for _, t := range im.SortedTopics() {
 		for _, p := range t.Partitions {
 			// A cordoned broker keeps the replicas that it has, but takes none from a broker that leaves.
@@ -99,21 +109,49 @@ func (l *list) homes(im *metadata.Image, leaving []model.NodeID, grow advice) {
 				return !moves || model.HasNode(p.Replicas, id)
 			})
 			left := active + len(cordoned) - len(idle)
+			needed := cmp.Or(planned[p.ID], len(p.Replicas))
 			// A topic that wants more than there are nodes now loses nothing by a node that holds none of it.
-			if t.DesiredReplicas <= left || gone == 0 || !moves && t.DesiredReplicas > left+gone {
+			if needed <= left || gone == 0 || !moves && needed > left+gone {
 				continue
 			}
-			remedy := advice{grow.text + otherwise, grow.next}
-			if len(idle) > 0 {
+			remedy := grow
+			switch {
+			case len(idle) > 0:
 				remedy = onNode(refusal.Uncordon, idle[0],
 					"broker %[1]d is cordoned and takes no replicas: run `brokers uncordon --broker-id %[1]d` first")
+			case isAnyDown:
+				remedy.text += ", or bring back one that is down"
+			case left > 0:
+				remedy.text += ", or give the topic fewer replicas: " + shrinkCommands(t, left)
 			}
 			l.advise(refusal.InvalidReplicas, refusal.OfTopic(t.Name),
 				fmt.Sprintf("topic %s wants %s and %s would be left that can hold them",
-					t.Name, count(t.DesiredReplicas, "replica"), count(left, "node")), remedy)
+					t.Name, count(max(t.DesiredReplicas, needed), "replica"), count(left, "node")), remedy)
 			break
 		}
 	}
+}
+
+// plannedReplicas is how many replicas each partition has after the move that an operation has for it.
+func plannedReplicas(im *metadata.Image) map[model.Partition]int {
+	out := map[model.Partition]int{}
+	for _, o := range im.LiveOperations() {
+		for _, m := range o.Moves {
+			if !m.State.Done() {
+				out[m.Partition] = max(out[m.Partition], len(m.To))
+			}
+		}
+	}
+	return out
+}
+
+// shrinkCommands give a topic so few replicas.
+func shrinkCommands(t *metadata.Topic, replicas int) string {
+	resize := fmt.Sprintf("`topics set-replication %s %d --wait`", t.Name, replicas)
+	if metadata.JudgeShrink(t, replicas) == nil {
+		return resize
+	}
+	return fmt.Sprintf("`topics alter %s --config %s=%d`, then %s", t.Name, metadata.KeyMinISR, replicas, resize)
 }
 
 // removeHoldings blocks on what the node holds, leads, moves or gives up.
@@ -167,14 +205,15 @@ func heldTopics(im *metadata.Image, node model.NodeID) string {
 func (l *list) racks(im *metadata.Image, leaving func(model.NodeID) bool) {
 	for _, t := range im.SortedTopics() {
 		for _, p := range t.Partitions {
-			now, after, moves := map[string]bool{}, map[string]bool{}, false
+			now, after := map[string]bool{}, map[string]bool{}
+			var moving []*metadata.Node
 			for _, id := range p.Replicas {
 				if n := im.Nodes[id]; n != nil {
 					now[n.Rack] = true
-					if leaving(id) {
-						moves = moves || !n.Fenced
-					} else {
+					if !leaving(id) {
 						after[n.Rack] = true
+					} else if !n.Fenced {
+						moving = append(moving, n)
 					}
 				}
 			}
@@ -184,21 +223,38 @@ func (l *list) racks(im *metadata.Image, leaving func(model.NodeID) bool) {
 				}
 			}
 			racks := min(len(now), t.DesiredReplicas) // a partition that moves has more replicas for a while
-			if moves && len(after) < racks {
+			last, isLost := xslices.Find(moving, func(n *metadata.Node) bool { return !after[n.Rack] })
+			if isLost && len(after) < racks {
 				l.block(refusal.NoPlacement, refusal.OfTopic(t.Name),
 					fmt.Sprintf("the replicas of topic %s are in %s, and the brokers left are in %d", t.Name, count(racks, "rack"), len(after)),
-					"add a broker in a rack of its own first")
+					rackAdvice(im, last, leaving))
 				break
 			}
 		}
 	}
 }
 
-// successor reports whether a learner that stays can be made a voter.
+// rackAdvice keeps the rack of a node that leaves as the last one there that takes replicas.
+func rackAdvice(im *metadata.Image, last *metadata.Node, leaving func(model.NodeID) bool) string {
+	for _, n := range im.SortedNodes() {
+		if n.Rack == last.Rack && !leaving(n.ID) && n.Stays() && !n.Fenced {
+			return fmt.Sprintf("broker %[1]d is in the same rack: run `brokers activate --broker-id %[1]d` first", n.ID)
+		}
+	}
+	flags := "--join"
+	if last.Rack != "" {
+		flags += " --rack " + text.Word(last.Rack)
+	}
+	return fmt.Sprintf("start another broker with %s and run `brokers add ADDRESS --wait` first; "+
+		"to give the rack up, stop broker %d before it is removed", flags, last.ID)
+}
+
+// successor reports whether the controller can make a learner that stays a voter.
 func successor(im *metadata.Image, leaving []model.NodeID, q QuorumView) bool {
 	return slices.ContainsFunc(q.Learners, func(m MemberView) bool {
 		n := im.Nodes[m.Node]
-		return n != nil && n.Stays() && !slices.Contains(leaving, m.Node) && m.alive()
+		isServing := n != nil && n.Stays() && (n.State != metadata.NodeJoining || n.Goal == metadata.GoalServe)
+		return isServing && !slices.Contains(leaving, m.Node) && m.alive()
 	})
 }
 

@@ -53,6 +53,7 @@ func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.R
 	n := im.Nodes[node]
 	if n == nil {
 		out.Removed, out.SafeToRemove = im.Tombstones[node] != nil, im.Tombstones[node] != nil
+		out.Warnings = SmallQuorum(e)
 		return out
 	}
 	out.State = n.State
@@ -73,6 +74,7 @@ func JudgeScaleIn(e Evidence, node model.NodeID, maxMoves int, skip ...refusal.R
 	if out.Clients = e.Clients; out.SafeToRemove {
 		out.Warnings = e.Clients.Warning(node)
 	}
+	out.Warnings = append(out.Warnings, QuorumWarnings(e, ChangeScaleIn, node)...)
 	out.Next = nextOfScaleIn(n, out)
 	return out
 }

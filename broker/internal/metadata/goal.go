@@ -85,7 +85,9 @@ func (c *Decommission) decide(im *Image, _ Env) (Decision, error) {
 		after, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
 	}
 	if !c.Cancel && len(after.staying()) == 0 {
-		return Decision{}, refusal.New(refusal.LastVoter, c.Nodes[0], "no node would be left", "add another node first, or stop the cluster instead")
+		return Decision{}, refusal.New(refusal.LastVoter, c.Nodes[0], "no node would be left",
+			fmt.Sprintf("start another broker with --join and run `brokers replace %d --with ADDRESS --wait`, "+
+				"or stop the cluster instead", c.Nodes[0]))
 	}
 	d.Records = append(d.Records, after.endReplacements(c)...)
 	return im.handVoters(d, c.Voters), nil

@@ -11,6 +11,7 @@ import (
 
 func init() {
 	registerCommand(&Reassign{}, "reassign")
+	registerCommand(&LowerDesiredReplicas{}, "lower_desired_replicas", Repeatable, ControllerOnly)
 	registerResult(&ReassignResult{}, "reassign")
 	registerRecord(&TopicResized{}, "topic_resized", Level2)
 }
@@ -178,9 +179,10 @@ func (im *Image) stopMove(m *Move, p *Partition) (*Partition, *refusal.Refusal) 
 	return np, refusal.As(err)
 }
 
-// JudgeShrink refuses to leave a topic so few replicas that its min ISR could not be met.
+// JudgeShrink refuses to leave a topic so few replicas that its min ISR could not be met. Nobody can set that of an
+// internal topic, so there it follows the replicas, as in a cluster that began small.
 func JudgeShrink(t *Topic, replicas int) error {
-	if replicas >= t.MinISR() {
+	if replicas >= t.MinISR() || t.Name.IsInternal() {
 		return nil
 	}
 	return refusal.New(refusal.InvalidReplicas, t.Name,
@@ -242,6 +244,20 @@ func desired(replicas map[model.TopicID]int) []Record {
 		out = append(out, &TopicResized{ID: id, DesiredReplicas: replicas[id]})
 	}
 	return out
+}
+
+// LowerDesiredReplicas has a topic want fewer replicas when no move says so, since it never had as many as it wants.
+type LowerDesiredReplicas struct {
+	Name     model.TopicName `json:"name"`
+	Replicas int             `json:"replicas"`
+}
+
+func (c *LowerDesiredReplicas) decide(im *Image, _ Env) (Decision, error) {
+	t, err := im.named(model.TopicID{}, c.Name)
+	if err != nil || c.Replicas < 1 || c.Replicas >= t.DesiredReplicas {
+		return Decision{}, err
+	}
+	return Decision{Records: desired(map[model.TopicID]int{t.ID: c.Replicas})}, nil
 }
 
 // TopicResized is how many replicas a topic wants for each partition.

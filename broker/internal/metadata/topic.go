@@ -214,9 +214,16 @@ func assignTopic(im *Image, c *CreateTopic, t *Topic) ([][]model.NodeID, error) 
 	return spread(im, eligible, partitions, replicas), nil
 }
 
-// eligibleNodes may take new replicas.
+// eligibleNodes may take new replicas. One whose successor is ready is left out: a partition on both would keep it from
+// leaving a small cluster.
 func (im *Image) eligibleNodes() []*Node {
-	return slices.DeleteFunc(im.ActiveNodes(), func(n *Node) bool { return n.Fenced })
+	replaced := map[model.NodeID]bool{}
+	for _, n := range im.Nodes {
+		if n.Replaces != model.NoNode && im.CanPlace(n.ID) {
+			replaced[n.Replaces] = true
+		}
+	}
+	return slices.DeleteFunc(im.ActiveNodes(), func(n *Node) bool { return n.Fenced || replaced[n.ID] })
 }
 
 func errNoPlacement(name model.TopicName) error {
@@ -252,7 +259,8 @@ func judgeAssignment(im *Image, t *Topic, assignment [][]model.NodeID) error {
 }
 
 // spread places new partitions: the leader where there are fewest leaders, the
-// rest where there are fewest replicas, racks apart as long as they last.
+// rest where there are fewest replicas, each in the rack that has the fewest of the partition. Nodes without a rack
+// share one.
 func spread(im *Image, eligible []*Node, partitions, replicas int) [][]model.NodeID {
 	load := map[model.NodeID]Load{}
 	for _, n := range eligible {
@@ -261,7 +269,7 @@ func spread(im *Image, eligible []*Node, partitions, replicas int) [][]model.Nod
 	out := make([][]model.NodeID, partitions)
 	for i := range out {
 		chosen := make([]model.NodeID, 0, replicas)
-		racks := map[string]bool{}
+		racks := map[string]int{}
 		for len(chosen) < replicas {
 			best := pick(eligible, load, chosen, racks, len(chosen) == 0)
 			l := load[best.ID]
@@ -270,7 +278,7 @@ func spread(im *Image, eligible []*Node, partitions, replicas int) [][]model.Nod
 				l.Leaders++
 			}
 			load[best.ID] = l
-			racks[best.Rack] = best.Rack != ""
+			racks[best.Rack]++
 			chosen = append(chosen, best.ID)
 		}
 		out[i] = chosen
@@ -278,11 +286,11 @@ func spread(im *Image, eligible []*Node, partitions, replicas int) [][]model.Nod
 	return out
 }
 
-func pick(eligible []*Node, load map[model.NodeID]Load, chosen []model.NodeID, racks map[string]bool, leader bool) *Node {
+func pick(eligible []*Node, load map[model.NodeID]Load, chosen []model.NodeID, racks map[string]int, leader bool) *Node {
 	var best *Node
 	better := func(a, b *Node) bool {
 		if racks[a.Rack] != racks[b.Rack] {
-			return !racks[a.Rack]
+			return racks[a.Rack] < racks[b.Rack]
 		}
 		la, lb := load[a.ID], load[b.ID]
 		if leader && la.Leaders != lb.Leaders {

@@ -2,7 +2,6 @@ package operation
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
@@ -44,7 +43,7 @@ const unloadPause = 10 * time.Second
 // Pursue names the steps that can be taken now, at most one for each node's goal.
 func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursuit {
 	var out []Pursuit
-	next, promoting := wantedVoter(im, q)
+	next, promoting := membership.NextVoter(im, q)
 	if promoting {
 		out = append(out, Pursuit{Node: next, Do: ActPromote})
 	}
@@ -87,6 +86,32 @@ func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursui
 	return out
 }
 
+// arrivalWait bounds how long steps wait for a node that is on its way into service.
+const arrivalWait = 10 * time.Second
+
+// Arrivals are the nodes with a rack that are on their way into service, with when the controller first saw each so.
+type Arrivals map[model.NodeID]time.Time
+
+// Hold drops the steps that choose among racks while such a node is about to be active. Otherwise the vote and the
+// replicas of the node that it replaces would go to another rack a moment before its own is back. It updates a.
+func (a Arrivals) Hold(steps []Pursuit, im *metadata.Image, now time.Time) []Pursuit {
+	isArriving := func(n *metadata.Node) bool {
+		return n != nil && n.Rack != "" && n.Goal == metadata.GoalServe && n.State == metadata.NodeJoining
+	}
+	maps.DeleteFunc(a, func(id model.NodeID, _ time.Time) bool { return !isArriving(im.Nodes[id]) })
+	for id, n := range im.Nodes {
+		if _, isKnown := a[id]; !isKnown && isArriving(n) {
+			a[id] = now
+		}
+	}
+	if !xslices.Any(maps.Values(a), func(seen time.Time) bool { return since(seen, now) < arrivalWait }) {
+		return steps
+	}
+	return xslices.Filter(steps, func(p Pursuit) bool {
+		return p.Do != ActPromote && p.Do != ActUnload && p.Do != ActRemove
+	})
+}
+
 // newcomer reports whether another node will be active in a moment: then one balancing does for both.
 func newcomer(im *metadata.Image) bool {
 	return xslices.Any(maps.Values(im.Nodes), func(n *metadata.Node) bool {
@@ -118,39 +143,4 @@ func leave(im *metadata.Image, n *metadata.Node, now time.Time) Action {
 		}
 	}
 	return ActUnload
-}
-
-// wantedVoter is the learner to promote next, when the controller keeps the voters and too few will stay.
-// An even number of them survives no more losses than the odd one below, so one is promoted only where
-// that leads to an odd number.
-func wantedVoter(im *metadata.Image, q membership.QuorumView) (model.NodeID, bool) {
-	if im.Voters == 0 || q.Pending || q.Controller == model.NoNode {
-		return model.NoNode, false
-	}
-	staying, racks := 0, map[string]bool{}
-	for _, m := range q.Voters {
-		if n := im.Nodes[m.Node]; n != nil && n.Stays() {
-			staying++
-			racks[n.Rack] = true
-		}
-	}
-	var fit []*metadata.Node
-	for _, m := range q.Learners {
-		n := im.Nodes[m.Node]
-		if n == nil || !n.Stays() || n.Fenced || n.State == metadata.NodeJoining {
-			continue
-		}
-		if membership.Allow(membership.Standing(im, q), membership.ChangePromote.Of(n.ID)) == nil {
-			fit = append(fit, n)
-		}
-	}
-	reachable := min(im.Voters, staying+len(fit))
-	if reachable%2 == 0 {
-		reachable--
-	}
-	if staying >= reachable || len(fit) == 0 {
-		return model.NoNode, false
-	}
-	best := slices.IndexFunc(fit, func(n *metadata.Node) bool { return !racks[n.Rack] })
-	return fit[max(best, 0)].ID, true
 }

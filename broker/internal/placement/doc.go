@@ -9,7 +9,8 @@
 // is used, with a warning); the number of replicas; min ISR at every step. A
 // partition of an operation under way counts as if it had finished and is not
 // planned again. Within that a plan moves as few replicas as it can, and
-// prefers a change of leadership to a move of data.
+// prefers a change of leadership to a move of data. A rebalance first mends the
+// partitions that could be spread better over the racks.
 //
 // Not here: carrying a plan out (operation), judging whether a node may leave
 // (operation), and placing the partitions of a new topic (metadata).
@@ -17,6 +18,7 @@
 //	plan.go       World, Plan, Finding, Balance: the values
 //	state.go      the planner's scratch copy of the cluster
 //	goals.go      the hard goals: may this replica be there
+//	racks.go      spread each partition over the racks, and name those that are not
 //	rebalance.go  Rebalance: spread replicas over the nodes
 //	bytes.go      spread bytes, by partitions that change places
 //	traffic.go    spread traffic, by leaderships that change places

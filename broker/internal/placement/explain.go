@@ -53,7 +53,7 @@ func Explain(w World, plan Plan) []Reason {
 			out = append(out, Reason{Why: "the partition has been deleted since"})
 			continue
 		}
-		r := Reason{Why: why(plan, p, m, before)}
+		r := Reason{Why: s.why(plan, p, m, before)}
 		if in := p.arrivals(); len(in) > 0 {
 			r.Alternatives = s.alternatives(p, in[0])
 		}
@@ -90,7 +90,7 @@ func (s *state) carryOut(p *part, m *metadata.Move) {
 	}
 }
 
-func why(plan Plan, p *part, m *metadata.Move, before map[model.NodeID]node) string {
+func (s *state) why(plan Plan, p *part, m *metadata.Move, before map[model.NodeID]node) string {
 	in, out := p.arrivals(), p.departures()
 	switch {
 	case plan.Kind == metadata.OpUnload:
@@ -99,6 +99,8 @@ func why(plan Plan, p *part, m *metadata.Move, before map[model.NodeID]node) str
 		return "it was asked for"
 	case plan.Kind == metadata.OpHeal || plan.Kind == metadata.OpResize:
 		return fmt.Sprintf("the partition has %s and is to have %d", count(len(m.From), "replica", "replicas"), len(m.To))
+	case s.crowding(m.To) < s.crowding(m.From):
+		return "the partition has more replicas in one rack than it needs to"
 	case len(in) > 0 && len(out) > 0 && before[out[0]].replicas > before[in[0]].replicas:
 		return fmt.Sprintf("node %d holds %s, and node %d holds %d", out[0], count(before[out[0]].replicas, "replica", "replicas"), in[0], before[in[0]].replicas)
 	case m.Leader != model.NoNode && p.Leader != model.NoNode:

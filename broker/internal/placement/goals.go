@@ -45,12 +45,21 @@ func (s *state) gone(id model.NodeID) bool {
 	return n != nil && n.Fenced && n.Goal == metadata.GoalLeave
 }
 
-// keepsRacks reports whether p is on as many racks as before when a replica on n takes the place of the one on out.
+// keepsRacks reports whether p is spread as well as before when a replica on n takes the place of the one on out. A
+// node that is to be emptied asks for less: that p stays on as many racks.
 func (s *state) keepsRacks(p *part, out model.NodeID, n *node) bool {
 	if was := s.byID[out]; out == model.NoNode || was != nil && was.Rack == n.Rack {
 		return true // which is what most moves do, and costs little to see
 	}
-	return s.racks(p, out, n.ID) >= s.racks(p, model.NoNode, model.NoNode)
+	if s.isTarget(out) {
+		return s.inRack(p.replicas, out, n.Rack) <= s.rackMates(p.replicas, out)
+	}
+	after := s.racks(p, out, n.ID)
+	if s.leaves(out) && after >= s.stayingRacks {
+		// Its decommission was judged when it began. That p has spread further since must not keep it from ending.
+		return true
+	}
+	return after >= s.racks(p, model.NoNode, model.NoNode)
 }
 
 // racks counts the racks of p's replicas after a change. Nodes without a rack

@@ -19,6 +19,9 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 	changed := xslices.Filter(s.parts, func(p *part) bool {
 		return !p.locked && (p.relocated() || p.leader != p.Leader)
 	})
+	for _, p := range changed {
+		p.spreads = order == byGain && s.crowding(p.replicas) < s.crowding(p.Replicas)
+	}
 	o := newOrderer(s)
 	chosen := o.order(changed, order, maxMoves)
 	kept := make(map[*part]bool, len(chosen))
@@ -179,7 +182,8 @@ func (o *orderer) order(parts []*part, by orderBy, bound int) []*part {
 				}
 			}
 		}
-		if cmp.Or(cmp.Compare(sumReplicas, 0), cmp.Compare(sumLeaders, 0)) < 0 || sumReplicas == 0 && sumLeaders == 0 && sumSizes < -sizesWorth {
+		if g.spreads || cmp.Or(cmp.Compare(sumReplicas, 0), cmp.Compare(sumLeaders, 0)) < 0 ||
+			sumReplicas == 0 && sumLeaders == 0 && sumSizes < -sizesWorth {
 			sumReplicas, sumLeaders, sumSizes, useful = 0, 0, 0, len(out)
 		}
 	}
@@ -191,6 +195,9 @@ func (o *orderer) order(parts []*part, by orderBy, bound int) []*part {
 
 // compare puts the group to take next first.
 func (g *grouped) compare(o *grouped) int {
+	if g.spreads != o.spreads {
+		return compareBool(o.spreads, g.spreads)
+	}
 	return cmp.Or(cmp.Compare(g.replicas, o.replicas), cmp.Compare(g.leaders, o.leaders), cmp.Compare(g.use, o.use), cmp.Compare(g.at[0], o.at[0]))
 }
 
@@ -200,6 +207,7 @@ type grouped struct {
 	arrivals, departures []*load
 	touches              []*load
 	from, to             *load // leaders
+	spreads              bool  // see part
 
 	// What taking the next one is worth, as of so many moves.
 	replicas, leaders, use int
@@ -222,8 +230,12 @@ func (o *orderer) group(parts []*part) []*grouped {
 		if p.Leader == p.leader {
 			key = key[:len(key)-9] // who leads on does not matter
 		}
+		if p.spreads {
+			key = append(key, 'r')
+		}
 		if known[string(key)] == nil {
 			known[string(key)] = &grouped{
+				spreads:  p.spreads,
 				arrivals: o.all(arrivals), departures: o.all(departures), touches: o.all(p.touches()), from: o.of(p.Leader), to: o.of(p.leader),
 			}
 			out = append(out, known[string(key)])

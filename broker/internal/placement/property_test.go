@@ -213,7 +213,9 @@ func TestBoundedRebalanceConverges(t *testing.T) {
 			if round > 200 {
 				t.Fatalf("seed %d: still planning after %d rounds\n%s", seed, round, s.print(p))
 			}
+			im, first := s.world.Image, p.Moves[0]
 			if cmp.Or(
+				cmp.Compare(pairsInOneRack(im, first.To), pairsInOneRack(im, first.From)),
 				cmp.Compare(squares(p.After, replicasOf), squares(p.Before, replicasOf)),
 				cmp.Compare(squares(p.After, leadersOf), squares(p.Before, leadersOf)),
 			) >= 0 {

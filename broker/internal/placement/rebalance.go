@@ -106,7 +106,7 @@ func farApart[L cmp.Ordered](targets []*node, load func(*node) L, try func(from,
 	return false
 }
 
-// Rebalance plans an even spread of replicas, then of leaders, bytes and traffic, over the
+// Rebalance plans to spread each partition over the racks, and then replicas, leaders, bytes and traffic over the
 // nodes that may take them. It refuses a negative MaxMoves. When nothing is worth a
 // move the plan is empty.
 func Rebalance(w World, opts Options) (Plan, error) {
@@ -115,11 +115,12 @@ func Rebalance(w World, opts Options) (Plan, error) {
 			fmt.Sprintf("max moves is %d, expected 0 (no bound) or more", opts.MaxMoves), "")
 	}
 	s := newState(w)
+	s.spreadRacks()
 	for range maxRounds {
 		changed := s.spreadReplicas()
 		changed = s.spreadLeaders(nil) || changed
 		changed = changed || !s.tired() && s.relocateLeader()
-		changed = changed || s.spreadBytes() || s.spreadTraffic()
+		changed = changed || s.spreadBytes() || s.spreadTraffic() || s.spreadRacks()
 		if !changed {
 			break
 		}

@@ -48,6 +48,12 @@ func Resize(w World, topic model.TopicName, replicas int, options Options) (Plan
 		}
 	}
 	object := refusal.OfTopic(topic)
+	if t.Name.IsInternal() && replicas < min(t.DesiredReplicas, t.MinISR()) {
+		s.find(refusal.MinISRAtRisk, SeverityWarning, object,
+			"with one replica, the cluster's own records in this topic are lost with one disk",
+			fmt.Sprintf("when there are brokers for it again, run `topics set-replication %s %d --wait`",
+				topic, t.DesiredReplicas))
+	}
 	if busy > 0 {
 		s.find(refusal.OperationConflict, SeverityError, object,
 			fmt.Sprintf("an operation under way changes %s", count(busy, "partition", "partitions")), "wait for it, or cancel it: `cluster operations list`")
@@ -83,7 +89,7 @@ func (s *state) compareUse(p *part, a, b model.NodeID) int {
 		compareBool(p.leader == a, p.leader == b),
 		compareBool(model.HasNode(p.insync, a), model.HasNode(p.insync, b)),
 		compareBool(stays(a), stays(b)),
-		cmp.Compare(s.racks(p, b, model.NoNode), s.racks(p, a, model.NoNode)),
+		cmp.Compare(s.rackMates(p.replicas, b), s.rackMates(p.replicas, a)),
 		cmp.Compare(s.load(b), s.load(a)),
 		cmp.Compare(b, a),
 	)

@@ -18,6 +18,8 @@ type state struct {
 	parts []*part // by topic name and index
 
 	perTopic map[model.TopicID]map[model.NodeID]int // replicas
+	// stayingRacks counts the racks of the nodes that are not on their way out, whether or not they take replicas now.
+	stayingRacks int
 
 	findings refusal.Findings
 	looks    int // partitions looked at so far; see tired
@@ -55,6 +57,8 @@ type part struct {
 	leader   model.NodeID
 	insync   []model.NodeID
 	minISR   int
+	// spreads: its move in a rebalance spreads it better over the racks. Such moves come first.
+	spreads bool
 }
 
 // object is the partition as a finding names it.
@@ -90,11 +94,16 @@ func (p *part) relocated() bool {
 
 func newState(w World) *state {
 	s := &state{world: w, image: w.Image, byID: map[model.NodeID]*node{}, perTopic: map[model.TopicID]map[model.NodeID]int{}}
+	racks := map[string]bool{}
 	for _, n := range w.Image.SortedNodes() {
+		if n.Stays() {
+			racks[n.Rack] = true
+		}
 		sn := &node{Node: n, target: w.Image.CanPlace(n.ID)}
 		s.nodes = append(s.nodes, sn)
 		s.byID[n.ID] = sn
 	}
+	s.stayingRacks = len(racks)
 	live := liveMoves(w.Image)
 	for _, t := range w.Image.SortedTopics() {
 		s.perTopic[t.ID] = map[model.NodeID]int{}

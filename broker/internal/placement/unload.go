@@ -52,7 +52,7 @@ func (s *state) evict(p *part, id model.NodeID) {
 }
 
 // home is the best node for a replica of p in place of the one on node out
-// (NoNode: in addition): one that did not fail to take it, more racks, then fewer replicas of the topic, fewer
+// (NoNode: in addition): one that did not fail to take it, fewer rack mates, then fewer replicas of the topic, fewer
 // replicas, fewer bytes to arrive, lower id. Nil when no goal-keeping node
 // exists.
 func (s *state) home(p *part, out model.NodeID) *node {
@@ -63,7 +63,7 @@ func (s *state) home(p *part, out model.NodeID) *node {
 		}
 		if best == nil || cmp.Or(
 			compareBool(s.avoided(p, n.ID), s.avoided(p, best.ID)),
-			cmp.Compare(s.racks(p, out, best.ID), s.racks(p, out, n.ID)),
+			cmp.Compare(s.inRack(p.replicas, out, n.Rack), s.inRack(p.replicas, out, best.Rack)),
 			cmp.Compare(s.perTopic[p.ID.Topic][n.ID], s.perTopic[p.ID.Topic][best.ID]),
 			cmp.Compare(n.replicas, best.replicas),
 			cmp.Compare(n.arriving, best.arriving),

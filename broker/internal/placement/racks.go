@@ -1,0 +1,208 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+)
+
+// A partition is spread when no replica could move to a rack with fewer other replicas of it. It is then on as many
+// racks as it can be, and has as few replicas as it can in its fullest one. Nodes without a rack share one. Only nodes
+// that may take replicas count as a place to go, so a rack whose brokers are down or cordoned asks for nothing.
+
+// ReplicasShareRack is the code of the finding about a topic with partitions that are not spread.
+const ReplicasShareRack refusal.Reason = "REPLICAS_SHARE_RACK"
+
+// repairLooks is what one repair counts towards looksMax. It bounds the repairs of a plan for a very large cluster.
+const repairLooks = 1000
+
+func (s *state) rackOf(id model.NodeID) string {
+	if n := s.byID[id]; n != nil {
+		return n.Rack
+	}
+	return ""
+}
+
+// inRack counts the replicas in a rack, without the one on node except.
+func (s *state) inRack(replicas []model.NodeID, except model.NodeID, rack string) (count int) {
+	for _, id := range replicas {
+		if id != except && s.rackOf(id) == rack {
+			count++
+		}
+	}
+	return count
+}
+
+// rackMates counts the other replicas in the rack of one.
+func (s *state) rackMates(replicas []model.NodeID, id model.NodeID) int {
+	return s.inRack(replicas, id, s.rackOf(id))
+}
+
+// crowding sums the rack mates of all replicas. It is least when the partition is spread.
+func (s *state) crowding(replicas []model.NodeID) (sum int) {
+	for _, id := range replicas {
+		sum += s.rackMates(replicas, id)
+	}
+	return sum
+}
+
+// targetsByRack groups the nodes that may take replicas.
+func (s *state) targetsByRack() map[string][]*node {
+	out := map[string][]*node{}
+	for _, n := range s.targets() {
+		out[n.Rack] = append(out[n.Rack], n)
+	}
+	return out
+}
+
+// rackMove takes a replica to a rack with fewer rack mates.
+type rackMove struct {
+	out  model.NodeID
+	in   *node
+	gain int // rack mates fewer
+}
+
+// rackMoves lists the moves that would spread these replicas better, whether or not the nodes have room.
+func (s *state) rackMoves(t *metadata.Topic, replicas []model.NodeID, racks map[string][]*node) []rackMove {
+	var moves []rackMove
+	for _, out := range replicas {
+		mates := s.rackMates(replicas, out)
+		// A cordoned node takes no replica back, so its own would take the home that one on a leaving node needs.
+		if mates == 0 || !s.isTarget(out) && !s.leaves(out) && slices.ContainsFunc(replicas, s.leaves) {
+			continue
+		}
+		for rack, nodes := range racks {
+			gain := mates - s.inRack(replicas, out, rack)
+			if gain <= 0 || s.isKeptFrom(t, replicas, rack) {
+				continue
+			}
+			for _, in := range nodes {
+				if !model.HasNode(replicas, in.ID) {
+					moves = append(moves, rackMove{out, in, gain})
+				}
+			}
+		}
+	}
+	return moves
+}
+
+// isKeptFrom reports a rack of the source of a standby that shares no rack with that source. The standby was placed
+// so on purpose: it is to outlive those racks.
+func (s *state) isKeptFrom(t *metadata.Topic, replicas []model.NodeID, rack string) bool {
+	if t.Follows == nil || t.Follows.Cluster != "" {
+		return false
+	}
+	source := s.image.TopicByKafkaName(t.Follows.Topic)
+	if source == nil {
+		return false
+	}
+	hasSource := map[string]bool{}
+	for id, count := range s.perTopic[source.ID] {
+		if count > 0 {
+			hasSource[s.rackOf(id)] = true
+		}
+	}
+	return hasSource[rack] && !slices.ContainsFunc(replicas, func(id model.NodeID) bool {
+		return hasSource[s.rackOf(id)]
+	})
+}
+
+// spreadRacks spreads every partition that can move. It knows no dead band: this is about losing a rack, not about load.
+func (s *state) spreadRacks() (changed bool) {
+	racks := s.targetsByRack()
+	for _, p := range s.parts {
+		if s.tired() {
+			break
+		}
+		changed = s.spreadPartition(p, racks) || changed
+	}
+	return changed
+}
+
+// spreadPartition moves replicas of p until it is spread, or no node has room. Each move lowers its crowding.
+func (s *state) spreadPartition(p *part, racks map[string][]*node) (changed bool) {
+	for p.movable() {
+		moves := slices.DeleteFunc(s.rackMoves(p.topic, p.replicas, racks), func(m rackMove) bool {
+			return s.mayHold(p, m.out, m.in.ID) != allowed
+		})
+		if len(moves) == 0 {
+			break
+		}
+		counts := s.perTopic[p.ID.Topic]
+		best := slices.MinFunc(moves, func(a, b rackMove) int {
+			return cmp.Or(
+				cmp.Compare(b.gain, a.gain),
+				compareBool(model.HasNode(p.insync, a.out), model.HasNode(p.insync, b.out)),
+				compareBool(s.isTarget(a.out), s.isTarget(b.out)),
+				cmp.Compare(s.load(b.out), s.load(a.out)),
+				cmp.Compare(leads(p, a.out), leads(p, b.out)),
+				cmp.Compare(counts[a.in.ID], counts[b.in.ID]),
+				cmp.Compare(a.in.replicas, b.in.replicas),
+				cmp.Compare(a.out, b.out),
+				cmp.Compare(a.in.ID, b.in.ID),
+			)
+		})
+		s.relocate(p, best.out, best.in.ID)
+		s.looks += repairLooks
+		changed = true
+	}
+	return changed
+}
+
+func (s *state) isTarget(id model.NodeID) bool { return s.byID[id] != nil && s.byID[id].target }
+
+func (s *state) leaves(id model.NodeID) bool { return s.byID[id] != nil && !s.byID[id].Stays() }
+
+// RackFindings names the topics with partitions that are not spread now, each with what mends it. Partitions that are
+// offline or endangered are left out: they have to get their replicas back first.
+func RackFindings(w World) refusal.Findings {
+	s := newState(w)
+	racks := s.targetsByRack()
+	s.eachTopic(func(t *metadata.Topic, parts []*part) {
+		var sample []string
+		var full *node // would spread a partition if it had room
+		crowded, isMovable := 0, false
+		for _, p := range parts {
+			now := slices.DeleteFunc(slices.Clone(p.Replicas), func(id model.NodeID) bool {
+				return model.HasNode(p.Adding, id)
+			})
+			moves := s.rackMoves(t, now, racks)
+			if len(moves) == 0 || p.sourceless() || p.endangered() {
+				continue
+			}
+			if crowded++; crowded <= refusal.SampleMax {
+				sample = append(sample, s.image.PartitionName(p.ID))
+			}
+			for _, m := range moves {
+				switch why := s.mayHold(p, m.out, m.in.ID); {
+				case p.locked:
+				case why != refusal.DiskFull && why != refusal.TooManyPartitions:
+					isMovable = true
+				case full == nil || m.in.ID < full.ID:
+					full = m.in
+				}
+			}
+		}
+		if crowded == 0 {
+			return
+		}
+		remedy := "`brokers rebalance --wait` spreads them"
+		switch {
+		case isMovable:
+		case full != nil:
+			remedy = fmt.Sprintf("broker %d has no room for them (%d %% of its disk, or its limit on open files): make "+
+				"room there or add a broker to its rack; then %s", full.ID, diskPeakPercent, remedy)
+		default:
+			remedy = "wait for the moves that `cluster moves` shows; if this stays, " + remedy
+		}
+		f := s.findings.Add(SeverityWarning, ReplicasShareRack, refusal.OfTopic(t.Name),
+			fmt.Sprintf("%d of %d partitions of %s have more replicas in one rack than they need to",
+				crowded, len(parts), t.Name), remedy)
+		f.Count, f.Sample = crowded, sample
+	})
+	return s.findings
+}

@@ -102,6 +102,9 @@ func clusterStatus(ctx context.Context, s *Server, _ input) (*answer, error) {
 			r.GetActiveBrokers().GetValue(), r.GetBrokers(), r.GetOfflinePartitions().GetValue(), r.GetUnderReplicatedPartitions().GetValue(), r.GetPartitions())
 	}
 	summary := fmt.Sprintf("Node %d answers; controller %s; %s; %s", r.GetSelfNodeId(), idOrNone(r.GetControllerId()), plural(len(r.GetVoters()), "voter", "voters"), state)
+	if r.GetSelfNodeId() == 0 {
+		summary = "The broker that answers is in no cluster yet; it " + strings.Join(r.GetNotReadyReasons(), "; ")
+	}
 	return message(r, summary, step{"diagnose_health", map[string]any{}, "judge it"})
 }
 
@@ -196,9 +199,11 @@ func planRemoval(ctx context.Context, s *Server, in input) (*effect, error) {
 	if err != nil {
 		return nil, err
 	}
+	after := xslices.Filter(r.GetVoters(), func(voter int32) bool { return voter != id })
 	return &effect{
-		what: map[string]any{"removes": id, "voters_after": r.GetVoters(), "was_removed_before": r.GetAlready()}, revision: status.GetPlacementRevision(), blocked: blocked,
-		summary: fmt.Sprintf("node %d leaves the cluster and its id is retired for ever; voters then: %v", id, r.GetVoters()),
+		what: map[string]any{"removes": id, "voters_after": after, "was_removed_before": r.GetAlready()}, revision: status.GetPlacementRevision(), blocked: blocked,
+		summary: fmt.Sprintf("node %d leaves the cluster and its id is retired for ever; voters then: %v", id, after) +
+			warningsOf(r.GetWarnings()),
 	}, nil
 }
 
@@ -211,6 +216,7 @@ func removeNode(ctx context.Context, s *Server, in input) (*answer, error) {
 	if r.GetAlready() {
 		summary = fmt.Sprintf("Node %d was removed before; nothing was changed", r.GetNodeId())
 	}
+	summary += warningsOf(r.GetWarnings())
 	return message(r, summary, step{"diagnose_health", map[string]any{}, "see that all is well without it"})
 }
 

@@ -63,7 +63,8 @@ func planDecommission(ctx context.Context, s *Server, in input) (*effect, error)
 	}
 	return &effect{
 		what: map[string]any{"decommissions": id}, revision: status.GetPlacementRevision(),
-		summary: fmt.Sprintf("node %d is drained, leaves the cluster, and its id is retired for ever", id),
+		summary: fmt.Sprintf("node %d is drained, leaves the cluster, and its id is retired for ever", id) +
+			warningsOf(r.GetWarnings()),
 		blocked: blockedBy(fmt.Sprintf("node %d cannot be decommissioned", id), r.GetObstacles(), in),
 	}, nil
 }
@@ -73,7 +74,8 @@ func decommission(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return message(r, fmt.Sprintf("Node %d is being decommissioned", in.id("node_id")), step{"cluster_departures", map[string]any{}, "see how far it is"})
+	summary := fmt.Sprintf("Node %d is being decommissioned", in.id("node_id")) + warningsOf(r.GetWarnings())
+	return message(r, summary, step{"cluster_departures", map[string]any{}, "see how far it is"})
 }
 
 func cancelDecommission(ctx context.Context, s *Server, in input) (*answer, error) {

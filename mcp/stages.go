@@ -74,7 +74,7 @@ func preflight(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	if r.GetReady() {
-		return message(r, "Nothing stands in the way")
+		return message(r, "Nothing stands in the way"+warningsOf(r.GetFindings()))
 	}
 	return message(r, fmt.Sprintf("The change would be refused: %s", ops.FirstError(r.GetFindings()).GetMessage()))
 }
@@ -147,7 +147,10 @@ func scaleInStatus(ctx context.Context, s *Server, in input) (*answer, error) {
 }
 
 // warningsOf continues a summary with what does not block a removal.
-func warningsOf(warnings []*adminv1.Finding) string {
+func warningsOf(findings []*adminv1.Finding) string {
+	warnings := xslices.Filter(findings, func(f *adminv1.Finding) bool {
+		return f.GetSeverity() == adminv1.Finding_WARNING
+	})
 	return strings.Join(xslices.Map(warnings, func(f *adminv1.Finding) string { return "; " + f.GetMessage() }), "")
 }
 
@@ -159,7 +162,7 @@ func planScaleIn(ctx context.Context, s *Server, in input) (*effect, error) {
 	e := &effect{what: map[string]any{"node": r.GetNodeId(), "step": in.text("step")}, revision: r.GetRevision()}
 	switch in.text("step") {
 	case "start":
-		e.summary = fmt.Sprintf("node %d takes no new replicas", r.GetNodeId())
+		e.summary = fmt.Sprintf("node %d takes no new replicas", r.GetNodeId()) + warningsOf(r.GetWarnings())
 	case "drain":
 		e.summary = fmt.Sprintf("node %d gives away the lead of %s", r.GetNodeId(), plural(int(r.GetLeaders()), "partition", "partitions"))
 	case "advance":
@@ -183,7 +186,7 @@ func scaleIn(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	if r.GetRemoved() {
-		return message(r, fmt.Sprintf("Node %d is removed", r.GetNodeId()))
+		return message(r, fmt.Sprintf("Node %d is removed", r.GetNodeId())+warningsOf(r.GetWarnings()))
 	}
 	return message(r, fmt.Sprintf("Node %d: %s is done or under way", r.GetNodeId(), in.text("step")),
 		step{"cluster_scale_in_status", map[string]any{"node_id": r.GetNodeId()}, "see how far it is"})

@@ -218,8 +218,10 @@ func (*GetBalanceRequest) Descriptor() ([]byte, []int) {
 }
 
 type GetBalanceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Balance       *Balance               `protobuf:"bytes,1,opt,name=balance,proto3" json:"balance,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Balance *Balance               `protobuf:"bytes,1,opt,name=balance,proto3" json:"balance,omitempty"`
+	// rack_spread is absent while no broker has a rack.
+	RackSpread    *RackSpread `protobuf:"bytes,2,opt,name=rack_spread,json=rackSpread,proto3,oneof" json:"rack_spread,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +263,60 @@ func (x *GetBalanceResponse) GetBalance() *Balance {
 	return nil
 }
 
+func (x *GetBalanceResponse) GetRackSpread() *RackSpread {
+	if x != nil {
+		return x.RackSpread
+	}
+	return nil
+}
+
+// RackSpread is how replicas and voters lie over the racks.
+type RackSpread struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// findings name the topics and the voters that could be spread better, with the commands
+	// that do it. What no command can improve is left out.
+	Findings      []*Finding `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RackSpread) Reset() {
+	*x = RackSpread{}
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RackSpread) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RackSpread) ProtoMessage() {}
+
+func (x *RackSpread) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RackSpread.ProtoReflect.Descriptor instead.
+func (*RackSpread) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RackSpread) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
 type RebalanceRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	DryRun bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -274,7 +330,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -286,7 +342,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[6]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -299,7 +355,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{6}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -337,7 +393,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +405,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[7]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +418,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{7}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RebalanceResponse) GetPlan() *Plan {
@@ -405,7 +461,7 @@ type UnloadRequest struct {
 
 func (x *UnloadRequest) Reset() {
 	*x = UnloadRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +473,7 @@ func (x *UnloadRequest) String() string {
 func (*UnloadRequest) ProtoMessage() {}
 
 func (x *UnloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[8]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +486,7 @@ func (x *UnloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnloadRequest.ProtoReflect.Descriptor instead.
 func (*UnloadRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{8}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnloadRequest) GetBrokerId() int32 {
@@ -468,7 +524,7 @@ type UnloadResponse struct {
 
 func (x *UnloadResponse) Reset() {
 	*x = UnloadResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +536,7 @@ func (x *UnloadResponse) String() string {
 func (*UnloadResponse) ProtoMessage() {}
 
 func (x *UnloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[9]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +549,7 @@ func (x *UnloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnloadResponse.ProtoReflect.Descriptor instead.
 func (*UnloadResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{9}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnloadResponse) GetPlan() *Plan {
@@ -540,7 +596,7 @@ type GetDrainCertificateRequest struct {
 
 func (x *GetDrainCertificateRequest) Reset() {
 	*x = GetDrainCertificateRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +608,7 @@ func (x *GetDrainCertificateRequest) String() string {
 func (*GetDrainCertificateRequest) ProtoMessage() {}
 
 func (x *GetDrainCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[10]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +621,7 @@ func (x *GetDrainCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrainCertificateRequest.ProtoReflect.Descriptor instead.
 func (*GetDrainCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{10}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetDrainCertificateRequest) GetBrokerId() int32 {
@@ -584,7 +640,7 @@ type GetDrainCertificateResponse struct {
 
 func (x *GetDrainCertificateResponse) Reset() {
 	*x = GetDrainCertificateResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +652,7 @@ func (x *GetDrainCertificateResponse) String() string {
 func (*GetDrainCertificateResponse) ProtoMessage() {}
 
 func (x *GetDrainCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[11]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +665,7 @@ func (x *GetDrainCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrainCertificateResponse.ProtoReflect.Descriptor instead.
 func (*GetDrainCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{11}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetDrainCertificateResponse) GetCertificate() *DrainCertificate {
@@ -630,7 +686,7 @@ type ActivateRequest struct {
 
 func (x *ActivateRequest) Reset() {
 	*x = ActivateRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +698,7 @@ func (x *ActivateRequest) String() string {
 func (*ActivateRequest) ProtoMessage() {}
 
 func (x *ActivateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[12]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +711,7 @@ func (x *ActivateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateRequest.ProtoReflect.Descriptor instead.
 func (*ActivateRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ActivateRequest) GetBrokerId() int32 {
@@ -691,7 +747,7 @@ type ActivateResponse struct {
 
 func (x *ActivateResponse) Reset() {
 	*x = ActivateResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +759,7 @@ func (x *ActivateResponse) String() string {
 func (*ActivateResponse) ProtoMessage() {}
 
 func (x *ActivateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[13]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +772,7 @@ func (x *ActivateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateResponse.ProtoReflect.Descriptor instead.
 func (*ActivateResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ActivateResponse) GetBroker() *Broker {
@@ -751,7 +807,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +819,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[14]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +832,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CordonRequest) GetBrokerId() int32 {
@@ -811,7 +867,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +879,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[15]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +892,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CordonResponse) GetBroker() *Broker {
@@ -871,7 +927,7 @@ type UncordonRequest struct {
 
 func (x *UncordonRequest) Reset() {
 	*x = UncordonRequest{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +939,7 @@ func (x *UncordonRequest) String() string {
 func (*UncordonRequest) ProtoMessage() {}
 
 func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[16]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +952,7 @@ func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonRequest.ProtoReflect.Descriptor instead.
 func (*UncordonRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UncordonRequest) GetBrokerId() int32 {
@@ -931,7 +987,7 @@ type UncordonResponse struct {
 
 func (x *UncordonResponse) Reset() {
 	*x = UncordonResponse{}
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +999,7 @@ func (x *UncordonResponse) String() string {
 func (*UncordonResponse) ProtoMessage() {}
 
 func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_brokers_proto_msgTypes[17]
+	mi := &file_admin_adminv1_brokers_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1012,7 @@ func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonResponse.ProtoReflect.Descriptor instead.
 func (*UncordonResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_brokers_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UncordonResponse) GetBroker() *Broker {
@@ -984,16 +1040,22 @@ var File_admin_adminv1_brokers_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_brokers_proto_rawDesc = "" +
 	"\n" +
-	"\x1badmin/adminv1/brokers.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\"\x14\n" +
+	"\x1badmin/adminv1/brokers.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x19admin/adminv1/types.proto\"\x14\n" +
 	"\x12ListBrokersRequest\"G\n" +
 	"\x13ListBrokersResponse\x120\n" +
 	"\abrokers\x18\x01 \x03(\v2\x16.ister.admin.v1.BrokerR\abrokers\"\x18\n" +
 	"\x16GetLeaderBrokerRequest\"I\n" +
 	"\x17GetLeaderBrokerResponse\x12.\n" +
 	"\x06broker\x18\x01 \x01(\v2\x16.ister.admin.v1.BrokerR\x06broker\"\x13\n" +
-	"\x11GetBalanceRequest\"G\n" +
+	"\x11GetBalanceRequest\"\x99\x01\n" +
 	"\x12GetBalanceResponse\x121\n" +
-	"\abalance\x18\x01 \x01(\v2\x17.ister.admin.v1.BalanceR\abalance\"w\n" +
+	"\abalance\x18\x01 \x01(\v2\x17.ister.admin.v1.BalanceR\abalance\x12@\n" +
+	"\vrack_spread\x18\x02 \x01(\v2\x1a.ister.admin.v1.RackSpreadH\x00R\n" +
+	"rackSpread\x88\x01\x01B\x0e\n" +
+	"\f_rack_spread\"A\n" +
+	"\n" +
+	"RackSpread\x123\n" +
+	"\bfindings\x18\x01 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\"w\n" +
 	"\x10RebalanceRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1b\n" +
 	"\tmax_moves\x18\x02 \x01(\x05R\bmaxMoves\x12-\n" +
@@ -1065,7 +1127,7 @@ func file_admin_adminv1_brokers_proto_rawDescGZIP() []byte {
 	return file_admin_adminv1_brokers_proto_rawDescData
 }
 
-var file_admin_adminv1_brokers_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_admin_adminv1_brokers_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_admin_adminv1_brokers_proto_goTypes = []any{
 	(*ListBrokersRequest)(nil),          // 0: ister.admin.v1.ListBrokersRequest
 	(*ListBrokersResponse)(nil),         // 1: ister.admin.v1.ListBrokersResponse
@@ -1073,60 +1135,64 @@ var file_admin_adminv1_brokers_proto_goTypes = []any{
 	(*GetLeaderBrokerResponse)(nil),     // 3: ister.admin.v1.GetLeaderBrokerResponse
 	(*GetBalanceRequest)(nil),           // 4: ister.admin.v1.GetBalanceRequest
 	(*GetBalanceResponse)(nil),          // 5: ister.admin.v1.GetBalanceResponse
-	(*RebalanceRequest)(nil),            // 6: ister.admin.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 7: ister.admin.v1.RebalanceResponse
-	(*UnloadRequest)(nil),               // 8: ister.admin.v1.UnloadRequest
-	(*UnloadResponse)(nil),              // 9: ister.admin.v1.UnloadResponse
-	(*GetDrainCertificateRequest)(nil),  // 10: ister.admin.v1.GetDrainCertificateRequest
-	(*GetDrainCertificateResponse)(nil), // 11: ister.admin.v1.GetDrainCertificateResponse
-	(*ActivateRequest)(nil),             // 12: ister.admin.v1.ActivateRequest
-	(*ActivateResponse)(nil),            // 13: ister.admin.v1.ActivateResponse
-	(*CordonRequest)(nil),               // 14: ister.admin.v1.CordonRequest
-	(*CordonResponse)(nil),              // 15: ister.admin.v1.CordonResponse
-	(*UncordonRequest)(nil),             // 16: ister.admin.v1.UncordonRequest
-	(*UncordonResponse)(nil),            // 17: ister.admin.v1.UncordonResponse
-	(*Broker)(nil),                      // 18: ister.admin.v1.Broker
-	(*Balance)(nil),                     // 19: ister.admin.v1.Balance
-	(*Plan)(nil),                        // 20: ister.admin.v1.Plan
-	(*Operation)(nil),                   // 21: ister.admin.v1.Operation
-	(*DrainCertificate)(nil),            // 22: ister.admin.v1.DrainCertificate
+	(*RackSpread)(nil),                  // 6: ister.admin.v1.RackSpread
+	(*RebalanceRequest)(nil),            // 7: ister.admin.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 8: ister.admin.v1.RebalanceResponse
+	(*UnloadRequest)(nil),               // 9: ister.admin.v1.UnloadRequest
+	(*UnloadResponse)(nil),              // 10: ister.admin.v1.UnloadResponse
+	(*GetDrainCertificateRequest)(nil),  // 11: ister.admin.v1.GetDrainCertificateRequest
+	(*GetDrainCertificateResponse)(nil), // 12: ister.admin.v1.GetDrainCertificateResponse
+	(*ActivateRequest)(nil),             // 13: ister.admin.v1.ActivateRequest
+	(*ActivateResponse)(nil),            // 14: ister.admin.v1.ActivateResponse
+	(*CordonRequest)(nil),               // 15: ister.admin.v1.CordonRequest
+	(*CordonResponse)(nil),              // 16: ister.admin.v1.CordonResponse
+	(*UncordonRequest)(nil),             // 17: ister.admin.v1.UncordonRequest
+	(*UncordonResponse)(nil),            // 18: ister.admin.v1.UncordonResponse
+	(*Broker)(nil),                      // 19: ister.admin.v1.Broker
+	(*Balance)(nil),                     // 20: ister.admin.v1.Balance
+	(*Finding)(nil),                     // 21: ister.admin.v1.Finding
+	(*Plan)(nil),                        // 22: ister.admin.v1.Plan
+	(*Operation)(nil),                   // 23: ister.admin.v1.Operation
+	(*DrainCertificate)(nil),            // 24: ister.admin.v1.DrainCertificate
 }
 var file_admin_adminv1_brokers_proto_depIdxs = []int32{
-	18, // 0: ister.admin.v1.ListBrokersResponse.brokers:type_name -> ister.admin.v1.Broker
-	18, // 1: ister.admin.v1.GetLeaderBrokerResponse.broker:type_name -> ister.admin.v1.Broker
-	19, // 2: ister.admin.v1.GetBalanceResponse.balance:type_name -> ister.admin.v1.Balance
-	20, // 3: ister.admin.v1.RebalanceResponse.plan:type_name -> ister.admin.v1.Plan
-	21, // 4: ister.admin.v1.RebalanceResponse.operation:type_name -> ister.admin.v1.Operation
-	20, // 5: ister.admin.v1.UnloadResponse.plan:type_name -> ister.admin.v1.Plan
-	21, // 6: ister.admin.v1.UnloadResponse.operation:type_name -> ister.admin.v1.Operation
-	22, // 7: ister.admin.v1.UnloadResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
-	22, // 8: ister.admin.v1.GetDrainCertificateResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
-	18, // 9: ister.admin.v1.ActivateResponse.broker:type_name -> ister.admin.v1.Broker
-	18, // 10: ister.admin.v1.CordonResponse.broker:type_name -> ister.admin.v1.Broker
-	18, // 11: ister.admin.v1.UncordonResponse.broker:type_name -> ister.admin.v1.Broker
-	0,  // 12: ister.admin.v1.BrokersService.ListBrokers:input_type -> ister.admin.v1.ListBrokersRequest
-	2,  // 13: ister.admin.v1.BrokersService.GetLeaderBroker:input_type -> ister.admin.v1.GetLeaderBrokerRequest
-	4,  // 14: ister.admin.v1.BrokersService.GetBalance:input_type -> ister.admin.v1.GetBalanceRequest
-	6,  // 15: ister.admin.v1.BrokersService.Rebalance:input_type -> ister.admin.v1.RebalanceRequest
-	8,  // 16: ister.admin.v1.BrokersService.Unload:input_type -> ister.admin.v1.UnloadRequest
-	10, // 17: ister.admin.v1.BrokersService.GetDrainCertificate:input_type -> ister.admin.v1.GetDrainCertificateRequest
-	12, // 18: ister.admin.v1.BrokersService.Activate:input_type -> ister.admin.v1.ActivateRequest
-	14, // 19: ister.admin.v1.BrokersService.Cordon:input_type -> ister.admin.v1.CordonRequest
-	16, // 20: ister.admin.v1.BrokersService.Uncordon:input_type -> ister.admin.v1.UncordonRequest
-	1,  // 21: ister.admin.v1.BrokersService.ListBrokers:output_type -> ister.admin.v1.ListBrokersResponse
-	3,  // 22: ister.admin.v1.BrokersService.GetLeaderBroker:output_type -> ister.admin.v1.GetLeaderBrokerResponse
-	5,  // 23: ister.admin.v1.BrokersService.GetBalance:output_type -> ister.admin.v1.GetBalanceResponse
-	7,  // 24: ister.admin.v1.BrokersService.Rebalance:output_type -> ister.admin.v1.RebalanceResponse
-	9,  // 25: ister.admin.v1.BrokersService.Unload:output_type -> ister.admin.v1.UnloadResponse
-	11, // 26: ister.admin.v1.BrokersService.GetDrainCertificate:output_type -> ister.admin.v1.GetDrainCertificateResponse
-	13, // 27: ister.admin.v1.BrokersService.Activate:output_type -> ister.admin.v1.ActivateResponse
-	15, // 28: ister.admin.v1.BrokersService.Cordon:output_type -> ister.admin.v1.CordonResponse
-	17, // 29: ister.admin.v1.BrokersService.Uncordon:output_type -> ister.admin.v1.UncordonResponse
-	21, // [21:30] is the sub-list for method output_type
-	12, // [12:21] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	19, // 0: ister.admin.v1.ListBrokersResponse.brokers:type_name -> ister.admin.v1.Broker
+	19, // 1: ister.admin.v1.GetLeaderBrokerResponse.broker:type_name -> ister.admin.v1.Broker
+	20, // 2: ister.admin.v1.GetBalanceResponse.balance:type_name -> ister.admin.v1.Balance
+	6,  // 3: ister.admin.v1.GetBalanceResponse.rack_spread:type_name -> ister.admin.v1.RackSpread
+	21, // 4: ister.admin.v1.RackSpread.findings:type_name -> ister.admin.v1.Finding
+	22, // 5: ister.admin.v1.RebalanceResponse.plan:type_name -> ister.admin.v1.Plan
+	23, // 6: ister.admin.v1.RebalanceResponse.operation:type_name -> ister.admin.v1.Operation
+	22, // 7: ister.admin.v1.UnloadResponse.plan:type_name -> ister.admin.v1.Plan
+	23, // 8: ister.admin.v1.UnloadResponse.operation:type_name -> ister.admin.v1.Operation
+	24, // 9: ister.admin.v1.UnloadResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
+	24, // 10: ister.admin.v1.GetDrainCertificateResponse.certificate:type_name -> ister.admin.v1.DrainCertificate
+	19, // 11: ister.admin.v1.ActivateResponse.broker:type_name -> ister.admin.v1.Broker
+	19, // 12: ister.admin.v1.CordonResponse.broker:type_name -> ister.admin.v1.Broker
+	19, // 13: ister.admin.v1.UncordonResponse.broker:type_name -> ister.admin.v1.Broker
+	0,  // 14: ister.admin.v1.BrokersService.ListBrokers:input_type -> ister.admin.v1.ListBrokersRequest
+	2,  // 15: ister.admin.v1.BrokersService.GetLeaderBroker:input_type -> ister.admin.v1.GetLeaderBrokerRequest
+	4,  // 16: ister.admin.v1.BrokersService.GetBalance:input_type -> ister.admin.v1.GetBalanceRequest
+	7,  // 17: ister.admin.v1.BrokersService.Rebalance:input_type -> ister.admin.v1.RebalanceRequest
+	9,  // 18: ister.admin.v1.BrokersService.Unload:input_type -> ister.admin.v1.UnloadRequest
+	11, // 19: ister.admin.v1.BrokersService.GetDrainCertificate:input_type -> ister.admin.v1.GetDrainCertificateRequest
+	13, // 20: ister.admin.v1.BrokersService.Activate:input_type -> ister.admin.v1.ActivateRequest
+	15, // 21: ister.admin.v1.BrokersService.Cordon:input_type -> ister.admin.v1.CordonRequest
+	17, // 22: ister.admin.v1.BrokersService.Uncordon:input_type -> ister.admin.v1.UncordonRequest
+	1,  // 23: ister.admin.v1.BrokersService.ListBrokers:output_type -> ister.admin.v1.ListBrokersResponse
+	3,  // 24: ister.admin.v1.BrokersService.GetLeaderBroker:output_type -> ister.admin.v1.GetLeaderBrokerResponse
+	5,  // 25: ister.admin.v1.BrokersService.GetBalance:output_type -> ister.admin.v1.GetBalanceResponse
+	8,  // 26: ister.admin.v1.BrokersService.Rebalance:output_type -> ister.admin.v1.RebalanceResponse
+	10, // 27: ister.admin.v1.BrokersService.Unload:output_type -> ister.admin.v1.UnloadResponse
+	12, // 28: ister.admin.v1.BrokersService.GetDrainCertificate:output_type -> ister.admin.v1.GetDrainCertificateResponse
+	14, // 29: ister.admin.v1.BrokersService.Activate:output_type -> ister.admin.v1.ActivateResponse
+	16, // 30: ister.admin.v1.BrokersService.Cordon:output_type -> ister.admin.v1.CordonResponse
+	18, // 31: ister.admin.v1.BrokersService.Uncordon:output_type -> ister.admin.v1.UncordonResponse
+	23, // [23:32] is the sub-list for method output_type
+	14, // [14:23] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_brokers_proto_init() }
@@ -1134,14 +1200,16 @@ func file_admin_adminv1_brokers_proto_init() {
 	if File_admin_adminv1_brokers_proto != nil {
 		return
 	}
+	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_types_proto_init()
+	file_admin_adminv1_brokers_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_brokers_proto_rawDesc), len(file_admin_adminv1_brokers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

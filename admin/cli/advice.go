@@ -82,7 +82,11 @@ func withProgram(sentences string, command *cobra.Command) string {
 			n, _ = out.WriteString(marked)
 		default:
 			n = len(marked)
-			out.WriteString("`ister admin " + short + where + "`")
+			out.WriteString("`ister admin " + short)
+			if !strings.Contains(short, " --"+flagname.Admin+" ") { // Otherwise it is meant for another broker.
+				out.WriteString(where)
+			}
+			out.WriteString("`")
 		}
 		sentences = sentences[n:]
 	}

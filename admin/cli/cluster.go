@@ -204,17 +204,25 @@ change of members is under way, and enough voters are alive for the larger quoru
 
 func (a *app) demoteNodeCommand() *cobra.Command {
 	var request adminv1.DemoteNodeRequest
+	var accepted *fewerVoters
 	c := &cobra.Command{
 		Use: "demote-node --node-id ID", Short: "Make a voter a learner", Args: noArguments,
 		PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Cluster.DemoteNode, &request, func(w io.Writer, r *adminv1.DemoteNodeResponse) {
+			r, err := c.Cluster.DemoteNode(c.context, &request)
+			if err != nil {
+				return err
+			}
+			accepted.mark(r.GetWarnings())
+			return c.print(r, func(w io.Writer) {
 				change(w, fmt.Sprintf("node %d", r.GetNodeId()), "a learner", r.GetAlready(), r.GetDryRun())
+				printFindings(w, r.GetWarnings())
 				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
 			})
 		}),
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the voter")
+	accepted = acceptFewerVotersFlag(c)
 	dryRunFlag(c, &request.DryRun)
 	return c
 }
@@ -233,6 +241,7 @@ func change(w io.Writer, subject, state string, already, dryRun bool) {
 
 func (a *app) removeNodeCommand() *cobra.Command {
 	var request adminv1.RemoveNodeRequest
+	var accepted *fewerVoters
 	c := &cobra.Command{
 		Use: "remove-node --node-id ID", Short: "Remove an empty node for ever",
 		Long: `Remove an empty node for ever: it leaves the quorum and its id is never used again.
@@ -248,6 +257,7 @@ exits as the removal would: with 4 when the node is not safe to remove.`,
 			if err != nil {
 				return err
 			}
+			accepted.mark(r.GetWarnings())
 			if err := c.print(r, func(w io.Writer) { printRemoved(w, r) }); err != nil {
 				return err
 			}
@@ -258,6 +268,7 @@ exits as the removal would: with 4 when the node is not safe to remove.`,
 		}),
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the node")
+	accepted = acceptFewerVotersFlag(c)
 	c.Flags().StringVar(&request.Reason, "reason", "", "why, for the record")
 	fenceFlag(c, &request.PlacementRevision)
 	dryRunFlag(c, &request.DryRun)

@@ -16,6 +16,7 @@ import (
 func (a *app) decommissionCommand() *cobra.Command {
 	var request adminv1.DecommissionRequest
 	var waits bool
+	var accepted *fewerVoters
 	c := &cobra.Command{
 		Use: "decommission ID...", Short: "Drain brokers and remove them for ever, without another command",
 		Long: `Drain brokers and remove them for ever, without another command.
@@ -53,6 +54,9 @@ moves. Until a broker is empty, --cancel takes it back.`,
 			if err != nil {
 				return err
 			}
+			if warning := accepted.mark(r.GetWarnings()); warning != nil && waits { // while it can still be cancelled
+				c.ops().Tell("Warning: " + warning.GetMessage())
+			}
 			var waitErr error
 			if waits {
 				var last []*adminv1.Departure
@@ -69,6 +73,7 @@ moves. Until a broker is empty, --cancel takes it back.`,
 	c.Flags().BoolVar(&request.Cancel, "cancel", false, "take brokers back that have not left yet")
 	c.Flags().StringVar(&request.Reason, "reason", "", "why, for the record")
 	fenceFlag(c, &request.PlacementRevision)
+	accepted = acceptFewerVotersFlag(c)
 	dryRunFlag(c, &request.DryRun)
 	waitFlag(c, &waits)
 	return c
@@ -138,5 +143,5 @@ func printDepartures(w io.Writer, request *adminv1.DecommissionRequest, r *admin
 	for _, d := range r.GetDepartures() {
 		findings = append(findings, d.GetBlockers()...)
 	}
-	printFindings(w, findings)
+	printFindings(w, append(findings, r.GetWarnings()...))
 }

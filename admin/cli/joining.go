@@ -84,6 +84,7 @@ func (a *app) revokeTokenCommand() *cobra.Command {
 }
 
 func (a *app) votersCommand() *cobra.Command {
+	var accepted *fewerVoters
 	set := &cobra.Command{
 		Use: "set N", Short: "Have the controller keep 1, 3, 5 or 7 voters by itself",
 		Long: `Have the controller keep 1, 3, 5 or 7 voters by itself.
@@ -97,16 +98,22 @@ voters are chosen by hand.`,
 			if err != nil {
 				return c.misuse(fmt.Sprintf("N: got %q, expected a number", c.args[0]), "give 1, 3, 5 or 7, or 0")
 			}
-			return show(c, c.Cluster.SetVoters, &adminv1.SetVotersRequest{Voters: int32(n)},
-				func(w io.Writer, r *adminv1.SetVotersResponse) {
-					if r.GetWantedVoters() == 0 {
-						fmt.Fprintln(w, "Voters are chosen by hand.")
-					} else {
-						fmt.Fprintf(w, "The controller keeps %s.\n", plural(int(r.GetWantedVoters()), "voter", "voters"))
-					}
-					fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
-				})
+			r, err := c.Cluster.SetVoters(c.context, &adminv1.SetVotersRequest{Voters: int32(n)})
+			if err != nil {
+				return err
+			}
+			accepted.mark(r.GetWarnings())
+			return c.print(r, func(w io.Writer) {
+				if r.GetWantedVoters() == 0 {
+					fmt.Fprintln(w, "Voters are chosen by hand.")
+				} else {
+					fmt.Fprintf(w, "The controller keeps %s.\n", plural(int(r.GetWantedVoters()), "voter", "voters"))
+				}
+				printFindings(w, r.GetWarnings())
+				fmt.Fprintf(w, "Voters: %s\n", list(r.GetVoters()))
+			})
 		}),
 	}
+	accepted = acceptFewerVotersFlag(set)
 	return newGroup("voters", "How many voters the controller keeps by itself", "How many voters the controller keeps by itself. cluster status shows them.", set)
 }

@@ -30,6 +30,7 @@ was started with --join and is not a member yet.`, "4"),
 // preflight is the command of one change. Example is a node that could be given; without it none has to be.
 func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long, example string) *cobra.Command {
 	var skip []string
+	accepted := new(fewerVoters)
 	c := &cobra.Command{
 		Use: use, Short: short, Long: long, ValidArgsFunction: a.complete(nodeIDs),
 		Args: func(command *cobra.Command, args []string) error {
@@ -55,6 +56,7 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 			if err != nil {
 				return err
 			}
+			accepted.mark(r.GetFindings())
 			if err := c.print(r, func(w io.Writer) { printPreflight(w, r) }); err != nil || r.GetReady() {
 				return err
 			}
@@ -62,6 +64,9 @@ func (a *app) preflight(change adminv1.PreflightRequest_Change, use, short, long
 		}),
 	}
 	skipFlag(c, &skip)
+	if change == adminv1.PreflightRequest_DECOMMISSION || change == adminv1.PreflightRequest_REMOVE {
+		accepted = acceptFewerVotersFlag(c)
+	}
 	return c
 }
 

@@ -35,12 +35,19 @@ hand there is cluster decommission.`,
 
 func (a *app) scaleInLook(use, short string) *cobra.Command {
 	var request adminv1.GetScaleInRequest
+	var accepted *fewerVoters
 	c := &cobra.Command{
 		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Scaling.GetScaleIn, &request, printScaleIn)
+			r, err := c.Scaling.GetScaleIn(c.context, &request)
+			if err != nil {
+				return err
+			}
+			accepted.mark(r.GetWarnings())
+			return c.print(r, func(w io.Writer) { printScaleIn(w, r) })
 		}),
 	}
+	accepted = acceptFewerVotersFlag(c)
 	a.nodeIDFlag(c, &request.NodeId, "the broker")
 	maxMovesFlag(c, &request.MaxMoves)
 	return c
@@ -49,6 +56,7 @@ func (a *app) scaleInLook(use, short string) *cobra.Command {
 func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short string) *cobra.Command {
 	request := adminv1.TakeScaleInStepRequest{Step: step}
 	var waits bool
+	accepted := new(fewerVoters)
 	c := &cobra.Command{
 		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
 		RunE: a.run(func(c *call) error {
@@ -69,6 +77,7 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 					return err
 				}
 			}
+			accepted.mark(r.GetWarnings())
 			return c.print(r, func(w io.Writer) {
 				if step == adminv1.TakeScaleInStepRequest_CANCEL {
 					r.Blockers, r.NextCommand = nil, "" // The broker is to stay, so nothing stands in anybody's way.
@@ -80,6 +89,9 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 	}
 	a.nodeIDFlag(c, &request.NodeId, "the broker")
 	c.Flags().StringVar(&request.Reason, "reason", "", "why, for the record")
+	if step != adminv1.TakeScaleInStepRequest_CANCEL {
+		accepted = acceptFewerVotersFlag(c)
+	}
 	switch step {
 	case adminv1.TakeScaleInStepRequest_ADVANCE:
 		maxMovesFlag(c, &request.MaxMoves)
@@ -98,6 +110,7 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {
 	if r.GetRemoved() {
 		fmt.Fprintf(w, "Broker %d is removed. Its id is never used again.\n", r.GetNodeId())
+		printFindings(w, r.GetWarnings())
 		return
 	}
 	onDisk := "unknown"
@@ -120,7 +133,7 @@ func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {
 	f.add("Connections", connections)
 	f.print(w)
 	printFindings(w, r.GetBlockers())
-	if len(r.GetWarnings()) > 0 || r.GetLeaders() == 0 && r.GetState() != adminv1.Node_ACTIVE {
+	if r.GetSafeToRemove() || r.GetLeaders() == 0 && r.GetState() != adminv1.Node_ACTIVE {
 		printClients(w, r.GetClients())
 	}
 	printFindings(w, r.GetWarnings())

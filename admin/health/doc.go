@@ -20,6 +20,7 @@
 //	judge_foreign.go  brokers of another cluster
 //	judge_nodes.go    what each broker says: disks, replicas, clocks, versions
 //	judge_certificates.go how long certificates are good
+//	judge_racks.go    replicas and voters that share a rack
 //	judge_store.go    the remote store of tiered topics
 //	judge_groups.go   the limits of groups, and the dead letters of share groups
 //	group.go          equal findings together, causes first

@@ -30,6 +30,8 @@ type Facts struct {
 	Topics     []*adminv1.Topic // with partitions where something is wrong
 	Balance    *adminv1.Balance
 	Operations *adminv1.ListOperationsResponse
+	// RackSpread is read with Balance. It is nil also while no broker has a rack.
+	RackSpread *adminv1.RackSpread
 	// Unread says why, by the question: members, brokers, topics, balance,
 	// operations.
 	Unread map[string]string
@@ -129,7 +131,7 @@ func (f *Facts) ask(ctx context.Context, admin *client.Client) {
 	})
 	ask("balance", func() error {
 		b, err := admin.Brokers.GetBalance(ctx, &adminv1.GetBalanceRequest{})
-		f.Balance = b.GetBalance()
+		f.Balance, f.RackSpread = b.GetBalance(), b.GetRackSpread()
 		return err
 	})
 	ask("operations", func() (err error) {

@@ -31,9 +31,10 @@ func Judge(f Facts) Report {
 	}{
 		{"controller", j.controller}, {"voters", j.voters}, {"brokers", j.brokers}, {"partitions", j.partitions}, {"balance", j.balance},
 		{"operations", j.operations}, {"replicas", j.replicas}, {"disk", j.disk}, {"clocks", j.clocks}, {"versions", j.versions}, {"certificates", j.certificates},
-		{"store", j.store}, {"groups", j.groups},
+		{"store", j.store}, {"groups", j.groups}, {"racks", j.racks},
 	} {
-		if c.name == "store" && !j.hasStore() || c.name == "groups" && !j.hasGroupMetrics() {
+		if c.name == "store" && !j.hasStore() || c.name == "groups" && !j.hasGroupMetrics() ||
+			c.name == "racks" && !j.hasRacks() {
 			continue
 		}
 		before := len(j.report.Findings)
@@ -110,6 +111,7 @@ var actions = map[string]adminv1.NextAction_Action{
 	"LEARNER":                  adminv1.NextAction_PROMOTE,
 	"QUORUM_SMALL":             adminv1.NextAction_SET_VOTERS,
 	"LEADERS_UNBALANCED":       adminv1.NextAction_REBALANCE,
+	"REPLICAS_SHARE_RACK":      adminv1.NextAction_REBALANCE,
 	"OPERATION_BLOCKED":        adminv1.NextAction_SHOW_OPERATION,
 	"PARTITIONS_OFFLINE":       adminv1.NextAction_SHOW_TOPIC,
 	"PARTITIONS_BELOW_MIN_ISR": adminv1.NextAction_SHOW_TOPIC,
@@ -162,6 +164,11 @@ func (j *judge) apart() {
 			in = append(in, n)
 			continue
 		}
+		if why := strings.Join(n.Status.GetNotReadyReasons(), "; "); why != "" && !strings.Contains(why, waitsToBeAdded) {
+			j.found(Info, "BROKER_WAITS", brokerAt(n.Address), "see to what it waits for; it then goes on by itself",
+				"the broker at %s is in no cluster yet: it %s", n.Address, why)
+			continue
+		}
 		j.waits(n.Address)
 	}
 	j.facts.Nodes = in
@@ -181,6 +188,10 @@ func (j *judge) removed(n Node) bool {
 	ours := slices.ContainsFunc(j.facts.Nodes, func(one Node) bool { return one.ID != n.ID && one.Status.GetClusterId() == n.Status.GetClusterId() })
 	return !listed && ours
 }
+
+// waitsToBeAdded is what a broker of any release says that was started with --join. A seed, or one that was started
+// with --auto-join, needs no `brokers add`.
+const waitsToBeAdded = "waits to be added"
 
 // waits notes a broker that waits to be added. It can be known from itself and from the cluster.
 func (j *judge) waits(address string) {
@@ -250,7 +261,7 @@ func (j *judge) voters() string {
 	if j.facts.Members == nil {
 		return j.unread("members")
 	}
-	total, alive := 0, 0
+	total, alive, leaving := 0, 0, 0
 	var learners []*adminv1.Member
 	for _, m := range j.facts.Members.GetMembers() {
 		switch m.GetRole() {
@@ -259,8 +270,13 @@ func (j *judge) voters() string {
 			if !m.GetFenced() {
 				alive++
 			}
+			if j.leaves(m.GetNodeId()) {
+				leaving++
+			}
 		case adminv1.Member_LEARNER:
-			learners = append(learners, m)
+			if !m.GetFenced() && !j.leaves(m.GetNodeId()) {
+				learners = append(learners, m)
+			}
 		}
 	}
 	j.report.Voters, j.report.VotersAlive = &total, &alive
@@ -270,8 +286,8 @@ func (j *judge) voters() string {
 		j.found(Error, "QUORUM_LOST", object{name: "voters"}, "start the voters that do not run", "only %d of %d voters are alive, and %d are needed: nothing can be changed", alive, total, majority)
 	case total > 2 && alive == majority:
 		j.found(Warning, "QUORUM_WITHOUT_SPARE", object{name: "voters"}, "start the voters that do not run before anything else is stopped", "%d of %d voters are alive: if one more stops, nothing can be changed", alive, total)
-	case total <= 2 && total+len(learners) > 2:
-		j.found(Warning, "QUORUM_SMALL", object{name: "voters"}, "`cluster voters set 3` has the controller choose the third", "only %d of %d brokers vote: if one of them stops, nothing can be changed", total, total+len(learners))
+	case total <= 2 && total-leaving+len(learners) > 2:
+		j.found(Warning, "QUORUM_SMALL", object{name: "voters"}, moreVoters(learners), "only %d of %d brokers vote: if one of them stops, nothing can be changed", total, total+len(learners))
 		learners = nil
 	case total <= 2:
 		j.found(Info, "QUORUM_SMALL", object{name: "voters"}, "add brokers: three go on when one is lost", "%s: if one stops, nothing can be changed", count(total, "voter"))
@@ -287,6 +303,17 @@ func (j *judge) voters() string {
 		j.found(Info, "MEMBERSHIP_CHANGE_PENDING", object{name: "voters"}, "it ends by itself; another change waits", "a change of members is under way")
 	}
 	return fmt.Sprintf("%d of %d alive, %d needed", alive, total, majority)
+}
+
+// moreVoters is the advice that makes three voters. The controller promotes no learner that was never active.
+func moreVoters(learners []*adminv1.Member) string {
+	var commands []string
+	for _, m := range learners {
+		if m.GetState() == adminv1.Node_JOINING {
+			commands = append(commands, fmt.Sprintf("`brokers activate --broker-id %d`, then ", m.GetNodeId()))
+		}
+	}
+	return strings.Join(commands, "") + "`cluster voters set 3` has the controller choose the third"
 }
 
 // balance checks how leaders are spread.

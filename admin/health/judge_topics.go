@@ -30,6 +30,12 @@ func (j *judge) partitions() string {
 	return fmt.Sprintf("%d, %d without a leader, %d with a copy that is behind, %d with too few copies", partitions, offline, under, undersized)
 }
 
+// internalTopics hold the cluster's own records. They are created with internalReplicas, and may have been given fewer
+// so that the cluster could shrink.
+var internalTopics = []string{"/default/__consumer_offsets", "/default/__transaction_state", "/default/__ister_schemas"}
+
+const internalReplicas = 3
+
 // topic tells of one topic at most one thing, the gravest, and of which partitions.
 func (j *judge) topic(t *adminv1.Topic) {
 	name, total, wanted := t.GetName(), t.GetPartitionCount(), int(t.GetReplicationFactor())
@@ -39,6 +45,8 @@ func (j *judge) topic(t *adminv1.Topic) {
 		return !offline(p) && behind(p) && len(p.GetIsr()) < int(t.GetMinInsyncReplicas())
 	}
 	undersized := func(p *adminv1.Partition) bool { return len(p.GetReplicas()) < wanted }
+	staying := xslices.Filter(j.facts.Brokers, func(b *adminv1.Broker) bool { return !j.leaves(b.GetBrokerId()) })
+	isActive := func(b *adminv1.Broker) bool { return b.GetState() == adminv1.Node_ACTIVE }
 	var down int32 // the broker that explains it
 	f := Finding{Severity: Warning}
 	switch {
@@ -58,13 +66,21 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.alike = "PARTITIONS_UNDER_REPLICATED", "have copies that are behind"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have a copy that is behind%s", t.GetUnderReplicatedPartitions(), total, name, which(t, behind))
 		down, f.Remedy = j.missing(t, behind), "wait while copies catch up; if it stays so, start the brokers that hold them"
-	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(j.facts.Brokers) < wanted:
-		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("want %d copies, and there are only %s", wanted, count(len(j.facts.Brokers), "broker"))
+	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(staying) < wanted:
+		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("want %d copies, and there are only %s", wanted, count(len(staying), "broker"))
 		f.Message, f.Remedy = name+" wants"+strings.TrimPrefix(f.alike, "want"), "add brokers: the copies follow by themselves"
 	case t.GetUndersizedPartitions() > 0:
 		f.Code, f.alike = "PARTITIONS_UNDERSIZED", "have fewer copies than are wanted"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have fewer than the %d copies that are wanted%s", t.GetUndersizedPartitions(), total, name, wanted, which(t, undersized))
 		f.Remedy = "wait while copies are made; if it stays so, `brokers list` shows brokers that are not active"
+		if idle, ok := xslices.Find(staying, func(b *adminv1.Broker) bool { return !isActive(b) && !b.GetFenced() }); ok {
+			f.Remedy = fmt.Sprintf("`brokers activate --broker-id %d` lets one more broker take copies", idle.GetBrokerId())
+		}
+	case wanted < internalReplicas && slices.Contains(internalTopics, name) &&
+		xslices.Count(staying, isActive) >= internalReplicas:
+		f.Code, f.Severity = "INTERNAL_TOPIC_FEW_REPLICAS", Info
+		f.Message = fmt.Sprintf("%s has %s, and there are brokers for %d", name, count(wanted, "replica"), internalReplicas)
+		f.Remedy = fmt.Sprintf("`topics set-replication %s %d --wait`, unless brokers are about to leave", name, internalReplicas)
 	default:
 		return
 	}

@@ -262,9 +262,14 @@ func (o *operator) take(ctx context.Context, now look, a Action) error {
 				return err
 			}
 		}
-		if _, err := now.client.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Reason: "kubernetes: " + a.Why}); err != nil {
+		request := &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Reason: "kubernetes: " + a.Why}
+		begun, err := now.client.Cluster.Decommission(ctx, request)
+		if err != nil {
 			o.tell(ctx, now.set, "Warning", "CannotLeave", fmt.Sprintf("broker %d cannot leave: %v", a.Node, err))
 			return nil // said, and asked again
+		}
+		for _, f := range begun.GetWarnings() {
+			o.tell(ctx, now.set, "Warning", "QuorumWeakened", fmt.Sprintf("broker %d leaves; %s", a.Node, f.GetMessage()))
 		}
 	case TakeBack:
 		_, err := now.client.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Cancel: true, Reason: "kubernetes: " + a.Why})

@@ -214,8 +214,10 @@ export const actions = {
 
   async remove({ id }, state) {
     const request = { node_id: Number(id) };
+    const { warnings = [] } = await call("Cluster", "RemoveNode", { ...request, dry_run: true });
     const agreed = await confirm({ title: `Remove broker ${id} for ever?`, goOn: "Remove it", danger: true, command: `cluster remove-node --node-id ${id}`,
-      content: element("p", null, "Its number is never used again, and its process ends. To use the machine again, start it with an empty data directory and --join.") });
+      content: [element("p", null, "Its number is never used again, and its process ends. To use the machine again, start it with an empty data directory and --join."),
+        ...warnings.map((f) => element("p", null, pill("warning", "warn"), ` ${f.message}.`))] });
     if (!agreed) return;
     await call("Cluster", "RemoveNode", { ...request, reason: "removed in the console" });
     goOnWithout(id, state, "#/brokers");

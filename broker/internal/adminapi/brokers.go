@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -92,9 +93,15 @@ func (s brokersService) GetLeaderBroker(ctx context.Context, _ *adminv1.GetLeade
 	return nil, refusal.New(refusal.NoController, "", "no controller is known", "try again")
 }
 
-// GetBalance measures how evenly the active brokers are loaded.
+// GetBalance measures how evenly the active brokers are loaded, and judges the spread over racks.
 func (s brokersService) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adminv1.GetBalanceResponse, error) {
-	return &adminv1.GetBalanceResponse{Balance: balance(placement.MeasureWorld(s.backend.World()))}, nil
+	w := s.backend.World()
+	out := &adminv1.GetBalanceResponse{Balance: balance(placement.MeasureWorld(w))}
+	if slices.ContainsFunc(w.Image.SortedNodes(), func(n *metadata.Node) bool { return n.Rack != "" }) {
+		found := append(membership.VoterRackFindings(s.backend.Standing()), placement.RackFindings(w)...)
+		out.RackSpread = &adminv1.RackSpread{Findings: findings(found)}
+	}
+	return out, nil
 }
 
 // maxMovesLimit bounds the wanted number of moves to what makes sense.

@@ -280,9 +280,12 @@ func (s *service) setRole(ctx context.Context, given int32, isVoter, dryRun bool
 
 // DemoteNode makes a voter a learner.
 func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
+	id := model.NodeID(request.GetNodeId())
+	warnings := membership.QuorumWarnings(s.backend.Standing(), membership.ChangeDemote, id)
 	already, err := s.setRole(ctx, request.GetNodeId(), false, request.GetDryRun())
 	return &adminv1.DemoteNodeResponse{
 		NodeId: request.GetNodeId(), DryRun: request.GetDryRun(), Already: already, Voters: s.voters(ctx),
+		Warnings: findings(warnings),
 	}, err
 }
 
@@ -296,6 +299,8 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 	out := &adminv1.RemoveNodeResponse{NodeId: request.GetNodeId(), DryRun: request.GetDryRun()}
 	if im.Tombstones[id] != nil && !quorum.Has(id, true) && !quorum.Has(id, false) {
 		out.Already, out.Removed, out.SafeToRemove, out.Voters = true, true, true, s.voters(ctx)
+		// A controller that removes itself hands the request on, and the next one may find it done.
+		out.Warnings = findings(membership.SmallQuorum(s.backend.Standing()))
 		return out, nil
 	}
 	if im.Tombstones[id] == nil {
@@ -303,6 +308,7 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 			return nil, err
 		}
 	}
+	out.Warnings = findings(membership.QuorumWarnings(s.backend.Standing(), membership.ChangeRemove, id))
 	if request.GetDryRun() {
 		var check membership.Check
 		if im.Tombstones[id] == nil { // else only the quorum still has to let go of it
@@ -312,7 +318,7 @@ func (s clusterService) RemoveNode(ctx context.Context, request *adminv1.RemoveN
 		}
 		out.SafeToRemove, out.Blockers, out.Voters = len(check.Blockers()) == 0, findings(check.Blockers()), s.voters(ctx)
 		if out.Clients = clientConnections(check.Clients); out.SafeToRemove {
-			out.Warnings = findings(check.Clients.Warning(id))
+			out.Warnings = append(findings(check.Clients.Warning(id)), out.Warnings...)
 		}
 		return out, nil
 	}

@@ -269,7 +269,7 @@ func (n *fakeNode) Controller() (model.NodeID, bool) {
 
 func (n *fakeNode) Ready() (bool, []string) {
 	if n.id == 0 {
-		return false, []string{"not admitted to a cluster yet"}
+		return false, []string{"waits for the other seed nodes"}
 	}
 	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -37,6 +38,10 @@ func (s clusterService) Decommission(ctx context.Context, request *adminv1.Decom
 	if err != nil {
 		return nil, err
 	}
+	var warnings refusal.Findings
+	if !request.GetCancel() {
+		warnings = membership.QuorumWarnings(s.backend.Standing(), membership.ChangeDecommission, nodes...)
+	}
 	obstacles, err := s.backend.Decommission(ctx, membership.DecommissionRequest{
 		Nodes: nodes, Cancel: request.GetCancel(), DryRun: request.GetDryRun(), Reason: request.GetReason(),
 		PlacementRevision: model.Revision(request.GetPlacementRevision()),
@@ -46,6 +51,7 @@ func (s clusterService) Decommission(ctx context.Context, request *adminv1.Decom
 	}
 	return &adminv1.DecommissionResponse{
 		Departures: s.departures(ctx, nodes), Obstacles: findings(obstacles), DryRun: request.GetDryRun(),
+		Warnings: findings(warnings),
 	}, nil
 }
 

@@ -81,14 +81,17 @@ func controllerUnreached(waited fmt.Stringer, cause error) *refusal.Refusal {
 		"try again, or ask another node; if it persists, see `cluster status` of each node")
 }
 
-// notMember refuses what only a member can have answered.
-func notMember(info membership.NodeInfo) *refusal.Refusal {
+// notMember refuses what only a member can have answered. The advice is what the node says that it waits for.
+func notMember(info membership.NodeInfo, waits []string) *refusal.Refusal {
 	advice := "ask a member of the cluster"
 	if info.State == membership.StateRemoved {
 		return refusal.New(refusal.NodeNotReady, info.Endpoints.Admin, "this node was removed from its cluster and answers for none; nothing was done", advice)
 	}
-	return refusal.New(refusal.NodeNotReady, info.Endpoints.Admin, "this node is not a member of a cluster yet, so it knows no controller; nothing was done",
-		advice+"; to make this node one, send `cluster add-node --node-addr "+info.Endpoints.Admin+"` to a member")
+	if len(waits) > 0 {
+		advice = "it " + strings.Join(waits, "; ")
+	}
+	return refusal.New(refusal.NodeNotReady, info.Endpoints.Admin,
+		"this node is not a member of a cluster yet, so it knows no controller; nothing was done", advice)
 }
 
 func notController(controller model.NodeID) *refusal.Refusal {

@@ -256,7 +256,8 @@ func (f *forwarder) await(ctx context.Context, started time.Time) (model.NodeID,
 			return 0, "", errServeHere
 		}
 		if info := f.backend.Info(); info.Node == model.NoNode {
-			return 0, "", notMember(info)
+			_, waits := f.backend.Ready()
+			return 0, "", notMember(info, waits)
 		}
 		if known {
 			if node := f.backend.Image().Nodes[controller]; node != nil && node.Endpoints.Admin != "" {

@@ -156,7 +156,7 @@ func TestNodeThatIsNoMemberSaysSoAtOnce(t *testing.T) {
 	c := newCluster(t, 1)
 	c.nodes[9] = c.listen(0)
 	_, words, exit := c.admin(9, "topics list")
-	if exit != 6 || !strings.Contains(words, "NODE_NOT_READY") || !strings.Contains(words, "cluster add-node") {
+	if exit != 6 || !strings.Contains(words, "NODE_NOT_READY") || !strings.Contains(words, "it waits for the other seed") {
 		t.Errorf("exit %d: %s", exit, words)
 	}
 	// A member beside it does.

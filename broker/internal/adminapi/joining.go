@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
@@ -72,5 +73,8 @@ func (s clusterService) SetVoters(ctx context.Context, request *adminv1.SetVoter
 	if _, err := s.backend.Propose(ctx, &metadata.SetVoters{Count: int(request.GetVoters())}); err != nil {
 		return nil, err
 	}
-	return &adminv1.SetVotersResponse{WantedVoters: request.GetVoters(), Voters: s.voters(ctx), Already: already}, nil
+	return &adminv1.SetVotersResponse{
+		WantedVoters: request.GetVoters(), Voters: s.voters(ctx), Already: already,
+		Warnings: findings(membership.WantedVotersWarnings(int(request.GetVoters()))),
+	}, nil
 }

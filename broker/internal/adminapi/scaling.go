@@ -187,9 +187,13 @@ func (s scalingService) TakeScaleInStep(ctx context.Context, request *adminv1.Ta
 }
 
 func (s scalingService) scaleIn(ctx context.Context, step membership.StageRequest) (*adminv1.ScaleIn, error) {
+	before := membership.QuorumWarnings(s.backend.Standing(), membership.ChangeScaleIn, step.Node)
 	in, err := s.backend.ScaleIn(ctx, step)
 	if err != nil {
 		return nil, err
+	}
+	if in.Removed && len(before) > 0 { // This node may be the one that was removed, and knows no voters any more.
+		in.Warnings = before
 	}
 	out := &adminv1.ScaleIn{
 		NodeId: int32(in.Node), State: nodeStates[in.State], Removed: in.Removed, SafeToRemove: in.SafeToRemove, Blockers: findings(in.Blockers),

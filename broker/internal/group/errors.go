@@ -47,12 +47,6 @@ var (
 		"the group reads this topic now",
 		"stop its clients, or have them read other topics",
 	)
-	errStateFull = refusal.New(
-		refusal.GroupStateFull,
-		"group",
-		"this coordinator holds as much as it may",
-		"delete groups that are not used",
-	)
 )
 
 // ErrCommitVersion refuses a CommitRequest with IsClassicOnly from a member that does not speak the classic protocol.

@@ -49,8 +49,8 @@ func (s *State) Carry(now time.Time, r *CarryRequest) ([]error, Output, error) {
 	if g == nil || g.phase() == Empty {
 		return s.Commit(now, &CommitRequest{Caller: Caller{Group: r.Group, Generation: NoGeneration}, Offsets: commits})
 	}
-	if s.bytes > s.limits.StateBytesMax {
-		return nil, Output{}, errStateFull
+	if !s.hasRoomForPosition() {
+		return nil, Output{}, s.errNoPosition()
 	}
 	for _, c := range commits {
 		c.CommittedAt = s.commitTime(now, g.id, c.TopicPartition)

@@ -106,9 +106,13 @@ type Topic struct {
 	RestoredFrom *string `protobuf:"bytes,16,opt,name=restored_from,json=restoredFrom,proto3,oneof" json:"restored_from,omitempty"`
 	// inherited has the settings that the topic takes from those of the brokers. It is absent
 	// while there are none.
-	Inherited     *InheritedConfig `protobuf:"bytes,17,opt,name=inherited,proto3,oneof" json:"inherited,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Inherited *InheritedConfig `protobuf:"bytes,17,opt,name=inherited,proto3,oneof" json:"inherited,omitempty"`
+	// compaction_stops counts how often cleanup.policy has lost "compact" since the cluster
+	// has been at format level 4. It is absent while that is 0. A backup builds on no
+	// records that were saved before the last time.
+	CompactionStops *int32 `protobuf:"varint,18,opt,name=compaction_stops,json=compactionStops,proto3,oneof" json:"compaction_stops,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Topic) Reset() {
@@ -258,6 +262,13 @@ func (x *Topic) GetInherited() *InheritedConfig {
 		return x.Inherited
 	}
 	return nil
+}
+
+func (x *Topic) GetCompactionStops() int32 {
+	if x != nil && x.CompactionStops != nil {
+		return *x.CompactionStops
+	}
+	return 0
 }
 
 // InheritedConfig has defaults by the names of topic settings. Where brokers differ in
@@ -608,8 +619,11 @@ type Standby struct {
 	Partitions []*StandbyPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// groups_problem says why positions of groups do not arrive; empty: they do.
 	GroupsProblem string `protobuf:"bytes,4,opt,name=groups_problem,json=groupsProblem,proto3" json:"groups_problem,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// schemas_problem says which schema ids in the records do not mean here what they mean at
+	// the source, and what to do. It is absent when there are none.
+	SchemasProblem *string `protobuf:"bytes,5,opt,name=schemas_problem,json=schemasProblem,proto3,oneof" json:"schemas_problem,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Standby) Reset() {
@@ -666,6 +680,13 @@ func (x *Standby) GetPartitions() []*StandbyPartition {
 func (x *Standby) GetGroupsProblem() string {
 	if x != nil {
 		return x.GroupsProblem
+	}
+	return ""
+}
+
+func (x *Standby) GetSchemasProblem() string {
+	if x != nil && x.SchemasProblem != nil {
+		return *x.SchemasProblem
 	}
 	return ""
 }
@@ -3154,7 +3175,7 @@ var File_admin_adminv1_topics_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\n" +
-	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xfd\x06\n" +
+	"\x1aadmin/adminv1/topics.proto\x12\x0eister.admin.v1\x1a\x19admin/adminv1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xc2\a\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
@@ -3177,13 +3198,15 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x15undersized_partitions\x18\x0e \x01(\x05R\x14undersizedPartitions\x120\n" +
 	"\afollows\x18\x0f \x01(\v2\x16.ister.admin.v1.SourceR\afollows\x12(\n" +
 	"\rrestored_from\x18\x10 \x01(\tH\x00R\frestoredFrom\x88\x01\x01\x12B\n" +
-	"\tinherited\x18\x11 \x01(\v2\x1f.ister.admin.v1.InheritedConfigH\x01R\tinherited\x88\x01\x01\x1a9\n" +
+	"\tinherited\x18\x11 \x01(\v2\x1f.ister.admin.v1.InheritedConfigH\x01R\tinherited\x88\x01\x01\x12.\n" +
+	"\x10compaction_stops\x18\x12 \x01(\x05H\x02R\x0fcompactionStops\x88\x01\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
 	"\x0e_restored_fromB\f\n" +
 	"\n" +
-	"_inherited\"\x91\x01\n" +
+	"_inheritedB\x13\n" +
+	"\x11_compaction_stops\"\x91\x01\n" +
 	"\x0fInheritedConfig\x12C\n" +
 	"\x06config\x18\x01 \x03(\v2+.ister.admin.v1.InheritedConfig.ConfigEntryR\x06config\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
@@ -3209,14 +3232,16 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x11GetStandbyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"G\n" +
 	"\x12GetStandbyResponse\x121\n" +
-	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\"\xb6\x01\n" +
+	"\astandby\x18\x01 \x01(\v2\x17.ister.admin.v1.StandbyR\astandby\"\xf8\x01\n" +
 	"\aStandby\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06source\x18\x02 \x01(\v2\x16.ister.admin.v1.SourceR\x06source\x12@\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2 .ister.admin.v1.StandbyPartitionR\n" +
 	"partitions\x12%\n" +
-	"\x0egroups_problem\x18\x04 \x01(\tR\rgroupsProblem\"\x90\x05\n" +
+	"\x0egroups_problem\x18\x04 \x01(\tR\rgroupsProblem\x12,\n" +
+	"\x0fschemas_problem\x18\x05 \x01(\tH\x00R\x0eschemasProblem\x88\x01\x01B\x12\n" +
+	"\x10_schemas_problem\"\x90\x05\n" +
 	"\x10StandbyPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12:\n" +
 	"\n" +
@@ -3614,6 +3639,7 @@ func file_admin_adminv1_topics_proto_init() {
 	}
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_topics_proto_msgTypes[0].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[7].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[11].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[16].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[29].OneofWrappers = []any{

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +19,11 @@ type Access struct {
 	Users  []User  `json:"users,omitempty"`
 	Rules  []Rule  `json:"rules,omitempty"`
 	Quotas []Quota `json:"quotas,omitempty"`
+	// LiteralRules are the Literal ones that allow. They are apart from Rules because older releases would restore them
+	// for a prefix, which grants more. Those that deny are in Rules for the same reason.
+	LiteralRules []Rule `json:"literal_rules,omitempty"`
+	// PatternsKnown reports that Rule.Literal is set where it applies. Older releases did not write it.
+	PatternsKnown bool `json:"patterns_known,omitempty"`
 }
 
 // User is a user with roles.
@@ -32,6 +39,8 @@ type Rule struct {
 	Action    string `json:"action"`
 	Resource  string `json:"resource"`
 	Host      string `json:"host,omitempty"`
+	// Literal reports that the star at the end of Resource is part of a name. Otherwise it stands for a prefix.
+	Literal bool `json:"literal,omitempty"`
 }
 
 // Quota is the limits of some clients.
@@ -48,6 +57,9 @@ type AccessRestored struct {
 	Quotas int `json:"quotas"`
 	// Kept are users of the backup that the cluster has already. They were left alone.
 	Kept []string `json:"kept_users,omitempty"`
+	// Ambiguous are ACLs that allow and came back for a prefix, although the backup does not say whether their name was
+	// a prefix or a literal name that ends in a star.
+	Ambiguous []Rule `json:"ambiguous_acls,omitempty"`
 }
 
 // access reads who may do what; nil: whoever makes the backup may not see it.
@@ -56,7 +68,9 @@ func (o Options) access(ctx context.Context, c *cluster) (*Access, error) {
 	if err != nil || out == nil {
 		return nil, err
 	}
-	out.Quotas, err = c.quotas(ctx)
+	if err = c.markLiterals(ctx, out); err == nil {
+		out.Quotas, err = c.quotas(ctx)
+	}
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, nil
 	}
@@ -79,7 +93,10 @@ func (o Options) rights(ctx context.Context) (*Access, error) {
 		out.Users = append(out.Users, User{u.GetName(), u.GetRoles()})
 	}
 	for _, r := range rules.GetRules() {
-		out.Rules = append(out.Rules, Rule{r.GetEffect(), r.GetPrincipal(), r.GetAction(), r.GetResource(), r.GetHost()})
+		out.Rules = append(out.Rules, Rule{
+			Effect: r.GetEffect(), Principal: r.GetPrincipal(), Action: r.GetAction(), Resource: r.GetResource(),
+			Host: r.GetHost(),
+		})
 	}
 	return out, nil
 }
@@ -114,14 +131,10 @@ func (o Options) restoreAccess(ctx context.Context, a *Access, isDryRun bool) (*
 	for _, u := range now.GetUsers() {
 		has[u.GetName()] = true
 	}
-	out := &AccessRestored{Rules: len(a.Rules), Quotas: len(a.Quotas)}
+	out := &AccessRestored{Rules: len(a.Rules) + len(a.LiteralRules), Quotas: len(a.Quotas)}
 	// Rules come first: roles exist by them.
-	if !isDryRun && len(a.Rules) > 0 {
-		change := &adminv1.ChangeRulesRequest{}
-		for _, r := range a.Rules {
-			change.Add = append(change.Add, &adminv1.Rule{Effect: r.Effect, Principal: r.Principal, Action: r.Action, Resource: r.Resource, Host: r.Host})
-		}
-		if _, err := o.Admin.Access.ChangeRules(ctx, change); err != nil {
+	if !isDryRun {
+		if err := o.addRules(ctx, slices.Concat(a.Rules, a.LiteralRules)); err != nil {
 			return nil, fmt.Errorf("restore ACLs: %w", err)
 		}
 	}
@@ -134,11 +147,59 @@ func (o Options) restoreAccess(ctx context.Context, a *Access, isDryRun bool) (*
 		if isDryRun {
 			continue
 		}
-		if _, err := o.Admin.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: u.Name, Roles: u.Roles, WithoutPassword: true}); err != nil {
+		if err := o.createUser(ctx, u); err != nil {
 			return nil, fmt.Errorf("restore user %s: %w", u.Name, err)
 		}
 	}
 	return out, nil
+}
+
+// addRules adds ACLs in such an order that none allows before all deny.
+func (o Options) addRules(ctx context.Context, rules []Rule) error {
+	change := &adminv1.ChangeRulesRequest{}
+	var denying, allowing []Rule
+	for _, r := range rules {
+		switch {
+		case !r.Literal:
+			change.Add = append(change.Add, &adminv1.Rule{
+				Effect: r.Effect, Principal: r.Principal, Action: r.Action, Resource: r.Resource, Host: r.Host,
+			})
+		case r.allows():
+			allowing = append(allowing, r)
+		default:
+			denying = append(denying, r)
+		}
+	}
+	err := o.createLiterals(ctx, denying)
+	if err == nil && len(change.Add) > 0 {
+		_, err = o.Admin.Access.ChangeRules(ctx, change)
+	}
+	if err != nil {
+		return err
+	}
+	return o.createLiterals(ctx, allowing)
+}
+
+// createUser also gives it the roles that have lost their last ACL. Only a role that exists can be granted, so each of
+// them has an ACL meanwhile, which denies something that nobody does.
+func (o Options) createUser(ctx context.Context, u User) error {
+	request := &adminv1.CreateUserRequest{Name: u.Name, Roles: u.Roles, WithoutPassword: true}
+	_, err := o.Admin.Access.CreateUser(ctx, request)
+	if !client.IsReason(err, "ROLE_NOT_FOUND") {
+		return err
+	}
+	var meanwhile []*adminv1.Rule
+	for _, role := range u.Roles {
+		meanwhile = append(meanwhile, &adminv1.Rule{
+			Effect: "deny", Principal: "Role:" + role, Action: "describe", Resource: "delegation-token:" + restoreClientID,
+		})
+	}
+	if _, err := o.Admin.Access.ChangeRules(ctx, &adminv1.ChangeRulesRequest{Add: meanwhile}); err != nil {
+		return err
+	}
+	_, err = o.Admin.Access.CreateUser(ctx, request)
+	_, notRemoved := o.Admin.Access.ChangeRules(context.WithoutCancel(ctx), &adminv1.ChangeRulesRequest{Remove: meanwhile})
+	return cmp.Or(err, notRemoved)
 }
 
 func (c *cluster) setQuotas(ctx context.Context, quotas []Quota) error {

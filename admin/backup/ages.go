@@ -17,7 +17,9 @@ func (c *cluster) lookUpAges(ctx context.Context, topics []Topic) error {
 		return nil
 	}
 	request := kmsg.NewPtrListOffsetsRequest()
+	of := map[string]partitionOf{}
 	for _, t := range topics {
+		of[t.KafkaName] = t.partition(0)
 		asked := kmsg.ListOffsetsRequestTopic{Topic: t.KafkaName}
 		for i := range t.Partitions {
 			one := kmsg.NewListOffsetsRequestTopicPartition()
@@ -36,7 +38,7 @@ func (c *cluster) lookUpAges(ctx context.Context, topics []Topic) error {
 		for _, t := range answer.Topics {
 			for _, p := range t.Partitions {
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					return fmt.Errorf("%s, partition %d: %w", t.Topic, p.Partition, err)
+					return fmt.Errorf("%s, partition %d: %w", t.Topic, p.Partition, c.orDeleted(ctx, of[t.Topic], err))
 				}
 				if all := partitions[t.Topic]; p.Partition >= 0 && int(p.Partition) < len(all) {
 					all[p.Partition].Ages = recordage.In(&p.UnknownTags)

@@ -19,6 +19,9 @@ const (
 	chunkBytes = 32 << 20
 	crumbBytes = chunkBytes / 4
 
+	// sumBytes is how much of its SHA-256 the name of a chunk has.
+	sumBytes = 16
+
 	// momentary ends the name of a chunk that later backups must not build on.
 	momentary = ".momentary"
 )
@@ -40,7 +43,7 @@ func newChunk(first, next int64, epoch int32, data []byte) chunk {
 
 func sumOf(data []byte) string {
 	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:16])
+	return hex.EncodeToString(sum[:sumBytes])
 }
 
 // name says all about a chunk, so that the next backup can tell from a list of names what is left to copy.

@@ -104,13 +104,15 @@ func (h *compactionHold) checkCovers(ctx context.Context, copied []Topic) error 
 	if err != nil {
 		return err
 	}
-	isCompactedNow := map[string]bool{}
+	isCompactedNow, stops := map[string]bool{}, map[string]int32{}
 	for _, t := range listed.GetTopics() {
 		isCompactedNow[t.GetTopicId()] = Topic{Config: t.GetConfig()}.isCompacted()
+		stops[t.GetTopicId()] = t.GetCompactionStops()
 	}
 	for _, t := range copied {
 		isHeld := t.isCompacted() && slices.Contains(h.topics, t.ID)
-		if (t.isCompacted() || isCompactedNow[t.ID]) && !isHeld && t.offsets() > 0 {
+		wasCompacted := t.isCompacted() || isCompactedNow[t.ID] || stops[t.ID] > t.CompactionStops
+		if wasCompacted && !isHeld && t.offsets() > 0 {
 			return compactedMeanwhile(fmt.Sprintf("%s became a compacted topic after the backup began", t.Name))
 		}
 	}

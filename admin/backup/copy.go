@@ -59,6 +59,10 @@ type cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	limit  *rate.Limiter // of record bytes; nil: none
+	// fetchBytes bounds the answer to a fetch, unless one batch is larger.
+	fetchBytes int32
+	// isDeleted asks whether the topic of a partition is gone. It is nil where a reader cannot go on without it.
+	isDeleted func(context.Context, partitionOf) bool
 	// fetchFrom is fetch, unless the cluster has no quorum.
 	fetchFrom fetcher
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many
@@ -103,7 +107,7 @@ func isFinal(err error) bool {
 	var refused *client.Refusal
 	var unread *unreadError
 	return errors.As(err, &answer) && !answer.Retriable || errors.As(err, &refused) && !isUnavailable(err) ||
-		errors.As(err, &unread)
+		errors.As(err, &unread) || errors.Is(err, errDeleted)
 }
 
 // throttle waits until n more bytes may be copied.
@@ -178,7 +182,7 @@ func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level is
 		return fetched{}, err
 	}
 	one := kmsg.NewFetchRequestTopicPartition()
-	one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.index, from, fetchBytes
+	one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.index, from, c.fetchBytes
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID, topic.Partitions = p.topic, p.id, []kmsg.FetchRequestTopicPartition{one}
 	request := kmsg.NewPtrFetchRequest()
@@ -204,6 +208,14 @@ func (c *cluster) fetch(ctx context.Context, p partitionOf, from int64, level is
 	return out, kerr.ErrorForCode(got.ErrorCode)
 }
 
+// orDeleted turns an error that is not worth a retry, because the topic is gone, into errDeleted.
+func (c *cluster) orDeleted(ctx context.Context, p partitionOf, err error) error {
+	if isUnknownTopic(err) && c.isDeleted != nil && c.isDeleted(ctx, p) {
+		return errDeleted
+	}
+	return err
+}
+
 // read fetches the offsets from one to before end. It gives each answer to take, which returns where to go on.
 // The result is the offset before which the cluster deleted records that were still to be read, or 0.
 func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, level isolation,
@@ -216,7 +228,7 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 			if got, err = c.fetchFrom(ctx, p, at, level); err == nil && len(got.records) == 0 && got.readable < end {
 				return kerr.OffsetNotAvailable // A new leader does not know yet how much is committed.
 			}
-			return err
+			return c.orDeleted(ctx, p, err)
 		})
 		if errors.Is(err, kerr.OffsetOutOfRange) && got.logStart > at {
 			at, expired = got.logStart, min(got.logStart, end) // retention was faster
@@ -274,13 +286,18 @@ type copying struct {
 	place       string
 	of          partitionOf
 	copied      func(bytes int)
-	leftOut     map[int64]bool // first offsets of batches that were not committed at the backup's moment
+	leftOut     map[int64]bool     // first offsets of batches that were not committed at the backup's moment
+	laterEpoch  int32              // see Partition
+	verdicts    map[string]verdict // of the stored chunks, by name
 
 	// The chunk that is being filled.
 	begun       int64 // first offset of data
 	data        []byte
 	epoch       int32
 	isMomentary bool
+	// reached is the offset after what was read. hasHole reports that the cluster deleted records before they were.
+	reached int64
+	hasHole bool
 
 	// The results so far.
 	chunks  []string
@@ -291,19 +308,26 @@ type copying struct {
 
 // run copies from an offset to before end, into chunks of their own.
 func (c *copying) run(ctx context.Context, from, end int64, level isolation) error {
-	c.begun, c.epoch = from, -1
-	take := func(got fetched, at int64) (int64, error) { return c.take(ctx, got, at, end) }
+	c.begun, c.reached, c.epoch = from, from, -1
+	take := func(got fetched, at int64) (_ int64, err error) {
+		c.hasHole = c.hasHole || at > c.reached
+		c.reached, err = c.take(ctx, got, at, end)
+		return c.reached, err
+	}
 	expired, err := c.read(ctx, c.of, from, end, level, take)
 	if err != nil {
 		return err
 	}
-	c.expired = max(c.expired, expired)
+	c.expired, c.hasHole = max(c.expired, expired), c.hasHole || expired > c.reached
 	return c.flush(ctx, end)
 }
 
 // take keeps the batches of an answer, and returns the offset after them.
 func (c *copying) take(ctx context.Context, got fetched, at, end int64) (int64, error) {
 	return got.each(at, end, func(b batch, next int64) error {
+		if c.laterEpoch > 0 && b.epoch() >= c.laterEpoch {
+			return replacedMeanwhile(c.of, b.first())
+		}
 		if c.leftOut[b.first()] {
 			return nil
 		}
@@ -324,7 +348,7 @@ func (c *copying) flush(ctx context.Context, next int64) error {
 		return nil
 	}
 	one := newChunk(c.begun, next, c.epoch, c.data)
-	one.isMomentary = c.isMomentary
+	one.isMomentary, c.hasHole = c.isMomentary || c.hasHole, false
 	if err := c.store.Put(ctx, c.place+one.name(), c.data); err != nil {
 		return err
 	}

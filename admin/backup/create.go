@@ -33,7 +33,7 @@ type Options struct {
 	Store Store
 	// BytesPerSecond bounds what is copied. 0: a backup rests for most of the time, and a restore goes as fast as it can.
 	BytesPerSecond int64
-	// TrustStore has Create build on the chunks of earlier backups without reading them.
+	// TrustStore has Create build on the chunks of earlier backups without reading them all.
 	TrustStore bool
 	// WithoutQuorum lets Create read the replicas that are left where the cluster has no controller. Such a backup is
 	// not consistent, so a schedule should rather wait for the controller.
@@ -49,7 +49,7 @@ type Progress struct {
 }
 
 func (o Options) cluster() *cluster {
-	c := &cluster{client: o.Kafka, admin: kadm.NewClient(o.Kafka)}
+	c := &cluster{client: o.Kafka, admin: kadm.NewClient(o.Kafka), fetchBytes: fetchBytes}
 	c.fetchFrom = c.fetch
 	if o.BytesPerSecond > 0 {
 		c.limit = rate.NewLimiter(rate.Limit(o.BytesPerSecond), int(min(max(o.BytesPerSecond/4, 64<<10), fetchBytes)))
@@ -91,13 +91,16 @@ func (c Created) Refusal() error {
 			"disks: `ister admin cluster recover` brings a cluster back that reads the store")
 	case len(c.Lost) > 0:
 		return incomplete(c.Manifest.ID, c.Lost, "keep the older backups, and the disks of the brokers that are down")
+	case c.Manifest != nil && len(c.Manifest.Only) > 0 && len(c.Manifest.lacks.deleted) > 0:
+		return incomplete(c.Manifest.ID, c.Manifest.lacks.deletedWords(),
+			"keep the older backups that have what was deleted, and leave it out of --topic from now on")
 	}
 	return nil
 }
 
 // lacks is what a look at the cluster passed over.
 type lacks struct {
-	restoring, lost            []string
+	restoring, lost, deleted   []string
 	hiddenTopics, hiddenGroups int
 	hiddenSubjects             int
 	// isInStore reports that some of lost is in the remote store.
@@ -121,6 +124,9 @@ func Create(ctx context.Context, o Options, topics []string) (Created, error) {
 	out, err := o.copyCluster(ctx, m, topics, have)
 	if err != nil {
 		return out, err
+	}
+	if len(topics) > 0 && len(m.Topics) == 0 {
+		return out, noTopic(topics[0])
 	}
 	out.noteLacks()
 	m.Ended = time.Now().UTC()
@@ -151,7 +157,7 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	if isSalvage {
 		return o.salvage(ctx, m, topics)
 	}
-	c.mayHideGaps = upgrade.GetCommonLevel() < levelShowingGaps
+	c.mayHideGaps, c.isDeleted = upgrade.GetCommonLevel() < levelShowingGaps, o.isDeleted
 	if len(topics) == 0 {
 		if m.Access, err = o.access(ctx, c); err != nil {
 			return Created{}, err
@@ -171,7 +177,10 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 	}
 	m.Consistent = m.Consistent && !hold.isDenied
 	m.noteChoice(topics)
-	if err := errors.Join(o.saveSettings(ctx, c, m), c.lookUpAges(ctx, m.Topics)); err != nil {
+	if err := errors.Join(o.saveSettings(ctx, c, m), o.amongExisting(ctx, m, c.lookUpAges)); err != nil {
+		return Created{}, err
+	}
+	if _, err := o.dropDeleted(ctx, m); err != nil {
 		return Created{}, err
 	}
 	if upgrade.GetLevel() >= levelOfSchemas {
@@ -179,8 +188,13 @@ func (o Options) copyCluster(ctx context.Context, m *Manifest, topics []string,
 			return Created{}, err
 		}
 	}
+	before, err := findEarlier(ctx, o.Store, have, m.Topics)
+	if err != nil {
+		return Created{}, err
+	}
+	m.Compared = true
 	out := Created{Manifest: m, Moment: m.moment}
-	if err := o.copyAll(ctx, c, have, hold, &out); err != nil {
+	if err := o.copyAll(ctx, c, before, hold, &out); err != nil {
 		return out, err
 	}
 	return out, hold.checkCovers(ctx, m.Topics)
@@ -194,6 +208,7 @@ func (m *Manifest) noteChoice(named []string) {
 	for _, t := range m.Topics {
 		m.Only = append(m.Only, t.Name)
 	}
+	m.Only = append(m.Only, m.lacks.deleted...)
 	slices.Sort(m.Only)
 }
 
@@ -217,7 +232,7 @@ func (c *Created) noteLacks() {
 	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
 		c.Denied = hidden
 	}
-	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, c.Expired)
+	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, c.Expired, m.lacks.deletedWords())
 	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0 && !m.WithoutQuorum
 }
 
@@ -249,20 +264,18 @@ func chooseTopics(listed *adminv1.ListTopicsResponse, wanted []string) (out []To
 		}
 	}
 	if len(missing) > 0 {
-		return nil, lacks{}, &client.Refusal{
-			Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: missing[0],
-			Message: fmt.Sprintf("there is no topic %s that you may see", missing[0]), Advice: "see `ister admin topics list`",
-		}
+		return nil, lacks{}, noTopic(missing[0])
 	}
 	return out, passed, nil
 }
 
 // copyAll copies every partition, some at a time. It fills in the chunks.
-func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chunk, hold *compactionHold,
+func (o Options) copyAll(ctx context.Context, c *cluster, have map[string]earlier, hold *compactionHold,
 	out *Created) error {
 	// Compacted topics come first, so that their compaction is held for a short time only.
 	var compacted, others []func(context.Context) error
 	t := newTally(o.Progress)
+	isDeleted := map[string]bool{} // by topic id; t guards it
 	for _, topic := range out.Manifest.Topics {
 		for i := range topic.Partitions {
 			do := func(ctx context.Context) error {
@@ -278,6 +291,9 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 					err = nil
 				}
 				t.done(func() {
+					if errors.Is(err, errDeleted) {
+						isDeleted[topic.ID], err = true, nil
+					}
 					if unread != nil {
 						out.Manifest.lacks.lost = append(out.Manifest.lacks.lost, fmt.Sprintf(
 							"the records in %s from offset %d on, which could not be read (%v)", one.of, one.begun, unread))
@@ -306,6 +322,7 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 	if hold.release(); err == nil {
 		err = together(ctx, atOnce, others)
 	}
+	out.Manifest.drop(func(t Topic) bool { return isDeleted[t.ID] })
 	out.BytesCopied = t.now.Bytes
 	slices.Sort(out.Damaged)
 	slices.Sort(out.Expired)
@@ -313,15 +330,13 @@ func (o Options) copyAll(ctx context.Context, c *cluster, have map[string][]chun
 }
 
 // partition copies what the store does not have.
-func (c *copying) partition(ctx context.Context, p Partition, isCompacted bool, stored []chunk) error {
+func (c *copying) partition(ctx context.Context, p Partition, isCompacted bool, stored earlier) error {
 	if err := c.rest(ctx, time.Duration(c.unrested.Swap(0))); err != nil {
 		return err
 	}
-	if isCompacted {
-		// An old chunk may have the value of a key whose tombstone came and went between two backups.
-		stored, c.isMomentary = nil, true
-	}
-	have, err := c.valid(ctx, c.of, reusable(stored, p.Start, p.stable))
+	// A chunk may have the value of a key whose tombstone comes and goes before the next backup.
+	c.isMomentary, c.laterEpoch = isCompacted, p.laterEpoch
+	have, err := c.usable(ctx, p, stored)
 	if err != nil {
 		return err
 	}
@@ -341,51 +356,6 @@ func (c *copying) partition(ctx context.Context, p Partition, isCompacted bool, 
 	}
 	c.isMomentary = true
 	return c.run(ctx, p.stable, p.End, readUncommitted)
-}
-
-// reuse makes a stored chunk part of the backup. If it is damaged, its records are copied again from an offset on.
-// The same records get the same name, which also mends the earlier backups.
-func (c *copying) reuse(ctx context.Context, one chunk, from int64) error {
-	if !c.trustsStore {
-		data, err := getChunk(ctx, c.store, c.place, one, c.data) // No chunk is being filled now.
-		c.data = data[:0]
-		if client.IsReason(err, ReasonDamaged) || errors.Is(err, ErrNotFound) {
-			c.damaged = append(c.damaged, c.place+one.name())
-			return c.run(ctx, from, one.next, readCommitted)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	c.chunks, c.reused = append(c.chunks, one.name()), c.reused+one.bytes
-	return nil
-}
-
-// valid drops chunks whose offsets were given out again: a topic was recovered without its last
-// records, and others have their place. The leader epochs tell.
-func (c *cluster) valid(ctx context.Context, p partitionOf, have []chunk) ([]chunk, error) {
-	for len(have) > 0 {
-		last := have[len(have)-1]
-		if last.epoch < 0 {
-			have = have[:len(have)-1]
-			continue
-		}
-		var ask kadm.OffsetForLeaderEpochRequest
-		ask.Add(p.topic, p.index, last.epoch)
-		answers, err := c.admin.OffsetForLeaderEpoch(ctx, ask)
-		if err != nil {
-			return nil, fmt.Errorf("compare %s with the last backup: %w", p, err)
-		}
-		answer := answers[p.topic][p.index]
-		if answer.Err != nil {
-			return nil, fmt.Errorf("compare %s with the last backup: %w", p, answer.Err)
-		}
-		if answer.LeaderEpoch == last.epoch && answer.EndOffset >= last.next {
-			return have, nil
-		}
-		have = have[:len(have)-1]
-	}
-	return nil, nil
 }
 
 // tally adds up what workers did.

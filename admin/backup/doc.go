@@ -12,6 +12,7 @@
 //   - A backup is there as a whole or not at all: its manifest is written last.
 //   - Records lie in chunks that are named after what they hold, so
 //     the next backup, or one that was interrupted, goes on where the last one stopped.
+//     A chunk is reused only while the topic has the same records at its offsets.
 //     Compacted topics, and what follows an open transaction, are copied each time.
 //   - Records come back at the offsets that they had, so consumer groups go on where they were.
 //   - A topic under restore is closed to applications until its records and the positions of its groups are back.
@@ -28,6 +29,8 @@
 //	manifest.go   what a backup consists of
 //	chunk.go      the names of chunks, and which of them join up
 //	batch.go      record batches: their headers, and what of them is kept
+//	reuse.go      which chunks of earlier backups the topics still agree with
+//	deleted.go    topics that are deleted while a backup runs
 //	create.go     Create: what to copy, and the manifest
 //	salvage.go    a backup of a cluster without a quorum
 //	plant_*.go    planted bugs, for the simulator to catch
@@ -48,7 +51,9 @@
 //	tiering.go    tiered topics in a cluster without a remote store, or without a quorum
 //	settings.go   namespaces, and the settings of groups
 //	schemas.go    the schema registry
+//	schema_ids.go which schema ids the records of a backup name
 //	ages.go       how old records are
 //	access.go     users, rules and quotas
+//	acl_patterns.go  ACLs whose literal name ends in a star
 //	write.go      writing one partition
 package backup

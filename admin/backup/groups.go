@@ -42,6 +42,9 @@ func (c *cluster) positions(ctx context.Context, consumers, sharers []string) ([
 		return nil, err
 	}
 	for name, answer := range c.admin.FetchManyOffsets(ctx, consumers...) {
+		if errors.Is(answer.Err, kerr.GroupIDNotFound) {
+			continue // It was deleted since the groups were listed.
+		}
 		if answer.Err != nil {
 			return nil, fmt.Errorf("offsets of group %s: %w", text.Show(name), answer.Err)
 		}
@@ -65,6 +68,11 @@ func (c *cluster) shareGroups(ctx context.Context, names []string) ([]Group, err
 		return nil, nil
 	}
 	answers, err := c.admin.DescribeShareGroupOffsets(ctx, names...)
+	for name, answer := range answers {
+		if errors.Is(answer.Err, kerr.GroupIDNotFound) {
+			delete(answers, name)
+		}
+	}
 	if err := errors.Join(err, answers.Error()); err != nil {
 		return nil, fmt.Errorf("offsets of share groups: %w", err)
 	}

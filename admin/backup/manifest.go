@@ -50,6 +50,8 @@ type Manifest struct {
 	Whole bool `json:"whole,omitempty"`
 	// WithoutQuorum reports that it was read from the replicas that were left of a cluster without a controller.
 	WithoutQuorum bool `json:"without_quorum,omitempty"`
+	// Compared reports that its maker compared the chunks that it built on with the topics. Older releases did not.
+	Compared bool `json:"compared,omitempty"`
 
 	Topics []Topic `json:"topics"`
 	Groups []Group `json:"groups,omitempty"`
@@ -63,6 +65,8 @@ type Manifest struct {
 	Access *Access `json:"access,omitempty"`
 	// Schemas is the schema registry, or in a backup of some topics the part that they may need.
 	Schemas *client.SchemaExport `json:"schemas,omitempty"`
+	// OtherSchemas are the other versions, in a backup of some topics. A record may have been written for another topic.
+	OtherSchemas []client.Schema `json:"other_schemas,omitempty"`
 
 	// These are known only while the backup is made. They go into Created.
 	moment time.Time
@@ -85,6 +89,8 @@ type Topic struct {
 	// Inherited names the settings in Config that the topic took from its cluster's defaults. A program that does not
 	// know this field gives them to the topic as its own, so that it keeps the same records.
 	Inherited []string `json:"inherited,omitempty"`
+	// CompactionStops counts how often compaction had been switched off for the topic.
+	CompactionStops int32 `json:"compaction_stops,omitempty"`
 
 	kafkaID [16]byte // is ID as fetches need it; it is known only while the backup is made
 }
@@ -131,6 +137,9 @@ type Partition struct {
 
 	// stable is where the first open transaction begins, or about End. It is known only while the backup is made.
 	stable int64
+	// laterEpoch is the first leader epoch after the backup's moment, or 0 if that is unknown. A batch of it before End
+	// has taken the offsets of records that were lost.
+	laterEpoch int32
 }
 
 // Group is a consumer group or a share group, and where it was.

@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -18,6 +20,8 @@ const (
 	// momentAttempts bounds how often a backup holds commits. Producers are left alone for momentPause in between.
 	momentAttempts = 8
 	momentPause    = 2 * time.Second
+	// looksMax bounds the first looks, which fail while a partition that was just created has no leader.
+	looksMax = 5
 	// releaseWait bounds the release of a hold, which is sent also when the backup is cancelled.
 	releaseWait = 5 * time.Second
 )
@@ -30,7 +34,11 @@ var errHoldBroken = errors.New("commits went on before the ends of the logs were
 func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []string) error {
 	// The first look is without a hold. It opens the connections, which keeps the hold short, and a backup that cannot
 	// be made at all delays no producer.
-	if err := o.lookUp(ctx, c, m, topics); err != nil {
+	err := o.lookUp(ctx, c, m, topics)
+	for n := 1; kerr.IsRetriable(err) && n < looksMax && sleep.For(ctx, retryPauseMax) == nil; n++ {
+		err = o.lookUp(ctx, c, m, topics)
+	}
+	if err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -75,7 +83,7 @@ func (o Options) lookUp(ctx context.Context, c *cluster, m *Manifest, topics []s
 		return err
 	}
 	m.moment = time.Now()
-	return c.bounds(ctx, m.Topics)
+	return o.amongExisting(ctx, m, c.bounds)
 }
 
 // bounds looks up where each log begins and ends, and where its first open transaction begins.
@@ -88,7 +96,7 @@ func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
 	starts, err1 := c.admin.ListStartOffsets(ctx, names...)
 	stables, err2 := c.admin.ListCommittedOffsets(ctx, names...)
 	ends, err3 := c.admin.ListEndOffsets(ctx, names...)
-	if err := errors.Join(err1, err2, err3, starts.Error(), stables.Error(), ends.Error()); err != nil {
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return fmt.Errorf("look up where the logs begin and end: %w", err)
 	}
 	for _, t := range topics {
@@ -96,10 +104,17 @@ func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
 			start, ok1 := starts.Lookup(t.KafkaName, int32(i))
 			stable, ok2 := stables.Lookup(t.KafkaName, int32(i))
 			end, ok3 := ends.Lookup(t.KafkaName, int32(i))
+			err := cmp.Or(start.Err, stable.Err, end.Err)
 			if !ok1 || !ok2 || !ok3 {
-				return fmt.Errorf("%s, partition %d did not say where its log begins and ends", t.KafkaName, i)
+				err = kerr.UnknownTopicOrPartition
 			}
-			t.Partitions[i] = Partition{Start: start.Offset, End: end.Offset, stable: max(start.Offset, stable.Offset)}
+			if err != nil { // Partitions that were added since the topics were listed do not count.
+				return fmt.Errorf("look up where %s begins and ends: %w", t.partition(i), err)
+			}
+			t.Partitions[i] = Partition{
+				Start: start.Offset, End: end.Offset,
+				stable: max(start.Offset, stable.Offset), laterEpoch: end.LeaderEpoch + 1,
+			}
 		}
 	}
 	return nil

@@ -34,6 +34,21 @@ func notFound(message, advice string) error {
 	return &client.Refusal{Kind: adminv1.Refusal_NOT_FOUND, Reason: ReasonNotFound, Message: message, Advice: advice}
 }
 
+func noTopic(name string) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_NOT_FOUND, Reason: "TOPIC_NOT_FOUND", Subject: name,
+		Message: fmt.Sprintf("there is no topic %s that you may see", name), Advice: "see `ister admin topics list`",
+	}
+}
+
+func replacedMeanwhile(p partitionOf, offset int64) error {
+	return &client.Refusal{
+		Kind: adminv1.Refusal_UNAVAILABLE, Reason: ReasonNoMoment, Subject: p.topic,
+		Message: fmt.Sprintf("no backup was made: %s lost records meanwhile, and has others at offset %d now", p, offset),
+		Advice:  "run the command again",
+	}
+}
+
 func damaged(subject, message string) error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_PRECONDITION, Reason: ReasonDamaged, Subject: subject, Message: message,

@@ -95,7 +95,7 @@ func Restore(ctx context.Context, o Options, m *Manifest, what What) (Restored, 
 		return Restored{}, err
 	}
 	if err := r.run(ctx); err != nil {
-		return Restored{Busy: r.busy}, err
+		return Restored{Busy: r.busy, Access: r.access}, err
 	}
 	out := r.result()
 	if len(out.Occupied) > 0 {
@@ -209,9 +209,14 @@ func (r *restore) run(ctx context.Context) (err error) {
 		return err
 	}
 	if r.what.Access { // before the topics, which are never there without their rules
-		if r.access, err = r.restoreAccess(ctx, r.manifest.Access, r.what.DryRun); err != nil {
+		access, ambiguous, err := r.cluster.settlePatterns(ctx, r.manifest.Access)
+		if err != nil {
 			return err
 		}
+		if r.access, err = r.restoreAccess(ctx, access, r.what.DryRun); err != nil {
+			return err
+		}
+		r.access.Ambiguous = ambiguous
 	}
 	if r.what.DryRun {
 		return nil
@@ -219,7 +224,7 @@ func (r *restore) run(ctx context.Context) (err error) {
 	// Groups are set before the records are written, so that their members need not wait with other topics, and again
 	// afterwards, because their offsets may have been deleted in all that time.
 	for _, step := range []func(context.Context) error{
-		r.restoreSettings, r.createTopics, r.setPositions, r.writeTopics, r.setPositions, r.openTopics,
+		r.restoreSettings, r.createTopics, r.nameSubjects, r.setPositions, r.writeTopics, r.setPositions, r.openTopics,
 	} {
 		if err := step(ctx); err != nil {
 			return err

@@ -41,6 +41,7 @@ func (m *Manifest) keepSchemas(all client.SchemaExport) {
 	m.lacks.hiddenSubjects = all.Hidden
 	if len(m.Only) > 0 {
 		m.Schemas = schemasOf(all, m.Topics)
+		m.OtherSchemas = versionsBeside(m.Schemas, all.Versions)
 	} else if all.NextID > 1 || len(all.Settings) > 0 {
 		m.Schemas = &all
 	}
@@ -62,14 +63,100 @@ func schemasOf(all client.SchemaExport, topics []Topic) *client.SchemaExport {
 	return &some
 }
 
+// versionsBeside returns those of all versions that some lacks.
+func versionsBeside(some *client.SchemaExport, all []client.Schema) []client.Schema {
+	has := map[client.SchemaReference]bool{}
+	for i := 0; some != nil && i < len(some.Versions); i++ {
+		has[client.SchemaReference{Subject: some.Versions[i].Subject, Version: some.Versions[i].Version}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(v client.Schema) bool {
+		return has[client.SchemaReference{Subject: v.Subject, Version: v.Version}]
+	})
+}
+
+// allSchemas is all that the backup has of the registry.
+func (m *Manifest) allSchemas() (all client.SchemaExport) {
+	if m.Schemas != nil {
+		all = *m.Schemas
+	}
+	all.Versions = slices.Concat(all.Versions, m.OtherSchemas)
+	for _, v := range m.OtherSchemas {
+		all.NextID = max(all.NextID, v.ID+1)
+	}
+	return all
+}
+
+// wantedSchemas is what the restored records may need, or nil. Names of subjects do not tell all of it: the records of
+// a dead-letter topic or a standby were written for another topic. So the records are read for the other ids.
+func (r *restore) wantedSchemas(ctx context.Context) (*client.SchemaExport, error) {
+	if len(r.what.Topics) == 0 && len(r.manifest.Only) == 0 {
+		return r.manifest.Schemas, nil
+	}
+	all := r.manifest.allSchemas()
+	byName := schemasOf(all, topicsOf(r.targets))
+	others := versionsBeside(byName, all.Versions)
+	if len(others) == 0 {
+		return byName, nil
+	}
+	if lacking, err := r.Admin.Schemas().Import(ctx, client.SchemaExport{Versions: all.Versions}, true); err == nil &&
+		lacking == 0 {
+		return byName, nil
+	}
+	ids, err := schemaIDs(ctx, r.Store, topicsOf(r.pending()))
+	if err != nil {
+		return nil, err
+	}
+	isWanted := map[string]bool{}
+	for i := 0; byName != nil && i < len(byName.Versions); i++ {
+		isWanted[byName.Versions[i].Subject] = true
+		delete(ids, byName.Versions[i].ID)
+	}
+	if others = slices.DeleteFunc(others, func(v client.Schema) bool { return !ids[v.ID] }); len(others) == 0 {
+		return byName, nil
+	}
+	for _, v := range others {
+		isWanted[v.Subject] = true
+	}
+	return new(all.Only(func(subject string) bool { return isWanted[subject] })), nil
+}
+
+// nameSubjects gives a topic that comes back under another name the subjects that it validates its records by. Without
+// them it would refuse the producers that its source took. A subject with other versions stays as it is.
+func (r *restore) nameSubjects(ctx context.Context) error {
+	if r.what.As == "" || r.what.WithoutSchemas || len(r.pending()) == 0 {
+		return nil
+	}
+	t := r.pending()[0]
+	saved := r.manifest.Topics[slices.IndexFunc(r.manifest.Topics, func(saved Topic) bool { return saved.ID == t.ID })]
+	for _, part := range []string{"key", "value"} {
+		from, to := saved.KafkaName+"-"+part, t.KafkaName+"-"+part
+		if cmp.Or(t.Config[part+".schema.validation"], "off") == "off" {
+			continue
+		}
+		var renamed client.SchemaExport
+		for _, v := range r.manifest.allSchemas().Versions {
+			if v.Subject == from {
+				v.Subject = to
+				renamed.Versions = append(renamed.Versions, v)
+			}
+		}
+		added, err := r.Admin.Schemas().Import(ctx, renamed, false)
+		if err != nil && !client.IsReason(err, client.ReasonSchemaConflict) {
+			return fmt.Errorf("give subject %s the versions of %s: %w", to, from, err)
+		}
+		r.schemas += added
+	}
+	return nil
+}
+
 // restoreSchemas comes before all other changes: no record may be read while its id stands for another schema.
 func (r *restore) restoreSchemas(ctx context.Context) (err error) {
-	wanted := r.manifest.Schemas
-	if wanted != nil && len(r.what.Topics) > 0 {
-		wanted = schemasOf(*wanted, topicsOf(r.targets))
-	}
-	if wanted == nil || r.what.WithoutSchemas {
+	if r.what.WithoutSchemas {
 		return nil
+	}
+	wanted, err := r.wantedSchemas(ctx)
+	if wanted == nil {
+		return err
 	}
 	export := *wanted
 	export.NextID = int32(min(int64(export.NextID)+idGap, math.MaxInt32))

@@ -222,7 +222,7 @@ func topicOf(t *adminv1.Topic) Topic {
 	out := Topic{
 		Name: t.GetName(), KafkaName: t.GetKafkaName(), ID: t.GetTopicId(), Config: maps.Clone(t.GetConfig()),
 		Reliable: t.GetDispatch() == adminv1.Dispatch_RELIABLE, ReplicationFactor: t.GetReplicationFactor(),
-		Partitions: make([]Partition, t.GetPartitionCount()),
+		Partitions: make([]Partition, t.GetPartitionCount()), CompactionStops: t.GetCompactionStops(),
 	}
 	if inherited := t.GetInherited().GetConfig(); len(inherited) > 0 {
 		out.Config, out.Inherited = maps.Clone(inherited), slices.Sorted(maps.Keys(inherited))

@@ -49,7 +49,7 @@ func (o *backupOptions) flags(c *cobra.Command) {
 func (o *backupOptions) createFlags(c *cobra.Command) {
 	o.flags(c)
 	c.Flags().BoolVar(&o.trustStore, "trust-store", false,
-		"build on what earlier backups have copied without reading it; damage in it is passed on")
+		"build on what earlier backups have copied without reading all of it; damage in it is passed on")
 }
 
 // backup connects to the store and the cluster, and does something with them.
@@ -106,6 +106,26 @@ func (c *call) warnOfLacks(m *backup.Manifest) {
 	c.warnIfNotConsistent(m)
 	for _, what := range m.LeftOut {
 		fmt.Fprintf(c.stderr, "Warning: Backup %s lacks %s. [%s]\n", m.ID, what, backup.ReasonIncomplete)
+	}
+}
+
+// warnOfAmbiguousACLs names each ACL that may grant more than it did when the backup was made.
+func (c *call) warnOfAmbiguousACLs(m *backup.Manifest, restored *backup.AccessRestored) {
+	if restored == nil || len(restored.Ambiguous) == 0 {
+		return
+	}
+	_, _ = fmt.Fprintf(c.stderr, "Warning: Backup %s is of an older release, and does not say whether a name that ends "+
+		"in * is a prefix or a literal name. These ACLs are restored for the prefix. Only Kafka's tools make the other "+
+		"kind; remove any that was one: [BACKUP_ACL_AMBIGUOUS]\n", m.ID)
+	for _, r := range restored.Ambiguous {
+		words := []string{r.Effect, r.Principal, r.Action, r.Resource}
+		if r.Host != "" {
+			words = append(words, "--from", r.Host)
+		}
+		for i, word := range words {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+		_, _ = fmt.Fprintf(c.stderr, "  ister admin acls remove %s\n", strings.Join(words, " "))
 	}
 }
 
@@ -325,6 +345,7 @@ works after the topics are back.`,
 					fmt.Fprintf(c.stderr, "Warning: Backup %s has only the topics that its maker named.\n", m.ID)
 				}
 				r, err := backup.Restore(c.context, with, m, what)
+				c.warnOfAmbiguousACLs(m, r.Access)
 				if err != nil && len(r.Occupied) == 0 {
 					if c.context.Err() != nil && !what.DryRun {
 						fmt.Fprintln(c.stderr, "Warning: Topics that are not whole stay closed to clients. "+

@@ -7,6 +7,7 @@
 //	schema.go                    Parse, the limits, and the wire format
 //	compatibility.go             levels, messages, and the comparison of two graphs of types
 //	jsontree.go                  JSON that keeps the order of members
+//	ids.go                       which numbers in records may be schema ids
 //	avro.go                      Avro: the parser
 //	avro_print.go                its stored and normalized texts
 //	avro_compatibility.go        its rules of resolution

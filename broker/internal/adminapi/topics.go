@@ -217,6 +217,9 @@ func topic(t *metadata.Topic, reports seen, withPartitions bool) *adminv1.Topic 
 	if origin := t.RestoredFrom(); origin != "" {
 		out.RestoredFrom = &origin
 	}
+	if t.CompactionStops > 0 {
+		out.CompactionStops = new(t.CompactionStops)
+	}
 	var c counts
 	c.add(t)
 	out.OfflinePartitions, out.UnderReplicatedPartitions, out.UndersizedPartitions = c.offline, c.under, c.undersized

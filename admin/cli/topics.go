@@ -80,6 +80,7 @@ same offsets, and clients only read it, until "topics promote".`,
 				}
 				if follow.source.Cluster != "" && !r.GetDryRun() {
 					fmt.Fprintf(w, "The source was not asked yet. To see whether it answers: ister admin topics standby %s\n", t.GetName())
+					fmt.Fprintln(w, "That also says whether the records need schemas that have to be imported.")
 				}
 			})
 		}),

@@ -21,7 +21,7 @@ type followFlags struct {
 func (f *followFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.source.Topic, "follow", "", "make a standby of this topic: it gets its records, at the same offsets")
 	c.Flags().StringVar(&f.source.Cluster, "source-cluster", "", "with --follow: brokers of another cluster (host:port,...), or its name in the brokers' --clusters-file")
-	c.Flags().DurationVar(&f.delay, "delay", 0, "with --follow: how old records are when they arrive, such as 1h")
+	c.Flags().DurationVar(&f.delay, "delay", 0, "with --follow: how long after their append records arrive, such as 1h")
 	c.Flags().StringVar(&f.source.Keys, "filter", "", "with --follow: only records whose key matches this regular expression")
 }
 
@@ -124,6 +124,9 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 	}
 	if problem := s.GetGroupsProblem(); problem != "" {
 		notes = append(notes, "Committed offsets of groups do not arrive: "+strings.TrimSuffix(problem, ".")+".")
+	}
+	if problem := s.GetSchemasProblem(); problem != "" {
+		notes = append(notes, "Schemas: "+problem+".")
 	}
 	if len(notes) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))

@@ -18,7 +18,8 @@ import (
 type Standbys interface {
 	// StandbyStatus asks the leaders of a standby topic and its source. It takes some seconds at most.
 	StandbyStatus(ctx context.Context, t *metadata.Topic) StandbyStatus
-	// CarryGroups gives every group the position in the standby that it has at the source now.
+	// CarryGroups gives every group the position in the standby that it has at the source now. The standby
+	// also gets the schemas that the source has now, as far as they can be read.
 	CarryGroups(ctx context.Context, t *metadata.Topic) error
 }
 
@@ -29,6 +30,8 @@ type StandbyStatus struct {
 	// IsSourceLost: the source is deleted, or nobody answers for any of its partitions. One that refuses is not lost.
 	IsSourceLost  bool
 	GroupsProblem string
+	// SchemasProblem says which schema ids in the records do not mean here what they mean at the source.
+	SchemasProblem string
 }
 
 // StandbyPartition is how far one partition is. An offset that is nil is unknown.
@@ -109,6 +112,9 @@ func (s *service) standby(name string) (*metadata.Topic, error) {
 
 func standby(t *metadata.Topic, status StandbyStatus) *adminv1.Standby {
 	out := &adminv1.Standby{Name: t.Name.String(), Source: source(t.Follows), GroupsProblem: status.GroupsProblem}
+	if status.SchemasProblem != "" {
+		out.SchemasProblem = &status.SchemasProblem
+	}
 	for _, p := range status.Partitions {
 		one := &adminv1.StandbyPartition{
 			Partition: p.Partition, StartOffset: offset(p.Start), EndOffset: offset(p.End),

@@ -11,14 +11,18 @@ import (
 type CarryRequest struct {
 	Group   ID
 	Offsets []Carried
+	// LogsOrigin is set by the coordinator from format level 4 on.
+	LogsOrigin bool `json:"-"`
 }
 
 // Carried is one position of a CarryRequest.
 type Carried struct {
 	Commit
-	// MayRewind says that the position may have been reset at the source. Without it an offset never goes back, so
-	// that a request that was delayed cannot undo a later one.
+	// MayRewind says that the position has been reset at the source, and IsFirst that the sender cannot tell, since it
+	// has sent none before. Without either an offset never goes back, so that a request that was delayed cannot undo a
+	// later one. They are two fields because older coordinators let MayRewind replace what a client has committed.
 	MayRewind bool
+	IsFirst   bool `json:",omitempty"`
 }
 
 // Carry commits positions on behalf of a standby topic. Unlike Commit it is allowed while the group has members, since
@@ -33,9 +37,13 @@ func (s *State) Carry(now time.Time, r *CarryRequest) ([]error, Output, error) {
 		}
 		subscribed = g.subscribed()
 	}
+	origin := FromSource
+	if r.LogsOrigin {
+		origin = FromSourceLogged
+	}
 	var commits []Commit
 	for _, c := range r.Offsets {
-		if !subscribed[c.Topic] && s.takesOver(now, r.Group, c) {
+		if c.Origin = origin; !subscribed[c.Topic] && s.takesOver(now, r.Group, c) {
 			c.LeaderEpoch = model.NoEpoch // The epochs of the source mean nothing here.
 			if len(c.Metadata) > s.limits.CommitTextMax {
 				c.Metadata = "" // The source allows more. The offset matters most.
@@ -60,16 +68,21 @@ func (s *State) Carry(now time.Time, r *CarryRequest) ([]error, Output, error) {
 	return nil, s.take(), nil
 }
 
-// takesOver reports whether a carried position replaces what the group has here.
+// takesOver reports whether a carried position replaces what the group has here. One that a client has committed here
+// is only ever replaced by a later one.
 func (s *State) takesOver(now time.Time, id ID, c Carried) bool {
 	own, has := s.Offset(id, c.TopicPartition)
 	switch {
 	case !has || own.Offset < c.Offset.Offset:
 		return true
-	case own.LeaderEpoch != model.NoEpoch:
-		return false // Only a consumer of the standby commits an epoch, and it has read further.
+	case own.Origin == FromClient:
+		// While the log has no origins, a position that equals the source's is taken to have come from there.
+		return c.Origin == FromSource && own.Offset == c.Offset.Offset && own.LeaderEpoch == model.NoEpoch &&
+			(own.Metadata == c.Metadata || own.Metadata == "")
 	case own.Offset > c.Offset.Offset:
-		return c.MayRewind
+		return c.MayRewind || c.IsFirst
+	case own.Origin != c.Origin:
+		return true
 	}
 	// An offset that stands still at the source is written again before it expires here.
 	return own.Metadata != c.Metadata && len(c.Metadata) <= s.limits.CommitTextMax ||

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"errors"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -13,7 +15,7 @@ func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
 	carry := func(s *State, now time.Time, offset model.Offset, mayRewind bool) Output {
 		t.Helper()
 		c := Commit{at, Offset{Offset: offset, LeaderEpoch: 7, Metadata: "\xff"}}
-		errs, out, err := s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{{c, mayRewind}}})
+		errs, out, err := s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{{Commit: c, MayRewind: mayRewind}}})
 		if err != nil || len(errs) > 0 && errs[0] != nil {
 			t.Fatal(errs, err)
 		}
@@ -71,6 +73,44 @@ func TestCarriedPositionsReplaceOnlyWhatTheyShould(t *testing.T) {
 			t.Fatalf("on day %d the group has %+v", day, got)
 		}
 		carry(s, later, 50, false)
+	}
+}
+
+// Random histories of commits by clients, carried positions, and changes of coordinator, with and without origins in
+// the log. Source and clients never commit the same offset, which would leave open whose it is.
+func TestACarriedPositionNeverTakesBackThatOfAClient(t *testing.T) {
+	now, at := time.Unix(1e9, 0), TopicPartition{Topic: "copy"}
+	for seed := range uint64(200) {
+		random, logsOrigin := rand.New(rand.NewPCG(seed, 0)), seed%2 == 0
+		s, want, mayGoBack := New(DefaultLimits()), model.Offset(-1), false
+		var log []record.Rec
+		for step := range 30 {
+			var out Output
+			var err error
+			offset := model.Offset(2 * random.IntN(10))
+			switch random.IntN(4) {
+			case 0:
+				own := Offset{Offset: offset + 1, LeaderEpoch: model.LeaderEpoch(random.IntN(2) - 1)}
+				caller := Caller{Group: "g", Generation: NoGeneration}
+				_, out, err = s.Commit(now, &CommitRequest{Caller: caller, Offsets: []Commit{{at, own}}})
+				want, mayGoBack = own.Offset, false
+			case 1:
+				s, mayGoBack = New(DefaultLimits()), mayGoBack && logsOrigin
+				for _, r := range log {
+					err = errors.Join(err, s.Replay(r))
+				}
+			default:
+				c := Carried{Commit{at, Offset{Offset: offset}}, random.IntN(3) == 0, random.IntN(3) == 0}
+				_, out, err = s.Carry(now, &CarryRequest{Group: "g", Offsets: []Carried{c}, LogsOrigin: logsOrigin})
+				if offset >= want || mayGoBack && (c.MayRewind || c.IsFirst) {
+					want, mayGoBack = offset, true
+				}
+			}
+			log = append(log, out.Records...)
+			if got, has := s.Offset("g", at); err != nil || has != (want >= 0) || has && got.Offset != want {
+				t.Fatalf("seed %d, step %d: the group has %+v, want offset %d: %v", seed, step, got, want, err)
+			}
+		}
 	}
 }
 

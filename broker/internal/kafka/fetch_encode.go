@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 )
 
 // Versions of Fetch that change the answer.
@@ -111,6 +112,9 @@ func (f *fetchCall) encodePartition(o *output, version int16, index int32, part 
 			if hint = hints.add(id); hints.view.Image.Partition(id) == nil { // It was deleted during the poll.
 				code = kerr.UnknownTopicOrPartition.Code
 			}
+		}
+		if version < fetchReadReplica && len(r.Records) > 0 { // Clients as old as that may not know markers.
+			r.Records = record.HideEndOfGap(r.Records, f.req.Partitions[part.slot].Offset)
 		}
 		if code != 0 {
 			r.Records, r.Aborted = nil, nil

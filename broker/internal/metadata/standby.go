@@ -15,6 +15,8 @@ import (
 func init() {
 	registerCommand(&PromoteTopic{}, "promote_topic")
 	registerCommand(&IdentifySource{}, "identify_source")
+	registerCommand(&MarkSource{}, "mark_source")
+	registerRecord(&SourceMarked{}, "source_marked", Level4)
 	registerRecord(&TopicPromoted{}, "topic_promoted", Level2)
 	registerRecord(&SourceIdentified{}, "source_identified", Level3)
 }
@@ -27,13 +29,41 @@ type Source struct {
 	// Cluster has brokers of another cluster, each host:port, or the name of that cluster in the nodes' files of clusters.
 	// Empty: the source is in this cluster.
 	Cluster string `json:"cluster,omitempty"`
-	// DelayMs is how old a record is before it arrives, in milliseconds.
+	// DelayMs is how long after its append a record arrives, in milliseconds.
 	DelayMs int64 `json:"delay_ms,omitempty"`
 	// Keys, when not empty, is a regular expression: other records do not arrive.
 	Keys string `json:"keys,omitempty"`
 	// ID tells the source from a later topic of the same name. It is zero below Level3, until a source in another
 	// cluster has first answered, and when that cluster has no topic ids.
 	ID model.TopicID `json:"id,omitzero"`
+	// Marks say how far the source of a delayed standby was when, so that the delay outlasts its leaders.
+	Marks *SourceMarks `json:"marks,omitempty"`
+}
+
+// SourceMarks are the marks of each partition, oldest first. Only the first of them may be older than the delay.
+type SourceMarks map[int32][]SourceMark
+
+// SourceMark says that the source had the records before End at a time of the controller's clock.
+type SourceMark struct {
+	AtMs int64        `json:"at_ms"`
+	End  model.Offset `json:"end"`
+}
+
+// sourceMarksMax bounds the marks of one partition. Without a mark, records only wait for the next one.
+const sourceMarksMax = 64
+
+// MarksOf must not be changed.
+func (s *Source) MarksOf(partition int32) []SourceMark {
+	if s.Marks == nil {
+		return nil
+	}
+	return (*s.Marks)[partition]
+}
+
+// WithoutMarks is what names the source and the records that arrive.
+func (s Source) WithoutMarks() Source {
+	s.Marks = nil
+	return s
 }
 
 func (s Source) withID(id model.TopicID) *Source {
@@ -81,6 +111,57 @@ func (r *SourceIdentified) apply(d *draft) {
 	if t := d.ownTopic(r.ID); t != nil && t.Follows != nil {
 		t.Follows = t.Follows.withID(r.SourceID)
 	}
+}
+
+// MarkSource notes how far some partitions of a delayed standby's source are.
+type MarkSource struct {
+	ID   model.TopicID          `json:"id"`
+	Ends map[int32]model.Offset `json:"ends"`
+}
+
+// SourceMarked adds to Source.Marks of a standby.
+type SourceMarked struct {
+	ID   model.TopicID          `json:"id"`
+	AtMs int64                  `json:"at_ms"`
+	Ends map[int32]model.Offset `json:"ends"`
+}
+
+func (c *MarkSource) decide(im *Image, env Env) (Decision, error) {
+	t, err := im.named(c.ID, model.TopicName{})
+	if err != nil || t.Follows == nil {
+		return Decision{}, err
+	}
+	return Decision{Records: []Record{&SourceMarked{ID: t.ID, AtMs: env.Now.UnixMilli(), Ends: c.Ends}}}, nil
+}
+
+func (r *SourceMarked) apply(d *draft) {
+	t := d.ownTopic(r.ID)
+	if t == nil || t.Follows == nil {
+		return
+	}
+	source, all := *t.Follows, SourceMarks{}
+	for _, p := range t.Partitions {
+		marks := source.MarksOf(p.ID.Index)
+		if end, isMarked := r.Ends[p.ID.Index]; isMarked {
+			marks = withMark(marks, SourceMark{r.AtMs, end}, source.DelayMs)
+		}
+		if len(marks) > 0 {
+			all[p.ID.Index] = marks
+		}
+	}
+	source.Marks = &all
+	t.Follows = &source
+}
+
+// withMark returns a list of its own. No mark in it lies after the new one: the clock may have gone back, and a source
+// that has lost records gives their offsets to new ones.
+func withMark(old []SourceMark, last SourceMark, delayMs int64) (out []SourceMark) {
+	for i, m := range old[:min(len(old), sourceMarksMax-1)] {
+		if i+1 == len(old) || last.AtMs-old[i+1].AtMs < delayMs {
+			out = append(out, SourceMark{min(m.AtMs, last.AtMs), min(m.End, last.End)})
+		}
+	}
+	return append(out, last)
 }
 
 // delayMax keeps a delay within what a topic can be expected to retain, in milliseconds.

@@ -9,6 +9,49 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
+func TestMarksOfASourceAreFewAndInOrder(t *testing.T) {
+	const delayMs = 100
+	for _, step := range []int64{0, 1, 10, 500, -3} {
+		var marks []SourceMark
+		for i := range int64(200) {
+			before := slices.Clone(marks)
+			last := SourceMark{AtMs: 1e6 + i*step, End: model.Offset(i % 50)} // The source loses records at times.
+			next := withMark(marks, last, delayMs)
+			isOrdered := slices.IsSortedFunc(next, func(a, b SourceMark) int {
+				return int(min(a.AtMs-b.AtMs, int64(a.End-b.End)))
+			})
+			keepsTooOld := len(next) > 2 && last.AtMs-next[1].AtMs >= delayMs
+			if !slices.Equal(marks, before) || !isOrdered || keepsTooOld || len(next) > sourceMarksMax ||
+				next[len(next)-1] != last {
+				t.Fatalf("step %d: %v and %v gave %v", step, before, last, next)
+			}
+			marks = next
+		}
+	}
+}
+
+func TestCompactionStopsAreCountedFromLevel4On(t *testing.T) {
+	for level, want := range map[Level]int32{Level3: 0, Level4: 2} {
+		im := formed(t, level, NewNode{ID: 1, Levels: Supported})
+		im.Nodes[1].Fenced = false
+		env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { return [16]byte{1} }}
+		commands := []Command{&CreateTopic{Name: model.TopicName{Namespace: "default", Topic: "t"}, Partitions: 1}}
+		for _, policy := range []string{"compact", "compact,delete", "delete", "delete", "compact", "delete", "compact"} {
+			commands = append(commands, &AlterTopic{ID: env.NewUUID(), Set: map[string]string{KeyCleanup: policy}})
+		}
+		for _, c := range commands {
+			d, err := Decide(im, c, env)
+			if err != nil {
+				t.Fatal(err)
+			}
+			im, _ = im.Apply(Batch{Base: im.Revision, Records: d.Records})
+		}
+		if got := im.Topics[env.NewUUID()].CompactionStops; got != want {
+			t.Errorf("level %d: got %d, expected %d", level, got, want)
+		}
+	}
+}
+
 func TestStandbyTakesOverWhatItsSourceIs(t *testing.T) {
 	im := formed(t, Level2, NewNode{ID: 1, Levels: Supported})
 	im.Nodes[1].Fenced = false

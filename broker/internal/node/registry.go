@@ -14,6 +14,7 @@ func init() {
 		n.schemas = registrycoordinator.Start(registrycoordinator.Config{
 			Control: n.control, Log: n.data, Peers: n.endpoint, Logger: n.logger,
 		})
+		n.standbys.UseRegistry(n.schemas)
 		return n.schemas.Close
 	})
 	onPort(portSchemaRegistry, func(n *Node, l net.Listener) func() {

@@ -70,6 +70,20 @@ func BuildEndOfGap(at model.Offset, epoch model.LeaderEpoch) []byte {
 	return b
 }
 
+// HideEndOfGap is for clients that show markers as records. If the answer to a fetch from an offset is the batch of
+// BuildEndOfGap, it returns one that ends at the same offset and has its record before that of the fetch. Clients drop
+// such records and go on after the batch, as they must after compaction. Any other answer is returned as it is.
+func HideEndOfGap(answer []byte, from model.Offset) []byte {
+	h, size, err := Parse(answer)
+	if err != nil || size != len(answer) || !h.IsControl() || h.ProducerID != model.NoProducer {
+		return answer
+	}
+	b := BuildEndOfGap(from-1, h.LeaderEpoch)
+	binary.BigEndian.PutUint32(b[atLastOffsetDelta:], uint32(min(h.LastOffset()-from+1, GapMax-1)))
+	Seal(b)
+	return b
+}
+
 // ReadMarker reads a marker out of its whole batch. It reports false for other batches, and for control records of other
 // kinds. A marker without this package's header ended a transaction of which nothing is known.
 func ReadMarker(h Header, batch []byte) (Marker, bool) {

@@ -63,6 +63,11 @@ func checkRestored(b []byte, h Header) error {
 	return nil
 }
 
+// EachStored is Checked.Each for one whole batch of a log.
+func EachStored(b []byte, unpackedMax int, look func(key, value []byte, headers Headers) bool) error {
+	return Checked{bytes: b, header: decodeHeader(b)}.Each(unpackedMax, look)
+}
+
 // Disown takes the producer and the transaction out of one whole batch, in place.
 func Disown(b []byte) []byte {
 	if h := decodeHeader(b); !h.Idempotent() && !h.IsTransactional() {

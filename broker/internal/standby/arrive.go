@@ -72,6 +72,10 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 			if kept, err = record.Filter(kept, unpackedMax, func(k record.Keyed) bool { return k.Key != nil && r.keys.Match(k.Key) }); err != nil {
 				return out, err
 			}
+			if left, _, _ := record.Parse(kept); left.Empty() { // Its timestamp would count as the largest.
+				out.next = h.NextOffset()
+				continue
+			}
 		}
 		if from < h.BaseOffset {
 			out.batches = append(out.batches, record.NewGap(from, h.BaseOffset-1, 0)...)

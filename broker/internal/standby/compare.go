@@ -87,13 +87,21 @@ func sameRecord(a, b record.Rec) bool {
 		slices.EqualFunc(a.Headers, b.Headers, sameHeader)
 }
 
-// lastRecords are those of the last batch here that has any. The log may end in gaps, as after each transaction. A read
-// passes over gaps, so a bisection finds that batch; its first look is at the end, where the batch usually is.
 func (c *copying) lastRecords(ctx context.Context, p *part) ([]record.Rec, error) {
+	last, err := c.lastBatch(ctx, p)
+	if last == nil {
+		return nil, err
+	}
+	return record.Decode(last, unpackedMax)
+}
+
+// lastBatch is the last one here that has records, or nil. The log may end in gaps, as after each transaction. A read
+// passes over gaps, so a bisection finds that batch; its first look is at the end, where the batch usually is.
+func (s *Standbys) lastBatch(ctx context.Context, p *part) ([]byte, error) {
 	var last []byte
 	low, high := model.Offset(0), p.end // a later batch than last can only be between them
 	for from := high - 1; low < high; from = low + (high-low)/2 {
-		got := c.readOwn(ctx, p, from)
+		got := s.readOwn(ctx, p, from)
 		batch, _, h, err := record.Next(got.Records)
 		switch {
 		case refusal.Is(got.Err, refusal.OffsetOutOfRange) && from < got.LogStart:
@@ -106,15 +114,12 @@ func (c *copying) lastRecords(ctx context.Context, p *part) ([]record.Rec, error
 			last, low = batch, h.NextOffset()
 		}
 	}
-	if last == nil {
-		return nil, nil
-	}
-	return record.Decode(last, unpackedMax)
+	return last, nil
 }
 
 // readOwn reads one batch of the log here.
-func (c *copying) readOwn(ctx context.Context, p *part, from model.Offset) dataapi.FetchResult {
-	got := c.cfg.Log.Fetch(ctx, &dataapi.FetchRequest{MaxBytes: 1, Partitions: []dataapi.FetchPartition{
+func (s *Standbys) readOwn(ctx context.Context, p *part, from model.Offset) dataapi.FetchResult {
+	got := s.cfg.Log.Fetch(ctx, &dataapi.FetchRequest{MaxBytes: 1, Partitions: []dataapi.FetchPartition{
 		{ID: p.id, Offset: from, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: 1},
 	}})
 	if got.Release != nil {

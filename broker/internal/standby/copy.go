@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
@@ -18,8 +19,6 @@ const (
 	// heldPause is between two looks at a partition whose next records are not old enough, and heldBytes how much is read then.
 	heldPause = 500 * time.Millisecond
 	heldBytes = 64 << 10
-	// marksMax is how many moments are remembered of the time that records are held back for.
-	marksMax = 64
 )
 
 // part is a partition on its way.
@@ -147,6 +146,9 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 			c.fail(ctx, err, p)
 		}
 		if ends[i] = came.next; err == nil && len(came.batches) > 0 {
+			if c.follows.Cluster != "" && c.schemaIDs.note(came.batches) {
+				c.secureSchemas(ctx, time.Now())
+			}
 			appended[i] = c.append(p, came.batches, done)
 			waiting++
 		} else if err == nil && !answers[i].isOutside {
@@ -191,15 +193,20 @@ func (c *copying) take(p *part, got fetched, now time.Time) (arrival, error) {
 	if got.isOutside {
 		return arrival{}, c.skip(p, got)
 	}
-	delay := time.Duration(c.follows.DelayMs) * time.Millisecond
-	old := p.old(now, delay, got.stable)
-	due := now.Add(-delay).UnixMilli()
-	came, err := arrive(p.end, got, rules{keys: c.keys, isDue: func(h record.Header) bool {
-		return delay == 0 || h.MaxTimestamp <= due || h.LastOffset() < old
-	}})
+	due := model.Offset(math.MaxInt64)
+	if delay := c.delay(); delay > 0 {
+		due = p.due(now, delay, got.stable)
+	}
+	isDue := func(h record.Header) bool { return h.LastOffset() < due }
+	came, err := arrive(p.end, got, rules{keys: c.keys, isDue: isDue})
 	if p.isHeld = came.isHeld; p.isHeld && len(came.batches) == 0 {
 		p.pause = now.Add(heldPause)
 	}
+	c.states.note(p.id, func(one *state) {
+		if one.marks, one.heldUpTo = p.marks, 0; due < got.stable {
+			one.heldUpTo = got.stable
+		}
+	})
 	return came, err
 }
 
@@ -251,24 +258,6 @@ func (c *copying) reached(p *part, got fetched, answered time.Time) {
 			one.complete = complete
 		}
 	})
-}
-
-// old is how far the source was before the delay. It lets records pass whose time lies in the future.
-func (p *part) old(now time.Time, delay time.Duration, stable model.Offset) model.Offset {
-	if delay == 0 {
-		return stable
-	}
-	if n := len(p.marks); n == 0 || now.Sub(p.marks[n-1].at) >= delay/(marksMax/2) {
-		p.marks = append(p.marks, mark{now, stable})
-	}
-	old := model.Offset(0)
-	for len(p.marks) > 1 && now.Sub(p.marks[1].at) >= delay {
-		p.marks = p.marks[1:]
-	}
-	if now.Sub(p.marks[0].at) >= delay {
-		old = p.marks[0].offset
-	}
-	return old
 }
 
 func endsEarly(got fetched) string {

@@ -10,6 +10,8 @@
 //   - Only records that are committed arrive, so a transaction that is open or aborted never shows.
 //   - A standby that has what its source lacks stops: nothing of it is given up, and nothing appended behind it.
 //   - A later topic with the name of the source is another topic: neither its records nor its positions arrive.
+//   - A delay counts from the append at the source or later, whatever the timestamps say.
+//   - A schema id in a record that has arrived is not given to another schema afterwards.
 //   - What a standby lacks is told only from a high watermark that the source gave during the same call.
 //
 // Files:
@@ -20,6 +22,9 @@
 //	compare.go  whether the source still has the last records of the standby
 //	arrive.go   what of an answer is appended
 //	ages.go     how old the records of the source are, for retention
+//	delay.go    which records have waited for long enough
+//	schemas.go  what the schema ids in the records mean here
+//	source_registry.go  the schema registry of another cluster
 //	source.go   source, and the one in this cluster
 //	remote.go   the source in another cluster
 //	clusters.go the file of other clusters

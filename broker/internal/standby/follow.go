@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -38,6 +39,11 @@ type follower struct {
 	sourceID model.TopicID
 	// doubt asks for a look at the source's layout before the next one is due.
 	doubt chan struct{}
+	// markedAt is when marks were last written to the metadata.
+	markedAt  time.Time
+	schemaIDs *schemaIDs
+	// isFound reports that the last look found the source. Otherwise another cluster may have its address.
+	isFound atomic.Bool
 
 	from    source // nil: not connected
 	layout  layout // that the workers go by
@@ -56,8 +62,16 @@ func (s *Standbys) newFollower(t *metadata.Topic, mine []led) *follower {
 		sourceID: t.Follows.ID,
 	}
 	for _, l := range mine {
-		f.parts = append(f.parts, &part{led: l})
+		p := &part{led: l}
+		f.parts = append(f.parts, p)
 		s.states.note(l.id, func(one *state) {
+			if p.marks = one.marks; p.marks == nil {
+				p.marks = savedMarks(t.Follows.MarksOf(l.id.Index), time.Now())
+			}
+			f.schemaIDs = cmp.Or(f.schemaIDs, one.schemaIDs, &schemaIDs{})
+			if one.schemaIDs = f.schemaIDs; len(f.parts) > 1 {
+				one.SchemasProblem = ""
+			}
 			one.IsUnchecked, one.IsStopped = true, false
 			f.sourceID = cmp.Or(f.sourceID, one.SourceID)
 		})
@@ -68,6 +82,9 @@ func (s *Standbys) newFollower(t *metadata.Topic, mine []led) *follower {
 // run copies until ctx ends, whatever happens to the source.
 func (f *follower) run(ctx context.Context) {
 	defer f.disconnect()
+	var schemas sync.WaitGroup
+	defer schemas.Wait()
+	schemas.Go(func() { f.followSchemas(ctx) })
 	for pause := retryPause; ; pause = min(2*pause, retryPauseMax) {
 		err := f.look(ctx)
 		if ctx.Err() != nil {
@@ -84,6 +101,7 @@ func (f *follower) run(ctx context.Context) {
 				pause = retryPause
 			}
 		} else {
+			f.isFound.Store(false)
 			f.stopWorkers()
 			// A client that stays knows the other brokers when those that it was given are down.
 			if !isLost(err) || !f.from.isCurrent() {
@@ -120,10 +138,12 @@ func (f *follower) look(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	f.isFound.Store(true)
 	if f.workers == nil || !found.equal(f.layout) {
 		f.stopWorkers()
 		f.startWorkers(ctx, found)
 	}
+	f.saveMarks(ctx)
 	growth := f.grow(ctx, len(found.leaders))
 	for _, p := range f.parts {
 		f.states.note(p.id, func(one *state) { one.growth = growth })

@@ -73,6 +73,8 @@ func (s *Standbys) CarryGroups(ctx context.Context, t *metadata.Topic) error {
 		return err
 	}
 	defer from.close()
+	// Producers may have registered versions that no record has yet. The leaders report on those that records have.
+	_ = s.copySchemas(ctx, t, map[int32]bool{}, time.Now())
 	isWhole, err := (&carrier{Standbys: s, from: from, isFinal: true}).carry(ctx, t)
 	if err == nil && !isWhole {
 		err = fmt.Errorf("a partition of %s does not tell how far it is", t.Name)
@@ -152,7 +154,8 @@ func request(t *metadata.Topic, id group.ID, now, before map[int32]position) *gr
 					Offset: p.here, LeaderEpoch: model.NoEpoch, Metadata: p.metadata, TopicID: t.ID,
 				},
 			},
-			MayRewind: !isKnown || p.theirs < was.theirs,
+			MayRewind: isKnown && p.theirs < was.theirs,
+			IsFirst:   !isKnown && p.here == p.theirs,
 		})
 	}
 	return out

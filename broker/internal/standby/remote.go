@@ -49,7 +49,7 @@ type remote struct {
 	last layout // guarded by mu: what describe found last
 }
 
-func (s *Standbys) connect(from *metadata.Source) (source, error) {
+func (s *Standbys) connect(from *metadata.Source) (*remote, error) {
 	c, err := findCluster(s.cfg.ClustersFile, from.Cluster)
 	if err != nil {
 		return nil, err

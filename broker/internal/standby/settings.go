@@ -12,11 +12,18 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 )
 
-// carriedSettings decide which records a topic keeps and takes. But for the first, a greater number keeps more.
+// carriedSettings decide which records a topic keeps and takes. Where they are numbers, a greater one keeps more.
 var carriedSettings = []string{
 	metadata.KeyCleanup, metadata.KeyRetentionMs, metadata.KeyRetentionBytes, metadata.KeyDeleteRetention,
 	metadata.KeyMinCompactionLag, metadata.KeyMaxMessage,
+	"key" + validationSuffix, "key" + strategySuffix, "value" + validationSuffix, "value" + strategySuffix,
 }
+
+// These end the names of the schema settings, which begin with "key" or "value".
+const (
+	validationSuffix = ".schema.validation"
+	strategySuffix   = ".subject.name.strategy"
+)
 
 // bound reads a setting in which -1 means no limit. False: it is no number.
 func bound(value string) (int64, bool) {
@@ -27,9 +34,9 @@ func bound(value string) (int64, bool) {
 	return n, err == nil
 }
 
-// settingsToTake are those of the source without which the standby would delete what the source keeps. What was given
-// for the standby stays.
-func settingsToTake(t *metadata.Topic, theirs map[string]string) map[string]string {
+// settingsToTake are those of the source without which the standby would delete what the source keeps, or take
+// records that it refuses for their schemas. What was given for the standby stays.
+func settingsToTake(t *metadata.Topic, theirs map[string]string, hasRegistry bool) map[string]string {
 	out := map[string]string{}
 	for _, name := range carriedSettings {
 		own, isGiven := t.Setting(name)
@@ -37,6 +44,9 @@ func settingsToTake(t *metadata.Topic, theirs map[string]string) map[string]stri
 		a, _ := bound(own)
 		b, isNumber := bound(value)
 		isMore := isNumber && b > a || name == metadata.KeyCleanup && strings.Contains(value, metadata.CleanupCompact)
+		if strings.HasSuffix(name, validationSuffix) || strings.HasSuffix(name, strategySuffix) {
+			isMore = hasRegistry && value != own
+		}
 		if isKnown && !isGiven && isMore && metadata.CheckConfig(map[string]string{name: value}) == nil {
 			out[name] = value
 		}
@@ -55,7 +65,7 @@ func (f *follower) takeSettings(ctx context.Context, from source, t *metadata.To
 	if err != nil {
 		return fmt.Errorf("read the settings of the source: %w", err)
 	}
-	taken := settingsToTake(t, theirs)
+	taken := settingsToTake(t, theirs, f.cfg.Control.Image().Level >= metadata.Level3)
 	if len(taken) == 0 {
 		return nil
 	}

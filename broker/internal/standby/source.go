@@ -48,7 +48,11 @@ func (s *Standbys) open(from *metadata.Source) (source, error) {
 	if from.Cluster == "" {
 		return near{s, from.Topic}, nil
 	}
-	return s.connect(from)
+	other, err := s.connect(from)
+	if err != nil {
+		return nil, err
+	}
+	return other, nil
 }
 
 // layout is the source as the metadata of its cluster has it.

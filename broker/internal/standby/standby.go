@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
@@ -45,6 +46,9 @@ type Standbys struct {
 	kick   chan struct{}
 	work   sync.WaitGroup
 	states states
+
+	registry   atomic.Pointer[Registry]
+	registries registries
 }
 
 const (
@@ -113,7 +117,7 @@ func (s *Standbys) run() {
 		im := s.cfg.Control.Image()
 		wanted := s.wanted(im)
 		for id, f := range working {
-			if t := wanted[id]; t == nil || *im.Topics[id].Follows != f.source || !slices.Equal(t, f.led) {
+			if t := wanted[id]; t == nil || im.Topics[id].Follows.WithoutMarks() != f.source || !slices.Equal(t, f.led) {
 				f.stop()
 				delete(working, id)
 			}
@@ -129,6 +133,8 @@ func (s *Standbys) run() {
 		s.cfg.Metrics.Guard("standby lag", func() { s.states.measure(im, s.cfg.Metrics, time.Now()) })
 		if tick = nil; len(working) > 0 {
 			tick = time.After(measureInterval)
+		} else {
+			s.registries.forget()
 		}
 		_ = sleep.For(s.ctx, lookPause)
 	}
@@ -153,7 +159,7 @@ func (s *Standbys) wanted(im *metadata.Image) map[model.TopicID][]led {
 
 func (s *Standbys) start(t *metadata.Topic, mine []led) *following {
 	ctx, cancel := context.WithCancel(s.ctx)
-	f := &following{source: *t.Follows, led: mine, cancel: cancel, ended: make(chan struct{})}
+	f := &following{source: t.Follows.WithoutMarks(), led: mine, cancel: cancel, ended: make(chan struct{})}
 	follower := s.newFollower(t, mine)
 	go func() {
 		defer close(f.ended)

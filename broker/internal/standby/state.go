@@ -35,6 +35,8 @@ type report struct {
 	IsStopped   bool `json:"is_stopped,omitempty"`
 	// GroupsProblem is set at the first partition only.
 	GroupsProblem string `json:"groups_problem,omitempty"`
+	// SchemasProblem is set at the first partition of each leader.
+	SchemasProblem string `json:"schemas_problem,omitempty"`
 }
 
 // states has how far the partitions led here are.
@@ -51,6 +53,11 @@ type state struct {
 	complete time.Time
 	// growth is why the topic lacks partitions of its source; nil: it has all.
 	growth error
+	// heldUpTo is the source's end while records wait for the delay.
+	heldUpTo model.Offset
+	// These are kept for the next follower of the topic.
+	marks     []mark
+	schemaIDs *schemaIDs
 }
 
 // note changes the state of a partition.

@@ -147,6 +147,7 @@ func statusOf(reports []report, probes []probe) adminapi.StandbyStatus {
 			Partition: r.Partition, Start: r.Start, End: r.End, LastSourceEnd: r.Known, Seen: r.Seen, Behind: r.Behind,
 			Missed: r.Missed, Problem: r.Problem, IsStopped: r.IsStopped,
 		}
+		out.SchemasProblem = cmp.Or(out.SchemasProblem, r.SchemasProblem)
 		out.IsSourceLost = out.IsSourceLost && isLost(p.err)
 		switch {
 		case p.err == errReplaced:

@@ -146,7 +146,9 @@ func (c *Coordinator) carry(ctx context.Context, r *group.CarryRequest) (struct{
 			}) {
 				return nil, group.Output{}, errUnavailable
 			}
-			return s.Carry(now, r)
+			return s.Carry(now, &group.CarryRequest{
+				Group: r.Group, Offsets: r.Offsets, LogsOrigin: im.Level >= metadata.Level4,
+			})
 		})
 	})
 }

@@ -1,0 +1,332 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/registry"
+	"github.com/ister-mq/ister/internal/schema"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+// A record names its schema by an id of the source's registry. Before the first record with an id is appended, the
+// registry here stops giving that id out, and gets the schema if the source's registry can be read. A registry that
+// fails holds no record up: nobody can register there meanwhile, and both steps are repeated.
+
+const (
+	// idGap is how many ids beyond the highest in a record are left to the source, which goes on giving them.
+	idGap = 10_000
+	// idsMax bounds the ids that are remembered of one topic. Binary keys can look like any number of them.
+	idsMax = 1024
+	// schemasTimeout bounds one step: reading the source's registry, or changing the one here.
+	schemasTimeout = 2 * time.Second
+	idsShownMax    = 10
+)
+
+// Registry is the schema registry of this cluster.
+type Registry interface {
+	State(ctx context.Context) (*registry.State, error)
+	Change(ctx context.Context, command registry.Command) (registry.Result, error)
+}
+
+// UseRegistry must be called once the registry has started, which is after the standbys.
+func (s *Standbys) UseRegistry(r Registry) { s.registry.Store(&r) }
+
+// ownRegistry is nil while there is none.
+func (s *Standbys) ownRegistry() Registry {
+	if r := s.registry.Load(); r != nil && s.cfg.Control.Image().Level >= metadata.Level3 {
+		return *r
+	}
+	return nil
+}
+
+// schemaIDs are the ids in the records that a follower has seen.
+type schemaIDs struct {
+	mu sync.Mutex // guards all fields
+	// isValue has an entry for each id. It is false for one that only keys had, which are often binary numbers.
+	isValue map[int32]bool
+	highest int32
+	// reserved is the next id that the registry is known to have reached.
+	reserved int32
+}
+
+// note looks at the records of whole batches, and reports whether they need more of the registry than those before.
+func (s *schemaIDs) note(batches []byte) (isNew bool) {
+	var last [2]int32 // Most records have the ids of the one before.
+	add := func(field []byte, part int) {
+		if id, _, hasID := schema.Split(field); hasID && id != last[part] && schema.IsLikelyID(id) {
+			last[part], isNew = id, s.add(id, part == 1) || isNew
+		}
+	}
+	for len(batches) > 0 {
+		batch, rest, _, err := record.Next(batches)
+		if err != nil {
+			break
+		}
+		// No consumer finds an id in a batch that does not unpack.
+		_ = record.EachStored(batch, unpackedMax, func(key, value []byte, headers record.Headers) bool {
+			add(key, 0)
+			add(value, 1)
+			if !headers.IsEmpty() {
+				add(headers.Last("__key_schema_id"), 0)
+				add(headers.Last("__value_schema_id"), 1)
+			}
+			return true
+		})
+		batches = rest
+	}
+	return isNew
+}
+
+func (s *schemaIDs) add(id int32, isValue bool) (isNew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isValue == nil {
+		s.isValue = map[int32]bool{}
+	}
+	wasValue, isKnown := s.isValue[id]
+	if isKnown || len(s.isValue) < idsMax {
+		s.isValue[id], isNew = wasValue || isValue, !isKnown
+	}
+	if id > s.highest+idGap/2 || s.highest == 0 {
+		s.highest, isNew = id, true
+	}
+	return isNew
+}
+
+func (s *schemaIDs) all() map[int32]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := map[int32]bool{}
+	maps.Copy(out, s.isValue)
+	return out
+}
+
+// reserve has the registry pass over the ids that were seen, and those that the source will give next.
+func (s *schemaIDs) reserve(ctx context.Context, own Registry) error {
+	s.mu.Lock()
+	next, isDone := s.highest+idGap, s.highest == 0 || s.reserved >= s.highest+idGap
+	s.mu.Unlock()
+	if isDone {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, schemasTimeout)
+	defer cancel()
+	_, err := own.Change(ctx, registry.Command{Import: &registry.Import{Export: registry.Export{NextID: next}}})
+	if err == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.reserved = max(s.reserved, next)
+	}
+	return err
+}
+
+// followSchemas repeats secureSchemas until ctx ends. It goes on while the source is lost.
+func (f *follower) followSchemas(ctx context.Context) {
+	unread := slices.Clone(f.parts)
+	for pause := retryPause; sleep.For(ctx, pause) == nil; pause = min(2*pause, lookInterval) {
+		// Earlier leaders have seen ids, and those of an older release did nothing about them.
+		unread = slices.DeleteFunc(unread, func(p *part) bool {
+			return f.follows.Cluster == "" || f.noteLastIDs(ctx, p.led) == nil
+		})
+		f.secureSchemas(ctx, time.Now().Add(-lookInterval))
+	}
+}
+
+func (f *follower) noteLastIDs(ctx context.Context, l led) error {
+	own := f.ownOffsets(ctx, l.id)
+	if own.err != nil {
+		return own.err
+	}
+	last, err := f.lastBatch(ctx, &part{led: l, end: own.end})
+	f.schemaIDs.note(last)
+	return err
+}
+
+// secureSchemas makes the ids that were seen mean here what they meant at the source at a time, or notes why not.
+func (f *follower) secureSchemas(ctx context.Context, asOf time.Time) {
+	own, ids := f.ownRegistry(), f.schemaIDs.all()
+	t, err := f.topic()
+	if own == nil || err != nil || len(ids) == 0 && len(validatedParts(t)) == 0 {
+		return
+	}
+	if !f.isFound.Load() {
+		asOf = time.Time{} // What was read before is all there is.
+	}
+	err = f.schemaIDs.reserve(ctx, own)
+	problem := f.copySchemas(ctx, t, ids, asOf)
+	if err != nil {
+		problem = fmt.Sprintf("the registry may give the ids in the records to other schemas: %v", err)
+	}
+	if ctx.Err() == nil {
+		f.states.note(f.parts[0].id, func(one *state) { one.SchemasProblem = problem })
+	}
+}
+
+// validatedParts lists those of "key" and "value" whose schemas a topic checks.
+func validatedParts(t *metadata.Topic) []string {
+	return slices.DeleteFunc([]string{"key", "value"}, func(part string) bool {
+		depth, _ := t.Setting(part + validationSuffix)
+		return depth == "off"
+	})
+}
+
+// copySchemas imports the subjects of the source under the name of the standby, and the other versions that have one of
+// the ids, to which it adds. It says what is wrong afterwards.
+func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[int32]bool, asOf time.Time) string {
+	own := s.ownRegistry()
+	if own == nil || t.Follows.Cluster == "" && len(validatedParts(t)) == 0 {
+		return ""
+	}
+	var theirs *registry.State
+	var unread error
+	parts := validatedParts(t) // Within one cluster the ids are the same, and only validation needs the name.
+	if t.Follows.Cluster != "" {
+		theirs, unread = s.registries.of(t.Follows.Cluster).read(ctx, s, asOf)
+		if parts = []string{"key", "value"}; theirs == nil && len(ids) == 0 {
+			return ""
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, schemasTimeout)
+	defer cancel()
+	here, err := own.State(ctx)
+	if t.Follows.Cluster == "" {
+		theirs = here
+	}
+	if err == nil && theirs != nil {
+		versions := versionsFor(t, parts, ids, theirs)
+		if err = importVersions(ctx, own, here, theirs, versions); err == nil {
+			here, err = own.State(ctx)
+		}
+		for _, v := range versions { // A new leader has not seen the ids of earlier records.
+			ids[v.ID] = true
+		}
+	}
+	if err != nil {
+		return fmt.Sprintf("the schemas of the records have not all arrived: %v", err)
+	}
+	return judgeIDs(t.Name.Kafka(), ids, here, theirs, unread)
+}
+
+// versionsFor lists the versions of the source that a standby needs, under the subjects that they get.
+func versionsFor(t *metadata.Topic, parts []string, ids map[int32]bool, theirs *registry.State) []registry.Registered {
+	var out []registry.Registered
+	isListed := map[int32]bool{}
+	for _, part := range parts {
+		versions, _ := theirs.Versions(t.Follows.Topic+"-"+part, true) // A subject that is not found has none.
+		for _, v := range versions {
+			v.Subject = t.Name.Kafka() + "-" + part
+			out, isListed[v.ID] = append(out, v), true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		if !isListed[id] {
+			out = append(out, theirs.Users(id)...)
+		}
+	}
+	return out
+}
+
+// importVersions adds each version by itself, so that one whose id or number is taken keeps no other away.
+func importVersions(ctx context.Context, own Registry, here, theirs *registry.State, all []registry.Registered) error {
+	for _, v := range all {
+		if _, err := here.Get(v.Subject, v.Version, true); err == nil {
+			continue
+		}
+		export := registry.Export{Versions: withReferences(nil, v, theirs)}
+		_, err := own.Change(ctx, registry.Command{Import: &registry.Import{Export: export}})
+		refused, isRefused := errors.AsType[*registry.Error](err)
+		if err != nil && (!isRefused || refused.Code == registry.OutcomeUnknown) {
+			return err
+		}
+	}
+	return nil
+}
+
+// withReferences appends a version, after those that it refers to.
+func withReferences(
+	out []registry.ExportedVersion, v registry.Registered, in *registry.State,
+) []registry.ExportedVersion {
+	for _, r := range v.References {
+		isListed := slices.ContainsFunc(out, func(e registry.ExportedVersion) bool {
+			return e.SubjectVersion == r.SubjectVersion
+		})
+		if referred, err := in.Get(r.Subject, r.Version, true); err == nil && !isListed {
+			out = withReferences(out, referred, in)
+		}
+	}
+	return append(out, registry.ExportedVersion{
+		SubjectVersion: v.SubjectVersion, ID: v.ID, GUID: v.GUID, Definition: v.Definition, IsDeleted: v.IsDeleted,
+	})
+}
+
+// judgeIDs says which ids do not mean here what they mean at the source. Theirs is nil if its registry is not known,
+// and unread is then why, unless it has none.
+func judgeIDs(topic string, ids map[int32]bool, here, theirs *registry.State, unread error) string {
+	var taken, doubtful, lacking []int32
+	var subject string // has the first id that is taken
+	isOfOtherTopic := func(v registry.Registered) bool {
+		name, isKey := strings.CutSuffix(v.Subject, "-key")
+		name, isValue := strings.CutSuffix(name, "-value")
+		return (isKey || isValue) && name != topic
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		mine := here.Users(id)
+		var their []registry.Registered
+		if theirs != nil {
+			their = theirs.Users(id)
+		}
+		switch {
+		case len(their) == 0 && !ids[id]:
+		case len(mine) == 0:
+			lacking = append(lacking, id)
+		case len(their) == 0:
+			if !slices.ContainsFunc(mine, func(v registry.Registered) bool { return !isOfOtherTopic(v) }) {
+				doubtful = append(doubtful, id)
+			}
+		case mine[0].Fingerprint != their[0].Fingerprint:
+			if taken = append(taken, id); subject == "" {
+				subject = mine[0].Subject
+			}
+		}
+	}
+	var out []string
+	if len(taken) > 0 {
+		out = append(out, fmt.Sprintf("the records name the schema ids %s, which stand for other schemas here, so they "+
+			"are decoded wrongly. Let their consumers use the source's registry. Or, if no record here needs the subject "+
+			"%s, run ister admin schemas delete %[2]s and repeat that with --permanent: until the promotion, the "+
+			"source's schemas then take its ids", someIDs(taken), subject))
+	}
+	if len(doubtful) > 0 {
+		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which only subjects of other topics "+
+			"have here; if those are other schemas than the source's, the records are decoded wrongly", someIDs(doubtful)))
+	}
+	if len(lacking) > 0 {
+		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which this cluster's registry lacks "+
+			"and gives to no other schema", someIDs(lacking)))
+	}
+	if len(doubtful)+len(lacking) > 0 {
+		out = append(out, "If they have schemas, run ister admin schemas import --from URL, with the URL of their "+
+			"registry; that of an Ister is http://HOST:ADMIN-PORT/schema-registry")
+		if unread != nil {
+			out = append(out, fmt.Sprintf("The source's own registry could not be read: %v", unread))
+		}
+	}
+	return strings.Join(out, ". ")
+}
+
+func someIDs(ids []int32) string {
+	words := strings.ReplaceAll(strings.Trim(fmt.Sprint(ids[:min(len(ids), idsShownMax)]), "[]"), " ", ", ")
+	if more := len(ids) - idsShownMax; more > 0 {
+		return fmt.Sprintf("%s and %d more", words, more)
+	}
+	return words
+}

@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../schema/scenario.v1.json
-# Brokers in three racks. One leaves and another comes, then a whole rack fails and returns: the
-# replicas of every partition stay on three racks. What would change that is refused, and named.
+# Brokers in three racks. One leaves and another comes, a rack is lost and replaced, and a whole rack
+# fails and returns: replicas and voters end up on three racks. What would change that is refused.
 apiVersion: scenario/v1
 id: rack-spread
 title: Keep the replicas of each partition on different racks
 description: >-
   Four brokers in three racks, with reliable topics under steady load. The second broker of a rack leaves, and a new one comes.
-  Then all of that rack fails at once, and returns. No partition ever has two replicas in one rack, and a change that would need
-  that is refused by name.
+  Another rack is lost, topics are made without it, and it is replaced. Then all of the first rack fails at once, and returns.
+  Replicas and voters are spread over the racks that there are, and a change that would end that is refused by name.
 risk: destructive
 setups: [process]
 deadline: 4m
@@ -52,6 +52,26 @@ aspects:
       - {id: removed, title: brokers removed, metric: left.removed, op: "==", value: 1}
       - {id: spread, title: fewest racks of a partition while one left, metric: moving.least, op: "==", value: 3, detail: "${moving.where}, in ${moving.looks} looks"}
       - {id: again, title: fewest racks of a partition with the new one, metric: moved.least, op: "==", value: 3, detail: "${moved.where}"}
+
+  - id: replaced
+    title: A rack is away while topics are made, and is replaced
+    needs: [broker]
+    steps:
+      - {id: down, title: Kill the only broker of a rack, use: broker.kill, with: {broker: "${cluster.names[1]}"}}
+      - {id: noticed, title: Wait until two racks are left, use: replicas.spread, with: {topics: "${topics.kafka_names}"}, until: {path: racks, op: "==", value: 2, within: 20s}}
+      - {id: late, title: Create topics without that rack, use: topic.create, with: {name: /default/late-, count: 2, partitions: 3}}
+      - {id: crowded, title: See where their replicas are, use: replicas.spread, with: {topics: "${late.kafka_names}"}}
+      - {id: successor, title: Replace the broker by a new one in its rack, use: broker.join, with: {replaces: "${cluster.names[1]}", share: true}}
+      - {id: health, title: Wait until the cluster is healthy, use: cluster.health, until: {path: status, op: "==", value: healthy, within: 30s}, otherwise: "`ister admin cluster health` names the commands that spread them"}
+      - {id: mended, title: See where the replicas of the new topics are, use: replicas.spread, with: {topics: "${late.kafka_names}"}}
+      - {id: older, title: See where those of the others are, use: replicas.spread, with: {topics: "${topics.kafka_names}"}}
+    guards:
+      - {id: shared, title: racks of the topics that were made meanwhile, metric: crowded.least, op: "==", value: 2}
+    criteria:
+      - {id: repaired, title: fewest racks of their partitions after the replacement, metric: mended.least, op: "==", value: 3, detail: "${mended.where}"}
+      - {id: others, title: fewest racks of the other partitions, metric: older.least, op: "==", value: 3, detail: "${older.where}"}
+      - {id: voters, title: racks of the voters, metric: mended.voter_racks, op: "==", value: 3}
+      - {id: three, title: voters, metric: health.voters, op: "==", value: 3}
 
   - id: rack
     title: A whole rack fails and returns

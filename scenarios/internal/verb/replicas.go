@@ -35,6 +35,7 @@ type spreadOutputs struct {
 	Least      int64  `json:"least" doc:"fewest racks that the replicas of a partition were on, in any look"`
 	Where      string `json:"where" doc:"that partition, with its replicas and racks"`
 	Looks      int64  `json:"looks" doc:"how often it was looked"`
+	VoterRacks int64  `json:"voter_racks" doc:"racks that the voters are in"`
 }
 
 type replicasInputs struct {
@@ -101,11 +102,14 @@ func spread(ctx context.Context, env *Env, in spreadInputs) (spreadOutputs, erro
 		if err != nil {
 			return false, err.Error(), nil
 		}
-		live := map[string]bool{}
+		live, voting := map[string]bool{}, map[string]bool{}
 		for _, b := range brokers.GetBrokers() {
 			racks[b.GetBrokerId()] = b.GetRack()
 			if !b.GetFenced() {
 				live[b.GetRack()] = true
+			}
+			if b.GetRole() == adminv1.Member_VOTER {
+				voting[b.GetRack()] = true
 			}
 		}
 		now, err := kafka.Metadata(ctx, in.Topics...)
@@ -115,7 +119,7 @@ func spread(ctx context.Context, env *Env, in spreadInputs) (spreadOutputs, erro
 		if err != nil {
 			return false, err.Error(), nil
 		}
-		out.Racks = int64(len(live))
+		out.Racks, out.VoterRacks = int64(len(live)), int64(len(voting))
 		held := out.look(now.Topics, racks, int32(leaving))
 		return held == 0, fmt.Sprintf("%s still holds %d replicas", in.Leaving, held), nil
 	})

@@ -245,8 +245,7 @@ func rackAdvice(im *metadata.Image, last *metadata.Node, leaving func(model.Node
 	if last.Rack != "" {
 		flags += " --rack " + text.Word(last.Rack)
 	}
-	return fmt.Sprintf("start another broker with %s and run `brokers add ADDRESS --wait` first; "+
-		"to give the rack up, stop broker %d before it is removed", flags, last.ID)
+	return fmt.Sprintf("start another broker with %s and run `brokers add ADDRESS --wait` first", flags)
 }
 
 // successor reports whether the controller can make a learner that stays a voter.

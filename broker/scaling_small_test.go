@@ -50,7 +50,8 @@ func TestOnlyBrokerIsReplaced(t *testing.T) {
 	if wants() != 3 {
 		t.Errorf("the topic wants %d replicas after the replacement, expected 3", wants())
 	}
-	_, err := admin.Topics.SetReplication(c.context(), &adminv1.SetReplicationRequest{Name: topic, ReplicationFactor: 1})
+	resize := &adminv1.SetReplicationRequest{Name: topic, ReplicationFactor: 1}
+	_, err := admin.Topics.SetReplication(c.context(), resize)
 	if err != nil || wants() != 1 {
 		t.Errorf("the topic wants %d replicas after it was set to 1 (%v)", wants(), err)
 	}
@@ -73,7 +74,8 @@ func TestBrokerInNoClusterSaysWhatItWaitsFor(t *testing.T) {
 		{ports[:3], map[string]string{"seed-nodes": ports[2] + "," + absent}, "answers at " + absent, "brokers add"},
 		{porttest.Addresses(t, 3), map[string]string{"join": "true"}, "brokers add", "seed"},
 		{
-			porttest.Addresses(t, 3), map[string]string{"auto-join": "true", "seed-nodes": member, "join-token-file": token},
+			porttest.Addresses(t, 3),
+			map[string]string{"auto-join": "true", "seed-nodes": member, "join-token-file": token},
 			"join-tokens create", "brokers add",
 		},
 	} {

@@ -47,7 +47,8 @@ func TestFindingsOnScalingSayWhatHelps(t *testing.T) {
 			func(f *Facts) { inRacks(f); f.RackSpread = nil }, Healthy, "RACKS_NOT_JUDGED", "upgrade",
 		},
 		"a seed waits": {
-			waitingFor("waits for the other seed nodes", "no seed node answers at h5:2"), Healthy, "BROKER_WAITS", "h5:2",
+			waitingFor("waits for the other seed nodes", "no seed node answers at h5:2"),
+			Healthy, "BROKER_WAITS", "h5:2",
 		},
 		"a token is refused": {
 			waitingFor("waits to be let in", "JOIN_TOKEN_INVALID"), Healthy, "BROKER_WAITS", "JOIN_TOKEN_INVALID",

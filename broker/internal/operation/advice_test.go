@@ -42,7 +42,8 @@ func newOperated(t *testing.T, racks []string, voters int) *operated {
 func (c *operated) startIn(id model.NodeID, rack string) {
 	n := newNode(id)
 	c.must(&metadata.RegisterNode{
-		Levels: n.Levels, ID: id, Cluster: "c1", Incarnation: n.Incarnation, Endpoints: n.Endpoints, Rack: rack, Clean: true,
+		Levels: n.Levels, ID: id, Cluster: "c1", Incarnation: n.Incarnation, Endpoints: n.Endpoints,
+		Rack: rack, Clean: true,
 	})
 	c.must(&metadata.UnfenceNode{ID: id, Epoch: c.image.Nodes[id].Epoch})
 }
@@ -59,7 +60,8 @@ func (c *operated) standing() membership.Evidence {
 
 func (c *operated) fatalf(format string, args ...any) {
 	c.t.Helper()
-	c.t.Fatalf("%s\n%s\nvoters %v\n%s", fmt.Sprintf(format, args...), strings.Join(c.typed, "\n"), c.voters, c.describe())
+	c.t.Fatalf("%s\n%s\nvoters %v\n%s",
+		fmt.Sprintf(format, args...), strings.Join(c.typed, "\n"), c.voters, c.describe())
 }
 
 // operate plans a request and starts it, as the controller does.
@@ -139,7 +141,8 @@ func (c *operated) settle() {
 	}
 	for _, n := range c.image.SortedNodes() {
 		if n.Goal != "" || n.Replaces != model.NoNode {
-			c.fatalf("node %d does not reach its goal %q: %+v", n.ID, n.Goal, membership.DepartureOf(c.standing(), n.ID))
+			c.fatalf("node %d does not reach its goal %q: %+v",
+				n.ID, n.Goal, membership.DepartureOf(c.standing(), n.ID))
 		}
 	}
 }
@@ -220,7 +223,9 @@ func (c *operated) insist(line string, random *rand.Rand, depth int) {
 			return
 		}
 		c.typed = append(c.typed, "  refused: "+r.Error())
-		ways := slices.DeleteFunc(strings.Split(r.Advice, ", or "), func(s string) bool { return !strings.Contains(s, "`") })
+		ways := slices.DeleteFunc(strings.Split(r.Advice, ", or "), func(s string) bool {
+			return !strings.Contains(s, "`")
+		})
 		if len(ways) == 0 || depth > 3 {
 			c.fatalf("the advice leads nowhere")
 		}
@@ -269,7 +274,9 @@ func (c *operated) heed() {
 func (c *operated) withTopics(replicas int) {
 	c.must(&metadata.CreateTopic{Name: model.OffsetsTopic, Partitions: 2})
 	c.must(&metadata.CreateTopic{Name: model.TopicName{Namespace: "default", Topic: "plain"}, Partitions: 2})
-	c.must(&metadata.CreateTopic{Name: model.TopicName{Namespace: "default", Topic: "t"}, Partitions: 3, Replicas: replicas})
+	c.must(&metadata.CreateTopic{
+		Name: model.TopicName{Namespace: "default", Topic: "t"}, Partitions: 3, Replicas: replicas,
+	})
 	c.settle()
 }
 

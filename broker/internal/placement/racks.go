@@ -111,7 +111,7 @@ func (s *state) isKeptFrom(t *metadata.Topic, replicas []model.NodeID, rack stri
 	})
 }
 
-// spreadRacks spreads every partition that can move. It knows no dead band: this is about losing a rack, not about load.
+// spreadRacks spreads every partition that can move. It knows no dead band: this is about safety, not load.
 func (s *state) spreadRacks() (changed bool) {
 	racks := s.targetsByRack()
 	for _, p := range s.parts {
@@ -194,8 +194,8 @@ func RackFindings(w World) refusal.Findings {
 		switch {
 		case isMovable:
 		case full != nil:
-			remedy = fmt.Sprintf("broker %d has no room for them (%d %% of its disk, or its limit on open files): make "+
-				"room there or add a broker to its rack; then %s", full.ID, diskPeakPercent, remedy)
+			remedy = fmt.Sprintf("broker %d has no room for them (%d %% of its disk, or its limit on open files): "+
+				"make room there or add a broker to its rack; then %s", full.ID, diskPeakPercent, remedy)
 		default:
 			remedy = "wait for the moves that `cluster moves` shows; if this stays, " + remedy
 		}

@@ -93,7 +93,7 @@ func TestRebalanceClearsEveryRackFinding(t *testing.T) {
 				told += f.Count
 			}
 			if told != crowded {
-				t.Fatalf("seed %d: the findings count %d partitions, and %d could be spread better", seed, told, crowded)
+				t.Fatalf("seed %d: the findings count %d partitions, expected %d", seed, told, crowded)
 			}
 			if crowded == 0 {
 				break
@@ -158,7 +158,8 @@ func TestNewPartitionsAreSpread(t *testing.T) {
 			&metadata.CreateTopic{Name: name, Partitions: 4, DesiredReplicas: 1 + int(seed%5)},
 			&metadata.AddPartitions{Name: name, Partitions: 7},
 		} {
-			d, err := metadata.Decide(s.world.Image, command, metadata.Env{NewUUID: func() [16]byte { return [16]byte{9} }})
+			env := metadata.Env{NewUUID: func() [16]byte { return [16]byte{9} }}
+			d, err := metadata.Decide(s.world.Image, command, env)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -192,7 +193,9 @@ func TestRackFindingNamesTheBrokerWithoutRoom(t *testing.T) {
 func TestStandbyStaysOutOfTheRacksOfItsSource(t *testing.T) {
 	s := threeRacks(t)
 	s.topic("source", [][]model.NodeID{{3, 4}}, nil)
-	s.topic("standby", [][]model.NodeID{{1, 2}}, func(t *metadata.Topic) { t.Follows = &metadata.Source{Topic: "source"} })
+	s.topic("standby", [][]model.NodeID{{1, 2}}, func(t *metadata.Topic) {
+		t.Follows = &metadata.Source{Topic: "source"}
+	})
 	plan, _ := Rebalance(s.world, Options{})
 	if found := RackFindings(s.world); len(found) > 0 || plan.ReplicaMoves > 0 {
 		t.Errorf("the findings are %+v, and the plan is\n%s", found, s.print(plan))

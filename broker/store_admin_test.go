@@ -11,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/broker/internal/dataplane"
 )
 
 // storedTopic is a cluster of four with one tiered partition, of which several chunks are in a directory store.
@@ -99,7 +100,18 @@ func TestPlansCertificatesAndVerifyCoverTheStore(t *testing.T) {
 			check.GetStored().GetFromOffset() == 0 && check.GetStored().GetToOffset() >= stored.GetEndOffset()
 	})
 
-	// An object is lost, and the disk of the broker may have the last copy.
+	// An object is lost of which no replica has a copy. The disk of the broker may have the last one.
+	_, err = c.admin.Topics.AlterTopic(c.context(), &adminv1.AlterTopicRequest{
+		Name: "orders", Config: map[string]string{"local.retention.bytes": "1"},
+	})
+	c.mustNot(err)
+	eventually(t, "no replica has the first chunk", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
+			return slices.ContainsFunc(n.broker.node.Replicas(), func(r dataplane.ReplicaState) bool {
+				return r.LogStart == 0 && r.LogEnd > 0
+			})
+		})
+	})
 	chunks, err := filepath.Glob(filepath.Join(c.dir, "topics", "*", "0", "c", "*"))
 	if err != nil || len(chunks) == 0 {
 		t.Fatalf("chunks: %v, %v", chunks, err)

@@ -124,11 +124,14 @@ func (x Balancing_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Balancing_Mode.Descriptor instead.
 func (Balancing_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31, 0}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type GetStatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// check_store has the node compare the remote store with the metadata first, which it waits
+	// for up to a second.
+	CheckStore    bool `protobuf:"varint,1,opt,name=check_store,json=checkStore,proto3" json:"check_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +164,13 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GetStatusRequest) GetCheckStore() bool {
+	if x != nil {
+		return x.CheckStore
+	}
+	return false
 }
 
 type GetStatusResponse struct {
@@ -464,8 +474,14 @@ type RemoteStore struct {
 	UnreachedBy []int32 `protobuf:"varint,12,rep,packed,name=unreached_by,json=unreachedBy,proto3" json:"unreached_by,omitempty"`
 	// purges counts deleted topics whose objects are not all gone; stuck_purges has
 	// the prefixes of the first few that are overdue.
-	Purges        int32    `protobuf:"varint,13,opt,name=purges,proto3" json:"purges,omitempty"`
-	StuckPurges   []string `protobuf:"bytes,14,rep,name=stuck_purges,json=stuckPurges,proto3" json:"stuck_purges,omitempty"`
+	Purges      int32    `protobuf:"varint,13,opt,name=purges,proto3" json:"purges,omitempty"`
+	StuckPurges []string `protobuf:"bytes,14,rep,name=stuck_purges,json=stuckPurges,proto3" json:"stuck_purges,omitempty"`
+	// damage says more of the partitions in damaged_sample.
+	Damage []*StoreDamage `protobuf:"bytes,15,rep,name=damage,proto3" json:"damage,omitempty"`
+	// is_missing reports that the cluster's store is not at the location, or not all of it.
+	IsMissing bool `protobuf:"varint,16,opt,name=is_missing,json=isMissing,proto3" json:"is_missing,omitempty"`
+	// unknown_topics are in the store and not in the metadata. Only the controller gives them.
+	UnknownTopics []*StoredTopic `protobuf:"bytes,17,rep,name=unknown_topics,json=unknownTopics,proto3" json:"unknown_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -598,6 +614,98 @@ func (x *RemoteStore) GetStuckPurges() []string {
 	return nil
 }
 
+func (x *RemoteStore) GetDamage() []*StoreDamage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
+func (x *RemoteStore) GetIsMissing() bool {
+	if x != nil {
+		return x.IsMissing
+	}
+	return false
+}
+
+func (x *RemoteStore) GetUnknownTopics() []*StoredTopic {
+	if x != nil {
+		return x.UnknownTopics
+	}
+	return nil
+}
+
+// StoreDamage is what the remote store has lost of a partition.
+type StoreDamage struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Cause     string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// give_up_before is the offset before which records have to be deleted to end the damage;
+	// 0 while the leader can upload them again.
+	GiveUpBefore  int64 `protobuf:"varint,4,opt,name=give_up_before,json=giveUpBefore,proto3" json:"give_up_before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreDamage) Reset() {
+	*x = StoreDamage{}
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreDamage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreDamage) ProtoMessage() {}
+
+func (x *StoreDamage) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreDamage.ProtoReflect.Descriptor instead.
+func (*StoreDamage) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StoreDamage) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *StoreDamage) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *StoreDamage) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *StoreDamage) GetGiveUpBefore() int64 {
+	if x != nil {
+		return x.GiveUpBefore
+	}
+	return 0
+}
+
 // CopySize is what it takes to make the replicas of a broker anew on others.
 type CopySize struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -611,7 +719,7 @@ type CopySize struct {
 
 func (x *CopySize) Reset() {
 	*x = CopySize{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +731,7 @@ func (x *CopySize) String() string {
 func (*CopySize) ProtoMessage() {}
 
 func (x *CopySize) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[3]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +744,7 @@ func (x *CopySize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySize.ProtoReflect.Descriptor instead.
 func (*CopySize) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CopySize) GetBytesToCopy() *wrapperspb.Int64Value {
@@ -661,7 +769,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +781,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[4]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +794,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 type ListMembersResponse struct {
@@ -702,7 +810,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +822,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[5]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +835,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -764,7 +872,7 @@ type WaitingBroker struct {
 
 func (x *WaitingBroker) Reset() {
 	*x = WaitingBroker{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +884,7 @@ func (x *WaitingBroker) String() string {
 func (*WaitingBroker) ProtoMessage() {}
 
 func (x *WaitingBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[6]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +897,7 @@ func (x *WaitingBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingBroker.ProtoReflect.Descriptor instead.
 func (*WaitingBroker) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WaitingBroker) GetEndpoints() *Endpoints {
@@ -833,7 +941,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +953,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[7]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +966,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AddNodeRequest) GetNodeAddr() string {
@@ -909,7 +1017,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1029,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[8]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1042,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AddNodeResponse) GetNodeId() int32 {
@@ -1003,7 +1111,7 @@ type PromoteNodeRequest struct {
 
 func (x *PromoteNodeRequest) Reset() {
 	*x = PromoteNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1123,7 @@ func (x *PromoteNodeRequest) String() string {
 func (*PromoteNodeRequest) ProtoMessage() {}
 
 func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[9]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1136,7 @@ func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*PromoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PromoteNodeRequest) GetNodeId() int32 {
@@ -1057,7 +1165,7 @@ type PromoteNodeResponse struct {
 
 func (x *PromoteNodeResponse) Reset() {
 	*x = PromoteNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1177,7 @@ func (x *PromoteNodeResponse) String() string {
 func (*PromoteNodeResponse) ProtoMessage() {}
 
 func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[10]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1190,7 @@ func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*PromoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PromoteNodeResponse) GetNodeId() int32 {
@@ -1123,7 +1231,7 @@ type DemoteNodeRequest struct {
 
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1243,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[11]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1256,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DemoteNodeRequest) GetNodeId() int32 {
@@ -1179,7 +1287,7 @@ type DemoteNodeResponse struct {
 
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1299,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[12]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1312,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DemoteNodeResponse) GetNodeId() int32 {
@@ -1255,7 +1363,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1375,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[13]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1388,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveNodeRequest) GetNodeId() int32 {
@@ -1332,7 +1440,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1452,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[14]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1465,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoveNodeResponse) GetNodeId() int32 {
@@ -1435,7 +1543,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1555,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[15]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1568,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeadershipRequest) GetToNodeId() int32 {
@@ -1488,7 +1596,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1608,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[16]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1621,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TransferLeadershipResponse) GetFromNodeId() int32 {
@@ -1538,7 +1646,7 @@ type GetUpgradeRequest struct {
 
 func (x *GetUpgradeRequest) Reset() {
 	*x = GetUpgradeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1658,7 @@ func (x *GetUpgradeRequest) String() string {
 func (*GetUpgradeRequest) ProtoMessage() {}
 
 func (x *GetUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[17]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1671,7 @@ func (x *GetUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*GetUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 type GetUpgradeResponse struct {
@@ -1582,7 +1690,7 @@ type GetUpgradeResponse struct {
 
 func (x *GetUpgradeResponse) Reset() {
 	*x = GetUpgradeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1702,7 @@ func (x *GetUpgradeResponse) String() string {
 func (*GetUpgradeResponse) ProtoMessage() {}
 
 func (x *GetUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[18]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1715,7 @@ func (x *GetUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*GetUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetUpgradeResponse) GetLevel() int32 {
@@ -1652,7 +1760,7 @@ type MemberLevels struct {
 
 func (x *MemberLevels) Reset() {
 	*x = MemberLevels{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1772,7 @@ func (x *MemberLevels) String() string {
 func (*MemberLevels) ProtoMessage() {}
 
 func (x *MemberLevels) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[19]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1785,7 @@ func (x *MemberLevels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberLevels.ProtoReflect.Descriptor instead.
 func (*MemberLevels) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MemberLevels) GetNodeId() int32 {
@@ -1726,7 +1834,7 @@ type FinalizeUpgradeRequest struct {
 
 func (x *FinalizeUpgradeRequest) Reset() {
 	*x = FinalizeUpgradeRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1846,7 @@ func (x *FinalizeUpgradeRequest) String() string {
 func (*FinalizeUpgradeRequest) ProtoMessage() {}
 
 func (x *FinalizeUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[20]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1859,7 @@ func (x *FinalizeUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FinalizeUpgradeRequest) GetLevel() int32 {
@@ -1781,7 +1889,7 @@ type FinalizeUpgradeResponse struct {
 
 func (x *FinalizeUpgradeResponse) Reset() {
 	*x = FinalizeUpgradeResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +1901,7 @@ func (x *FinalizeUpgradeResponse) String() string {
 func (*FinalizeUpgradeResponse) ProtoMessage() {}
 
 func (x *FinalizeUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[21]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +1914,7 @@ func (x *FinalizeUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FinalizeUpgradeResponse) GetBefore() int32 {
@@ -1855,7 +1963,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1975,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[22]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1988,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JoinToken) GetId() string {
@@ -1944,7 +2052,7 @@ type CreateJoinTokenRequest struct {
 
 func (x *CreateJoinTokenRequest) Reset() {
 	*x = CreateJoinTokenRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2064,7 @@ func (x *CreateJoinTokenRequest) String() string {
 func (*CreateJoinTokenRequest) ProtoMessage() {}
 
 func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[23]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2077,7 @@ func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateJoinTokenRequest) GetValidSeconds() int64 {
@@ -1997,7 +2105,7 @@ type CreateJoinTokenResponse struct {
 
 func (x *CreateJoinTokenResponse) Reset() {
 	*x = CreateJoinTokenResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2117,7 @@ func (x *CreateJoinTokenResponse) String() string {
 func (*CreateJoinTokenResponse) ProtoMessage() {}
 
 func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[24]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2130,7 @@ func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateJoinTokenResponse) GetToken() string {
@@ -2047,7 +2155,7 @@ type ListJoinTokensRequest struct {
 
 func (x *ListJoinTokensRequest) Reset() {
 	*x = ListJoinTokensRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2167,7 @@ func (x *ListJoinTokensRequest) String() string {
 func (*ListJoinTokensRequest) ProtoMessage() {}
 
 func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[25]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2180,7 @@ func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 type ListJoinTokensResponse struct {
@@ -2084,7 +2192,7 @@ type ListJoinTokensResponse struct {
 
 func (x *ListJoinTokensResponse) Reset() {
 	*x = ListJoinTokensResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2204,7 @@ func (x *ListJoinTokensResponse) String() string {
 func (*ListJoinTokensResponse) ProtoMessage() {}
 
 func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[26]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2217,7 @@ func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListJoinTokensResponse) GetTokens() []*JoinToken {
@@ -2128,7 +2236,7 @@ type RevokeJoinTokenRequest struct {
 
 func (x *RevokeJoinTokenRequest) Reset() {
 	*x = RevokeJoinTokenRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2248,7 @@ func (x *RevokeJoinTokenRequest) String() string {
 func (*RevokeJoinTokenRequest) ProtoMessage() {}
 
 func (x *RevokeJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[27]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2261,7 @@ func (x *RevokeJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RevokeJoinTokenRequest) GetId() string {
@@ -2171,7 +2279,7 @@ type RevokeJoinTokenResponse struct {
 
 func (x *RevokeJoinTokenResponse) Reset() {
 	*x = RevokeJoinTokenResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2291,7 @@ func (x *RevokeJoinTokenResponse) String() string {
 func (*RevokeJoinTokenResponse) ProtoMessage() {}
 
 func (x *RevokeJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[28]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2304,7 @@ func (x *RevokeJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 type SetVotersRequest struct {
@@ -2209,7 +2317,7 @@ type SetVotersRequest struct {
 
 func (x *SetVotersRequest) Reset() {
 	*x = SetVotersRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2329,7 @@ func (x *SetVotersRequest) String() string {
 func (*SetVotersRequest) ProtoMessage() {}
 
 func (x *SetVotersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[29]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2342,7 @@ func (x *SetVotersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVotersRequest.ProtoReflect.Descriptor instead.
 func (*SetVotersRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetVotersRequest) GetVoters() int32 {
@@ -2257,7 +2365,7 @@ type SetVotersResponse struct {
 
 func (x *SetVotersResponse) Reset() {
 	*x = SetVotersResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2377,7 @@ func (x *SetVotersResponse) String() string {
 func (*SetVotersResponse) ProtoMessage() {}
 
 func (x *SetVotersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[30]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2390,7 @@ func (x *SetVotersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVotersResponse.ProtoReflect.Descriptor instead.
 func (*SetVotersResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetVotersResponse) GetWantedVoters() int32 {
@@ -2327,7 +2435,7 @@ type Balancing struct {
 
 func (x *Balancing) Reset() {
 	*x = Balancing{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2447,7 @@ func (x *Balancing) String() string {
 func (*Balancing) ProtoMessage() {}
 
 func (x *Balancing) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[31]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2460,7 @@ func (x *Balancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancing.ProtoReflect.Descriptor instead.
 func (*Balancing) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Balancing) GetMode() Balancing_Mode {
@@ -2384,7 +2492,7 @@ type GetBalancingRequest struct {
 
 func (x *GetBalancingRequest) Reset() {
 	*x = GetBalancingRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2504,7 @@ func (x *GetBalancingRequest) String() string {
 func (*GetBalancingRequest) ProtoMessage() {}
 
 func (x *GetBalancingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[32]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2517,7 @@ func (x *GetBalancingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBalancingRequest.ProtoReflect.Descriptor instead.
 func (*GetBalancingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 type GetBalancingResponse struct {
@@ -2423,7 +2531,7 @@ type GetBalancingResponse struct {
 
 func (x *GetBalancingResponse) Reset() {
 	*x = GetBalancingResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2543,7 @@ func (x *GetBalancingResponse) String() string {
 func (*GetBalancingResponse) ProtoMessage() {}
 
 func (x *GetBalancingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[33]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2556,7 @@ func (x *GetBalancingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBalancingResponse.ProtoReflect.Descriptor instead.
 func (*GetBalancingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetBalancingResponse) GetBalancing() *Balancing {
@@ -2474,7 +2582,7 @@ type SetBalancingRequest struct {
 
 func (x *SetBalancingRequest) Reset() {
 	*x = SetBalancingRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2594,7 @@ func (x *SetBalancingRequest) String() string {
 func (*SetBalancingRequest) ProtoMessage() {}
 
 func (x *SetBalancingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[34]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2607,7 @@ func (x *SetBalancingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBalancingRequest.ProtoReflect.Descriptor instead.
 func (*SetBalancingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetBalancingRequest) GetBalancing() *Balancing {
@@ -2520,7 +2628,7 @@ type SetBalancingResponse struct {
 
 func (x *SetBalancingResponse) Reset() {
 	*x = SetBalancingResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2640,7 @@ func (x *SetBalancingResponse) String() string {
 func (*SetBalancingResponse) ProtoMessage() {}
 
 func (x *SetBalancingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[35]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2653,7 @@ func (x *SetBalancingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBalancingResponse.ProtoReflect.Descriptor instead.
 func (*SetBalancingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetBalancingResponse) GetBalancing() *Balancing {
@@ -2584,7 +2692,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2704,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[36]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2717,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DecommissionRequest) GetNodeIds() []int32 {
@@ -2662,7 +2770,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2782,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[37]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2795,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DecommissionResponse) GetDepartures() []*Departure {
@@ -2746,7 +2854,7 @@ type Departure struct {
 
 func (x *Departure) Reset() {
 	*x = Departure{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2758,7 +2866,7 @@ func (x *Departure) String() string {
 func (*Departure) ProtoMessage() {}
 
 func (x *Departure) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[38]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2771,7 +2879,7 @@ func (x *Departure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Departure.ProtoReflect.Descriptor instead.
 func (*Departure) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Departure) GetNodeId() int32 {
@@ -2861,7 +2969,7 @@ type GetDecommissionRequest struct {
 
 func (x *GetDecommissionRequest) Reset() {
 	*x = GetDecommissionRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +2981,7 @@ func (x *GetDecommissionRequest) String() string {
 func (*GetDecommissionRequest) ProtoMessage() {}
 
 func (x *GetDecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[39]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +2994,7 @@ func (x *GetDecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDecommissionRequest.ProtoReflect.Descriptor instead.
 func (*GetDecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetDecommissionRequest) GetNodeIds() []int32 {
@@ -2905,7 +3013,7 @@ type GetDecommissionResponse struct {
 
 func (x *GetDecommissionResponse) Reset() {
 	*x = GetDecommissionResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3025,7 @@ func (x *GetDecommissionResponse) String() string {
 func (*GetDecommissionResponse) ProtoMessage() {}
 
 func (x *GetDecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[40]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3038,7 @@ func (x *GetDecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDecommissionResponse.ProtoReflect.Descriptor instead.
 func (*GetDecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetDecommissionResponse) GetDepartures() []*Departure {
@@ -2952,7 +3060,7 @@ type RecoverClusterRequest struct {
 
 func (x *RecoverClusterRequest) Reset() {
 	*x = RecoverClusterRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3072,7 @@ func (x *RecoverClusterRequest) String() string {
 func (*RecoverClusterRequest) ProtoMessage() {}
 
 func (x *RecoverClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[41]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3085,7 @@ func (x *RecoverClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverClusterRequest.ProtoReflect.Descriptor instead.
 func (*RecoverClusterRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RecoverClusterRequest) GetDryRun() bool {
@@ -3016,7 +3124,7 @@ type RecoverClusterResponse struct {
 
 func (x *RecoverClusterResponse) Reset() {
 	*x = RecoverClusterResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3136,7 @@ func (x *RecoverClusterResponse) String() string {
 func (*RecoverClusterResponse) ProtoMessage() {}
 
 func (x *RecoverClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[42]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3149,7 @@ func (x *RecoverClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverClusterResponse.ProtoReflect.Descriptor instead.
 func (*RecoverClusterResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RecoverClusterResponse) GetDryRun() bool {
@@ -3110,7 +3218,7 @@ type LostBroker struct {
 
 func (x *LostBroker) Reset() {
 	*x = LostBroker{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3122,7 +3230,7 @@ func (x *LostBroker) String() string {
 func (*LostBroker) ProtoMessage() {}
 
 func (x *LostBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[43]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3135,7 +3243,7 @@ func (x *LostBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostBroker.ProtoReflect.Descriptor instead.
 func (*LostBroker) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LostBroker) GetNodeId() int32 {
@@ -3174,7 +3282,7 @@ type DamagedPartition struct {
 
 func (x *DamagedPartition) Reset() {
 	*x = DamagedPartition{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3294,7 @@ func (x *DamagedPartition) String() string {
 func (*DamagedPartition) ProtoMessage() {}
 
 func (x *DamagedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[44]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3307,7 @@ func (x *DamagedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedPartition.ProtoReflect.Descriptor instead.
 func (*DamagedPartition) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DamagedPartition) GetTopic() string {
@@ -3252,7 +3360,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3372,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[45]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3385,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 type GetSettingsResponse struct {
@@ -3291,7 +3399,7 @@ type GetSettingsResponse struct {
 
 func (x *GetSettingsResponse) Reset() {
 	*x = GetSettingsResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3411,7 @@ func (x *GetSettingsResponse) String() string {
 func (*GetSettingsResponse) ProtoMessage() {}
 
 func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[46]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3424,7 @@ func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetSettingsResponse) GetNodeId() int32 {
@@ -3355,7 +3463,7 @@ type NodeSetting struct {
 
 func (x *NodeSetting) Reset() {
 	*x = NodeSetting{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3475,7 @@ func (x *NodeSetting) String() string {
 func (*NodeSetting) ProtoMessage() {}
 
 func (x *NodeSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[47]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3488,7 @@ func (x *NodeSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetting.ProtoReflect.Descriptor instead.
 func (*NodeSetting) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeSetting) GetName() string {
@@ -3432,7 +3540,7 @@ type LogLevel struct {
 
 func (x *LogLevel) Reset() {
 	*x = LogLevel{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3552,7 @@ func (x *LogLevel) String() string {
 func (*LogLevel) ProtoMessage() {}
 
 func (x *LogLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[48]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3565,7 @@ func (x *LogLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLevel.ProtoReflect.Descriptor instead.
 func (*LogLevel) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LogLevel) GetLevel() string {
@@ -3493,7 +3601,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3613,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[49]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3626,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -3545,7 +3653,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3557,7 +3665,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_cluster_proto_msgTypes[50]
+	mi := &file_admin_adminv1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3570,7 +3678,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_admin_adminv1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetLogLevelResponse) GetNodeId() int32 {
@@ -3591,8 +3699,10 @@ var File_admin_adminv1_cluster_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1badmin/adminv1/cluster.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x17admin/adminv1/tls.proto\x1a\x19admin/adminv1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xfe\t\n" +
+	"\x1badmin/adminv1/cluster.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x17admin/adminv1/tls.proto\x1a\x19admin/adminv1/store.proto\x1a\x19admin/adminv1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"3\n" +
+	"\x10GetStatusRequest\x12\x1f\n" +
+	"\vcheck_store\x18\x01 \x01(\bR\n" +
+	"checkStore\"\xfe\t\n" +
 	"\x11GetStatusResponse\x12 \n" +
 	"\fself_node_id\x18\x01 \x01(\x05R\n" +
 	"selfNodeId\x129\n" +
@@ -3630,7 +3740,7 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x15undersized_partitions\x18\x1a \x01(\v2\x1b.google.protobuf.Int32ValueR\x14undersizedPartitions\x12#\n" +
 	"\rwanted_voters\x18\x1b \x01(\x05R\fwantedVoters\x12C\n" +
 	"\fremote_store\x18\x1c \x01(\v2\x1b.ister.admin.v1.RemoteStoreH\x00R\vremoteStore\x88\x01\x01B\x0f\n" +
-	"\r_remote_store\"\xf8\x04\n" +
+	"\r_remote_store\"\x90\x06\n" +
 	"\vRemoteStore\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.ister.admin.v1.RemoteStore.StateR\x05state\x12\x18\n" +
@@ -3646,12 +3756,21 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\rtiered_topics\x18\v \x01(\x05R\ftieredTopics\x12!\n" +
 	"\funreached_by\x18\f \x03(\x05R\vunreachedBy\x12\x16\n" +
 	"\x06purges\x18\r \x01(\x05R\x06purges\x12!\n" +
-	"\fstuck_purges\x18\x0e \x03(\tR\vstuckPurges\"B\n" +
+	"\fstuck_purges\x18\x0e \x03(\tR\vstuckPurges\x123\n" +
+	"\x06damage\x18\x0f \x03(\v2\x1b.ister.admin.v1.StoreDamageR\x06damage\x12\x1d\n" +
+	"\n" +
+	"is_missing\x18\x10 \x01(\bR\tisMissing\x12B\n" +
+	"\x0eunknown_topics\x18\x11 \x03(\v2\x1b.ister.admin.v1.StoredTopicR\runknownTopics\"B\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREACHED\x10\x01\x12\b\n" +
 	"\x04AWAY\x10\x02\x12\v\n" +
-	"\aREFUSED\x10\x03\"n\n" +
+	"\aREFUSED\x10\x03\"}\n" +
+	"\vStoreDamage\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12$\n" +
+	"\x0egive_up_before\x18\x04 \x01(\x03R\fgiveUpBefore\"n\n" +
 	"\bCopySize\x12?\n" +
 	"\rbytes_to_copy\x18\x01 \x01(\v2\x1b.google.protobuf.Int64ValueR\vbytesToCopy\x12!\n" +
 	"\fbytes_stored\x18\x02 \x01(\x03R\vbytesStored\"\x14\n" +
@@ -3912,167 +4031,171 @@ func file_admin_adminv1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_admin_adminv1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_admin_adminv1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_admin_adminv1_cluster_proto_goTypes = []any{
 	(RemoteStore_State)(0),             // 0: ister.admin.v1.RemoteStore.State
 	(Balancing_Mode)(0),                // 1: ister.admin.v1.Balancing.Mode
 	(*GetStatusRequest)(nil),           // 2: ister.admin.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),          // 3: ister.admin.v1.GetStatusResponse
 	(*RemoteStore)(nil),                // 4: ister.admin.v1.RemoteStore
-	(*CopySize)(nil),                   // 5: ister.admin.v1.CopySize
-	(*ListMembersRequest)(nil),         // 6: ister.admin.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),        // 7: ister.admin.v1.ListMembersResponse
-	(*WaitingBroker)(nil),              // 8: ister.admin.v1.WaitingBroker
-	(*AddNodeRequest)(nil),             // 9: ister.admin.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),            // 10: ister.admin.v1.AddNodeResponse
-	(*PromoteNodeRequest)(nil),         // 11: ister.admin.v1.PromoteNodeRequest
-	(*PromoteNodeResponse)(nil),        // 12: ister.admin.v1.PromoteNodeResponse
-	(*DemoteNodeRequest)(nil),          // 13: ister.admin.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),         // 14: ister.admin.v1.DemoteNodeResponse
-	(*RemoveNodeRequest)(nil),          // 15: ister.admin.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),         // 16: ister.admin.v1.RemoveNodeResponse
-	(*TransferLeadershipRequest)(nil),  // 17: ister.admin.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 18: ister.admin.v1.TransferLeadershipResponse
-	(*GetUpgradeRequest)(nil),          // 19: ister.admin.v1.GetUpgradeRequest
-	(*GetUpgradeResponse)(nil),         // 20: ister.admin.v1.GetUpgradeResponse
-	(*MemberLevels)(nil),               // 21: ister.admin.v1.MemberLevels
-	(*FinalizeUpgradeRequest)(nil),     // 22: ister.admin.v1.FinalizeUpgradeRequest
-	(*FinalizeUpgradeResponse)(nil),    // 23: ister.admin.v1.FinalizeUpgradeResponse
-	(*JoinToken)(nil),                  // 24: ister.admin.v1.JoinToken
-	(*CreateJoinTokenRequest)(nil),     // 25: ister.admin.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil),    // 26: ister.admin.v1.CreateJoinTokenResponse
-	(*ListJoinTokensRequest)(nil),      // 27: ister.admin.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),     // 28: ister.admin.v1.ListJoinTokensResponse
-	(*RevokeJoinTokenRequest)(nil),     // 29: ister.admin.v1.RevokeJoinTokenRequest
-	(*RevokeJoinTokenResponse)(nil),    // 30: ister.admin.v1.RevokeJoinTokenResponse
-	(*SetVotersRequest)(nil),           // 31: ister.admin.v1.SetVotersRequest
-	(*SetVotersResponse)(nil),          // 32: ister.admin.v1.SetVotersResponse
-	(*Balancing)(nil),                  // 33: ister.admin.v1.Balancing
-	(*GetBalancingRequest)(nil),        // 34: ister.admin.v1.GetBalancingRequest
-	(*GetBalancingResponse)(nil),       // 35: ister.admin.v1.GetBalancingResponse
-	(*SetBalancingRequest)(nil),        // 36: ister.admin.v1.SetBalancingRequest
-	(*SetBalancingResponse)(nil),       // 37: ister.admin.v1.SetBalancingResponse
-	(*DecommissionRequest)(nil),        // 38: ister.admin.v1.DecommissionRequest
-	(*DecommissionResponse)(nil),       // 39: ister.admin.v1.DecommissionResponse
-	(*Departure)(nil),                  // 40: ister.admin.v1.Departure
-	(*GetDecommissionRequest)(nil),     // 41: ister.admin.v1.GetDecommissionRequest
-	(*GetDecommissionResponse)(nil),    // 42: ister.admin.v1.GetDecommissionResponse
-	(*RecoverClusterRequest)(nil),      // 43: ister.admin.v1.RecoverClusterRequest
-	(*RecoverClusterResponse)(nil),     // 44: ister.admin.v1.RecoverClusterResponse
-	(*LostBroker)(nil),                 // 45: ister.admin.v1.LostBroker
-	(*DamagedPartition)(nil),           // 46: ister.admin.v1.DamagedPartition
-	(*GetSettingsRequest)(nil),         // 47: ister.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),        // 48: ister.admin.v1.GetSettingsResponse
-	(*NodeSetting)(nil),                // 49: ister.admin.v1.NodeSetting
-	(*LogLevel)(nil),                   // 50: ister.admin.v1.LogLevel
-	(*SetLogLevelRequest)(nil),         // 51: ister.admin.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),        // 52: ister.admin.v1.SetLogLevelResponse
-	(Node_State)(0),                    // 53: ister.admin.v1.Node.State
-	(*Endpoints)(nil),                  // 54: ister.admin.v1.Endpoints
-	(*wrapperspb.Int32Value)(nil),      // 55: google.protobuf.Int32Value
-	(*wrapperspb.Int64Value)(nil),      // 56: google.protobuf.Int64Value
-	(*Member)(nil),                     // 57: ister.admin.v1.Member
-	(Member_Role)(0),                   // 58: ister.admin.v1.Member.Role
-	(*Finding)(nil),                    // 59: ister.admin.v1.Finding
-	(*ClientConnections)(nil),          // 60: ister.admin.v1.ClientConnections
-	(*timestamppb.Timestamp)(nil),      // 61: google.protobuf.Timestamp
-	(*GetTlsRequest)(nil),              // 62: ister.admin.v1.GetTlsRequest
-	(*ChangeTlsRequest)(nil),           // 63: ister.admin.v1.ChangeTlsRequest
-	(*GetTlsResponse)(nil),             // 64: ister.admin.v1.GetTlsResponse
-	(*ChangeTlsResponse)(nil),          // 65: ister.admin.v1.ChangeTlsResponse
+	(*StoreDamage)(nil),                // 5: ister.admin.v1.StoreDamage
+	(*CopySize)(nil),                   // 6: ister.admin.v1.CopySize
+	(*ListMembersRequest)(nil),         // 7: ister.admin.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),        // 8: ister.admin.v1.ListMembersResponse
+	(*WaitingBroker)(nil),              // 9: ister.admin.v1.WaitingBroker
+	(*AddNodeRequest)(nil),             // 10: ister.admin.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),            // 11: ister.admin.v1.AddNodeResponse
+	(*PromoteNodeRequest)(nil),         // 12: ister.admin.v1.PromoteNodeRequest
+	(*PromoteNodeResponse)(nil),        // 13: ister.admin.v1.PromoteNodeResponse
+	(*DemoteNodeRequest)(nil),          // 14: ister.admin.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),         // 15: ister.admin.v1.DemoteNodeResponse
+	(*RemoveNodeRequest)(nil),          // 16: ister.admin.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),         // 17: ister.admin.v1.RemoveNodeResponse
+	(*TransferLeadershipRequest)(nil),  // 18: ister.admin.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 19: ister.admin.v1.TransferLeadershipResponse
+	(*GetUpgradeRequest)(nil),          // 20: ister.admin.v1.GetUpgradeRequest
+	(*GetUpgradeResponse)(nil),         // 21: ister.admin.v1.GetUpgradeResponse
+	(*MemberLevels)(nil),               // 22: ister.admin.v1.MemberLevels
+	(*FinalizeUpgradeRequest)(nil),     // 23: ister.admin.v1.FinalizeUpgradeRequest
+	(*FinalizeUpgradeResponse)(nil),    // 24: ister.admin.v1.FinalizeUpgradeResponse
+	(*JoinToken)(nil),                  // 25: ister.admin.v1.JoinToken
+	(*CreateJoinTokenRequest)(nil),     // 26: ister.admin.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),    // 27: ister.admin.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),      // 28: ister.admin.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),     // 29: ister.admin.v1.ListJoinTokensResponse
+	(*RevokeJoinTokenRequest)(nil),     // 30: ister.admin.v1.RevokeJoinTokenRequest
+	(*RevokeJoinTokenResponse)(nil),    // 31: ister.admin.v1.RevokeJoinTokenResponse
+	(*SetVotersRequest)(nil),           // 32: ister.admin.v1.SetVotersRequest
+	(*SetVotersResponse)(nil),          // 33: ister.admin.v1.SetVotersResponse
+	(*Balancing)(nil),                  // 34: ister.admin.v1.Balancing
+	(*GetBalancingRequest)(nil),        // 35: ister.admin.v1.GetBalancingRequest
+	(*GetBalancingResponse)(nil),       // 36: ister.admin.v1.GetBalancingResponse
+	(*SetBalancingRequest)(nil),        // 37: ister.admin.v1.SetBalancingRequest
+	(*SetBalancingResponse)(nil),       // 38: ister.admin.v1.SetBalancingResponse
+	(*DecommissionRequest)(nil),        // 39: ister.admin.v1.DecommissionRequest
+	(*DecommissionResponse)(nil),       // 40: ister.admin.v1.DecommissionResponse
+	(*Departure)(nil),                  // 41: ister.admin.v1.Departure
+	(*GetDecommissionRequest)(nil),     // 42: ister.admin.v1.GetDecommissionRequest
+	(*GetDecommissionResponse)(nil),    // 43: ister.admin.v1.GetDecommissionResponse
+	(*RecoverClusterRequest)(nil),      // 44: ister.admin.v1.RecoverClusterRequest
+	(*RecoverClusterResponse)(nil),     // 45: ister.admin.v1.RecoverClusterResponse
+	(*LostBroker)(nil),                 // 46: ister.admin.v1.LostBroker
+	(*DamagedPartition)(nil),           // 47: ister.admin.v1.DamagedPartition
+	(*GetSettingsRequest)(nil),         // 48: ister.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),        // 49: ister.admin.v1.GetSettingsResponse
+	(*NodeSetting)(nil),                // 50: ister.admin.v1.NodeSetting
+	(*LogLevel)(nil),                   // 51: ister.admin.v1.LogLevel
+	(*SetLogLevelRequest)(nil),         // 52: ister.admin.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),        // 53: ister.admin.v1.SetLogLevelResponse
+	(Node_State)(0),                    // 54: ister.admin.v1.Node.State
+	(*Endpoints)(nil),                  // 55: ister.admin.v1.Endpoints
+	(*wrapperspb.Int32Value)(nil),      // 56: google.protobuf.Int32Value
+	(*wrapperspb.Int64Value)(nil),      // 57: google.protobuf.Int64Value
+	(*StoredTopic)(nil),                // 58: ister.admin.v1.StoredTopic
+	(*Member)(nil),                     // 59: ister.admin.v1.Member
+	(Member_Role)(0),                   // 60: ister.admin.v1.Member.Role
+	(*Finding)(nil),                    // 61: ister.admin.v1.Finding
+	(*ClientConnections)(nil),          // 62: ister.admin.v1.ClientConnections
+	(*timestamppb.Timestamp)(nil),      // 63: google.protobuf.Timestamp
+	(*GetTlsRequest)(nil),              // 64: ister.admin.v1.GetTlsRequest
+	(*ChangeTlsRequest)(nil),           // 65: ister.admin.v1.ChangeTlsRequest
+	(*GetTlsResponse)(nil),             // 66: ister.admin.v1.GetTlsResponse
+	(*ChangeTlsResponse)(nil),          // 67: ister.admin.v1.ChangeTlsResponse
 }
 var file_admin_adminv1_cluster_proto_depIdxs = []int32{
-	53, // 0: ister.admin.v1.GetStatusResponse.self_state:type_name -> ister.admin.v1.Node.State
-	54, // 1: ister.admin.v1.GetStatusResponse.self_endpoints:type_name -> ister.admin.v1.Endpoints
-	55, // 2: ister.admin.v1.GetStatusResponse.active_brokers:type_name -> google.protobuf.Int32Value
-	55, // 3: ister.admin.v1.GetStatusResponse.offline_partitions:type_name -> google.protobuf.Int32Value
-	55, // 4: ister.admin.v1.GetStatusResponse.under_replicated_partitions:type_name -> google.protobuf.Int32Value
-	55, // 5: ister.admin.v1.GetStatusResponse.undersized_partitions:type_name -> google.protobuf.Int32Value
+	54, // 0: ister.admin.v1.GetStatusResponse.self_state:type_name -> ister.admin.v1.Node.State
+	55, // 1: ister.admin.v1.GetStatusResponse.self_endpoints:type_name -> ister.admin.v1.Endpoints
+	56, // 2: ister.admin.v1.GetStatusResponse.active_brokers:type_name -> google.protobuf.Int32Value
+	56, // 3: ister.admin.v1.GetStatusResponse.offline_partitions:type_name -> google.protobuf.Int32Value
+	56, // 4: ister.admin.v1.GetStatusResponse.under_replicated_partitions:type_name -> google.protobuf.Int32Value
+	56, // 5: ister.admin.v1.GetStatusResponse.undersized_partitions:type_name -> google.protobuf.Int32Value
 	4,  // 6: ister.admin.v1.GetStatusResponse.remote_store:type_name -> ister.admin.v1.RemoteStore
 	0,  // 7: ister.admin.v1.RemoteStore.state:type_name -> ister.admin.v1.RemoteStore.State
-	56, // 8: ister.admin.v1.RemoteStore.pending_bytes_per_second:type_name -> google.protobuf.Int64Value
-	56, // 9: ister.admin.v1.CopySize.bytes_to_copy:type_name -> google.protobuf.Int64Value
-	57, // 10: ister.admin.v1.ListMembersResponse.members:type_name -> ister.admin.v1.Member
-	8,  // 11: ister.admin.v1.ListMembersResponse.waiting:type_name -> ister.admin.v1.WaitingBroker
-	54, // 12: ister.admin.v1.WaitingBroker.endpoints:type_name -> ister.admin.v1.Endpoints
-	58, // 13: ister.admin.v1.AddNodeResponse.role:type_name -> ister.admin.v1.Member.Role
-	5,  // 14: ister.admin.v1.AddNodeResponse.copy:type_name -> ister.admin.v1.CopySize
-	59, // 15: ister.admin.v1.DemoteNodeResponse.warnings:type_name -> ister.admin.v1.Finding
-	59, // 16: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
-	60, // 17: ister.admin.v1.RemoveNodeResponse.clients:type_name -> ister.admin.v1.ClientConnections
-	59, // 18: ister.admin.v1.RemoveNodeResponse.warnings:type_name -> ister.admin.v1.Finding
-	21, // 19: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
-	61, // 20: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	61, // 21: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	24, // 22: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
-	24, // 23: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
-	59, // 24: ister.admin.v1.SetVotersResponse.warnings:type_name -> ister.admin.v1.Finding
-	1,  // 25: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
-	33, // 26: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	33, // 27: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
-	33, // 28: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
-	40, // 29: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	59, // 30: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
-	59, // 31: ister.admin.v1.DecommissionResponse.warnings:type_name -> ister.admin.v1.Finding
-	53, // 32: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
-	59, // 33: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
-	5,  // 34: ister.admin.v1.Departure.copy:type_name -> ister.admin.v1.CopySize
-	40, // 35: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
-	45, // 36: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
-	46, // 37: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
-	49, // 38: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
-	50, // 39: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	61, // 40: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
-	50, // 41: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
-	2,  // 42: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
-	6,  // 43: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
-	9,  // 44: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
-	11, // 45: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
-	13, // 46: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
-	15, // 47: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
-	17, // 48: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
-	25, // 49: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
-	27, // 50: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
-	29, // 51: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
-	31, // 52: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
-	34, // 53: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
-	36, // 54: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
-	38, // 55: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
-	41, // 56: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
-	43, // 57: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
-	62, // 58: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
-	63, // 59: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
-	19, // 60: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
-	22, // 61: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
-	47, // 62: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
-	51, // 63: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
-	3,  // 64: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
-	7,  // 65: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
-	10, // 66: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
-	12, // 67: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
-	14, // 68: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
-	16, // 69: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
-	18, // 70: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
-	26, // 71: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
-	28, // 72: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
-	30, // 73: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
-	32, // 74: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
-	35, // 75: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
-	37, // 76: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
-	39, // 77: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
-	42, // 78: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
-	44, // 79: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
-	64, // 80: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
-	65, // 81: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
-	20, // 82: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
-	23, // 83: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
-	48, // 84: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
-	52, // 85: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
-	64, // [64:86] is the sub-list for method output_type
-	42, // [42:64] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	57, // 8: ister.admin.v1.RemoteStore.pending_bytes_per_second:type_name -> google.protobuf.Int64Value
+	5,  // 9: ister.admin.v1.RemoteStore.damage:type_name -> ister.admin.v1.StoreDamage
+	58, // 10: ister.admin.v1.RemoteStore.unknown_topics:type_name -> ister.admin.v1.StoredTopic
+	57, // 11: ister.admin.v1.CopySize.bytes_to_copy:type_name -> google.protobuf.Int64Value
+	59, // 12: ister.admin.v1.ListMembersResponse.members:type_name -> ister.admin.v1.Member
+	9,  // 13: ister.admin.v1.ListMembersResponse.waiting:type_name -> ister.admin.v1.WaitingBroker
+	55, // 14: ister.admin.v1.WaitingBroker.endpoints:type_name -> ister.admin.v1.Endpoints
+	60, // 15: ister.admin.v1.AddNodeResponse.role:type_name -> ister.admin.v1.Member.Role
+	6,  // 16: ister.admin.v1.AddNodeResponse.copy:type_name -> ister.admin.v1.CopySize
+	61, // 17: ister.admin.v1.DemoteNodeResponse.warnings:type_name -> ister.admin.v1.Finding
+	61, // 18: ister.admin.v1.RemoveNodeResponse.blockers:type_name -> ister.admin.v1.Finding
+	62, // 19: ister.admin.v1.RemoveNodeResponse.clients:type_name -> ister.admin.v1.ClientConnections
+	61, // 20: ister.admin.v1.RemoveNodeResponse.warnings:type_name -> ister.admin.v1.Finding
+	22, // 21: ister.admin.v1.GetUpgradeResponse.members:type_name -> ister.admin.v1.MemberLevels
+	63, // 22: ister.admin.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	63, // 23: ister.admin.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	25, // 24: ister.admin.v1.CreateJoinTokenResponse.info:type_name -> ister.admin.v1.JoinToken
+	25, // 25: ister.admin.v1.ListJoinTokensResponse.tokens:type_name -> ister.admin.v1.JoinToken
+	61, // 26: ister.admin.v1.SetVotersResponse.warnings:type_name -> ister.admin.v1.Finding
+	1,  // 27: ister.admin.v1.Balancing.mode:type_name -> ister.admin.v1.Balancing.Mode
+	34, // 28: ister.admin.v1.GetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	34, // 29: ister.admin.v1.SetBalancingRequest.balancing:type_name -> ister.admin.v1.Balancing
+	34, // 30: ister.admin.v1.SetBalancingResponse.balancing:type_name -> ister.admin.v1.Balancing
+	41, // 31: ister.admin.v1.DecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	61, // 32: ister.admin.v1.DecommissionResponse.obstacles:type_name -> ister.admin.v1.Finding
+	61, // 33: ister.admin.v1.DecommissionResponse.warnings:type_name -> ister.admin.v1.Finding
+	54, // 34: ister.admin.v1.Departure.state:type_name -> ister.admin.v1.Node.State
+	61, // 35: ister.admin.v1.Departure.blockers:type_name -> ister.admin.v1.Finding
+	6,  // 36: ister.admin.v1.Departure.copy:type_name -> ister.admin.v1.CopySize
+	41, // 37: ister.admin.v1.GetDecommissionResponse.departures:type_name -> ister.admin.v1.Departure
+	46, // 38: ister.admin.v1.RecoverClusterResponse.lost:type_name -> ister.admin.v1.LostBroker
+	47, // 39: ister.admin.v1.RecoverClusterResponse.damaged:type_name -> ister.admin.v1.DamagedPartition
+	50, // 40: ister.admin.v1.GetSettingsResponse.settings:type_name -> ister.admin.v1.NodeSetting
+	51, // 41: ister.admin.v1.GetSettingsResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	63, // 42: ister.admin.v1.LogLevel.until:type_name -> google.protobuf.Timestamp
+	51, // 43: ister.admin.v1.SetLogLevelResponse.log_level:type_name -> ister.admin.v1.LogLevel
+	2,  // 44: ister.admin.v1.ClusterService.GetStatus:input_type -> ister.admin.v1.GetStatusRequest
+	7,  // 45: ister.admin.v1.ClusterService.ListMembers:input_type -> ister.admin.v1.ListMembersRequest
+	10, // 46: ister.admin.v1.ClusterService.AddNode:input_type -> ister.admin.v1.AddNodeRequest
+	12, // 47: ister.admin.v1.ClusterService.PromoteNode:input_type -> ister.admin.v1.PromoteNodeRequest
+	14, // 48: ister.admin.v1.ClusterService.DemoteNode:input_type -> ister.admin.v1.DemoteNodeRequest
+	16, // 49: ister.admin.v1.ClusterService.RemoveNode:input_type -> ister.admin.v1.RemoveNodeRequest
+	18, // 50: ister.admin.v1.ClusterService.TransferLeadership:input_type -> ister.admin.v1.TransferLeadershipRequest
+	26, // 51: ister.admin.v1.ClusterService.CreateJoinToken:input_type -> ister.admin.v1.CreateJoinTokenRequest
+	28, // 52: ister.admin.v1.ClusterService.ListJoinTokens:input_type -> ister.admin.v1.ListJoinTokensRequest
+	30, // 53: ister.admin.v1.ClusterService.RevokeJoinToken:input_type -> ister.admin.v1.RevokeJoinTokenRequest
+	32, // 54: ister.admin.v1.ClusterService.SetVoters:input_type -> ister.admin.v1.SetVotersRequest
+	35, // 55: ister.admin.v1.ClusterService.GetBalancing:input_type -> ister.admin.v1.GetBalancingRequest
+	37, // 56: ister.admin.v1.ClusterService.SetBalancing:input_type -> ister.admin.v1.SetBalancingRequest
+	39, // 57: ister.admin.v1.ClusterService.Decommission:input_type -> ister.admin.v1.DecommissionRequest
+	42, // 58: ister.admin.v1.ClusterService.GetDecommission:input_type -> ister.admin.v1.GetDecommissionRequest
+	44, // 59: ister.admin.v1.ClusterService.RecoverCluster:input_type -> ister.admin.v1.RecoverClusterRequest
+	64, // 60: ister.admin.v1.ClusterService.GetTls:input_type -> ister.admin.v1.GetTlsRequest
+	65, // 61: ister.admin.v1.ClusterService.ChangeTls:input_type -> ister.admin.v1.ChangeTlsRequest
+	20, // 62: ister.admin.v1.ClusterService.GetUpgrade:input_type -> ister.admin.v1.GetUpgradeRequest
+	23, // 63: ister.admin.v1.ClusterService.FinalizeUpgrade:input_type -> ister.admin.v1.FinalizeUpgradeRequest
+	48, // 64: ister.admin.v1.ClusterService.GetSettings:input_type -> ister.admin.v1.GetSettingsRequest
+	52, // 65: ister.admin.v1.ClusterService.SetLogLevel:input_type -> ister.admin.v1.SetLogLevelRequest
+	3,  // 66: ister.admin.v1.ClusterService.GetStatus:output_type -> ister.admin.v1.GetStatusResponse
+	8,  // 67: ister.admin.v1.ClusterService.ListMembers:output_type -> ister.admin.v1.ListMembersResponse
+	11, // 68: ister.admin.v1.ClusterService.AddNode:output_type -> ister.admin.v1.AddNodeResponse
+	13, // 69: ister.admin.v1.ClusterService.PromoteNode:output_type -> ister.admin.v1.PromoteNodeResponse
+	15, // 70: ister.admin.v1.ClusterService.DemoteNode:output_type -> ister.admin.v1.DemoteNodeResponse
+	17, // 71: ister.admin.v1.ClusterService.RemoveNode:output_type -> ister.admin.v1.RemoveNodeResponse
+	19, // 72: ister.admin.v1.ClusterService.TransferLeadership:output_type -> ister.admin.v1.TransferLeadershipResponse
+	27, // 73: ister.admin.v1.ClusterService.CreateJoinToken:output_type -> ister.admin.v1.CreateJoinTokenResponse
+	29, // 74: ister.admin.v1.ClusterService.ListJoinTokens:output_type -> ister.admin.v1.ListJoinTokensResponse
+	31, // 75: ister.admin.v1.ClusterService.RevokeJoinToken:output_type -> ister.admin.v1.RevokeJoinTokenResponse
+	33, // 76: ister.admin.v1.ClusterService.SetVoters:output_type -> ister.admin.v1.SetVotersResponse
+	36, // 77: ister.admin.v1.ClusterService.GetBalancing:output_type -> ister.admin.v1.GetBalancingResponse
+	38, // 78: ister.admin.v1.ClusterService.SetBalancing:output_type -> ister.admin.v1.SetBalancingResponse
+	40, // 79: ister.admin.v1.ClusterService.Decommission:output_type -> ister.admin.v1.DecommissionResponse
+	43, // 80: ister.admin.v1.ClusterService.GetDecommission:output_type -> ister.admin.v1.GetDecommissionResponse
+	45, // 81: ister.admin.v1.ClusterService.RecoverCluster:output_type -> ister.admin.v1.RecoverClusterResponse
+	66, // 82: ister.admin.v1.ClusterService.GetTls:output_type -> ister.admin.v1.GetTlsResponse
+	67, // 83: ister.admin.v1.ClusterService.ChangeTls:output_type -> ister.admin.v1.ChangeTlsResponse
+	21, // 84: ister.admin.v1.ClusterService.GetUpgrade:output_type -> ister.admin.v1.GetUpgradeResponse
+	24, // 85: ister.admin.v1.ClusterService.FinalizeUpgrade:output_type -> ister.admin.v1.FinalizeUpgradeResponse
+	49, // 86: ister.admin.v1.ClusterService.GetSettings:output_type -> ister.admin.v1.GetSettingsResponse
+	53, // 87: ister.admin.v1.ClusterService.SetLogLevel:output_type -> ister.admin.v1.SetLogLevelResponse
+	66, // [66:88] is the sub-list for method output_type
+	44, // [44:66] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_cluster_proto_init() }
@@ -4082,19 +4205,20 @@ func file_admin_adminv1_cluster_proto_init() {
 	}
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_tls_proto_init()
+	file_admin_adminv1_store_proto_init()
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_cluster_proto_msgTypes[1].OneofWrappers = []any{}
-	file_admin_adminv1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
-	file_admin_adminv1_cluster_proto_msgTypes[14].OneofWrappers = []any{}
-	file_admin_adminv1_cluster_proto_msgTypes[38].OneofWrappers = []any{}
-	file_admin_adminv1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[9].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[15].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[39].OneofWrappers = []any{}
+	file_admin_adminv1_cluster_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_cluster_proto_rawDesc), len(file_admin_adminv1_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -371,6 +371,7 @@ const (
 	Reason_UNSTABLE_OFFSETS             Reason_Code = 127
 	Reason_STORE_UNAVAILABLE            Reason_Code = 220
 	Reason_STORE_DAMAGED                Reason_Code = 221
+	Reason_STORE_IN_USE                 Reason_Code = 222
 )
 
 // Enum value maps for Reason_Code.
@@ -503,6 +504,7 @@ var (
 		127: "UNSTABLE_OFFSETS",
 		220: "STORE_UNAVAILABLE",
 		221: "STORE_DAMAGED",
+		222: "STORE_IN_USE",
 	}
 	Reason_Code_value = map[string]int32{
 		"CODE_UNSPECIFIED":             0,
@@ -632,6 +634,7 @@ var (
 		"UNSTABLE_OFFSETS":             127,
 		"STORE_UNAVAILABLE":            220,
 		"STORE_DAMAGED":                221,
+		"STORE_IN_USE":                 222,
 	}
 )
 
@@ -1133,8 +1136,8 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04INFO\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\t\n" +
-	"\x05ERROR\x10\x03\"\xc6\x16\n" +
-	"\x06Reason\"\xbb\x16\n" +
+	"\x05ERROR\x10\x03\"\xd9\x16\n" +
+	"\x06Reason\"\xce\x16\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10INVALID_ARGUMENT\x10\x01\x12\x10\n" +
@@ -1269,7 +1272,8 @@ const file_admin_adminv1_refusal_proto_rawDesc = "" +
 	"\x15TRANSACTION_ABORTABLE\x10~\x12\x14\n" +
 	"\x10UNSTABLE_OFFSETS\x10\x7f\x12\x16\n" +
 	"\x11STORE_UNAVAILABLE\x10\xdc\x01\x12\x12\n" +
-	"\rSTORE_DAMAGED\x10\xdd\x01B1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
+	"\rSTORE_DAMAGED\x10\xdd\x01\x12\x11\n" +
+	"\fSTORE_IN_USE\x10\xde\x01B1Z/github.com/ister-mq/ister/admin/adminv1;adminv1b\x06proto3"
 
 var (
 	file_admin_adminv1_refusal_proto_rawDescOnce sync.Once

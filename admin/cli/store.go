@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -74,4 +76,12 @@ func printStoredLogs(w io.Writer, partitions []*adminv1.Partition) {
 	}
 	_, _ = fmt.Fprintln(w)
 	t.print(w)
+}
+
+// absoluteLocation makes a directory absolute, since the brokers have other working directories.
+func absoluteLocation(location string) (string, error) {
+	if location == "" || strings.Contains(location, ":") || strings.HasPrefix(location, "s3/") {
+		return location, nil
+	}
+	return filepath.Abs(location)
 }

@@ -23,6 +23,9 @@ func (j *judge) hasStore() bool {
 func (j *judge) store() string {
 	var cluster *adminv1.RemoteStore // as the controller has it, or else any broker
 	asked, reached := 0, 0
+	isLost := !slices.ContainsFunc(j.facts.Nodes, func(n Node) bool {
+		return n.Status.GetRemoteStore() != nil && !n.Status.GetRemoteStore().GetIsMissing()
+	})
 	for _, n := range j.facts.Nodes {
 		s := n.Status.GetRemoteStore()
 		if s == nil {
@@ -35,12 +38,18 @@ func (j *judge) store() string {
 		case adminv1.RemoteStore_REACHED:
 			reached++
 		case adminv1.RemoteStore_AWAY, adminv1.RemoteStore_REFUSED:
-			j.storeFails(n, s)
+			j.storeFails(n, s, isLost)
 		default:
 			j.found(Unknown, "NOT_READ", node(n.ID), "ask again",
 				"%s has no answer of the remote store yet", broker(n.ID))
 		}
-		if damaged := int(s.GetDamagedPartitions()); damaged > 0 {
+		for _, d := range s.GetDamage() {
+			j.storeDamaged(n, d)
+		}
+		for _, t := range s.GetUnknownTopics() {
+			j.storeHasUnknown(t)
+		}
+		if damaged := int(s.GetDamagedPartitions()); damaged > len(s.GetDamage()) {
 			j.found(Error, "STORE_DAMAGED", node(n.ID),
 				"`verify --topic NAME` names the objects: put them back, "+
 					"or give the records up with `topics delete-records`",
@@ -60,7 +69,8 @@ func (j *judge) store() string {
 }
 
 // storeFails tells of a broker whose requests fail: why, what waits, and how long its disk can take that.
-func (j *judge) storeFails(n Node, s *adminv1.RemoteStore) {
+// isLost says that no broker finds the store at its location.
+func (j *judge) storeFails(n Node, s *adminv1.RemoteStore, isLost bool) {
 	severity, code, what := Warning, "STORE_AWAY", "has not reached"
 	remedy := "bring the store back, or the way to it; writes go on, and uploads resume by themselves"
 	if s.GetState() == adminv1.RemoteStore_REFUSED {
@@ -82,7 +92,10 @@ func (j *judge) storeFails(n Node, s *adminv1.RemoteStore) {
 		outlook = fmt.Sprintf("at %s/s its disk lasts %s", userinput.FormatSize(rate.GetValue()), lasts(seconds))
 	}
 	// Equal findings are joined into one sentence, which names a cause once.
-	remedy = cmp.Or(s.GetAdvice(), remedy)
+	if remedy = cmp.Or(s.GetAdvice(), remedy); isLost {
+		remedy += "; if the store is lost for ever, and with it the records that only it had: " +
+			"`ister admin store replace " + quoted(s.GetLocation()) + " --accept-data-loss`"
+	}
 	cause := " (" + s.GetProblem() + ")"
 	if slices.ContainsFunc(j.report.Findings, func(f Finding) bool {
 		return f.Code == code && f.Severity == severity && f.Remedy == remedy && strings.Contains(f.Message, cause)
@@ -93,6 +106,37 @@ func (j *judge) storeFails(n Node, s *adminv1.RemoteStore) {
 		"%s %s the remote store for %s%s: %s wait for upload, and %s", broker(n.ID), what,
 		time.Duration(s.GetFailingSeconds())*time.Second, cause,
 		userinput.FormatSize(s.GetPendingBytes()), outlook)
+}
+
+// quoted is a location as a shell takes it.
+func quoted(location string) string {
+	if strings.ContainsAny(location, "?& ") {
+		return "'" + location + "'"
+	}
+	return location
+}
+
+func (j *judge) storeDamaged(n Node, d *adminv1.StoreDamage) {
+	remedy := "the leader uploads the records again from its disk; ask again in a moment"
+	if before := d.GetGiveUpBefore(); before > 0 {
+		remedy = fmt.Sprintf("put the objects back; or give up the records before offset %d for ever, with "+
+			"`ister admin topics delete-records %s --partition %d --before %d`",
+			before, d.GetTopic(), d.GetPartition(), before)
+	}
+	j.found(Error, "STORE_DAMAGED", node(n.ID), remedy,
+		"%s cannot read records of %s/%d in the remote store, and deletes nothing local of it: %s",
+		broker(n.ID), d.GetTopic(), d.GetPartition(), d.GetCause())
+}
+
+// storeHasUnknown tells of a topic that the store has and the metadata has not.
+func (j *judge) storeHasUnknown(t *adminv1.StoredTopic) {
+	restore := "ister admin store restore --topic " + t.GetId()
+	if t.GetNameIsTaken() {
+		restore += fmt.Sprintf(" --as %s-%.8s", t.GetName(), t.GetId())
+	}
+	j.found(Warning, "STORE_UNKNOWN_TOPIC", object{name: "remote store"},
+		"bring it back with `"+restore+"`; if nobody needs it, `store purge` with that id deletes its records",
+		"the remote store has a topic %s that the cluster has not", t.GetName())
 }
 
 // neverReached tells of members that run and have never proved that they see the cluster's store.

@@ -79,7 +79,7 @@ func (m *mount) checkMounted(verb string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, io.EOF):
-		err = fmt.Errorf("%s had objects, and is now missing or empty", m.dir.root)
+		err = fmt.Errorf("%s had objects, and is now %w", m.dir.root, ErrGone)
 	}
 	return m.dir.failed(verb, err)
 }

@@ -104,6 +104,7 @@ func (b *bucket) failed(verb string, err error) error {
 		kind, advice = Unusable, "use the name in the service's certificate, and name its CA in AWS_CA_BUNDLE"
 	case answer.Code == minio.NoSuchBucket:
 		kind, advice = Unusable, "create the bucket, or correct its name or the endpoint"
+		err = fmt.Errorf("the bucket is %w: %w", ErrGone, err)
 	case answer.Code == "InvalidObjectState":
 		kind, advice = Denied, "the object is archived: bring it back to a storage class that can be read at once, "+
 			"and remove the lifecycle rule that archived it"

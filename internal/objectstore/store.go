@@ -46,6 +46,8 @@ var (
 	ErrNotFound = errors.New("there is no such object")
 	// ErrTooShort is wrapped by the error of GetRange.
 	ErrTooShort = errors.New("the object ends before the range")
+	// ErrGone is wrapped by the error for a bucket that does not exist, or a directory that has lost all its objects.
+	ErrGone = errors.New("missing or empty")
 )
 
 // purpose is what a store is used for. It decides the words of errors, and how failures are met.

@@ -57,6 +57,7 @@
 //	transactions.go   transactions
 //	verify.go         VerifyReplicas
 //	store.go          what answers say of the remote store
+//	store_service.go  listing a remote store, restoring topics from it, replacing it
 //	moves.go          moves under way, and how fast they may be
 //	operations.go     OperationsService, and plans and moves as messages
 //

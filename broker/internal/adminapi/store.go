@@ -24,6 +24,10 @@ type RemoteStore interface {
 	// Evidence.Stores, return within a moment whatever the store does.
 	CheckStore(ctx context.Context, node model.NodeID) *membership.StoreCheck
 	CheckStores(ctx context.Context, nodes ...model.NodeID) map[model.NodeID]*membership.StoreCheck
+	// AuditStore compares the store with the metadata, so that StoreState is up to date. It returns within a second.
+	AuditStore(ctx context.Context)
+	// VisitStore opens the store at a location, or the cluster's for "".
+	VisitStore(ctx context.Context, location string) (StoreVisit, error)
 }
 
 // StoreState is the remote store as one node sees it. The fields are those of adminv1.RemoteStore.
@@ -31,7 +35,8 @@ type StoreState struct {
 	tier.Status
 	PendingBytes          int64
 	PendingBytesPerSecond *int64
-	Damaged               []model.Partition
+	Damaged               []tier.Damage
+	Unknown               []tier.Topic
 	StuckPurges           []string
 }
 
@@ -45,12 +50,23 @@ func (s *service) remoteStore(im *metadata.Image) *adminv1.RemoteStore {
 	if !hasStore {
 		return nil
 	}
-	damaged := xslices.Map(state.Damaged, im.PartitionName)
+	damaged := xslices.Map(state.Damaged, func(d tier.Damage) string { return im.PartitionName(d.Partition) })
 	slices.Sort(damaged)
 	out := &adminv1.RemoteStore{
 		Location: state.Location, State: storeState(state.Status), Problem: state.Problem, Advice: state.Advice,
 		FailingSeconds: int64(state.FailingFor.Seconds()), PendingBytes: state.PendingBytes,
 		DamagedPartitions: int32(len(damaged)), DamagedSample: sample(damaged), StuckPurges: sample(state.StuckPurges),
+		IsMissing: state.IsMissing,
+	}
+	for _, d := range sample(state.Damaged) {
+		if t := im.Topics[d.Partition.Topic]; t != nil {
+			out.Damage = append(out.Damage, &adminv1.StoreDamage{
+				Topic: t.Name.String(), Partition: d.Partition.Index, Cause: d.Cause, GiveUpBefore: int64(d.GiveUpTo),
+			})
+		}
+	}
+	for _, t := range sample(state.Unknown) {
+		out.UnknownTopics = append(out.UnknownTopics, storedTopic(im, t))
 	}
 	if state.PendingBytesPerSecond != nil {
 		out.PendingBytesPerSecond = wrapperspb.Int64(*state.PendingBytesPerSecond)
@@ -59,13 +75,7 @@ func (s *service) remoteStore(im *metadata.Image) *adminv1.RemoteStore {
 		return out
 	}
 	out.TieredTopics, out.Purges = int32(len(im.Tier.Topics)), int32(len(im.Tier.Purges))
-	for _, t := range im.Tier.Topics {
-		for _, h := range t.Heads {
-			if h != nil {
-				out.StoredBytes += h.Bytes
-			}
-		}
-	}
+	out.StoredBytes = bytesInStore(im.Tier)
 	for _, n := range im.SortedNodes() {
 		if !model.HasNode(im.Tier.Nodes, n.ID) {
 			out.UnreachedBy = append(out.UnreachedBy, int32(n.ID))
@@ -74,7 +84,25 @@ func (s *service) remoteStore(im *metadata.Image) *adminv1.RemoteStore {
 	return out
 }
 
-func sample(names []string) []string { return names[:min(len(names), refusal.SampleMax)] }
+// auditStore is for a request that asks for it.
+func (s *service) auditStore(ctx context.Context, request *adminv1.GetStatusRequest) {
+	if store, isKnown := s.backend.(RemoteStore); isKnown && request.GetCheckStore() && !forwarded(ctx) {
+		store.AuditStore(ctx)
+	}
+}
+
+func bytesInStore(tier *metadata.Tier) (sum int64) {
+	for _, t := range tier.Topics {
+		for _, h := range t.Heads {
+			if h != nil {
+				sum += h.Bytes
+			}
+		}
+	}
+	return sum
+}
+
+func sample[T any](all []T) []T { return all[:min(len(all), refusal.SampleMax)] }
 
 func storeState(s tier.Status) adminv1.RemoteStore_State {
 	switch {

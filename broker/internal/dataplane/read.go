@@ -410,18 +410,27 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) 
 	p.awaitWrites(ctx, len(queries), func(i int) (model.Partition, bool) { return queries[i].ID, queries[i].AfterWrites })
 	standing := p.confirm(ctx, len(queries), func(i int) model.Partition { return queries[i].ID })
 	answers := make([]dataapi.OffsetAnswer, len(queries))
-	for i, q := range queries {
+	began := time.Now()
+	p.eachQuery(len(queries), func(i int) model.Partition { return queries[i].ID }, func(i int) {
+		q := queries[i]
 		if ctx.Err() != nil || p.ctx.Err() != nil {
 			answers[i] = dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch, Err: errNotLeading(q.ID)}
-			continue
+			return
 		}
 		answers[i] = p.listOffset(ctx, q, standing)
-		if l := p.local(q.ID); q.Ages && answers[i].Err == nil && l != nil {
+		l := p.local(q.ID)
+		if answers[i].Err != nil || l == nil {
+			return
+		}
+		if q.Timestamp == dataapi.TimestampEarliest && answers[i].LeaderEpoch == model.NoEpoch {
+			answers[i].LeaderEpoch = l.storedEpochs(ctx, began.Add(storeWait)).First()
+		}
+		if q.Ages {
 			if log, _ := l.committed(); log != nil {
 				answers[i].Ages = l.ages(ctx, log)
 			}
 		}
-	}
+	})
 	return answers
 }
 
@@ -539,5 +548,11 @@ func (p *Plane) OffsetForLeaderEpoch(ctx context.Context, queries []dataapi.Epoc
 		}
 		l.mu.Unlock()
 	}
+	deadline := time.Now().Add(storeWaitMax)
+	p.eachQuery(len(queries), func(i int) model.Partition { return queries[i].ID }, func(i int) {
+		if l := p.local(queries[i].ID); l != nil && l.head() != nil {
+			l.endInStore(ctx, deadline, queries[i].Epoch, &answers[i])
+		}
+	})
 	return answers
 }

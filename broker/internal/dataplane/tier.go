@@ -9,6 +9,7 @@ import (
 	memory "github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/internal/objectstore"
@@ -39,14 +40,22 @@ type tiering struct {
 	// isLate reports that this node was running when the cluster got its store.
 	isLate  atomic.Bool
 	garbage trash // objects
+	audits  audits
+	// proven is the token by which other nodes have seen that this node's own location is the cluster's store.
+	proven atomic.Pointer[string]
 	// uploadedAt is when the latest upload began that had waited for its turn.
 	uploadedAt atomic.Pointer[time.Time]
 }
 
 // tiered is a replica's part in it.
 type tiered struct {
-	// damagedAt is one more than an offset that the store has failed to give whole, and 0 if there is none.
-	damagedAt atomic.Int64
+	// damage is nil unless the store has failed to give records whole.
+	damage atomic.Pointer[tier.Damage]
+	// wantsRebuild reports damage that ends when the leader uploads all records again.
+	wantsRebuild atomic.Bool
+	noRebuild    atomic.Pointer[noRebuild]
+	// mayFree reports segments that are beyond the local retention, and in the head.
+	mayFree atomic.Bool
 	// isBusy is held by whoever works on the store for this partition, and guards work.
 	isBusy atomic.Bool
 	// wantsTrim reports that the manifest lists chunks below the head's start.
@@ -55,6 +64,17 @@ type tiered struct {
 	isBehind atomic.Bool
 	work     leaderWork
 	expiry   tier.Expiry // only tierRetentionLoop's
+
+	// isAuditing and auditedAt are of the audit that followers wait for. local.mu guards them.
+	isAuditing bool
+	auditedAt  time.Time
+}
+
+// answerTier has the plane answer what other nodes ask about tiered storage.
+func (p *Plane) answerTier(peers Peers) {
+	peers.Handle(methodStore, peer.MembersOnly, p.answerStore)
+	peers.Handle(methodSees, peer.MembersOnly, p.answerSees)
+	peers.Handle(methodStarts, peer.MembersOnly, p.answerStarts)
 }
 
 // followTier starts tiering once this node or its cluster has a store.
@@ -70,12 +90,17 @@ func (p *Plane) followTier(im *metadata.Image) {
 		p.start(p.tierRetentionLoop)
 		p.start(p.tierClockLoop)
 		p.start(p.garbageLoop)
+		p.start(p.freeLoop)
+		p.start(p.agreeLoop)
+		p.start(p.catalogLoop)
+		p.start(p.heartbeatLoop)
 	})
 }
 
-// reachedStore is the store if its latest requests have worked, and nil otherwise.
+// reachedStore is the store if it is the cluster's and its latest requests have worked, and nil otherwise.
 func (p *Plane) reachedStore() *tier.Store {
-	if s := p.tier.store.Load(); s != nil && s.IsUsable() {
+	s, t := p.tier.store.Load(), p.control.Image().Tier
+	if s != nil && t != nil && s.IsUsable() && s.Token() == t.Token {
 		return s
 	}
 	return nil
@@ -118,7 +143,7 @@ const skipChunks = 8
 func (l *local) skipTo(f *follow) model.Offset {
 	at := f.position
 	head := l.head()
-	if head == nil || at.Offset >= head.End || head.Unsure || l.tier.damagedAt.Load() != 0 {
+	if head == nil || at.Offset >= head.End || head.Unsure || l.tier.damage.Load() != nil {
 		return 0
 	}
 	if at.LogStart < at.Offset && l.log.BytesBetween(at.Offset, head.End) < skipChunks*int64(l.plane.cfg.Remote.ChunkBytes) {

@@ -11,7 +11,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
-	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/tier"
 	"github.com/ister-mq/ister/internal/recordage"
 )
@@ -109,25 +108,50 @@ func (f *fetched) isLoading() bool {
 	return false
 }
 
-func (l *local) noteDamage(at model.Offset, err error) {
-	if l.tier.damagedAt.CompareAndSwap(0, int64(at)+1) {
-		l.plane.log(telemetry.StoreDamaged{Partition: l.id, Offset: at, Err: err})
+// storeReadsMax bounds the partitions for which one request reads the store at a time.
+const storeReadsMax = 32
+
+// eachQuery answers the queries of a request. Those that may wait for the store must not add their times up.
+func (p *Plane) eachQuery(n int, id func(int) model.Partition, answer func(int)) {
+	var stored []int
+	im := p.control.Image()
+	for i := range n {
+		if head := im.Head(id(i)); head != nil && !head.IsEmpty() && n > 1 {
+			stored = append(stored, i)
+		} else {
+			answer(i)
+		}
+	}
+	if len(stored) > 0 {
+		forEach(storeReadsMax, len(stored), func(i int) { answer(stored[i]) })
 	}
 }
 
-// recheckDamage forgets damage once the records can be read again, or are deleted.
-func (l *local) recheckDamage(ctx context.Context, s *tier.Store, place tier.Place) {
-	at := model.Offset(l.tier.damagedAt.Load() - 1)
-	if at < 0 {
+// storedEpochs is the leader epoch history of the records that only the store has. It is empty if there are none, or
+// the store does not tell in time. What the log says then is not exact, but has no reader skip or truncate anything.
+func (l *local) storedEpochs(ctx context.Context, deadline time.Time) (epochs tier.Epochs) {
+	log, _ := l.committed()
+	if log == nil {
+		return epochs
+	}
+	start := log.LogStart()
+	s, place := l.plane.reachedStore(), placeOf(l.plane.control.Image(), l.id)
+	if s != nil && isStored(place.Head, start-1) && place.Head.Start < start {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		epochs, _ = s.Epochs(ctx, place)
+	}
+	return epochs
+}
+
+// endInStore corrects the log's answer for a leader epoch that had ended by the local start.
+func (l *local) endInStore(ctx context.Context, deadline time.Time, epoch model.LeaderEpoch, a *dataapi.EpochAnswer) {
+	if log, _ := l.committed(); log == nil || a.Err != nil || a.End < 0 || a.End > log.LogStart() {
 		return
 	}
-	if place.Head != nil && at >= place.Head.Start && at < place.Head.End {
-		checked, err := s.Check(ctx, place, tier.Check{From: at, IsDeep: true})
-		if err != nil || len(checked.Faults) > 0 {
-			return
-		}
+	if found, end := l.storedEpochs(ctx, deadline).EndOffsetFor(epoch); end >= 0 && end <= a.End {
+		a.Epoch, a.End = found, end
 	}
-	l.tier.damagedAt.Store(0)
 }
 
 // storedOffset answers the queries for the bounds of what is local and what is in the store.

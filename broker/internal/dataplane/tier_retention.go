@@ -15,7 +15,7 @@ func (p *Plane) tierPace(most time.Duration) time.Duration {
 	return max(min(p.cfg.RetentionInterval, most), tickInterval)
 }
 
-// localRetentionLoop frees the disk of what is in the store.
+// localRetentionLoop closes segments for the local retention, and follows the starts of the heads.
 func (p *Plane) localRetentionLoop() {
 	for now := range sleep.Every(p.ctx, p.tierPace(2*tierInterval)) {
 		var pending, stored int64
@@ -42,8 +42,8 @@ func (p *Plane) localRetentionLoop() {
 	}
 }
 
-// retainLocal deletes this replica's closed segments that are in the store and beyond the local retention, and all
-// below the head's start. Each replica does so by itself: a new leader with a short log does not empty the others.
+// retainLocal deletes this replica's records below the head's start, and leaves those that are in the store to
+// freeLoop. Each replica does so by itself: a new leader with a short log does not empty the others.
 func (l *local) retainLocal() {
 	l.own()
 	all := l.settings.Load()
@@ -68,10 +68,9 @@ func (l *local) retainLocal() {
 		to := head.Start
 		if plantEarlyDelete {
 			to = l.closedBeyond(age, keep.LocalBytes)
-		} else if l.tier.damagedAt.Load() == 0 {
-			to = max(to, l.closedUpTo(min(l.closedBeyond(age, keep.LocalBytes), head.End, l.replica.HighWatermark())))
 		}
 		err = l.replica.DropLocal(to)
+		l.tier.mayFree.Store(l.freeable() > 0)
 	}
 	l.mu.Unlock()
 	_, _ = l.appendError(rollErr), l.appendError(err)
@@ -94,7 +93,7 @@ func (l *local) retainTiered() {
 	im, s := p.control.Image(), p.reachedStore()
 	place := placeOf(im, l.id)
 	if s != nil {
-		l.recheckDamage(p.ctx, s, place)
+		l.repair(p.ctx, s, place)
 	}
 	writer, leads := l.leaderOf(im)
 	l.mu.Lock()
@@ -198,7 +197,9 @@ const purgeGraces = 3
 
 // purge empties a prefix. One that was empty and has been watched for long enough is forgotten.
 func (p *Plane) purge(s *tier.Store, prefix string, watched time.Duration) error {
-	wasEmpty, err := s.Purge(p.ctx, prefix)
+	wasEmpty, err := s.Purge(p.ctx, prefix, func() bool {
+		return p.control.LeaseValid() && p.control.Image().Tier.IsPurged(prefix)
+	})
 	if err != nil || !wasEmpty || watched < purgeGraces*p.cfg.RetiredGrace {
 		return err
 	}

@@ -34,6 +34,8 @@ type reaching struct {
 	close    func()
 	// claim is the token of a marker that this node has written, until the controller has decided on it.
 	claim string
+	// proven is as in tiering.
+	proven string
 	// isJudged: the node's first outcome is known.
 	isJudged bool
 	probedAt time.Time
@@ -58,7 +60,7 @@ func (p *Plane) reach(r *reaching) {
 	self, _ := p.control.Self()
 	isKnown := im.Tier != nil && model.HasNode(im.Tier.Nodes, self)
 	pause := probeAgain
-	if isKnown && p.reachedStore() != nil {
+	if s := p.reachedStore(); isKnown && s != nil && s.Status().IsReached {
 		pause = probeInterval
 	}
 	if isKnown || im.Level < metadata.Level3 {
@@ -81,6 +83,9 @@ func (p *Plane) reach(r *reaching) {
 	}
 	r.isJudged = true
 	p.tier.isTried.Store(true)
+	if s := p.tier.store.Load(); err == nil && s != nil {
+		err = s.Trouble()
+	}
 	p.noteStore(r, err)
 }
 
@@ -98,12 +103,11 @@ func (p *Plane) probe(ctx context.Context, im *metadata.Image, r *reaching) erro
 	self, _ := p.control.Self()
 	entry := &metadata.ReachStore{Node: self, Location: r.location}
 	if im.Tier != nil {
-		entry.Token, err = im.Tier.Token, s.Reach(ctx, im.Cluster, im.Tier.Token)
-		if err == nil && r.claim != "" && (r.claim == entry.Token || s.Disclaim(ctx, im.Cluster, r.claim) == nil) {
-			r.claim = ""
-		}
-		// A store that holds nothing gives way to the one that a broker is started with.
-		mayReplace := !r.isJudged && !im.Tier.IsUsed() && r.location != im.Tier.Location && errors.Is(err, tier.ErrOtherStore)
+		entry.Token, err = im.Tier.Token, p.reachKnown(ctx, im, r, s)
+		// A store that no topic uses gives way to the one that a broker is started with. If deleted topics have objects
+		// in it, then only once no broker reaches it.
+		mayReplace := len(im.Tier.Topics) == 0 && r.location != im.Tier.Location && errors.Is(err, tier.ErrOtherStore) &&
+			(!r.isJudged && !im.Tier.IsUsed() || !p.othersReach(im))
 		if !mayReplace && (err != nil || model.HasNode(im.Tier.Nodes, self)) {
 			return err
 		}
@@ -113,13 +117,54 @@ func (p *Plane) probe(ctx context.Context, im *metadata.Image, r *reaching) erro
 	}
 	if im.Tier == nil || entry.Replaces != "" {
 		if r.claim == "" {
-			if entry.Token, err = s.Claim(ctx, im.Cluster); err != nil {
+			if r.claim, err = p.claim(ctx, im, s); err != nil {
 				return err
 			}
-			r.claim = entry.Token
 		}
 		entry.Token = r.claim
 	}
+	return p.enter(ctx, im, entry)
+}
+
+// reachKnown makes sure that a store is the one which the metadata has.
+func (p *Plane) reachKnown(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) error {
+	isSure := r.location == im.Tier.Location || r.proven == im.Tier.Token
+	if !isSure && s.Token() != im.Tier.Token {
+		s.Distrust(errUnproven)
+	}
+	err := s.Reach(ctx, im.Cluster, im.Tier.Token)
+	if s.Token() != im.Tier.Token || errors.Is(err, tier.ErrOtherStore) {
+		s.Distrust(nil) // The store has a better reason, and is not used.
+		return err
+	}
+	if !isSure {
+		doubt := p.prove(ctx, im, r, s)
+		if errors.Is(doubt, errUndecided) {
+			return doubt
+		}
+		s.Distrust(doubt)
+		s.Recheck(ctx)
+		return cmp.Or(doubt, err)
+	}
+	s.Distrust(nil)
+	if err == nil && r.claim != "" && (r.claim == im.Tier.Token || s.Disclaim(ctx, im.Cluster, r.claim) == nil) {
+		r.claim = ""
+	}
+	s.Recheck(ctx)
+	return err
+}
+
+// claim writes a marker, and returns its token; "" with an error.
+func (p *Plane) claim(ctx context.Context, im *metadata.Image, s *tier.Store) (string, error) {
+	token, err := s.Claim(ctx, im.Cluster)
+	if err != nil {
+		return "", err
+	}
+	return token, nil
+}
+
+// enter proposes what this node has found, and returns errUndecided: the next probe goes by the image.
+func (p *Plane) enter(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
 	if _, err := p.control.Propose(ctx, entry); err == nil {
 		p.awaitImages(ctx, probeAgain, 1, func(int) bool { return p.control.Image().Tier == im.Tier })
 	}
@@ -138,18 +183,26 @@ func (p *Plane) openStore(im *metadata.Image, r *reaching) (*tier.Store, error) 
 	p.tier.store.Store(nil)
 	r.close()
 	r.location, r.close = location, func() {}
+	r.claim, r.proven = "", ""
+	s, closeStore, err := p.newStore(location)
+	if err == nil {
+		r.close = closeStore
+		p.tier.store.Store(s)
+	}
+	return s, err
+}
+
+func (p *Plane) newStore(location string) (_ *tier.Store, closeStore func(), _ error) {
 	objects, err := p.cfg.Remote.Open(location)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	s := tier.Open(ctx, tier.Config{
 		Objects: objects, Location: location, ChunkBytes: p.cfg.Remote.ChunkBytes, Memory: p.cfg.Remote.Memory,
 		OnRequest: func(op tier.Operation, bytes int, err error) { p.metrics.CountRemote(string(op), bytes, err) },
 	})
-	r.close = func() { cancel(); s.Close() }
-	p.tier.store.Store(s)
-	return s, nil
+	return s, func() { cancel(); s.Close() }, nil
 }
 
 // isOwnFault reports that a starting node has to be refused for an error of the store. An outage must not keep a
@@ -159,23 +212,25 @@ func (p *Plane) isOwnFault(im *metadata.Image, err error) bool {
 	if !isMeant || !tier.IsPermanent(err) {
 		return false
 	}
-	if !im.Tier.IsUsed() {
-		return true
-	}
-	for _, id := range im.Tier.Nodes {
-		var reaches bool
-		if im.Unfenced(id) && p.call(p.ctx, id, methodStore, struct{}{}, &reaches) == nil {
-			return reaches
-		}
-	}
-	return false
+	return !im.Tier.IsUsed() || p.othersReach(im)
 }
 
 func (p *Plane) answerStore(ctx context.Context, _ peer.Identity, _ json.RawMessage) (any, error) {
+	return p.reachesNow(ctx), nil
+}
+
+// reachesNow reports that this node can use the cluster's store at this moment.
+func (p *Plane) reachesNow(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, firstProbeWait/2)
 	defer cancel()
 	s, im := p.tier.store.Load(), p.control.Image()
-	return s != nil && im.Tier != nil && s.Reach(ctx, im.Cluster, im.Tier.Token) == nil, nil
+	if s == nil || im.Tier == nil {
+		return false
+	}
+	if s.Status().Location != im.Tier.Location && p.reachedStore() == nil {
+		return false // It may be a copy.
+	}
+	return s.Reach(ctx, im.Cluster, im.Tier.Token) == nil
 }
 
 // noteStore logs that the store fails, or works again.
@@ -208,52 +263,13 @@ func (p *Plane) StoreStatus() (tier.Status, bool) {
 			Advice: "run this build on every broker, then `cluster upgrade finalize`",
 		}, true
 	case s != nil:
-		return s.Status(), true
+		status := s.Status()
+		if !status.IsReached && status.IsPermanent && im.Tier != nil && status.Location != im.Tier.Location {
+			status.Advice += "; the cluster's store is " + im.Tier.Location
+		}
+		return status, true
 	case im.Tier != nil:
 		return tier.Status{Location: im.Tier.Location, Problem: "the broker has not opened it", Advice: "see its log"}, true
 	}
 	return tier.Status{}, false
-}
-
-// DamagedInStore lists the partitions led here of which an object was found missing or damaged.
-func (p *Plane) DamagedInStore() []model.Partition {
-	var out []model.Partition
-	for _, l := range p.snapshot() {
-		if l.tier.damagedAt.Load() != 0 && l.leads.Load() {
-			out = append(out, l.id)
-		}
-	}
-	return out
-}
-
-// checksMax is how often a partition is checked while its head changes, which deletes what the one before has listed.
-const checksMax = 3
-
-// CheckStored compares the store with a partition's head, on any node. An error means that it could not find out.
-func (p *Plane) CheckStored(ctx context.Context, id model.Partition, from model.Offset, bytesMax int64, isDeep bool) (tier.Checked, error) {
-	check := tier.Check{From: from, IsDeep: isDeep, BytesMax: bytesMax}
-	l := p.local(id)
-	for range checksMax {
-		place, s := placeOf(p.control.Image(), id), p.tier.store.Load()
-		if place.Head == nil {
-			return tier.Checked{From: from, To: from}, nil
-		}
-		if s == nil || place.Head.Unsure {
-			break
-		}
-		if l != nil {
-			check.Log, check.Committed = l.committed()
-		}
-		checked, err := s.Check(ctx, place, check)
-		if err != nil || len(checked.Faults) == 0 {
-			return checked, err
-		}
-		if head := p.control.Image().Head(id); head != nil && *head == *place.Head {
-			if l != nil {
-				l.noteDamage(checked.Faults[0].From, errors.New(checked.Faults[0].Message))
-			}
-			return checked, nil
-		}
-	}
-	return tier.Checked{}, errStore(id, errors.New("what it has of the partition is not known now"))
 }

@@ -115,7 +115,7 @@ func (l *local) nextTask() task {
 	}
 	isBehind := l.tier.isBehind.Load()
 	switch {
-	case isBehind && (head == nil || !head.Unsure && (head.IsEmpty() || s != nil)):
+	case isBehind && (head == nil || !head.Unsure && (head.IsEmpty() || s != nil || l.continues(head))):
 		return func() error { return l.catchUp(s, place) }
 	case s == nil:
 		return nil
@@ -130,6 +130,8 @@ func (l *local) nextTask() task {
 		if s.IsDue(log, start, upTo) {
 			return func() error { return p.raiseHead(p.ctx, writer, start) }
 		}
+	case l.tier.wantsRebuild.Swap(false) && !head.IsEmpty():
+		return func() error { return l.rebuild(s, place) }
 	case s.IsDue(log, head.End, upTo) && p.mayUpload(log.BytesBetween(head.End, upTo), now) || l.tier.wantsTrim.Load():
 		return func() error { return l.upload(s, place, log, upTo) }
 	case !now.Before(w.sweepAt):
@@ -176,16 +178,44 @@ func (l *local) uploadable(epoch model.LeaderEpoch) model.Offset {
 
 // upload writes the next manifest with the chunks that are due, and commits it.
 func (l *local) upload(s *tier.Store, place tier.Place, log *segment.Log, upTo model.Offset) error {
-	p, w := l.plane, &l.tier.work
 	l.tier.wantsTrim.Store(false)
-	change, err := s.Extend(p.ctx, place, tier.Source{
-		Log: log, Epoch: w.of.LeaderEpoch, UpTo: upTo,
+	change, err := s.Extend(l.plane.ctx, place, l.source(log, upTo))
+	return l.commitChange(place, change, err)
+}
+
+// rebuild replaces all objects of a damaged head.
+func (l *local) rebuild(s *tier.Store, place tier.Place) error {
+	log, committed := l.committed()
+	if log == nil {
+		return nil
+	}
+	change, err := s.Rebuild(l.plane.ctx, place, l.source(log, committed))
+	if errors.Is(err, tier.ErrDamaged) {
+		l.tier.noRebuild.Store(&noRebuild{*place.Head, err.Error()})
+	}
+	if err = l.commitChange(place, change, err); err == nil {
+		l.tier.damage.Store(nil)
+		l.tier.work.sweepSoon(l.plane.cfg.RetiredGrace)
+		l.plane.log(telemetry.StoreRepaired{Partition: l.id, From: place.Head.Start, To: place.Head.End})
+	}
+	return err
+}
+
+func (l *local) source(log *segment.Log, upTo model.Offset) tier.Source {
+	return tier.Source{
+		Log: log, Epoch: l.tier.work.of.LeaderEpoch, UpTo: upTo,
+		KeepsEpochs: l.plane.control.Image().Level >= metadata.Level4,
 		Producers: func(at model.Offset) []byte {
 			l.own()
 			defer l.mu.Unlock()
 			return log.ProducersBefore(at)
 		},
-	})
+	}
+}
+
+// commitChange commits what an upload has achieved, and returns why that is not all.
+func (l *local) commitChange(place tier.Place, change *tier.Change, err error) error {
+	p, w := l.plane, &l.tier.work
 	switch {
 	case errors.Is(err, tier.ErrDamaged):
 		l.noteDamage(place.Head.Start, err)
@@ -196,7 +226,9 @@ func (l *local) upload(s *tier.Store, place tier.Place, log *segment.Log, upTo m
 		return err
 	}
 	generation := change.Head.Generation
-	commit := &metadata.CommitHead{HeadWriter: w.of, After: place.Head.Generation, Head: change.Head}
+	commit := &metadata.CommitHead{
+		HeadWriter: w.of, After: place.Head.Generation, Head: change.Head, Token: change.Token,
+	}
 	if err := p.commit(p.ctx, l.id, commit, func(h *metadata.Head) bool { return h.Generation >= generation }); err != nil {
 		return err
 	}
@@ -211,14 +243,20 @@ func (l *local) upload(s *tier.Store, place tier.Place, log *segment.Log, upTo m
 // one, the records between were deleted before the topic was tiered, and this leader is the first to know.
 func (l *local) findHead(s *tier.Store, place tier.Place, localStart model.Offset) error {
 	p, writer := l.plane, l.tier.work.of
-	newest, err := s.Newest(p.ctx, place)
+	d, err := description(p.ctx, s, p.control.Image().TopicPrefix(l.id.Topic))
+	if err != nil && !errors.Is(err, tier.ErrDamaged) { // The manifests have to do without one.
+		return err
+	}
+	newest, err := newestHead(p.ctx, s, place, d, int(l.id.Index))
 	if err != nil {
 		return err
 	}
 	if newest == *place.Head && !newest.Unsure {
 		return p.raiseHead(p.ctx, writer, localStart)
 	}
-	commit := &metadata.CommitHead{HeadWriter: writer, After: place.Head.Generation, Head: newest, IsFound: true}
+	commit := &metadata.CommitHead{
+		HeadWriter: writer, After: place.Head.Generation, Head: newest, IsFound: true, Token: s.Token(),
+	}
 	return p.commit(p.ctx, l.id, commit, func(h *metadata.Head) bool { return !h.Unsure && h.Generation >= newest.Generation })
 }
 
@@ -241,10 +279,14 @@ func (l *local) awaitStore(im *metadata.Image, state *metadata.Partition, self m
 func (l *local) catchUp(s *tier.Store, place tier.Place) (err error) {
 	p, head := l.plane, place.Head
 	var producers []byte
-	if head != nil && !head.IsEmpty() {
-		if producers, err = s.Producers(p.ctx, place); err != nil {
+	if head != nil && !head.IsEmpty() && s != nil && !l.continues(head) {
+		// A manifest that is lost must not keep the partition from taking writes.
+		if producers, err = s.Producers(p.ctx, place); errors.Is(err, tier.ErrDamaged) {
+			l.noteDamage(head.Start, err)
+		} else if err != nil {
 			return err
 		}
+		err = nil
 	}
 	l.own()
 	writer, _ := l.leaderOf(p.control.Image())
@@ -260,11 +302,25 @@ func (l *local) catchUp(s *tier.Store, place tier.Place) (err error) {
 	return l.appendError(err)
 }
 
+func (l *local) continues(head *metadata.Head) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.dropped && l.log != nil && l.replica.Continues(head)
+}
+
+// sweep compares the store with the head in both directions.
 func (l *local) sweep(s *tier.Store, place tier.Place) error {
 	w, grace := &l.tier.work, l.plane.cfg.RetiredGrace
 	w.sweepAt = time.Time{}
 	isQuiet := time.Since(w.failedAt) >= 2*grace // A request that has failed may still land.
-	isDone, err := s.Sweep(l.plane.ctx, place, w.of.LeaderEpoch)
+	isDone, err := s.Sweep(l.plane.ctx, place, w.of.LeaderEpoch, func() bool {
+		isValid := l.plane.control.LeaseValid()
+		writer, _ := l.leaderOf(l.plane.control.Image())
+		return isValid && writer == w.of
+	})
+	if err == nil {
+		err = l.audit(l.plane.ctx, s, place)
+	}
 	if errors.Is(err, tier.ErrDamaged) && l.head() == place.Head {
 		l.noteDamage(place.Head.Start, err)
 	}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,11 +41,15 @@ type Tier struct {
 type StoredTopic struct {
 	// Era is the revision at which the topic became tiered. It keeps its objects apart from those of an earlier time.
 	Era model.Revision `json:"era"`
+	// Prefix is that of the objects of a topic which was restored from the store; empty for any other. Level 4.
+	Prefix string `json:"prefix,omitempty"`
 	// Heads is indexed by partition. It may be shorter than the topic, and have nil entries.
 	Heads []*Head `json:"heads,omitempty"`
 }
 
-func (s *StoredTopic) prefix(id model.TopicID) string { return fmt.Sprintf("topics/%s-%d/", id, s.Era) }
+func (s *StoredTopic) prefix(id model.TopicID) string {
+	return cmp.Or(s.Prefix, fmt.Sprintf("topics/%s-%d/", id, s.Era))
+}
 
 // IsUsed reports whether the store holds anything, or may soon.
 func (t *Tier) IsUsed() bool { return t != nil && len(t.Topics)+len(t.Purges) > 0 }
@@ -88,13 +93,17 @@ func (d *draft) followTiering(id model.TopicID) {
 }
 
 // ReachStore says that a node has found the token in its store. The first one makes that the cluster's store. A
-// command with another token changes nothing, unless it replaces a store that is not used.
+// command with another token changes nothing, unless it replaces a store that no topic uses, or keeps the topics.
 type ReachStore struct {
 	Node     model.NodeID `json:"node"`
 	Location string       `json:"location"`
 	Token    string       `json:"token"`
 	// Replaces is the token of the store that this one is to replace.
 	Replaces string `json:"replaces,omitempty"`
+	// KeepsTopics says that the tiered topics go on in this store: it is a copy, or the other one is lost.
+	KeepsTopics bool `json:"keeps_topics,omitempty"`
+	// ClockMs is Tier.ClockMs of the cluster that the store was taken over from, by which its records have their age.
+	ClockMs int64 `json:"clock_ms,omitempty"`
 }
 
 func (c *ReachStore) decide(im *Image, _ Env) (Decision, error) {
@@ -106,14 +115,18 @@ func (c *ReachStore) decide(im *Image, _ Env) (Decision, error) {
 	}
 	reached := &StoreReached{Location: c.Location, Token: c.Token, Nodes: []model.NodeID{c.Node}}
 	switch t := im.Tier; {
-	case t == nil, t.Token == c.Replaces && !t.IsUsed():
+	case t == nil, t.Token == c.Replaces && (len(t.Topics) == 0 || c.KeepsTopics):
 	case t.Token != c.Token, model.HasNode(t.Nodes, c.Node):
 		return Decision{}, nil
 	default:
 		members := slices.DeleteFunc(slices.Clone(t.Nodes), func(id model.NodeID) bool { return im.Nodes[id] == nil })
 		reached.Location, reached.Nodes = t.Location, model.SortNodes(append(members, c.Node))
 	}
-	return Decision{Records: []Record{reached}}, nil
+	d := Decision{Records: []Record{reached}}
+	if c.ClockMs > 0 && (im.Tier == nil || len(im.Tier.Topics) == 0) {
+		d.Records = append(d.Records, &TierClockAdvanced{ClockMs: c.ClockMs})
+	}
+	return d, nil
 }
 
 // StoreReached is the cluster's store, and all nodes that have reached it.

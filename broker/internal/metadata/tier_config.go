@@ -3,6 +3,8 @@ package metadata
 import (
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -91,6 +93,35 @@ func (im *Image) judgeTiering(wasTiered bool, config map[string]string) error {
 		return err
 	}
 	return im.judgeStore(KeyRemoteStorage)
+}
+
+// judgeUntiering refuses to switch tiering off while a replica is away. Replicas have deleted different parts of what
+// is in the store, and all have to agree on the log start before a reader relies on it.
+func (im *Image) judgeUntiering(t *Topic) error {
+	for _, p := range t.Partitions {
+		head := im.Head(p.ID)
+		if head == nil || head.Generation == 0 && !head.Unsure || len(p.Replicas) == 1 {
+			continue
+		}
+		for _, id := range p.Replicas {
+			if !im.Unfenced(id) || !model.HasNode(p.ISR, id) {
+				return refusal.New(refusal.NotInSync, t.Name,
+					fmt.Sprintf("the replica of partition %d on broker %d is not in sync; switching tiered storage off "+
+						"needs all replicas, so that they agree on the log start", p.ID.Index, id),
+					fmt.Sprintf("start or replace broker %d, or wait until it has caught up, and repeat the change; "+
+						"`ister admin topics describe %s` shows the ISR", id, t.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// MayHaveLeftStore reports a topic whose tiering may have been switched off so lately that its objects are being
+// purged. Those of a restored topic do not have its id in their names, so the setting that allows it counts too.
+func (im *Image) MayHaveLeftStore(id model.TopicID) bool {
+	return im.Tier != nil && slices.ContainsFunc(im.Tier.Purges, func(prefix string) bool {
+		return im.Topics[id].Config[keyDeleteOnDisable] == "true" || strings.Contains(prefix, id.String())
+	})
 }
 
 // judgeLocalRetention compares the topic's own local retention, in one unit, with its retention and its lag.

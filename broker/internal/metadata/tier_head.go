@@ -31,13 +31,15 @@ type Head struct {
 	AtMs int64 `json:"at_ms,omitempty"`
 	// Unsure marks a head from before the cluster was recovered: the store may have a newer manifest.
 	Unsure bool `json:"unsure,omitempty"`
+	// IsForeign marks a manifest that was restored from the store. Its producers are not this cluster's. Level 4.
+	IsForeign bool `json:"is_foreign,omitempty"`
 }
 
 // IsEmpty reports that the store has no record that counts.
 func (h *Head) IsEmpty() bool { return h.Start >= h.End }
 
-// raised is the head without the records below an offset.
-func (h Head) raised(to model.Offset) *Head {
+// Raised is the head without the records below an offset.
+func (h Head) Raised(to model.Offset) *Head {
 	switch {
 	case to <= h.Start:
 	case to < h.End:
@@ -106,6 +108,8 @@ type CommitHead struct {
 	// IsFound says that the leader has searched the store for the newest manifest. Head is then that one, or the
 	// present head if there is no newer.
 	IsFound bool `json:"is_found,omitempty"`
+	// Token is that of the store which has the manifest. Builds of level 3 give none.
+	Token string `json:"token,omitempty"`
 }
 
 func (c *CommitHead) decide(im *Image, _ Env) (Decision, error) {
@@ -114,6 +118,8 @@ func (c *CommitHead) decide(im *Image, _ Env) (Decision, error) {
 	}
 	old, head := im.Head(c.Partition), c.Head
 	switch {
+	case c.Token != "" && c.Token != im.Tier.Token:
+		return Decision{}, c.stale("the manifest is in a store that the cluster has left")
 	case old == nil || old.Unsure && !c.IsFound:
 		return Decision{}, c.stale("the manifest builds on no known head")
 	case old.Generation == head.Generation && old.Manifest == head.Manifest:
@@ -127,7 +133,8 @@ func (c *CommitHead) decide(im *Image, _ Env) (Decision, error) {
 		head.AtMs = im.Tier.ClockMs + max(im.Tier.StepMs, 1)
 	}
 	head.Unsure = false
-	d := Decision{Records: []Record{&HeadChanged{Partition: c.Partition, Head: head.raised(old.Start)}}}
+	raised := head.Raised(max(old.Start, c.Head.Start))
+	d := Decision{Records: []Record{&HeadChanged{Partition: c.Partition, Head: raised}}}
 	if p := im.Partition(c.Partition); c.IsFound && head.Epoch >= p.LeaderEpoch {
 		// The lost metadata has given out epochs that records in the store have.
 		renewed := p.clone()
@@ -155,7 +162,7 @@ func (c *RaiseHead) decide(im *Image, _ Env) (Decision, error) {
 	case c.To <= old.Start:
 		return Decision{}, nil
 	default:
-		head = old.raised(c.To)
+		head = old.Raised(c.To)
 	}
 	return Decision{Records: []Record{&HeadChanged{Partition: c.Partition, Head: head}}}, nil
 }
@@ -174,7 +181,7 @@ func (r *HeadChanged) apply(d *draft) {
 	heads := make([]*Head, max(len(old.Heads), int(r.Partition.Index)+1))
 	copy(heads, old.Heads)
 	heads[r.Partition.Index] = r.Head
-	d.ownTier().setTopic(r.Partition.Topic, &StoredTopic{Era: old.Era, Heads: heads})
+	d.ownTier().setTopic(r.Partition.Topic, &StoredTopic{Era: old.Era, Prefix: old.Prefix, Heads: heads})
 }
 
 // doubted is a partition's head, marked as one that the store may be ahead of.
@@ -195,7 +202,7 @@ func (im *Image) doubtHeads() *Tier {
 	t := *im.Tier
 	t.Topics = make(map[model.TopicID]*StoredTopic, len(t.Topics))
 	for id, old := range im.Tier.Topics {
-		s := &StoredTopic{Era: old.Era}
+		s := &StoredTopic{Era: old.Era, Prefix: old.Prefix}
 		for _, p := range im.Topics[id].Partitions {
 			s.Heads = append(s.Heads, im.doubted(p.ID))
 		}

@@ -58,6 +58,11 @@ func (c *AlterTopic) decide(im *Image, _ Env) (Decision, error) {
 	if err := im.judgeTiering(t.Tiered(), changed.Config); err != nil {
 		return Decision{}, err
 	}
+	if t.Tiered() && !changed.Tiered() {
+		if err := im.judgeUntiering(t); err != nil {
+			return Decision{}, err
+		}
+	}
 	if c.ValidateOnly {
 		if err := im.checkLevel([]Record{&TopicConfigured{ID: t.ID, Config: changed.Config}}); err != nil {
 			return Decision{}, err

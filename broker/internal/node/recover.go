@@ -48,6 +48,14 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 			}
 		}
 		best := farthest(p, copies[r.Partition])
+		if home := im.HomeFromStore(p); best == model.NoNode && home != model.NoNode {
+			if r.Leader, r.End = home, im.Head(p.ID).End; !dryRun {
+				if _, err := b.Propose(ctx, &metadata.RecoverFromStore{Partition: p.ID}); err != nil {
+					r.Refusal = refusalOf(err)
+				}
+			}
+			continue
+		}
 		if best == model.NoNode {
 			r.Refusal = refusal.New(refusal.UncleanRefused, r.Partition.String(), "no copy that can be used is on a node that answers", "start one of the nodes "+fmt.Sprint(p.Replicas))
 			continue

@@ -202,7 +202,7 @@ func (b *backend) StoreState() (adminapi.StoreState, bool) {
 	}
 	backlog := b.Backlog(status.FailingFor)
 	out := adminapi.StoreState{
-		Status: status, Damaged: b.n.data.DamagedInStore(),
+		Status: status, Damaged: b.n.data.DamagedInStore(), Unknown: b.n.data.UnknownInStore(),
 		PendingBytes: backlog.Bytes, PendingBytesPerSecond: backlog.BytesPerSecond,
 	}
 	for prefix, age := range backlog.Purges {
@@ -212,6 +212,18 @@ func (b *backend) StoreState() (adminapi.StoreState, bool) {
 	}
 	slices.Sort(out.StuckPurges)
 	return out, true
+}
+
+// AuditStore implements adminapi.RemoteStore.
+func (b *backend) AuditStore(ctx context.Context) { b.n.data.AuditStore(ctx) }
+
+// VisitStore implements adminapi.RemoteStore.
+func (b *backend) VisitStore(ctx context.Context, location string) (adminapi.StoreVisit, error) {
+	visit, err := b.n.data.VisitStore(ctx, location)
+	if err != nil {
+		return nil, err
+	}
+	return visit, nil
 }
 
 var _ adminapi.RemoteStore = (*backend)(nil)

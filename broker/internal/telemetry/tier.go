@@ -87,3 +87,16 @@ func (e ReplicaBehindStore) Describe() (slog.Level, string, []slog.Attr) {
 		partition(e.Partition), offset(e.LogEnd), slog.Int64("store_end", int64(e.StoreEnd)),
 	}
 }
+
+// StoreRepaired says that a replica has written a lost chunk again.
+type StoreRepaired struct {
+	Partition model.Partition
+	From, To  model.Offset
+}
+
+// Describe implements Event.
+func (e StoreRepaired) Describe() (slog.Level, string, []slog.Attr) {
+	return slog.LevelWarn, "records that the remote store had lost were uploaded again", []slog.Attr{
+		partition(e.Partition), offset(e.From), slog.Int64("store_end", int64(e.To)),
+	}
+}

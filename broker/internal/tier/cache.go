@@ -87,6 +87,7 @@ type cache struct {
 	memory *budget.Account
 	limit  int
 	turns  chan struct{}
+	window window
 	loads  sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below, and all items
@@ -100,7 +101,7 @@ type cache struct {
 func newCache(ctx context.Context, memory *budget.Account, limit int) *cache {
 	return &cache{
 		ctx: ctx, memory: memory, limit: limit, turns: make(chan struct{}, loadsMax),
-		items: map[key]*item{}, forRoom: waiters{},
+		items: map[key]*item{}, forRoom: waiters{}, window: window{limit: windowBytesFirst},
 	}
 }
 
@@ -134,14 +135,14 @@ func (c *cache) get(k key, size int, r reader, load loader) (any, error) {
 		return it.value, nil
 	case c.ctx.Err() != nil:
 		return nil, c.ctx.Err()
-	case busy >= c.limit || r.isAhead && busy+size > c.limit/2:
+	case busy >= c.limit || r.isAhead && (busy+size > c.limit/2 || c.window.isFull()):
 		c.forRoom.add(r)
 	default:
 		it = &item{key: k, waiters: waiters{}}
 		it.waiters.add(r)
 		c.items[k] = it
 		c.resize(it, size)
-		c.loads.Go(func() { c.load(it, load) })
+		c.loads.Go(func() { c.load(it, size, load) })
 	}
 	return nil, ErrPending
 }
@@ -184,10 +185,13 @@ func (c *cache) put(k key, value any, size int) {
 	}
 }
 
-func (c *cache) load(it *item, load loader) {
+func (c *cache) load(it *item, expected int, load loader) {
+	c.window.acquire(expected)
 	c.turns <- struct{}{}
+	began := time.Now()
 	value, size, err := load(c.ctx)
 	<-c.turns
+	c.window.release(expected, time.Since(began))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/segment"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 // Checked is what was found of the records in [From, To).
@@ -25,6 +26,18 @@ type Checked struct {
 type Fault struct {
 	From, To        model.Offset
 	Object, Message string
+	chunk           entry // zero for a manifest or page
+}
+
+// Damage is what the store has lost of a partition, as one replica knows it.
+type Damage struct {
+	Partition model.Partition
+	// From is an offset that the store has failed to give.
+	From model.Offset
+	// GiveUpTo is the offset before which records have to be deleted to end the damage. It is 0 until the store was
+	// searched, and while the replica can upload the records again.
+	GiveUpTo model.Offset
+	Cause    string
 }
 
 // Check says how far to look.
@@ -67,6 +80,30 @@ func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 	return out, nil
 }
 
+// Vouch finds out whether the store can give the records in [from, to) now, for a replica that is to delete them. It
+// takes nothing from the cache. It reads whole chunks, or only their footers where the store keeps checksums itself.
+func (s *Store) Vouch(ctx context.Context, p Place, from, to model.Offset) ([]Fault, error) {
+	out := Checked{To: max(from, p.Head.Start)}
+	err := s.checkEach(ctx, p, &out, func(chunk entry) error {
+		name := p.Prefix + chunk.Name
+		switch {
+		case out.To >= to:
+			return errStop
+		case !objectstore.KeepsChecksums(s.cfg.Objects):
+			return s.checkChunk(ctx, name, chunk, Check{})
+		}
+		footer, err := s.getRange(ctx, name, chunk.Bytes, chunk.FooterBytes)
+		if err == nil {
+			_, err = decodeFooter(name, footer, chunk)
+		}
+		return err
+	})
+	if err == nil || errors.Is(err, errStop) {
+		err = s.confirm(ctx)
+	}
+	return out.Faults, err
+}
+
 // checkEach looks at the chunks from out.To on. It reads the manifest and its pages from the store, not the cache.
 func (s *Store) checkEach(ctx context.Context, p Place, out *Checked, look func(entry) error) error {
 	var visit func(e entry, isList bool) error
@@ -87,7 +124,11 @@ func (s *Store) checkEach(ctx context.Context, p Place, out *Checked, look func(
 			}
 		}
 		if errors.Is(err, ErrDamaged) {
-			out.Faults, err = append(out.Faults, Fault{out.To, e.End, p.Prefix + e.Name, err.Error()}), nil
+			f := Fault{From: out.To, To: e.End, Object: p.Prefix + e.Name, Message: err.Error()}
+			if !isList {
+				f.chunk = e
+			}
+			out.Faults, err = append(out.Faults, f), nil
 		}
 		if err == nil {
 			out.To = e.End
@@ -118,12 +159,15 @@ func (s *Store) checkByListing(ctx context.Context, p Place) (func(entry) error,
 	for _, o := range objects {
 		sizes[o.Name] = o.Bytes
 	}
-	return func(chunk entry) error {
-		name, size := p.Prefix+chunk.Name, chunk.Bytes+chunk.FooterBytes
-		if sizes[name] == size {
-			return nil
+	isOldest := true
+	return func(chunk entry) (err error) {
+		switch name := p.Prefix + chunk.Name; {
+		case sizes[name] != chunk.Bytes+chunk.FooterBytes:
+			err = s.checkChunk(ctx, name, chunk, Check{}) // A listing may lag behind.
+		case isOldest:
+			_, err = s.getRange(ctx, name, 0, 1) // An archived object is listed too, and the oldest are archived first.
 		}
-		_, err := s.getRange(ctx, name, size-1, 1) // A listing may lag behind.
+		isOldest = false
 		return err
 	}, err
 }

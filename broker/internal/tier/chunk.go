@@ -99,17 +99,21 @@ type chunkBuilder struct {
 	data   []byte
 	footer footer
 	entry  entry
+	epochs []epochStart
+	// lastEpoch is the leader epoch of the last batch.
+	lastEpoch model.LeaderEpoch
 }
 
 func newChunk(buf []byte, start model.Offset) *chunkBuilder {
 	return &chunkBuilder{data: buf[:0], entry: entry{Start: start, End: start, MaxTimestamp: noTimestamp}}
 }
 
-// add appends batches as one block, and returns the leader epoch of the last.
-func (c *chunkBuilder) add(batches []byte) (epoch model.LeaderEpoch, err error) {
+// add appends batches as one block.
+func (c *chunkBuilder) add(batches []byte) error {
 	k := block{At: int64(len(c.data)), Size: uint32(len(batches)), CRC: record.CRC32C(0, batches), MaxTimestamp: noTimestamp}
-	err = eachBatch(batches, func(h record.Header, _ int) bool {
-		if k.End, epoch = h.NextOffset(), h.LeaderEpoch; !h.Empty() {
+	err := eachBatch(batches, func(h record.Header, _ int) bool {
+		c.epochs = withEpochs(c.epochs, epochStart{h.LeaderEpoch, h.BaseOffset})
+		if k.End, c.lastEpoch = h.NextOffset(), h.LeaderEpoch; !h.Empty() {
 			k.MaxTimestamp = max(k.MaxTimestamp, h.MaxTimestamp)
 		}
 		return true
@@ -117,7 +121,7 @@ func (c *chunkBuilder) add(batches []byte) (epoch model.LeaderEpoch, err error) 
 	c.data, c.footer.blocks = append(c.data, batches...), append(c.footer.blocks, k)
 	c.entry.End, c.entry.Bytes = k.End, int64(len(c.data))
 	c.entry.MaxTimestamp = max(c.entry.MaxTimestamp, k.MaxTimestamp)
-	return epoch, err
+	return err
 }
 
 // seal appends the footer.

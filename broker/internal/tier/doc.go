@@ -4,19 +4,22 @@
 // a metadata.Head that names the manifest, so what a deposed leader uploads is never read.
 //
 // Invariants:
-//   - No object is written twice: each name ends in random bytes.
+//   - No name ever stands for other bytes: it ends in random bytes or in a hash. Only a repair writes one twice.
 //   - The chunks of a manifest have no gap, and all were confirmed before it was written.
 //   - Each object has the generation that it was written for in its name. If a head of that generation or a later
 //     one does not list it, no head ever will. That alone allows a sweep to delete it, whatever the time.
 //   - Every byte that is read is compared with a checksum. What is missing or damaged is an error, never a gap.
+//   - What deletes by a listing first makes sure, after the listing, that the store and the work are still its own.
 //   - Read never waits: its caller is woken when what it lacks is in the cache.
 //
-// # Format (level 3)
+// # Format
 //
 //	owner/CLUSTER/TOKEN                               empty; see owner.go
 //	topics/TOPIC-ERA/PARTITION/c/GENERATION-EPOCH-X   a chunk
 //	topics/TOPIC-ERA/PARTITION/p/GENERATION-EPOCH-X   a page
 //	topics/TOPIC-ERA/PARTITION/m/GENERATION-EPOCH-X   a manifest
+//	catalog/TOPIC-ERA/SEQUENCE-HASH                   a description of the topic, at level 4; the last one counts
+//	heartbeat/TIME-INTERVAL-CLOCK                     a sign of life of the controller, at level 4; see takeover.go
 //
 // A chunk is Kafka v2 batches as the log has them, and then a footer, little endian:
 //
@@ -29,19 +32,26 @@
 // also where the marker is in a later one.
 //
 // A manifest or page is magic "ISTM" | JSON of the type manifest | CRC32C of both, u32. A manifest lists pages and then
-// the newest chunks; a page lists chunks only.
+// the newest chunks; a page lists chunks only. At level 4 a manifest has the leader epoch history too. A description
+// is magic "ISTD" | JSON of metadata.TopicDescription | CRC32C of both, u32.
 //
 // Files:
 //
 //	store.go     Store: requests, their deadlines and outcomes
+//	trouble.go   requests that fail for some objects only
 //	owner.go     whose store it is
+//	takeover.go  heartbeats, and the store of a cluster that is gone
+//	catalog.go   descriptions of topics, by which another cluster restores them
 //	chunk.go     the bytes of a chunk
 //	manifest.go  the list of a partition's chunks
 //	cache.go     what was read lately, in bounded memory
+//	window.go    how much is loaded at a time
+//	epochs.go    the leader epoch history
 //	read.go      records, look-ups by time, ages
 //	upload.go    from a log to the next manifest
 //	expire.go    what retention drops
 //	sweep.go     deleting what no head lists, and finding a manifest that a head has lost
 //	check.go     whether the store has what a head says
+//	repair.go    writing again what the store has lost
 //	plant_*.go   bugs for the simulator to catch, each behind its build tag
 package tier

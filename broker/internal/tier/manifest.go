@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/record"
 )
 
 // entry is a chunk, or a page of chunks, with the offsets in [Start, End).
@@ -39,6 +38,8 @@ type manifest struct {
 	Fresh int `json:"fresh,omitempty"`
 	// Producers is their state at the end, unless that is large.
 	Producers []byte `json:"producers,omitempty"`
+	// Epochs is the leader epoch history of the chunks that were uploaded at level 4.
+	Epochs []epochStart `json:"epochs,omitempty"`
 }
 
 const (
@@ -78,18 +79,16 @@ func writerOf(name string) (w writer, isOurs bool) {
 
 func (m *manifest) encode() ([]byte, error) {
 	body, err := json.Marshal(m)
-	b := append([]byte(manifestMagic), body...)
-	return le.AppendUint32(b, record.CRC32C(0, b)), err
+	return frame(manifestMagic, body), err
 }
 
 func decodeManifest(name string, b []byte) (*manifest, error) {
-	end := len(b) - 4
-	if end < len(manifestMagic) || record.CRC32C(0, b[:end]) != le.Uint32(b[end:]) {
+	body, isWhole := unframe(manifestMagic, b)
+	if !isWhole {
 		return nil, damaged(name, "it has the wrong checksum")
 	}
 	m := &manifest{}
-	err := json.Unmarshal(b[len(manifestMagic):end], m)
-	if err != nil || string(b[:len(manifestMagic)]) != manifestMagic || m.Fresh < 0 || m.Fresh > len(m.Chunks) {
+	if err := json.Unmarshal(body, m); err != nil || m.Fresh < 0 || m.Fresh > len(m.Chunks) {
 		return nil, damaged(name, "it is no manifest that this build reads")
 	}
 	return m, nil
@@ -141,6 +140,9 @@ func (s *Store) current(ctx context.Context, p Place) (*manifest, error) {
 	}
 	m := *cached
 	m.Pages, m.Chunks = slices.Clone(m.Pages), slices.Clone(m.Chunks)
+	if p.Head.IsForeign {
+		m.Producers = nil // This cluster gives their ids to others.
+	}
 	for ; m.Fresh > 0; m.Fresh-- {
 		m.Chunks[len(m.Chunks)-m.Fresh].AtMs += p.Head.AtMs
 	}

@@ -18,25 +18,36 @@ const (
 	owners = "owner/"
 	// ownership stands among the operations for what the store's markers say.
 	ownership Operation = "ownership"
+	// sameness stands there for what the other brokers say: a copy of the store has its markers too.
+	sameness   Operation = "sameness"
+	probeToken           = "probe"
 )
 
 // ErrOtherStore means that the location does not have the cluster's marker.
 var ErrOtherStore = errors.New("it is not the store that the cluster uses")
 
+// ErrIncomplete means that the location has a copy of the store that lacks objects.
+var ErrIncomplete = errors.New("it is a copy of the cluster's store that is not complete")
+
 var errForeign = errors.New("it belongs to another cluster")
 
 // IsPermanent reports an error that trying again does not help with.
 func IsPermanent(err error) bool {
-	return errors.Is(err, ErrOtherStore) || errors.Is(err, errForeign) || objectstore.IsPermanent(err)
+	return errors.Is(err, ErrOtherStore) || errors.Is(err, ErrIncomplete) || errors.Is(err, errForeign) ||
+		objectstore.IsPermanent(err)
 }
 
 // Advice says what to do about an error.
 func Advice(err error) string {
 	switch {
 	case errors.Is(err, errForeign):
-		return "give this cluster a bucket, prefix or directory of its own"
+		return "give this cluster a bucket, prefix or directory of its own; to take over the topics of a cluster " +
+			"that is lost, start without --remote-store and see `ister admin store restore --help`"
+	case errors.Is(err, ErrIncomplete):
+		return "copy the store again, or start the brokers with its old location"
 	case errors.Is(err, ErrOtherStore):
-		return "give all brokers the same --remote-store; a directory must be one that all of them have mounted"
+		return "start every broker with the --remote-store of the cluster; " +
+			"a directory must be one that all of them have mounted"
 	case objectstore.Advice(err) != "":
 		return objectstore.Advice(err)
 	}
@@ -47,11 +58,38 @@ func markerName(cluster model.ClusterID, token string) string {
 	return owners + string(cluster) + "/" + token
 }
 
+func ownerOf(marker string) (_ model.ClusterID, token string) {
+	cluster, token, _ := strings.Cut(strings.TrimPrefix(marker, owners), "/")
+	return model.ClusterID(cluster), token
+}
+
+// Token is that of the marker which the store was last reached by; empty before.
+func (s *Store) Token() string {
+	_, token := ownerOf(s.knownMarker())
+	return token
+}
+
+// HasMarker reports whether the store has a marker of the cluster with the token.
+func (s *Store) HasMarker(ctx context.Context, cluster model.ClusterID, token string) (bool, error) {
+	_, err := s.get(ctx, markerName(cluster, token))
+	if errors.Is(err, ErrDamaged) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Distrust keeps the store from being written and counted on, for a reason. Nil ends that.
+func (s *Store) Distrust(reason error) { s.note(sameness, reason) }
+
 // Claim writes a new marker, unless the store has one of another cluster.
 func (s *Store) Claim(ctx context.Context, cluster model.ClusterID) (token string, err error) {
 	if err := s.refuseForeign(ctx, cluster); err != nil {
 		return "", err
 	}
+	return s.writeMarker(ctx, cluster)
+}
+
+func (s *Store) writeMarker(ctx context.Context, cluster model.ClusterID) (token string, err error) {
 	token = strings.ToLower(rand.Text())
 	return token, s.put(ctx, markerName(cluster, token), []byte("The remote store of an Ister cluster. Keep this.\n"))
 }
@@ -64,7 +102,7 @@ func (s *Store) Disclaim(ctx context.Context, cluster model.ClusterID, token str
 func (s *Store) refuseForeign(ctx context.Context, cluster model.ClusterID) error {
 	markers, err := s.list(ctx, owners)
 	for _, m := range markers {
-		if other, _, _ := strings.Cut(strings.TrimPrefix(m.Name, owners), "/"); other != string(cluster) {
+		if other, _ := ownerOf(m.Name); other != cluster {
 			err = fmt.Errorf("%w: got cluster %s, expected %s", errForeign, other, cluster)
 			s.note(ownership, err)
 			break
@@ -78,7 +116,7 @@ func (s *Store) refuseForeign(ctx context.Context, cluster model.ClusterID) erro
 func (s *Store) Reach(ctx context.Context, cluster model.ClusterID, token string) error {
 	marker := markerName(cluster, token)
 	isNew := s.knownMarker() != marker
-	if isNew || s.hasFailed(List) {
+	if isNew || s.hasFailed(List) || s.hasFailed(ownership) {
 		if err := s.refuseForeign(ctx, cluster); err != nil {
 			return err
 		}
@@ -89,14 +127,18 @@ func (s *Store) Reach(ctx context.Context, cluster model.ClusterID, token string
 	if !isNew && !s.hasFailed(Put) && !s.hasFailed(Delete) {
 		return nil
 	}
-	probe := markerName(cluster, "probe")
+	probe := markerName(cluster, probeToken)
 	if err := s.put(ctx, probe, []byte("probe\n")); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	s.marker = marker
-	s.mu.Unlock()
+	s.setMarker(marker)
 	return s.delete(ctx, probe)
+}
+
+func (s *Store) setMarker(marker string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.marker = marker
 }
 
 func (s *Store) knownMarker() string {

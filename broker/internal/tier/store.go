@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,9 @@ var deadlines = map[Operation]time.Duration{
 	Put: time.Minute, Get: 15 * time.Second, List: 5 * time.Minute, Delete: 15 * time.Second,
 }
 
+// linkBytesPerSecondMin is the slowest transfer that a deadline leaves time for.
+const linkBytesPerSecondMin = 64 << 10
+
 // Config describes a Store.
 type Config struct {
 	Objects  objectstore.Store
@@ -54,6 +58,7 @@ type Store struct {
 	marker   string
 	failures map[Operation]error // of the latest request of each kind
 	since    time.Time           // when the first of them failed
+	troubles map[string]trouble
 }
 
 // The caches take so many parts of the memory for clients, and blockBytesMax at most.
@@ -70,9 +75,10 @@ func Open(ctx context.Context, cfg Config) *Store {
 	memory := cfg.Memory.Open(func() {}) // It never waits for a client, and so is never closed.
 	return &Store{
 		cfg: cfg, memory: memory, uploads: make(chan struct{}, uploadsMax), failures: map[Operation]error{},
-		blocks:  newCache(ctx, memory, int(min(cfg.Memory.Limit()/blockPart, blockBytesMax))),
-		indexes: newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
-		spots:   newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
+		troubles: map[string]trouble{},
+		blocks:   newCache(ctx, memory, int(min(cfg.Memory.Limit()/blockPart, blockBytesMax))),
+		indexes:  newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
+		spots:    newCache(ctx, memory, int(cfg.Memory.Limit()/indexPart)),
 	}
 }
 
@@ -108,19 +114,29 @@ type Status struct {
 	Problem, Advice string
 	// IsPermanent reports a problem that trying again does not help with.
 	IsPermanent bool
-	FailingFor  time.Duration
+	// IsMissing reports that the cluster's store is not at the location, or not all of it.
+	IsMissing  bool
+	FailingFor time.Duration
 }
 
 // Status describes the store.
 func (s *Store) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, op := range []Operation{ownership, Get, Put, List, Delete} {
+	for _, op := range []Operation{ownership, sameness, Get, Put, List, Delete} {
 		if err := s.failures[op]; err != nil {
 			return Status{
 				Location: s.cfg.Location, Problem: err.Error(), Advice: Advice(err), IsPermanent: IsPermanent(err),
 				FailingFor: time.Since(s.since),
+				IsMissing: op == ownership && errors.Is(err, ErrOtherStore) || errors.Is(err, ErrIncomplete) ||
+					errors.Is(err, objectstore.ErrGone),
 			}
+		}
+	}
+	if t, hasTrouble := s.firstTrouble(); hasTrouble {
+		return Status{
+			Location: s.cfg.Location, Problem: t.name + ": " + t.err.Error(), Advice: Advice(t.err),
+			IsPermanent: IsPermanent(t.err), FailingFor: time.Since(t.since),
 		}
 	}
 	if s.marker == "" {
@@ -129,7 +145,7 @@ func (s *Store) Status() Status {
 	return Status{Location: s.cfg.Location, IsReached: true}
 }
 
-// IsUsable is Status.IsReached, but for deletions. A store that refuses those only grows.
+// IsUsable is Status.IsReached, but for deletions and single objects. A store that refuses deletions only grows.
 func (s *Store) IsUsable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,9 +169,11 @@ func (s *Store) hasFailed(op Operation) bool {
 	return s.failures[op] != nil
 }
 
-// request sends one request about an object.
-func (s *Store) request(ctx context.Context, op Operation, name string, send func(context.Context) (int, error)) error {
-	limited, cancel := context.WithTimeout(ctx, deadlines[op])
+// request sends one request about an object, which carries so many bytes as far as is known.
+func (s *Store) request(
+	ctx context.Context, op Operation, name string, size int64, send func(context.Context) (int, error),
+) error {
+	limited, cancel := context.WithTimeout(ctx, deadlines[op]+time.Duration(size/linkBytesPerSecondMin)*time.Second)
 	defer cancel()
 	n, err := send(limited)
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil {
@@ -165,7 +183,11 @@ func (s *Store) request(ctx context.Context, op Operation, name string, send fun
 	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrTooShort) {
 		failure, err = nil, damaged(name, err.Error())
 	}
-	s.note(op, failure)
+	s.noteTrouble(op, name, failure)
+	// An object that is refused must not stop the uploads. If all are, the marker is refused too.
+	if op != Get || !IsPermanent(failure) || strings.HasPrefix(name, owners) {
+		s.note(op, failure)
+	}
 	if s.cfg.OnRequest != nil {
 		s.cfg.OnRequest(op, n, failure)
 	}
@@ -173,13 +195,13 @@ func (s *Store) request(ctx context.Context, op Operation, name string, send fun
 }
 
 func (s *Store) put(ctx context.Context, name string, data []byte) error {
-	return s.request(ctx, Put, name, func(ctx context.Context) (int, error) {
+	return s.request(ctx, Put, name, int64(len(data)), func(ctx context.Context) (int, error) {
 		return len(data), s.cfg.Objects.Put(ctx, name, data)
 	})
 }
 
 func (s *Store) get(ctx context.Context, name string) (data []byte, err error) {
-	err = s.request(ctx, Get, name, func(ctx context.Context) (int, error) {
+	err = s.request(ctx, Get, name, 0, func(ctx context.Context) (int, error) {
 		data, err = s.cfg.Objects.Get(ctx, name, nil)
 		return len(data), err
 	})
@@ -187,7 +209,7 @@ func (s *Store) get(ctx context.Context, name string) (data []byte, err error) {
 }
 
 func (s *Store) getRange(ctx context.Context, name string, at, size int64) (data []byte, err error) {
-	err = s.request(ctx, Get, name, func(ctx context.Context) (int, error) {
+	err = s.request(ctx, Get, name, size, func(ctx context.Context) (int, error) {
 		data, err = s.cfg.Objects.GetRange(ctx, name, at, size)
 		return len(data), err
 	})
@@ -195,7 +217,7 @@ func (s *Store) getRange(ctx context.Context, name string, at, size int64) (data
 }
 
 func (s *Store) list(ctx context.Context, prefix string) (objects []objectstore.Object, err error) {
-	err = s.request(ctx, List, prefix, func(ctx context.Context) (int, error) {
+	err = s.request(ctx, List, prefix, 0, func(ctx context.Context) (int, error) {
 		objects, err = s.cfg.Objects.List(ctx, prefix)
 		return 0, err
 	})
@@ -203,5 +225,7 @@ func (s *Store) list(ctx context.Context, prefix string) (objects []objectstore.
 }
 
 func (s *Store) delete(ctx context.Context, name string) error {
-	return s.request(ctx, Delete, name, func(ctx context.Context) (int, error) { return 0, s.cfg.Objects.Delete(ctx, name) })
+	return s.request(ctx, Delete, name, 0, func(ctx context.Context) (int, error) {
+		return 0, s.cfg.Objects.Delete(ctx, name)
+	})
 }

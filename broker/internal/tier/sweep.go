@@ -42,9 +42,18 @@ func (s *Store) Delete(ctx context.Context, names []string) error {
 
 // Sweep deletes the objects of a partition that no head can list any more. The caller leads it in an epoch, and has
 // the head from an image that says so. False: some objects may yet come to be listed, and were kept.
-func (s *Store) Sweep(ctx context.Context, p Place, epoch model.LeaderEpoch) (isDone bool, err error) {
+//
+// Epochs and generations order the leaders of one history only. A recovered cluster, or one that has taken the store
+// over, may count from lower ones. So the caller must still lead after the listing: then all that it has listed is
+// older than such a history, however long it pauses before it deletes.
+func (s *Store) Sweep(
+	ctx context.Context, p Place, epoch model.LeaderEpoch, stillLeads func() bool,
+) (isDone bool, err error) {
 	objects, err := s.list(ctx, p.Prefix)
-	if err != nil {
+	if err == nil {
+		err = s.confirm(ctx)
+	}
+	if err != nil || !stillLeads() {
 		return false, err
 	}
 	m, err := s.current(ctx, p)
@@ -66,7 +75,7 @@ func (s *Store) Sweep(ctx context.Context, p Place, epoch model.LeaderEpoch) (is
 		case !isOurs || isListed[name]:
 		case w.generation > p.Head.Generation+1 && w.epoch <= epoch:
 			// No leader before this one can have known so late a head. The metadata is from a snapshot of the disks.
-			return false, damaged(p.Prefix+p.Head.Manifest, "the store is newer than the metadata: it has "+name)
+			return false, errNewer(p, name)
 		case w.generation <= p.Head.Generation || w.epoch < epoch:
 			garbage = append(garbage, o.Name)
 		default:
@@ -76,10 +85,25 @@ func (s *Store) Sweep(ctx context.Context, p Place, epoch model.LeaderEpoch) (is
 	return isDone, s.Delete(ctx, garbage)
 }
 
-// Purge deletes everything under a prefix. It reports whether there was nothing.
-func (s *Store) Purge(ctx context.Context, prefix string) (wasEmpty bool, err error) {
-	objects, err := s.list(ctx, prefix)
+func errNewer(p Place, name string) error {
+	return damaged(p.Prefix+p.Head.Manifest, "the store is newer than the metadata: it has "+name)
+}
+
+// Purge deletes everything under the prefix of a topic, its description first. It reports whether there was nothing.
+// stillDue is asked after the listing, for the same reason as in Sweep.
+func (s *Store) Purge(ctx context.Context, prefix string, stillDue func() bool) (wasEmpty bool, err error) {
+	catalog, err := s.Catalog(ctx, prefix)
 	if err != nil {
+		return false, err
+	}
+	objects, err := s.list(ctx, prefix)
+	if err == nil {
+		err = s.confirm(ctx)
+	}
+	if err != nil || !stillDue() {
+		return false, err
+	}
+	if err := s.Forget(ctx, catalog, prefix); err != nil {
 		return false, err
 	}
 	var names, folders []string
@@ -94,25 +118,33 @@ func (s *Store) Purge(ctx context.Context, prefix string) (wasEmpty bool, err er
 	}
 	slices.Sort(folders)
 	for _, dir := range slices.Backward(slices.Compact(folders)) {
-		limited, cancel := context.WithTimeout(ctx, deadlines[Delete])
-		_ = s.cfg.Objects.Delete(limited, dir) // An empty folder that stays does no harm.
-		cancel()
+		s.removeFolder(ctx, dir)
 	}
-	return len(objects) == 0, s.confirm(ctx)
+	return len(objects)+len(catalog) == 0, nil
+}
+
+func (s *Store) removeFolder(ctx context.Context, dir string) {
+	ctx, cancel := context.WithTimeout(ctx, deadlines[Delete])
+	defer cancel()
+	_ = s.cfg.Objects.Delete(ctx, dir) // An empty folder that stays does no harm.
 }
 
 // Newest finds the head of the newest manifest in the store, which is the given one unless the metadata has lost
 // changes. A manifest that was never committed will do as well, since it has committed records only.
 func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
-	objects, err := s.list(ctx, p.Prefix+manifests)
+	objects, err := s.list(ctx, p.Prefix)
 	if err != nil {
 		return metadata.Head{}, err
 	}
 	var rivals []string
-	generation := p.Head.Generation + 1
+	generation, highest := p.Head.Generation+1, uint64(0)
 	for _, o := range objects {
 		name := strings.TrimPrefix(o.Name, p.Prefix)
-		switch w, isOurs := writerOf(name); {
+		w, isOurs := writerOf(name)
+		if isOurs {
+			highest = max(highest, w.generation)
+		}
+		switch isOurs = isOurs && strings.HasPrefix(name, manifests); {
 		case isOurs && w.generation > generation:
 			rivals, generation = []string{name}, w.generation
 		case isOurs && w.generation == generation:
@@ -133,6 +165,9 @@ func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
 		}
 	}
 	best.Start = min(start, best.End)
+	if highest > best.Generation+1 { // The head became empty meanwhile, and an upload had begun after that.
+		best.Generation = highest - 1
+	}
 	return best, s.confirm(ctx)
 }
 

@@ -47,6 +47,9 @@ func (m *memoryStore) GetRange(ctx context.Context, name string, at, size int64)
 	if err != nil {
 		return nil, err
 	}
+	if int64(len(data)) < at+size {
+		return nil, objectstore.ErrTooShort
+	}
 	return data[at : at+size], nil
 }
 
@@ -86,6 +89,8 @@ func must[T any](value T, err error) T {
 	}
 	return value
 }
+
+func always() bool { return true }
 
 func newFixture(t *testing.T, records int) *fixture {
 	t.Parallel()
@@ -268,7 +273,7 @@ func TestSweepKeepsWhatAHeadMayComeToList(t *testing.T) {
 	for name := range goes {
 		f.objects.objects[f.place.Prefix+name] = nil
 	}
-	if isDone := must(f.store.Sweep(t.Context(), f.place, 5)); isDone || len(f.names("")) != listed+3 {
+	if isDone := must(f.store.Sweep(t.Context(), f.place, 5, always)); isDone || len(f.names("")) != listed+3 {
 		t.Errorf("done: %v, with %v", isDone, f.names(""))
 	}
 	for name, isGarbage := range goes {
@@ -277,7 +282,7 @@ func TestSweepKeepsWhatAHeadMayComeToList(t *testing.T) {
 		}
 	}
 	f.objects.objects[f.place.Prefix+writer{generation + 2, 4}.name(manifests)] = nil
-	if _, err := f.store.Sweep(t.Context(), f.place, 7); err == nil || len(f.names("")) != listed+4 {
+	if _, err := f.store.Sweep(t.Context(), f.place, 7, always); err == nil || len(f.names("")) != listed+4 {
 		t.Errorf("a store that is newer than the head: %v, with %v", err, f.names(""))
 	}
 }

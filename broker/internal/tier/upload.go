@@ -36,6 +36,8 @@ type Source struct {
 	UpTo model.Offset
 	// Producers gives segment.Log.ProducersBefore.
 	Producers func(model.Offset) []byte
+	// KeepsEpochs has the manifest keep the leader epoch history, which needs level 4.
+	KeepsEpochs bool
 }
 
 // Change is a manifest that is in the store, and does not count yet.
@@ -43,6 +45,8 @@ type Change struct {
 	Head metadata.Head
 	// Garbage names the objects that nothing lists once Head is committed.
 	Garbage []string
+	// Token is that of the store which has the manifest.
+	Token string
 }
 
 // IsDue reports whether a chunk is to be cut at an offset: a whole one is there, or the rest of a closed segment.
@@ -64,10 +68,25 @@ func (s *Store) Extend(ctx context.Context, p Place, src Source) (*Change, error
 		return nil, err
 	}
 	w, cuts := writer{p.Head.Generation + 1, src.Epoch}, src.Log.Cuts()
-	added, epoch, failed := s.uploadChunks(ctx, p, src, w)
+	isDue := func(from model.Offset) bool { return s.IsDue(src.Log, from, src.UpTo) }
+	added, failed := s.uploadChunks(ctx, p, src, w, p.Head.End, isDue)
 	if len(added)+len(garbage) == 0 {
 		return nil, failed
 	}
+	change, err := s.writeManifest(ctx, p, src, w, m, added, cuts)
+	if err != nil {
+		return nil, err
+	}
+	if change.Garbage = garbage; p.Head.Manifest != "" {
+		change.Garbage = append(garbage, p.Prefix+p.Head.Manifest)
+	}
+	return change, failed
+}
+
+// writeManifest writes m with more chunks, which were read from the log after it had been cut so many times.
+func (s *Store) writeManifest(
+	ctx context.Context, p Place, src Source, w writer, m *manifest, added []*upload, cuts uint64,
+) (*Change, error) {
 	if src.Log.Cuts() != cuts {
 		return nil, errors.New("the log was cut during an upload")
 	}
@@ -78,23 +97,25 @@ func (s *Store) Extend(ctx context.Context, p Place, src Source) (*Change, error
 		}
 		m.Pages, m.Chunks = append(m.Pages, page), nil
 	}
-	m.Start, m.Chunks, m.Fresh = p.Head.Start, append(m.Chunks, added...), len(added)
+	m.Start, m.Fresh, m.Epochs = p.Head.Start, len(added), epochsFrom(m.Epochs, p.Head.Start)
+	for _, u := range added {
+		if m.Chunks, m.Epoch = append(m.Chunks, u.entry), u.epoch; src.KeepsEpochs {
+			m.Epochs = withEpochs(m.Epochs, u.epochs...)
+		}
+	}
 	if len(added) > 0 {
-		if m.Epoch, m.Producers = epoch, src.Producers(added[len(added)-1].End); len(m.Producers) > producersBytesMax {
+		if m.Producers = src.Producers(added[len(added)-1].entry.End); len(m.Producers) > producersBytesMax {
 			m.Producers = nil
 		}
 	}
-	change := &Change{Head: m.head(w.name(manifests), w.generation), Garbage: garbage}
-	if p.Head.Manifest != "" {
-		change.Garbage = append(change.Garbage, p.Prefix+p.Head.Manifest)
-	}
+	change := &Change{Head: m.head(w.name(manifests), w.generation), Token: s.Token()}
 	if err := s.putManifest(ctx, p.Prefix+change.Head.Manifest, m); err != nil {
 		return nil, err
 	}
 	if err := s.confirm(ctx); err != nil {
 		return nil, err
 	}
-	return change, failed
+	return change, nil
 }
 
 func (m *manifest) head(name string, generation uint64) metadata.Head {
@@ -142,21 +163,29 @@ func (s *Store) trim(ctx context.Context, p Place, m *manifest) (garbage []strin
 
 // upload is a chunk on its way.
 type upload struct {
-	entry entry
-	epoch model.LeaderEpoch
-	err   error
+	entry  entry
+	epoch  model.LeaderEpoch // of its last record
+	epochs []epochStart
+	err    error
 }
 
-// uploadChunks returns the chunks before the first that failed, and the leader epoch of their last record.
-func (s *Store) uploadChunks(ctx context.Context, p Place, src Source, w writer) ([]entry, model.LeaderEpoch, error) {
+// uploadChunks uploads the chunks that are due from an offset on, and returns those before the first that failed.
+func (s *Store) uploadChunks(
+	ctx context.Context, p Place, src Source, w writer, from model.Offset, isDue func(model.Offset) bool,
+) ([]*upload, error) {
 	var uploads []*upload
 	var running sync.WaitGroup
 	var hasFailed atomic.Bool
-	for from := p.Head.End; len(uploads) < chunksPerRound && !hasFailed.Load() && s.IsDue(src.Log, from, src.UpTo); {
+	for len(uploads) < chunksPerRound && !hasFailed.Load() && isDue(from) {
+		end, _ := src.Log.SegmentEnd(from) // A chunk lies in one segment, and has that one's age.
+		end = min(end, src.UpTo)
+		read := func(room []byte, at model.Offset, maxBytes int) ([]byte, error) {
+			return src.Log.ReadInto(room, at, maxBytes, end, true)
+		}
 		s.uploads <- struct{}{}
 		buf, _ := buffers.Get().(*[]byte)
 		u := &upload{}
-		if uploads = append(uploads, u); s.readChunk(src, from, buf, u) != nil {
+		if uploads = append(uploads, u); s.readChunk(src.Log, from, end, read, buf, u) != nil {
 			<-s.uploads
 			break
 		}
@@ -171,47 +200,47 @@ func (s *Store) uploadChunks(ctx context.Context, p Place, src Source, w writer)
 		})
 	}
 	running.Wait()
-	var added []entry
-	epoch := model.NoEpoch
 	for i, u := range uploads {
 		if u.err != nil && (!plantHeadPastFailure || u.entry.Name == "" || i == len(uploads)-1) {
-			return added, epoch, u.err
+			return uploads[:i], u.err
 		}
-		added, epoch = append(added, u.entry), u.epoch
 	}
-	return added, epoch, nil
+	return uploads, nil
 }
 
-// readChunk makes the chunk that begins at an offset, in buf. It lies in one segment, and has that one's age.
-func (s *Store) readChunk(src Source, from model.Offset, buf *[]byte, u *upload) (err error) {
+// blockReader gives the batches of a block. It may read them into room.
+type blockReader func(room []byte, from model.Offset, maxBytes int) ([]byte, error)
+
+// readChunk makes the chunk that begins at from and ends by end, in buf.
+func (s *Store) readChunk(
+	log *segment.Log, from, end model.Offset, read blockReader, buf *[]byte, u *upload,
+) (err error) {
 	defer func() {
 		if err != nil {
 			u.err = fmt.Errorf("%w: %w", ErrLog, err)
 		}
 	}()
-	end, _ := src.Log.SegmentEnd(from)
-	end = min(end, src.UpTo)
 	blockBytes := s.cfg.ChunkBytes / blocksPerChunk
-	expected := int(min(src.Log.BytesBetween(from, end), int64(s.cfg.ChunkBytes))) + 2*blockBytes
+	expected := int(min(log.BytesBetween(from, end), int64(s.cfg.ChunkBytes))) + 2*blockBytes
 	c := newChunk(slices.Grow((*buf)[:0], expected), from)
 	for c.entry.End < end && len(c.data) < s.cfg.ChunkBytes {
 		// The batches are read into the room behind the chunk, and stay there unless the read began before them.
-		batches, err := src.Log.ReadInto(c.data[len(c.data):], c.entry.End, blockBytes, end, true)
+		batches, err := read(c.data[len(c.data):], c.entry.End, blockBytes)
 		if err == nil && len(batches) == 0 {
 			err = fmt.Errorf("no batch from offset %d on ends by %d", c.entry.End, end)
 		}
 		if err == nil {
-			u.epoch, err = c.add(batches)
+			err = c.add(batches)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	aborted, err := src.Log.Aborted(from, c.entry.End)
+	aborted, err := log.Aborted(from, c.entry.End)
 	if err != nil {
 		return err
 	}
-	if start := src.Log.LogStart(); start > from { // Markers may be missing from the list.
+	if start := log.LogStart(); start > from { // Markers may be missing from the list.
 		return fmt.Errorf("the records below offset %d were deleted meanwhile", start)
 	}
 	for _, a := range aborted {
@@ -219,13 +248,13 @@ func (s *Store) readChunk(src Source, from model.Offset, buf *[]byte, u *upload)
 	}
 	// What an empty or lost page cache would take from the log must not be in the store alone: the partition would
 	// wait for the store after a power cut.
-	if src.Log.Durable() < c.entry.End {
-		if err := src.Log.Sync(); err != nil {
+	if log.Durable() < c.entry.End {
+		if err := log.Sync(); err != nil {
 			return err
 		}
 	}
-	c.entry.AtMs = -src.Log.OriginAt(from).Age.Milliseconds()
+	c.entry.AtMs = -log.OriginAt(from).Age.Milliseconds()
 	err = c.seal()
-	*buf, u.entry = c.data, c.entry
+	*buf, u.entry, u.epoch, u.epochs = c.data, c.entry, c.lastEpoch, c.epochs
 	return err
 }

@@ -1,0 +1,140 @@
+package dataplane
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/tier"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+// The controller keeps in the store what a cluster without this metadata needs to restore the topics (decision 34).
+
+// descriptions are those of the topics by prefix. A topic that was deleted has nil.
+type descriptions map[string]*metadata.TopicDescription
+
+// catalogLoop brings the catalog in line with the metadata whenever that changes, and once in each grace period.
+func (p *Plane) catalogLoop() {
+	var written descriptions
+	var seen *metadata.Image
+	var nextAt time.Time
+	for now := range sleep.Every(p.ctx, tickInterval) {
+		s, im := p.catalogedStore()
+		if s == nil {
+			written, seen = nil, nil
+			continue
+		}
+		isDue := !now.Before(nextAt)
+		if !isDue && (im == seen || seen != nil && reflect.DeepEqual(p.describeAll(im), written)) {
+			seen = im
+			continue
+		}
+		var err error
+		if written, err = p.writeCatalog(s); err != nil {
+			seen = nil
+			_ = sleep.For(p.ctx, uploadAgainMax/4)
+			continue
+		}
+		seen, nextAt = im, time.Now().Add(max(p.cfg.RetiredGrace, time.Second))
+	}
+}
+
+// catalogedStore is the store if this node is to write its catalog.
+func (p *Plane) catalogedStore() (*tier.Store, *metadata.Image) {
+	isActive := p.isController() && p.control.LeaseValid()
+	if im := p.control.Image(); isActive && im.Level >= metadata.Level4 && im.Tier.IsUsed() {
+		return p.reachedStore(), im
+	}
+	return nil, nil
+}
+
+// describeAll leaves out the topics that the store may know better than the metadata, and those that are not whole.
+func (p *Plane) describeAll(im *metadata.Image) descriptions {
+	out := descriptions{}
+	for id, stored := range im.Tier.Topics {
+		isUnsure := slices.ContainsFunc(stored.Heads, func(h *metadata.Head) bool { return h != nil && h.Unsure })
+		if t := im.Topics[id]; !isUnsure && !p.Restored() && !t.Restoring() {
+			out[im.TopicPrefix(id)] = im.Describe(t)
+		}
+	}
+	for _, prefix := range im.Tier.Purges {
+		out[prefix] = nil
+	}
+	return out
+}
+
+func (p *Plane) writeCatalog(s *tier.Store) (descriptions, error) {
+	catalog, err := s.Catalog(p.ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	// The image is taken after the listing, so that nothing is replaced that a later controller has written.
+	now, im := p.catalogedStore()
+	if now != s {
+		return nil, errNotOpen
+	}
+	all := p.describeAll(im)
+	prefixes := slices.Sorted(maps.Keys(all))
+	var failure atomic.Pointer[error]
+	forEach(tierWorkersMax, len(prefixes), func(i int) {
+		var err error
+		if d := all[prefixes[i]]; d != nil {
+			err = s.Describe(p.ctx, catalog, prefixes[i], d)
+		} else {
+			err = s.Forget(p.ctx, catalog, prefixes[i])
+		}
+		if err != nil {
+			failure.Store(&err)
+		}
+	})
+	if err := failure.Load(); err != nil {
+		return nil, *err
+	}
+	return all, nil
+}
+
+// heartbeatLoop shows other clusters that this one runs, so that none takes its store over.
+func (p *Plane) heartbeatLoop() {
+	var last tier.Heartbeat
+	interval := max(p.tierPace(probeInterval), time.Second)
+	for now := range sleep.Every(p.ctx, tierInterval) {
+		s, im := p.catalogedStore()
+		if s == nil {
+			last = tier.Heartbeat{}
+		}
+		if s == nil || !last.At.IsZero() && now.Sub(last.At) < interval {
+			continue
+		}
+		next := tier.Heartbeat{At: now, Interval: interval, ClockMs: im.Tier.ClockMs}
+		if s.WriteHeartbeat(p.ctx, next, last) != nil {
+			next = tier.Heartbeat{}
+			_ = sleep.For(p.ctx, interval/2)
+		}
+		last = next
+	}
+}
+
+// newestHead is the head of a partition by the store alone, unless the given one is newer.
+func newestHead(
+	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int,
+) (metadata.Head, error) {
+	head, err := s.Newest(ctx, place)
+	if d != nil && index < len(d.Starts) {
+		head = *head.Raised(d.Starts[index])
+	}
+	return head, err
+}
+
+// description is what the store says of the topic with a prefix; nil if it says nothing.
+func description(ctx context.Context, s *tier.Store, prefix string) (*metadata.TopicDescription, error) {
+	catalog, err := s.Catalog(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	return s.Description(ctx, catalog, prefix)
+}

@@ -1,0 +1,137 @@
+package dataplane
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/broker/internal/tier"
+)
+
+// A node whose location is not the cluster's may see the cluster's store by another path, or a copy of it: both have
+// the marker. So it writes a new marker, and asks the others whether they see that. If no running node uses the old
+// store any more, the store was moved. The new marker then becomes the cluster's, which the old store lacks for ever,
+// and the new location that of the nodes which are given none (decision 33).
+
+// methodSees is the peer call that asks whether a node's store has a marker.
+const methodSees = "data.store_sees"
+
+// sight is the answer. It is empty for a node that cannot use its store, or is not sure of it itself.
+type sight struct {
+	UsesStore bool `json:"uses_store"`
+	HasMarker bool `json:"has_marker"`
+	// IsStarting reports a node that has not opened its store yet.
+	IsStarting bool `json:"is_starting"`
+}
+
+var errUnproven = errors.New("the broker has yet to find out whether the others see the same store")
+
+// prove finds out whether the store at a location of this node's own may be used. Nil: it may.
+func (p *Plane) prove(ctx context.Context, im *metadata.Image, r *reaching, s *tier.Store) (err error) {
+	if r.claim == "" {
+		if r.claim, err = p.claim(ctx, im, s); err != nil {
+			return err
+		}
+	}
+	self, _ := p.control.Self()
+	var other, unanswered error
+	hasOldBuild := false
+	for _, n := range im.SortedNodes() {
+		var seen sight
+		switch {
+		case n.ID == self:
+		case !n.Levels.Read(metadata.Level4):
+			hasOldBuild = hasOldBuild || !n.Fenced
+		// A fenced node is asked too, since it may be starting. It need not answer.
+		case p.call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsStarting:
+			unanswered = fmt.Errorf("%w: broker %d does not answer", errUnproven, n.ID)
+		case seen.HasMarker:
+			r.proven = im.Tier.Token
+			p.tier.proven.Store(&im.Tier.Token)
+			return nil
+		case seen.UsesStore:
+			other = fmt.Errorf("%w: it is a copy, and broker %d uses the original at %s",
+				tier.ErrOtherStore, n.ID, im.Tier.Location)
+		}
+	}
+	switch {
+	case other != nil:
+		return other
+	case hasOldBuild: // It cannot be asked, so the marker has to do until it is upgraded.
+		return nil
+	case unanswered != nil:
+		return unanswered
+	}
+	if err := p.checkCopy(ctx, im, s); err != nil {
+		return err
+	}
+	return p.enter(ctx, im, &metadata.ReachStore{
+		Node: self, Location: r.location, Token: r.claim, Replaces: im.Tier.Token, KeepsTopics: true,
+	})
+}
+
+// checkCopy fails unless a store has the manifest of every head. A copy that was made while brokers ran lacks the
+// newest, and must not replace the original. Single chunks are left to audits, since the original may lack them too.
+func (p *Plane) checkCopy(ctx context.Context, im *metadata.Image, s *tier.Store) error {
+	var places []tier.Place
+	for _, state := range im.SortedPartitions() {
+		if place := placeOf(im, state.ID); place.Head != nil && !place.Head.IsEmpty() && !place.Head.Unsure {
+			places = append(places, place)
+		}
+	}
+	var failure atomic.Pointer[error]
+	forEach(storeReadsMax, len(places), func(i int) {
+		// Manifests stay in the cache, so the next attempt gets further if this one runs out of time.
+		_, err := s.Epochs(ctx, places[i])
+		if errors.Is(err, tier.ErrDamaged) {
+			err = fmt.Errorf("%w: %v", tier.ErrIncomplete, err)
+		}
+		if err != nil {
+			failure.CompareAndSwap(nil, &err)
+		}
+	})
+	if err := failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (p *Plane) answerSees(ctx context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
+	var token string
+	if err := json.Unmarshal(body, &token); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstProbeWait)
+	defer cancel()
+	s, im := p.tier.store.Load(), p.control.Image()
+	if s == nil || im.Tier == nil {
+		return sight{IsStarting: !p.Ready() || !p.tier.isTried.Load()}, nil
+	}
+	if proven := p.tier.proven.Load(); s.Status().Location != im.Tier.Location &&
+		(proven == nil || *proven != im.Tier.Token) {
+		return sight{}, nil
+	}
+	uses, err := s.HasMarker(ctx, im.Cluster, im.Tier.Token)
+	if err != nil || !uses {
+		return sight{}, nil
+	}
+	has, err := s.HasMarker(ctx, im.Cluster, token)
+	return sight{UsesStore: true, HasMarker: has}, err
+}
+
+// othersReach asks the nodes that have reached the cluster's store whether they still do.
+func (p *Plane) othersReach(im *metadata.Image) bool {
+	self, _ := p.control.Self()
+	for _, id := range model.WithoutNode(im.Tier.Nodes, self) {
+		var reaches bool
+		if im.Unfenced(id) && p.call(p.ctx, id, methodStore, struct{}{}, &reaches) == nil && reaches {
+			return true
+		}
+	}
+	return false
+}

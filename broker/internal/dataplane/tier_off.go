@@ -1,0 +1,129 @@
+package dataplane
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+// Each replica of a tiered partition has a log start of its own. Once tiering is off, the leader's is the partition's,
+// so it would rise whenever a replica with a later one came to lead. The leader therefore asks all replicas at once,
+// and deletes up to the latest start. It does so while the purge is open, since that outlasts restarts and elections.
+
+// methodStarts is the peer call that asks for the log starts of replicas.
+const methodStarts = "data.starts"
+
+type startsQuestion struct {
+	// Revision is that of the asker's image. A replica that is behind it may still be deleting.
+	Revision   model.Revision    `json:"revision"`
+	Partitions []model.Partition `json:"partitions"`
+}
+
+// agreement is the leader epoch and the purges for which a leader has heard from all replicas.
+type agreement struct {
+	epoch  model.LeaderEpoch
+	purges string
+}
+
+func (p *Plane) agreeLoop() {
+	agreed := map[*local]agreement{}
+	for range sleep.Every(p.ctx, tickInterval) {
+		im := p.image.Load()
+		if im.Tier == nil || len(im.Tier.Purges) == 0 {
+			clear(agreed)
+			continue
+		}
+		self, _ := p.control.Self()
+		due, latest := map[*local]agreement{}, im.Tier.Purges[len(im.Tier.Purges)-1]
+		for _, l := range p.snapshot() {
+			state := im.Partition(l.id)
+			if state == nil || state.Leader != self || len(state.Replicas) == 1 || !l.leads.Load() ||
+				!im.MayHaveLeftStore(l.id.Topic) {
+				continue
+			}
+			if now := (agreement{state.LeaderEpoch, latest}); agreed[l] != now {
+				due[l] = now
+			}
+		}
+		for _, l := range p.agreeOnStarts(im, self, due) {
+			agreed[l] = due[l]
+		}
+	}
+}
+
+// agreeOnStarts returns the replicas that start no earlier than any follower in the ISR.
+func (p *Plane) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*local]agreement) (done []*local) {
+	locals := slices.SortedFunc(maps.Keys(due), func(a, b *local) int { return a.id.Compare(b.id) })
+	asked := map[model.NodeID][]model.Partition{}
+	for _, l := range locals {
+		for _, id := range im.Partition(l.id).ISR {
+			if id != self && im.Nodes[id].Levels.Read(metadata.Level4) { // Older builds do not know the call.
+				asked[id] = append(asked[id], l.id)
+			}
+		}
+	}
+	starts, isOpen := map[model.Partition]model.Offset{}, map[model.Partition]bool{}
+	for _, node := range slices.Sorted(maps.Keys(asked)) {
+		var answer []model.Offset
+		ids := asked[node]
+		isAnswered := im.Unfenced(node) &&
+			p.call(p.ctx, node, methodStarts, startsQuestion{im.Revision, ids}, &answer) == nil &&
+			len(answer) == len(ids)
+		for i, id := range ids {
+			if isAnswered {
+				starts[id] = max(starts[id], answer[i])
+			} else {
+				isOpen[id] = true
+			}
+		}
+	}
+	isDone := make([]bool, len(locals))
+	forEach(openParallel, len(locals), func(i int) {
+		l := locals[i]
+		log, _ := l.committed()
+		isDone[i] = log != nil && !isOpen[l.id]
+		if log != nil && starts[l.id] > earliest(log.LogStart(), l.head()) &&
+			p.DeleteBefore(l.id, due[l].epoch, starts[l.id]) != nil {
+			isDone[i] = false
+		}
+	})
+	for i, l := range locals {
+		if isDone[i] {
+			done = append(done, l)
+		}
+	}
+	return done
+}
+
+// answerStarts gives the log start of each replica, or 0 where the store has the records before it.
+func (p *Plane) answerStarts(_ context.Context, _ peer.Identity, body json.RawMessage) (any, error) {
+	var q startsQuestion
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, err
+	}
+	if own := p.image.Load().Revision; own < q.Revision {
+		return nil, fmt.Errorf("this node is at revision %d, got %d", own, q.Revision)
+	}
+	starts := make([]model.Offset, len(q.Partitions))
+	for i, id := range q.Partitions {
+		l := p.local(id)
+		if l == nil {
+			continue
+		}
+		l.own() // A deletion that is under way ends first.
+		if l.log != nil && !l.dropped {
+			if start, head := l.log.LogStart(), l.head(); head == nil || start > head.End {
+				starts[i] = start
+			}
+		}
+		l.mu.Unlock()
+	}
+	return starts, nil
+}

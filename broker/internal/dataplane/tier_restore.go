@@ -1,0 +1,259 @@
+package dataplane
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/tier"
+)
+
+// StoreVisit is what an admin request does with a store, which need not be the cluster's. It is for the controller.
+type StoreVisit struct {
+	plane    *Plane
+	store    *tier.Store
+	close    func()
+	location string
+	owners   []model.ClusterID
+	isOwn    bool
+}
+
+// VisitStore opens the store at a location, or the cluster's for "". The caller closes it.
+func (p *Plane) VisitStore(ctx context.Context, location string) (*StoreVisit, error) {
+	im := p.control.Image()
+	if location = cmp.Or(location, p.cfg.Remote.Location); location == "" && im.Tier != nil {
+		location = im.Tier.Location
+	}
+	if location == "" {
+		return nil, refusal.New(refusal.InvalidArgument, "location", "the cluster has no remote store",
+			"give the location of one: a directory, or s3://BUCKET/PREFIX")
+	}
+	v := &StoreVisit{plane: p, location: location}
+	var err error
+	if v.store, v.close, err = p.newStore(location); err != nil {
+		return nil, refusal.New(refusal.InvalidArgument, "location", err.Error(), "correct it")
+	}
+	if v.owners, err = v.store.Visit(ctx); err == nil && im.Tier != nil && len(v.owners) == 1 {
+		v.isOwn, err = v.store.HasMarker(ctx, im.Cluster, im.Tier.Token)
+	}
+	if err != nil {
+		v.Close()
+		return nil, v.failed(err)
+	}
+	return v, nil
+}
+
+// Identity says where the store is, which clusters have markers in it, and whether this cluster uses it.
+func (v *StoreVisit) Identity() (location string, owners []model.ClusterID, isOwn bool) {
+	return v.location, v.owners, v.isOwn
+}
+
+// Close ends the visit.
+func (v *StoreVisit) Close() { v.close() }
+
+func (v *StoreVisit) failed(err error) error {
+	switch {
+	case err == nil || refusal.As(err) != nil:
+		return err
+	case errors.Is(err, tier.ErrDamaged):
+		return refusal.New(refusal.StoreDamaged, v.location, err.Error(), "put the object back, or try again")
+	case tier.IsPermanent(err):
+		return refusal.New(refusal.InvalidArgument, v.location, err.Error(), tier.Advice(err))
+	}
+	return refusal.New(refusal.StoreUnavailable, v.location, err.Error(), tier.Advice(err))
+}
+
+// Topics lists the topics in the store by name, without those that the cluster is purging.
+func (v *StoreVisit) Topics(ctx context.Context) ([]tier.Topic, error) {
+	topics, err := v.plane.storedTopics(ctx, v.store, func(string) bool { return true })
+	return topics, v.failed(err)
+}
+
+// unknownTopics lists the topics that the cluster's store describes and the metadata lacks. Only the controller knows.
+func (p *Plane) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.Topic, error) {
+	if !p.isController() || !p.control.LeaseValid() {
+		return nil, nil
+	}
+	var known map[string]bool
+	return p.storedTopics(ctx, s, func(prefix string) bool {
+		if im := p.control.Image(); known == nil { // It must be newer than the listing.
+			known = map[string]bool{}
+			for id := range im.Tier.Topics {
+				known[im.TopicPrefix(id)] = true
+			}
+		}
+		return !known[prefix]
+	})
+}
+
+func (p *Plane) storedTopics(ctx context.Context, s *tier.Store, isWanted func(string) bool) ([]tier.Topic, error) {
+	catalog, err := s.Catalog(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	prefixes := slices.DeleteFunc(slices.Sorted(maps.Keys(catalog)), func(prefix string) bool {
+		return !isWanted(prefix) || p.control.Image().Tier.IsPurged(prefix)
+	})
+	topics, errs := make([]tier.Topic, len(prefixes)), make([]error, len(prefixes))
+	forEach(storeReadsMax, len(prefixes), func(i int) {
+		d, err := s.Description(ctx, catalog, prefixes[i])
+		if errors.Is(err, tier.ErrDamaged) { // It may have been replaced since the listing.
+			d, err = description(ctx, s, prefixes[i])
+		}
+		topics[i], errs[i] = tier.Topic{Prefix: prefixes[i], TopicDescription: d}, err
+	})
+	topics = slices.DeleteFunc(topics, func(t tier.Topic) bool { return t.TopicDescription == nil })
+	slices.SortStableFunc(topics, func(a, b tier.Topic) int { return cmp.Compare(a.Name.String(), b.Name.String()) })
+	return topics, cmp.Or(errs...)
+}
+
+// LastHeartbeat is when the store's cluster last showed that it runs; zero if it never did.
+func (v *StoreVisit) LastHeartbeat(ctx context.Context) (time.Time, error) {
+	last, err := v.store.LastHeartbeat(ctx)
+	return last.At, v.failed(err)
+}
+
+// TakeOver makes the store of a cluster that is gone this cluster's.
+func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
+	p, im := v.plane, v.plane.control.Image()
+	if err := im.Needs(metadata.Level4, "restoring topics from a remote store"); err != nil || v.isOwn {
+		return err
+	}
+	if len(v.owners) == 0 {
+		return refusal.New(refusal.InvalidArgument, v.location, "it is no remote store: it has no object under owner/",
+			"give the location that the lost cluster had as --remote-store")
+	}
+	if err := v.judgeFlag(); err != nil {
+		return err
+	}
+	if im.Tier != nil && len(im.Tier.Topics) > 0 {
+		return refusal.New(refusal.StoreInUse, v.location,
+			fmt.Sprintf("a cluster has one remote store, and this one has tiered topics in %s", im.Tier.Location),
+			"restore into a new cluster")
+	}
+	last, err := v.store.AwaitSilence(ctx)
+	if errors.Is(err, tier.ErrAlive) {
+		return refusal.New(refusal.StoreInUse, v.location,
+			fmt.Sprintf("cluster %s is running, and has just written to this store", v.owners[0]),
+			"stop all of its brokers for good, and try again; to copy its topics, use a backup or a standby")
+	}
+	if err != nil || isDryRun {
+		return v.failed(err)
+	}
+	token, err := v.store.TakeOver(ctx, im.Cluster)
+	if err != nil {
+		return v.failed(err)
+	}
+	return p.switchStore(ctx, im, &metadata.ReachStore{Location: v.location, Token: token, ClockMs: last.ClockMs})
+}
+
+// Replace has the tiered topics go on in this store, whatever it has of them.
+func (v *StoreVisit) Replace(ctx context.Context, isDryRun bool) error {
+	p, im := v.plane, v.plane.control.Image()
+	if err := im.Needs(metadata.Level3, "tiered storage"); err != nil || v.isOwn && v.location == im.Tier.Location {
+		return err
+	}
+	if im.Tier.IsUsed() {
+		if p.reachesNow(ctx) || p.othersReach(im) {
+			return refusal.New(refusal.StoreInUse, v.location, "the cluster's store "+im.Tier.Location+" is not lost",
+				"to move it, stop the brokers, copy it, and start them with the new --remote-store")
+		}
+	}
+	if i := slices.IndexFunc(v.owners, func(id model.ClusterID) bool { return id != im.Cluster }); i >= 0 {
+		return refusal.New(refusal.StoreInUse, v.location, fmt.Sprintf("it belongs to cluster %s", v.owners[i]),
+			"give this cluster a bucket, prefix or directory of its own")
+	}
+	if err := v.judgeFlag(); err != nil || isDryRun {
+		return err
+	}
+	token, err := v.store.Claim(ctx, im.Cluster)
+	if err != nil {
+		return v.failed(err)
+	}
+	return p.switchStore(ctx, im, &metadata.ReachStore{Location: v.location, Token: token, KeepsTopics: true})
+}
+
+// judgeFlag refuses a store that this node would not use.
+func (v *StoreVisit) judgeFlag() error {
+	if own := v.plane.cfg.Remote.Location; own != "" && own != v.location {
+		return refusal.New(refusal.StoreInUse, v.location, "the controller was started with --remote-store "+own,
+			"start the brokers without --remote-store, and try again")
+	}
+	return nil
+}
+
+func (p *Plane) switchStore(ctx context.Context, im *metadata.Image, entry *metadata.ReachStore) error {
+	if entry.Node, _ = p.control.Self(); im.Tier != nil {
+		entry.Replaces = im.Tier.Token
+	}
+	if _, err := p.control.Propose(ctx, entry); err != nil {
+		return err
+	}
+	if t := p.control.Image().Tier; t == nil || t.Token != entry.Token {
+		return refusal.New(refusal.StaleRevision, entry.Location, "the cluster's remote store has changed", "try again")
+	}
+	return nil
+}
+
+// Restore creates the topic that the store has under a prefix, with its own name unless one is given. It returns the
+// topic, and the head of each partition.
+func (v *StoreVisit) Restore(
+	ctx context.Context, prefix string, name *model.TopicName, isDryRun bool,
+) (*metadata.Topic, []metadata.Head, error) {
+	p, im := v.plane, v.plane.control.Image()
+	d, err := v.description(ctx, prefix)
+	if err != nil {
+		return nil, nil, err
+	}
+	command := &metadata.RestoreFromStore{
+		Prefix: prefix, Topic: *d, Heads: make([]metadata.Head, len(d.Starts)), ValidateOnly: isDryRun,
+	}
+	if v.isOwn {
+		command.Token = im.Tier.Token
+	}
+	if name != nil {
+		command.Topic.Name = *name
+	}
+	errs := make([]error, len(d.Starts))
+	forEach(storeReadsMax, len(d.Starts), func(i int) {
+		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", prefix, i), Head: &metadata.Head{Epoch: model.NoEpoch}}
+		command.Heads[i], errs[i] = newestHead(ctx, v.store, place, d, i)
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return nil, nil, v.failed(err)
+	}
+	result, err := p.control.Propose(ctx, command)
+	if created, isTopic := result.(*metadata.TopicResult); isTopic {
+		return created.Topic, command.Heads, err
+	}
+	return nil, nil, err
+}
+
+// Purge has the objects of a topic deleted that the cluster does not know.
+func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (tier.Topic, error) {
+	if !v.isOwn {
+		return tier.Topic{}, refusal.New(refusal.StoreUnavailable, v.location,
+			"the controller does not see the cluster's store there", "see `ister admin cluster health`")
+	}
+	d, err := v.description(ctx, prefix)
+	if err == nil {
+		_, err = v.plane.control.Propose(ctx, &metadata.PurgeFromStore{Prefix: prefix, ValidateOnly: isDryRun})
+	}
+	return tier.Topic{Prefix: prefix, TopicDescription: d}, err
+}
+
+func (v *StoreVisit) description(ctx context.Context, prefix string) (*metadata.TopicDescription, error) {
+	d, err := description(ctx, v.store, prefix)
+	if err == nil && d == nil {
+		err = refusal.New(refusal.TopicNotFound, prefix, "the store describes no such topic",
+			"see `ister admin store list`")
+	}
+	return d, v.failed(err)
+}

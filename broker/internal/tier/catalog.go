@@ -1,0 +1,109 @@
+package tier
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/record"
+)
+
+const (
+	topicsFolder, catalogFolder = "topics/", "catalog/"
+	descriptionMagic            = "ISTD"
+)
+
+// Catalog has the objects that describe each topic in the store, by the topic's prefix. The last one counts.
+type Catalog map[string][]string
+
+// Topic is one that a store describes.
+type Topic struct {
+	Prefix string
+	*metadata.TopicDescription
+}
+
+// Catalog lists the descriptions of all topics, or with a prefix those of one.
+func (s *Store) Catalog(ctx context.Context, prefix string) (Catalog, error) {
+	objects, err := s.list(ctx, catalogFolder+strings.TrimPrefix(prefix, topicsFolder))
+	out := Catalog{}
+	for _, o := range objects {
+		prefix := topicsFolder + strings.TrimPrefix(path.Dir(o.Name), catalogFolder) + "/"
+		out[prefix] = append(out[prefix], o.Name)
+	}
+	for _, names := range out {
+		slices.Sort(names)
+	}
+	return out, err
+}
+
+// Description reads what a catalog says of a topic. It is nil if the topic is not in it.
+func (s *Store) Description(ctx context.Context, c Catalog, prefix string) (*metadata.TopicDescription, error) {
+	names := c[prefix]
+	if len(names) == 0 {
+		return nil, nil
+	}
+	name := names[len(names)-1]
+	b, err := s.get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	d := &metadata.TopicDescription{}
+	if body, isWhole := unframe(descriptionMagic, b); !isWhole || json.Unmarshal(body, d) != nil || len(d.Starts) == 0 {
+		return nil, damaged(name, "it is no description of a topic that this build reads")
+	}
+	return d, nil
+}
+
+// Describe makes a description the one that counts, and deletes the others that the catalog has of the topic. A
+// deposed controller can thus put an old one in front at worst, which the present one replaces at its next look.
+func (s *Store) Describe(ctx context.Context, c Catalog, prefix string, d *metadata.TopicDescription) error {
+	body, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	hash := sha256.Sum256(body)
+	names, suffix, sequence := c[prefix], fmt.Sprintf("-%x", hash[:12]), 0
+	if n := len(names); n > 0 {
+		if strings.HasSuffix(names[n-1], suffix) {
+			return s.Delete(ctx, names[:n-1])
+		}
+		_, _ = fmt.Sscanf(path.Base(names[n-1]), "%d-", &sequence) // Another name is replaced by the first.
+	}
+	name := fmt.Sprintf("%s%s%012d%s", catalogFolder, strings.TrimPrefix(prefix, topicsFolder), sequence+1, suffix)
+	if err := s.put(ctx, name, frame(descriptionMagic, body)); err != nil {
+		return err
+	}
+	return s.Delete(ctx, names)
+}
+
+// Forget takes a topic out of the catalog. The description that counts goes last, so that no older one ever does.
+func (s *Store) Forget(ctx context.Context, c Catalog, prefix string) error {
+	names := c[prefix]
+	for _, name := range names {
+		if err := s.delete(ctx, name); err != nil {
+			return err
+		}
+	}
+	if len(names) > 0 {
+		s.removeFolder(ctx, path.Dir(names[0]))
+	}
+	return nil
+}
+
+func frame(magic string, body []byte) []byte {
+	b := append([]byte(magic), body...)
+	return le.AppendUint32(b, record.CRC32C(0, b))
+}
+
+func unframe(magic string, b []byte) (body []byte, isWhole bool) {
+	end := len(b) - 4
+	if end < len(magic) || record.CRC32C(0, b[:end]) != le.Uint32(b[end:]) || string(b[:len(magic)]) != magic {
+		return nil, false
+	}
+	return b[len(magic):end], true
+}

@@ -48,7 +48,8 @@ func TestISRChangesAreLoggedWithTheirReasons(t *testing.T) {
 				node, epoch := n.Self()
 				change.ISR = append(change.ISR, metadata.ISRMember{Node: node, Epoch: epoch})
 			}
-			alter := &metadata.AlterISR{Leader: id(c), Epoch: change.ISR[0].Epoch, Changes: []metadata.ISRChange{change}}
+			alter := &metadata.AlterISR{Changes: []metadata.ISRChange{change}}
+			alter.Leader, alter.Epoch = c.Self()
 			if _, err := c.Propose(t.Context(), alter); err != nil {
 				t.Fatal(err)
 			}
@@ -72,7 +73,7 @@ func TestManyISRChangesAreCounted(t *testing.T) {
 	var lines logLines
 	var l isrLog
 	log, now, both := slog.New(slog.NewTextHandler(&lines, nil)), time.Now(), []model.NodeID{1, 2}
-	shrink := isrChange{&metadata.Partition{Replicas: both, ISR: both}, &metadata.Partition{Replicas: both, ISR: both[:1]}}
+	shrink := isrChange{&metadata.Partition{ISR: both}, &metadata.Partition{Replicas: both, ISR: both[:1]}}
 	for range 100 {
 		l.write(log, &metadata.Propagate{}, metadata.Empty(), slices.Repeat([]isrChange{shrink}, 1000), now)
 	}

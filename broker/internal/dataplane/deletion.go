@@ -102,15 +102,15 @@ func (l *local) advanceDeletion(mayNote bool) (waits bool, note *metadata.LogSta
 		l.mu.Unlock()
 		return true, note
 	}
-	l.finishDeletion(before)
+	l.finishDeletion()
 	return false, nil
 }
 
 // finishDeletion deletes the leader's own records. It is called under own, and lets go of the lock.
-func (l *local) finishDeletion(before model.Offset) {
+func (l *local) finishDeletion() {
 	log := l.log
 	size := log.Bytes()
-	err := l.replica.DeleteTo(before)
+	err := l.replica.FinishDeletion()
 	if l.deletion.isRetention {
 		l.plane.metrics.RetentionBytes.Add(float64(max(size-log.Bytes(), 0)))
 	}
@@ -191,7 +191,7 @@ func (p *Plane) advanceDeletions(locals []*local) (waiting []*local) {
 func (l *local) awaitDeletion(ctx context.Context, before model.Offset) (model.Offset, error) {
 	for {
 		next := l.plane.deleted.C()
-		if start, err := l.deletionOutcome(before); err != nil || start >= before {
+		if start, isDone, err := l.deletionOutcome(before); err != nil || isDone {
 			return start, err
 		}
 		select {
@@ -205,29 +205,28 @@ func (l *local) awaitDeletion(ctx context.Context, before model.Offset) (model.O
 	}
 }
 
-// deletionOutcome returns the log start, or why the deletion before an offset is not worth waiting for.
-func (l *local) deletionOutcome(before model.Offset) (model.Offset, error) {
+// deletionOutcome returns the log start once the deletion before an offset is done, or why it will not be.
+func (l *local) deletionOutcome(before model.Offset) (start model.Offset, isDone bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.serving(model.NoEpoch); err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	start := l.replica.LogStart()
-	if start >= before {
-		return start, nil
+	if l.replica.Deleted() >= before {
+		return l.replica.LogStart(), true, nil
 	}
 	if pending, _ := l.replica.Deletion(); pending < before {
 		if l.deletion.err != nil {
-			return 0, l.deletion.err
+			return 0, false, l.deletion.err
 		}
-		return 0, errNotLeading(l.id)
+		return 0, false, errNotLeading(l.id)
 	}
 	if away := l.laggards(before).eligible; away != model.NoNode && !l.plane.canNoteStarts() &&
 		time.Since(l.deletion.since) > l.plane.cfg.LagMax {
-		return 0, refusal.New(refusal.NotEnoughReplicas, l.id.String(),
-			fmt.Sprintf("the records before offset %d are not deleted yet: broker %d still has them, and may be elected",
+		return 0, false, refusal.New(refusal.NotEnoughReplicas, l.id.String(),
+			fmt.Sprintf("the records before offset %d are not deleted yet: broker %d may have them and be elected",
 				before, away),
 			fmt.Sprintf("start broker %d, and the deletion goes on by itself", away))
 	}
-	return start, nil
+	return 0, false, nil
 }

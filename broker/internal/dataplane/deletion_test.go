@@ -41,7 +41,7 @@ func (c *cluster) wantDeleted(t *testing.T, id model.Partition, start model.Offs
 		}
 		for _, timestamp := range []int64{dataapi.TimestampEarliest, 0, dataapi.TimestampMax} {
 			if got := m.offset(t, id, timestamp); got.Err == nil && got.Offset >= 0 && got.Offset < start {
-				t.Fatalf("node %d gives offset %d for time %d, after %d was the earliest", m.id, got.Offset, timestamp, start)
+				t.Fatalf("node %d gives offset %d for time %d, after the start %d", m.id, got.Offset, timestamp, start)
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func TestDeletionWaitsForAnEligibleReplicaBelowLevel4(t *testing.T) {
 		t.Errorf("the earliest offset is %+v, which the other replica could take back", got)
 	}
 	c.start(c.nodes[1], true) // as the refusal advises
-	eventually(t, "the deletion ends", func() bool { return leader.offset(t, id, dataapi.TimestampEarliest).Offset == 2 })
+	eventually(t, "it ends", func() bool { return leader.offset(t, id, dataapi.TimestampEarliest).Offset == 2 })
 }
 
 // The survivor ends before the records that were deleted.
@@ -168,4 +168,34 @@ func TestRecoveredPartitionGoesOnAfterItsDeletedRecords(t *testing.T) {
 		t.Errorf("the next record got offset %d, want 3", at)
 	}
 	c.wantDeleted(t, id, 3)
+}
+
+// The leader before has failed when only this one had deleted, and the client asks again.
+func TestRepeatedDeletionReachesTheReplicasThatMissedIt(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, leader := c.topic("orders", nil, 1, 2), c.nodes[0]
+	c.send(id, "a", "b", "c")
+	c.stopAndFence(c.nodes[1])
+	if err := leader.plane.LogOf(id).DeleteTo(2); err != nil {
+		t.Fatal(err)
+	}
+	if got := leader.deleteRecords(t.Context(), id, 2); got.Err != nil || c.image().Partition(id).LogStart != 2 {
+		t.Errorf("got %+v, and the metadata has %+v", got, c.image().Partition(id))
+	}
+}
+
+// A new replica is given the whole batch in which the log starts.
+func TestNewReplicaLeadsWithoutTheDeletedPartOfABatch(t *testing.T) {
+	c := newCluster(t, 4, longPolls)
+	id := c.topic("orders", nil, 1, 2, 3)
+	c.send(id, "a", "b", "c", "d")
+	if got := c.leader(id).deleteRecords(t.Context(), id, 3); got.Err != nil {
+		t.Fatal(got.Err)
+	}
+	c.must(&metadata.AdvanceMove{Operation: c.startMove(id), Partition: id, To: metadata.MoveSwitched})
+	eventually(t, "node 4 leads", func() bool { return c.nodes[3].plane.Leads(id) })
+	c.wantDeleted(t, id, 3)
+	if got := c.image().Partition(id).LogStart; got != 0 {
+		t.Errorf("the metadata has the start %d, although no replica had missed the deletion", got)
+	}
 }

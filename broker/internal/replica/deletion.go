@@ -6,18 +6,32 @@ import "github.com/ister-mq/ister/broker/internal/model"
 // they never see one that its successor lacks.
 
 // BeginDeletion has a leader tell its followers to delete the records before an offset, at most up to the high
-// watermark. It keeps them itself until DeleteTo.
+// watermark. It keeps them itself until FinishDeletion. If it has none of them, that proves nothing of the followers:
+// its predecessor may have failed half way.
 func (r *Replica) BeginDeletion(before model.Offset) {
 	if r.leader != nil {
-		r.deleting = max(r.deleting, min(before, r.leader.HighWatermark()))
+		r.deleting = max(r.deleting, r.log.LogStart(), min(before, r.leader.HighWatermark()))
 	}
 }
 
 // Deletion is the offset before which records are being deleted. It is false once this leader has deleted them too,
 // has given up, or leads no longer.
 func (r *Replica) Deletion() (before model.Offset, isPending bool) {
-	return r.deleting, r.deleting > r.log.LogStart()
+	return r.deleting, r.deleting > r.deleted
 }
+
+// FinishDeletion deletes the leader's own records, which the caller has found to be safe.
+func (r *Replica) FinishDeletion() error {
+	before := r.deleting
+	if err := r.DeleteTo(before); err != nil {
+		return err
+	}
+	r.deleted = before
+	return nil
+}
+
+// Deleted is the log start that this leader has made sure of, or 0.
+func (r *Replica) Deleted() model.Offset { return r.deleted }
 
 // AbandonDeletion ends a deletion that the leader cannot finish. Followers keep what they have done of it.
 func (r *Replica) AbandonDeletion() { r.deleting = 0 }

@@ -73,6 +73,7 @@ type Replica struct {
 	// led: what it appended in any of them is still where it was.
 	leadingSince model.LeaderEpoch
 	deleting     model.Offset // the log start that followers are told while it is beyond the leader's own
+	deleted      model.Offset // by the latest deletion that this leader has finished
 }
 
 // New makes a replica over an open log. It has no role until Assign.
@@ -259,7 +260,7 @@ func (r *Replica) assignment(epochs map[model.NodeID]model.NodeEpoch) replicatio
 func (r *Replica) resign() {
 	if r.leader != nil {
 		r.watermark = r.leader.HighWatermark()
-		r.leader, r.deleting = nil, 0
+		r.leader, r.deleting, r.deleted = nil, 0, 0
 	}
 }
 

@@ -290,8 +290,10 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 			holders |= 1 << i
 			// Where the damaged copy is the only one in sync that runs, it must not lead, or nobody can copy from it.
 			// Nor may a log that recovery cut after an I/O error: it waits to be compared with the other members'.
+			// After a power cut it does so too, which takes a person if one of them is lost for ever.
 			impairment := p.Impairment(id)
-			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && m.hadDiskErrors()
+			inDoubt := impairment != nil && impairment.State == metadata.CopyCut &&
+				(m.hadDiskErrors() || w.cluster.plan.losesMachine() && hasFencedMember(im, p))
 			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged() && !inDoubt
 		}
 	}
@@ -299,6 +301,10 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 		return 0
 	}
 	return holders
+}
+
+func hasFencedMember(im *metadata.Image, p *metadata.Partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id model.NodeID) bool { return p.Member(id) && !im.Unfenced(id) })
 }
 
 // together are the machines that hold a partition when all of them run, can talk to each other and are

@@ -69,7 +69,7 @@ a cluster and credentials with context add and login needs no flag.
 	root.SetFlagErrorFunc(flagError)
 	a.addFlags(root.PersistentFlags())
 	_ = root.RegisterFlagCompletionFunc("output", words(formatTable, formatJSON, formatYAML))
-	root.AddCommand(a.verifyCommand(), a.schemasCommand())
+	root.AddCommand(a.verifyCommand(), a.schemasCommand(), a.storeCommand())
 	root.AddCommand(a.clusterCommand(), a.brokersCommand(), a.topicsCommand(), a.namespacesCommand(), a.groupsCommand(), a.transactionsCommand(), a.backupCommand(), a.capacityCommand(),
 		a.logLevelCommand(), a.configCommand(),
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())

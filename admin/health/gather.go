@@ -215,7 +215,7 @@ func askNode(ctx context.Context, address string, as client.Options) Node {
 	admin, err := client.New(as)
 	if err == nil {
 		defer admin.Close()
-		n.Status, err = admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
+		n.Status, err = admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{CheckStore: true})
 	}
 	if err != nil {
 		n.Status, n.Err = nil, err.Error()

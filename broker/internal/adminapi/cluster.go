@@ -59,6 +59,7 @@ const statusWait = time.Second
 // GetStatus answers about this node, with the members as the controller sees them
 // where it can be reached.
 func (s clusterService) GetStatus(ctx context.Context, request *adminv1.GetStatusRequest) (*adminv1.GetStatusResponse, error) {
+	s.auditStore(ctx, request)
 	own := s.ownStatus(ctx)
 	if own.GetControllerId() == own.GetSelfNodeId() || own.GetControllerAdminAddress() == "" || forwarded(ctx) {
 		return own, nil

@@ -68,10 +68,16 @@
 //	retention.go      what the age of records brings: closing segments, deleting them
 //	ages.go           followers learn how old the records are that they have
 //	tier.go           tiered partitions: their heads, and where a new replica starts
-//	tier_store.go     reaching the remote store, and checking it
+//	tier_store.go     reaching the remote store
 //	tier_upload.go    what a leader does there: uploads, sweeps, going on after its end
 //	tier_read.go      reads below the local start
 //	tier_retention.go  local retention, retention in the store, and deleting objects
+//	tier_free.go      deleting local records once the store has vouched for them
+//	tier_damage.go    finding what the store has lost, and writing it again
+//	tier_off.go       one log start for all replicas, once tiering is off
+//	tier_move.go      whether a location is the cluster's store, a copy, or where it has moved
+//	tier_catalog.go   what the controller writes into the store for other clusters
+//	tier_restore.go   restoring topics from a store, taking it over, replacing it
 //	compact.go        compaction of this node's copies, each log by itself
 //	holds.go          whether a backup holds compaction, with and without a controller
 //	clean.go          how leaders learn that tombstones may go

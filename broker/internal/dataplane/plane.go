@@ -242,7 +242,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	p.start(p.deletionLoop)
 	peers.Handle(methodAges, peer.MembersOnly, p.answerAges)
 	p.start(p.agesLoop)
-	peers.Handle(methodStore, peer.MembersOnly, p.answerStore)
+	p.answerTier(peers)
 	control.OnImage(func(_, _ *metadata.Image) { sleep.Wake(p.imageKick) })
 }
 

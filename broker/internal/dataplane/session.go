@@ -259,6 +259,10 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	}
 	deleting, isDeleting := l.replica.Deletion()
 	keepsOwnStart, hadDeleted := l.head() != nil, l.replica.HasDeleted(s.from.Node, deleting)
+	if l.awaitsAudit(f) {
+		l.mu.Unlock()
+		return
+	}
 	data, err := l.replica.LeaderFetch(replica.FetchFrom{
 		Node: s.from.Node, NodeEpoch: s.from.Epoch, LeaderEpoch: f.position.LeaderEpoch,
 		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch, SkipTo: l.skipTo(f),

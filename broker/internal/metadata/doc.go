@@ -31,7 +31,8 @@
 // standby.go (topics that follow others), restore.go (topics that come back from a backup),
 // compaction.go (backups keep compaction away).
 //
-// Tiered storage: tier.go (the remote store), tier_head.go (what it has of each partition), tier_config.go (settings).
+// Tiered storage: tier.go (the remote store), tier_head.go (what it has of each partition), tier_config.go (settings),
+// tier_restore.go (topics and partitions of which only the store is left).
 //
 // Partitions: partition.go, isr.go, log_start.go (deletions that a replica has missed),
 // elect.go (who may lead), copies.go (what nodes report of their replicas),

@@ -42,6 +42,8 @@ package metadata
 //     of a topic that they do not know.
 //   - store_reached, head_changed, tier_clock_advanced, purge_ended: the image's tier: the remote store, and what it
 //     has of each partition. Level 3.
+//   - objects_adopted, purge_begun: the prefix and heads of a topic that is restored from the store; a prefix that is
+//     emptied on request. Level 4.
 //
 // # A new record
 //

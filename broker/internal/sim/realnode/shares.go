@@ -298,6 +298,8 @@ func (g *shares) delivered(member string, index int32, r kmsg.ShareFetchResponse
 	}
 	a := answered{first: r.FirstOffset, last: r.LastOffset, answer: acceptShare}
 	switch {
+	case g.givesUp() && g.load.stopped():
+		// Records that come again would come one at a time, which says nothing about how fast the cluster heals.
 	case g.takes%silentEvery == 0:
 		a.answer = 0
 	case g.takes%releaseEvery == 0:
@@ -361,6 +363,7 @@ func (g *shares) judge() {
 			}
 		})
 	})
+	g.awaitSuspects()
 	g.cluster.until("every record is accepted or buried by share group "+g.id, readBound, g.missing)
 	close(done)
 	stopReading()

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const lettersTopic = "letters"
@@ -20,13 +21,13 @@ type letterKey struct {
 func (g *shares) givesUp() bool { return g.limit == shareDeliveriesFew }
 
 // deadLetterTopic creates the group's dead letter topic and returns its name, which is empty if it has none. The topic
-// takes only a few letters in a batch, so that faults fall between the batches of one acknowledgement.
+// takes only one letter in a batch, so that faults fall between the batches of one acknowledgement.
 func (g *shares) deadLetterTopic() (name string, ok bool) {
 	if !g.givesUp() {
 		return "", true
 	}
 	return lettersTopic, g.cluster.operator.createTopic(lettersTopic, 2, map[string]string{
-		metadata.KeyMaxMessage: "4096", metadata.KeyRetentionMs: "-1",
+		metadata.KeyMaxMessage: "1024", metadata.KeyRetentionMs: "-1",
 	})
 }
 
@@ -68,4 +69,22 @@ func (g *shares) judgeLetter(r *kgo.Record) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.buried[at] = true
+}
+
+// awaitSuspects waits as long as a group with few deliveries gets on. It is given records that have come back one at a
+// time, so what the faults have left behind may take longer than the bound.
+func (g *shares) awaitSuspects() {
+	for before := -1; g.givesUp() && g.missing() != "" && g.cluster.ctx.Err() == nil; {
+		g.mu.Lock()
+		delivered := 0
+		for _, fates := range g.fates {
+			delivered += len(fates)
+		}
+		g.mu.Unlock()
+		if delivered == before {
+			return
+		}
+		before = delivered
+		_ = sleep.For(g.cluster.ctx, shareLock)
+	}
 }

@@ -3,8 +3,11 @@
 package promises
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -34,6 +37,51 @@ func (c *cluster) create(level int) {
 	upsert := kadm.UpsertSCRAM{User: "ben", Mechanism: kadm.ScramSha256, Iterations: 8192, Password: "correct-horse-battery"}
 	altered := must(kadm.NewClient(c.client()).AlterUserSCRAMs(c.t.Context(), nil, []kadm.UpsertSCRAM{upsert}))(c.t)
 	check(c.t, altered.Error())
+	if level < 3 {
+		return
+	}
+	c.admin("topics create archive --partitions 2 --config remote.storage.enable=true --config segment.bytes=16384 " +
+		"--config local.retention.ms=1")
+	c.admin("config set num.partitions=2 log.retention.ms=900000000")
+	c.admin("groups alter work --config share.key.ordering.enable=true")
+	c.eventually("the schema registry answers", func(context.Context) error {
+		_, err := c.try("schemas", "config", "orders-value", "--set", "FULL")
+		return err
+	})
+}
+
+// writeLevel3 adds a version of a schema and records of a tiered topic. It returns once the first of these records are
+// in the remote store. In round 0 they have also left the disks, so that every view reads the release's objects.
+func (c *cluster) writeLevel3(round int) {
+	t := c.t
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "order.avsc")
+	schema := fmt.Sprintf(`{"type":"record","name":"Order","fields":[{"name":"f%d","type":"int","default":0}]}`, round)
+	check(t, os.WriteFile(file, []byte(schema), 0o600))
+	c.eventually("a schema is registered", func(context.Context) error {
+		_, err := c.try("schemas", "register", "orders-value", file)
+		return err
+	})
+	var records []*kgo.Record
+	for i := range 80 {
+		value := fmt.Appendf(make([]byte, 1000), "%d-%d", round, i)
+		records = append(records, &kgo.Record{Topic: "archive", Partition: int32(i % 2), Value: value})
+	}
+	client := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8192))
+	produce(t, client, records...)
+	list := kadm.NewClient(client).ListLatestRemoteOffsets
+	if round == 0 {
+		list = kadm.NewClient(client).ListLocalLogStartOffsets
+	}
+	c.eventually("records are in the remote store", func(ctx context.Context) error {
+		listed, err := list(ctx, "archive")
+		for _, first := range records[:2] {
+			if at := listed["archive"][first.Partition].Offset; err == nil && at <= first.Offset {
+				err = fmt.Errorf("archive/%d is at offset %d, expected more than %d", first.Partition, at, first.Offset)
+			}
+		}
+		return err
+	})
 }
 
 // write adds records of every shape. Each round must have a number of its own.
@@ -82,6 +130,9 @@ func (c *cluster) write(level, round int) {
 	}
 	check(t, kadm.NewClient(c.client()).CommitAllOffsets(t.Context(), fmt.Sprint("billing-", round), offsets))
 	c.admin(fmt.Sprintf("topics delete-records /shop/orders --partition 0 --before %d", 10+round))
+	if level >= 3 {
+		c.writeLevel3(round)
+	}
 }
 
 func produce(t *testing.T, client *kgo.Client, records ...*kgo.Record) {

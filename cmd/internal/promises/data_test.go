@@ -10,16 +10,23 @@ import (
 
 var everyBroker = []string{"b1", "b2", "b3"}
 
+// needsNewestLevel is a command that no release could read the result of.
+const needsNewestLevel = "config set group.coordinator.state.max.bytes=67108864"
+
 // populated forms a cluster of a release and returns what it holds.
 func populated(t *testing.T, r *release) (*cluster, view) {
 	t.Helper()
-	c := form(t, r.binary)
+	c := form(t, r.binary, r.level)
 	c.create(r.level)
 	c.write(r.level, 0)
 	v := c.view(r.level)
 	kinds := []string{"shop.orders/2 offset 149", "stamped/0 offset 9", "shop.orders retention.ms", "empty/1"}
 	if r.level >= 2 {
 		kinds = append(kinds, "table/0 key", "ledger/1 offset", "group billing-0", "ACL ", "user ben", "quota ")
+	}
+	if r.level >= 3 {
+		kinds = append(kinds, "archive/1 offset 29", "archive remote.storage.enable", "schemas", "setting num.partitions",
+			"group work share.key.ordering.enable")
 	}
 	for _, kind := range kinds {
 		found := false
@@ -57,11 +64,18 @@ func TestDataDirectoriesOpenWhole(t *testing.T) {
 		c.exchange(r.binary, false, everyBroker...)
 		compareAndWrite("back with the release after an orderly stop")
 		c.exchange(current, false, everyBroker...)
+		if _, err := c.try(strings.Fields(needsNewestLevel)...); err == nil || !strings.Contains(err.Error(), "format level") {
+			t.Fatalf("before the format level is raised, %s gave: %v", needsNewestLevel, err)
+		}
 		c.eventually("the format level is raised", func(context.Context) error {
 			_, err := c.try("cluster", "upgrade", "finalize")
 			return err
 		})
 		compareAndWrite("at the newest format level")
+		c.admin(needsNewestLevel)
+		if r.level >= 3 {
+			want["setting group.coordinator.state.max.bytes"] = "67108864"
+		}
 		c.exchange(current, true, everyBroker...)
 		c.expect(r.level, want, "after a crash at the newest format level")
 	})
@@ -81,7 +95,7 @@ func TestBackupsRestoreWhole(t *testing.T) {
 			source.admin("backup create --rate 100MB " + location)
 			restored := func(when string) {
 				t.Helper()
-				target := form(t, current)
+				target := form(t, current, r.level)
 				target.admin("backup verify " + location)
 				target.admin("backup restore --access " + location)
 				want := source.view(r.level)

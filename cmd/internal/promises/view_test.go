@@ -5,6 +5,7 @@ package promises
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,6 +33,9 @@ func (c *cluster) view(level int) view {
 		err := c.readTopics(ctx, admin, v)
 		if level >= 2 {
 			err = errors.Join(err, readGroups(ctx, admin, v), readAccess(ctx, admin, v))
+		}
+		if level >= 3 {
+			err = errors.Join(err, c.readLevel3(ctx, client, v))
 		}
 		return err
 	})
@@ -156,6 +161,39 @@ func readGroups(ctx context.Context, admin *kadm.Client, v view) error {
 		offsets.Each(func(o kadm.OffsetResponse) {
 			v[fmt.Sprintf("group %s %s/%d", group, o.Topic, o.Partition)] = fmt.Sprintf("%d %s", o.At, o.Metadata)
 		})
+	}
+	return nil
+}
+
+// readLevel3 reads the schemas with their ids, and the settings of the cluster and of a group.
+func (c *cluster) readLevel3(ctx context.Context, client *kgo.Client, v view) error {
+	export, err := c.try("schemas", "export")
+	if err != nil {
+		return err
+	}
+	var registry struct{ Versions, Settings json.RawMessage } // The next id is left out, since a restore skips some.
+	if err := json.Unmarshal([]byte(export), &registry); err != nil {
+		return err
+	}
+	v["schemas"], v["settings of schemas"] = string(registry.Versions), string(registry.Settings)
+	described, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker}, {ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "work"},
+	}}).RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, r := range described.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return err
+		}
+		for _, config := range r.Configs {
+			switch config.Source {
+			case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+				v["setting "+config.Name] = *config.Value
+			case kmsg.ConfigSourceGroupConfig:
+				v["group "+r.ResourceName+" "+config.Name] = *config.Value
+			}
+		}
 	}
 	return nil
 }

@@ -7,6 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -73,6 +78,7 @@ func TestLastCopyIsNotDeletedOnTrust(t *testing.T) {
 func TestEveryLossOfTheStoreHasAWayOut(t *testing.T) {
 	t.Parallel()
 	runTogether(t, map[string]func(*testing.T){
+		"look-ups wait together":            lookUpsWaitTogether,
 		"objects are lost":                  lostObjectsAreGivenUp,
 		"the store is lost":                 lostStoreIsReplaced,
 		"the store is moved":                movedStoreIsTheOnlyOne,
@@ -83,6 +89,37 @@ func TestEveryLossOfTheStoreHasAWayOut(t *testing.T) {
 		"only the store is left":            onlyTheStoreIsLeft,
 		"an upgrade describes older topics": upgradeDescribesTopics,
 	})
+}
+
+// Each look-up waits five seconds for a store that hangs. One after the other, they would outlast the request.
+func lookUpsWaitTogether(t *testing.T) {
+	const partitions = 16
+	c := newTierCluster(t, 1, nil)
+	p := c.create(&adminv1.CreateTopicRequest{Name: "wide", Partitions: partitions},
+		"remote.storage.enable", "true", "local.retention.bytes", "0")
+	topic := kmsg.ListOffsetsRequestTopic{Topic: p.name}
+	for i := range int32(partitions) {
+		p.send(p.producer, &kgo.Record{Partition: i})
+		part := kmsg.NewListOffsetsRequestTopicPartition()
+		part.Partition, part.Timestamp = i, 1
+		topic.Partitions = append(topic.Partitions, part)
+	}
+	for p.id.Index = range int32(partitions) {
+		p.awaitOnlyStored(1)
+	}
+	ended := make(chan struct{})
+	defer close(ended)
+	p.fail(func(string, []byte) storeFault { <-ended; return storeWorks })
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{topic}
+	patient := p.newClient(kgo.RequestTimeoutOverhead(time.Minute))
+	response, err := request.RequestWith(c.context(), patient.Broker(int(c.nodes[0].id())))
+	c.mustNot(err)
+	for _, part := range response.Topics[0].Partitions {
+		if part.ErrorCode != kerr.KafkaStorageError.Code {
+			t.Errorf("partition %d: got %v, want that of the store", part.Partition, kerr.ErrorForCode(part.ErrorCode))
+		}
+	}
 }
 
 func lostObjectsAreGivenUp(t *testing.T) {

@@ -51,8 +51,8 @@ func (l *local) repair(ctx context.Context, s *tier.Store, place tier.Place) {
 	}
 	listed, err := s.Check(ctx, place, tier.Check{})
 	log, committed := l.committed()
-	if err != nil || log == nil {
-		return
+	if head := l.head(); err != nil || log == nil || head == nil || *head != *place.Head {
+		return // The objects of a head that was replaced may be garbage by now.
 	}
 	var left *tier.Damage
 	isRepaired := map[string]bool{}

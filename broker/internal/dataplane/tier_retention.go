@@ -123,6 +123,7 @@ func (l *local) retainTiered() {
 	}
 	if to > 0 && p.raiseHead(p.ctx, writer, to) == nil { // The next round tries again.
 		l.tier.wantsTrim.Store(true)
+		l.retainLocal() // Should tiering be switched off now, the log alone says what is deleted.
 	}
 }
 

@@ -75,6 +75,7 @@ func TestOnlyThePresentLeaderChangesAHead(t *testing.T) {
 	s.expectUnchanged(deposed, "leader epoch is 1")
 	s.expectUnchanged(&RaiseHead{HeadWriter: deposed.HeadWriter, To: 5}, "leader epoch is 1")
 
+	s = newHeadStory(t)
 	earlier := s.commit(20, "of an earlier era")
 	s.line("alter t remote.storage.enable=false")
 	s.expectUnchanged(earlier, "switched off")
@@ -83,6 +84,43 @@ func TestOnlyThePresentLeaderChangesAHead(t *testing.T) {
 	if purges := s.image.Tier.Purges; len(purges) != 1 || !strings.HasPrefix(earlier.Prefix, purges[0]) ||
 		strings.HasPrefix(s.writer().Prefix, purges[0]) {
 		t.Errorf("the purges are %v, want one with %s and without %s", purges, earlier.Prefix, s.writer().Prefix)
+	}
+}
+
+func TestManifestInAStoreThatWasLeftIsNotCommitted(t *testing.T) {
+	s := newHeadStory(t)
+	late := s.commit(20, "late")
+	late.Token = s.image.Tier.Token
+	move := &ReachStore{Node: 1, Location: "/moved", Token: "moved", Replaces: late.Token}
+	s.expectUnchanged(move, "nothing to write")
+	move.KeepsTopics = true
+	s.decide(move)
+	s.expectUnchanged(late, "a store that the cluster has left")
+	s.expectHead(0, 10, "first")
+}
+
+func TestObjectsBelongToOneTopicAtMost(t *testing.T) {
+	s := newHeadStory(t)
+	prefix := s.image.TopicPrefix(s.id.Topic)
+	restore := &RestoreFromStore{
+		Token: s.image.Tier.Token, Prefix: prefix, Topic: *s.image.Describe(s.topicNamed("t")),
+		Heads: []Head{*s.image.Head(s.id)},
+	}
+	s.expectUnchanged(restore, "the cluster has this topic")
+	s.expectUnchanged(&PurgeFromStore{Prefix: prefix}, "these are the objects of")
+	s.decide(&DeleteTopic{ID: s.id.Topic})
+	s.expectUnchanged(restore, "was deleted")
+
+	restore.Prefix, restore.Heads[0].Epoch = "topics/other-1/", 7
+	s.decide(restore)
+	p := s.topicNamed("t").Partitions[0]
+	if s.id = p.ID; p.LeaderEpoch != 8 || s.image.StorePrefix(p.ID) != "topics/other-1/0/" {
+		t.Errorf("got leader epoch %d and the prefix %s", p.LeaderEpoch, s.image.StorePrefix(p.ID))
+	}
+	s.decide(s.commit(20, "second"))
+	s.decide(&DeleteTopic{ID: s.id.Topic})
+	if !s.image.Tier.IsPurged(restore.Prefix) {
+		t.Errorf("the purges are %v, want the restored topic's prefix among them", s.image.Tier.Purges)
 	}
 }
 

@@ -16,7 +16,9 @@ import (
 
 // everyKindOfACL crosses types, names, patterns and effects. Principals, hosts and operations take turns.
 func everyKindOfACL() (out []kmsg.CreateACLsRequestCreation) {
-	principals := []string{"User:app", "User:*", "Role:billing", "User:CN=a,O=b:c", "User:a*", "Role:*", "User:ANONYMOUS"}
+	principals := []string{
+		"User:app", "User:*", "Role:billing", "User:CN=a,O=b:c", "User:a*", "Role:*", "User:ANONYMOUS",
+	}
 	hosts := []string{"*", "10.0.0.7", "10.0.0.0/8", "::1", "0:0:0:0:0:0:0:1"}
 	const operations = int(access.TwoPhaseCommit-access.All) + 1
 	for kind := access.Topic; kind <= access.UserType; kind++ {
@@ -156,7 +158,8 @@ func TestACLsThatAnOlderBackupLeavesInDoubtAreNamed(t *testing.T) {
 	})
 	store, _ := newStore(t)
 	for _, isDryRun := range []bool{true, false} {
-		restored, err := backup.Restore(c.context(), c.backupOptions(store), m, backup.What{Access: true, DryRun: isDryRun})
+		what := backup.What{Access: true, DryRun: isDryRun}
+		restored, err := backup.Restore(c.context(), c.backupOptions(store), m, what)
 		if c.mustNot(err); !slices.Equal(restored.Access.Ambiguous, m.Access.Rules[:1]) {
 			t.Errorf("these are called ambiguous: %v", restored.Access.Ambiguous)
 		}

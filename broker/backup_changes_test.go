@@ -55,10 +55,12 @@ func TestABackupOutlivesChangesToOtherTopicsAndGroups(t *testing.T) {
 		c.mustNot(err)
 	}
 	for name, change := range map[string]func(*testCluster){
-		"deleted":               deleteTopic,
-		"created again":         func(c *testCluster) { deleteTopic(c); c.createTopic("tmp", "new", "new", "new") },
-		"created again, empty":  func(c *testCluster) { deleteTopic(c); c.createTopic("tmp") },
-		"given more partitions": func(c *testCluster) { c.mustNot(ignoreResult(c.kadm().UpdatePartitions(c.context(), 3, "tmp"))) },
+		"deleted":              deleteTopic,
+		"created again":        func(c *testCluster) { deleteTopic(c); c.createTopic("tmp", "new", "new", "new") },
+		"created again, empty": func(c *testCluster) { deleteTopic(c); c.createTopic("tmp") },
+		"given more partitions": func(c *testCluster) {
+			c.mustNot(ignoreResult(c.kadm().UpdatePartitions(c.context(), 3, "tmp")))
+		},
 		"without its groups": func(c *testCluster) {
 			c.mustNot(ignoreResult(c.kadm().DeleteGroups(c.context(), "readers", "sharers")))
 		},
@@ -69,7 +71,8 @@ func TestABackupOutlivesChangesToOtherTopicsAndGroups(t *testing.T) {
 			c.createTopic("keep", "0", "1")
 			c.setPosition("keepers", "keep", 1, "")
 			for nth := 1; c.backUpDuring(nth, change); nth++ {
-				_, _ = c.admin.Topics.DeleteTopic(c.context(), &adminv1.DeleteTopicRequest{Name: "tmp"}) // It may be gone.
+				// It may be gone already.
+				_, _ = c.admin.Topics.DeleteTopic(c.context(), &adminv1.DeleteTopicRequest{Name: "tmp"})
 			}
 		})
 	}
@@ -83,9 +86,7 @@ func (c *testCluster) kadm() *kadm.Client { return kadm.NewClient(c.eagerClient(
 func (c *testCluster) backUpDuring(nth int, change func(*testCluster)) bool {
 	c.createTopic("tmp", "old", "old")
 	c.setPosition("readers", "tmp", 1, "")
-	var start kadm.Offsets
-	start.AddOffset("tmp", 0, 1, -1)
-	c.mustNot(ignoreResult(c.kadm().AlterShareGroupOffsets(c.context(), "sharers", start)))
+	c.setShareStart("sharers", "tmp", 1)
 	old, err := c.admin.Topics.DescribeTopic(c.context(), &adminv1.DescribeTopicRequest{Name: "tmp"})
 	c.mustNot(err)
 
@@ -95,7 +96,9 @@ func (c *testCluster) backUpDuring(nth int, change func(*testCluster)) bool {
 	defer admin.Close()
 	admin.Groups = i
 	store, _ := newStore(c.t)
-	options := backup.Options{Admin: admin, Kafka: c.eagerClient(kgo.WithHooks(i)), Store: store, BytesPerSecond: 1 << 30}
+	options := backup.Options{
+		Admin: admin, Kafka: c.eagerClient(kgo.WithHooks(i)), Store: store, BytesPerSecond: 1 << 30,
+	}
 	defer options.Kafka.Close()
 	made, err := backup.Create(c.context(), options, nil)
 	if err != nil || made.Refusal() != nil {
@@ -128,7 +131,9 @@ func TestABackupOfNamedTopicsIsIncompleteWithoutOneOfThem(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1)
 	c.createTopic("keep", "0")
-	for reason, topics := range map[string][]string{"TOPIC_NOT_FOUND": {"tmp"}, backup.ReasonIncomplete: {"keep", "tmp"}} {
+	for reason, topics := range map[string][]string{
+		"TOPIC_NOT_FOUND": {"tmp"}, backup.ReasonIncomplete: {"keep", "tmp"},
+	} {
 		c.createTopic("tmp", "0")
 		const lastOfTheMoment = 7 // The look-up of ages follows two looks of three requests.
 		i := &interruption{left: lastOfTheMoment, change: func() {

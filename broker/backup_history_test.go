@@ -102,7 +102,7 @@ func TestABackupBuildsOnNothingFromBeforeATopicWasCompacted(t *testing.T) {
 		c.mustNot(ignoreResult(c.admin.Topics.AlterTopic(c.context(), request)))
 	}
 	if first, second := c.backUp(store), c.backUp(store); first.BytesReused > 0 || second.BytesCopied > 0 {
-		t.Errorf("the next backup reused %d bytes, and the one after it copied %d", first.BytesReused, second.BytesCopied)
+		t.Errorf("the next backup reused %d bytes, the one after it copied %d", first.BytesReused, second.BytesCopied)
 	}
 }
 

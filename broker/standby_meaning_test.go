@@ -1,7 +1,8 @@
 package broker
 
 import (
-	"fmt"
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,7 +53,9 @@ func TestCopiedRecordsKeepTheirSchemas(t *testing.T) {
 	source.produceAll(
 		&kgo.Record{Topic: "orders", Value: withID(own)},
 		&kgo.Record{Topic: "orders", Key: withID(inKey), Value: append(withID(foreign), make([]byte, 500)...)},
-		&kgo.Record{Topic: "orders", Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: withID(inHeader)[:5]}}},
+		&kgo.Record{
+			Topic: "orders", Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: withID(inHeader)[:5]}},
+		},
 	)
 	validation := &adminv1.AlterTopicRequest{Name: "orders", Config: map[string]string{"value.schema.validation": "id"}}
 	source.mustNot(ignoreResult(source.admin.Topics.AlterTopic(source.context(), validation)))
@@ -122,7 +125,8 @@ func TestAStandbyNamesTheSchemaIDsThatDoNotKeepTheirMeaning(t *testing.T) {
 	}
 	theirs := numbered(4)
 	theirs.Subject, theirs.Version, theirs.ID = "R", 1, ofAnotherRegistry
-	s.must(s.standby.admin.Schemas().Import(s.standby.context(), client.SchemaExport{Versions: []client.Schema{theirs}}, false))
+	export := client.SchemaExport{Versions: []client.Schema{theirs}}
+	s.must(s.standby.admin.Schemas().Import(s.standby.context(), export, false))
 	eventually(t, "doing as advised ends the problem", func() bool { return problem() == "" })
 	s.standby.expectSameSchemas(s.source, id)
 }
@@ -144,6 +148,61 @@ func TestAGroupThatHasMovedToTheStandbyStaysWhereItIs(t *testing.T) {
 	if moved, reset := s.positions("moved"), s.positions("reset"); moved != "100" || reset != "10" {
 		t.Errorf("the group that has moved is at %s, and the one that was reset at the source at %s", moved, reset)
 	}
+}
+
+func (c *testCluster) setShareStart(group, topic string, offset int64) {
+	c.t.Helper()
+	var start kadm.Offsets
+	start.AddOffset(topic, 0, offset, -1)
+	altered, err := c.kadm().AlterShareGroupOffsets(c.context(), group, start)
+	c.mustNot(errors.Join(err, altered.Error()))
+}
+
+func TestShareGroupsGoOnInAPromotedStandbyAndNeverBack(t *testing.T) {
+	t.Parallel()
+	source := newTestCluster(t, 1)
+	standbyPair{t, source, source}.create(1, nil)
+	standbyPair{t, source, source}.write(100)
+	for _, group := range []string{"stays", "moved", "behind"} {
+		source.setShareStart(group, "orders", 40)
+	}
+	for _, c := range []*testCluster{newTestCluster(t, 1), source} {
+		s := standbyPair{t, source, c}
+		s.follow(nil)
+		s.shows("100+0")
+		c.setShareStart("moved", "copy", 90)
+		c.setShareStart("behind", "copy", 10)
+		c.mustNot(s.promote(&adminv1.PromoteTopicRequest{Force: true}))
+		described, err := c.kadm().DescribeShareGroupOffsets(c.context(), "stays", "moved", "behind")
+		c.mustNot(err)
+		for group, want := range map[string]int64{"stays": 40, "moved": 90, "behind": 40} {
+			if got := described[group].Offsets["copy"][0].StartOffset; got != want {
+				t.Errorf("group %s is at %d, expected %d", group, got, want)
+			}
+		}
+	}
+}
+
+// The deletions end inside a batch. The first one comes before the standby, the second after its records.
+func TestAStandbyTakesNoDeletedRecordAndNamesThoseThatItKeeps(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	s := standbyPair{t, c, c}
+	s.create(1, nil)
+	s.write(10)
+	deleteBefore := func(offset int64) {
+		var before kadm.Offsets
+		before.AddOffset("orders", 0, offset, -1)
+		s.must(c.kadm().DeleteRecords(c.context(), before))
+	}
+	deleteBefore(3)
+	s.follow(nil)
+	eventually(t, "the standby begins where its source does", func() bool {
+		p := s.status()[0]
+		return p.GetStartOffset().GetValue() == 3 && p.SourceStartOffset == nil
+	})
+	deleteBefore(6)
+	eventually(t, "it names the deletion", func() bool { return s.status()[0].GetSourceStartOffset() == 6 })
 }
 
 func TestADelayedStandbyHoldsOldTimestampsBackAndSavesItsMarks(t *testing.T) {
@@ -168,10 +227,11 @@ func TestAFilteredStandbyShowsOnlyTheRecordsThatMatch(t *testing.T) {
 	c := newTestCluster(t, 1)
 	c.createTopic("orders")
 	keys := []string{"us", "eu", "us", "eu", "us", "us"}
-	source := &adminv1.Source{Topic: "orders", Keys: "eu"}
-	c.mustNot(ignoreResult(c.admin.Topics.FollowTopic(c.context(), &adminv1.FollowTopicRequest{Name: "copy", Source: source})))
+	follow := &adminv1.FollowTopicRequest{Name: "copy", Source: &adminv1.Source{Topic: "orders", Keys: "eu"}}
+	c.mustNot(ignoreResult(c.admin.Topics.FollowTopic(c.context(), follow)))
 	for i, key := range keys {
-		c.produceAll(&kgo.Record{Topic: "orders", Key: []byte(key), Timestamp: fixedTime.Add(time.Duration(i) * time.Hour)})
+		at := fixedTime.Add(time.Duration(i) * time.Hour)
+		c.produceAll(&kgo.Record{Topic: "orders", Key: []byte(key), Timestamp: at})
 		c.arrived("copy", int64(i+1))
 		for _, version := range []int16{4, 10} {
 			for from := range i + 1 {
@@ -181,8 +241,8 @@ func TestAFilteredStandbyShowsOnlyTheRecordsThatMatch(t *testing.T) {
 						want = append(want, int64(offset))
 					}
 				}
-				if got := c.readKnowingNoMarkers("copy", version, int64(from), int64(i+1)); fmt.Sprint(got) != fmt.Sprint(want) {
-					t.Errorf("version %d, offsets %d to %d: got records at %v, expected at %v", version, from, i, got, want)
+				if got := c.readKnowingNoMarkers("copy", version, int64(from), int64(i+1)); !slices.Equal(got, want) {
+					t.Errorf("version %d, offsets %d to %d: got %v, expected %v", version, from, i, got, want)
 				}
 			}
 		}
@@ -203,7 +263,9 @@ func (c *testCluster) readKnowingNoMarkers(topic string, version int16, from, en
 	for from < end {
 		request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		partition.FetchOffset, partition.PartitionMaxBytes = from, 1<<20
-		request.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+		request.Topics = []kmsg.FetchRequestTopic{
+			{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
+		}
 		answer, err := request.RequestWith(c.context(), reader.SeedBrokers()[0])
 		c.mustNot(err)
 		// This checks the checksums, and drops the records before the offset.

@@ -719,9 +719,12 @@ type StandbyPartition struct {
 	StartOffset *wrapperspb.Int64Value `protobuf:"bytes,11,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	// expired is how many offsets before start_offset the source still has, because
 	// its settings keep records for longer than those of the standby.
-	Expired       int64 `protobuf:"varint,12,opt,name=expired,proto3" json:"expired,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Expired int64 `protobuf:"varint,12,opt,name=expired,proto3" json:"expired,omitempty"`
+	// source_start_offset is where the source began when it last answered. It is absent unless
+	// the standby has offsets before that.
+	SourceStartOffset *int64 `protobuf:"varint,13,opt,name=source_start_offset,json=sourceStartOffset,proto3,oneof" json:"source_start_offset,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StandbyPartition) Reset() {
@@ -834,6 +837,13 @@ func (x *StandbyPartition) GetStartOffset() *wrapperspb.Int64Value {
 func (x *StandbyPartition) GetExpired() int64 {
 	if x != nil {
 		return x.Expired
+	}
+	return 0
+}
+
+func (x *StandbyPartition) GetSourceStartOffset() int64 {
+	if x != nil && x.SourceStartOffset != nil {
+		return *x.SourceStartOffset
 	}
 	return 0
 }
@@ -3241,7 +3251,7 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"partitions\x12%\n" +
 	"\x0egroups_problem\x18\x04 \x01(\tR\rgroupsProblem\x12,\n" +
 	"\x0fschemas_problem\x18\x05 \x01(\tH\x00R\x0eschemasProblem\x88\x01\x01B\x12\n" +
-	"\x10_schemas_problem\"\x90\x05\n" +
+	"\x10_schemas_problem\"\xdd\x05\n" +
 	"\x10StandbyPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12:\n" +
 	"\n" +
@@ -3256,7 +3266,9 @@ const file_admin_adminv1_topics_proto_rawDesc = "" +
 	"\x17open_transaction_offset\x18\n" +
 	" \x01(\v2\x1b.google.protobuf.Int64ValueR\x15openTransactionOffset\x12>\n" +
 	"\fstart_offset\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\vstartOffset\x12\x18\n" +
-	"\aexpired\x18\f \x01(\x03R\aexpired\"\x82\x01\n" +
+	"\aexpired\x18\f \x01(\x03R\aexpired\x123\n" +
+	"\x13source_start_offset\x18\r \x01(\x03H\x00R\x11sourceStartOffset\x88\x01\x01B\x16\n" +
+	"\x14_source_start_offset\"\x82\x01\n" +
 	"\x13PromoteTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
@@ -3640,6 +3652,7 @@ func file_admin_adminv1_topics_proto_init() {
 	file_admin_adminv1_types_proto_init()
 	file_admin_adminv1_topics_proto_msgTypes[0].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[7].OneofWrappers = []any{}
+	file_admin_adminv1_topics_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[11].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[16].OneofWrappers = []any{}
 	file_admin_adminv1_topics_proto_msgTypes[29].OneofWrappers = []any{

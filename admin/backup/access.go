@@ -191,14 +191,16 @@ func (o Options) createUser(ctx context.Context, u User) error {
 	var meanwhile []*adminv1.Rule
 	for _, role := range u.Roles {
 		meanwhile = append(meanwhile, &adminv1.Rule{
-			Effect: "deny", Principal: "Role:" + role, Action: "describe", Resource: "delegation-token:" + restoreClientID,
+			Effect: "deny", Principal: "Role:" + role, Action: "describe",
+			Resource: "delegation-token:" + restoreClientID,
 		})
 	}
 	if _, err := o.Admin.Access.ChangeRules(ctx, &adminv1.ChangeRulesRequest{Add: meanwhile}); err != nil {
 		return err
 	}
 	_, err = o.Admin.Access.CreateUser(ctx, request)
-	_, notRemoved := o.Admin.Access.ChangeRules(context.WithoutCancel(ctx), &adminv1.ChangeRulesRequest{Remove: meanwhile})
+	removal := &adminv1.ChangeRulesRequest{Remove: meanwhile}
+	_, notRemoved := o.Admin.Access.ChangeRules(context.WithoutCancel(ctx), removal)
 	return cmp.Or(err, notRemoved)
 }
 

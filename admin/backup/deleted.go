@@ -12,7 +12,7 @@ import (
 )
 
 // A topic may be deleted at any step of a backup, and another one may get its name. Most requests go by the name, so
-// only the topic id in the cluster's list tells. Such a topic is left out, unless all of its records were copied before.
+// only the topic id in the cluster's list tells. Such a topic is left out, unless all of its records are copied.
 
 // errDeleted ends the copy of a partition.
 var errDeleted = errors.New("the topic was deleted")

@@ -44,7 +44,7 @@ func noTopic(name string) error {
 func replacedMeanwhile(p partitionOf, offset int64) error {
 	return &client.Refusal{
 		Kind: adminv1.Refusal_UNAVAILABLE, Reason: ReasonNoMoment, Subject: p.topic,
-		Message: fmt.Sprintf("no backup was made: %s lost records meanwhile, and has others at offset %d now", p, offset),
+		Message: fmt.Sprintf("no backup was made: %s lost records meanwhile, and has others at offset %d", p, offset),
 		Advice:  "run the command again",
 	}
 }

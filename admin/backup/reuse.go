@@ -15,9 +15,9 @@ import (
 // last records gives their offsets to others. Leader epochs cannot prove that it has not: a restored snapshot or a
 // recovered quorum repeats them, and older brokers do not know those in the remote store.
 //
-// So the chunk's last batches, and the offsets after them, are read from the topic again. A log loses records only at its
-// end, so if these are the same, all before them are. Transactions are the exception: one whose commit marker was lost
-// may have been aborted since, and the comparison then begins at its first record.
+// So the chunk's last batches, and the offsets after them, are read from the topic again. A log loses records only
+// at its end, so if these are the same, all before them are. Transactions are the exception: one whose commit marker
+// was lost may have been aborted since, and the comparison then begins at its first record.
 
 const (
 	// probeBytes is how much of a chunk's end is compared, in whole batches, and how much is fetched for it at a time.
@@ -35,7 +35,9 @@ type earlier struct {
 }
 
 // findEarlier says what each partition of the topics can build on, by its place.
-func findEarlier(ctx context.Context, store Store, have map[string][]chunk, topics []Topic) (map[string]earlier, error) {
+func findEarlier(ctx context.Context, store Store, have map[string][]chunk, topics []Topic) (
+	map[string]earlier, error,
+) {
 	out := map[string]earlier{}
 	last, err := lastSaved(ctx, store, slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool {
 		return t.isCompacted() || len(have) == 0

@@ -151,6 +151,11 @@ func standbyNotes(p *adminv1.StandbyPartition) (notes []string) {
 		notes = append(notes, fmt.Sprintf("the offsets %d to %d are deleted here, and the source keeps them",
 			start-p.GetExpired(), start-1))
 	}
+	if p.SourceStartOffset != nil {
+		notes = append(notes, fmt.Sprintf("the source has deleted the offsets before %d, and those from %d on are "+
+			"still here; if they must go too, use topics delete-records", p.GetSourceStartOffset(),
+			p.GetStartOffset().GetValue()))
+	}
 	if p.GetMissed() > 0 {
 		notes = append(notes, fmt.Sprintf("the source deleted %d offsets before their records arrived", p.GetMissed()))
 	}

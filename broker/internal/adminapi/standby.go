@@ -46,6 +46,8 @@ type StandbyPartition struct {
 	// Seen is when the source last answered a fetch; zero: not since this leader began.
 	Seen          time.Time
 	LastSourceEnd *model.Offset
+	// SourceStart is the log start offset of the source at Seen.
+	SourceStart model.Offset
 	// Behind is for how long not everything has been there that was due.
 	Behind time.Duration
 	// Missed is how many offsets the source deleted before their records arrived.
@@ -121,6 +123,9 @@ func standby(t *metadata.Topic, status StandbyStatus) *adminv1.Standby {
 			SourceEndOffset: offset(p.SourceEnd), OpenTransactionOffset: offset(p.OpenTransaction),
 			SourceSeenAt: timestamp(p.Seen), LastSourceEndOffset: offset(p.LastSourceEnd),
 			Behind: durationpb.New(p.Behind), Missed: p.Missed, Expired: p.Expired, Problem: p.Problem,
+		}
+		if p.Start != nil && p.End != nil && *p.Start < min(p.SourceStart, *p.End) {
+			one.SourceStartOffset = new(int64(p.SourceStart))
 		}
 		if lacks, isKnown := p.lacks(); isKnown {
 			one.Lacks = wrapperspb.Int64(lacks)

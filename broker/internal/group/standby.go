@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 type CarryRequest struct {
 	Group   ID
 	Offsets []Carried
+	// IsShare chooses CarryShares.
+	IsShare bool `json:"-"`
 	// LogsOrigin is set by the coordinator from format level 4 on.
 	LogsOrigin bool `json:"-"`
 }
@@ -89,12 +92,71 @@ func (s *State) takesOver(now time.Time, id ID, c Carried) bool {
 		now.Sub(time.UnixMilli(own.CommittedAt)) >= s.limits.OffsetsRetention/2
 }
 
+// CarryShares is Carry for a share group: each offset is the first record that is not done. The group has no note of
+// who has set a position, so these only move forward.
+func (s *State) CarryShares(now time.Time, r *CarryRequest) (Output, error) {
+	g := s.groups[r.Group]
+	if g != nil && g.kind() != Share {
+		return Output{}, nil
+	}
+	var subscribed map[string]bool
+	var own map[model.Partition]*Shared
+	if g != nil {
+		subscribed, own = g.subscribed(), g.modern.shared
+	}
+	starts := map[model.Partition]model.Offset{}
+	for _, c := range r.Offsets {
+		at := model.Partition{Topic: c.TopicID, Index: c.Partition}
+		if !subscribed[c.Topic] && (own[at] == nil || own[at].Start < c.Offset.Offset) {
+			starts[at] = c.Offset.Offset
+		}
+	}
+	switch {
+	case len(starts) == 0:
+		return Output{}, nil
+	case g == nil || len(g.modern.members) == 0:
+		return s.SetShareStarts(now, r.Group, starts)
+	case !s.hasRoomForPosition():
+		return Output{}, s.errNoPosition()
+	}
+	partitions := slices.SortedFunc(maps.Keys(starts), model.Partition.Compare)
+	for _, at := range partitions {
+		s.trackPartition(now, g, at, 1)
+	}
+	for _, at := range partitions {
+		s.resetShared(now, g, at, starts[at])
+	}
+	return s.take(), nil
+}
+
+// SharesIn is OffsetsIn for share groups.
+func (s *State) SharesIn(topic string) []TopicOffsets {
+	var out []TopicOffsets
+	for _, id := range s.IDs() {
+		if s.groups[id].kind() != Share {
+			continue
+		}
+		one := TopicOffsets{Group: id, IsShare: true}
+		for at, start := range s.SharedStarts(id) {
+			if t, _ := s.cluster.WithID(at.Topic); t.Name == topic && start >= 0 {
+				in := TopicPartition{Topic: topic, Partition: at.Index}
+				one.Offsets = append(one.Offsets, Commit{in, Offset{Offset: start}})
+			}
+		}
+		if len(one.Offsets) > 0 {
+			out = append(out, one)
+		}
+	}
+	return out
+}
+
 // TopicOffsets are what one group has committed in one topic.
 type TopicOffsets struct {
 	Group   ID
 	Offsets []Commit
 	// HasPending reports that a transaction has yet to commit or abort offsets of the group in the topic.
 	HasPending bool `json:",omitempty"`
+	IsShare    bool `json:",omitempty"`
 }
 
 // OffsetsIn lists the groups that have committed or pending offsets in a topic, by id.
@@ -104,7 +166,7 @@ func (s *State) OffsetsIn(topic string) []TopicOffsets {
 		offsets := slices.DeleteFunc(s.Offsets(id), func(c Commit) bool { return c.Topic != topic })
 		hasPending := slices.ContainsFunc(s.pendingPositions(id), func(at TopicPartition) bool { return at.Topic == topic })
 		if len(offsets) > 0 || hasPending {
-			out = append(out, TopicOffsets{id, offsets, hasPending})
+			out = append(out, TopicOffsets{Group: id, Offsets: offsets, HasPending: hasPending})
 		}
 	}
 	return out

@@ -114,6 +114,26 @@ func TestACarriedPositionNeverTakesBackThatOfAClient(t *testing.T) {
 	}
 }
 
+func TestAShareGroupWithMembersGetsPositionsUnlessTheyReadTheStandby(t *testing.T) {
+	now, at := time.Unix(1e9, 0), model.Partition{Topic: model.TopicID{1}}
+	for reads, want := range map[string]model.Offset{"orders": 70, "copy": 50} {
+		s := New(DefaultLimits())
+		carry := func(start model.Offset) {
+			c := Commit{TopicPartition{Topic: "copy"}, Offset{Offset: start, TopicID: at.Topic}}
+			if _, err := s.CarryShares(now, &CarryRequest{Group: "g", Offsets: []Carried{{Commit: c}}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		carry(50)
+		g := s.groups["g"].modern
+		g.members["m"] = &subscriber{reads: []Topic{{Name: reads}}}
+		carry(70)
+		if carry(60); g.shared[at].Start != want {
+			t.Errorf("a member reads %s: the group is at %d, want %d", reads, g.shared[at].Start, want)
+		}
+	}
+}
+
 func TestOffsetsInTellsOfOpenTransactions(t *testing.T) {
 	now, s := time.Unix(1000, 0), New(DefaultLimits())
 	commitAt(t, s, now, 10, Transaction{Producer: 1, Number: 1})

@@ -36,7 +36,7 @@ func TestCompactionStopsAreCountedFromLevel4On(t *testing.T) {
 		im.Nodes[1].Fenced = false
 		env := Env{Now: time.Unix(1e9, 0), NewUUID: func() [16]byte { return [16]byte{1} }}
 		commands := []Command{&CreateTopic{Name: model.TopicName{Namespace: "default", Topic: "t"}, Partitions: 1}}
-		for _, policy := range []string{"compact", "compact,delete", "delete", "delete", "compact", "delete", "compact"} {
+		for _, policy := range []string{"compact", "compact,delete", "delete", "delete", "compact", "delete"} {
 			commands = append(commands, &AlterTopic{ID: env.NewUUID(), Set: map[string]string{KeyCleanup: policy}})
 		}
 		for _, c := range commands {

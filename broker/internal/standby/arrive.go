@@ -68,14 +68,20 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 			continue
 		}
 		kept := record.Disown(raw)
+		if h.BaseOffset < got.start { // The source has deleted its first records. No client reads an opaque batch.
+			isLeft := func(k record.Keyed) bool { return k.Offset >= got.start }
+			if left, err := record.Filter(kept, unpackedMax, isLeft); err == nil {
+				kept = left
+			}
+		}
 		if r.keys != nil {
 			if kept, err = record.Filter(kept, unpackedMax, func(k record.Keyed) bool { return k.Key != nil && r.keys.Match(k.Key) }); err != nil {
 				return out, err
 			}
-			if left, _, _ := record.Parse(kept); left.Empty() { // Its timestamp would count as the largest.
-				out.next = h.NextOffset()
-				continue
-			}
+		}
+		if left, _, _ := record.Parse(kept); left.Empty() { // Its timestamp would count as the largest.
+			out.next = h.NextOffset()
+			continue
 		}
 		if from < h.BaseOffset {
 			out.batches = append(out.batches, record.NewGap(from, h.BaseOffset-1, 0)...)

@@ -107,6 +107,14 @@ func TestOnlyCommittedRecordsArriveAtTheirOffsets(t *testing.T) {
 	}
 }
 
+func TestRecordsThatTheSourceHasDeletedDoNotArrive(t *testing.T) {
+	got := fetched{records: at(0, "abcd", 0), start: 2, stable: 4}
+	came, err := arrive(0, got, rules{isDue: func(record.Header) bool { return true }})
+	if err != nil || shown(t, came.batches) != "..cd" {
+		t.Errorf("got %s: %v", shown(t, came.batches), err)
+	}
+}
+
 // TestDelayedRecordsWithTimesInTheFutureArrive: a producer's clock may be wrong by years.
 func TestDelayedRecordsWithTimesInTheFutureArrive(t *testing.T) {
 	p, now := &part{}, time.Unix(1e9, 0)

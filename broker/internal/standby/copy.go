@@ -189,7 +189,7 @@ func (c *copying) take(p *part, got fetched, now time.Time) (arrival, error) {
 	if got.err != nil {
 		return arrival{}, got.err
 	}
-	c.states.note(p.id, func(one *state) { one.Seen, one.Known = now, &got.end })
+	c.states.note(p.id, func(one *state) { one.Seen, one.Known, one.SourceStart = now, &got.end, got.start })
 	if got.isOutside {
 		return arrival{}, c.skip(p, got)
 	}

@@ -111,7 +111,9 @@ func (c *carrier) carry(ctx context.Context, t *metadata.Topic) (isWhole bool, e
 			isDue := !maps.Equal(positions, before.positions) || now.Sub(before.at) >= refreshInterval
 			if len(positions) > 0 && isDue {
 				after = sent{now, positions}
-				err = c.cfg.Groups.Carry(ctx, request(t, g.Group, positions, before.positions))
+				r := request(t, g.Group, positions, before.positions)
+				r.IsShare = g.IsShare
+				err = c.cfg.Groups.Carry(ctx, r)
 			}
 			mu.Lock()
 			defer mu.Unlock()

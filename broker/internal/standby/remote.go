@@ -346,6 +346,16 @@ func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets
 		ctx = kadm.RequireStable(ctx)
 	}
 	var out []group.TopicOffsets
+	for _, g := range listed.Sorted() {
+		if g.ProtocolType != string(group.Share) {
+			continue
+		}
+		delete(listed, g.Group)
+		found, err := r.shareStarts(ctx, g.Group)
+		if failed = cmp.Or(failed, err); len(found.Offsets) > 0 {
+			out = append(out, found)
+		}
+	}
 	for name, answer := range r.admin.FetchManyOffsets(ctx, listed.Groups()...) {
 		found, err := group.TopicOffsets{Group: group.ID(name)}, answer.Err
 		for partition, o := range answer.Fetched[r.topic] {
@@ -359,13 +369,32 @@ func (r *remote) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets
 		if len(found.Offsets) > 0 {
 			out = append(out, found)
 		}
-		// A share group has no offsets, and the login is not meant to copy a group that it may not describe.
-		isNone := errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.GroupAuthorizationFailed)
-		if err != nil && !isNone && failed == nil {
-			failed = fmt.Errorf("read the offsets of group %s at the source: %w", text.Show(name), err)
-		}
+		failed = cmp.Or(failed, groupError(name, err))
 	}
 	return out, failed
+}
+
+// shareStarts asks for one group at a time, since one that the login may not describe fails the whole request.
+func (r *remote) shareStarts(ctx context.Context, name string) (group.TopicOffsets, error) {
+	described, err := r.admin.DescribeShareGroupOffsets(ctx, name)
+	found, err := group.TopicOffsets{Group: group.ID(name), IsShare: true}, cmp.Or(err, described[name].Err)
+	for partition, o := range described[name].Offsets[r.topic] {
+		if err = cmp.Or(err, o.Err); o.Err == nil && o.StartOffset >= 0 {
+			found.Offsets = append(found.Offsets, group.Commit{
+				TopicPartition: group.TopicPartition{Topic: r.topic, Partition: partition},
+				Offset:         group.Offset{Offset: model.Offset(o.StartOffset)},
+			})
+		}
+	}
+	return found, groupError(name, err)
+}
+
+// groupError is nil for a group that is gone, and for one that the login may not describe and so is not meant to copy.
+func groupError(name string, err error) error {
+	if err == nil || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return nil
+	}
+	return fmt.Errorf("read the offsets of group %s at the source: %w", text.Show(name), err)
 }
 
 // isPassing reports that a request may succeed when it is repeated.

@@ -301,13 +301,14 @@ func judgeIDs(topic string, ids map[int32]bool, here, theirs *registry.State, un
 	var out []string
 	if len(taken) > 0 {
 		out = append(out, fmt.Sprintf("the records name the schema ids %s, which stand for other schemas here, so they "+
-			"are decoded wrongly. Let their consumers use the source's registry. Or, if no record here needs the subject "+
-			"%s, run ister admin schemas delete %[2]s and repeat that with --permanent: until the promotion, the "+
-			"source's schemas then take its ids", someIDs(taken), subject))
+			"are decoded wrongly. Let their consumers use the source's registry. Or, if no record here needs the "+
+			"subject %s, run ister admin schemas delete %[2]s and repeat that with --permanent: until the "+
+			"promotion, the source's schemas then take its ids", someIDs(taken), subject))
 	}
 	if len(doubtful) > 0 {
 		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which only subjects of other topics "+
-			"have here; if those are other schemas than the source's, the records are decoded wrongly", someIDs(doubtful)))
+			"have here; if those are other schemas than the source's, the records are decoded wrongly",
+			someIDs(doubtful)))
 	}
 	if len(lacking) > 0 {
 		out = append(out, fmt.Sprintf("the records seem to name the schema ids %s, which this cluster's registry lacks "+

@@ -15,7 +15,7 @@ import (
 	"github.com/ister-mq/ister/internal/schema"
 )
 
-// registryReadTimeout bounds one read of another cluster's registry. Nobody waits for it for longer than schemasTimeout.
+// registryReadTimeout bounds one read of another cluster's registry. Callers wait for schemasTimeout at most.
 const registryReadTimeout = time.Minute
 
 // registries are the schema registries of other clusters, which all standbys of a node share.

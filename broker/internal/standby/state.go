@@ -35,6 +35,8 @@ type report struct {
 	IsStopped   bool `json:"is_stopped,omitempty"`
 	// GroupsProblem is set at the first partition only.
 	GroupsProblem string `json:"groups_problem,omitempty"`
+	// SourceStart is the log start offset of the source at Seen.
+	SourceStart model.Offset `json:"source_start,omitempty"`
 	// SchemasProblem is set at the first partition of each leader.
 	SchemasProblem string `json:"schemas_problem,omitempty"`
 }

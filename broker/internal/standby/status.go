@@ -145,7 +145,7 @@ func statusOf(reports []report, probes []probe) adminapi.StandbyStatus {
 		p := probes[i]
 		one := adminapi.StandbyPartition{
 			Partition: r.Partition, Start: r.Start, End: r.End, LastSourceEnd: r.Known, Seen: r.Seen, Behind: r.Behind,
-			Missed: r.Missed, Problem: r.Problem, IsStopped: r.IsStopped,
+			Missed: r.Missed, Problem: r.Problem, IsStopped: r.IsStopped, SourceStart: r.SourceStart,
 		}
 		out.SchemasProblem = cmp.Or(out.SchemasProblem, r.SchemasProblem)
 		out.IsSourceLost = out.IsSourceLost && isLost(p.err)

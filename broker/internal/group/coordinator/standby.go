@@ -19,11 +19,17 @@ var (
 	listPositions = question[string, positionsHere]{Name: "groups.positions", Answer: (*Coordinator).positions}
 
 	carryPositions = question[*group.CarryRequest, struct{}]{Name: "groups.carry", Answer: (*Coordinator).carry}
+	// This is a call of its own, or an older build would make a consumer group of a share group.
+	carryShares = question[*group.CarryRequest, struct{}]{
+		Name: "groups.carry-shares", Answer: (*Coordinator).carryShared,
+	}
 )
 
 // positionsHere is what the groups of one node have committed in a topic.
 type positionsHere struct {
 	Groups []group.TopicOffsets
+	// Shares are apart from Groups for the sake of older builds, too.
+	Shares []group.TopicOffsets `json:",omitempty"`
 	// Partitions is how many partitions of the internal topic were looked at. Right after an election a node may not
 	// know all that it leads.
 	Partitions int
@@ -34,6 +40,7 @@ func (c *Coordinator) positions(_ context.Context, topic string) (positionsHere,
 	for _, m := range c.host.Partitions() {
 		err := read(m, func(s *group.State) error {
 			out.Groups = append(out.Groups, s.OffsetsIn(topic)...)
+			out.Shares = append(out.Shares, s.SharesIn(topic)...)
 			return nil
 		})
 		if err == nil {
@@ -72,7 +79,7 @@ func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.Topi
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all, failed = append(all, found.Groups...), cmp.Or(failed, err)
+			all, failed = slices.Concat(all, found.Groups, found.Shares), cmp.Or(failed, err)
 		})
 	}
 	asked.Wait()
@@ -121,6 +128,12 @@ func (c *Coordinator) Carry(ctx context.Context, r *group.CarryRequest) error {
 	if err != nil {
 		return err
 	}
+	if r.IsShare {
+		if n := c.cfg.Control.Image().Nodes[node]; n != nil && n.Levels.Read(metadata.Level4) {
+			_, err = ask(ctx, c, node, carryShares, r)
+		}
+		return err
+	}
 	if !c.isOlderBuild(node) {
 		_, err = ask(ctx, c, node, carryPositions, r)
 		return err
@@ -138,18 +151,31 @@ func (c *Coordinator) carry(ctx context.Context, r *group.CarryRequest) (struct{
 	return struct{}{}, wait(ctx, func(done func(error)) {
 		answer := func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) }
 		c.each(r.Group, answer, func(s *group.State, now time.Time) ([]error, group.Output, error) {
-			// A request may arrive after the promotion, when the consumers of the topic know better.
 			im := c.cfg.Control.Image()
-			if slices.ContainsFunc(r.Offsets, func(one group.Carried) bool {
-				t := im.Topics[one.TopicID]
-				return t == nil || t.Follows == nil
-			}) {
+			if isLate(im, r) {
 				return nil, group.Output{}, errUnavailable
 			}
 			return s.Carry(now, &group.CarryRequest{
 				Group: r.Group, Offsets: r.Offsets, LogsOrigin: im.Level >= metadata.Level4,
 			})
 		})
+	})
+}
+
+func (c *Coordinator) carryShared(ctx context.Context, r *group.CarryRequest) (struct{}, error) {
+	return struct{}{}, c.change(ctx, r.Group, func(s *group.State, now time.Time) (group.Output, error) {
+		if isLate(c.cfg.Control.Image(), r) {
+			return group.Output{}, errUnavailable
+		}
+		return s.CarryShares(now, r)
+	})
+}
+
+// isLate reports a request that arrives after the promotion, when the consumers of the topic know better.
+func isLate(im *metadata.Image, r *group.CarryRequest) bool {
+	return slices.ContainsFunc(r.Offsets, func(one group.Carried) bool {
+		t := im.Topics[one.TopicID]
+		return t == nil || t.Follows == nil
 	})
 }
 

@@ -118,7 +118,7 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 	t.print(w)
 	var notes []string
 	for _, p := range s.GetPartitions() {
-		for _, note := range standbyNotes(p) {
+		for _, note := range standbyNotes(s.GetName(), p) {
 			notes = append(notes, fmt.Sprintf("Partition %d: %s.", p.GetPartition(), note))
 		}
 	}
@@ -134,7 +134,7 @@ func printStandby(w io.Writer, s *adminv1.Standby) {
 }
 
 // standbyNotes says what the table cannot.
-func standbyNotes(p *adminv1.StandbyPartition) (notes []string) {
+func standbyNotes(topic string, p *adminv1.StandbyPartition) (notes []string) {
 	if p.GetProblem() != "" {
 		notes = append(notes, strings.TrimSuffix(p.GetProblem(), "."))
 	}
@@ -153,8 +153,9 @@ func standbyNotes(p *adminv1.StandbyPartition) (notes []string) {
 	}
 	if p.SourceStartOffset != nil {
 		notes = append(notes, fmt.Sprintf("the source has deleted the offsets before %d, and those from %d on are "+
-			"still here; if they must go too, use topics delete-records", p.GetSourceStartOffset(),
-			p.GetStartOffset().GetValue()))
+			"still here; `ister admin topics delete-records %s --partition %d --before %d` deletes them for good",
+			p.GetSourceStartOffset(), p.GetStartOffset().GetValue(), topic, p.GetPartition(),
+			min(p.GetSourceStartOffset(), end.GetValue())))
 	}
 	if p.GetMissed() > 0 {
 		notes = append(notes, fmt.Sprintf("the source deleted %d offsets before their records arrived", p.GetMissed()))

@@ -101,7 +101,8 @@ func (j *judge) groupLimit(l groupLimit) (part float64) {
 	}
 	remedy := l.remedy
 	if l.setting != "" {
-		remedy = fmt.Sprintf("`config set %s=%d` makes room; or %s", l.setting, int64(min(needed, math.MaxInt32)), remedy)
+		remedy = fmt.Sprintf("`config set %s=%d` makes room; or %s",
+			l.setting, int64(min(needed, math.MaxInt32)), remedy)
 	}
 	severity, code, outlook := Warning, "GROUP_LIMIT_NEAR", "; beyond that, "
 	if part >= 1 {
@@ -146,7 +147,8 @@ func (j *judge) mostNeeded(series string) (most int64) {
 
 func (j *judge) lettersWait(n Node, labels map[string]string, records int) {
 	group, topic := labels["group"], labels["topic"]
-	another := fmt.Sprintf("`groups alter %s --config errors.deadletterqueue.topic.name=%s` gives the group another topic",
+	another := fmt.Sprintf(
+		"`groups alter %s --config errors.deadletterqueue.topic.name=%s` gives the group another topic",
 		text.Word(text.Decode(group)), j.freeTopicName())
 	why, remedy := "does not take them", "bring back the brokers of that topic; the letters are then written"
 	switch labels["cause"] {

@@ -45,8 +45,8 @@ func TestGroupsAreJudgedByTheirMetrics(t *testing.T) {
 		}}
 		j.groups()
 		found := j.report.Findings
-		if !j.hasGroupMetrics() || statusOf(found) != c.status || (len(found) == 0) != (c.code == "") ||
-			len(found) > 0 && (len(found) > 1 || found[0].Code != c.code || !strings.Contains(found[0].Remedy, c.remedy)) {
+		if !j.hasGroupMetrics() || statusOf(found) != c.status || len(found) != min(len(c.code), 1) ||
+			len(found) > 0 && (found[0].Code != c.code || !strings.Contains(found[0].Remedy, c.remedy)) {
 			t.Errorf("%s: got %+v, want %s, %q with %s", name, found, c.status, c.code, c.remedy)
 		}
 	}

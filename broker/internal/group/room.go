@@ -7,8 +7,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// A State holds stored bytes, which outlive the clients: groups, their offsets and the positions of share groups. And it
-// holds active bytes, which end with a session or a transaction: members and pending offsets.
+// A State holds stored bytes, which outlive the clients: groups, their offsets and the positions of share groups. It
+// also holds active bytes, which end with a session or a transaction: members and pending offsets.
 //
 // There is no new group while either is beyond Limits.StateBytesMax. Groups that exist have a reserve of each, up to
 // reserveFactor times that, so that throw-away groups never keep a running application from restarting. The reserves

@@ -12,10 +12,12 @@ func TestOnlyATimeoutIsTriedAgain(t *testing.T) {
 		tries  []try // those that must be played; any further one would be answered well
 		passes bool
 	}{
-		"alike":                           {kafka: ok, tries: []try{{ok, ok}}, passes: true},
-		"a different answer":              {kafka: ok, tries: []try{{ok, wrong}}},
-		"a closed connection":             {kafka: ok, tries: []try{{outcome(errClosed.Error()), ok}}},
-		"time-outs":                       {kafka: ok, tries: []try{{silent, wrong}, {ok, late}, {ok, ok}}, passes: true},
+		"alike":               {kafka: ok, tries: []try{{ok, ok}}, passes: true},
+		"a different answer":  {kafka: ok, tries: []try{{ok, wrong}}},
+		"a closed connection": {kafka: ok, tries: []try{{outcome(errClosed.Error()), ok}}},
+		"time-outs": {
+			kafka: ok, tries: []try{{silent, wrong}, {ok, late}, {ok, ok}}, passes: true,
+		},
 		"time-outs to the end":            {kafka: ok, tries: []try{{silent, ok}, {silent, ok}, {silent, ok}}},
 		"a time-out after a difference":   {kafka: ok, tries: []try{{wrong, silent}}},
 		"a difference after a time-out":   {kafka: ok, tries: []try{{silent, ok}, {wrong, ok}}},
@@ -25,7 +27,8 @@ func TestOnlyATimeoutIsTriedAgain(t *testing.T) {
 	} {
 		seq := &sequence{steps: []step{{probe: "s/a@hi"}, {probe: "s/b@hi"}}}
 		both := comparison{
-			sequences: []*sequence{seq}, isLive: c.isLive, kafka: answers{"s/a@hi": c.kafka, "s/b@hi": ok}, ister: answers{},
+			sequences: []*sequence{seq}, isLive: c.isLive,
+			kafka: answers{"s/a@hi": c.kafka, "s/b@hi": ok}, ister: answers{},
 		}
 		played := 0
 		err := both.playTries(3, func([]*sequence) error {
@@ -37,7 +40,8 @@ func TestOnlyATimeoutIsTriedAgain(t *testing.T) {
 			both.ister["s/a@hi"], both.ister["s/b@hi"] = got[0], got[1]
 			return nil
 		})
-		if passes := len(both.failing(seq.probeNames())) == 0; err != nil || played != len(c.tries) || passes != c.passes {
+		passes := len(both.failing(seq.probeNames())) == 0
+		if err != nil || played != len(c.tries) || passes != c.passes {
 			t.Errorf("%s: played %d times, passes: %v, error %v", name, played, passes, err)
 		}
 	}

@@ -28,7 +28,8 @@ func (p *partition) readLetters(dead []share.Dead, from origin) ([]letter, model
 	answer := p.owner.cfg.Log.Fetch(ctx, &dataapi.FetchRequest{
 		MaxBytes: deadReadBytes,
 		Partitions: []dataapi.FetchPartition{{
-			ID: p.id, Offset: first, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch, MaxBytes: deadReadBytes,
+			ID: p.id, Offset: first, LeaderEpoch: model.NoEpoch, LastFetchedEpoch: model.NoEpoch,
+			MaxBytes: deadReadBytes,
 		}},
 	})
 	if answer.Release != nil {
@@ -97,8 +98,8 @@ func (r *letterReader) readBatches(s *Sharing, records []byte) error {
 	return nil
 }
 
-// lackUntil deals with the offsets before one at which the log gives no record. Their letters only say where the records
-// were. Members lock whole batches, so an offset in a compacted log that nobody has rejected may never have had one.
+// lackUntil deals with the offsets before end, at which the log gives no record. Their letters only say where the
+// records were. Members lock whole batches, so an offset of a compacted log that nobody rejected may have had none.
 func (r *letterReader) lackUntil(end model.Offset, why string) {
 	for r.wantsMore() && r.next < end {
 		switch d := r.dead[0]; {

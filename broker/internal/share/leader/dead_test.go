@@ -59,8 +59,10 @@ func drawRecord(r *rand.Rand, at, limit int) record.Rec {
 // Whatever the sizes, headers, codecs and limits are, each record that is given up has one dead letter. That has the
 // whole record if a producer could have written it alone to the topic, and otherwise says what it lacks.
 func TestEveryDeadLetterHasWhatFits(t *testing.T) {
+	twice := map[string]string{metadata.KeyShareDeliveries: "2"}
+	choices := []share.Answer{share.Accept, share.Release, share.Reject, share.Reject}
 	for seed := range uint64(60) {
-		inWorld(t, fmt.Sprint(seed), map[string]string{metadata.KeyShareDeliveries: "2"}, func(t *testing.T, w *letterWorld) {
+		inWorld(t, fmt.Sprint(seed), twice, func(t *testing.T, w *letterWorld) {
 			r := rand.New(rand.NewPCG(seed, 3))
 			limit := []int{600, 4096, 65536}[r.IntN(3)]
 			w.create("dead", model.NodeID(1+r.IntN(2)), limitOf(limit))
@@ -71,7 +73,7 @@ func TestEveryDeadLetterHasWhatFits(t *testing.T) {
 				first, codec := len(records), record.Codec(r.IntN(5))
 				for range 1 + r.IntN(8) {
 					records, codecs = append(records, drawRecord(r, len(records), limit)), append(codecs, codec)
-					answers = append(answers, []share.Answer{share.Accept, share.Release, share.Reject, share.Reject}[r.IntN(4)])
+					answers = append(answers, choices[r.IntN(4)])
 				}
 				w.produce(codec, records[first:]...)
 			}
@@ -172,7 +174,9 @@ func TestDeadLettersWaitUntilTheyCanBeWritten(t *testing.T) {
 				w.fetch()
 				synctest.Wait()
 				c.begin(w)
-				one := func(at model.Offset) []share.Locked { return []share.Locked{{Range: share.Range{First: at, Last: at}}} }
+				one := func(at model.Offset) []share.Locked {
+					return []share.Locked{{Range: share.Range{First: at, Last: at}}}
+				}
 				if err := w.answer(one(0), rejectAll); !refusal.Is(err, refusal.OutcomeUnknown) {
 					t.Errorf("the rejection was answered with %v", err)
 				}

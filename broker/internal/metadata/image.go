@@ -210,6 +210,9 @@ type Partition struct {
 	// whole, and all replicas whose copy cannot be written, by node. They lead only when
 	// there is no better copy.
 	Impaired []Impairment `json:"impaired,omitempty"`
+	// LossEpoch is the latest leader epoch that began with a loss that a person accepted, from Level4 on; 0: none did.
+	// A replica whose log ends in an earlier epoch may have to drop records that were committed.
+	LossEpoch model.LeaderEpoch `json:"loss_epoch,omitempty"`
 
 	// A running reassignment. Target is the wanted final replica set in order
 	// (Target[0] the preferred leader); Adding = Target minus the old set;

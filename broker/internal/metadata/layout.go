@@ -37,6 +37,7 @@ package metadata
 //     source_identified. Level 3 for the id. follows.marks, by source_marked, say how far its source was when. Level 4.
 //   - a topic's compaction_stops: how many topic_configured have switched its compaction off. Level 4.
 //   - a partition's eligible: nodes outside the ISR that hold everything committed.
+//   - a partition's loss_epoch: the latest leader epoch that began with an accepted loss of records. Level 4.
 //   - a partition's impaired: replicas that cannot lead like the others: node, state, last leader epoch, log end.
 //   - the image's deleted: by topic id, the nodes that may still have data of a deleted topic; only they delete data
 //     of a topic that they do not know.

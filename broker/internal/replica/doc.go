@@ -12,7 +12,8 @@
 //     for more only when what it has is durable.
 //   - A node never leads an epoch that its log already holds records of, and
 //     follows nobody by metadata older than its log.
-//   - A follower never truncates below its high watermark when FlushSync.
+//   - A follower never truncates below its high watermark when FlushSync,
+//     unless a person has accepted that loss (Partition.LossEpoch).
 //
 // Before the first Assign after a start, the node must have registered and its
 // image must show that registration: older metadata may name leaders that lag

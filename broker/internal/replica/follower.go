@@ -71,10 +71,12 @@ func (r *Replica) append(d FetchData) error {
 func (r *Replica) truncate(d FetchData) error {
 	divergence := replication.Divergence{Epoch: d.DivergingEpoch, End: d.DivergingEnd}
 	to, restart := replication.Repair(r.log, d.LogStart, divergence)
-	if r.cfg.FlushSync && (to < r.watermark && !restart || d.DivergingEnd < r.log.LogStart()) {
+	isLossAccepted := r.partition.LossEpoch > 0 && r.log.LastEpoch() < r.partition.LossEpoch
+	if r.cfg.FlushSync && !isLossAccepted && (to < r.watermark && !restart || d.DivergingEnd < r.log.LogStart()) {
 		return refusal.New(refusal.InternalInconsistency, r.id.String(),
 			fmt.Sprintf("the leader of epoch %d shares nothing from offset %d on, but all below %d was committed", d.LeaderEpoch, min(to, d.DivergingEnd), r.watermark),
-			"keep the data directories of all replicas and compare them with `ister admin verify`")
+			"keep the data directories of all replicas and compare them with `ister admin verify`; if `topics recover` "+
+				"gave these records up, move this replica to another broker")
 	}
 	if restart {
 		return r.restart(d)

@@ -154,6 +154,9 @@ func (c *cluster) assign(d *datadriven.TestData) string {
 	if d.HasArg("isr") {
 		p.ISR = nodes(d, "isr")
 	}
+	if d.HasArg("lossy") {
+		p.LossEpoch = p.LeaderEpoch
+	}
 	c.partition = &p
 	only := nodes(d, "only")
 	out := ""

@@ -206,7 +206,7 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 	log, localStart := l.log, l.log.LogStart()
 	im := p.control.Image()
 	result := dataapi.FetchResult{
-		HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: earliest(localStart, im.Head(l.id)),
+		HighWatermark: l.replica.HighWatermark(), LastStable: l.replica.LastStable(), LogStart: earliestIn(im, l.id, localStart),
 	}
 	readable := result.HighWatermark
 	if request.Committed {
@@ -458,13 +458,14 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standin
 	}
 
 	localStart := log.LogStart()
-	place := placeOf(p.control.Image(), q.ID)
+	im := p.control.Image()
+	place := placeOf(im, q.ID)
 	switch {
 	case q.Timestamp != dataapi.TimestampLatest && place.Head != nil && place.Head.Unsure:
 		none.Err = errStore(q.ID, errNotListed)
 		return none
 	case q.Timestamp == dataapi.TimestampEarliest:
-		start := earliest(localStart, place.Head)
+		start := earliestIn(im, q.ID, localStart)
 		return dataapi.OffsetAnswer{Offset: start, Timestamp: -1, LeaderEpoch: log.EpochAt(start)}
 	case q.Timestamp <= dataapi.TimestampEarliestLocal:
 		return storedOffset(q.Timestamp, log, localStart, place)
@@ -475,6 +476,9 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standin
 		return dataapi.OffsetAnswer{Offset: latest, Timestamp: -1, LeaderEpoch: epoch}
 	}
 	found, err := l.offsetForTime(ctx, log, q.Timestamp)
+	if found == nil && err == nil && q.Timestamp == dataapi.TimestampMax {
+		found, err = l.largestKeptTime(ctx, log)
+	}
 	if none.Err = err; found == nil || found.Offset >= latest {
 		return none
 	}
@@ -509,7 +513,8 @@ func (l *local) offsetForTime(ctx context.Context, log *segment.Log, timestamp i
 	offset, at, epoch, ok, err := log.OffsetForTime(wanted)
 	start := log.LogStart()
 	switch head := l.head(); {
-	case head != nil && (start > searched || ok && offset < head.Start || refusal.Is(err, refusal.OffsetOutOfRange)):
+	case head == nil && ok && offset < earliestIn(l.plane.control.Image(), l.id, start),
+		head != nil && (start > searched || ok && offset < head.Start || refusal.Is(err, refusal.OffsetOutOfRange)):
 		return nil, refusal.New(refusal.OffsetNotAvailable, l.id.String(), "the log start has moved during the search", "retry")
 	case err != nil:
 		return nil, l.readError(err)

@@ -122,10 +122,18 @@ func earliest(localStart model.Offset, head *metadata.Head) model.Offset {
 	return head.Start
 }
 
+// earliestIn is earliest, but not below a start that the metadata has and the replica has yet to delete up to.
+func earliestIn(im *metadata.Image, id model.Partition, localStart model.Offset) model.Offset {
+	start := earliest(localStart, im.Head(id))
+	if p := im.Partition(id); p != nil {
+		start = max(start, p.LogStart)
+	}
+	return start
+}
+
 // earliest is that of this replica. Under mu.
 func (l *local) earliest() model.Offset {
-	start := l.log.LogStart()
-	return earliest(start, l.head())
+	return earliestIn(l.plane.control.Image(), l.id, l.log.LogStart())
 }
 
 // pendingBytes is the size of the local records that are not in the store. Under mu.

@@ -89,6 +89,11 @@ func (d *draft) followTiering(id model.TopicID) {
 		t := d.ownTier()
 		t.setTopic(id, nil)
 		t.Purges = append(slices.Clip(t.Purges), stored.prefix(id))
+		for i, head := range stored.Heads { // Replicas may still have records that the head has deleted.
+			if head != nil && im.Level >= Level4 {
+				(&LogStartRaised{Partition: model.Partition{Topic: id, Index: int32(i)}, Offset: head.Start}).apply(d)
+			}
+		}
 	}
 }
 

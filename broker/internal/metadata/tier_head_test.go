@@ -182,3 +182,12 @@ func TestSnapshotHasTheHeads(t *testing.T) {
 		t.Errorf("got %+v, want %+v", decoded.Tier, s.image.Tier)
 	}
 }
+
+func TestSwitchingTieringOffBringsNoDeletedRecordsBack(t *testing.T) {
+	s := newHeadStory(t)
+	s.decide(&RaiseHead{HeadWriter: s.writer(), To: 4})
+	s.decide(&AlterTopic{ID: s.id.Topic, Set: map[string]string{KeyRemoteStorage: "false"}})
+	if got := s.image.Partition(s.id).LogStart; got != 4 {
+		t.Errorf("the log starts at %d, and the records before 4 were deleted", got)
+	}
+}

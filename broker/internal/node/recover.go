@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
@@ -12,12 +13,16 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
 	reachCall = "copies.reach"
 	// reachTimeout bounds the wait for what one node holds.
 	reachTimeout = 5 * time.Second
+	// returnWait is how long a broker that has just been started gets to register, before its partition is recovered
+	// from the remote store without it.
+	returnWait = 5 * time.Second
 )
 
 // handleReach tells other nodes how far copies here reach.
@@ -29,7 +34,7 @@ func (n *Node) handleReach() {
 
 // Recover implements adminapi.Backend.
 func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, dryRun bool) {
-	im := b.Image()
+	im := b.awaitReplicas(ctx, recoveries)
 	copies := b.reach(ctx, im, recoveries)
 	progress := b.Observations().Progress
 	var elections []metadata.Election
@@ -69,6 +74,24 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 	for first := 0; first < len(at); first += metadata.PropagateMax {
 		end := min(first+metadata.PropagateMax, len(at))
 		b.electLossy(ctx, recoveries, elections[first:end], at[first:end])
+	}
+}
+
+// awaitReplicas returns the image by which to recover. A replica has more than the store, so it waits a moment while a
+// partition has only the store, and a replica on a broker that nobody has given up.
+func (b *backend) awaitReplicas(ctx context.Context, recoveries []adminapi.Recovery) *metadata.Image {
+	ctx, cancel := context.WithTimeout(ctx, returnWait)
+	defer cancel()
+	for {
+		im := b.Image()
+		mayReturn := func(id model.NodeID) bool { n := im.Nodes[id]; return n != nil && n.Goal != metadata.GoalLeave }
+		waits := slices.ContainsFunc(recoveries, func(r adminapi.Recovery) bool {
+			p := im.Partition(r.Partition)
+			return im.HomeFromStore(p) != model.NoNode && slices.ContainsFunc(p.Replicas, mayReturn)
+		})
+		if !waits || sleep.For(ctx, returnWait/100) != nil {
+			return im
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,6 +59,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.Severity, f.alike = "PARTITIONS_BELOW_MIN_ISR", Error, "refuse writes with acks=all, since too few copies are in sync"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: fewer than %d copies are in sync%s", number(t, below), total, name, t.GetMinInsyncReplicas(), which(t, below))
 		down, f.Remedy = j.missing(t, below), "start the brokers that hold the other copies"
+		f.Remedy = cmp.Or(j.lacksHomes(t, len(staying)), f.Remedy)
 	case t.GetConfig()["restore.in.progress"] == "true":
 		f.Code, f.alike = "TOPIC_RESTORING", "are closed to clients until their restore has ended"
 		f.Message = name + " is closed to clients until its restore has ended"
@@ -66,6 +68,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.alike = "PARTITIONS_UNDER_REPLICATED", "have copies that are behind"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s have a copy that is behind%s", t.GetUnderReplicatedPartitions(), total, name, which(t, behind))
 		down, f.Remedy = j.missing(t, behind), "wait while copies catch up; if it stays so, start the brokers that hold them"
+		f.Remedy = cmp.Or(j.lacksHomes(t, len(staying)), f.Remedy)
 	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(staying) < wanted:
 		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("want %d copies, and there are only %s", wanted, count(len(staying), "broker"))
 		f.Message, f.Remedy = name+" wants"+strings.TrimPrefix(f.alike, "want"), "add brokers: the copies follow by themselves"
@@ -157,4 +160,19 @@ func (j *judge) standbys() {
 			fmt.Sprintf("`topics standby %s` says why; `topics promote %s` lets clients write to it when its source is lost", topic, topic),
 			"standby topic %s has not had everything from its source for %s", topic, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
 	}
+}
+
+// lacksHomes is the remedy for a topic that has a replica on a broker which was given up, while too few brokers stay for
+// it to move. It is empty for any other.
+func (j *judge) lacksHomes(t *adminv1.Topic, staying int) string {
+	for _, b := range j.facts.Brokers {
+		isStuck := func(p *adminv1.Partition) bool {
+			return slices.Contains(p.GetReplicas(), b.GetBrokerId()) && len(p.GetReplicas()) > staying
+		}
+		if b.GetFenced() && j.leaves(b.GetBrokerId()) && slices.ContainsFunc(t.GetPartitions(), isStuck) {
+			return fmt.Sprintf("the replicas of %s have no broker to go to: start one with --join, and add it with "+
+				"`brokers add ADDRESS --wait`", broker(b.GetBrokerId()))
+		}
+	}
+	return ""
 }

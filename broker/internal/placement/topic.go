@@ -71,7 +71,8 @@ func (s *state) handOverTo(p *part, to model.NodeID) {
 			fmt.Sprintf("no replica in sync other than node %d may lead", p.leader), "wait for followers to catch up, or relocate the replicas")
 	case !p.on(to):
 		s.find(refusal.NotInSync, SeverityError, p.object(),
-			fmt.Sprintf("node %d holds no replica to hand leadership to", to), "move the replicas as well: `topics move --replicas`")
+			fmt.Sprintf("node %d holds no replica to hand leadership to", to),
+			fmt.Sprintf("move the replicas as well: `topics move %s --to %d --replicas`", p.topic.Name, to))
 	case !s.mayLead(p, to, false):
 		s.find(refusal.NotInSync, SeverityError, p.object(),
 			fmt.Sprintf("the replica on node %d is not in sync", to), "wait until it is in the ISR")

@@ -1,6 +1,9 @@
 package cli
 
-import "github.com/ister-mq/ister/admin/backup"
+import (
+	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/internal/ports"
+)
 
 const placeExample = "/mnt/backups/ister"
 
@@ -11,7 +14,11 @@ public bucket. Put a location with options in quotes.`
 
 // store opens the place that the command names.
 func (c *call) store() (backup.Store, error) {
-	store, err := backup.Open(c.args[0])
+	open := ports.Of(c.context).OpenBackups
+	if open == nil {
+		open = backup.Open
+	}
+	store, err := open(c.args[0])
 	if err != nil {
 		advice := "for example " + placeExample + ", or 's3://backups/ister?endpoint=HOST:PORT'"
 		return nil, c.misuse(err.Error(), advice)

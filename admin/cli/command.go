@@ -14,6 +14,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/ports"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -128,7 +129,7 @@ func (a *app) once(usual time.Duration, do func(*call) error) func(*cobra.Comman
 		if err != nil {
 			return misuse(command, err.Error(), "correct the flag, the variable or the context that says so")
 		}
-		options.RetryFor = min(10*time.Second, timeout)
+		options.RetryFor, options.Dial = min(10*time.Second, timeout), ports.Of(command.Context()).Dial
 		admin, err := client.New(options)
 		if err != nil {
 			return misuse(command, err.Error(), "give it with --admin-addr or "+client.EndpointVariable)

@@ -127,6 +127,9 @@ func (c *call) login(withToken bool) []kgo.Opt {
 	if c.options.TLS != nil {
 		out = append(out, kgo.DialTLSConfig(c.options.TLS))
 	}
+	if c.options.Dial != nil {
+		out = append(out, kgo.Dialer(c.options.Dial))
+	}
 	if mechanism, ok := c.options.KafkaSASL(); ok && withToken {
 		out = append(out, kgo.SASL(mechanism))
 	}

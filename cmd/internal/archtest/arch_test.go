@@ -58,9 +58,10 @@ var layers = [][]string{
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
-	{"scenarios/internal/intercept", "scenarios/internal/driver"},
+	{"scenarios/internal/intercept", "scenarios/internal/driver", "internal/ports"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"internal/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
+	{"broker/internal/sim/histories"},
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
 	{"scenarios/internal/run", "scenarios/internal/catalog"},
@@ -161,6 +162,9 @@ func TestProductsKeepTheirWalls(t *testing.T) {
 			dep, _ := strings.CutPrefix(imp, module)
 			if name == "broker/internal/sim/realnode" && dep == "admin/client" {
 				continue // The simulator is no part of the broker, and runs the real backup and restore.
+			}
+			if name == "broker/internal/sim/histories" && strings.HasPrefix(dep, "admin/") {
+				continue // It types the real commands, and follows their advice.
 			}
 			for _, w := range walls {
 				if strings.HasPrefix(name, w.from) && strings.HasPrefix(dep, w.to) {

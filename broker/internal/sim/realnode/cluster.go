@@ -51,6 +51,9 @@ type Setup struct {
 	WritesWithin time.Duration
 	// Schedule picks one of the orders in which the goroutines of a seed can run.
 	Schedule int
+	// Histories asks for an operator's history (package histories) in place of a plan of faults. Keep names its steps,
+	// and Parts its features.
+	Histories bool
 	// Traced has the result hold the trace also when nothing failed.
 	Traced bool
 	// Trace gets each line at once; nil: only a failed result has them.
@@ -76,6 +79,8 @@ type Result struct {
 	Counts    Counts     `json:"counts"`
 	// Traffic is a checksum of all that was sent over the network, and when.
 	Traffic uint32 `json:"traffic"`
+	// Covered names what an operator's history has exercised.
+	Covered []string `json:"covered,omitempty"`
 }
 
 // Counts tell whether a run was worth something.
@@ -184,6 +189,8 @@ type cluster struct {
 	// store and tiering are nil without the part "tier".
 	store   *remoteStore
 	tiering *tiering
+	// stage is set in the first cluster of a script's run.
+	stage *Stage
 }
 
 // Run simulates one seed. It takes a test because bubbles of virtual time need one.
@@ -206,12 +213,17 @@ func run(setup Setup) Result {
 		c.addMachine(i + 1)
 	}
 	c.live()
+	return c.result()
+}
+
+// result ends the run.
+func (c *cluster) result() Result {
 	c.cancel()
 	c.end()
-	r := Result{Seed: setup.Seed, Violation: c.violation, Counts: c.counts, Traffic: c.net.Checksum()}
+	r := Result{Seed: c.setup.Seed, Violation: c.violation, Counts: c.counts, Traffic: c.net.Checksum()}
 	r.Counts.Virtual = time.Since(c.trace.begin) - graveTime
 	r.Faults = xslices.Map(c.plan.faults, fault.String)
-	if c.violation != nil || setup.Traced {
+	if c.violation != nil || c.setup.Traced {
 		r.Trace = c.trace.all()
 	}
 	return r
@@ -413,7 +425,11 @@ func (c *cluster) settled() string {
 	if missing := c.allReady(); missing != "" {
 		return missing
 	}
-	im := c.image()
+	return cmp.Or(unfinished(c.image()), c.operator.missing())
+}
+
+// unfinished names an operation, a node or a partition that is not as it will be.
+func unfinished(im *metadata.Image) string {
 	if live := im.LiveOperations(); len(live) > 0 {
 		return fmt.Sprintf("operation %v (%s) is %s: %s", live[0].ID, live[0].Kind, live[0].State, live[0].Reason)
 	}
@@ -434,7 +450,7 @@ func (c *cluster) settled() string {
 				p.ID, p.Leader, p.Replicas, p.ISR, p.Target, p.Retiring)
 		}
 	}
-	return c.operator.missing()
+	return ""
 }
 
 // retry is until for a call that has to succeed.

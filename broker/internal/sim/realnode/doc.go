@@ -86,6 +86,8 @@
 //	doc.go            this page
 //	cluster.go        Run: the life of a cluster, Setup, Result
 //	neighbour.go      another cluster on the same network
+//	stage.go          clusters and machines for a script of another package
+//	stage_store.go    its remote stores and backup locations
 //	plan.go           what a seed draws
 //	faults.go         the kinds of faults
 //	identity.go       new addresses, clones, and snapshots of a disk

@@ -150,7 +150,7 @@ func (p *process) runOnce() error {
 		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
 		OpenStore: openRaftStores(p.drive, broken), CompactionInterval: retentionInterval,
 		RetentionInterval: p.machine.cluster.plan.retentionInterval, ChunkBytes: p.machine.cluster.plan.chunkBytes,
-		OpenRemote: p.machine.cluster.opener(p.machine.number, p.isCutOff),
+		OpenRemote: p.openRemote,
 		Timing:     p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
 	})
 	if err != nil {

@@ -17,6 +17,11 @@ func Shrink(setup Setup, run func(Setup) Result) (smallest Setup, failure Result
 	if !ok {
 		return setup, failure, false
 	}
+	if setup.Keep == nil && setup.Histories {
+		for i := range failure.Faults {
+			setup.Keep = append(setup.Keep, i+1)
+		}
+	}
 	if setup.Keep == nil {
 		for _, f := range draw(setup).faults {
 			setup.Keep = append(setup.Keep, f.number)

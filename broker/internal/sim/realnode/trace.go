@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ type trace struct {
 	lines []string
 }
 
-// traceMax bounds the lines that are kept; the oldest go first.
+// traceMax bounds the lines that are kept; the oldest go first, but for those of the operator.
 const traceMax = 4000
 
 func (t *trace) add(text string) {
@@ -28,7 +29,8 @@ func (t *trace) add(text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.lines) == traceMax {
-		t.lines = append(t.lines[:0], t.lines[traceMax/2:]...)
+		old := slices.DeleteFunc(t.lines[:traceMax/2], func(l string) bool { return !strings.Contains(l, " operator: ") })
+		t.lines = append(old[:min(len(old), traceMax/4)], t.lines[traceMax/2:]...)
 	}
 	t.lines = append(t.lines, line)
 	if t.to != nil {

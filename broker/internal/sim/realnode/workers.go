@@ -34,7 +34,7 @@ func LinkWorker(dir string) (Worker, error) {
 }
 
 // Work is the worker's side: it reads a setup and writes the result, both as JSON. It does not return.
-func Work() {
+func Work(run func(*testing.T, Setup) Result) {
 	results := os.Stdout
 	os.Stdout = os.Stderr // the test framework prints a last word
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{
@@ -45,7 +45,7 @@ func Work() {
 				t.Fatal(err)
 			}
 			seeded.SeedCrypto(t)
-			if err := json.NewEncoder(results).Encode(Run(t, setup)); err != nil {
+			if err := json.NewEncoder(results).Encode(run(t, setup)); err != nil {
 				t.Fatal(err)
 			}
 		},

@@ -15,8 +15,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/sim/histories"
 	"github.com/ister-mq/ister/broker/internal/sim/realnode"
 )
 
@@ -32,7 +34,12 @@ const tailLines = 40
 func main() {
 	if len(os.Args) == 2 && os.Args[1] == realnode.WorkerArgument {
 		os.Args = os.Args[:1]
-		realnode.Work()
+		realnode.Work(func(t *testing.T, setup realnode.Setup) realnode.Result {
+			if setup.Histories {
+				return histories.Run(t, setup)
+			}
+			return realnode.Run(t, setup)
+		})
 	}
 	var setup realnode.Setup
 	seed := flag.Uint64("seed", 0, "look into this seed alone: try schedules until it fails, take faults away, print the trace")
@@ -45,6 +52,7 @@ func main() {
 	parts := flag.String("parts", "", "only these of what clients may do beside writing to one topic, such as group,transfers")
 	expect := flag.Bool("expect-failure", false, "succeed only if an invariant is found broken: a bug is planted")
 	list := flag.Bool("list", false, "list the kinds of faults")
+	flag.BoolVar(&setup.Histories, "histories", false, "operators' histories; -parts names their features, and -keep their steps")
 	flag.BoolVar(&setup.Long, "long", false, "faults that outlast every lease, 1 to 7 nodes")
 	flag.DurationVar(&setup.WritesWithin, "writes-within", 0, "how long a partition may take no writes while it could; 0: the usual bound")
 	flag.BoolVar(&setup.Traced, "trace", false, "with -seed: run it once, and print its trace also when it holds")
@@ -55,8 +63,12 @@ func main() {
 	if *parts != "" {
 		setup.Parts = strings.Split(*parts, ",")
 	}
+	knownParts := realnode.KnownParts
+	if setup.Histories {
+		knownParts = histories.KnownFeatures
+	}
 	if flag.NArg() > 0 || setup.Traced && *seed == 0 ||
-		!realnode.KnownParts(setup.Parts) || *seeds < 1 || *workers < 1 || !parseKeep(*keep, &setup) || !realnode.KnownKinds(setup.Kinds) {
+		!knownParts(setup.Parts) || *seeds < 1 || *workers < 1 || !parseKeep(*keep, &setup) || !realnode.KnownKinds(setup.Kinds) {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -164,6 +176,9 @@ func keepTrace(r realnode.Result) error {
 // command is what to type to look into a failure.
 func command(setup realnode.Setup, seed uint64) string {
 	out := fmt.Sprintf("make sim-node SEED=%d", seed)
+	if setup.Histories {
+		out += " HISTORY=1"
+	}
 	if setup.Long {
 		out += " LONG=1"
 	}
@@ -185,10 +200,12 @@ func command(setup realnode.Setup, seed uint64) string {
 func many(results iter.Seq[realnode.Result], setup realnode.Setup, expect bool) int {
 	began := time.Now()
 	var total realnode.Counts
+	covered := histories.Coverage{}
 	ran, failed, said := 0, 0, began
 	for r := range results {
 		ran++
 		total.Add(r.Counts)
+		covered.Add(r.Covered)
 		if time.Since(said) >= progressInterval {
 			said = time.Now()
 			fmt.Fprintf(os.Stderr, "%d seeds, up to %d, %d failed\n", ran, r.Seed, failed)
@@ -214,6 +231,9 @@ func many(results iter.Seq[realnode.Result], setup realnode.Setup, expect bool) 
 		return 1
 	}
 	fmt.Printf("%d clusters of whole nodes, %d failed, in %v\n%v\n", ran, failed, time.Since(began).Round(time.Millisecond), total)
+	if setup.Histories {
+		fmt.Print(covered)
+	}
 	if failed > 0 {
 		return 1
 	}

@@ -1,0 +1,155 @@
+package histories
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/admin/cli"
+	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+const (
+	// patience is how long the operator lets the cluster work by itself before he looks at its health.
+	patience = 12 * time.Second
+	// greenBound is how long a cluster may take to be healthy, with all advice taken.
+	greenBound = 3 * time.Minute
+	// repeatsMax is how often the operator takes the same advice.
+	repeatsMax = 2
+)
+
+var (
+	advisedCommand = regexp.MustCompile("`ister admin ([^`]+)`")
+	// condition marks advice whose command need not apply.
+	condition   = regexp.MustCompile("(?i)(\\bif [^.;]*`|` (if|when) )")
+	placeholder = regexp.MustCompile(`^[A-Z_]{2,}$|=[A-Z_]+$`)
+)
+
+// follow runs the commands in a piece of advice, and reports whether one has changed something. It fails if all those
+// that would are refused, whatever they advise in turn.
+func (h *history) follow(s *site, advice string, depth int) (hasChanged bool) {
+	var refused []string
+	for _, match := range advisedCommand.FindAllStringSubmatch(advice, -1) {
+		words, isComplete := h.fillIn(s, strings.Fields(strings.ReplaceAll(match[1], "'", "")))
+		if !isComplete {
+			continue
+		}
+		o := h.insist(s, words, depth)
+		switch i := parse(words); {
+		case i.isSet("dry-run") && o.isDone() && strings.Contains(o.stdout, "give --accept-data-loss"):
+			words = slices.DeleteFunc(words, func(word string) bool { return word == "--dry-run" })
+			hasChanged = h.insist(s, append(words, "--accept-data-loss"), depth).isDone() || hasChanged
+		case !i.changes(), o.exit == cli.ExitUsage && strings.Contains(o.stderr, "missing "): // That only names a command.
+		case o.isDone():
+			hasChanged = true
+			h.stage.Count("advised commands", 1)
+		default:
+			refused = append(refused, "`"+match[1]+"`: "+oneLine(o.stderr))
+		}
+	}
+	if len(refused) > 0 && !hasChanged && !s.isTroubled() && !condition.MatchString(advice) {
+		h.failf(s, "advice-works", "the advice %q leads to %s", oneLine(advice), strings.Join(refused, ", and "))
+	}
+	return hasChanged
+}
+
+// fillIn starts a new broker for ADDRESS. It cannot guess what other placeholders stand for.
+func (h *history) fillIn(s *site, words []string) (_ []string, isComplete bool) {
+	if slices.ContainsFunc(words, func(word string) bool { return word != "ADDRESS" && placeholder.MatchString(word) }) {
+		return nil, false
+	}
+	if at := slices.Index(words, "ADDRESS"); at >= 0 {
+		words[at] = h.waitingBroker(s).Config().AdminAddr
+	}
+	return words, true
+}
+
+// waitingBroker is one that was started with --join and is no member yet. It is started if there is none.
+func (h *history) waitingBroker(s *site) *machine {
+	if m, isThere := xslices.Find(s.up(), func(m *machine) bool { return m.id == 0 && m.Config().Join }); isThere {
+		return m
+	}
+	return h.startJoiner(s, "")
+}
+
+// health runs `cluster health`. A command that fails gives a report with a finding that says so.
+func (h *history) health(s *site) (report health.Report) {
+	if o := h.typeOnce(s, "cluster", "health", "--output", "json"); !o.decode(&report) {
+		report.Findings = []health.Finding{{Code: "NO_REPORT", Severity: health.Unknown, Message: oneLine(o.stderr)}}
+	}
+	return report
+}
+
+// settle ends the outages of a site, and does what its health advises until that is green.
+func (h *history) settle(s *site) {
+	h.endOutages(s)
+	taken := map[string]int{}
+	for began := time.Now(); ; h.sleep(time.Second) {
+		h.reconcile(s)
+		if time.Since(began) < patience {
+			h.within(patience, s.unsettled)
+			h.reconcile(s)
+		}
+		report := h.health(s)
+		if report.Status == health.Healthy {
+			return
+		}
+		findings := xslices.Filter(report.Findings, func(f health.Finding) bool { return f.Severity != health.Info })
+		if time.Since(began) > greenBound {
+			f := findings[0]
+			h.failf(s, "advice-works", "not healthy after %v: %s: %s. What to do: %s", greenBound, f.Code, f.Message,
+				connectionFlags.ReplaceAllString(f.Remedy, ""))
+		}
+		for _, f := range findings {
+			if key := f.Code + f.Object + f.Remedy; f.Cause == "" && taken[key] < repeatsMax && h.takeAdvice(s, f) {
+				taken[key]++
+				h.within(patience, s.unsettled)
+				break
+			}
+		}
+	}
+}
+
+// unsettled names what the cluster has still to do by itself. Brokers that wait to be added are not its business.
+func (s *site) unsettled() string {
+	for _, m := range s.machines {
+		if id := nodeAt(s.Image(), m); id != 0 && !m.isReady() {
+			return m.String() + " is not ready"
+		}
+	}
+	return s.Unfinished()
+}
+
+// takeAdvice does what a finding says, and reports whether there was something to do.
+func (h *history) takeAdvice(s *site, f health.Finding) bool {
+	remedy := connectionFlags.ReplaceAllString(f.Remedy, "")
+	h.coverage.note("finding", f.Code)
+	switch {
+	case strings.Contains(remedy, "put ") && len(s.lostObjects) > 0 && h.oneIn(2):
+		h.stage.Sayf("operator: puts the lost objects back")
+		for name, data := range s.lostObjects {
+			s.store.Set(name, data)
+		}
+		s.lostObjects = nil
+		return true
+	case f.Code == "REPLICAS_QUARANTINED": // The count begins anew with a restart.
+		for _, subject := range f.Subjects {
+			if m, isThere := xslices.Find(s.up(), func(m *machine) bool { return int32(m.id) == subject.Broker }); isThere {
+				h.stop(s, m, true)
+				h.endOutages(s)
+				h.waitReady(s)
+			}
+		}
+		return true
+	case h.follow(s, remedy, 0):
+		return true
+	case wantsBrokers.MatchString(cmp.Or(remedy, f.Message)) && len(s.machines) < machinesMax:
+		return h.insist(s, []string{"brokers", "add", h.waitingBroker(s).Config().AdminAddr, "--wait"}, 0).isDone()
+	}
+	return false
+}
+
+var wantsBrokers = regexp.MustCompile(`add (a |more |new )?brokers?`)

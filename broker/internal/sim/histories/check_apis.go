@@ -1,0 +1,144 @@
+package histories
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The twin of a partition is a plain list of the records that were read from it. Every read API has to answer as that
+// list does, whether the partition is plain, tiered, restored or a standby.
+
+// checkReadAPIs asks every read API of a partition some questions.
+func (h *history) checkReadAPIs(p partition, c contents) {
+	questions := []func(partition, contents) error{h.askOutside, h.askInside, h.askByTime, h.askMaxTimestamp, h.askEpochs}
+	for _, question := range questions {
+		var wrong error
+		if problem := h.within(readBound, func() string {
+			if wrong = question(p, c); wrong == nil {
+				return ""
+			}
+			again, err := h.readAll(p)
+			if err == nil && again.isSame(c) && errors.As(wrong, new(wrongAnswer)) {
+				h.failf(p.site, "twin-equal", "%v with the offsets %d to %d: %v", p, c.start, c.end, wrong)
+			}
+			if err == nil {
+				c = again
+			}
+			return wrong.Error()
+		}); problem != "" {
+			h.failf(p.site, "twin-equal", "%v gives no right answer for %v: %s", p, readBound, problem)
+		}
+	}
+}
+
+// wrongAnswer is an answer that the twin would not give. Other errors may pass.
+type wrongAnswer struct{ error }
+
+func wrongf(format string, args ...any) error { return wrongAnswer{fmt.Errorf(format, args...)} }
+
+func (h *history) askOutside(p partition, c contents) error {
+	if c.start == 0 {
+		return nil
+	}
+	_, err := h.fetch(p, c.start-1, &contents{})
+	if err == nil {
+		return wrongf("a fetch before the earliest offset is answered")
+	}
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return nil
+	}
+	return err
+}
+
+func (h *history) askInside(p partition, c contents) error {
+	want := pick(h, c.committed)
+	if want == nil {
+		return nil
+	}
+	var got contents
+	if _, err := h.fetch(p, want.Offset, &got); err != nil {
+		return err
+	}
+	if len(got.committed) == 0 {
+		return errors.New("a fetch brings no record")
+	}
+	if first := got.committed[0]; h.entryOf(first) != h.entryOf(want) || !first.Timestamp.Equal(want.Timestamp) {
+		return wrongf("a fetch at offset %d begins with %v", want.Offset, h.entryOf(first))
+	}
+	return nil
+}
+
+// askByTime allows a marker as the answer, as Kafka gives one, and the record behind it too.
+func (h *history) askByTime(p partition, c contents) error {
+	some := pick(h, c.committed)
+	if some == nil {
+		return nil
+	}
+	isLate := func(r *kgo.Record) bool { return !r.Timestamp.Before(some.Timestamp) }
+	first := c.all[slices.IndexFunc(c.all, func(r *kgo.Record) bool { return isLate(r) && !r.Attrs.IsControl() })]
+	got, err := h.listOffset(p.leader(), p, some.Timestamp.UnixMilli(), false)
+	isFit := func(r *kgo.Record) bool { return r.Offset == got && got <= first.Offset && isLate(r) }
+	if err == nil && !slices.ContainsFunc(c.all, isFit) {
+		return wrongf("a search for the time of offset %d gives offset %d, expected %d", some.Offset, got, first.Offset)
+	}
+	return err
+}
+
+func (h *history) askMaxTimestamp(p partition, c contents) error {
+	data := slices.DeleteFunc(slices.Clone(c.all), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+	if len(data) == 0 {
+		return nil
+	}
+	want := slices.MaxFunc(data, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+	got, err := h.listOffset(p.leader(), p, maxTimestamp, false)
+	isFit := func(r *kgo.Record) bool { return r.Offset == got && !r.Timestamp.Before(want.Timestamp) }
+	if err == nil && !slices.ContainsFunc(c.all, isFit) {
+		return wrongf("the largest timestamp is said to be at offset %d, expected %d", got, want.Offset)
+	}
+	return err
+}
+
+// askEpochs asks where each leader epoch of the records ends. A consumer that is told too little believes that the log
+// was truncated, and one that is told too much misses a truncation.
+func (h *history) askEpochs(p partition, c contents) error {
+	if p.topic.lacksEpochs {
+		return nil
+	}
+	for i, r := range c.all {
+		most := c.end
+		if i+1 < len(c.all) {
+			next := c.all[i+1]
+			if next.LeaderEpoch == r.LeaderEpoch {
+				continue
+			}
+			if next.LeaderEpoch < r.LeaderEpoch {
+				return wrongf("the leader epoch goes from %d back to %d at offset %d", r.LeaderEpoch, next.LeaderEpoch, next.Offset)
+			}
+			most = next.Offset
+		}
+		asked := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+		asked.Partition, asked.LeaderEpoch = p.index, r.LeaderEpoch
+		request := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		request.ReplicaID, request.Topics = -1, []kmsg.OffsetForLeaderEpochRequestTopic{{
+			Topic: p.topic.name.Kafka(), Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked},
+		}}
+		response, err := askLeader[*kmsg.OffsetForLeaderEpochResponse](h, p, request)
+		if err != nil {
+			return err
+		}
+		got := response.Topics[0].Partitions[0]
+		if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
+			return err
+		}
+		if got.LeaderEpoch != r.LeaderEpoch || got.EndOffset <= r.Offset || got.EndOffset > most {
+			return wrongf("OffsetForLeaderEpoch(%d) gives epoch %d and offset %d, expected an offset from %d to %d",
+				r.LeaderEpoch, got.LeaderEpoch, got.EndOffset, r.Offset+1, most)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,194 @@
+package histories
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+// entry is a record that a client has sent. It has the same offset in every copy of its topic.
+type entry struct {
+	number int
+	key    string
+	value  []byte // nil in a tombstone
+	sentAt time.Time
+	// offset is unknownOffset until the record was acknowledged or read.
+	offset          int64
+	isTransactional bool
+	schema          *schema // nil if the value names none
+}
+
+const unknownOffset = -1
+
+// String names the record in a violation.
+func (e *entry) String() string { return fmt.Sprintf("record %d (offset %d)", e.number, e.offset) }
+
+// schema is what the id in a value meant when the record was written.
+type schema struct {
+	id    int
+	field string // No other schema has a field of this name.
+}
+
+// claim is what a log owes of a record. A record without a claim must not be read.
+type claim int
+
+const (
+	// pending is a record whose producer has no answer yet, or never got one.
+	pending claim = iota + 1
+	// required is a record that was acknowledged or read.
+	required
+	// released is a record of which a command or a setting has said that it may go.
+	released
+)
+
+// log is the model of a partition.
+type log struct {
+	claims map[*entry]claim
+	// ever has all records that the log may have had, in the order in which they were sent.
+	ever []*entry
+	// start and end are the largest earliest and latest offsets that a client was told.
+	start, end int64
+	// positions are the least that each group's committed offset may be.
+	positions map[string]int64
+	// copied is how many of the records that the source of a standby ever had are in ever.
+	copied int
+}
+
+func newLog() *log { return &log{claims: map[*entry]claim{}, positions: map[string]int64{}} }
+
+func (l *log) add(e *entry, c claim) {
+	l.claims[e] = c
+	l.ever = append(l.ever, e)
+}
+
+// release lets records go.
+func (l *log) release(which func(*entry) bool) {
+	for e := range l.claims {
+		if which(e) {
+			l.claims[e] = released
+		}
+	}
+}
+
+func everything(*entry) bool { return true }
+
+// transactionSpan is more than the offsets from a transaction's first record in a partition to its marker.
+const transactionSpan = 50
+
+// loseFrom lets the records from an offset on go, and their offsets be given out again. A transaction whose marker is
+// lost may be aborted.
+func (l *log) loseFrom(offset int64) {
+	l.release(func(e *entry) bool {
+		return e.offset >= offset || e.offset == unknownOffset || e.isTransactional && e.offset+transactionSpan >= offset
+	})
+	l.start, l.end = min(l.start, offset), min(l.end, offset)
+}
+
+// allowLater lets a copy from an earlier moment have what its original got since.
+func (l *log) allowLater(original *log) {
+	for _, e := range original.ever[min(len(l.ever), len(original.ever)):] {
+		l.add(e, released)
+	}
+}
+
+// topic is the model of a topic.
+type topic struct {
+	id   model.TopicID
+	name model.TopicName
+	logs []*log
+	// schema is that of the values that clients write to it; nil: they write plain bytes.
+	schema *schema
+	// follows is set until a standby is promoted.
+	follows *following
+
+	// retention is what the topic's settings said when they were last looked at.
+	retention retention
+	// isTiered is as it was then. wasTiered and wasCompacted stay true.
+	isTiered, wasTiered, wasCompacted bool
+	// lacksEpochs says that it was tiered below the newest format level, whose manifests alone have leader epochs.
+	lacksEpochs bool
+	// losses counts how often the end of one of its logs was given up.
+	losses int
+	// mayGo says that the operator has asked for its deletion.
+	mayGo bool
+	// isUnknown marks a topic that has come back from a time of which there is no model. It may have any record, until it is read.
+	isUnknown bool
+	// isWarned says that a command has spoken of the schemas of its records.
+	isWarned bool
+	// touched are the features that have met the topic or its original.
+	touched map[feature]bool
+}
+
+// following is the model of a standby's link to its source.
+type following struct {
+	site   *site
+	source model.TopicID
+	keys   *regexp.Regexp // nil: all
+	// isHeldBack says that its delay is longer than any history, so that nothing may arrive.
+	isHeldBack bool
+	// isDetached says that the source is lost or has lost records, so that nothing more has to arrive.
+	isDetached bool
+}
+
+func newTopic() *topic { return &topic{retention: keepAll, touched: map[feature]bool{}} }
+
+func unknownTopic() *topic {
+	t := newTopic()
+	t.isUnknown, t.wasCompacted, t.isWarned, t.touched[transactions] = true, true, true, true
+	return t
+}
+
+func (t *topic) clone() *topic {
+	c := *t
+	c.logs, c.touched = nil, maps.Clone(t.touched)
+	for _, l := range t.logs {
+		one := *l
+		one.claims, one.ever, one.positions = maps.Clone(l.claims), slices.Clone(l.ever), maps.Clone(l.positions)
+		c.logs = append(c.logs, &one)
+	}
+	if t.follows != nil {
+		follows := *t.follows
+		c.follows = &follows
+	}
+	return &c
+}
+
+func (t *topic) grow(partitions int) {
+	for len(t.logs) < partitions {
+		t.logs = append(t.logs, newLog())
+	}
+}
+
+func (t *topic) release(which func(*entry) bool) {
+	for _, l := range t.logs {
+		l.release(which)
+	}
+}
+
+// retention bounds what a log keeps. A negative number is no bound.
+type retention struct{ ms, bytes int64 }
+
+var keepAll = retention{-1, -1}
+
+const (
+	// expiryMargin covers the time until a leader learns of a changed setting.
+	expiryMargin = 2 * time.Second
+	// overheadBytes is more than a log stores for a record beside its value, with a batch and a marker of its own.
+	overheadBytes = 300
+)
+
+// expire releases what retention may have taken by now.
+func (l *log) expire(r retention) {
+	behind := int64(0)
+	for _, e := range slices.Backward(l.ever) {
+		isOld := r.ms >= 0 && (time.Since(e.sentAt)+expiryMargin).Milliseconds() >= r.ms
+		if l.claims[e] != 0 && (isOld || r.bytes >= 0 && behind >= r.bytes/2) { // Aborted records take room too.
+			l.claims[e] = released
+		}
+		behind += int64(len(e.value)) + overheadBytes
+	}
+}

@@ -1,0 +1,191 @@
+package histories
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/sim/realnode"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+// The model takes from the metadata which topics and brokers there are, and the settings that count for each topic.
+// All that it knows of records comes from clients and from commands.
+
+// reconcile runs around every command. It fails for a topic that came or went unasked.
+func (h *history) reconcile(s *site) {
+	im := s.Image()
+	if im.Cluster == "" || !slices.ContainsFunc(s.up(), (*machine).isReady) {
+		return // A broker that starts replays old metadata.
+	}
+	for _, m := range s.machines {
+		if m.id == model.NoNode {
+			m.id = nodeAt(im, m)
+		}
+		if im.Tombstones[m.id] != nil && !m.isOut {
+			s.retire(m)
+		}
+	}
+	for _, t := range s.topics {
+		if im.Topics[t.id] != nil {
+			continue
+		}
+		if !t.mayGo {
+			h.failf(s, "acked-kept", "topic %v is gone, and nobody deleted it", t.name)
+		}
+		h.detachFollowers(t)
+		s.topics = xslices.Filter(s.topics, func(other *topic) bool { return other != t })
+	}
+	for _, actual := range im.SortedTopics() {
+		if !actual.Name.IsInternal() && actual.Name.Topic != realnode.BusyTopic {
+			h.reconcileTopic(s, im, actual)
+		}
+	}
+}
+
+// nodeAt is the node that the metadata has at a machine's address, or NoNode.
+func nodeAt(im *metadata.Image, m *machine) model.NodeID {
+	for _, n := range im.SortedNodes() {
+		if n.Endpoints.Admin == m.Config().AdminAddr {
+			return n.ID
+		}
+	}
+	return model.NoNode
+}
+
+func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.Topic) {
+	t := s.topic(actual.ID)
+	if t == nil {
+		build := s.expected[actual.Name.String()]
+		if build == nil {
+			h.failf(s, "deleted-gone", "topic %v is there, and nobody made it", actual.Name)
+		}
+		t = build()
+		t.id, t.name = actual.ID, actual.Name
+		s.topics = append(s.topics, t)
+	}
+	t.grow(len(actual.Partitions))
+	h.copyFromSource(t)
+	if t.isTiered && !actual.Tiered() {
+		t.release(everything) // remote.log.delete.on.disable has said so.
+	}
+	before := t.retention
+	t.retention, t.isTiered = keepAll, actual.Tiered()
+	t.wasTiered, t.wasCompacted = t.wasTiered || t.isTiered, t.wasCompacted || actual.Compacts()
+	t.lacksEpochs = t.lacksEpochs || t.isTiered && im.Level < metadata.LevelNewest
+	t.touched[tiering], t.touched[compaction] = t.wasTiered, t.wasCompacted
+	for _, n := range im.SortedNodes() {
+		on := actual.On(n.ID)
+		s.isFlushLax = s.isFlushLax || !on.FlushSync()
+		if on.Deletes() {
+			t.retention = retention{tighter(t.retention.ms, on.RetentionMs()), tighter(t.retention.bytes, on.RetentionBytes())}
+		}
+	}
+	for _, l := range t.logs {
+		l.expire(retention{tighter(before.ms, t.retention.ms), tighter(before.bytes, t.retention.bytes)})
+	}
+}
+
+// tighter is the smaller of two bounds, of which a negative one is none.
+func tighter(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+func (s *site) topic(id model.TopicID) *topic {
+	t, _ := xslices.Find(s.topics, func(t *topic) bool { return t.id == id })
+	return t
+}
+
+// topicNamed takes a name as commands do.
+func (s *site) topicNamed(name string) *topic {
+	t, _ := xslices.Find(s.topics, func(t *topic) bool { return t.name.String() == name || t.name.Kafka() == name })
+	return t
+}
+
+// source is what a standby follows, or nil.
+func (t *topic) source() *topic {
+	if t.follows == nil {
+		return nil
+	}
+	return t.follows.site.topic(t.follows.source)
+}
+
+// copyFromSource lets a standby have what its source has been sent.
+func (h *history) copyFromSource(t *topic) {
+	source := t.source()
+	if source == nil || t.follows.isHeldBack {
+		return
+	}
+	h.copyFromSource(source)
+	t.wasCompacted, t.isUnknown = t.wasCompacted || source.wasCompacted, t.isUnknown || source.isUnknown
+	if !t.follows.isDetached {
+		t.grow(len(source.logs))
+	}
+	for i, from := range source.logs[:min(len(t.logs), len(source.logs))] {
+		l := t.logs[i]
+		for _, e := range from.ever[min(l.copied, len(from.ever)):] {
+			if t.follows.keys == nil || t.follows.keys.MatchString(e.key) {
+				l.add(e, released)
+			}
+		}
+		l.copied = len(from.ever)
+	}
+}
+
+// followers are the standbys of a topic, in all sites.
+func (h *history) followers(t *topic) (out []*topic) {
+	for _, s := range h.sites {
+		out = append(out, xslices.Filter(s.topics, func(other *topic) bool { return other.source() == t })...)
+	}
+	return out
+}
+
+// detachFollowers is for a topic that goes away or loses records.
+func (h *history) detachFollowers(t *topic) {
+	for _, follower := range h.followers(t) {
+		h.copyFromSource(follower)
+		follower.follows.isDetached = true
+	}
+}
+
+// lose applies what a command has said: a partition loses its records from an offset on.
+func (h *history) lose(s *site, name string, partition int, from int64) {
+	h.stage.Sayf("model: %s-%d may lose its records from offset %d on", name, partition, from)
+	switch t := s.topicNamed(name); {
+	case t != nil:
+		h.detachFollowers(t)
+		t.logs[partition].loseFrom(from)
+		t.losses++
+	case strings.HasSuffix(name, "__consumer_offsets"):
+		for _, group := range groups {
+			h.forgetPositions(s, group)
+		}
+	case strings.HasSuffix(name, "__ister_schemas"):
+		s.areSchemasLost = true
+	}
+}
+
+// lowerPosition lets a group go back to an offset, in a partition and in its standbys.
+func (h *history) lowerPosition(t *topic, partition int, group string, offset int64) {
+	if partition >= len(t.logs) {
+		return
+	}
+	if least, has := t.logs[partition].positions[group]; has {
+		t.logs[partition].positions[group] = min(least, offset)
+	}
+	for _, follower := range h.followers(t) {
+		h.lowerPosition(follower, partition, group, offset)
+	}
+}
+
+func (h *history) forgetPositions(s *site, group string) {
+	for _, t := range s.topics {
+		for partition := range t.logs {
+			h.lowerPosition(t, partition, group, unknownOffset)
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package histories
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/sim/realnode"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+// fenceBound is how long the operator waits for the cluster to notice that a broker is gone.
+const fenceBound = 6 * time.Second
+
+func init() {
+	steps = append(steps,
+		&step{"broker-out", outages, 8, false, nil, takeBrokerOut},
+		&step{"rack-out", racks, 5, false, nil, takeRackOut},
+		&step{"pause", outages, 4, false, nil, pauseBroker},
+		&step{"crash-while-busy", outages, 1, false, []string{"topics delete"}, crashWhileBusy},
+		&step{"outages-end", outages, 6, false, nil, endOutages},
+		&step{"restart-all", outages, 2, false, nil, restartAll},
+		&step{"rolling-restart", "", 1, false, nil, rollingRestart},
+		&step{"recover-topic", recoveries, 5, false, []string{"topics recover", "topics alter"}, recoverTopic},
+		&step{"recover-cluster", recoveries, 2, false, []string{"cluster recover"}, recoverCluster},
+	)
+}
+
+// crash takes a machine out in a way that is drawn. None loses what the machine has acknowledged.
+func (h *history) crash(s *site, m *machine) {
+	how, seed := h.dice.IntN(4), h.dice.Uint64()
+	if how > 0 || s.isFlushLax {
+		h.stop(s, m, how == 1)
+		return
+	}
+	h.stage.Sayf("operator: %v loses its power", m)
+	h.takeOut(s, m, func() func() {
+		m.PowerOff(seed)
+		return m.On
+	})
+}
+
+// waitFenced waits until the controller has fenced the machines that are out, if there is a quorum for that.
+func (h *history) waitFenced(s *site) {
+	h.within(fenceBound, func() string {
+		return lacking(!slices.ContainsFunc(s.machines, func(m *machine) bool { return m.isOut && s.Image().Unfenced(m.id) }))
+	})
+}
+
+// takeBrokerOut leaves the broker out for the steps that follow, unless the quorum needs it.
+func takeBrokerOut(h *history, s *site) bool {
+	s.touch(outages)
+	m := pick(h, s.up())
+	hasQuorum := s.keepsQuorum(m)
+	if h.oneIn(5) {
+		h.stage.Sayf("operator: %v is cut off", m)
+		h.takeOut(s, m, m.CutOff)
+	} else {
+		h.crash(s, m)
+	}
+	if !hasQuorum {
+		h.sleep(h.upTo(3 * time.Second))
+		return endOutages(h, s)
+	}
+	h.waitFenced(s)
+	h.meanwhile(s)
+	return true
+}
+
+// pauseBroker freezes a broker, and every second time the controller.
+func pauseBroker(h *history, s *site) bool {
+	m := pick(h, s.up())
+	if controller, isThere := xslices.Find(s.up(), (*machine).Governs); isThere && h.oneIn(2) {
+		m = controller
+	}
+	s.touch(outages)
+	length := h.upTo(requestBound)
+	h.stage.Sayf("operator: %v is paused for %v", m, length)
+	h.yield(func() { m.Pause(length) })
+	return true
+}
+
+// crashWhileBusy crashes a broker and brings it back, each while the brokers delay their rounds of replication. The
+// clients of that load do not authenticate, and count on the default settings.
+func crashWhileBusy(h *history, s *site) bool {
+	if im := s.Image(); im.Access.Enabled || len(im.BrokerConfig) > 0 || len(im.ActiveNodes()) != s.seeds {
+		return false
+	}
+	h.settle(s)
+	s.touch(outages)
+	h.yield(func() {
+		s.WhileBusy(func(keepBusy func()) {
+			h.inTurn(func() {
+				h.yield(keepBusy)
+				h.crash(s, pick(h, s.machines))
+				h.sleep(h.upTo(3 * time.Second))
+				h.endOutages(s)
+				h.yield(keepBusy)
+				h.settle(s)
+			})
+		})
+	})
+	h.must(s, "topics", "delete", realnode.BusyTopic)
+	return true
+}
+
+func takeRackOut(h *history, s *site) bool {
+	rack := pick(h, s.racks)
+	out := xslices.Filter(s.up(), func(m *machine) bool { return m.Config().Rack == rack })
+	if len(out) == 0 || !s.keepsQuorum(out...) {
+		return false
+	}
+	s.touch(outages)
+	for _, m := range out {
+		h.crash(s, m)
+	}
+	h.waitFenced(s)
+	h.meanwhile(s)
+	return true
+}
+
+func endOutages(h *history, s *site) bool {
+	if !s.isTroubled() {
+		return false
+	}
+	h.endOutages(s)
+	h.waitReady(s)
+	return true
+}
+
+func restartAll(h *history, s *site) bool {
+	s.touch(outages)
+	for _, m := range s.up() {
+		h.crash(s, m)
+	}
+	return endOutages(h, s)
+}
+
+func rollingRestart(h *history, s *site) bool {
+	h.endOutages(s)
+	for _, m := range s.machines {
+		h.stop(s, m, true)
+		endOutages(h, s)
+		h.within(patience, s.unsettled)
+	}
+	return true
+}
+
+// recoverTopic lets the leader of a partition go on alone, loses it, and has a replica lead that was away.
+func recoverTopic(h *history, s *site) bool {
+	h.settle(s)
+	finalize(h, s) // Below format level 4 the replica of the old leader has to be moved by hand.
+	p := pick(h, xslices.Filter(s.partitions(), func(p partition) bool {
+		followers := xslices.Map(p.followers(), s.machineOf)
+		return len(followers) > 0 && s.keepsQuorum(followers...)
+	}))
+	if p.topic == nil {
+		return false
+	}
+	p.topic.touched[recoveries] = true
+	h.must(s, line("topics alter %v --config min.insync.replicas=1", p.topic.name)...)
+	leader, followers := p.leader(), xslices.Map(p.followers(), s.machineOf)
+	if leader == nil {
+		return true
+	}
+	for _, m := range followers {
+		h.crash(s, m)
+	}
+	h.waitFenced(s)
+	h.fill(s, p.topic, 2, 0)
+	h.meanwhile(s)
+	h.hushed(func() {
+		back := s.outages
+		s.outages = nil
+		h.crash(s, leader)
+		for _, end := range back {
+			end()
+		}
+		h.waitReady(s)
+		h.waitFenced(s)
+		h.may(s, line("topics recover %v --accept-data-loss", p.topic.name)...)
+	})
+	h.fill(s, p.topic, 3, 0)
+	h.meanwhile(s)
+	return endOutages(h, s)
+}
+
+func (p partition) followers() []model.NodeID {
+	actual := p.site.Image().Partition(p.id())
+	return xslices.Filter(actual.Replicas, func(id model.NodeID) bool { return id != actual.Leader })
+}
+
+// recoverCluster loses most voters for ever.
+func recoverCluster(h *history, s *site) bool {
+	if len(s.voters()) < 2 || s.isFlushLax {
+		return false
+	}
+	h.settle(s)
+	s.touch(recoveries)
+	voters := xslices.Map(s.voters(), s.machineOf)
+	h.dice.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	h.hushed(func() {
+		for _, m := range voters[len(voters)/2:] {
+			h.stage.Sayf("operator: %v is lost with its disk", m)
+			s.retire(m)
+		}
+		if h.has(backups) && h.oneIn(2) {
+			h.admin(s, "backup", "create", "/salvaged") // The manual advises it. It may be incomplete.
+		}
+		h.sleep(fenceBound)
+		h.must(s, "cluster", "recover", "--unsafe")
+		h.settle(s)
+	})
+	return true
+}

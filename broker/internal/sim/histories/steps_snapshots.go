@@ -1,0 +1,131 @@
+package histories
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/sim/realnode"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+func init() {
+	steps = append(steps,
+		&step{"snapshot-all", snapshots, 5, false, nil, snapshotAll},
+		&step{"restore-all", snapshots, 5, false, nil, restoreAll},
+		&step{"restore-one", snapshots, 2, false, nil, restoreOne},
+	)
+}
+
+// snapshot is the volumes of all brokers of a site, and its model at that time.
+type snapshot struct {
+	machines []*machine
+	restores []func() error
+	store    *realnode.Store
+	topics   []*topic
+}
+
+func snapshotAll(h *history, s *site) bool {
+	if s.snapshot.fits(s) {
+		return false
+	}
+	if h.settle(s); s.store != nil {
+		finalize(h, s) // Below format level 4 the store does not describe the topics that a snapshot lacks.
+	}
+	h.hushed(func() {
+		h.whileStopped(s, func() {
+			s.snapshot = &snapshot{
+				machines: slices.Clone(s.machines), store: s.store, topics: xslices.Map(s.topics, (*topic).clone),
+				restores: xslices.Map(s.machines, (*machine).Snapshot),
+			}
+		})
+	})
+	return true
+}
+
+// fits reports whether a site has the machines and the store that it had.
+func (sn *snapshot) fits(s *site) bool {
+	return sn != nil && slices.Equal(sn.machines, s.machines) && sn.store == s.store
+}
+
+// restoreAll puts every broker back. The store stays as it is: what was deleted from it since is gone, and what was
+// uploaded since may be read.
+func restoreAll(h *history, s *site) bool {
+	if h.settle(s); !s.snapshot.fits(s) {
+		return false
+	}
+	h.hushed(func() {
+		for _, t := range s.topics {
+			h.detachFollowers(t)
+		}
+		h.whileStopped(s, func() {
+			h.stage.Sayf("operator: restores the snapshots of %s", s.name)
+			for _, restore := range s.snapshot.restores {
+				if err := restore(); err != nil {
+					h.failf(s, "runs", "restore a snapshot: %v", err)
+				}
+			}
+			s.topics = xslices.Map(s.snapshot.topics, func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) })
+		})
+		s.snapshot, s.areSchemasLost = nil, true
+		s.touch(snapshots)
+		for _, other := range h.sites {
+			for _, t := range other.topics {
+				if t.follows != nil && (other == s || t.follows.site == s) {
+					t.follows.isDetached, t.isUnknown = true, true
+				}
+			}
+		}
+		h.settle(s)
+	})
+	return true
+}
+
+// rolledBack is the model of a topic whose disks are put back. now is nil if the topic was deleted since.
+func rolledBack(then, now *topic) *topic {
+	then.losses++
+	if now == nil {
+		if then.isUnknown = true; then.wasTiered {
+			then.release(everything)
+		}
+		return then
+	}
+	then.wasCompacted, then.touched = now.wasCompacted, now.touched
+	for i, l := range then.logs {
+		if then.wasTiered {
+			l.release(func(e *entry) bool { return now.logs[i].claims[e] != required })
+			l.allowLater(now.logs[i])
+		}
+	}
+	return then
+}
+
+// restoreOne puts one broker back, while the others go on.
+func restoreOne(h *history, s *site) bool {
+	h.settle(s)
+	m := pick(h, s.machines)
+	if m.id == 0 || !s.keepsQuorum(m) {
+		return false
+	}
+	s.touch(snapshots)
+	h.stop(s, m, true)
+	restore := m.Snapshot()
+	endOutages(h, s)
+	h.sleep(h.upTo(3 * time.Second))
+	h.meanwhile(s)
+	if h.settle(s); !slices.Contains(s.machines, m) || !s.keepsQuorum(m) {
+		return true
+	}
+	h.hushed(func() {
+		im := s.Image()
+		for _, p := range alone(im, m.id) { // The manual says that a single replica loses its later records.
+			h.lose(s, im.Topics[p.ID.Topic].Name.String(), int(p.ID.Index), 0)
+		}
+		h.stop(s, m, true)
+		h.stage.Sayf("operator: restores the snapshot of %v", m)
+		if err := restore(); err != nil {
+			h.failf(s, "runs", "restore a snapshot: %v", err)
+		}
+		h.settle(s)
+	})
+	return true
+}

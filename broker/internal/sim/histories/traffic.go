@@ -1,0 +1,270 @@
+package histories
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
+)
+
+const (
+	writers                           = 2
+	writeEvery, commitEvery, askEvery = 300 * time.Millisecond, 500 * time.Millisecond, 400 * time.Millisecond
+	// requestBound is how long a client waits for an answer. It is longer than a pause of a broker.
+	requestBound = 8 * time.Second
+	writeBound   = 2 * time.Second
+	keyCount     = 12
+	// numberHeader has the number of a record, also in a tombstone.
+	numberHeader = "number"
+)
+
+var (
+	groups = []string{"billing", "audit"}
+	// clockErrors are how far the clock of a producer may be ahead.
+	clockErrors = []time.Duration{0, 0, 0, -24 * time.Hour, 24 * time.Hour}
+
+	errNoLeader = errors.New("the partition has no leader")
+)
+
+// traffic is the state of the clients that run beside the operator. They send each request once, so that the model
+// knows the fate of every record.
+type traffic struct {
+	dice *rand.Rand
+	// hushes counts those who want the clients still, and hushed how often they were.
+	hushes, hushed int
+	// writing counts the produce and commit requests that are under way.
+	writing int
+}
+
+// partition is a log with its place.
+type partition struct {
+	site  *site
+	topic *topic
+	index int32
+}
+
+func (p partition) log() *log { return p.topic.logs[p.index] }
+
+func (p partition) id() model.Partition {
+	return model.Partition{Topic: p.topic.id, Index: p.index}
+}
+
+// String names the partition in a violation.
+func (p partition) String() string { return fmt.Sprintf("%v-%d", p.topic.name, p.index) }
+
+// partitions are those of the model that the cluster has too.
+func (s *site) partitions() (out []partition) {
+	im := s.Image()
+	for _, t := range s.topics {
+		for index := range t.logs {
+			if p := (partition{s, t, int32(index)}); im.Partition(p.id()) != nil {
+				out = append(out, p)
+			}
+		}
+	}
+	return out
+}
+
+// leader is nil while the partition has none.
+func (p partition) leader() *machine {
+	if actual := p.site.Image().Partition(p.id()); actual != nil {
+		return p.site.machineOf(actual.Leader)
+	}
+	return nil
+}
+
+func (h *history) newClient(seeds []string, options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options,
+		kgo.SeedBrokers(seeds...), kgo.Dialer(h.stage.Dial), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(poll), kgo.RetryBackoffFn(func(int) time.Duration { return poll }),
+		kgo.ProduceRequestTimeout(writeBound), kgo.RequestTimeoutOverhead(requestBound))...)
+	if err != nil {
+		panic(err) // The options are constants.
+	}
+	return client
+}
+
+// ask sends a request, and waits for its response while others have the turn.
+func ask[R kmsg.Response](h *history, to kmsg.Requestor, request kmsg.Request) (response R, err error) {
+	h.yield(func() {
+		ctx, cancel := context.WithTimeout(h.ctx, requestBound)
+		defer cancel()
+		var r kmsg.Response
+		if r, err = to.Request(ctx, request); err == nil {
+			response = r.(R)
+		}
+	})
+	return response, err
+}
+
+// askLeader sends a request to the leader of a partition.
+func askLeader[R kmsg.Response](h *history, p partition, request kmsg.Request) (response R, err error) {
+	m := p.leader()
+	if m == nil {
+		return response, errNoLeader
+	}
+	return ask[R](h, m.client.SeedBrokers()[0], request)
+}
+
+func (h *history) beginTraffic() {
+	h.traffic.dice = rand.New(rand.NewPCG(h.setup.Seed, 0x7aff1c))
+	every := func(pause time.Duration, work func(partition)) {
+		h.spawn(func() {
+			for {
+				h.sleep(pause/2 + time.Duration(h.traffic.dice.Int64N(int64(pause))))
+				if h.traffic.hushes > 0 || len(h.sites) == 0 {
+					continue
+				}
+				if all := h.sites[h.traffic.dice.IntN(len(h.sites))].partitions(); len(all) > 0 {
+					work(all[h.traffic.dice.IntN(len(all))])
+				}
+			}
+		})
+	}
+	for range writers {
+		every(writeEvery, func(p partition) { _ = h.write(p, 1+h.traffic.dice.IntN(12), 0) }) // The model has the outcome.
+	}
+	every(commitEvery, func(p partition) { h.commit(p, groups[h.traffic.dice.IntN(len(groups))]) })
+	every(askEvery, func(p partition) {
+		for _, m := range p.site.machines {
+			h.spawn(func() { h.watchOffsets(p.site, m) })
+		}
+	})
+}
+
+// hushed runs work while no client writes or commits.
+func (h *history) hushed(work func()) {
+	h.traffic.hushes++
+	h.traffic.hushed++
+	for h.traffic.writing > 0 {
+		h.sleep(poll / 10)
+	}
+	work()
+	h.traffic.hushes--
+}
+
+// newEntry draws a record. A size of 0 draws that too.
+func (h *history) newEntry(t *topic, size int) *entry {
+	dice := h.traffic.dice
+	e := &entry{
+		number: len(h.records), key: fmt.Sprint("k", dice.IntN(keyCount)), sentAt: time.Now(), offset: unknownOffset,
+	}
+	h.records = append(h.records, e)
+	if size == 0 && dice.IntN(10) == 0 {
+		return e
+	}
+	if size == 0 {
+		size = 20 + dice.IntN(600)
+	}
+	if e.schema = t.schema; e.schema != nil { // A magic byte, the id, and a string as Avro has it.
+		e.value = binary.AppendVarint(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.schema.id)), int64(size))
+	}
+	e.value = append(e.value, slices.Repeat([]byte{'a' + byte(e.number%26)}, size)...)
+	return e
+}
+
+// write sends one batch. A standby is sent none.
+func (h *history) write(p partition, count, size int) error {
+	if p.topic.follows != nil {
+		return nil
+	}
+	l, at := p.log(), time.Now().Add(clockErrors[h.traffic.dice.IntN(len(clockErrors))])
+	var entries []*entry
+	var records []record.Rec
+	for i := range count {
+		e := h.newEntry(p.topic, size)
+		l.add(e, pending)
+		entries, records = append(entries, e), append(records, record.Rec{
+			Timestamp: at.UnixMilli() + int64(i), Key: []byte(e.key), Value: e.value,
+			Headers: []record.KV{{Key: numberHeader, Value: []byte(strconv.Itoa(e.number))}},
+		})
+	}
+	request := kmsg.NewPtrProduceRequest()
+	request.Acks, request.Topics = -1, []kmsg.ProduceRequestTopic{{
+		Topic: p.topic.name.Kafka(), TopicID: p.topic.id,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{
+			Partition: p.index, Records: record.Build(record.BuildOptions{}, records...),
+		}},
+	}}
+	h.traffic.writing++
+	response, err := askLeader[*kmsg.ProduceResponse](h, p, request)
+	h.traffic.writing--
+	if err != nil {
+		return err
+	}
+	answer := response.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return err
+	}
+	for i, e := range entries {
+		h.acknowledged(l, e, answer.BaseOffset+int64(i))
+	}
+	return nil
+}
+
+func (h *history) acknowledged(l *log, e *entry, offset int64) {
+	if e.offset, l.end = offset, max(l.end, offset+1); l.claims[e] == pending {
+		l.claims[e] = required
+	}
+	h.stage.Count("records in the model", 1)
+}
+
+// commit has a group commit all that is known to be in a partition, also in a standby.
+func (h *history) commit(p partition, group string) {
+	offset := p.log().end
+	h.lowerPosition(p.topic, int(p.index), group, offset)
+	asked := kmsg.NewOffsetCommitRequestTopicPartition()
+	asked.Partition, asked.Offset = p.index, offset
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group, request.Topics = group, []kmsg.OffsetCommitRequestTopic{{
+		Topic: p.topic.name.Kafka(), TopicID: p.topic.id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{asked},
+	}}
+	h.traffic.writing++
+	response, err := ask[*kmsg.OffsetCommitResponse](h, p.site.client, request)
+	h.traffic.writing--
+	if err == nil && response.Topics[0].Partitions[0].ErrorCode == 0 {
+		p.log().positions[group] = offset
+	}
+}
+
+// watchOffsets asks a broker for an end of the logs that it believes it leads. No answer may be behind what a client
+// had been told before the question.
+func (h *history) watchOffsets(s *site, m *machine) {
+	n := m.Node()
+	if n == nil {
+		return
+	}
+	im, hushed := n.Image(), h.traffic.hushed
+	name, timestamp, bound := "latest", int64(latest), func(l *log) *int64 { return &l.end }
+	if h.traffic.dice.IntN(3) == 0 {
+		name, timestamp, bound = "earliest", earliest, func(l *log) *int64 { return &l.start }
+	}
+	led := slices.DeleteFunc(s.partitions(), func(p partition) bool {
+		actual := im.Partition(p.id())
+		return actual == nil || actual.Leader != m.id
+	})
+	if len(led) == 0 || h.traffic.hushes > 0 {
+		return
+	}
+	p := led[h.traffic.dice.IntN(len(led))]
+	before := *bound(p.log())
+	got, err := h.listOffset(m, p, timestamp, false)
+	if err != nil || hushed != h.traffic.hushed || p.topic.mayGo {
+		return
+	}
+	if got < before {
+		h.failf(s, "offsets-monotone", "%v gave %d as the %s offset of %v, after a client was told %d", m, got, name, p, before)
+	}
+	*bound(p.log()) = max(*bound(p.log()), got)
+}

@@ -53,33 +53,52 @@ test: ## all tests; most wait for brokers rather than compute, so more packages 
 	go test -vet=off -p $(shell expr 2 \* $$(getconf _NPROCESSORS_ONLN)) ./...
 
 .PHONY: race
-race: ## all tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race ./...
+race: ## all tests with the race detector, or those of PACKAGES (needs a C compiler)
+	CGO_ENABLED=1 go test -race -vet=off -timeout 40m $(or $(PACKAGES),./...)
+
+.PHONY: deep
+deep: ## hours of the race detector, fuzzing and every simulation; FOR=1h bounds each simulation, and FUZZTIME each target
+	$(MAKE) --keep-going race plants fuzz sim-histories sim-long sim-tier sim-backup
+
+.PHONY: deep-slice
+deep-slice: ## minutes of the same, for CI: the packages with the most goroutines, the decoders of logs, the first seeds
+	$(MAKE) race PACKAGES='$(addprefix ./broker/internal/,dataplane statemachine standby tier share/leader)'
+	$(MAKE) fuzz FUZZTIME=5s FUZZ='Batch|Journal|Open|Codec'
+	$(MAKE) sim-histories FIRST=101 SEEDS=80 FOR=90s
+	$(MAKE) sim-long SEEDS=30 FOR=45s
 
 .PHONY: sim
-sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth also with whole nodes), SEED=7 for one with its trace
+sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes, a twentieth as operators' histories), SEED=7 for one with its trace
 	go run ./broker/internal/sim/cmd $(if $(SEED),-seed $(SEED) -trace,-seeds $(SEEDS))
 	$(if $(SEED),,go run ./broker/internal/sim/realnode/cmd -seeds $(shell expr $(SEEDS) / 10 + 1))
+	$(if $(SEED),,go run ./broker/internal/sim/realnode/cmd -histories -seeds $(shell expr $(SEEDS) / 20 + 1))
 
 .PHONY: bench-partitions
 bench-partitions: ## times of a cluster's life with 100,000 partitions (PARTITIONS=n): create, restart, fence, failover; metadata only
 	go test ./broker/internal/controlplane -run '^$$' -bench ManyPartitions -benchtime 1x -v $(if $(PARTITIONS),-partitions $(PARTITIONS))
 
 .PHONY: sim-node
-sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, trace; TRACE=1 LONG=1 KEEP=1,4 KINDS=power,kill PARTS=group WITHIN=5s
-	go run ./broker/internal/sim/realnode/cmd -seed $(or $(SEED),1) $(if $(TRACE),-trace) $(if $(LONG),-long) $(if $(KEEP),-keep $(KEEP)) $(if $(KINDS),-kinds $(KINDS)) $(if $(PARTS),-parts $(PARTS)) $(if $(WITHIN),-writes-within $(WITHIN))
+sim-node: ## look into SEED=7 of the clusters of whole nodes: repeat, shrink, trace; TRACE=1 HISTORY=1 LONG=1 KEEP=1,4 KINDS=power,kill PARTS=group WITHIN=5s
+	go run ./broker/internal/sim/realnode/cmd -seed $(or $(SEED),1) $(if $(TRACE),-trace) $(if $(HISTORY),-histories) $(if $(LONG),-long) $(if $(KEEP),-keep $(KEEP)) $(if $(KINDS),-kinds $(KINDS)) $(if $(PARTS),-parts $(PARTS)) $(if $(WITHIN),-writes-within $(WITHIN))
+
+# seeds N: the flags of a simulation that has N seeds unless SEEDS is given.
+seeds = $(if $(FOR),-for $(FOR)) -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),$(1),$(SEEDS))
+
+.PHONY: sim-histories
+sim-histories: ## SEEDS=3000 operators' histories, judged by a model; PARTS=tiering,backups names features, LONG=1 takes 60 steps
+	go run ./broker/internal/sim/realnode/cmd -histories $(if $(PARTS),-parts $(PARTS)) $(if $(LONG),-long) $(call seeds,3000)
 
 .PHONY: sim-long
 sim-long: ## SEEDS=5000 clusters of 1 to 7 whole nodes with faults of 40 s and more; FIRST=1 is the first seed, FOR=10m ends it
-	go run ./broker/internal/sim/realnode/cmd -long $(if $(FOR),-for $(FOR)) -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),5000,$(SEEDS))
+	go run ./broker/internal/sim/realnode/cmd -long $(call seeds,5000)
 
 .PHONY: sim-backup
 sim-backup: ## SEEDS=1000 clusters of whole nodes that are backed up, restored and followed by a standby (2 s of CPU each)
-	go run ./broker/internal/sim/realnode/cmd -parts backup,standby -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS))
+	go run ./broker/internal/sim/realnode/cmd -parts backup,standby $(call seeds,1000)
 
 .PHONY: sim-tier
 sim-tier: ## SEEDS=2000 clusters of whole nodes with tiered topics, a store that fails, and recoveries; FIRST=1 is the first seed
-	go run ./broker/internal/sim/realnode/cmd -parts tier -first $(or $(FIRST),1) -seeds $(if $(filter file,$(origin SEEDS)),2000,$(SEEDS))
+	go run ./broker/internal/sim/realnode/cmd -parts tier $(call seeds,2000)
 
 .PHONY: growth
 growth: ## judging 1,000,000 records costs at most 12 times as much as 100,000 (2 GB of memory)
@@ -206,8 +225,8 @@ fixtures: build ## the examples of the pytest fixture and the JUnit extension (n
 	./clients/fixtures.sh bin/ister
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ=Batch runs those whose name has it
-	./cmd/internal/fuzz.sh $(FUZZTIME) $(FUZZ)
+fuzz: ## every fuzz target for FUZZTIME=10m each; FUZZ='Batch|Open' runs those whose name matches
+	./cmd/internal/fuzz.sh $(FUZZTIME) '$(FUZZ)'
 
 .PHONY: bench
 bench: ## figures: throughput, idle cost, gaps, a broker more and one less (prints; asserts no speed); AGAINST=binary measures that build in turns

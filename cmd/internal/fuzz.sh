@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every fuzz target for a time, one after the other: fuzz.sh 10m [part of a name].
+# Runs every fuzz target for a time, one after the other: fuzz.sh 10m [pattern of names].
 # What a target finds is written into its testdata; run that again with `go test`.
 # An input that reaches new code is made smaller in 100 tries. By default Go takes up to a
 # minute for each, and runs nothing else meanwhile: where goroutines make coverage differ
@@ -7,10 +7,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 lasting=${1:?how long each target runs, such as 10m}
-wanted=${2:-}
+wanted=${2:-.}
 failed=()
 while IFS=: read -r file target; do
-  case $target in *"$wanted"*) ;; *) continue ;; esac
+  [[ $target =~ $wanted ]] || continue
   package=./$(dirname "$file")
   echo "== $package $target, $lasting"
   go test -run '^$' -fuzz "^$target\$" -fuzztime "$lasting" -fuzzminimizetime 100x "$package" || failed+=("$package $target")

@@ -87,6 +87,7 @@ var codes = map[refusal.Reason]*kerr.Error{
 	// So is a remote store that fails: the client asks for the same offset again.
 	refusal.StoreUnavailable: kerr.KafkaStorageError,
 	refusal.StoreDamaged:     kerr.KafkaStorageError,
+	refusal.StoreInUse:       kerr.PolicyViolation,
 
 	// All three are retriable, and none makes an idempotent producer give up.
 	// NOT_CONTROLLER makes an admin client ask again; every node forwards.

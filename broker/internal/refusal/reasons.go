@@ -81,6 +81,8 @@ const (
 	StoreUnavailable Reason = "STORE_UNAVAILABLE"
 	// StoreDamaged means that the remote store lacks records, or has them damaged.
 	StoreDamaged Reason = "STORE_DAMAGED"
+	// StoreInUse means that a remote store cannot be taken over or replaced, since a cluster uses it.
+	StoreInUse Reason = "STORE_IN_USE"
 
 	OffsetOutOfRange     Reason = "OFFSET_OUT_OF_RANGE"
 	OffsetNotAvailable   Reason = "OFFSET_NOT_AVAILABLE"
@@ -181,7 +183,7 @@ var kinds = map[Reason]Kind{
 
 	NotController: Redirect, NotLeader: Redirect, NotCoordinator: Redirect,
 
-	StoreDamaged: Precondition,
+	StoreDamaged: Precondition, StoreInUse: Precondition,
 
 	Overloaded: Exhausted, DiskFull: Exhausted,
 

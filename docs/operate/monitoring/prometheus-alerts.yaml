@@ -98,6 +98,22 @@ groups:
           for: 5m
           labels:
             severity: warning
+        - alert: IsterDeadLettersWait
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: '{{ $value }} records of share group {{ $labels.group }} cannot be written to {{ $labels.topic }}.'
+          expr: ister_share_dead_letters_waiting_records > 0
+          for: 5m
+          labels:
+            severity: critical
+        - alert: IsterGroupLimitNear
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: Groups on {{ $labels.instance }} use more than four fifths of the limit {{ $labels.limit }}.
+          expr: ister_group_limit_used{limit!="transactional_id_bytes"} > 0.8 * ister_group_limit_max
+          for: 15m
+          labels:
+            severity: warning
         - alert: IsterStandbyBehind
           annotations:
             description: 'Run `ister admin cluster health`: it names the cause and what to do.'

@@ -78,7 +78,8 @@ func (r *Replica) truncate(d FetchData) error {
 			"keep the data directories of all replicas and compare them with `ister admin verify`; if `topics recover` "+
 				"gave these records up, move this replica to another broker")
 	}
-	if restart {
+	// Compaction may have dropped records in favour of those that are given up now, and only the leader has them.
+	if restart || isLossAccepted && to < r.log.CleanTo() {
 		return r.restart(d)
 	}
 	if err := r.cfg.Change(func() error { return r.log.TruncateTo(to) }); err != nil {

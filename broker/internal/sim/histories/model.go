@@ -109,6 +109,7 @@ type topic struct {
 	retention retention
 	// isTiered is as it was then. wasTiered and wasCompacted stay true.
 	isTiered, wasTiered, wasCompacted bool
+	untieredAt                        time.Time
 	// lacksEpochs says that it was tiered below the newest format level, whose manifests alone have leader epochs.
 	lacksEpochs bool
 	// losses counts how often the end of one of its logs was given up.

@@ -3,6 +3,7 @@ package histories
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -12,6 +13,9 @@ import (
 
 // The model takes from the metadata which topics and brokers there are, and the settings that count for each topic.
 // All that it knows of records comes from clients and from commands.
+
+// untieringTime is how long after tiering is switched off the log start may rise to that of the shortest replica.
+const untieringTime = 2 * time.Second
 
 // reconcile runs around every command. It fails for a topic that came or went unasked.
 func (h *history) reconcile(s *site) {
@@ -68,6 +72,9 @@ func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.T
 	t.grow(len(actual.Partitions))
 	h.copyFromSource(t)
 	if t.isTiered && !actual.Tiered() {
+		t.untieredAt = time.Now()
+	}
+	if time.Since(t.untieredAt) < untieringTime {
 		t.release(everything) // remote.log.delete.on.disable has said so.
 	}
 	before := t.retention

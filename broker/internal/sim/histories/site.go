@@ -267,8 +267,15 @@ func (h *history) endOutages(s *site) {
 // whileStopped stops every broker in order, calls work, and starts them again.
 func (h *history) whileStopped(s *site, work func()) {
 	h.endOutages(s)
+	left := len(s.machines)
 	for _, m := range s.machines {
-		h.stop(s, m, true)
+		h.spawn(func() {
+			h.stop(s, m, true)
+			left--
+		})
+	}
+	for left > 0 {
+		h.sleep(poll)
 	}
 	work()
 	h.endOutages(s)

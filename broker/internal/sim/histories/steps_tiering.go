@@ -43,6 +43,7 @@ func switchTiering(h *history, s *site) bool {
 	}
 	h.onOffOn(s, on, off)
 	if h.depth == 1 && !t.isTiered {
+		h.sleep(untieringTime)
 		h.checkAll() // From here on the topic owes what it has.
 	}
 	return true

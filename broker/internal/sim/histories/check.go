@@ -158,14 +158,13 @@ func (h *history) judgeRecords(p partition, c contents) {
 
 // isCompactedAway reports whether compaction may have taken a record. It fails for a key that has outlived its tombstone.
 func (h *history) isCompactedAway(p partition, e *entry, seen map[*entry]bool) bool {
-	for _, other := range p.log().ever {
-		switch {
-		case other.key != e.key || other == e:
-		case other.offset > e.offset || other.offset == unknownOffset:
-			return true
-		case e.value == nil && seen[other] && other.value != nil:
-			h.failf(p.site, "deleted-gone", "%v has %v, and not its tombstone, %v", p, other, e)
-		}
+	ofKey := xslices.Filter(p.log().ever, func(other *entry) bool { return other.key == e.key && other != e })
+	if slices.ContainsFunc(ofKey, func(other *entry) bool { return other.offset > e.offset || other.offset == unknownOffset }) {
+		return true
+	}
+	if older, isThere := xslices.Find(ofKey, func(other *entry) bool { return seen[other] && other.value != nil }); isThere &&
+		e.value == nil {
+		h.failf(p.site, "deleted-gone", "%v has %v, and not its tombstone, %v", p, older, e)
 	}
 	return e.value == nil
 }

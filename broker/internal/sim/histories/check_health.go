@@ -27,6 +27,9 @@ func (h *history) checkHealthIsTrue(s *site) {
 			return ""
 		}
 		for _, p := range im.SortedPartitions() {
+			if t := s.topic(p.ID.Topic); t != nil && t.follows != nil && t.follows.site == s {
+				continue // It keeps out of the racks of its source, which counts for more.
+			}
 			if used := perRack(im, p.Replicas); len(used) < min(len(p.Replicas), len(perRack(im, activeNodes(im)))) {
 				return fmt.Sprintf("the replicas of %s are in the racks %v", im.PartitionName(p.ID), used)
 			}

@@ -100,8 +100,28 @@ func (h *history) operate() {
 	}
 	h.roll(count + 1)
 	h.checkAll()
+	h.cashIn()
+	h.checkAll()
 	for _, s := range h.sites {
 		h.checkStoreIsSwept(s)
+	}
+}
+
+// cashIn ends a history by using what it has made, so that no fault stays hidden in a follower, a standby or a backup.
+func (h *history) cashIn() {
+	h.stage.Sayf("operator: changes every leader, promotes every standby, and restores a backup")
+	for _, s := range h.sites {
+		for _, t := range s.topics {
+			if t.follows != nil {
+				h.may(s, "topics", "promote", t.name.String(), "--accept-data-loss")
+			}
+			if len(s.machines) > 1 {
+				h.admin(s, "topics", "move", t.name.String(), "--wait") // It is refused for a single replica.
+			}
+		}
+	}
+	if len(h.backups) > 0 {
+		h.restoreAnew(h.backups[len(h.backups)-1])
 	}
 }
 

@@ -53,6 +53,7 @@ type machine struct {
 	id     model.NodeID // NoNode until it is a member
 	isOut  bool         // off, paused or cut off until the site's outages end
 	client *kgo.Client  // sends to this broker alone
+	writes int          // of the clients, under way
 }
 
 // newSite starts a cluster.

@@ -223,13 +223,17 @@ func restoreTopic(h *history, s *site) bool {
 
 // restoreCluster brings a whole backup back into a new cluster, which takes the place of the youngest.
 func restoreCluster(h *history, _ *site) bool {
-	b := h.pickBackup()
-	if b == nil {
+	if len(h.backups) == 0 {
 		return false
 	}
 	if len(h.sites) == sitesMax {
 		h.abandon(h.sites[sitesMax-1])
 	}
+	h.restoreAnew(h.pickBackup())
+	return true
+}
+
+func (h *history) restoreAnew(b *savedBackup) {
 	s := h.newSite(pick(h, []int{1, 1, 3}), h.has(tiering))
 	words := line("backup restore %s --backup %s --access --output json", b.location, b.id)
 	var said struct{ Topics []struct{ Name string } }
@@ -247,5 +251,4 @@ func restoreCluster(h *history, _ *site) bool {
 	if got := h.describeACLs(s); b.acls != nil && got != nil && !slices.Equal(got, b.acls) {
 		h.failf(s, "meaning-kept", "the backup was made with the ACLs %q, and its restore gives %q", b.acls, got)
 	}
-	return true
 }

@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	writers                           = 2
-	writeEvery, commitEvery, askEvery = 300 * time.Millisecond, 500 * time.Millisecond, 400 * time.Millisecond
+	// writesMax is how many produce requests wait for one broker. One that hangs does not hold up those to others.
+	writesMax                         = 2
+	writeEvery, commitEvery, askEvery = 150 * time.Millisecond, 500 * time.Millisecond, 400 * time.Millisecond
 	// requestBound is how long a client waits for an answer. It is longer than a pause of a broker.
 	requestBound = 8 * time.Second
 	writeBound   = 2 * time.Second
@@ -132,9 +133,19 @@ func (h *history) beginTraffic() {
 			}
 		})
 	}
-	for range writers {
-		every(writeEvery, func(p partition) { _ = h.write(p, 1+h.traffic.dice.IntN(12), 0) }) // The model has the outcome.
-	}
+	every(writeEvery, func(p partition) {
+		m := p.leader()
+		if m == nil || m.writes == writesMax {
+			return
+		}
+		m.writes++
+		h.spawn(func() {
+			if h.traffic.hushes == 0 {
+				_ = h.write(p, 1+h.traffic.dice.IntN(12), 0) // The model has the outcome.
+			}
+			m.writes--
+		})
+	})
 	every(commitEvery, func(p partition) { h.commit(p, groups[h.traffic.dice.IntN(len(groups))]) })
 	every(askEvery, func(p partition) {
 		for _, m := range p.site.machines {

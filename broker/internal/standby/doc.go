@@ -24,6 +24,7 @@
 //	ages.go     how old the records of the source are, for retention
 //	delay.go    which records have waited for long enough
 //	schemas.go  what the schema ids in the records mean here
+//	subjects.go subjects here that have the name of one at the source
 //	source_registry.go  the schema registry of another cluster
 //	source.go   source, and the one in this cluster
 //	remote.go   the source in another cluster

@@ -201,9 +201,10 @@ func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[i
 	if t.Follows.Cluster == "" {
 		theirs = here
 	}
+	var kept []clash
 	if err == nil && theirs != nil {
 		versions := versionsFor(t, parts, ids, theirs)
-		if err = importVersions(ctx, own, here, theirs, versions); err == nil {
+		if kept, err = importVersions(ctx, own, t, here, theirs, versions); err == nil {
 			here, err = own.State(ctx)
 		}
 		for _, v := range versions { // A new leader has not seen the ids of earlier records.
@@ -213,7 +214,11 @@ func (s *Standbys) copySchemas(ctx context.Context, t *metadata.Topic, ids map[i
 	if err != nil {
 		return fmt.Sprintf("the schemas of the records have not all arrived: %v", err)
 	}
-	return judgeIDs(t.Name.Kafka(), ids, here, theirs, unread)
+	problems := judgeClashes(t, kept, ids, here)
+	if problem := judgeIDs(t.Name.Kafka(), ids, here, theirs, unread); problem != "" {
+		problems = append(problems, problem)
+	}
+	return strings.Join(problems, ". ")
 }
 
 // versionsFor lists the versions of the source that a standby needs, under the subjects that they get.
@@ -235,20 +240,29 @@ func versionsFor(t *metadata.Topic, parts []string, ids map[int32]bool, theirs *
 	return out
 }
 
-// importVersions adds each version by itself, so that one whose id or number is taken keeps no other away.
-func importVersions(ctx context.Context, own Registry, here, theirs *registry.State, all []registry.Registered) error {
+// importVersions adds each version by itself, so that one whose id or number is taken keeps no other away. It
+// returns those that would change a subject of this cluster's own. Their ids are only passed over.
+func importVersions(
+	ctx context.Context, own Registry, t *metadata.Topic, here, theirs *registry.State, all []registry.Registered,
+) (kept []clash, _ error) {
 	for _, v := range all {
-		if _, err := here.Get(v.Subject, v.Version, true); err == nil {
+		if hasVersion(here, v) {
 			continue
 		}
 		export := registry.Export{Versions: withReferences(nil, v, theirs)}
+		if subject := clashingSubject(t, export.Versions, here, theirs); subject != "" {
+			if kept = append(kept, clash{subject, v}); v.ID <= here.MaxID() {
+				continue
+			}
+			export = registry.Export{NextID: v.ID + 1}
+		}
 		_, err := own.Change(ctx, registry.Command{Import: &registry.Import{Export: export}})
 		refused, isRefused := errors.AsType[*registry.Error](err)
 		if err != nil && (!isRefused || refused.Code == registry.OutcomeUnknown) {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return kept, nil
 }
 
 // withReferences appends a version, after those that it refers to.

@@ -96,6 +96,9 @@ const (
 // partBytesMax bounds the bytes of a batch in one call, since other nodes take no much longer message.
 const partBytesMax = 8 << 20
 
+// wholeBytesMax is the largest batch that fits one call at all, in base64 and with the rest of the message.
+const wholeBytesMax = (peer.ControlSizeMax - 4<<10) / 4 * 3
+
 type burial struct {
 	Partition model.Partition `json:"partition"`
 	Batch     []byte          `json:"batch"`
@@ -139,7 +142,9 @@ func (s *Sharing) send(b burial) error {
 		to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
 		return s.cfg.Peers.Call(ctx, to, question, request, nil)
 	}
-	if len(b.Batch) <= partBytesMax {
+	if isWhole, err := goesWhole(n, len(b.Batch)); err != nil {
+		return err
+	} else if isWhole {
 		return call(buryQuestion, b)
 	}
 	s.transfers.turn <- struct{}{}
@@ -151,6 +156,18 @@ func (s *Sharing) send(b burial) error {
 		}
 	}
 	return nil
+}
+
+// goesWhole reports whether a batch goes to a node in one call. Builds before level 4 take no parts.
+func goesWhole(to *metadata.Node, size int) (bool, error) {
+	switch {
+	case to.Levels.Read(metadata.Level4):
+		return size <= partBytesMax, nil
+	case size > wholeBytesMax:
+		return false, fmt.Errorf("a dead letter has %d bytes, and the release of broker %d takes %d at most: "+
+			"upgrade that broker", size, to.ID, wholeBytesMax)
+	}
+	return true, nil
 }
 
 // add takes a part from a node, and returns the batch once it is whole.

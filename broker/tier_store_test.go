@@ -18,6 +18,7 @@ const (
 	storeRefuses                // nothing is done
 	storeLosesAnswer            // it is done, and the caller gets an error
 	storeDamages                // a read returns other bytes
+	storeDenies                 // as for an archived object
 )
 
 var errStoreFault = errors.New("the test has this request fail")
@@ -34,7 +35,7 @@ type storeFaults struct {
 
 func (f *storeFaults) open(location string) (objectstore.Store, error) {
 	store, err := objectstore.OpenRemote(location)
-	return faultyStore{store, f}, err
+	return faultyStore{store, f, location + "/"}, err
 }
 
 func (f *storeFaults) judge(operation, name string, data []byte) (fault storeFault) {
@@ -64,6 +65,9 @@ func (fault storeFault) do(request func() ([]byte, error)) ([]byte, error) {
 	if fault == storeRefuses {
 		return nil, errStoreFault
 	}
+	if fault == storeDenies {
+		return nil, &objectstore.Failure{Kind: objectstore.Denied, Cause: errStoreFault}
+	}
 	data, err := request()
 	switch {
 	case fault == storeLosesAnswer:
@@ -77,36 +81,37 @@ func (fault storeFault) do(request func() ([]byte, error)) ([]byte, error) {
 type faultyStore struct {
 	objectstore.Store
 	faults *storeFaults
+	root   string // rules see it before each name
 }
 
 func (s faultyStore) Put(ctx context.Context, name string, data []byte) error {
-	_, err := s.faults.judge("put", name, data).do(func() ([]byte, error) {
+	_, err := s.faults.judge("put", s.root+name, data).do(func() ([]byte, error) {
 		return nil, s.Store.Put(ctx, name, data)
 	})
 	return err
 }
 
 func (s faultyStore) Get(ctx context.Context, name string, buf []byte) ([]byte, error) {
-	return s.faults.judge("get", name, nil).do(func() ([]byte, error) {
+	return s.faults.judge("get", s.root+name, nil).do(func() ([]byte, error) {
 		return s.Store.Get(ctx, name, buf)
 	})
 }
 
 func (s faultyStore) GetRange(ctx context.Context, name string, at, size int64) ([]byte, error) {
-	return s.faults.judge("get", name, nil).do(func() ([]byte, error) {
+	return s.faults.judge("get", s.root+name, nil).do(func() ([]byte, error) {
 		return s.Store.GetRange(ctx, name, at, size)
 	})
 }
 
 func (s faultyStore) List(ctx context.Context, prefix string) ([]objectstore.Object, error) {
-	if s.faults.judge("list", prefix, nil) != storeWorks {
+	if s.faults.judge("list", s.root+prefix, nil) != storeWorks {
 		return nil, errStoreFault
 	}
 	return s.Store.List(ctx, prefix)
 }
 
 func (s faultyStore) Delete(ctx context.Context, name string) error {
-	_, err := s.faults.judge("delete", name, nil).do(func() ([]byte, error) {
+	_, err := s.faults.judge("delete", s.root+name, nil).do(func() ([]byte, error) {
 		return nil, s.Store.Delete(ctx, name)
 	})
 	return err

@@ -66,7 +66,7 @@ func (s *service) remoteStore(im *metadata.Image) *adminv1.RemoteStore {
 		}
 	}
 	for _, t := range sample(state.Unknown) {
-		out.UnknownTopics = append(out.UnknownTopics, storedTopic(im, t))
+		out.UnknownTopics = append(out.UnknownTopics, storedTopic(im, t, nil))
 	}
 	if state.PendingBytesPerSecond != nil {
 		out.PendingBytesPerSecond = wrapperspb.Int64(*state.PendingBytesPerSecond)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"regexp"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -23,11 +24,12 @@ func init() {
 		func(s *service) adminv1connect.StoreServiceHandler { return storeService{s} })
 	// Even a listing has the controller use its credentials at a location that the caller chooses.
 	needs := on(access.Alter, access.NodePart)
+	needs.note = "and alter cluster.access for another location with parameters, such as an endpoint"
 	maps.Copy(permissions, map[string]permission{
 		adminv1connect.StoreServiceListStoredTopicsProcedure:   needs,
 		adminv1connect.StoreServiceTakeOverStoreProcedure:      needs,
 		adminv1connect.StoreServiceRestoreStoredTopicProcedure: needs,
-		adminv1connect.StoreServicePurgeStoredTopicProcedure:   needs,
+		adminv1connect.StoreServicePurgeStoredTopicProcedure:   on(access.Alter, access.NodePart),
 		adminv1connect.StoreServiceReplaceStoreProcedure:       needs,
 	})
 }
@@ -51,11 +53,27 @@ type StoreVisit interface {
 type storeService struct{ *service }
 
 func (s storeService) visit(ctx context.Context, location string) (StoreVisit, error) {
+	if err := s.judgeLocation(callerOf(ctx), location); err != nil {
+		return nil, err
+	}
 	store, hasTiering := s.backend.(RemoteStore)
 	if !hasTiering {
 		return nil, refusal.New(refusal.InvalidArgument, "location", "this node has no tiered storage", "")
 	}
 	return store.VisitStore(ctx, location)
+}
+
+// judgeLocation leaves it to admins to say where and how the controller sends requests that are signed with its
+// credentials. Without parameters, a bucket is looked for at the service that the broker's environment names.
+func (s storeService) judgeLocation(who caller, location string) error {
+	state, t := s.backend.Access(), s.backend.Image().Tier
+	if !state.Enabled || !strings.Contains(location, "?") || t != nil && location == t.Location {
+		return nil
+	}
+	if d := state.Authorize(who.principal, who.host, access.Alter, access.AccessPart); !d.Allowed {
+		return d.Refusal(who.principal, access.Alter, access.AccessPart)
+	}
+	return nil
 }
 
 var storedID = regexp.MustCompile(`^[0-9A-Za-z_-]+$`)
@@ -67,12 +85,13 @@ func storedPrefix(id string) (string, error) {
 	return "topics/" + id + "/", nil
 }
 
-func storedTopic(im *metadata.Image, t tier.Topic) *adminv1.StoredTopic {
+// storedTopic describes a topic in a store, which the cluster has as own unless that is nil.
+func storedTopic(im *metadata.Image, t tier.Topic, own *metadata.Topic) *adminv1.StoredTopic {
 	out := &adminv1.StoredTopic{
 		Id: path.Base(t.Prefix), Name: t.Name.String(), Partitions: int32(len(t.Starts)),
 		ReplicationFactor: int32(t.Replicas), Config: t.Config,
 	}
-	if own := im.TopicAt(t.Prefix); own != nil {
+	if own != nil {
 		out.InUseAs = own.Name.String()
 	} else {
 		out.NameIsTaken = im.Topic(t.Name) != nil
@@ -106,8 +125,10 @@ func (s storeService) ListStoredTopics(
 	if err != nil {
 		return nil, err
 	}
+	im := s.backend.Image()
+	known := im.TopicsByPrefix()
 	for _, t := range topics {
-		out.Topics = append(out.Topics, storedTopic(s.backend.Image(), t))
+		out.Topics = append(out.Topics, storedTopic(im, t, known[t.Prefix]))
 	}
 	return out, nil
 }
@@ -182,7 +203,8 @@ func (s storeService) PurgeStoredTopic(
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.PurgeStoredTopicResponse{Topic: storedTopic(s.backend.Image(), t), DryRun: request.GetDryRun()}, nil
+	purged := storedTopic(s.backend.Image(), t, nil)
+	return &adminv1.PurgeStoredTopicResponse{Topic: purged, DryRun: request.GetDryRun()}, nil
 }
 
 // ReplaceStore gives up a store that is lost.

@@ -51,6 +51,8 @@ type tiering struct {
 type tiered struct {
 	// damage is nil unless the store has failed to give records whole.
 	damage atomic.Pointer[tier.Damage]
+	// isUnreadable reports that an audit has found the store missing or refusing, and that none has worked since.
+	isUnreadable atomic.Bool
 	// wantsRebuild reports damage that ends when the leader uploads all records again.
 	wantsRebuild atomic.Bool
 	noRebuild    atomic.Pointer[noRebuild]
@@ -149,6 +151,19 @@ const skipChunks = 8
 
 // skipTo is where a follower may start anew instead of copying what is in the store; 0 if it has to copy. Under mu.
 func (l *local) skipTo(f *follow) model.Offset {
+	to := l.skippable(f)
+	if to == 0 || to <= l.log.LogStart() {
+		return to
+	}
+	// This log may be the last copy. A store that is only away holds no scaling up.
+	if s := l.plane.tier.store.Load(); l.tier.isUnreadable.Load() || s != nil && s.IsLost() {
+		return 0
+	}
+	return to
+}
+
+// skippable is skipTo for a store that works. Under mu.
+func (l *local) skippable(f *follow) model.Offset {
 	at := f.position
 	head := l.head()
 	if head == nil || at.Offset >= head.End || head.Unsure || l.tier.damage.Load() != nil {

@@ -18,11 +18,14 @@ import (
 // descriptions are those of the topics by prefix. A topic that was deleted has nil.
 type descriptions map[string]*metadata.TopicDescription
 
+// describeInterval is the least time between two comparisons of all topics with the catalog, unless one has deletions.
+const describeInterval = time.Second
+
 // catalogLoop brings the catalog in line with the metadata whenever that changes, and once in each grace period.
 func (p *Plane) catalogLoop() {
 	var written descriptions
 	var seen *metadata.Image
-	var nextAt time.Time
+	var nextAt, comparedAt time.Time
 	for now := range sleep.Every(p.ctx, tickInterval) {
 		s, im := p.catalogedStore()
 		if s == nil {
@@ -30,9 +33,14 @@ func (p *Plane) catalogLoop() {
 			continue
 		}
 		isDue := !now.Before(nextAt)
-		if !isDue && (im == seen || seen != nil && reflect.DeepEqual(p.describeAll(im), written)) {
-			seen = im
-			continue
+		if !isDue && seen != nil {
+			if im == seen || now.Sub(comparedAt) < describeInterval && !im.Tier.DiffersInRecords(seen.Tier) {
+				continue
+			}
+			if comparedAt = now; reflect.DeepEqual(p.describeAll(im), written) {
+				seen = im
+				continue
+			}
 		}
 		var err error
 		if written, err = p.writeCatalog(s); err != nil {
@@ -57,8 +65,7 @@ func (p *Plane) catalogedStore() (*tier.Store, *metadata.Image) {
 func (p *Plane) describeAll(im *metadata.Image) descriptions {
 	out := descriptions{}
 	for id, stored := range im.Tier.Topics {
-		isUnsure := slices.ContainsFunc(stored.Heads, func(h *metadata.Head) bool { return h != nil && h.Unsure })
-		if t := im.Topics[id]; !isUnsure && !p.Restored() && !t.Restoring() {
+		if t := im.Topics[id]; !slices.ContainsFunc(stored.Heads, isUnsure) && !p.Restored() && !t.Restoring() {
 			out[im.TopicPrefix(id)] = im.Describe(t)
 		}
 	}
@@ -120,14 +127,18 @@ func (p *Plane) heartbeatLoop() {
 }
 
 // newestHead is the head of a partition by the store alone, unless the given one is newer.
-func newestHead(
-	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int,
+func (p *Plane) newestHead(
+	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int, mayWrite bool,
 ) (metadata.Head, error) {
-	head, err := s.Newest(ctx, place)
+	how := tier.Search{MayWrite: mayWrite}
 	if d != nil && index < len(d.Starts) {
-		head = *head.Raised(d.Starts[index])
+		how.Start = d.Starts[index]
 	}
-	return head, err
+	if t := p.control.Image().Tier; t != nil {
+		how.AtMs = t.ClockMs + max(t.StepMs, 1)
+	}
+	head, err := s.Newest(ctx, place, how)
+	return *head.Raised(how.Start), err
 }
 
 // description is what the store says of the topic with a prefix; nil if it says nothing.

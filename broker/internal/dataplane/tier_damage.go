@@ -29,6 +29,9 @@ func (l *local) noteFaults(place tier.Place, faults []tier.Fault) {
 // audit compares a listing of the store with the partition's head, and writes again what this replica can.
 func (l *local) audit(ctx context.Context, s *tier.Store, place tier.Place) error {
 	checked, err := s.Check(ctx, place, tier.Check{})
+	if err == nil || tier.MayBeLoss(err) {
+		l.tier.isUnreadable.Store(err != nil)
+	}
 	l.noteFaults(place, checked.Faults)
 	l.repair(ctx, s, place)
 	return err
@@ -155,10 +158,11 @@ func (p *Plane) auditAll(s *tier.Store) {
 // UnknownInStore lists the topics that the latest audit has found in the store, and that the metadata still lacks.
 func (p *Plane) UnknownInStore() []tier.Topic {
 	a, im := &p.tier.audits, p.control.Image()
+	known := im.TopicsByPrefix()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.unknown = slices.DeleteFunc(a.unknown, func(t tier.Topic) bool {
-		return im.TopicAt(t.Prefix) != nil || im.Tier.IsPurged(t.Prefix)
+		return known[t.Prefix] != nil || im.Tier.IsPurged(t.Prefix)
 	})
 	return slices.Clone(a.unknown)
 }
@@ -173,7 +177,7 @@ const (
 // awaitsAudit reports that a follower is to wait before it skips records which this leader has. The replica that it
 // replaces may be the last one with them. Under mu.
 func (l *local) awaitsAudit(f *follow) bool {
-	to := l.skipTo(f)
+	to := l.skippable(f)
 	if to == 0 || to <= l.log.LogStart() {
 		return false
 	}
@@ -193,7 +197,7 @@ func (l *local) awaitsAudit(f *follow) bool {
 	timer := time.AfterFunc(auditWait, release)
 	p.start(func() {
 		if place := placeOf(p.control.Image(), l.id); place.Head != nil {
-			_ = l.audit(p.ctx, s, place) // The unknown holds nothing up.
+			_ = l.audit(p.ctx, s, place) // A store that is away holds nothing up.
 		}
 		if timer.Stop() {
 			release()

@@ -21,12 +21,12 @@ import (
 // methodSees is the peer call that asks whether a node's store has a marker.
 const methodSees = "data.store_sees"
 
-// sight is the answer. It is empty for a node that cannot use its store, or is not sure of it itself.
+// sight is the answer. It is empty for a node whose store is refused, or is not sure of it itself.
 type sight struct {
 	UsesStore bool `json:"uses_store"`
 	HasMarker bool `json:"has_marker"`
-	// IsStarting reports a node that has not opened its store yet.
-	IsStarting bool `json:"is_starting"`
+	// IsUndecided counts as no answer. The node has not opened its store yet, or that is away.
+	IsUndecided bool `json:"is_undecided"`
 }
 
 var errUnproven = errors.New("the broker has yet to find out whether the others see the same store")
@@ -48,8 +48,8 @@ func (p *Plane) prove(ctx context.Context, im *metadata.Image, r *reaching, s *t
 		case !n.Levels.Read(metadata.Level4):
 			hasOldBuild = hasOldBuild || !n.Fenced
 		// A fenced node is asked too, since it may be starting. It need not answer.
-		case p.call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsStarting:
-			unanswered = fmt.Errorf("%w: broker %d does not answer", errUnproven, n.ID)
+		case p.call(ctx, n.ID, methodSees, r.claim, &seen) != nil && !n.Fenced, seen.IsUndecided:
+			unanswered = fmt.Errorf("%w: broker %d, or its store, does not answer", errUnproven, n.ID)
 		case seen.HasMarker:
 			r.proven = im.Tier.Token
 			p.tier.proven.Store(&im.Tier.Token)
@@ -110,7 +110,7 @@ func (p *Plane) answerSees(ctx context.Context, _ peer.Identity, body json.RawMe
 	defer cancel()
 	s, im := p.tier.store.Load(), p.control.Image()
 	if s == nil || im.Tier == nil {
-		return sight{IsStarting: !p.Ready() || !p.tier.isTried.Load()}, nil
+		return sight{IsUndecided: !p.Ready() || !p.tier.isTried.Load()}, nil
 	}
 	if proven := p.tier.proven.Load(); s.Status().Location != im.Tier.Location &&
 		(proven == nil || *proven != im.Tier.Token) {
@@ -118,10 +118,10 @@ func (p *Plane) answerSees(ctx context.Context, _ peer.Identity, body json.RawMe
 	}
 	uses, err := s.HasMarker(ctx, im.Cluster, im.Tier.Token)
 	if err != nil || !uses {
-		return sight{}, nil
+		return sight{IsUndecided: err != nil && !tier.IsPermanent(err)}, nil
 	}
 	has, err := s.HasMarker(ctx, im.Cluster, token)
-	return sight{UsesStore: true, HasMarker: has}, err
+	return sight{UsesStore: true, HasMarker: has, IsUndecided: err != nil}, nil
 }
 
 // othersReach asks the nodes that have reached the cluster's store whether they still do.

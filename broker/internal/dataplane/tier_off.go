@@ -26,6 +26,11 @@ type startsQuestion struct {
 	Partitions []model.Partition `json:"partitions"`
 }
 
+// unknownStart is the answer of a replica whose head is unsure: the store may have what it has deleted.
+const unknownStart model.Offset = -1
+
+func isUnsure(head *metadata.Head) bool { return head != nil && head.Unsure }
+
 // agreement is the leader epoch and the purges for which a leader has heard from all replicas.
 type agreement struct {
 	epoch  model.LeaderEpoch
@@ -34,9 +39,14 @@ type agreement struct {
 
 func (p *Plane) agreeLoop() {
 	agreed := map[*local]agreement{}
+	var seen *metadata.Image
+	var left map[model.TopicID]bool
 	for range sleep.Every(p.ctx, tickInterval) {
 		im := p.image.Load()
-		if im.Tier == nil || len(im.Tier.Purges) == 0 {
+		if im != seen {
+			seen, left = im, im.MayHaveLeftStore()
+		}
+		if len(left) == 0 {
 			clear(agreed)
 			continue
 		}
@@ -44,8 +54,8 @@ func (p *Plane) agreeLoop() {
 		due, latest := map[*local]agreement{}, im.Tier.Purges[len(im.Tier.Purges)-1]
 		for _, l := range p.snapshot() {
 			state := im.Partition(l.id)
-			if state == nil || state.Leader != self || len(state.Replicas) == 1 || !l.leads.Load() ||
-				!im.MayHaveLeftStore(l.id.Topic) {
+			if !left[l.id.Topic] || state == nil || state.Leader != self || len(state.Replicas) == 1 ||
+				!l.leads.Load() || isUnsure(im.Head(l.id)) {
 				continue
 			}
 			if now := (agreement{state.LeaderEpoch, latest}); agreed[l] != now {
@@ -77,7 +87,7 @@ func (p *Plane) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*lo
 			p.call(p.ctx, node, methodStarts, startsQuestion{im.Revision, ids}, &answer) == nil &&
 			len(answer) == len(ids)
 		for i, id := range ids {
-			if isAnswered {
+			if isAnswered && answer[i] != unknownStart {
 				starts[id] = max(starts[id], answer[i])
 			} else {
 				isOpen[id] = true
@@ -119,7 +129,9 @@ func (p *Plane) answerStarts(_ context.Context, _ peer.Identity, body json.RawMe
 		}
 		l.own() // A deletion that is under way ends first.
 		if l.log != nil && !l.dropped {
-			if start, head := l.log.LogStart(), l.head(); head == nil || start > head.End {
+			if start, head := l.log.LogStart(), l.head(); isUnsure(head) {
+				starts[i] = unknownStart
+			} else if head == nil || start > head.End {
 				starts[i] = start
 			}
 		}

@@ -81,15 +81,12 @@ func (p *Plane) unknownTopics(ctx context.Context, s *tier.Store) ([]tier.Topic,
 	if !p.isController() || !p.control.LeaseValid() {
 		return nil, nil
 	}
-	var known map[string]bool
+	var known map[string]*metadata.Topic
 	return p.storedTopics(ctx, s, func(prefix string) bool {
-		if im := p.control.Image(); known == nil { // It must be newer than the listing.
-			known = map[string]bool{}
-			for id := range im.Tier.Topics {
-				known[im.TopicPrefix(id)] = true
-			}
+		if known == nil { // The image must be newer than the listing.
+			known = p.control.Image().TopicsByPrefix()
 		}
-		return !known[prefix]
+		return known[prefix] == nil
 	})
 }
 
@@ -137,6 +134,14 @@ func (v *StoreVisit) TakeOver(ctx context.Context, isDryRun bool) error {
 		return refusal.New(refusal.StoreInUse, v.location,
 			fmt.Sprintf("a cluster has one remote store, and this one has tiered topics in %s", im.Tier.Location),
 			"restore into a new cluster")
+	}
+	// Only a cluster that describes topics writes heartbeats, so the silence of any other proves nothing.
+	if catalog, err := v.store.Catalog(ctx, ""); err != nil {
+		return v.failed(err)
+	} else if len(catalog) == 0 {
+		return refusal.New(refusal.StoreInUse, v.location,
+			fmt.Sprintf("it describes no topic, and does not show whether cluster %s is running", v.owners[0]),
+			"there is nothing to restore; give this cluster a bucket, prefix or directory of its own")
 	}
 	last, err := v.store.AwaitSilence(ctx)
 	if errors.Is(err, tier.ErrAlive) {
@@ -221,10 +226,11 @@ func (v *StoreVisit) Restore(
 	if name != nil {
 		command.Topic.Name = *name
 	}
+	mayWrite := !isDryRun && v.isOwn && im.TopicAt(prefix) == nil && !im.Tier.IsPurged(prefix)
 	errs := make([]error, len(d.Starts))
 	forEach(storeReadsMax, len(d.Starts), func(i int) {
 		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", prefix, i), Head: &metadata.Head{Epoch: model.NoEpoch}}
-		command.Heads[i], errs[i] = newestHead(ctx, v.store, place, d, i)
+		command.Heads[i], errs[i] = p.newestHead(ctx, v.store, place, d, i, mayWrite)
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return nil, nil, v.failed(err)

@@ -247,7 +247,7 @@ func (l *local) findHead(s *tier.Store, place tier.Place, localStart model.Offse
 	if err != nil && !errors.Is(err, tier.ErrDamaged) { // The manifests have to do without one.
 		return err
 	}
-	newest, err := newestHead(p.ctx, s, place, d, int(l.id.Index))
+	newest, err := p.newestHead(p.ctx, s, place, d, int(l.id.Index), true)
 	if err != nil {
 		return err
 	}

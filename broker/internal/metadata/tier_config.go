@@ -3,7 +3,6 @@ package metadata
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -116,12 +115,26 @@ func (im *Image) judgeUntiering(t *Topic) error {
 	return nil
 }
 
-// MayHaveLeftStore reports a topic whose tiering may have been switched off so lately that its objects are being
-// purged. Those of a restored topic do not have its id in their names, so the setting that allows it counts too.
-func (im *Image) MayHaveLeftStore(id model.TopicID) bool {
-	return im.Tier != nil && slices.ContainsFunc(im.Tier.Purges, func(prefix string) bool {
-		return im.Topics[id].Config[keyDeleteOnDisable] == "true" || strings.Contains(prefix, id.String())
-	})
+// MayHaveLeftStore has the topics whose tiering may have been switched off so lately that their objects are being
+// purged. Those of a restored topic do not have its id in their names, so the setting that allows it counts too, but
+// never for a topic that is tiered now.
+func (im *Image) MayHaveLeftStore() map[model.TopicID]bool {
+	if im.Tier == nil || len(im.Tier.Purges) == 0 {
+		return nil
+	}
+	left := map[model.TopicID]bool{}
+	for _, prefix := range im.Tier.Purges {
+		text, _, _ := strings.Cut(strings.TrimPrefix(prefix, "topics/"), "-")
+		if id, err := model.ParseTopicID(text); err == nil && im.Topics[id] != nil {
+			left[id] = true
+		}
+	}
+	for id, t := range im.Topics {
+		if t.Config[keyDeleteOnDisable] == "true" && im.Tier.Topics[id] == nil {
+			left[id] = true
+		}
+	}
+	return left
 }
 
 // judgeLocalRetention compares the topic's own local retention, in one unit, with its retention and its lag.

@@ -57,16 +57,25 @@ func (im *Image) TopicPrefix(id model.TopicID) string {
 	return ""
 }
 
-// TopicAt is the topic whose objects have a prefix, or nil.
-func (im *Image) TopicAt(prefix string) *Topic {
+// TopicsByPrefix has the tiered topics, by the prefix of their objects.
+func (im *Image) TopicsByPrefix() map[string]*Topic {
+	out := map[string]*Topic{}
 	if im.Tier != nil {
 		for id, s := range im.Tier.Topics {
-			if s.prefix(id) == prefix {
-				return im.Topics[id]
-			}
+			out[s.prefix(id)] = im.Topics[id]
 		}
 	}
-	return nil
+	return out
+}
+
+// TopicAt is the topic whose objects have a prefix, or nil. It is not for loops.
+func (im *Image) TopicAt(prefix string) *Topic { return im.TopicsByPrefix()[prefix] }
+
+// DiffersInRecords reports that topics have come or gone since an earlier tier, or that records were deleted.
+func (t *Tier) DiffersInRecords(before *Tier) bool {
+	haveSameStart := func(a, b *Head) bool { return a == b || a != nil && b != nil && a.Start == b.Start }
+	return !slices.Equal(t.Purges, before.Purges) || !maps.EqualFunc(t.Topics, before.Topics,
+		func(a, b *StoredTopic) bool { return a == b || slices.EqualFunc(a.Heads, b.Heads, haveSameStart) })
 }
 
 // IsPurged reports that the objects under a prefix are being deleted.

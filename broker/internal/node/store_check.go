@@ -108,9 +108,9 @@ func (c *storeChecker) check(ctx context.Context, node model.NodeID, ids []model
 	return &found
 }
 
-// problemOf says why the store cannot be asked now; "" if it can.
+// problemOf says why the store cannot be asked now; "" if it can. Single objects that fail are no reason.
 func problemOf(store checkedStore) string {
-	if status, _ := store.StoreStatus(); !status.IsReached && status.Problem != "" {
+	if status, _ := store.StoreStatus(); !status.IsUsable && status.Problem != "" {
 		return "the remote store does not answer: " + status.Problem
 	}
 	return ""

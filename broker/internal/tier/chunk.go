@@ -58,19 +58,31 @@ func (f *footer) append(b []byte) ([]byte, error) {
 
 // decodeFooter reads the footer of a chunk, and compares it with what the manifest says.
 func decodeFooter(name string, b []byte, chunk entry) (*footer, error) {
+	if record.CRC32C(0, b) != chunk.FooterCRC {
+		return nil, damaged(name, "its footer has the wrong checksum")
+	}
+	f, err := parseFooter(name, b)
+	if err == nil && f.blocks[len(f.blocks)-1].End != chunk.End {
+		return nil, damaged(name, "its footer does not fit the manifest")
+	}
+	return f, err
+}
+
+// parseFooter reads a footer, which has a block at least.
+func parseFooter(name string, b []byte) (*footer, error) {
 	var h footerHeader
 	n, err := binary.Decode(b, le, &h)
 	size := int64(n) + int64(h.Blocks)*int64(binary.Size(block{})) + int64(h.Aborted)*int64(binary.Size(Aborted{})) + 4
-	if err != nil || record.CRC32C(0, b) != chunk.FooterCRC || h.Magic != footerMagic || size != int64(len(b)) {
-		return nil, damaged(name, "its footer has the wrong checksum")
+	if err != nil || h.Magic != footerMagic || h.Blocks == 0 || size != int64(len(b)) {
+		return nil, damaged(name, "it has no footer")
 	}
 	f := &footer{blocks: make([]block, h.Blocks), aborted: make([]Aborted, h.Aborted)}
 	more, err := binary.Decode(b[n:], le, f.blocks)
 	if err == nil {
 		_, err = binary.Decode(b[n+more:], le, f.aborted)
 	}
-	if err != nil || len(f.blocks) == 0 || f.blocks[len(f.blocks)-1].End != chunk.End {
-		return nil, damaged(name, "its footer does not fit the manifest")
+	if err != nil {
+		return nil, damaged(name, "it has no footer")
 	}
 	return f, nil
 }

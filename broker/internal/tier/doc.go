@@ -51,6 +51,7 @@
 //	upload.go    from a log to the next manifest
 //	expire.go    what retention drops
 //	sweep.go     deleting what no head lists, and finding a manifest that a head has lost
+//	salvage.go   a manifest that the store has lost, from the chunks
 //	check.go     whether the store has what a head says
 //	repair.go    writing again what the store has lost
 //	plant_*.go   bugs for the simulator to catch, each behind its build tag

@@ -53,7 +53,7 @@ func (s *Store) Rebuild(ctx context.Context, p Place, src Source) (*Change, erro
 		return nil, ErrNoCopy
 	}
 	// The manifest may be gone because it was replaced, by a leader that this metadata does not know of.
-	if newest, err := s.Newest(ctx, p); err != nil {
+	if newest, err := s.Newest(ctx, p, Search{}); err != nil {
 		return nil, err
 	} else if newest.Generation > p.Head.Generation+1 && newest.End > p.Head.End {
 		return nil, errNewer(p, newest.Manifest)

@@ -110,7 +110,9 @@ func damaged(name, how string) error { return fmt.Errorf("%s: %w: %s", name, Err
 type Status struct {
 	Location string
 	// IsReached reports that the latest request of each kind has worked.
-	IsReached       bool
+	IsReached bool
+	// IsUsable is Store.IsUsable.
+	IsUsable        bool
 	Problem, Advice string
 	// IsPermanent reports a problem that trying again does not help with.
 	IsPermanent bool
@@ -123,6 +125,12 @@ type Status struct {
 func (s *Store) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	status := s.status()
+	status.IsUsable = s.isUsable()
+	return status
+}
+
+func (s *Store) status() Status {
 	for _, op := range []Operation{ownership, sameness, Get, Put, List, Delete} {
 		if err := s.failures[op]; err != nil {
 			return Status{
@@ -149,8 +157,27 @@ func (s *Store) Status() Status {
 func (s *Store) IsUsable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.isUsable()
+}
+
+func (s *Store) isUsable() bool {
 	return s.marker != "" && (len(s.failures) == 0 || len(s.failures) == 1 && s.failures[Delete] != nil)
 }
+
+// IsLost reports a store that is unusable for a reason that MayBeLoss.
+func (s *Store) IsLost() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for op, err := range s.failures {
+		if op != Delete && MayBeLoss(err) {
+			return true
+		}
+	}
+	return false
+}
+
+// MayBeLoss reports the error of a store that is missing or refuses, rather than away. It may never give its records.
+func MayBeLoss(err error) bool { return IsPermanent(err) || errors.Is(err, objectstore.ErrGone) }
 
 func (s *Store) note(op Operation, err error) {
 	s.mu.Lock()

@@ -129,20 +129,31 @@ func (s *Store) removeFolder(ctx context.Context, dir string) {
 	_ = s.cfg.Objects.Delete(ctx, dir) // An empty folder that stays does no harm.
 }
 
+// Search is what Newest needs if the store has lost the newest manifest.
+type Search struct {
+	// Start is an offset below which the records are known to be deleted.
+	Start model.Offset
+	// AtMs is no earlier than now, by metadata.Tier.ClockMs.
+	AtMs int64
+	// MayWrite has the manifest written again. Without it, the head only says what that would list.
+	MayWrite bool
+}
+
 // Newest finds the head of the newest manifest in the store, which is the given one unless the metadata has lost
-// changes. A manifest that was never committed will do as well, since it has committed records only.
-func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
+// changes. A manifest that was never committed will do as well, since it has committed records only. Chunks that
+// only a lost manifest can have listed get a new one.
+func (s *Store) Newest(ctx context.Context, p Place, how Search) (metadata.Head, error) {
 	objects, err := s.list(ctx, p.Prefix)
 	if err != nil {
 		return metadata.Head{}, err
 	}
 	var rivals []string
-	generation, highest := p.Head.Generation+1, uint64(0)
+	generation, highest := p.Head.Generation+1, writer{}
 	for _, o := range objects {
 		name := strings.TrimPrefix(o.Name, p.Prefix)
 		w, isOurs := writerOf(name)
 		if isOurs {
-			highest = max(highest, w.generation)
+			highest = writer{max(highest.generation, w.generation), max(highest.epoch, w.epoch)}
 		}
 		switch isOurs = isOurs && strings.HasPrefix(name, manifests); {
 		case isOurs && w.generation > generation:
@@ -165,8 +176,11 @@ func (s *Store) Newest(ctx context.Context, p Place) (metadata.Head, error) {
 		}
 	}
 	best.Start = min(start, best.End)
-	if highest > best.Generation+1 { // The head became empty meanwhile, and an upload had begun after that.
-		best.Generation = highest - 1
+	if highest.generation > best.Generation+1 || highest.generation > best.Generation && best.Manifest == "" {
+		highest.generation++
+		if best, err = s.salvage(ctx, Place{p.Prefix, &best}, objects, highest, how); err != nil {
+			return metadata.Head{}, err
+		}
 	}
 	return best, s.confirm(ctx)
 }

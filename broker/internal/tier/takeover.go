@@ -20,8 +20,6 @@ const (
 	heartbeatsMissed = 3
 	silenceMin       = 3 * time.Second
 	silenceMax       = 15 * time.Second
-	// skewMax is how far the wall clocks of two clusters are taken to differ. An older heartbeat needs no watching.
-	skewMax = 15 * time.Minute
 )
 
 // Heartbeat is the sign of life that a controller writes into its store. All of it is in the object's name.
@@ -69,7 +67,7 @@ var ErrAlive = errors.New("its cluster is running")
 // AwaitSilence watches the store until its cluster counts as gone, and returns the last heartbeat.
 func (s *Store) AwaitSilence(ctx context.Context) (Heartbeat, error) {
 	first, err := s.LastHeartbeat(ctx)
-	if err != nil || time.Since(first.At) > skewMax && !first.At.IsZero() {
+	if err != nil {
 		return first, err
 	}
 	silence := min(max(heartbeatsMissed*first.Interval, silenceMin), silenceMax)

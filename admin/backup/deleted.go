@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // A topic may be deleted at any step of a backup, and another one may get its name. Most requests go by the name, so
@@ -41,7 +45,9 @@ func (o Options) isDeleted(ctx context.Context, p partitionOf) bool {
 // have failed for because they are deleted.
 func (o Options) amongExisting(ctx context.Context, m *Manifest, ask func(context.Context, []Topic) error) error {
 	for {
-		err := ask(ctx, m.Topics)
+		asking, stop := o.untilDeleted(ctx, m.Topics)
+		err := ask(asking, m.Topics)
+		stop()
 		if err == nil {
 			return nil
 		}
@@ -79,4 +85,27 @@ func (l lacks) deletedWords() (out []string) {
 		out = append(out, fmt.Sprintf("topic %s, which was deleted while it was made", name))
 	}
 	return out
+}
+
+// deletionPoll is the time between two looks for deleted topics while a request takes long.
+const deletionPoll = time.Second
+
+// untilDeleted returns a context that ends when one of the topics is deleted. The Kafka client repeats a request for
+// such a topic by itself, for as long as it may.
+func (o Options) untilDeleted(ctx context.Context, topics []Topic) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	wanted := xslices.Map(topics, func(t Topic) [16]byte { return t.kafkaID })
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for sleep.For(ctx, deletionPoll) == nil {
+			ids, err := o.topicIDs(ctx)
+			if err == nil && slices.ContainsFunc(wanted, func(id [16]byte) bool { return !ids[id] }) {
+				cancel()
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
+	}
 }

@@ -191,7 +191,8 @@ func moveGroup(h *history, s *site) bool {
 // transactionTimeout is after how long the coordinator aborts a transaction whose producer has given up.
 const transactionTimeout = 10 * time.Second
 
-// transact writes a transaction to one topic. Its producer commits or aborts it, or the operator aborts it.
+// transact writes a transaction. Its producer commits or aborts it, or the operator aborts it. It has one partition,
+// since the client holds a mutex while it asks for a producer id, and a second sender would stop virtual time there.
 func transact(h *history, s *site) bool {
 	t := h.pickTopic(s, transactions, isWritable)
 	if t == nil || h.depth > 1 {
@@ -205,10 +206,10 @@ func transact(h *history, s *site) bool {
 	defer producer.Close()
 	ctx, cancel := context.WithTimeout(h.ctx, transactionTimeout)
 	defer cancel()
-	isCommitted, losses := !h.oneIn(3), t.losses
+	isCommitted, losses, index := !h.oneIn(3), t.losses, h.dice.IntN(len(t.logs))
 	var records []*kgo.Record
 	for range 1 + h.dice.IntN(8) {
-		e, index := h.newEntry(t, 0), h.dice.IntN(len(t.logs))
+		e := h.newEntry(t, 0)
 		if e.isTransactional = true; isCommitted {
 			t.logs[index].add(e, pending)
 		}
@@ -222,7 +223,10 @@ func transact(h *history, s *site) bool {
 		// An idempotent producer does not give up a record that it has sent, unless it is closed.
 		stop := context.AfterFunc(ctx, producer.Close)
 		defer stop()
-		if err = producer.BeginTransaction(); err == nil {
+		if _, _, err = producer.ProducerID(ctx); err == nil {
+			err = producer.BeginTransaction()
+		}
+		if err == nil {
 			err = producer.ProduceSync(ctx, records...).FirstErr()
 		}
 	})

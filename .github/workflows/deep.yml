@@ -17,7 +17,7 @@ jobs:
           go-version-file: go.mod
       - run: make deep FOR=45m FUZZTIME=2m FIRST="${{ github.run_number }}0000"
       - name: Traces of failed seeds, and inputs that the fuzzer has found
-        if: failure()
+        if: always()
         uses: actions/upload-artifact@v6
         with:
           name: failures

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/admin/health"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // noticeBound is how long a cluster may take to notice or mend what its promises lack.
@@ -44,8 +45,10 @@ func (h *history) checkStoreIsSwept(s *site) {
 		return
 	}
 	h.hushed(func() {
+		strays, _ := s.CompareStore(s.store) // checkHealthIsTrue has looked for missing objects.
 		h.checkNotGreenWhile(s, func() string {
-			if strays, _ := s.CompareStore(s.store); len(strays) > 0 { // checkHealthIsTrue has looked for missing ones.
+			now, _ := s.CompareStore(s.store) // Retention makes new ones all the time, which have their grace period.
+			if strays = xslices.Filter(strays, func(name string) bool { return slices.Contains(now, name) }); len(strays) > 0 {
 				return fmt.Sprintf("no metadata leads to %d objects of the store, such as %s", len(strays), strays[0])
 			}
 			return ""

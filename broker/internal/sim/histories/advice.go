@@ -1,7 +1,6 @@
 package histories
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -42,7 +42,8 @@ func (h *history) follow(s *site, advice string, depth int) (hasChanged bool) {
 		case i.isSet("dry-run") && o.isDone() && strings.Contains(o.stdout, "give --accept-data-loss"):
 			words = slices.DeleteFunc(words, func(word string) bool { return word == "--dry-run" })
 			hasChanged = h.insist(s, append(words, "--accept-data-loss"), depth).isDone() || hasChanged
-		case !i.changes(), o.exit == cli.ExitUsage && strings.Contains(o.stderr, "missing "): // That only names a command.
+		case !i.changes(), o.exit == cli.ExitUsage && strings.Contains(o.stderr, "missing "):
+			// The advice only shows something, or names a command without its arguments.
 		case o.isDone():
 			hasChanged = true
 			h.stage.Count("advised commands", 1)
@@ -137,7 +138,7 @@ func (h *history) takeAdvice(s *site, f health.Finding) bool {
 		return true
 	case f.Code == "REPLICAS_QUARANTINED": // The count begins anew with a restart.
 		for _, subject := range f.Subjects {
-			if m, isThere := xslices.Find(s.up(), func(m *machine) bool { return int32(m.id) == subject.Broker }); isThere {
+			if m := s.machineOf(model.NodeID(subject.Broker)); m != nil {
 				h.stop(s, m, true)
 				h.endOutages(s)
 				h.waitReady(s)
@@ -146,7 +147,7 @@ func (h *history) takeAdvice(s *site, f health.Finding) bool {
 		return true
 	case h.follow(s, remedy, 0):
 		return true
-	case wantsBrokers.MatchString(cmp.Or(remedy, f.Message)) && len(s.machines) < machinesMax:
+	case wantsBrokers.MatchString(remedy) && len(s.machines) < machinesMax:
 		return h.insist(s, []string{"brokers", "add", h.waitingBroker(s).Config().AdminAddr, "--wait"}, 0).isDone()
 	}
 	return false

@@ -159,11 +159,12 @@ func (h *history) judgeRecords(p partition, c contents) {
 // isCompactedAway reports whether compaction may have taken a record. It fails for a key that has outlived its tombstone.
 func (h *history) isCompactedAway(p partition, e *entry, seen map[*entry]bool) bool {
 	ofKey := xslices.Filter(p.log().ever, func(other *entry) bool { return other.key == e.key && other != e })
-	if slices.ContainsFunc(ofKey, func(other *entry) bool { return other.offset > e.offset || other.offset == unknownOffset }) {
+	mayBeLater := func(other *entry) bool { return other.offset > e.offset || other.offset == unknownOffset }
+	if slices.ContainsFunc(ofKey, mayBeLater) {
 		return true
 	}
-	if older, isThere := xslices.Find(ofKey, func(other *entry) bool { return seen[other] && other.value != nil }); isThere &&
-		e.value == nil {
+	older, isThere := xslices.Find(ofKey, func(other *entry) bool { return seen[other] && other.value != nil })
+	if isThere && e.value == nil {
 		h.failf(p.site, "deleted-gone", "%v has %v, and not its tombstone, %v", p, older, e)
 	}
 	return e.value == nil
@@ -192,7 +193,8 @@ func (h *history) checkGroups(s *site) {
 		var said adminv1.Group
 		o := h.admin(s, "groups", "describe", group, "--output", "json")
 		if o.isUncertain() {
-			h.failf(s, "health-true", "the cluster is healthy, but group %s cannot be described: %s", group, oneLine(o.stderr))
+			h.failf(s, "health-true", "the cluster is healthy, but group %s cannot be described: %s",
+				group, oneLine(o.stderr))
 		}
 		o.decode(&said)
 		for _, p := range s.partitions() {

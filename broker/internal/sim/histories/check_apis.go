@@ -117,7 +117,8 @@ func (h *history) askEpochs(p partition, c contents) error {
 				continue
 			}
 			if next.LeaderEpoch < r.LeaderEpoch {
-				return wrongf("the leader epoch goes from %d back to %d at offset %d", r.LeaderEpoch, next.LeaderEpoch, next.Offset)
+				return wrongf("the leader epoch goes from %d back to %d at offset %d",
+					r.LeaderEpoch, next.LeaderEpoch, next.Offset)
 			}
 			most = next.Offset
 		}

@@ -48,7 +48,8 @@ func (h *history) checkStoreIsSwept(s *site) {
 		strays, _ := s.CompareStore(s.store) // checkHealthIsTrue has looked for missing objects.
 		h.checkNotGreenWhile(s, func() string {
 			now, _ := s.CompareStore(s.store) // Retention makes new ones all the time, which have their grace period.
-			if strays = xslices.Filter(strays, func(name string) bool { return slices.Contains(now, name) }); len(strays) > 0 {
+			strays = xslices.Filter(strays, func(name string) bool { return slices.Contains(now, name) })
+			if len(strays) > 0 {
 				return fmt.Sprintf("no metadata leads to %d objects of the store, such as %s", len(strays), strays[0])
 			}
 			return ""

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -143,14 +144,17 @@ func (h *history) admin(s *site, words ...string) (o outcome) {
 	h.reconcile(s)
 	if left := len(s.voters()); voters >= 3 && left < 3 && o.isDone() && slices.Contains(shrinkingCommands, i.path) &&
 		!mentionsVoters.MatchString(o.stdout+o.stderr) {
-		h.failf(s, "said-beforehand", "`%s` left %d of %d voters without a word of it", strings.Join(words, " "), left, voters)
+		h.failf(s, "said-beforehand", "`%s` left %d of %d voters without a word of it",
+			strings.Join(words, " "), left, voters)
 	}
 	return o
 }
 
 var (
-	shrinkingCommands = []string{"brokers remove", "cluster decommission", "cluster remove-node", "cluster scale-in remove"}
-	mentionsVoters    = regexp.MustCompile(`(?i)voter|quorum`)
+	shrinkingCommands = []string{
+		"brokers remove", "cluster decommission", "cluster remove-node", "cluster scale-in remove",
+	}
+	mentionsVoters = regexp.MustCompile(`(?i)voter|quorum`)
 )
 
 // may types a command that the cluster may refuse. The operator then does what the refusal advises, and tries again.
@@ -179,6 +183,13 @@ func (h *history) insist(s *site, words []string, depth int) outcome {
 		o = h.admin(s, words...)
 	}
 	return o
+}
+
+// writeFile writes a file for a command to read.
+func (h *history) writeFile(s *site, name, text string) {
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		h.failf(s, "runs", "%v", err)
+	}
 }
 
 // checkDeclared keeps the table of steps true, from which a test learns which commands are drawn.

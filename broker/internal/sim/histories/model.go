@@ -116,7 +116,8 @@ type topic struct {
 	losses int
 	// mayGo says that the operator has asked for its deletion.
 	mayGo bool
-	// isUnknown marks a topic that has come back from a time of which there is no model. It may have any record, until it is read.
+	// isUnknown marks a topic that has come back from a time of which there is no model. It may have any
+	// record, until it is read.
 	isUnknown bool
 	// isWarned says that a command has spoken of the schemas of its records.
 	isWarned bool
@@ -174,6 +175,17 @@ func (t *topic) release(which func(*entry) bool) {
 type retention struct{ ms, bytes int64 }
 
 var keepAll = retention{-1, -1}
+
+// and has the tighter of each bound.
+func (r retention) and(other retention) retention {
+	tighter := func(a, b int64) int64 {
+		if a < 0 || b < 0 {
+			return max(a, b)
+		}
+		return min(a, b)
+	}
+	return retention{tighter(r.ms, other.ms), tighter(r.bytes, other.bytes)}
+}
 
 const (
 	// expiryMargin covers the time until a leader learns of a changed setting.

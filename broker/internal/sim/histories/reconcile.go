@@ -86,20 +86,12 @@ func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.T
 		on := actual.On(n.ID)
 		s.isFlushLax = s.isFlushLax || !on.FlushSync()
 		if on.Deletes() {
-			t.retention = retention{tighter(t.retention.ms, on.RetentionMs()), tighter(t.retention.bytes, on.RetentionBytes())}
+			t.retention = t.retention.and(retention{on.RetentionMs(), on.RetentionBytes()})
 		}
 	}
 	for _, l := range t.logs {
-		l.expire(retention{tighter(before.ms, t.retention.ms), tighter(before.bytes, t.retention.bytes)})
+		l.expire(before.and(t.retention))
 	}
-}
-
-// tighter is the smaller of two bounds, of which a negative one is none.
-func tighter(a, b int64) int64 {
-	if a < 0 || b < 0 {
-		return max(a, b)
-	}
-	return min(a, b)
 }
 
 func (s *site) topic(id model.TopicID) *topic {

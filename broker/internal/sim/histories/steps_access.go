@@ -2,7 +2,6 @@ package histories
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -20,7 +19,8 @@ func init() {
 		&step{"acl", acls, 4, true, []string{"acls allow", "acls deny", "acls remove"}, changeACL},
 		&step{"acl-by-kafka", acls, 5, true, nil, createKafkaACL},
 		&step{"user", acls, 2, true, []string{
-			"users create", "users alter", "users delete", "quotas set", "quotas remove", "tokens create", "tokens revoke",
+			"users create", "users alter", "users delete", "quotas set", "quotas remove",
+			"tokens create", "tokens revoke",
 		}, changeUser},
 		&step{"authorization", acls, 3, true, []string{"access enable", "access disable"}, switchAuthorization},
 	)
@@ -45,8 +45,8 @@ func createKafkaACL(h *history, s *site) bool {
 	request := kmsg.NewPtrCreateACLsRequest()
 	for range 3 {
 		request.Creations = append(request.Creations, kmsg.CreateACLsRequestCreation{
-			Principal: "User:" + pick(h, users), Host: pick(h, []string{"*", "10.0.0.7"}), Operation: kmsg.ACLOperationRead,
-			ResourceName: pick(h, resourceNames),
+			Principal: "User:" + pick(h, users), Host: pick(h, []string{"*", "10.0.0.7"}),
+			Operation: kmsg.ACLOperationRead, ResourceName: pick(h, resourceNames),
 			ResourceType: pick(h, []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup}),
 			ResourcePatternType: pick(h, []kmsg.ACLResourcePatternType{
 				kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed,
@@ -75,8 +75,8 @@ func (h *history) describeACLs(s *site) []string {
 	out := []string{}
 	for _, r := range response.Resources {
 		for _, acl := range r.ACLs {
-			out = append(out, fmt.Sprint(acl.PermissionType, " ", acl.Principal, " from ", acl.Host, " ", acl.Operation, " ",
-				r.ResourceType, " ", r.ResourcePatternType, " ", r.ResourceName))
+			out = append(out, fmt.Sprint(acl.PermissionType, " ", acl.Principal, " from ", acl.Host, " ",
+				acl.Operation, " ", r.ResourceType, " ", r.ResourcePatternType, " ", r.ResourceName))
 		}
 	}
 	slices.Sort(out)
@@ -110,9 +110,7 @@ func (h *history) logIn(s *site) {
 	var made token
 	h.must(s, "tokens", "create", "--user", "root", "--output", "json").decode(&made)
 	s.tokenFile = filepath.Join(h.dir, s.name+".token")
-	if err := os.WriteFile(s.tokenFile, []byte(made.Token), 0o600); err != nil {
-		h.failf(s, "runs", "write a token: %v", err)
-	}
+	h.writeFile(s, s.tokenFile, made.Token)
 	mechanism, _ := client.Options{Token: made.Token}.KafkaSASL() // The token is one of the cluster's.
 	s.login = []kgo.Opt{kgo.SASL(mechanism)}
 	s.client.Close()
@@ -125,8 +123,9 @@ func (h *history) logIn(s *site) {
 
 // switchAuthorization leaves it off for the source of another cluster's standby, which has no credentials.
 func switchAuthorization(h *history, s *site) bool {
+	followsIt := func(t *topic) bool { return t.follows != nil && t.follows.site == s }
 	for _, other := range h.sites {
-		if other != s && slices.ContainsFunc(other.topics, func(t *topic) bool { return t.follows != nil && t.follows.site == s }) {
+		if other != s && slices.ContainsFunc(other.topics, followsIt) {
 			return false
 		}
 	}

@@ -3,6 +3,7 @@ package histories
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ func init() {
 		&step{"back-up", backups, 7, true, []string{"backup create"}, backUp},
 		&step{"restore-topic", backups, 4, true, []string{"backup restore"}, restoreTopic},
 		&step{"restore-cluster", backups, 3, false, []string{"backup restore"}, restoreCluster},
+		&step{"copy-schemas", schemas, 2, true, []string{"schemas import"}, copySchemas},
 		&step{"lose-cluster", standbys, 1, false, nil, loseCluster},
 	)
 }
@@ -78,6 +80,19 @@ func promote(h *history, s *site) bool {
 		how = ""
 	}
 	h.may(s, line("topics promote %v %s", t.name, how)...)
+	return true
+}
+
+// copySchemas imports the schemas of another cluster, whose ids may mean others here.
+func copySchemas(h *history, s *site) bool {
+	if len(h.sites) < sitesMax {
+		return false
+	}
+	file := filepath.Join(h.dir, "schemas.json")
+	if export := h.admin(h.otherSite(s), "schemas", "export"); export.isDone() {
+		h.writeFile(s, file, export.stdout)
+		h.admin(s, "schemas", "import", file)
+	}
 	return true
 }
 
@@ -174,7 +189,8 @@ func asSaved(then, now *topic) *topic {
 		}
 		l.end = 0 // An open transaction is left out.
 	}
-	then.wasCompacted, then.touched, then.isUnknown = now.wasCompacted, maps.Clone(now.touched), then.isUnknown || now.isUnknown
+	then.wasCompacted, then.touched = now.wasCompacted, maps.Clone(now.touched)
+	then.isUnknown = then.isUnknown || now.isUnknown
 	then.follows, then.schema, then.mayGo, then.isTiered = nil, nil, false, false
 	return then
 }

@@ -42,9 +42,8 @@ func (h *history) crash(s *site, m *machine) {
 
 // waitFenced waits until the controller has fenced the machines that are out, if there is a quorum for that.
 func (h *history) waitFenced(s *site) {
-	h.within(fenceBound, func() string {
-		return lacking(!slices.ContainsFunc(s.machines, func(m *machine) bool { return m.isOut && s.Image().Unfenced(m.id) }))
-	})
+	isUnnoticed := func(m *machine) bool { return m.isOut && s.Image().Unfenced(m.id) }
+	h.within(fenceBound, func() string { return lacking(!slices.ContainsFunc(s.machines, isUnnoticed)) })
 }
 
 // takeBrokerOut leaves the broker out for the steps that follow, unless the quorum needs it.

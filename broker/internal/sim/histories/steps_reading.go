@@ -1,7 +1,6 @@
 package histories
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/ister-mq/ister/admin/cli"
@@ -20,9 +19,9 @@ var readings = []string{
 	"cluster preflight remove BROKER", "cluster preflight upgrade", "cluster scale-in plan --node-id BROKER",
 	"cluster scale-in status --node-id BROKER", "cluster status", "cluster tls status", "cluster upgrade status",
 	"config list --changed", "groups describe GROUP", "groups lag", "groups list", "namespaces list", "quotas list",
-	"roles list", "schemas export", "schemas get --id 1", "schemas list", "store list", "tokens list", "topics describe TOPIC",
-	"topics list", "topics settings", "topics standby TOPIC", "transactions describe writer1", "transactions list",
-	"users list", "verify",
+	"roles list", "schemas export", "schemas get --id 1", "schemas list", "store list", "tokens list",
+	"topics describe TOPIC", "topics list", "topics settings", "topics standby TOPIC", "transactions describe writer1",
+	"transactions list", "users list", "verify",
 }
 
 // readingCommands are the readings without their arguments.
@@ -45,7 +44,6 @@ var excusedCommands = map[string]string{
 	"cluster tls rotate-ca": withoutTLS,
 	"schemas check":         "it compares two schemas, and depends on nothing else",
 	"schemas delete":        "it says that records cannot be decoded afterwards, which leaves the model nothing to hold",
-	"schemas import":        "it is typed where a standby advises it",
 }
 
 const (
@@ -63,7 +61,7 @@ func look(h *history, s *site) bool {
 		names := strings.NewReplacer("TOPIC", topic, "GROUP", pick(h, groups), "BROKER", h.pickBroker(s), "SITE", s.name)
 		words := strings.Fields(names.Replace(pick(h, readings)))
 		if o := h.typeOnce(s, words...); o.exit == cli.ExitFault && !s.isTroubled() {
-			h.failf(s, "no-fault", "`%s` ends with a fault: %s", strings.Join(words, " "), fmt.Sprint(oneLine(o.stdout), oneLine(o.stderr)))
+			h.failf(s, "no-fault", "`%s` ends with a fault: %s", strings.Join(words, " "), oneLine(o.stdout+o.stderr))
 		}
 	}
 	return true

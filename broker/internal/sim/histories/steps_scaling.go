@@ -172,7 +172,8 @@ func moveTopic(h *history, s *site) bool {
 	if t == nil || len(s.machines) < 2 {
 		return false
 	}
-	h.perhapsWaiting(s, slices.Concat(line("topics move %v", t.name), h.orNot("--to", h.pickBroker(s)), h.orNot("--replicas")))
+	flags := slices.Concat(h.orNot("--to", h.pickBroker(s)), h.orNot("--replicas"))
+	h.perhapsWaiting(s, append(line("topics move %v", t.name), flags...))
 	if live := pick(h, s.Image().LiveOperations()); live != nil && h.oneIn(2) {
 		h.may(s, "cluster", "operations", "cancel", fmt.Sprint(live.ID))
 	}

@@ -130,7 +130,8 @@ func setBrokers(h *history, s *site) bool {
 func setGroup(h *history, s *site) bool {
 	group := pick(h, groups)
 	name, setting := h.drawSetting("group")
-	h.onOffOn(s, line("groups alter %s --config %s", group, setting), line("groups alter %s --delete-config %s", group, name))
+	h.onOffOn(s, line("groups alter %s --config %s", group, setting),
+		line("groups alter %s --delete-config %s", group, name))
 	return true
 }
 

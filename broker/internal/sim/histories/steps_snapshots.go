@@ -64,7 +64,8 @@ func restoreAll(h *history, s *site) bool {
 					h.failf(s, "runs", "restore a snapshot: %v", err)
 				}
 			}
-			s.topics = xslices.Map(s.snapshot.topics, func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) })
+			rollBack := func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) }
+			s.topics = xslices.Map(s.snapshot.topics, rollBack)
 		})
 		s.snapshot, s.areSchemasLost = nil, true
 		s.touch(snapshots)

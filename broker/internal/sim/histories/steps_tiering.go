@@ -191,7 +191,7 @@ func (h *history) stored(s *site) (p partition, chunks []string) {
 	})
 }
 
-// loseObject takes a chunk out of the store. A new leader lists the partition, and so can know.
+// loseObject takes a chunk or a manifest out of the store. A new leader lists the partition, and so can know.
 func loseObject(h *history, s *site) bool {
 	if s.store == nil {
 		return false
@@ -202,7 +202,10 @@ func loseObject(h *history, s *site) bool {
 		return false
 	}
 	p.topic.touched[stores] = true
-	name := pick(h, chunks)
+	name, im := pick(h, chunks), s.Image()
+	if h.oneIn(3) {
+		name = im.StorePrefix(p.id()) + im.Head(p.id()).Manifest
+	}
 	h.stage.Sayf("operator: the store loses %s", name)
 	h.detachFollowers(p.topic)
 	s.lostObjects = map[string][]byte{name: s.store.Objects()[name]}

@@ -3,7 +3,6 @@ package histories
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -15,7 +14,7 @@ const topicsMax = 5
 
 func init() {
 	steps = append(steps,
-		&step{"create-topic", "", 3, true, []string{"topics create", "namespaces create", "schemas register"}, createTopic},
+		&step{"create-topic", "", 3, true, []string{"topics create", "namespaces create"}, createTopic},
 		&step{"delete-topic", deletion, 3, true, []string{"topics delete", "namespaces delete"}, deleteTopic},
 		&step{"delete-records", deletion, 8, true, []string{"topics delete-records"}, deleteRecords},
 		&step{"add-partitions", "", 1, true, []string{"topics add-partitions"}, addPartitions},
@@ -155,9 +154,7 @@ func switchCompaction(h *history, s *site) bool {
 func (h *history) register(s *site, t *topic) {
 	field, file := h.newName("field"), filepath.Join(h.dir, "schema.avsc")
 	text := `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"string","default":""}]}`
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		h.failf(s, "runs", "write a schema: %v", err)
-	}
+	h.writeFile(s, file, text)
 	var said struct{ ID int }
 	if o := h.may(s, line("schemas register %s-value %s --output json", t.name.Kafka(), file)...); o.decode(&said) {
 		t.schema, t.touched[schemas] = &schema{said.ID, field}, true
@@ -201,7 +198,8 @@ func transact(h *history, s *site) bool {
 	h.markTransactional(t)
 	id := h.newName("writer")
 	producer := h.newClient(s.brokerAddrs(), append([]kgo.Opt{
-		kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.TransactionalID(id), kgo.TransactionTimeout(transactionTimeout),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, s.login...)...)
 	defer producer.Close()
 	ctx, cancel := context.WithTimeout(h.ctx, transactionTimeout)

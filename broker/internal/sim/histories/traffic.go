@@ -275,7 +275,8 @@ func (h *history) watchOffsets(s *site, m *machine) {
 		return
 	}
 	if got < before {
-		h.failf(s, "offsets-monotone", "%v gave %d as the %s offset of %v, after a client was told %d", m, got, name, p, before)
+		h.failf(s, "offsets-monotone", "%v gave %d as the %s offset of %v, after a client was told %d",
+			m, got, name, p, before)
 	}
 	*bound(p.log()) = max(*bound(p.log()), got)
 }

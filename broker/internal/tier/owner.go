@@ -15,12 +15,15 @@ import (
 // says too little: the same path may be another disk on each machine, or an empty mount point.
 
 const (
-	owners = "owner/"
+	owners     = "owner/"
+	probeToken = "probe"
+)
+
+const (
 	// ownership stands among the operations for what the store's markers say.
 	ownership Operation = "ownership"
 	// sameness stands there for what the other brokers say: a copy of the store has its markers too.
-	sameness   Operation = "sameness"
-	probeToken           = "probe"
+	sameness Operation = "sameness"
 )
 
 // ErrOtherStore means that the location does not have the cluster's marker.

@@ -266,7 +266,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	data, err := l.replica.LeaderFetch(replica.FetchFrom{
 		Node: s.from.Node, NodeEpoch: s.from.Epoch, LeaderEpoch: f.position.LeaderEpoch,
 		Offset: f.position.Offset, LastFetchedEpoch: f.position.LastFetchedEpoch, SkipTo: l.skipTo(f),
-		LogStart: f.position.LogStart, KeepsOwnStart: keepsOwnStart,
+		LogStart: f.position.LogStart, KeepsOwnStart: keepsOwnStart, Stored: l.head(),
 	}, time.Now())
 	if isDeleting && !hadDeleted && l.replica.HasDeleted(s.from.Node, deleting) {
 		s.plane.deletions.add(l)

@@ -121,6 +121,8 @@ type FetchFrom struct {
 	Offset           model.Offset
 	LastFetchedEpoch model.LeaderEpoch // of its last record; NoEpoch when it has none
 	MaxBytes         int
+	// Stored is what the remote store has of the partition, or nil.
+	Stored *metadata.Head
 	// LogStart is that of the follower. With KeepsOwnStart it does not take the leader's over.
 	LogStart      model.Offset
 	KeepsOwnStart bool
@@ -165,6 +167,9 @@ func (r *Replica) LeaderFetch(f FetchFrom, now time.Time) (FetchData, error) {
 		LeaderEpoch: f.LeaderEpoch, From: f.Offset, FromEpoch: f.LastFetchedEpoch, LogStart: r.log.LogStart(),
 	}
 	verdict, divergence := replication.Judge(r.log, f.Offset, f.LastFetchedEpoch)
+	if verdict == replication.Diverges && divergence.Epoch == model.NoEpoch && f.Offset == r.log.LogStart() {
+		verdict, divergence = f.judgeByStore(divergence)
+	}
 	if f.Offset < f.SkipTo && f.SkipTo <= r.log.LogEnd() {
 		verdict, d.LogStart = replication.TooOld, max(d.LogStart, f.SkipTo)
 	}

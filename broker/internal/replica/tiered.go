@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/replication"
 )
 
 // DropLocal deletes the replica's own copy of committed records that are in the remote store, in any role.
@@ -27,4 +28,18 @@ func (r *Replica) Continues(head *metadata.Head) bool {
 // Producers is their state there.
 func (r *Replica) RestartAt(end model.Offset, producers []byte) error {
 	return r.restart(FetchData{LogStart: end, Producers: producers})
+}
+
+// judgeByStore judges a follower that ends where the leader's log starts, so that the logs have no record to compare.
+// It would have to give up all of its own, which may be the last copy. But if the remote store ends there too, its head
+// has the epoch of the record before.
+func (f FetchFrom) judgeByStore(otherwise replication.Divergence) (replication.Verdict, replication.Divergence) {
+	switch h := f.Stored; {
+	case h == nil || h.Unsure || h.IsEmpty() || h.End != f.Offset || h.Epoch == model.NoEpoch ||
+		f.LastFetchedEpoch < h.Epoch:
+		return replication.Diverges, otherwise
+	case f.LastFetchedEpoch > h.Epoch: // Its later epochs may have written nothing.
+		return replication.Diverges, replication.Divergence{Epoch: h.Epoch, End: h.End}
+	}
+	return replication.Prefix, replication.Divergence{}
 }

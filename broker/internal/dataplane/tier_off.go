@@ -74,7 +74,7 @@ func (p *Plane) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*lo
 	asked := map[model.NodeID][]model.Partition{}
 	for _, l := range locals {
 		for _, id := range im.Partition(l.id).ISR {
-			if id != self && im.Nodes[id].Levels.Read(metadata.Level4) { // Older builds do not know the call.
+			if id != self {
 				asked[id] = append(asked[id], l.id)
 			}
 		}

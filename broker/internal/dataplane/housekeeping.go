@@ -119,6 +119,7 @@ func (p *Plane) setGauges() {
 			}
 		case l.replica.Role() == replica.RoleFollower:
 			followers++
+		case l.tier.isBehind.Load(): // It waits for the remote store, and its disk is well.
 		default:
 			offline++
 		}

@@ -314,7 +314,12 @@ func startsAgreeOnceTieringIsOff(t *testing.T) {
 	}
 	tests["no replica has deleted anything"] = func(c tierCluster) {
 		p := c.keptTopic("whole", 3)
-		p.set(off...)
+		alter := []string{"topics", "alter", p.name, "--config", off[0] + "=false", "--config", off[2] + "=true"}
+		for _, args := range [][]string{append(alter, "--dry-run"), alter} {
+			if printed := c.mustRun(args...); !strings.Contains(printed, "partition 0: 0 to 49") {
+				c.t.Errorf("%v does not say which records may go: %s", args, printed)
+			}
+		}
 		eventually(c.t, "the store is emptied", func() bool { return len(p.objects("*/*")) == 0 })
 		p.moveTo(p.otherNode())
 		p.expectAll()

@@ -91,6 +91,11 @@ func onlyTheStoreIsLeft(t *testing.T) {
 	c.awaitFinding("STORE_UNKNOWN_TOPIC")
 	c.mustRun("store", "restore", c.store.dir)
 	c.followAdvice()
+	c.mustRun("store", "restore")
+	c.mustRun("store", "restore", "--topic", "orders", "--as", "orders")
+	if printed, exit := c.run("store", "restore", "--topic", "orders", "--as", "twin"); exit != 3 {
+		t.Errorf("a restore under a second name ends with %d: %s", exit, printed)
+	}
 
 	restored := c.image().TopicByKafkaName("orders")
 	if len(restored.Partitions) != 3 || restored.RetentionMs() != -1 ||
@@ -126,6 +131,9 @@ func upgradeDescribesTopics(t *testing.T) {
 		if files, _ := filepath.Glob(filepath.Join(c.store.dir, folder)); len(files) > 0 {
 			t.Errorf("level 3 has written %v", files)
 		}
+	}
+	if printed, exit := c.run("store", "restore"); exit != 3 || !strings.Contains(printed, "describes no topic") {
+		t.Errorf("a restore at level 3 ends with %d: %s", exit, printed)
 	}
 	_, err := c.admin.Cluster.FinalizeUpgrade(c.context(), &adminv1.FinalizeUpgradeRequest{})
 	c.mustNot(err)

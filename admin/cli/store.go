@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,6 +77,36 @@ func printStoredLogs(w io.Writer, partitions []*adminv1.Partition) {
 	}
 	_, _ = fmt.Fprintln(w)
 	t.print(w)
+}
+
+// warnOfUntiering says which records may go, if a change switches tiering off and would be accepted.
+func (c *call) warnOfUntiering(request *adminv1.AlterTopicRequest) {
+	const key = "remote.storage.enable"
+	if _, isSet := request.GetConfig()[key]; !isSet && !slices.Contains(request.GetDeleteConfig(), key) {
+		return
+	}
+	after, err := c.Topics.AlterTopic(c.context, &adminv1.AlterTopicRequest{
+		Name: request.GetName(), Config: request.GetConfig(), DeleteConfig: request.GetDeleteConfig(), DryRun: true,
+	})
+	if err != nil || after.GetTopic().GetConfig()[key] == "true" {
+		return
+	}
+	var ranges []string
+	before, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: request.GetName()})
+	if err != nil {
+		ranges = append(ranges, fmt.Sprintf("  not known, since the topic could not be described: %v", err))
+	}
+	for _, p := range before.GetTopic().GetPartitions() {
+		if s := p.GetStored(); s.GetStartOffset() < s.GetEndOffset() {
+			ranges = append(ranges,
+				fmt.Sprintf("  partition %d: %d to %d", p.GetIndex(), s.GetStartOffset(), s.GetEndOffset()-1))
+		}
+	}
+	if len(ranges) > 0 {
+		_, _ = fmt.Fprintf(c.stderr, "Warning: Switching tiered storage off deletes the records of %s in the remote "+
+			"store.\nOnly those that every replica has on disk stay. These offsets may go for ever:\n%s\n",
+			after.GetTopic().GetName(), strings.Join(ranges, "\n"))
+	}
 }
 
 // absoluteLocation makes a directory absolute, since the brokers have other working directories.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -26,6 +27,24 @@ func (a *app) storeCommand() *cobra.Command {
 A LOCATION is a directory or s3://BUCKET/PREFIX, as the brokers reach it and with their
 credentials. Without one, the cluster's own store is meant.`,
 		a.storeListCommand(), a.storeRestoreCommand(), a.storePurgeCommand(), a.storeReplaceCommand())
+}
+
+// runOnStore is run for commands of the store service, which older brokers do not have.
+func (a *app) runOnStore(do func(*call) error) func(*cobra.Command, []string) error {
+	return a.run(func(c *call) error {
+		err := do(c)
+		if connect.CodeOf(err) != connect.CodeUnimplemented {
+			return err
+		}
+		if _, statusErr := c.Cluster.GetStatus(c.context, &adminv1.GetStatusRequest{}); statusErr != nil {
+			return err // It is no broker at all.
+		}
+		return &client.Refusal{
+			Kind: adminv1.Refusal_PRECONDITION, Reason: adminv1.Reason_FORMAT_LEVEL_NOT_READ_BY_ALL.String(),
+			Subject: "store", Message: "the broker or its controller runs an older release, without the store commands",
+			Advice: "upgrade every broker to this build, and run `ister admin cluster upgrade finalize`",
+		}
+	})
 }
 
 func (c *call) storeService() adminv1connect.StoreServiceClient {
@@ -55,7 +74,7 @@ func (a *app) storeListCommand() *cobra.Command {
 "store restore --dry-run" says which offsets it has of them.`,
 		Example: "  ister admin store list\n  ister admin store list " + storeExample,
 		Args:    optionalArgument("LOCATION"),
-		RunE: a.run(func(c *call) error {
+		RunE: a.runOnStore(func(c *call) error {
 			r, err := c.listStore()
 			if err != nil {
 				return err
@@ -111,7 +130,7 @@ Topics that the cluster has already are left alone, so the command can be repeat
 			"  ister admin store restore " + storeExample + "\n" +
 			"  ister admin store restore --topic orders --as orders-restored",
 		Args: optionalArgument("LOCATION"),
-		RunE: a.run(func(c *call) error { return c.restoreFromStore(o) }),
+		RunE: a.runOnStore(func(c *call) error { return c.restoreFromStore(o) }),
 	}
 	c.Flags().StringSliceVar(&o.topics, "topic", nil, "only this topic, by name or id; can be repeated (default: all)")
 	c.Flags().StringVar(&o.as, "as", "", "another name for the one topic that is restored")
@@ -122,25 +141,41 @@ Topics that the cluster has already are left alone, so the command can be repeat
 // chosen are the topics that are asked for and that the cluster lacks.
 func (o storeRestore) chosen(listed *adminv1.ListStoredTopicsResponse) (out []*adminv1.StoredTopic, _ error) {
 	isNamed := func(t *adminv1.StoredTopic, name string) bool {
-		return name == t.GetId() || name == t.GetName() || "/default/"+name == t.GetName() ||
-			name == strings.Replace(t.GetName()[1:], "/", ".", 1)
+		return name == t.GetId() || namesTopic(name, t.GetName())
 	}
 	for _, name := range o.topics {
 		if !slices.ContainsFunc(listed.GetTopics(), func(t *adminv1.StoredTopic) bool { return isNamed(t, name) }) {
 			return nil, noStoredTopic(name, listed.GetLocation()+" describes no topic "+name)
 		}
 	}
-	if len(listed.GetTopics()) == 0 && !listed.GetIsOwn() {
+	if len(listed.GetTopics()) == 0 {
 		return nil, noStoredTopic(listed.GetLocation(), listed.GetLocation()+" describes no topic: "+
-			"its cluster had no tiered one, or had not run `ister admin cluster upgrade finalize` for format level 4")
+			"its cluster has no tiered one, or has not run `ister admin cluster upgrade finalize` for format level 4")
 	}
+	var inUseAs []string
 	for _, t := range listed.GetTopics() {
 		isAsked := len(o.topics) == 0 || slices.ContainsFunc(o.topics, func(n string) bool { return isNamed(t, n) })
 		if isAsked && t.GetInUseAs() == "" {
 			out = append(out, t)
+		} else if isAsked {
+			inUseAs = append(inUseAs, t.GetInUseAs())
+		}
+	}
+	isRepeat := slices.ContainsFunc(inUseAs, func(full string) bool { return namesTopic(o.as, full) })
+	if o.as != "" && len(out) == 0 && !isRepeat {
+		return nil, &client.Refusal{
+			Kind: adminv1.Refusal_EXISTS, Reason: adminv1.Reason_TOPIC_EXISTS.String(), Subject: inUseAs[0],
+			Message: fmt.Sprintf("%s was not made: the objects belong to %s already, and cannot belong to two topics",
+				o.as, strings.Join(inUseAs, ", ")),
+			Advice: "use the topic under the name that it has; for a copy, restore a backup of it under another name",
 		}
 	}
 	return out, nil
+}
+
+// namesTopic reports whether what was typed means the topic with a full name.
+func namesTopic(typed, full string) bool {
+	return typed == full || "/default/"+typed == full || typed == strings.Replace(full[1:], "/", ".", 1)
 }
 
 func noStoredTopic(subject, message string) error {
@@ -250,7 +285,7 @@ was left out of a restore, or is newer than a restored snapshot. Its records are
 "store list" shows the ids.`,
 		Example: "  ister admin store purge " + storedIDExample + " --dry-run",
 		Args:    oneArgument("ID", storedIDExample),
-		RunE: a.run(func(c *call) error {
+		RunE: a.runOnStore(func(c *call) error {
 			request.Id = c.args[0]
 			r, err := c.storeService().PurgeStoredTopic(c.context, &request)
 			if err != nil {
@@ -282,7 +317,7 @@ To move a store that is not lost, stop the brokers, copy it, and give them the n
 		Example: "  ister admin store replace " + storeExample + " --dry-run\n" +
 			"  ister admin store replace " + storeExample + " --accept-data-loss",
 		Args: oneArgument("LOCATION", storeExample),
-		RunE: a.run(func(c *call) (err error) {
+		RunE: a.runOnStore(func(c *call) (err error) {
 			if request.Location, err = absoluteLocation(c.args[0]); err != nil {
 				return err
 			}

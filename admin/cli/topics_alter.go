@@ -24,6 +24,7 @@ named stay as they are. flush.policy is given when a topic is created, and stays
 		Args: oneArgument("NAME", topicExample), ValidArgsFunction: a.complete(topicNames),
 		RunE: a.run(func(c *call) error {
 			request.Name = c.args[0]
+			c.warnOfUntiering(&request)
 			return show(c, c.Topics.AlterTopic, &request, func(w io.Writer, r *adminv1.AlterTopicResponse) {
 				printSettings(w, r.GetTopic().GetName(), r.GetTopic().GetConfig(), r.GetDryRun())
 			})

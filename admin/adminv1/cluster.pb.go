@@ -642,10 +642,13 @@ type StoreDamage struct {
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Cause     string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
 	// give_up_before is the offset before which records have to be deleted to end the damage;
-	// 0 while the leader can upload them again.
-	GiveUpBefore  int64 `protobuf:"varint,4,opt,name=give_up_before,json=giveUpBefore,proto3" json:"give_up_before,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// 0 while a replica can upload them again, or may be able to.
+	GiveUpBefore int64 `protobuf:"varint,4,opt,name=give_up_before,json=giveUpBefore,proto3" json:"give_up_before,omitempty"`
+	// awaited_broker_id has a replica with records that the leader lacks, or one whose log start
+	// is not known; 0 if there is none.
+	AwaitedBrokerId int32 `protobuf:"varint,5,opt,name=awaited_broker_id,json=awaitedBrokerId,proto3" json:"awaited_broker_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StoreDamage) Reset() {
@@ -702,6 +705,13 @@ func (x *StoreDamage) GetCause() string {
 func (x *StoreDamage) GetGiveUpBefore() int64 {
 	if x != nil {
 		return x.GiveUpBefore
+	}
+	return 0
+}
+
+func (x *StoreDamage) GetAwaitedBrokerId() int32 {
+	if x != nil {
+		return x.AwaitedBrokerId
 	}
 	return 0
 }
@@ -3765,12 +3775,13 @@ const file_admin_adminv1_cluster_proto_rawDesc = "" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREACHED\x10\x01\x12\b\n" +
 	"\x04AWAY\x10\x02\x12\v\n" +
-	"\aREFUSED\x10\x03\"}\n" +
+	"\aREFUSED\x10\x03\"\xa9\x01\n" +
 	"\vStoreDamage\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12$\n" +
-	"\x0egive_up_before\x18\x04 \x01(\x03R\fgiveUpBefore\"n\n" +
+	"\x0egive_up_before\x18\x04 \x01(\x03R\fgiveUpBefore\x12*\n" +
+	"\x11awaited_broker_id\x18\x05 \x01(\x05R\x0fawaitedBrokerId\"n\n" +
 	"\bCopySize\x12?\n" +
 	"\rbytes_to_copy\x18\x01 \x01(\v2\x1b.google.protobuf.Int64ValueR\vbytesToCopy\x12!\n" +
 	"\fbytes_stored\x18\x02 \x01(\x03R\vbytesStored\"\x14\n" +

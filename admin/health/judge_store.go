@@ -22,7 +22,7 @@ func (j *judge) hasStore() bool {
 // store checks that every broker reaches the remote store of tiered topics, and that nothing in it is damaged.
 func (j *judge) store() string {
 	var cluster *adminv1.RemoteStore // as the controller has it, or else any broker
-	asked, reached := 0, 0
+	asked, reached, more := 0, 0, 0
 	isLost := !slices.ContainsFunc(j.facts.Nodes, func(n Node) bool {
 		return n.Status.GetRemoteStore() != nil && !n.Status.GetRemoteStore().GetIsMissing()
 	})
@@ -49,13 +49,20 @@ func (j *judge) store() string {
 		for _, t := range s.GetUnknownTopics() {
 			j.storeHasUnknown(t)
 		}
-		if damaged := int(s.GetDamagedPartitions()); damaged > len(s.GetDamage()) {
+		if damaged := int(s.GetDamagedPartitions()); len(s.GetDamage()) > 0 {
+			more += max(damaged-len(s.GetDamage()), 0)
+		} else if damaged > 0 { // An older broker gives only names.
 			j.found(Error, "STORE_DAMAGED", node(n.ID),
 				"`verify --topic NAME` names the objects: put them back, "+
 					"or give the records up with `topics delete-records`",
 				"%s found objects of %s missing or damaged in the remote store, and deletes nothing local of them: %s",
 				broker(n.ID), count(damaged, "partition"), strings.Join(s.GetDamagedSample(), ", "))
 		}
+	}
+	if more > 0 {
+		j.found(Error, "STORE_DAMAGED", object{name: "remote store"},
+			"do what the other findings advise, and ask again for the next ones",
+			"the remote store is damaged in %s, besides those named here", count(more, "more partition"))
 	}
 	j.neverReached(cluster)
 	if stuck := cluster.GetStuckPurges(); len(stuck) > 0 {
@@ -118,7 +125,10 @@ func quoted(location string) string {
 
 func (j *judge) storeDamaged(n Node, d *adminv1.StoreDamage) {
 	remedy := "the leader uploads the records again from its disk; ask again in a moment"
-	if before := d.GetGiveUpBefore(); before > 0 {
+	if id := d.GetAwaitedBrokerId(); id != 0 {
+		remedy = fmt.Sprintf("%s may have the records, and uploads them again once it is in sync; if it is down, "+
+			"start it, or replace it if it is lost for ever; then ask again", broker(id))
+	} else if before := d.GetGiveUpBefore(); before > 0 {
 		remedy = fmt.Sprintf("put the objects back; or give up the records before offset %d for ever, with "+
 			"`ister admin topics delete-records %s --partition %d --before %d`",
 			before, d.GetTopic(), d.GetPartition(), before)

@@ -38,6 +38,8 @@ func TestStoreFindings(t *testing.T) {
 		{&adminv1.RemoteStore{State: reached,
 			Damage: []*adminv1.StoreDamage{{Topic: "t", Partition: 2, GiveUpBefore: 9}}},
 			Unhealthy, "STORE_DAMAGED", "`ister admin topics delete-records t --partition 2 --before 9`"},
+		{&adminv1.RemoteStore{State: reached, Damage: []*adminv1.StoreDamage{{Topic: "t", AwaitedBrokerId: 3}}},
+			Unhealthy, "STORE_DAMAGED", "broker 3 may have the records"},
 		{&adminv1.RemoteStore{State: reached,
 			UnknownTopics: []*adminv1.StoredTopic{{Id: "x", Name: "t", NameIsTaken: true}}},
 			Degraded, "STORE_UNKNOWN_TOPIC", "`ister admin store restore --topic x --as t-x`"},
@@ -58,5 +60,19 @@ func TestStoreFindings(t *testing.T) {
 				t.Errorf("%v: %+v, expected %q", c.store, found, c.says)
 			}
 		}
+	}
+}
+
+func TestDamageThatIsNotNamedIsCounted(t *testing.T) {
+	f := well()
+	for _, n := range f.Nodes[:2] {
+		n.Status.RemoteStore = &adminv1.RemoteStore{
+			State: adminv1.RemoteStore_REACHED, DamagedPartitions: 4,
+			Damage: []*adminv1.StoreDamage{{Topic: "t", Partition: n.ID, GiveUpBefore: 9}},
+		}
+	}
+	findings := Judge(f).Findings
+	if len(findings) != 3 || !strings.Contains(findings[2].Message, "6 more partitions") {
+		t.Errorf("got %+v, want two commands and the number of the rest", findings)
 	}
 }

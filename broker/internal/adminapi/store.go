@@ -62,6 +62,7 @@ func (s *service) remoteStore(im *metadata.Image) *adminv1.RemoteStore {
 		if t := im.Topics[d.Partition.Topic]; t != nil {
 			out.Damage = append(out.Damage, &adminv1.StoreDamage{
 				Topic: t.Name.String(), Partition: d.Partition.Index, Cause: d.Cause, GiveUpBefore: int64(d.GiveUpTo),
+				AwaitedBrokerId: int32(d.Awaits),
 			})
 		}
 	}

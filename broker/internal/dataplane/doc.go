@@ -75,6 +75,7 @@
 //	tier_retention.go  local retention, retention in the store, and deleting objects
 //	tier_free.go      deleting local records once the store has vouched for them
 //	tier_damage.go    finding what the store has lost, and writing it again
+//	tier_holder.go    handing over to a follower that has what the store has lost
 //	tier_off.go       one log start for all replicas, once tiering is off
 //	tier_move.go      whether a location is the cluster's store, a copy, or where it has moved
 //	tier_catalog.go   what the controller writes into the store for other clusters

@@ -76,19 +76,24 @@ func (l *local) repair(ctx context.Context, s *tier.Store, place tier.Place) {
 		// Once the head starts where this log does, the leader uploads the rest again.
 		if start := log.LogStart(); start > place.Head.Start {
 			left.GiveUpTo = max(left.GiveUpTo, min(f.To, start))
+			if f.IsOfChunk() {
+				left.MendableFrom = max(left.MendableFrom, f.From)
+			}
 		} else if why := l.tier.noRebuild.Load(); why != nil && why.head == *place.Head {
 			left.GiveUpTo, left.Cause = max(left.GiveUpTo, f.To), why.cause
 		}
 	}
 	l.tier.wantsRebuild.Store(left != nil && left.GiveUpTo == 0)
 	l.tier.damage.CompareAndSwap(known, left)
+	l.yieldToHolder(ctx)
 }
 
 // DamagedInStore lists the partitions led here of which an object was found missing or damaged.
 func (p *Plane) DamagedInStore() []tier.Damage {
 	var out []tier.Damage
+	im := p.control.Image()
 	for _, l := range p.snapshot() {
-		if d := l.tier.damage.Load(); d != nil && l.leads.Load() {
+		if d, _ := l.ledDamage(im); d != nil {
 			out = append(out, *d)
 		}
 	}

@@ -24,6 +24,8 @@ type Reassign struct {
 	Changes []Reassignment `json:"changes"`
 	// KeepFactor refuses to change how many replicas a partition has.
 	KeepFactor bool `json:"keep_factor,omitempty"`
+	// OnlyReorder refuses to change which replicas a partition has, and to take a move back.
+	OnlyReorder bool `json:"only_reorder,omitempty"`
 }
 
 // Reassignment is what one partition is to have.
@@ -120,6 +122,9 @@ func (im *Image) reassign(
 	}
 	if was.move != nil && was.operation.State != OpCancelling && len(change.To) > 0 && slices.Equal(was.move.To, change.To) {
 		return nil, nil, nil // a repeated request
+	}
+	if c.OnlyReorder && (was.move != nil || !sameNodes(change.To, p.Replicas)) {
+		return nil, nil, refusal.New(refusal.OperationConflict, p.ID.String(), "its replicas are changing", "try again")
 	}
 	reverts := was.move != nil && was.move.State != MoveSwitched && was.operation.IsReassignment(was.move)
 	if len(change.To) == 0 && !reverts {

@@ -29,6 +29,9 @@ type Fault struct {
 	chunk           entry // zero for a manifest or page
 }
 
+// IsOfChunk reports that the object has records, and is no manifest or page.
+func (f Fault) IsOfChunk() bool { return f.chunk.Name != "" }
+
 // Damage is what the store has lost of a partition, as one replica knows it.
 type Damage struct {
 	Partition model.Partition
@@ -37,7 +40,11 @@ type Damage struct {
 	// GiveUpTo is the offset before which records have to be deleted to end the damage. It is 0 until the store was
 	// searched, and while the replica can upload the records again.
 	GiveUpTo model.Offset
-	Cause    string
+	// MendableFrom is where the last lost chunk begins: a log that starts no later can write it again.
+	MendableFrom model.Offset
+	// Awaits is a replica that has lost records, or may have them. Nothing is to be given up while there is one.
+	Awaits model.NodeID
+	Cause  string
 }
 
 // Check says how far to look.

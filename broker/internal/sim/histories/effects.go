@@ -172,9 +172,9 @@ func (h *history) requireSource(t *topic) {
 	}
 	for i, from := range source.logs {
 		l := t.logs[i]
-		for e := range l.claims {
+		for e, c := range l.claims {
 			// The manual says that a standby misses the tombstones that its source has dropped already.
-			if from.claims[e] == required && e.offset >= max(l.start, l.end) && (e.value != nil || !source.wasCompacted) {
+			if c == awaited && from.claims[e] == required && (e.value != nil || !source.wasCompacted) {
 				l.claims[e] = required
 			}
 		}

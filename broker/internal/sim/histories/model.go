@@ -41,6 +41,8 @@ const (
 	pending claim = iota + 1
 	// required is a record that was acknowledged or read.
 	required
+	// awaited is a record of a standby's source, which may have arrived.
+	awaited
 	// released is a record of which a command or a setting has said that it may go.
 	released
 )
@@ -54,6 +56,8 @@ type log struct {
 	start, end int64
 	// positions are the least that each group's committed offset may be.
 	positions map[string]int64
+	// rewinds counts how often one of them was lowered.
+	rewinds int
 	// copied is how many of the records that the source of a standby ever had are in ever.
 	copied int
 }

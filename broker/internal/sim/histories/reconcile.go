@@ -128,7 +128,7 @@ func (h *history) copyFromSource(t *topic) {
 		l := t.logs[i]
 		for _, e := range from.ever[min(l.copied, len(from.ever)):] {
 			if t.follows.keys == nil || t.follows.keys.MatchString(e.key) {
-				l.add(e, released)
+				l.add(e, awaited)
 			}
 		}
 		l.copied = len(from.ever)
@@ -173,8 +173,10 @@ func (h *history) lowerPosition(t *topic, partition int, group string, offset in
 	if partition >= len(t.logs) {
 		return
 	}
-	if least, has := t.logs[partition].positions[group]; has {
-		t.logs[partition].positions[group] = min(least, offset)
+	l := t.logs[partition]
+	if least, has := l.positions[group]; has && offset < least {
+		l.positions[group] = offset
+		l.rewinds++
 	}
 	for _, follower := range h.followers(t) {
 		h.lowerPosition(follower, partition, group, offset)

@@ -181,10 +181,7 @@ func asSaved(then, now *topic) *topic {
 	for i, l := range then.logs {
 		l.release(func(e *entry) bool { return now.logs[i].claims[e] != required })
 		l.allowLater(now.logs[i])
-		for group, least := range l.positions {
-			l.positions[group] = min(least, now.logs[i].positions[group])
-		}
-		if then.follows != nil {
+		if then.follows != nil || l.rewinds != now.logs[i].rewinds {
 			clear(l.positions)
 		}
 		l.end = 0 // An open transaction is left out.

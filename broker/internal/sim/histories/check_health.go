@@ -3,6 +3,7 @@ package histories
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/health"
@@ -46,6 +47,9 @@ func (h *history) checkStoreIsSwept(s *site) {
 	}
 	h.hushed(func() {
 		strays, _ := s.CompareStore(s.store) // checkHealthIsTrue has looked for missing objects.
+		for _, prefix := range s.openPurges {
+			strays = slices.DeleteFunc(strays, func(name string) bool { return strings.HasPrefix(name, prefix) })
+		}
 		h.checkNotGreenWhile(s, func() string {
 			now, _ := s.CompareStore(s.store) // Retention makes new ones all the time, which have their grace period.
 			strays = xslices.Filter(strays, func(name string) bool { return slices.Contains(now, name) })
@@ -55,6 +59,14 @@ func (h *history) checkStoreIsSwept(s *site) {
 			return ""
 		})
 	})
+}
+
+// purges are those that are open now, and those that were left open earlier.
+func (s *site) purges() []string {
+	if tier := s.Image().Tier; tier != nil {
+		return slices.Concat(s.openPurges, tier.Purges)
+	}
+	return s.openPurges
 }
 
 // checkNotGreenWhile fails if a promise stays broken although health is green, or has become so by its own advice.

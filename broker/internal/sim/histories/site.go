@@ -44,7 +44,9 @@ type site struct {
 	areSchemasLost bool
 	// lostObjects were taken out of the store behind the brokers' backs.
 	lostObjects map[string][]byte
-	snapshot    *snapshot
+	// openPurges are the prefixes that were being emptied when the metadata was lost or put back. Their objects stay.
+	openPurges []string
+	snapshot   *snapshot
 }
 
 // machine is a computer of a site.

@@ -57,6 +57,7 @@ func restoreAll(h *history, s *site) bool {
 		for _, t := range s.topics {
 			h.detachFollowers(t)
 		}
+		s.openPurges = s.purges()
 		h.whileStopped(s, func() {
 			h.stage.Sayf("operator: restores the snapshots of %s", s.name)
 			for _, restore := range s.snapshot.restores {

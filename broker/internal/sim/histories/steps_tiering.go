@@ -140,12 +140,13 @@ func restoreFromStore(h *history, s *site) bool {
 				return t
 			}
 		}
+		purges := s.purges()
 		h.abandon(s)
 		next := h.newSite(pick(h, []int{1, 1, 3}), false)
 		if len(left) == 0 {
 			return
 		}
-		next.store, next.expected = s.store, left
+		next.store, next.expected, next.openPurges = s.store, left, purges
 		only := h.orNot("--topic", pick(h, slices.Sorted(maps.Keys(left))))
 		h.must(next, append(line("store restore %s", s.store.Location), only...)...)
 		for name := range left {

@@ -10,18 +10,14 @@ import (
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/records"
-	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
@@ -107,16 +103,7 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the proxy: %w", err)
 	}
-	for number := 1; number <= config.Copies; number++ {
-		r := &replica{app: a, number: number, name: "copy " + strconv.Itoa(number)}
-		path := filepath.Join(host.Dir, "apps", config.Name, fmt.Sprintf("copy-%d.log", number))
-		if r.log, err = newCopyLog(r.name, path); err != nil {
-			return nil, err
-		}
-		a.copies = append(a.copies, r)
-		a.workers.Go(func() { a.fail(r.supervise(life)) })
-	}
-	return a, nil
+	return a, a.startCopies(life)
 }
 
 // connect starts the feeder, paused, and the sink. They work until life ends.
@@ -202,35 +189,6 @@ func (a *App) openCommand(ctx context.Context) {
 	}
 	a.ledger.replace(nil)
 	a.ledger.foreign = func(id string) bool { return old[id] }
-}
-
-// placeholders are the values that the copies and the output command share.
-func (a *App) placeholders() map[string]string {
-	return map[string]string{
-		"dir": a.scratch, "input": a.config.Input, "output": a.config.Output, "schema_registry": a.registry,
-	}
-}
-
-// quoted returns the values as words of a shell's line.
-func quoted(values map[string]string) map[string]string {
-	quote := text.Word
-	if runtime.GOOS == "windows" {
-		quote = platform.CmdWord
-	}
-	words := map[string]string{}
-	for name, value := range values {
-		words[name] = quote(value)
-	}
-	return words
-}
-
-func (a *App) environment(values map[string]string) []string {
-	env := append(os.Environ(), "ISTER_DIR="+a.scratch, "ISTER_INPUT="+a.config.Input, "ISTER_OUTPUT="+a.config.Output)
-	env = append(env, a.registryEnvironment()...)
-	for _, entry := range a.config.Env {
-		env = append(env, expand(entry, values))
-	}
-	return env
 }
 
 // fail keeps the first error of a worker, with which every wait then ends.

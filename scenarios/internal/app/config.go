@@ -2,12 +2,8 @@ package app
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,16 +11,11 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
-// BootstrapVariable has the address of a copy's endpoint, unless the user names another variable.
-const BootstrapVariable = "KAFKA_BOOTSTRAP_SERVERS"
-
 // Config describes a program and what is expected of it. The inputs of the verb app.start document its fields.
 type Config struct {
-	Name         string
-	Command      []string
-	Copies       int
-	BootstrapEnv string
-	Env          []string // NAME=VALUE
+	Name string
+	Deployment
+	Dependencies
 
 	Input            string
 	ID, Key          string
@@ -145,26 +136,6 @@ func (c Config) checkTopics() error {
 	return cmp.Or(CheckTopic("input", c.Input), CheckTopic("output", c.Output))
 }
 
-// placeholders are those of the program's arguments and variables.
-var placeholders = []string{"bootstrap", "copy", "dir", "input", "output", "schema_registry"}
-
-func (c Config) checkEnvironment() error {
-	if strings.ContainsAny(c.BootstrapEnv, "=$ \t") {
-		return mistake("bootstrap_env", "%q is not the name of a variable, such as KAFKA_BROKERS", c.BootstrapEnv)
-	}
-	for _, entry := range c.Env {
-		if name, _, ok := strings.Cut(entry, "="); !ok || name == "" {
-			return mistake("env", "%q is not NAME=VALUE", entry)
-		}
-		for _, match := range placeholder.FindAllStringSubmatch(entry, -1) {
-			if !slices.Contains(placeholders, match[1]) {
-				return mistake("env", "%s is not known: expected one of {{%s}}", match[0], strings.Join(placeholders, "}}, {{"))
-			}
-		}
-	}
-	return nil
-}
-
 func (c Config) checkTimes() error {
 	for _, limit := range []struct {
 		setting string
@@ -175,32 +146,4 @@ func (c Config) checkTimes() error {
 		}
 	}
 	return nil
-}
-
-// isShellLine reports a command that is one word with spaces and no file: a line for the shell. Any other command
-// must begin with a program.
-func (c Config) isShellLine() (bool, error) {
-	if len(c.Command) == 0 || strings.TrimSpace(c.Command[0]) == "" {
-		return false, mistake("command", "there is no program to test")
-	}
-	program := c.Command[0]
-	_, err := exec.LookPath(program)
-	if err == nil {
-		return false, nil
-	}
-	if len(c.Command) == 1 && strings.ContainsAny(program, " \t\n") {
-		return true, nil
-	}
-	shown := text.Show(program)
-	switch info, statErr := os.Stat(program); {
-	case statErr == nil && info.IsDir():
-		return false, mistake("command", "%s is a directory: expected a program", shown)
-	case statErr == nil && (errors.Is(err, os.ErrPermission) || info.Mode()&0o111 == 0):
-		return false, mistake("command", "%s is not executable: put its interpreter first, as in python3 %[1]s", shown)
-	case statErr == nil:
-		return false, mistake("command", "%s is not on PATH: write ./%[1]s for the file in this directory", shown)
-	case strings.Contains(program, "="):
-		return false, mistake("command", "%s is not a program: to set a variable, begin with env %[1]s", shown)
-	}
-	return false, mistake("command", "the program %s is not found: expected a name on PATH, or a path", shown)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"sync"
@@ -31,6 +32,20 @@ const (
 	expireMax, lastExpireMax = 10 * time.Second, 2 * time.Second
 	drainMax                 = time.Second
 )
+
+// startCopies starts the processes, which are restarted until life ends.
+func (a *App) startCopies(life context.Context) (err error) {
+	for number := 1; number <= int(a.config.Copies); number++ {
+		r := &replica{app: a, number: number, name: "copy " + strconv.Itoa(number)}
+		path := filepath.Join(a.host.Dir, "apps", a.config.Name, fmt.Sprintf("copy-%d.log", number))
+		if r.log, err = newCopyLog(r.name, path); err != nil {
+			return err
+		}
+		a.copies = append(a.copies, r)
+		a.workers.Go(func() { a.fail(r.supervise(life)) })
+	}
+	return nil
+}
 
 // replica is one copy of the program: a series of processes with one number and one log.
 type replica struct {

@@ -9,6 +9,8 @@
 //
 //	doc.go       this page
 //	config.go    what the user says about the program, and its checks
+//	deployment.go    how the program runs: its command, copies and variables
+//	dependencies.go  what it uses beside Kafka
 //	app.go       App: start and close
 //	copy.go      the processes of one copy, and their restarts
 //	log.go       what a copy prints, bounded
@@ -23,7 +25,8 @@
 //	rows.go      outputs in what a command printed
 //	ledger.go    inputs, outputs and progress by partition
 //	observe.go   the proxy's events as evidence
-//	startup.go   the wait for the first output, and what is wrong if none comes
+//	startup.go   the wait until the copies consume, and what is wrong if they do not
+//	first_output.go  the wait for the first output, and what is wrong if none comes
 //	wait.go      the waits for recovery and for the end, and the verdict
 //	fault.go     faults
 package app

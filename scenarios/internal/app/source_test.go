@@ -157,8 +157,8 @@ func TestMistakesNameTheirSetting(t *testing.T) {
 		{Config{Where: []string{"amount>500"}}, "where", "no input would have an output"},
 		{Config{FanOut: "3..1"}, "fan_out", "not a number of outputs"},
 		{Config{FanOut: "many"}, "fan_out", "no such field many"},
-		{Config{Env: []string{"A"}}, "env", "not NAME=VALUE"},
-		{Config{Env: []string{"A={{broker}}"}}, "env", "{{broker}} is not known"},
+		{Config{Deployment: Deployment{Env: []string{"A"}}}, "env", "not NAME=VALUE"},
+		{Config{Deployment: Deployment{Env: []string{"A={{broker}}"}}}, "env", "{{broker}} is not known"},
 		{Config{OutputFormat: "csv"}, "output_format", "the output is a topic"},
 		{Config{OutputCommand: "cat x", OutputID: "header:a"}, "output_id", "no headers"},
 	} {

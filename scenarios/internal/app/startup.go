@@ -3,7 +3,6 @@ package app
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,8 +17,6 @@ const (
 	futileExitsMax = 3
 	// suspicionMax is how long a sign of a wrong setting must last before the run ends on it.
 	suspicionMax = 5 * time.Second
-	// firstCommitMax is a little more than the clients' default auto-commit interval.
-	firstCommitMax = 6500 * time.Millisecond
 )
 
 // finding is what is wrong with a program that has not begun to work.
@@ -41,28 +38,6 @@ func (e *ProgramError) Error() string { return e.message }
 
 // Is lets the runner tell a timeout, which proves nothing on a busy machine.
 func (e *ProgramError) Is(target error) bool { return e.timedOut && target == context.DeadlineExceeded }
-
-// AwaitOutput returns when every copy consumes and the first inputs have had their effect. If the program does not get
-// that far, the error is a *ProgramError that says why, with the end of the log.
-func (a *App) AwaitOutput(ctx context.Context) error {
-	if err := a.awaitStartup(ctx, a.notConsuming); err != nil {
-		return err
-	}
-	a.feeder.resume()
-	if err := a.awaitStartup(ctx, a.noOutput); err != nil {
-		return err
-	}
-	// Until a partition has a committed offset, its next owner begins where auto.offset.reset says, by default at the
-	// end. That happens once in a group's life, and is not what faults are meant to show.
-	began := time.Now()
-	err := a.poll(ctx, func() bool {
-		return a.ledger.tally().neverCommitted == 0 || len(a.Traits().Groups) == 0 || time.Since(began) > firstCommitMax
-	})
-	if err != nil {
-		return err
-	}
-	return a.Recover(ctx)
-}
 
 // awaitStartup looks until nothing is found.
 func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
@@ -177,42 +152,4 @@ func lastError(s intercept.Status) string {
 		return " (last error: " + last + ")"
 	}
 	return ""
-}
-
-// noOutput finds why no input has had an effect yet.
-func (a *App) noOutput() *finding {
-	t := a.ledger.tally()
-	if t.known > 0 {
-		return nil
-	}
-	var all intercept.Status
-	for _, s := range a.proxy.Statuses() {
-		all.Writing, all.Fetching = slices.Concat(all.Writing, s.Writing, s.Missing), append(all.Fetching, s.Fetching...)
-		all.Delivered, all.LastError = all.Delivered+s.Delivered, cmp.Or(s.LastError, all.LastError)
-	}
-	// A topic that the program reads again is a stage of its own.
-	elsewhere := slices.DeleteFunc(all.Writing, func(topic string) bool { return slices.Contains(all.Fetching, topic) })
-	passed := a.ledger.debtBefore(t.inputs).overdue > 0 && !a.ledger.isStaged()
-	switch err := a.sink.failure(); {
-	case err != nil:
-		return &finding{what: err.Error(), certain: errors.Is(err, errCommandNotFound), suspicious: passed}
-	case t.stranger != nil:
-		has := "has no id in " + a.extractor.id.String()
-		if t.stranger.ID != "" {
-			has = fmt.Sprintf("has the id %s, which no input has", excerpt(t.stranger.ID))
-		}
-		return &finding{suspicious: true, what: fmt.Sprintf("the first output %s: %s; an output must carry the id of "+
-			"its input (--output-id, or output_id, says where)", has, t.stranger.Text)}
-	case a.config.Output != "" && len(elsewhere) > 0 && !slices.Contains(elsewhere, a.config.Output):
-		what := fmt.Sprintf("the program writes to topic %s, but the output is %s", listed(elsewhere), a.config.Output)
-		return &finding{what: what, suspicious: true}
-	case passed:
-		return &finding{suspicious: true, what: fmt.Sprintf("the program commits offsets, but nothing appears in %s%s: "+
-			"it may commit before it flushes its outputs, or skip the inputs, as malformed or as seen in an earlier run",
-			a.sink, lastError(all))}
-	case all.Delivered == 0:
-		return &finding{what: "the program has fetched none of the inputs" + lastError(all)}
-	}
-	return &finding{what: fmt.Sprintf("the program hangs: it has fetched inputs, but nothing appears in %s%s",
-		a.sink, lastError(all))}
 }

@@ -3,6 +3,7 @@ package spec
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -119,13 +120,18 @@ func typeOf(t reflect.Type) Type {
 		return Type{Kind: KindList, Elem: &elem}
 	case reflect.Struct:
 		out := Type{Kind: KindObject}
-		for i := range t.NumField() {
-			out.Fields = append(out.Fields, fieldOf(t.Field(i)))
+		for _, member := range membersOf(t) {
+			out.Fields = append(out.Fields, fieldOf(member))
 		}
 		return out
 	default:
 		panic(fmt.Sprintf("spec: %s has no scenario type", t))
 	}
+}
+
+// membersOf lists the fields of a struct. Those of an embedded struct stand in its place.
+func membersOf(t reflect.Type) []reflect.StructField {
+	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous })
 }
 
 func fieldOf(sf reflect.StructField) Field {

@@ -44,9 +44,9 @@ func toValue(v reflect.Value) any {
 		return out
 	case reflect.Struct:
 		out := map[string]any{}
-		for i := range v.NumField() {
-			name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
-			out[name] = toValue(v.Field(i))
+		for _, member := range membersOf(v.Type()) {
+			name, _, _ := strings.Cut(member.Tag.Get("json"), ",")
+			out[name] = toValue(v.FieldByIndex(member.Index))
 		}
 		return out
 	default:
@@ -58,13 +58,13 @@ func toValue(v reflect.Value) any {
 // without a value keep their zero.
 func FromValue(value map[string]any, target any) error {
 	v := reflect.ValueOf(target).Elem()
-	for i := range v.NumField() {
-		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
+	for _, member := range membersOf(v.Type()) {
+		name, _, _ := strings.Cut(member.Tag.Get("json"), ",")
 		given, ok := value[name]
 		if !ok || given == nil {
 			continue
 		}
-		if err := setValue(v.Field(i), given); err != nil {
+		if err := setValue(v.FieldByIndex(member.Index), given); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}

@@ -22,11 +22,9 @@ import (
 )
 
 type appStartInputs struct {
-	App          string   `json:"app" default:"app" doc:"a name for the program, where a run has several"`
-	Command      []string `json:"command" required:"true" shell:"true" doc:"the program and its arguments; {{bootstrap}}, {{copy}}, {{dir}}, {{input}}, {{output}} and {{schema_registry}} are replaced"`
-	Copies       int64    `json:"copies" default:"2" min:"1" max:"32" doc:"processes of the program"`
-	BootstrapEnv string   `json:"bootstrap_env" default:"KAFKA_BOOTSTRAP_SERVERS" shell:"true" doc:"the variable that gets the bootstrap address"`
-	Env          []string `json:"env" shell:"true" doc:"more variables, as NAME=VALUE, with the same placeholders"`
+	App string `json:"app" default:"app" doc:"a name for the program, where a run has several"`
+	app.Deployment
+	app.Dependencies
 
 	Input      string   `json:"input" required:"true" doc:"the topic that it reads, as Kafka clients name it; created if it is missing"`
 	Topics     []string `json:"topics" doc:"more topics to create for it"`
@@ -165,7 +163,7 @@ func (in appStartInputs) check() error {
 
 func (in appStartInputs) config(seed int64) app.Config {
 	return app.Config{
-		Name: in.App, Command: in.Command, Copies: int(in.Copies), BootstrapEnv: in.BootstrapEnv, Env: in.Env,
+		Name: in.App, Deployment: in.Deployment, Dependencies: in.Dependencies,
 		Input: in.Input, ID: in.ID, Key: in.Key, Template: in.Template, Sample: in.Sample, Keys: int(in.Keys),
 		Rate: int(in.Rate), FirstID: in.FirstID, Seed: seed,
 		InputSchema: in.InputSchema, InputMessage: in.InputMessage, SchemaRegistry: in.SchemaRegistry,

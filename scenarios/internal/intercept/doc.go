@@ -19,6 +19,9 @@
 //	observe.go       fetches, produces and offset commits
 //	members.go       group membership in all group protocols, and session timeouts
 //	transactions.go  transactions, and their timeouts
+//	share.go         acknowledgements and record locks of share consumers
+//	traits.go        Traits: how the program uses Kafka
+//	table.go         Row, Table, Case
 //	trap.go          how a fault stops a request or a response
 //	fault.go         Fault, Outcome, Inject
 //	fault_produce.go faults of produce requests

@@ -84,6 +84,9 @@ const (
 	// Committed is an offset commit: To is the committed offset, From the one before it. If it is Transactional, it
 	// counts only with the copy's next TxnCommitted.
 	Committed EventKind = "committed"
+	// Acknowledged is records that a share consumer has accepted or rejected. Without Err they are never delivered
+	// again. A share consumer commits no offsets.
+	Acknowledged EventKind = "acknowledged"
 	// TxnCommitted is an EndTxn that commits.
 	TxnCommitted EventKind = "txn-committed"
 	// TxnAborted is an EndTxn that aborts, or a timeout by a fault or Expire (Injected).
@@ -129,7 +132,7 @@ type Status struct {
 	Missing  []string // topics that it has asked for, and that did not exist the last time
 
 	Delivered, Produced int64 // records; the latter acknowledged, or sent with acks=0
-	Commits             int64 // that succeeded
+	Commits             int64 // that succeeded; of a share consumer, requests with acknowledgements
 
 	Idempotent, Transactional, ReadCommitted bool
 }

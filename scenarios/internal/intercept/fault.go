@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
 // Kind is a kind of fault.
@@ -71,6 +73,17 @@ type Outcome struct {
 	Detail string
 	// Spans are the records of the produce request, as in Produced, or the input that was at stake.
 	Spans []Span
+	// Class is that of the row, unless the fault had to do more, such as a restart to provoke its moment.
+	Class effect.Class
+	// Records are those of the produce requests that it refused or dropped, at most recordsMax.
+	Records []Record
+}
+
+// Record is a record of a produce request.
+type Record struct {
+	Partition
+	Key, Value []byte
+	Headers    []kgo.RecordHeader
 }
 
 // need is what a program must do for a fault to apply. Its functions run under proxy.mu.
@@ -100,51 +113,22 @@ var (
 
 func hasInput(e *Endpoint) bool { return e.status.Delivered > 0 }
 
-type script struct {
-	kind   Kind
-	need   need
-	moment string // completes "no copy ..."
-	run    func(*injection, context.Context) error
-}
-
-const (
-	momentProduce  = "produced"
-	momentCommit   = "committed new offsets"
-	momentDelivery = "was delivered records as a member of a stable group"
-)
-
-var scripts = []script{
-	{LoseProduceResponse, needProduce, "had a produce request acknowledged", (*injection).loseProduceResponse},
-	{FailProduce, needProduce, momentProduce, (*injection).failProduce},
-	{RejectProduce, needProduce, momentProduce, (*injection).rejectProduce},
-	{LoseCommitResponse, needCommit, momentCommit, (*injection).loseCommitResponse},
-	{FailCommit, needCommit, momentCommit, (*injection).failCommit},
-	{Expel, needGroup, momentDelivery, (*injection).expel},
-	{Rebalance, needGroup, momentDelivery, (*injection).rebalance},
-	{KillBeforeCommit, needCommit, momentCommit, (*injection).killBeforeCommit},
-	{KillAfterCommit, needProduceOrCommit, "produced or " + momentCommit, (*injection).killAfterCommit},
-	{KillAfterProduce, needProduce, "had a produce request acknowledged", (*injection).killAfterProduce},
-	{FreezeBeforeCommit, needCommit, momentCommit, (*injection).freezeBeforeCommit},
-	{TimeOutTransaction, needTransaction, "committed a transaction", (*injection).timeOutTransaction},
-}
-
-// Kinds lists the kinds of faults.
-func Kinds() []Kind { return each(scripts, func(s *script) Kind { return s.kind }) }
+// script carries a fault out.
+type script func(*injection, context.Context) error
 
 // Inject arms a fault, waits for its moment, and returns when the fault is over. The program must be getting input
 // meanwhile, and must have finished some before: what it has not used by then, it is taken not to use.
 // A miss is no error: an error comes from ctx, from a Process, or from a request of the proxy's own.
 func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
-	at := slices.IndexFunc(scripts, func(s script) bool { return s.kind == f.Kind })
-	if at < 0 {
-		names := each(scripts, func(s *script) string { return string(s.kind) })
-		return Outcome{}, fmt.Errorf("unknown fault %q; expected one of %s", f.Kind, strings.Join(names, ", "))
+	s, known := Lookup(f.Kind)
+	if !known {
+		return Outcome{}, fmt.Errorf("unknown fault %q; `ister test --list-faults` lists the faults", f.Kind)
 	}
 	named := func(e *Endpoint) bool { return e.name == f.Copy && !e.ended() }
 	if f.Copy != "" && !read(p, func() bool { return p.anyCopy(named) }) {
 		return Outcome{}, fmt.Errorf("%s: no copy called %q is running", f.Kind, f.Copy)
 	}
-	s, within := scripts[at], cmp.Or(f.Within, defaultWithin)
+	within := cmp.Or(f.Within, defaultWithin)
 	in := &injection{proxy: p, fault: f, deadline: time.Now().Add(within), outcome: Outcome{Kind: f.Kind}}
 	lacks := func() bool { return !p.anyCopy(s.need.seen) }
 	var err error
@@ -155,6 +139,7 @@ func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
 		}
 	}
 	o := in.outcome
+	o.Class = cmp.Or(o.Class, s.Class)
 	switch {
 	case o.Hit:
 		o.Until = time.Now()
@@ -162,7 +147,7 @@ func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
 	case read(p, func() bool { return lacks() && p.anyCopy(hasInput) }):
 		o.Inapplicable, o.Detail = true, s.need.lacking
 	default:
-		o.Detail = fmt.Sprintf("no copy %s within %v", s.moment, within)
+		o.Detail = fmt.Sprintf("no copy %s within %v", s.awaits, within)
 	}
 	if err == nil && p.ctx.Err() != nil {
 		err = errClosed

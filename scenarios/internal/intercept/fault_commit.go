@@ -181,6 +181,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 			e.name, count(records(held.spans), "record"), time.Since(began).Round(100*time.Millisecond))
 	}
 	in.outcome.At = began
+	in.noteRecords(held)
 	return in.kill(ctx, e)
 }
 

@@ -17,6 +17,8 @@ const (
 	overtakeTries = 5
 	// rejectFor is how long a copy may not write.
 	rejectFor = 500 * time.Millisecond
+	// recordsMax bounds Outcome.Records.
+	recordsMax = 1000
 )
 
 // produces says whether an exchange is a produce request with records for the fault's topic.
@@ -100,6 +102,7 @@ func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 		// A broker that has seen nothing of a producer takes any sequence number, so a later batch would be appended
 		// ahead of this one, against which no client can guard (KAFKA-15591). All in flight are lost instead.
 		in.hit(e, c.spans, "%s lost a produce request of %s with its connection", e.name, what)
+		in.noteRecords(c)
 		c.decide(decision{drop: true})
 		return false
 	}
@@ -108,6 +111,7 @@ func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 		code = kerr.NotLeaderForPartition
 	}
 	in.hit(e, c.spans, "%s got %s for a produce of %s", e.name, code.Message, what)
+	in.noteRecords(c)
 	later := in.trap(atRequest, func(x *exchange) bool { return x.conn == c.conn && x.key() == kmsg.Produce })
 	defer later.close()
 	release := make(chan struct{})
@@ -151,6 +155,7 @@ func (in *injection) rejectProduce(ctx context.Context) error {
 	for until := time.Now().Add(rejectFor); c != nil; c = t.next(ctx, until) {
 		spans = append(spans, c.spans...)
 		in.hit(e, spans, "%s got %s for %s", e.name, code.Message, count(records(spans), "record"))
+		in.noteRecords(c)
 		c.decide(decision{answer: produceError(c.request.(*kmsg.ProduceRequest), code)})
 	}
 	return nil
@@ -194,12 +199,34 @@ func keysOf(request *kmsg.ProduceRequest) map[recordKey]bool {
 	keys := map[recordKey]bool{}
 	for _, t := range request.Topics {
 		for _, part := range t.Partitions {
-			decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
-				&kmsg.FetchResponseTopicPartition{RecordBatches: part.Records}, kgo.DefaultDecompressor(), nil)
-			for _, record := range decoded.Records {
+			for _, record := range decodeRecords(part.Records) {
 				keys[recordKey{t.TopicID, Partition{t.Topic, part.Partition}, string(record.Key)}] = true
 			}
 		}
 	}
 	return keys
+}
+
+func decodeRecords(data []byte) []*kgo.Record {
+	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+		&kmsg.FetchResponseTopicPartition{RecordBatches: data}, kgo.DefaultDecompressor(), nil)
+	return decoded.Records
+}
+
+// noteRecords adds the records of a produce request that the broker does not get to the outcome.
+func (in *injection) noteRecords(c *catch) {
+	request, ok := c.request.(*kmsg.ProduceRequest)
+	if !ok {
+		return
+	}
+	o := &in.outcome
+	for _, t := range request.Topics {
+		topic := read(in.proxy, func() string { return in.proxy.topic(t.Topic, t.TopicID) })
+		for _, part := range t.Partitions {
+			decoded := decodeRecords(part.Records)
+			for _, r := range decoded[:min(len(decoded), recordsMax-len(o.Records))] {
+				o.Records = append(o.Records, Record{Partition{topic, part.Partition}, r.Key, r.Value, r.Headers})
+			}
+		}
+	}
 }

@@ -173,6 +173,7 @@ func (e *Endpoint) observeJoined(x *exchange, r *kmsg.JoinGroupRequest, err erro
 	m.id, m.join, m.topics = response.MemberID, r, subscriptionOf(r, "").Topics
 	if response.Protocol != nil {
 		m.assignor = *response.Protocol
+		e.proxy.traits.Group = classicProtocol(m.assignor)
 	}
 	if len(response.Members) > 0 {
 		e.proxy.keepOnly(r.Group, response.Members)

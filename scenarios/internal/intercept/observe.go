@@ -26,10 +26,8 @@ func (e *Endpoint) observeRequest(x *exchange) {
 	switch r := x.request.(type) {
 	case *kmsg.FetchRequest:
 		e.observeFetch(r)
-	case *kmsg.ShareFetchRequest:
-		for _, t := range r.Topics {
-			e.status.Fetching = with(e.status.Fetching, e.proxy.topic("", t.TopicID))
-		}
+	case *kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
+		e.observeShareRequest(x)
 	case *kmsg.ProduceRequest:
 		x.spans = e.observeProduce(r)
 	case *kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
@@ -42,6 +40,7 @@ func (e *Endpoint) observeRequest(x *exchange) {
 			e.status.Groups = with(e.status.Groups, r.Group)
 		}
 	}
+	e.proxy.observeTraits(x.request)
 	e.observeGroupRequest(x)
 	e.observeTransactionRequest(x)
 }
@@ -53,7 +52,10 @@ func (e *Endpoint) observeOutcome(x *exchange) {
 	switch x.key() {
 	case kmsg.Metadata:
 		e.learnTopics(x.response)
-	case kmsg.Fetch, kmsg.ShareFetch:
+	case kmsg.ShareFetch, kmsg.ShareAcknowledge:
+		e.observeAcknowledged(x)
+		e.observeDelivery(x)
+	case kmsg.Fetch:
 		e.observeDelivery(x)
 	case kmsg.Produce:
 		e.observeProduced(x)

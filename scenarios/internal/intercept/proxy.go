@@ -43,6 +43,7 @@ type Proxy struct {
 	committed  map[Partition]int64  // the latest commit; before one, the first offset that was delivered
 	producers  map[string]*Endpoint // who initialized each transactional id last
 
+	traits                       Traits          // without what describeTraits derives
 	commitIntervals              []time.Duration // the latest, each between two commits of one copy
 	firstDelivery                time.Time
 	acknowledged, unacknowledged bool // produce requests have been seen with acks, and with acks=0

@@ -27,7 +27,7 @@ var (
 		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
 		kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat,
 		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit,
-		kmsg.EndTxn,
+		kmsg.EndTxn, kmsg.ShareAcknowledge, kmsg.ApiVersions,
 	}
 	decodedResponses = []kmsg.Key{
 		kmsg.ApiVersions, kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.ShareAcknowledge,
@@ -98,13 +98,14 @@ func decodeRequest(frame []byte) (correlation int32, request kmsg.Request, err e
 			version, key.Name(), request.MaxVersion())
 	}
 	request.SetVersion(version)
-	if !slices.Contains(decodedRequests, key) {
+	if !slices.Contains(decodedRequests, key) || version > request.MaxVersion() {
 		return correlation, request, nil
 	}
 	if request.IsFlexible() {
 		kmsg.SkipTags(&r)
 	}
-	if err := request.ReadFrom(r.Src); err != nil {
+	// The body of ApiVersions only names the client, so it is for the broker to refuse.
+	if err := request.ReadFrom(r.Src); err != nil && key != kmsg.ApiVersions {
 		return 0, nil, protocolErrorf("it sent a malformed %s request (version %d): %v", key.Name(), version, err)
 	}
 	return correlation, request, nil

@@ -50,6 +50,7 @@ require (
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 	k8s.io/klog/v2 v2.140.0
+	software.sslmate.com/src/go-pkcs12 v0.8.0
 )
 
 require github.com/xdg-go/stringprep v1.0.5 // indirect

@@ -53,6 +53,7 @@ type App struct {
 	feeder    *feeder
 	sink      sink
 	copies    []*replica
+	site      site
 	registry  string         // the URL of the schema registry; "" if there is none
 	codec     *records.Codec // of that registry, or nil
 
@@ -93,6 +94,9 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 	}()
 	if err := os.MkdirAll(a.scratch, 0o700); err != nil {
 		return nil, fmt.Errorf("create the program's directory: %w", err)
+	}
+	if err := a.openSite(ctx); err != nil {
+		return nil, err
 	}
 	if err := a.connect(ctx, life, source); err != nil {
 		return nil, err
@@ -235,7 +239,7 @@ func (a *App) Close() error {
 	if a.feeder != nil {
 		a.feeder.close()
 	}
-	var err error
+	err := a.site.close()
 	for _, r := range a.copies {
 		err = errors.Join(err, r.log.close())
 	}

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -279,7 +278,6 @@ func (r *replica) command(ctx context.Context, bootstrap string) *exec.Cmd {
 		cmd = platform.Shell(ctx, expand(c.Command[0], quoted(values)))
 	}
 	// Without PYTHONUNBUFFERED a Python program's log would have the wrong times, and lose its end in a kill.
-	cmd.Env = append(r.app.environment(values), "PYTHONUNBUFFERED=1", "ISTER_COPY="+values["copy"],
-		cmp.Or(c.BootstrapEnv, BootstrapVariable)+"="+bootstrap)
+	cmd.Env = append(r.app.environment(values), "PYTHONUNBUFFERED=1", "ISTER_COPY="+values["copy"])
 	return cmd
 }

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -71,10 +72,11 @@ func (c Config) isShellLine() (bool, error) {
 	return false, mistake("command", "the program %s is not found: expected a name on PATH, or a path", shown)
 }
 
-// placeholders are the values that the copies and the output command share.
+// placeholders are the values of the user's commands, such as the output command. A copy has some of its own.
 func (a *App) placeholders() map[string]string {
 	return map[string]string{
 		"dir": a.scratch, "input": a.config.Input, "output": a.config.Output, "schema_registry": a.registry,
+		"bootstrap": a.site.toolsAddr,
 	}
 }
 
@@ -97,5 +99,5 @@ func (a *App) environment(values map[string]string) []string {
 	for _, entry := range a.config.Env {
 		env = append(env, expand(entry, values))
 	}
-	return env
+	return append(env, cmp.Or(a.config.BootstrapEnv, BootstrapVariable)+"="+values["bootstrap"])
 }

@@ -33,7 +33,7 @@ func newObserved() observed {
 }
 
 // processNumber ends the name of an endpoint, which is one process's. Users see only the name of the copy.
-var processNumber = regexp.MustCompile(`(copy \d+)#\d+`)
+var processNumber = regexp.MustCompile(`(\w \d+)#\d+`)
 
 func withoutProcess(s string) string { return processNumber.ReplaceAllString(s, "$1") }
 

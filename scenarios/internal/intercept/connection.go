@@ -72,7 +72,7 @@ type connection struct {
 	awaited        atomic.Int32   // pending exchanges that outlive the client
 }
 
-func (e *Endpoint) serve(client *net.TCPConn, node int32) {
+func (e *Endpoint) serve(client clientConn, node int32) {
 	p := e.proxy
 	p.update(func() { e.status.Connections++; e.reading++ })
 	doneReading := func() { p.update(func() { e.reading-- }) }

@@ -29,11 +29,18 @@ type Process interface {
 	Thaw() error
 }
 
+// clientConn is a program's connection, which may be inside TLS.
+type clientConn interface {
+	net.Conn
+	SetLinger(seconds int) error
+}
+
 // Endpoint is the cluster as one process sees it. A restarted copy gets a new one.
 type Endpoint struct {
 	proxy   *Proxy
 	name    string
 	process Process
+	host    string // that brokers have in responses
 	addr    string
 	alive   context.Context // ends when the process has, or the proxy
 	end     context.CancelFunc
@@ -70,7 +77,7 @@ func (p *Proxy) Open(name string, process Process) (*Endpoint, error) {
 		e.end()
 		return nil, err
 	}
-	e.addr = hostPort(loopback, port)
+	e.host, e.addr = loopback, hostPort(loopback, port)
 	p.endpoints = append(p.endpoints, e)
 	return e, nil
 }

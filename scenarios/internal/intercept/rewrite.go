@@ -54,7 +54,7 @@ func (e *Endpoint) redirect(addresses []address) (err error) {
 		}
 		e.proxy.brokers[a.node] = hostPort(*a.host, *a.port)
 		port, failed := e.port(a.node)
-		*a.host, *a.port, err = loopback, port, errors.Join(err, failed)
+		*a.host, *a.port, err = e.host, port, errors.Join(err, failed)
 	}
 	return err
 }

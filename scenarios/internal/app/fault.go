@@ -21,19 +21,6 @@ const (
 
 func isDirect(kind intercept.Kind) bool { return kind == Kill || kind == Restart }
 
-// classes says what each fault can do to a program. Any other is an interruption, which excuses the most.
-var classes = map[intercept.Kind]effect.Class{
-	Kill:                          effect.Crash,
-	Restart:                       effect.Rebalance,
-	intercept.KillBeforeCommit:    effect.Crash,
-	intercept.KillAfterCommit:     effect.Crash,
-	intercept.KillAfterProduce:    effect.Crash,
-	intercept.LoseProduceResponse: effect.ProduceError,
-	intercept.FailProduce:         effect.ProduceError,
-	intercept.RejectProduce:       effect.Rejection,
-	intercept.Rebalance:           effect.Rebalance,
-}
-
 // Attempt is one fault that was asked for, and what came of it.
 type Attempt struct {
 	Step string
@@ -62,15 +49,11 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 			return out, err
 		}
 	}
-	class, known := classes[f.Kind]
-	if !known {
-		class = effect.Interruption
-	}
 	if a.isStopped() {
 		return out, errors.New("the program no longer runs: it was stopped for its verdict, since outputs were missing")
 	}
 	if !a.hasStalled() {
-		if out, err = a.strike(ctx, f, target, &class); err != nil {
+		if out, err = a.strike(ctx, f, target); err != nil {
 			return out, err
 		}
 	}
@@ -84,13 +67,13 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 	}
 	if out.Hit {
 		i := a.record(effect.Fault{
-			Step: step, Kind: string(f.Kind), Class: class, Copy: out.Copy, Start: out.At, End: out.Until, Hit: out.Detail,
+			Step: step, Kind: string(f.Kind), Class: out.Class, Copy: out.Copy, Start: out.At, End: out.Until, Hit: out.Detail,
 		})
 		if err := a.awaitStable(ctx); err != nil {
 			return out, err
 		}
 		// An expelled member works on until it learns of that, and a rebalance lasts until the group is stable.
-		if class == effect.Interruption || class == effect.Rebalance {
+		if out.Class == effect.Interruption || out.Class == effect.Rebalance {
 			a.mu.Lock()
 			a.faults[i].End = time.Now()
 			a.mu.Unlock()
@@ -111,10 +94,8 @@ func (a *App) copyNamed(name string) (*replica, error) {
 	return nil, nil
 }
 
-// strike does the fault itself. It changes the class where the fault did more than was meant.
-func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica, class *effect.Class) (
-	intercept.Outcome, error,
-) {
+// strike does the fault itself.
+func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica) (intercept.Outcome, error) {
 	direct := isDirect(f.Kind)
 	if target == nil && direct {
 		target = a.chooseCopy()
@@ -135,15 +116,16 @@ func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica, cl
 	out := intercept.Outcome{Kind: f.Kind, Hit: true, Copy: target.name, At: time.Now(), Detail: "killed " + target.name}
 	if f.Kind == Kill {
 		err := p.Kill()
-		out.Until = time.Now()
+		out.Until, out.Class = time.Now(), effect.Crash
 		return out, err
 	}
 	if err := p.stop(ctx); err != nil {
 		return out, err
 	}
 	out.Until, out.Detail = time.Now(), "stopped "+target.name+" with SIGTERM"
+	out.Class = effect.Rebalance
 	if !p.left { // It has no handler, or ran out of time: that is a kill.
-		*class = effect.Crash
+		out.Class = effect.Crash
 		if len(p.endpoint.Status().Groups) > 0 {
 			out.Detail += "; it did not leave its group"
 		}

@@ -65,7 +65,7 @@ var layers = [][]string{
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
 	{"scenarios/internal/run", "scenarios/internal/catalog"},
-	{"scenarios/internal/skills"},
+	{"scenarios/internal/skills", "scenarios/internal/apptest"},
 	{"scenarios/internal/command", "scenarios/internal/fakecluster"},
 	{"scenarios"},
 	{"scenarios/scenariotest", "istertest"},

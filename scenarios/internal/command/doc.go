@@ -13,7 +13,7 @@
 //	running.go          run
 //	client.go           run --client
 //	prove.go            prove: delivery-check as people type it
-//	apptest*.go         ister test: flags, faults, the generated scenario, shrinking
+//	apptest*.go         ister test: its flags, and what it prints
 //	runs.go             runs
 //	ending.go           stop, clean
 //	interrupts.go       signals

@@ -22,6 +22,9 @@ type Template struct {
 	line, column int
 }
 
+// Literal is the template whose value is just this text, also where the text has a ${.
+func Literal(text string) string { return strings.ReplaceAll(text, "${", "${'$'}{") }
+
 // String is the template as written.
 func (t *Template) String() string {
 	if !t.isList {

@@ -1,61 +1,67 @@
-package command
+package apptest
 
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 )
 
-// No further run is begun after shrinkRunsMax runs or shrinkTimeMax.
+// No further run is begun after shrinkRunsMax runs or shrinkTimeMax. One that is under way ends at shrinkCutOff.
 const (
 	shrinkRunsMax = 8
 	shrinkTimeMax = time.Minute
+	shrinkCutOff  = 2 * time.Minute
 )
 
-// shrunk is the fewest faults that were seen to cause a failure.
-type shrunk struct {
+// Shrunk is the fewest faults that were seen to cause a failure.
+type Shrunk struct {
 	Faults    []string `json:"faults"`
 	Repro     string   `json:"repro"`
 	Directory string   `json:"directory"` // of the run that had just these
 	Runs      int      `json:"runs"`      // that the search took
 }
 
-// shrinker runs a failed test again with fewer faults.
-type shrinker struct {
-	plan    *testPlan
-	options run.Options
-	repro   func(faults string) string
-	say     func(string)
+// Shrinker runs a failed test again with fewer faults.
+type Shrinker struct {
+	Plan    *Plan
+	Options run.Options
+	// Repro is the command that runs the test with other faults.
+	Repro func(faults []string) string
+	Say   func(string)
 }
 
-// shrink returns nil if it is interrupted. The runs are below the failed one's directory; only the smallest stays.
-func (s *shrinker) shrink(ctx context.Context, failed *runfile.Run) *shrunk {
-	hit, blamed := s.suspects(failed)
-	best, began := &shrunk{Directory: failed.Directory}, time.Now()
-	nextID := firstIDOf(s.plan) + inputsOf(failed)
+// Shrink returns nil if it is interrupted. The runs are below the failed one's directory; only the smallest stays.
+func (s Shrinker) Shrink(ctx context.Context, failed *runfile.Run) *Shrunk {
+	hit, guesses := s.suspects(failed)
+	faultsAt := func(indexes []int) []Fault {
+		return xslices.Map(indexes, func(i int) Fault { return s.Plan.Faults[i] })
+	}
+	bounded, cancel := context.WithTimeout(ctx, shrinkCutOff)
+	defer cancel()
+	best, began, next := &Shrunk{Directory: failed.Directory}, time.Now(), s.Plan.after(failed)
+	next.StopEarly = true
 	isOver := func() bool {
 		return best.Runs == shrinkRunsMax || time.Since(began) > shrinkTimeMax || ctx.Err() != nil
 	}
-	fewest := minimize(hit, blamed, isOver, func(faults []int) bool {
-		plan, options := s.with(faults), s.options
-		// The program may remember ids in a store of its own, and would then skip them.
-		plan.start["first_id"] = nextID
+	fewest := minimize(hit, guesses, isOver, func(indexes []int) bool {
 		best.Runs++
+		faults, options := faultsAt(indexes), s.Options
 		options.RunsDir, options.RunID = filepath.Join(failed.Directory, "shrink"), fmt.Sprint(best.Runs)
-		options.Show, options.Repro = nil, s.repro(plan.faultNames())
-		s.say("shrinking: trying " + plan.faultNames())
-		record, err := plan.execute(ctx, options)
+		options.Show, options.Repro = nil, s.Repro(Names(faults))
+		s.Say("shrinking: trying " + List(Names(faults)))
+		record, err := Execute(bounded, next.With(faults...), options)
 		if err != nil {
 			return false
 		}
-		nextID += inputsOf(record)
+		next = next.after(record)
 		same, spare := failsAlike(failed, record), record.Directory
 		if same {
 			spare, best.Directory = best.Directory, record.Directory
@@ -68,28 +74,23 @@ func (s *shrinker) shrink(ctx context.Context, failed *runfile.Run) *shrunk {
 	if ctx.Err() != nil {
 		return nil
 	}
-	plan := s.with(fewest)
-	best.Faults, best.Repro = []string{}, s.repro(plan.faultNames())
-	for _, f := range plan.faults {
-		best.Faults = append(best.Faults, f.name)
-	}
+	best.Faults = Names(faultsAt(fewest))
+	best.Repro = s.Repro(best.Faults)
 	return best
 }
 
-// with is the plan with only some of its faults.
-func (s *shrinker) with(faults []int) *testPlan {
-	plan := *s.plan
-	plan.start, plan.faults, plan.chosen = maps.Clone(plan.start), nil, true
-	for _, i := range faults {
-		plan.faults = append(plan.faults, s.plan.faults[i])
+// List is names of faults as --faults takes them.
+func List(names []string) string {
+	if len(names) == 0 {
+		return "none"
 	}
-	return &plan
+	return strings.Join(names, ",")
 }
 
 // suspects are the faults that hit, and what to try first: the fault with the most violations after it. Where only the
 // clock ties the two, no fault at all is tried before that.
-func (s *shrinker) suspects(failed *runfile.Run) (hit []int, first [][]int) {
-	ids := s.plan.stepIDs()
+func (s Shrinker) suspects(failed *runfile.Run) (hit []int, first [][]int) {
+	ids := s.Plan.stepIDs()
 	for _, step := range failed.Steps {
 		if i := slices.Index(ids, step.ID); i >= 0 && step.Status == runfile.StepOK && step.Outputs["hit"] != false {
 			hit = append(hit, i)
@@ -101,7 +102,7 @@ func (s *shrinker) suspects(failed *runfile.Run) (hit []int, first [][]int) {
 	blames, blamed, tied := map[int]int{}, hit[len(hit)-1], false
 	for _, v := range failed.Violations {
 		tied = tied || v.Tied
-		if i := s.plan.faultOf(v.FaultStep); i >= 0 {
+		if i := slices.Index(ids, v.FaultStep); i >= 0 {
 			if blames[i]++; blames[i] > blames[blamed] {
 				blamed = i
 			}
@@ -149,18 +150,4 @@ func failsAlike(a, b *runfile.Run) bool {
 			return y.ID == x.ID && y.Status == runfile.CheckFail
 		})
 	})
-}
-
-func firstIDOf(p *testPlan) int64 {
-	first, _ := p.start["first_id"].(int64)
-	return max(1, first)
-}
-
-// inputsOf is how many ids a run has used. One without a verdict may have used some, but few.
-func inputsOf(r *runfile.Run) int64 {
-	const unknown = 100_000
-	if len(r.Programs) == 0 {
-		return unknown
-	}
-	return int64(r.Programs[0].Inputs)
 }

@@ -1,4 +1,4 @@
-package command
+package apptest
 
 import (
 	"slices"
@@ -10,11 +10,11 @@ import (
 func TestAnExpectationChangesOnlyTheOrderOfTheDefaultFaults(t *testing.T) {
 	want := slices.Sorted(slices.Values(defaultFaults))
 	for _, expect := range effect.Expectations {
-		if plan := defaultPlan(expect); !slices.Equal(slices.Sorted(slices.Values(plan)), want) {
+		if plan := defaultOrder(expect); !slices.Equal(slices.Sorted(slices.Values(plan)), want) {
 			t.Errorf("%s: %v", expect, plan)
 		}
 	}
-	plan := defaultPlan(effect.ExactlyOnce)
+	plan := defaultOrder(effect.ExactlyOnce)
 	if slices.Index(plan, "kill-before-commit") > slices.Index(plan, "kill-after-commit") {
 		t.Errorf("exactly-once looks for losses before duplicates: %v", plan)
 	}

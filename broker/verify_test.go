@@ -85,7 +85,7 @@ func TestReplicasAreVerifiedWhileTheyAreWritten(t *testing.T) {
 // spoil changes a record in a log's files, with a checksum that fits, and returns its offset.
 func spoil(t *testing.T, dir, value string) int64 {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*"))
+	files, err := filepath.Glob(filepath.Join(dir, "*.log")) // Other files come and go.
 	if err != nil {
 		t.Fatal(err)
 	}

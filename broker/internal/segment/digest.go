@@ -16,6 +16,9 @@ var ErrTooManyKeys = errors.New("segment: the log has more keys than can be comp
 // Sums are checksums of the batches that begin in [from, to), one for each step
 // offsets. Replicas that agree on these batches have the same. May run at any time.
 func (l *Log) Sums(from, to model.Offset, step int64) ([]uint64, error) {
+	if err := l.dropTail(); err != nil {
+		return nil, err
+	}
 	var out []uint64
 	for at := from; at < to; at += model.Offset(step) {
 		sum, err := l.CRC(at, min(to, at+model.Offset(step)))
@@ -25,6 +28,25 @@ func (l *Log) Sums(from, to model.Offset, step int64) ([]uint64, error) {
 		out = append(out, uint64(sum))
 	}
 	return out, nil
+}
+
+// dropTail has all batches that the log holds now read from its files. The newest ones are otherwise read from memory,
+// which would hide damage. Only the active segment has a tail.
+func (l *Log) dropTail() error {
+	l.mu.Lock()
+	if l.usable() != nil { // Such a log writes nothing any more.
+		l.mu.Unlock()
+		return nil
+	}
+	s := l.active()
+	h := s.handle
+	h.refs++
+	l.mu.Unlock()
+	defer l.release(h)
+	if err := h.file.settle(); err != nil {
+		return l.poison(fmt.Errorf("append to %s: %w", segmentName(s.base), err))
+	}
+	return nil
 }
 
 // lastRecord is the last record of a key.
@@ -39,6 +61,9 @@ type lastRecord struct {
 // record from to on. Keys whose last record is a tombstone do not count, for it may be
 // gone. Error: ErrTooManyKeys beyond keysMax. May run at any time.
 func (l *Log) KeySums(from, to model.Offset, step int64, keysMax int) ([]uint64, error) {
+	if err := l.dropTail(); err != nil {
+		return nil, err
+	}
 	var last map[[2]uint64]lastRecord
 	seeds := [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 	err := l.whileSteady(func() error {

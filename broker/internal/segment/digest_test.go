@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/record"
+	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
 // A compaction changes the bytes of a log, and not the sums of the last record of each key.
@@ -42,9 +44,9 @@ func TestKeySumsOutliveACompaction(t *testing.T) {
 			return out
 		}
 		l := write(-1)
-		bytes, err := l.Sums(0, records, step)
-		if err != nil || len(bytes) != (records+step-1)/step {
-			t.Fatalf("%d sums, %v", len(bytes), err)
+		stored, err := l.Sums(0, records, step)
+		if err != nil || len(stored) != (records+step-1)/step {
+			t.Fatalf("%d sums, %v", len(stored), err)
 		}
 		before := sums(l)
 		if report := mustCompact(t, l, everythingClean()); report.To == 0 {
@@ -53,7 +55,7 @@ func TestKeySumsOutliveACompaction(t *testing.T) {
 		if !slices.Equal(before, sums(l)) {
 			t.Fatalf("seed %d: a compaction changed the sums of the last records", seed)
 		}
-		if now, _ := l.Sums(0, records, step); slices.Equal(bytes, now) {
+		if now, _ := l.Sums(0, records, step); slices.Equal(stored, now) {
 			t.Fatalf("seed %d: a compaction did not change the bytes", seed)
 		}
 		if slices.Equal(before, sums(write(records-1))) {
@@ -62,5 +64,37 @@ func TestKeySumsOutliveACompaction(t *testing.T) {
 		if _, err := l.KeySums(0, records, step, 3); !errors.Is(err, ErrTooManyKeys) {
 			t.Fatalf("more keys than allowed: %v", err)
 		}
+	}
+}
+
+// The newest batches of a log are in memory as well, but a comparison is about what the file has.
+func TestSumsAreOfTheFile(t *testing.T) {
+	for name, sums := range map[string]func(*Log) ([]uint64, error){
+		"by batch": func(l *Log) ([]uint64, error) { return l.Sums(0, 1, 1) },
+		"by key":   func(l *Log) ([]uint64, error) { return l.KeySums(0, 1, 1, 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := testConfig(newMemory(t))
+			cfg.Tails = new(Tails)
+			l := mustOpen(t, cfg)
+			rec := record.Rec{Key: []byte("k"), Value: []byte("sound")}
+			mustAppend(t, l, record.Build(record.BuildOptions{}, rec), 0)
+			file := l.path(segmentName(0))
+			content, err := vfs.ReadFile(cfg.FS, file, 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f, err := cfg.FS.Open(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = f.WriteAt([]byte("spoil"), int64(bytes.Index(content, []byte("sound"))))
+			if err = errors.Join(err, f.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := sums(l); !errors.As(err, new(*CorruptError)) {
+				t.Fatalf("the sums of a damaged file are %v, %v", got, err)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -111,19 +112,27 @@ func (l *Log) Backdate(ages recordage.Ages, upTo model.Offset) error {
 	return nil
 }
 
-// SaveAge writes the times of the active segment to its index file, so that a crash does not make its records new. It
-// does so once the first record is as old as after, and again whenever the log has been idle for that long. It may run
-// at any time.
+// SaveAge makes the times of the sealed segments durable, so that a crash does not make their records new. It does so
+// for the active segment once its first record is as old as after, and again whenever the log has been idle for that
+// long. It may run at any time.
 func (l *Log) SaveAge(after time.Duration) error {
 	l.mu.Lock()
 	s, now := l.active(), l.now()
 	isUnsaved := s.size > segmentHeader && s.indexed < s.size
 	isDue := now.Sub(s.appended) >= after || s.indexed <= segmentHeader && now.Sub(s.first) >= after
+	lacksIndex := slices.ContainsFunc(l.opened, l.lacksIndex)
 	l.mu.Unlock()
-	if !isUnsaved || !isDue {
-		return nil
+	var err error
+	switch {
+	case isUnsaved && isDue:
+		err = l.saveAge(s)
+	case lacksIndex: // The journal may keep a log durable for long without a sync of its segments.
+		err = l.Sync()
 	}
-	return l.saveAge(s)
+	if err != nil {
+		return err
+	}
+	return l.syncIndexes()
 }
 
 // SaveCopiedAge is SaveAge for a log whose latest batches were old when they arrived, since a crash would take all of
@@ -137,7 +146,10 @@ func (l *Log) SaveCopiedAge() error {
 	if !isDue {
 		return nil
 	}
-	return l.saveAge(s)
+	if err := l.saveAge(s); err != nil {
+		return err
+	}
+	return l.syncIndexes()
 }
 
 // saveAge writes the index file of a segment. The file vouches for the bytes that it covers, so it is summed up before

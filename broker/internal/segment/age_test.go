@@ -267,3 +267,70 @@ func TestTombstoneAtTheEndGoesOnceARecordFollows(t *testing.T) {
 	l.put("b", "1", nil)
 	l.wantAfterRound(true, 2)
 }
+
+// wantAgesAfterPowerCuts opens what power cuts of many kinds leave of the log now.
+func (l *timed) wantAgesAfterPowerCuts(want recordage.Ages) {
+	l.t.Helper()
+	for seed := range uint64(20) {
+		crashed := &timed{t: l.t, cfg: l.cfg}
+		crashed.cfg.FS = l.disk.CrashClone(seed)
+		crashed.Log = mustOpen(l.t, crashed.cfg)
+		crashed.wantAges(want)
+	}
+}
+
+func TestPowerCutTakesNoAgeThatWasSaved(t *testing.T) {
+	// Each prepares a log whose ages are to be safe.
+	for name, prepare := range map[string]func(l *timed, elapsed *time.Duration){
+		"idle": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			l.must(l.SaveAge(time.Minute))
+		},
+		"all segments sealed": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			l.seal()
+			l.must(l.SaveAge(time.Minute))
+		},
+		"sealed by a roll that no sync has followed": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			_, err := l.Roll(0)
+			l.must(err)
+			l.must(l.SaveAge(time.Minute))
+		},
+		"sealed twice between two syncs": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			l.must(l.Sync())
+			_, err := l.Roll(0)
+			l.must(err)
+			l.put("k", "v", nil)
+			*elapsed += time.Hour
+			l.seal()
+			l.must(l.SaveAge(time.Minute))
+		},
+		"copied": func(l *timed, elapsed *time.Duration) {
+			source := newTimed(l.t, elapsed, 2040)
+			threeSegments(source, elapsed)
+			l.copyFrom(source)
+			*elapsed += time.Second
+			l.must(l.SaveCopiedAge())
+		},
+		"written by the process before": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			l.must(l.Close(true))
+			l.Log = mustOpen(l.t, l.cfg)
+			l.must(l.SaveAge(time.Minute))
+		},
+		"closed after it was saved": func(l *timed, elapsed *time.Duration) {
+			threeSegments(l, elapsed)
+			l.must(l.SaveAge(time.Minute))
+			l.must(l.Close(true))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var elapsed time.Duration
+			l := newTimed(t, &elapsed, 2000)
+			prepare(l, &elapsed)
+			l.wantAgesAfterPowerCuts(l.Ages())
+		})
+	}
+}

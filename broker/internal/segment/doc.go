@@ -47,6 +47,7 @@
 //	tail.go          the newest bytes of a file, in memory
 //	scan.go          walking the batches of a file
 //	index.go         the sparse index
+//	index_sync.go    making index files durable, for the ages in them
 //	epochs.go        leader epochs, the checkpoint file
 //	producers.go     idempotent producers (KIP-98)
 //	transactions.go  open and aborted transactions, and the markers that end them

@@ -34,6 +34,7 @@ package segment
 // Each · is a sync.
 //
 //   - sync: segments oldest first; the directory after a new segment; then, unsynced, index files of sealed segments
+//   - save ages: a sync, if a segment needs an index file; each index file that is not synced yet · the directory ·
 //   - truncate: journal cut · earlier segments · later segments, newest first, each: index · segment ·; index of the
 //     cut one · lower its mark · later producer snapshots · cut the file ·
 //   - delete to an offset: a new segment, if nothing stays; sync up to it, with the header of the first segment that

@@ -414,6 +414,11 @@ func (r *recoverer) finish() error {
 			l.writeIndex(l.indexOf(s))
 		}
 	}
+	for _, s := range l.segments[max(0, len(l.segments)-inheritedIndexes):] {
+		if s.indexed > 0 {
+			l.noteUnsyncedIndex(s)
+		}
+	}
 	closeAll(l.evict())
 	return nil
 }

@@ -63,18 +63,20 @@ func (l *Log) syncLocked() error {
 func (l *Log) indexSealed() {
 	var missing []index
 	l.mu.Lock()
-	for i := len(l.segments) - 2; i >= 0; i-- {
-		s := l.segments[i]
-		if s.indexed >= s.size || s.synced < s.size {
-			break
+	for _, s := range l.opened {
+		if l.lacksIndex(s) && s.synced >= s.size {
+			missing = append(missing, l.indexOf(s))
 		}
-		missing = append(missing, l.indexOf(s))
 	}
 	l.mu.Unlock()
 	for _, x := range missing {
 		l.writeIndex(x)
 	}
 }
+
+// lacksIndex reports that a segment is sealed and no index file covers it; l.mu is held. Such a segment is never
+// evicted, so it is in l.opened.
+func (l *Log) lacksIndex(s *segment) bool { return s != l.active() && s.indexed < s.size }
 
 // dirtyLocked lists those of the first n segments that have something to sync, each
 // with a reference to its handle; l.mu is held. The dirty ones are always the last.
@@ -158,6 +160,7 @@ func (l *Log) writeIndex(x index) {
 	for _, s := range l.segments {
 		if s.base == x.Base {
 			s.indexed = x.Size
+			l.noteUnsyncedIndex(s)
 		}
 	}
 }

@@ -75,16 +75,27 @@ func (g *shares) judgeLetter(r *kgo.Record) {
 // time, so what the faults have left behind may take longer than the bound.
 func (g *shares) awaitSuspects() {
 	for before := -1; g.givesUp() && g.missing() != "" && g.cluster.ctx.Err() == nil; {
-		g.mu.Lock()
-		delivered := 0
-		for _, fates := range g.fates {
-			delivered += len(fates)
-		}
-		g.mu.Unlock()
-		if delivered == before {
+		steps := g.progress()
+		if steps == before {
 			return
 		}
-		before = delivered
+		before = steps
 		_ = sleep.For(g.cluster.ctx, shareLock)
 	}
+}
+
+// progress grows when a record is first delivered, accepted or buried. Further deliveries add nothing.
+func (g *shares) progress() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	steps := len(g.buried)
+	for _, fates := range g.fates {
+		steps += len(fates)
+		for _, f := range fates {
+			if f.isSaid {
+				steps++
+			}
+		}
+	}
+	return steps
 }

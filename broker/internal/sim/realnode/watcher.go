@@ -292,8 +292,8 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 			// Nor may a log that recovery cut after an I/O error: it waits to be compared with the other members'.
 			// After a power cut it does so too, which takes a person if one of them is lost for ever.
 			impairment := p.Impairment(id)
-			inDoubt := impairment != nil && impairment.State == metadata.CopyCut &&
-				(m.hadDiskErrors() || w.cluster.plan.losesMachine() && hasFencedMember(im, p))
+			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && (m.hadDiskErrors() ||
+				hasFencedMember(im, p) && (w.cluster.plan.losesMachine() || isOutreached(p, impairment, machines)))
 			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged() && !inDoubt
 		}
 	}
@@ -301,6 +301,22 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 		return 0
 	}
 	return holders
+}
+
+// isOutreached reports that a replica which cannot be elected has a longer log than a cut one. A restarted leader that
+// meets such a follower cannot tell that its own disk is no old snapshot, and gives way (decision 18). Only another
+// member can then say what was committed.
+func isOutreached(p *metadata.Partition, cut *metadata.Impairment, machines []*machine) bool {
+	return slices.ContainsFunc(machines, func(m *machine) bool {
+		n := m.running()
+		if n == nil {
+			return false
+		}
+		id, _ := n.Self()
+		return !p.Member(id) && slices.ContainsFunc(n.Replicas(), func(r dataplane.ReplicaState) bool {
+			return r.Partition == p.ID && r.LogEnd > cut.End
+		})
+	})
 }
 
 func hasFencedMember(im *metadata.Image, p *metadata.Partition) bool {

@@ -105,6 +105,7 @@ func TestResultsWarnOfFewerThanThreeVoters(t *testing.T) {
 	warns("decommission")(cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{3}, DryRun: true}))
 	warns("scale-in")(c.admin.Scaling.GetScaleIn(ctx, &adminv1.GetScaleInRequest{NodeId: 3}))
 	warns("remove-node")(cluster.RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: 3, DryRun: true}))
-	warns("voters set")(cluster.SetVoters(ctx, &adminv1.SetVotersRequest{Voters: 1}))
 	warns("demote-node")(cluster.DemoteNode(ctx, &adminv1.DemoteNodeRequest{NodeId: 3}))
+	// This comes last, since the controller then demotes voters by itself.
+	warns("voters set")(cluster.SetVoters(ctx, &adminv1.SetVotersRequest{Voters: 1}))
 }

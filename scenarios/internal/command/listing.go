@@ -122,6 +122,7 @@ type PlannedStep struct {
 	Use     string `json:"use"`
 	Risk    string `json:"risk"`
 	Command string `json:"command" doc:"what a person would type"`
+	When    string `json:"when,omitempty"`
 	Until   string `json:"until,omitempty"`
 	Judged  bool   `json:"judged"`
 	// During is the step beside which this one runs.
@@ -146,6 +147,9 @@ func planOf(s *spec.Scenario, aspects []string) []PlannedStep {
 				}
 				return "", false
 			})
+			if step.When != nil {
+				p.When = step.When.String()
+			}
 			if u := step.Until; u != nil {
 				p.Until = fmt.Sprintf("%s %s %s, every %s within %s, %d in a row", u.Path, u.Op, u.Value, u.Every, u.Within, u.Stable)
 			}
@@ -274,6 +278,9 @@ func (c *common) planCommand() *cobra.Command {
 				fold(out, below+p.Risk+": ", p.Command, " \\")
 				if p.During != "" {
 					fold(out, below, "runs beside step "+p.During, "")
+				}
+				if p.When != "" {
+					fold(out, below+"only if ", p.When, "")
 				}
 				if p.Until != "" {
 					fold(out, below+"until ", p.Until, "")

@@ -430,8 +430,15 @@ func (e *engine) steps(ctx context.Context) {
 // stepList runs steps until one fails, or the run is to end.
 func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step) bool {
 	for _, step := range steps {
-		if why := e.env.Skip(step.Use); why != "" && e.options.Until != step.ID {
-			e.skip(stage, step, why)
+		why := e.unmetWhen(step)
+		if e.options.Until != step.ID {
+			why = cmp.Or(e.env.Skip(step.Use), why)
+		}
+		if why != "" {
+			e.left = e.left[1:]
+			if e.skip(stage, step, why); e.endsAfter(step) {
+				return false
+			}
 			continue
 		}
 		if e.pausesBefore(step) {
@@ -449,21 +456,28 @@ func (e *engine) stepList(ctx context.Context, stage string, steps []*spec.Step)
 		if e.goTo == step.ID {
 			e.goTo = ""
 		}
-		if e.options.Until == step.ID {
-			e.cut = true
-			e.record.Failures = append(e.record.Failures, runfile.Failure{
-				Message: "the run ended after step " + step.ID + ", as --until asked", Expected: "every step of the run", Observed: fmt.Sprintf("%d steps left", len(e.left)),
-				Evidence: e.evidence(), Repro: e.record.Repro,
-			})
+		if e.endsAfter(step) {
 			return false
 		}
 	}
 	return true
 }
 
+// endsAfter reports whether --until ends the run here, and records that.
+func (e *engine) endsAfter(step *spec.Step) bool {
+	if e.options.Until != step.ID {
+		return false
+	}
+	e.cut = true
+	e.record.Failures = append(e.record.Failures, runfile.Failure{
+		Message: "the run ended after step " + step.ID + ", as --until asked", Expected: "every step of the run",
+		Observed: fmt.Sprintf("%d steps left", len(e.left)), Evidence: e.evidence(), Repro: e.record.Repro,
+	})
+	return true
+}
+
 // skip records a step, and those beside it, as left out.
 func (e *engine) skip(stage string, step *spec.Step, why string) {
-	e.left = e.left[1:]
 	if e.goTo == step.ID {
 		e.goTo = ""
 	}
@@ -592,6 +606,10 @@ func (e *engine) after(ctx context.Context, stage string, steps []*spec.Step) {
 	defer cancel()
 	e.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: stage, Judged: true})
 	for _, step := range steps {
+		if why := e.unmetWhen(step); why != "" {
+			e.skip(stage, step, why)
+			continue
+		}
 		_, _ = e.together(ctx, stage, step) // recorded with the step
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -61,11 +62,12 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 		Aspect: a.ID, ID: c.ID, Title: c.Title, Guard: guard, Metric: c.Metric.String(), Op: c.Op, Status: runfile.NotEvaluated, Observed: "no value",
 		Expected: c.Value.String(), Evidence: filepath.Join(e.dir, "events.ndjson"), AtMS: time.Since(e.start).Milliseconds(),
 	}
-	expected, err := c.Value.Eval(e.values)
+	values := e.proven()
+	expected, err := c.Value.Eval(values)
 	if err == nil {
 		out.Expected = spec.Format(expected)
 		var observed any
-		if observed, err = c.Metric.Eval(e.values); err == nil {
+		if observed, err = c.Metric.Eval(values); err == nil {
 			out.Value, out.Observed = observed, spec.Format(observed)
 			out.Status, err = compare(c.Op, observed, expected)
 		}
@@ -78,7 +80,7 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	} else if out.Status == runfile.CheckFail && hindered != "" && boundsTime(c) {
 		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+hindered
 	} else if c.Detail != nil {
-		if detail, err := c.Detail.Eval(e.values); err == nil {
+		if detail, err := c.Detail.Eval(values); err == nil {
 			out.Detail = spec.Format(detail)
 		}
 	}
@@ -89,6 +91,18 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	e.log.Add(runfile.Event{Kind: runfile.CheckJudged, Stage: a.ID, Check: &shown})
 	e.blame(out)
 	return out
+}
+
+// proven are the values that may be judged. A step that failed has its outputs only as far as it got, and the others
+// are zero without having been measured.
+func (e *engine) proven() spec.Values {
+	values := e.known()
+	last := map[string]runfile.StepStatus{} // A step that failed may have been done again.
+	for _, s := range e.record.Steps {
+		last[s.ID] = s.Status
+	}
+	maps.DeleteFunc(values, func(id string, _ any) bool { return last[id] == runfile.StepFailed })
+	return values
 }
 
 // outputPattern finds the outputs of steps in a metric.

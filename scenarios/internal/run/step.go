@@ -77,6 +77,24 @@ func titleOf(s *spec.Step) string {
 	return cmp.Or(s.Title, s.Verb.Doc)
 }
 
+// unmetWhen says why the condition of a step keeps it from running, or is "". One without a value does not hold.
+func (e *engine) unmetWhen(s *spec.Step) string {
+	if s.When == nil {
+		return ""
+	}
+	values := e.proven()
+	got, gotErr := s.When.Metric.Eval(values)
+	want, wantErr := s.When.Value.Eval(values)
+	holds, err := spec.Compare(s.When.Op, got, want)
+	switch err = cmp.Or(gotErr, wantErr, err); {
+	case err != nil:
+		return fmt.Sprintf("it needs %s, but %v", s.When, err)
+	case !holds:
+		return fmt.Sprintf("it needs %s, and that is %s", s.When, spec.Format(got))
+	}
+	return ""
+}
+
 func (e *engine) inputs(s *spec.Step) (map[string]any, error) {
 	with, known := map[string]any{}, e.known()
 	for name, template := range s.With {

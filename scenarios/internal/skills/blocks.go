@@ -198,7 +198,7 @@ func stepsBlock(s *spec.Scenario) []string {
 // kindOf is equal for steps that may share a row, and empty for one that may not.
 func kindOf(s *spec.Scenario, step *spec.Step) string {
 	switch {
-	case step.During != "" || len(step.Meanwhile) > 0:
+	case step.During != "" || len(step.Meanwhile) > 0 || step.When != nil:
 	case runnerOnly(step):
 		return "runner"
 	case step.Otherwise == "" && len(expectations(s, step)) == 0:
@@ -219,6 +219,9 @@ func stepRow(s *spec.Scenario, group []*spec.Step) string {
 		title := step.ID
 		if step.Title != "" {
 			title += ": " + step.Title
+		}
+		if step.When != nil {
+			title += " (only if " + step.When.String() + ")"
 		}
 		if step.During != "" {
 			title += " (during " + step.During + ")" // The tool of that step runs it.

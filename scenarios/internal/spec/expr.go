@@ -77,7 +77,7 @@ func (r reference) check(scope Scope) (Type, error) {
 func (r reference) eval(values Values) (any, error) {
 	value, ok := values[r.root]
 	if !ok {
-		return nil, fmt.Errorf("%s has no value: its step did not run", r.root)
+		return nil, fmt.Errorf("%s has no value: its step failed or did not run", r.root)
 	}
 	at := r.root
 	for _, sel := range r.path {

@@ -7,7 +7,8 @@ var (
 	clusterKeys  = []string{"brokers!", "tls", "links", "disk"}
 	paramKeys    = []string{"type!", "default!", "min", "max", "enum", "doc!"}
 	aspectKeys   = []string{"id!", "title!", "description", "needs", "steps!", "guards", "criteria!"}
-	stepKeys     = []string{"id!", "title", "use!", "with", "until", "timeout", "otherwise", "meanwhile"}
+	stepKeys     = []string{"id!", "title", "use!", "with", "when", "until", "timeout", "otherwise", "meanwhile"}
+	whenKeys     = []string{"metric!", "op!", "value!"}
 	untilKeys    = []string{"path!", "op!", "value!", "every", "within", "stable"}
 	checkKeys    = []string{"id!", "title!", "metric!", "op!", "value!", "detail", "timed"}
 )

@@ -415,6 +415,9 @@ func (r *reader) step(node *yaml.Node, scope *stepScope, home string) *Step {
 	s.Verb = signature
 	r.limited(m["use"], s)
 	r.inputs(s, m["with"], node, scope)
+	if m["when"] != nil {
+		s.When = r.when(m["when"], scope)
+	}
 	if m["until"] != nil {
 		s.Until = r.until(m["until"], s, scope)
 	}
@@ -484,6 +487,15 @@ func (t *Template) constant() (any, bool) {
 	}
 	l, ok := t.parts[0].(literal)
 	return l.value, ok
+}
+
+func (r *reader) when(node *yaml.Node, scope *stepScope) *When {
+	if len(scope.running) > 0 {
+		r.problem(node, RuleValue, "when is not allowed in meanwhile", "put it on the step that they run beside")
+	}
+	m, w := r.members(node, "when", whenKeys...), &When{}
+	w.Metric, w.Op, w.Value = r.comparison(m["metric"], m["op"], m["value"], scope)
+	return w
 }
 
 func (r *reader) until(node *yaml.Node, s *Step, scope *stepScope) *Until {

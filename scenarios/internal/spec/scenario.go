@@ -82,6 +82,7 @@ type Step struct {
 	Use       string
 	Verb      Signature
 	With      map[string]*Template
+	When      *When // nil: it always runs
 	Until     *Until
 	Timeout   time.Duration // bounds the step, until included
 	Otherwise string        // what to do when it does not hold; "" says nothing
@@ -89,6 +90,16 @@ type Step struct {
 	During    string        // id of the step in whose Meanwhile this one is
 	Line      int
 }
+
+// When is the condition under which a step runs.
+type When struct {
+	Metric *Template // over the outputs of earlier steps
+	Op     string
+	Value  *Template
+}
+
+// String is the condition as written.
+func (w *When) String() string { return w.Metric.String() + " " + w.Op + " " + w.Value.String() }
 
 // Until repeats a step's read until a value holds.
 type Until struct {

@@ -134,6 +134,15 @@ func aspectSchema() object {
 	})
 }
 
+func whenSchema() object {
+	out := mapping(whenKeys, object{
+		"metric": object{"type": "string", "minLength": 1, "description": "an expression over the outputs of earlier steps"},
+		"op":     object{"enum": ops}, "value": valueSchema(),
+	})
+	out["description"] = "the step is skipped unless this holds"
+	return out
+}
+
 func untilSchema() object {
 	return mapping(untilKeys, object{
 		"path": object{"type": "string", "minLength": 1, "description": "an output of this step, or an expression over it"}, "op": object{"enum": ops}, "value": valueSchema(),
@@ -168,6 +177,7 @@ func stepSchema(names []string, verbs Verbs) object {
 		"title": text("what it does, in a few words"),
 		"use":   object{"enum": names, "markdownEnumDescriptions": docs, "description": "the verb"},
 		"with":  object{"type": "object", "description": "the inputs of the verb"},
+		"when":  whenSchema(),
 		"until": definition("until"),
 		"meanwhile": list("step", 1, "steps that run in order beside this one, once it is under way; "+
 			"the first that changes something must overlap with it, or the run is inconclusive"),

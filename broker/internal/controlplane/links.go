@@ -40,11 +40,11 @@ func (p *Plane) reachable(ctx context.Context, nodes []model.NodeID) []model.Nod
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	return inParallel(nodes, func(node model.NodeID) bool {
-		n := p.Image().Nodes[node]
-		if n == nil {
+		to, ok := p.target(node) // It may be at a new address, which it cannot register with this controller.
+		if !ok {
 			return false
 		}
-		_, err := p.peer.Probe(ctx, peer.Target{Address: n.Endpoints.Raft})
+		_, err := p.peer.Probe(ctx, peer.Target{Address: to.Address})
 		return err == nil
 	})
 }

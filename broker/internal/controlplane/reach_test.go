@@ -251,6 +251,23 @@ func TestControllerRoleGoesToWhoeverReachesARestartedNode(t *testing.T) {
 	}
 }
 
+// The metadata has the node's old address until it has registered, which it cannot do with this controller.
+func TestControllerRoleGoesToWhoeverReachesANodeAtItsNewAddress(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+		old := controllerOf(t, nodes...)
+		victim, other := others(nodes, old)[0], others(nodes, old)[1]
+		gone := id(victim)
+		victim.kill()
+		fencedAt(t, old, gone)
+		victim.placeAt(w, "10.0.0.11")
+		w.set(w.lost, victim, old, true)
+		w.set(w.lost, old, victim, true)
+		must(t, victim, victim.run())
+		eventually(t, "another node is the controller", func() bool { return other.term.Load() != nil })
+		allReady(t, nodes...)
+	})
+}
+
 func TestLinkBetweenTwoOtherNodesConcernsNobodyElse(t *testing.T) {
 	inVirtualTime(t, 3, linkBetweenTwoOthers)
 }

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -34,13 +34,18 @@ const (
 
 // startCopies starts the processes, which are restarted until life ends.
 func (a *App) startCopies(life context.Context) (err error) {
-	for number := 1; number <= int(a.config.Copies); number++ {
-		r := &replica{app: a, number: number, name: "copy " + strconv.Itoa(number)}
-		path := filepath.Join(a.host.Dir, "apps", a.config.Name, fmt.Sprintf("copy-%d.log", number))
-		if r.log, err = newCopyLog(r.name, path); err != nil {
-			return err
+	for _, s := range a.site.services {
+		for i, port := range a.site.portsOf[s] {
+			r := &replica{app: a, service: s, number: i + 1, name: fmt.Sprint(s.name, " ", i+1), port: port}
+			path := filepath.Join(a.host.Dir, "apps", a.config.Name, r.fileName()+".log")
+			if r.log, err = newCopyLog(r.name, path); err != nil {
+				return err
+			}
+			a.copies = append(a.copies, r)
 		}
-		a.copies = append(a.copies, r)
+	}
+	a.serveFixed(life)
+	for _, r := range a.copies {
 		a.workers.Go(func() { a.fail(r.supervise(life)) })
 	}
 	return nil
@@ -48,44 +53,67 @@ func (a *App) startCopies(life context.Context) (err error) {
 
 // replica is one copy of the program: a series of processes with one number and one log.
 type replica struct {
-	app    *App
-	number int
-	name   string
-	log    *copyLog
+	app     *App
+	service *service
+	number  int // within the service
+	port    int // its {{port}}
+	name    string
+	log     *copyLog
 
 	mu       sync.Mutex
 	current  *process // guarded by mu; nil between two processes
+	previous *process // guarded by mu: the last that has ended
 	retired  bool     // guarded by mu: no further process is started
 	futile   int      // guarded by mu: exits in a row, by itself, without any work done
 	lastExit string   // guarded by mu: of the last process that exited by itself
 }
 
+func (r *replica) fileName() string { return fmt.Sprint(r.service.name, "-", r.number) }
+
 // process is one start of a copy. It implements intercept.Process.
 type process struct {
-	name     string
-	log      *copyLog
-	endpoint *intercept.Endpoint
-	started  chan struct{} // closed once child is set, or the start has failed
-	child    *children.Child
+	name      string
+	log       *copyLog
+	endpoint  *intercept.Endpoint
+	started   chan struct{} // closed once child or container is set, or the start has failed
+	child     *children.Child
+	container *children.Container
 	// intended is set before the runner ends it; graceUntil, in Unix nanoseconds, if it asks with SIGTERM.
 	intended   atomic.Bool
 	graceUntil atomic.Int64
-	dead       chan struct{} // closed when it and its descendants have ended
-	expired    chan struct{} // closed when its sessions have ended too
-	left       bool          // it left its group itself; set before dead is closed
+	dead       chan struct{}           // closed when it and its descendants have ended
+	expired    chan struct{}           // closed when its sessions have ended too
+	left       bool                    // it left its group itself; set before dead is closed
+	absence    atomic.Pointer[absence] // from its group, as last seen
 }
 
-func (p *process) signal(signal syscall.Signal) {
-	if <-p.started; p.child != nil {
+func (p *process) hasStarted() bool {
+	select {
+	case <-p.started:
+		return true
+	default:
+		return false
+	}
+}
+
+// signal fails only where a Docker engine refuses it.
+func (p *process) signal(signal syscall.Signal) error {
+	if <-p.started; p.container != nil {
+		return p.container.Signal(signal)
+	}
+	if p.child != nil {
 		p.child.Signal(signal)
 	}
+	return nil
 }
 
 // Kill implements intercept.Process.
 func (p *process) Kill() error {
 	p.intended.Store(true)
 	p.log.note("SIGKILL")
-	p.signal(syscall.SIGKILL)
+	if err := p.signal(syscall.SIGKILL); err != nil {
+		return fmt.Errorf("kill %s: %w", withoutProcess(p.name), err)
+	}
 	<-p.dead
 	return nil
 }
@@ -96,11 +124,13 @@ func (p *process) Freeze() error {
 		return fmt.Errorf("freeze %s: Windows has no SIGSTOP; leave this fault out", withoutProcess(p.name))
 	}
 	p.log.note("SIGSTOP")
-	p.signal(platform.SIGSTOP)
+	if err := p.signal(platform.SIGSTOP); err != nil {
+		return fmt.Errorf("freeze %s: %w", withoutProcess(p.name), err)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), freezeMax)
 	defer cancel()
 	for p.child != nil && !p.child.Stopped() && sleep.For(ctx, lookEvery) == nil {
-		p.signal(platform.SIGSTOP) // It may have forked meanwhile.
+		p.child.Signal(platform.SIGSTOP) // It may have forked meanwhile.
 	}
 	return nil
 }
@@ -108,8 +138,7 @@ func (p *process) Freeze() error {
 // Thaw implements intercept.Process.
 func (p *process) Thaw() error {
 	p.log.note("SIGCONT")
-	p.signal(platform.SIGCONT)
-	return nil
+	return p.signal(platform.SIGCONT)
 }
 
 // stop sends SIGTERM, and SIGKILL after the grace period. It returns when the process's sessions have ended.
@@ -117,8 +146,10 @@ func (p *process) stop(ctx context.Context) error {
 	p.graceUntil.Store(time.Now().Add(stopGrace).UnixNano())
 	p.intended.Store(true)
 	p.log.note("SIGTERM")
-	p.signal(syscall.SIGTERM)
-	kill := time.AfterFunc(stopGrace, func() { p.signal(syscall.SIGKILL) })
+	if err := p.signal(syscall.SIGTERM); err != nil {
+		return fmt.Errorf("stop %s: %w", withoutProcess(p.name), err)
+	}
+	kill := time.AfterFunc(stopGrace, func() { _ = p.signal(syscall.SIGKILL) }) // The wait below has its bound.
 	defer kill.Stop()
 	select {
 	case <-p.expired:
@@ -132,6 +163,13 @@ func (r *replica) process() *process {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.current
+}
+
+// recent is the process that runs and the one before it, as far as there are any.
+func (r *replica) recent() []*process {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc([]*process{r.current, r.previous}, func(p *process) bool { return p == nil })
 }
 
 // retire prevents restarts, and returns the process that runs, or nil.
@@ -165,7 +203,7 @@ func (r *replica) supervise(ctx context.Context) error {
 			started: make(chan struct{}), dead: make(chan struct{}), expired: make(chan struct{}),
 		}
 		var err error
-		if p.endpoint, err = r.app.proxy.Open(p.name, p); err != nil {
+		if p.endpoint, err = r.app.proxy.OpenWith(p.name, p, r.app.site.access(r.service)); err != nil {
 			return fmt.Errorf("open an endpoint for %s: %w", r.name, err)
 		}
 		r.mu.Lock()
@@ -178,6 +216,9 @@ func (r *replica) supervise(ctx context.Context) error {
 			return nil
 		}
 		exit, err := r.execute(ctx, p)
+		if err != nil {
+			p.intended.Store(true)
+		}
 		pause := r.ended(ctx, p, exit)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", r.name, err)
@@ -190,7 +231,15 @@ func (r *replica) supervise(ctx context.Context) error {
 
 // execute runs a process to its end, and ends what it left running.
 func (r *replica) execute(ctx context.Context, p *process) (exit string, err error) {
-	cmd := r.command(ctx, p.endpoint.Addr())
+	grants, err := r.app.grantsOf(r, p)
+	if err != nil {
+		close(p.started)
+		return "", err
+	}
+	if r.app.site.isContainer(r.service) {
+		return r.executeContainer(ctx, p, grants)
+	}
+	cmd := r.command(ctx, grants)
 	pipe, end, err := os.Pipe()
 	if err == nil {
 		defer func() { _ = pipe.Close() }() // It was only read.
@@ -200,7 +249,6 @@ func (r *replica) execute(ctx context.Context, p *process) (exit string, err err
 	}
 	close(p.started)
 	if err != nil {
-		p.intended.Store(true)
 		return "", err
 	}
 	r.log.note("started as process %d", cmd.Process.Pid)
@@ -239,7 +287,7 @@ func (r *replica) ended(ctx context.Context, p *process, exit string) (pause tim
 		})
 	}
 	r.mu.Lock()
-	r.current = nil
+	r.current, r.previous = nil, p
 	if status.Produced+status.Commits > 0 {
 		r.futile = 0
 	} else if crashed {
@@ -265,19 +313,14 @@ func (r *replica) ended(ctx context.Context, p *process, exit string) (pause tim
 }
 
 // command is that of one process. The end of ctx kills it.
-func (r *replica) command(ctx context.Context, bootstrap string) *exec.Cmd {
-	c := r.app.config
-	values := r.app.placeholders()
-	values["bootstrap"], values["copy"] = bootstrap, strconv.Itoa(r.number)
-	words := make([]string, len(c.Command))
-	for i, word := range c.Command {
-		words[i] = expand(word, values)
-	}
+func (r *replica) command(ctx context.Context, grants []grant) *exec.Cmd {
+	s, values := r.service, valuesOf(grants)
+	words := expandAll(s.command, values)
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	if isLine, _ := c.isShellLine(); isLine { // Its error is that of the start.
-		cmd = platform.Shell(ctx, expand(c.Command[0], quoted(values)))
+	if isLine, _ := s.isShellLine(); isLine { // Its error is that of the start.
+		cmd = platform.Shell(ctx, expand(s.command[0], quoted(values)))
 	}
-	// Without PYTHONUNBUFFERED a Python program's log would have the wrong times, and lose its end in a kill.
-	cmd.Env = append(r.app.environment(values), "PYTHONUNBUFFERED=1", "ISTER_COPY="+values["copy"])
+	cmd.Dir = s.dir
+	cmd.Env = append(cmd.Environ(), r.app.variablesOf(grants, values, s.env)...)
 	return cmd
 }

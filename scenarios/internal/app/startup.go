@@ -17,6 +17,8 @@ const (
 	futileExitsMax = 3
 	// suspicionMax is how long a sign of a wrong setting must last before the run ends on it.
 	suspicionMax = 5 * time.Second
+	// absenceMin is the least time for which a consumer must stay out of its group to be gone, whatever the stall timeout.
+	absenceMin = 10 * time.Second
 )
 
 // finding is what is wrong with a program that has not begun to work.
@@ -25,6 +27,9 @@ type finding struct {
 	what  string   // the same in every look while it lasts
 	// A certain finding ends the wait at once, a suspicious one when it has lasted, any other when the time is up.
 	certain, suspicious bool
+	// gone is a consumer that has left its group, and has not asked to join again for the stall timeout. It is certain: a
+	// busy machine does not explain it. absent is the same before that time is up.
+	gone, absent bool
 }
 
 // ProgramError says that the program does not work at all, so that nothing could be tested.
@@ -45,8 +50,9 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 	var found *finding
 	var last finding
 	var told string
+	causes := diagnosis{app: a}
 	err := a.poll(ctx, func() bool {
-		if found = cmp.Or(a.crashing(), look()); found == nil {
+		if found = causes.explain(cmp.Or(a.crashing(), look()), false); found == nil {
 			return true
 		}
 		if found.what != last.what || found.suspicious != last.suspicious {
@@ -62,7 +68,7 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 		}
 		// The outputs may be there, and only the runner late.
 		a.sink.refresh(ctx)
-		again := cmp.Or(a.crashing(), look())
+		again := causes.explain(cmp.Or(a.crashing(), look()), true)
 		return again != nil && (again.what == found.what || time.Since(began) > a.config.StartTimeout)
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil || found == nil {
@@ -91,58 +97,104 @@ func (a *App) crashing() *finding {
 	return nil
 }
 
-// notConsuming finds the first copy that is not reading the input topic, or is not ready to.
+// notConsuming finds the first copy that is not reading its topics, or is not ready to.
 func (a *App) notConsuming() *finding {
 	var first *finding
-	fetching := false
+	var fetched, asked []string
 	for _, r := range a.copies {
 		p := r.process()
-		if p == nil {
+		if p == nil || !p.hasStarted() {
 			first = cmp.Or(first, &finding{about: r, what: r.name + " is not running"})
 			continue
 		}
 		status := p.endpoint.Status()
-		fetching = fetching || slices.Contains(status.Fetching, a.config.Input)
-		if f := a.examine(r, status); f != nil {
+		fetched, asked = append(fetched, status.Fetching...), slices.Concat(asked, status.Subscribed, status.Fetching)
+		if f := cmp.Or(a.absent(p, status), a.examine(r, status)); f != nil {
 			if f.about, f.what = r, r.name+" "+f.what; f.certain {
 				return f
 			}
-			first = cmp.Or(first, f)
+			if first == nil || f.absent && !first.absent {
+				first = f
+			}
 		}
 	}
-	if first == nil && !fetching {
-		return &finding{what: "the copies have joined their group, but none fetches from " + a.config.Input}
+	for _, input := range a.inputTopics() {
+		switch {
+		case first != nil, slices.Contains(fetched, input):
+		case len(a.site.services) > 1 && !slices.Contains(asked, input):
+			return &finding{what: fmt.Sprintf("no service asks for the input %s; they read %s", input,
+				cmp.Or(listed(asked), "nothing"))}
+		default:
+			return &finding{what: "the copies have joined their group, but none fetches from " + input}
+		}
 	}
 	return first
 }
 
+func (a *App) inputTopics() []string { return []string{a.config.Input} }
+
+// absence is a time in which a process is in no group. It is told from the next by the assignment before it.
+type absence struct{ assigned, since time.Time }
+
+// absent finds a process that was in a group, and neither is nor asks to be.
+func (a *App) absent(p *process, s intercept.Status) *finding {
+	assigned, isOutside := p.endpoint.OutsideGroups()
+	if !isOutside {
+		p.absence.Store(nil)
+		return nil
+	}
+	seen := p.absence.Load()
+	if seen == nil || !seen.assigned.Equal(assigned) {
+		seen = &absence{assigned, time.Now()}
+		p.absence.Store(seen)
+	}
+	gone := time.Since(seen.since) > max(a.config.StallTimeout, absenceMin)
+	return &finding{absent: true, gone: gone, certain: gone, what: "has left its consumer group or was expelled, and has " +
+		"not rejoined, though its process still runs" + lastError(s)}
+}
+
+// examine finds what keeps a running copy from reading. One program must read an input; a service may read any topic.
 func (a *App) examine(r *replica, s intercept.Status) *finding {
-	input := a.config.Input
-	others := slices.Concat(s.Subscribed, s.Fetching, s.Missing)
-	fetches := slices.Contains(s.Fetching, input)
-	owns := slices.ContainsFunc(s.Assigned, func(p intercept.Partition) bool { return p.Topic == input })
+	topics, asked := a.inputTopics(), slices.Concat(s.Subscribed, s.Fetching, s.Missing)
+	isConsumer, isService := r.service.isConsumer, len(a.site.services) > 1
+	if isService || len(topics) == 0 {
+		isConsumer, topics = isConsumer && isService, slices.Concat(s.Subscribed, s.Fetching)
+	}
+	isWanted := func(topic string) bool { return slices.Contains(topics, topic) }
+	exists := func(topic string) bool { return !slices.Contains(s.Missing, topic) }
+	fetches := slices.ContainsFunc(s.Fetching, isWanted)
+	owns := slices.ContainsFunc(s.Assigned, func(p intercept.Partition) bool { return isWanted(p.Topic) })
+	named, orNone := cmp.Or(listed(topics), "a topic"), ""
+	if isService {
+		orNone = "; a service that reads no topic needs consumer: false"
+	}
 	switch {
 	case s.Requests == 0 && s.Problem != "":
 		return &finding{what: "cannot talk to the cluster: " + s.Problem, suspicious: true}
+	case !isConsumer && len(topics) == 0:
+		return nil
 	case s.Connections == 0 && r.log.flooded():
 		what := fmt.Sprintf("floods its log (more than %s) and has not connected", humanize.IBytes(logFloodBytes))
 		return &finding{what: what, certain: true}
 	case s.Connections == 0:
-		return &finding{what: fmt.Sprintf("has not connected: it must take the cluster's address from $%s, "+
-			"or from {{bootstrap}} in its arguments", cmp.Or(a.config.BootstrapEnv, BootstrapVariable))}
-	case !fetches && !owns && len(others) > 0 && !slices.Contains(others, input):
-		return &finding{what: fmt.Sprintf("asks for topic %s, but the input is %s", listed(others), input), suspicious: true}
+		return &finding{what: fmt.Sprintf("has not connected: it must take the cluster's address from $%s, or from "+
+			"{{bootstrap}} in its arguments, or have the address of --listen%s", a.bootstrapVariable(), orNone)}
+	case isService && len(asked) > 0 && !slices.ContainsFunc(asked, exists):
+		return &finding{what: fmt.Sprintf("asks for topic %s, which does not exist: list it under topics, or give --topic",
+			listed(asked))}
+	case !isService && !fetches && !owns && len(asked) > 0 && !slices.ContainsFunc(asked, isWanted):
+		return &finding{what: fmt.Sprintf("asks for topic %s, but the input is %s", listed(asked), named), suspicious: true}
 	case fetches && len(s.Subscribed) == 0 && !s.Member: // It assigns partitions itself.
 		return nil
 	case !s.Member && fetches:
-		return &finding{what: "has left its consumer group or was expelled, and has not rejoined, though its process " +
-			"still runs" + lastError(s)}
+		return &finding{what: "has left its consumer group or was expelled, and is still joining it again" + lastError(s)}
 	case !s.Member:
-		return &finding{what: "has connected, but has not joined a consumer group or fetched from " + input + lastError(s)}
+		return &finding{what: "has connected, but has not joined a consumer group or fetched from " + named +
+			lastError(s) + orNone}
 	case !s.Stable:
 		return &finding{what: "has no assignment: its group is still rebalancing" + lastError(s)}
 	case owns && !fetches:
-		return &finding{what: "has partitions of " + input + ", but does not fetch from them" + lastError(s)}
+		return &finding{what: "has partitions of " + named + ", but does not fetch from them" + lastError(s)}
 	}
 	return nil
 }

@@ -6,6 +6,8 @@
 //
 // A daemon leaves its group. On Linux it is found by a variable that it has inherited, whose values are listed in the
 // run's directory, where `scenario clean` reads them. On Windows a job object takes the place of all this.
+//
+// Containers are no processes of the runner's, and outlive it. Their Project is listed in the same file.
 package children
 
 import (
@@ -40,6 +42,9 @@ type entry struct {
 	Name  string `json:"name"`
 	Mark  string `json:"mark"`  // the value of Variable
 	Since string `json:"since"` // start time of the runner: no older process is looked at
+	// Project, in the Docker engine at Engine, takes the place of processes.
+	Project string `json:"project,omitempty"`
+	Engine  string `json:"engine,omitempty"`
 	// Ended, in a second line with the same mark, says that nothing is left to look for.
 	Ended bool `json:"ended,omitempty"`
 }
@@ -113,6 +118,9 @@ type process struct {
 
 // processes lists those of the child, the keeper excepted; c.mu is held.
 func (c *Child) processes() []process {
+	if c.Project != "" {
+		return nil
+	}
 	if c.group == nil {
 		return find(c.entry, 0)
 	}
@@ -123,6 +131,14 @@ func (c *Child) running() []process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.processes()
+}
+
+// PIDs lists the processes of the child, as far as the system tells.
+func (c *Child) PIDs() (pids []int) {
+	for _, p := range c.running() {
+		pids = append(pids, p.pid)
+	}
+	return pids
 }
 
 // Stopped reports that no process of the child runs on after SIGSTOP, as far as the system tells.
@@ -214,5 +230,11 @@ func EndAll(dir string, grace time.Duration, say func(string)) []string {
 		ending.Go(func() { left[i] = c.End(grace) })
 	}
 	ending.Wait()
+	for i, c := range all { // last, since one of the commands may have been creating containers
+		if c.Project != "" {
+			say("removing " + c.Name)
+			left[i] = removeProject(c)
+		}
+	}
 	return slices.Concat(left...)
 }

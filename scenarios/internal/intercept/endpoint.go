@@ -1,13 +1,16 @@
 package intercept
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -29,17 +32,13 @@ type Process interface {
 	Thaw() error
 }
 
-// clientConn is a program's connection, which may be inside TLS.
-type clientConn interface {
-	net.Conn
-	SetLinger(seconds int) error
-}
-
 // Endpoint is the cluster as one process sees it. A restarted copy gets a new one.
 type Endpoint struct {
 	proxy   *Proxy
 	name    string
 	process Process
+	guard   *clientauth.Guard // may be nil
+	bind    net.IP
 	host    string // that brokers have in responses
 	addr    string
 	alive   context.Context // ends when the process has, or the proxy
@@ -49,9 +48,11 @@ type Endpoint struct {
 
 	// Guarded by proxy.mu.
 	ports        map[int32]int32 // by node id
-	status       Status          // without what describe derives
-	reading      int             // connections from which requests may still come
-	inFlight     int             // requests that change the cluster's state and have no outcome yet
+	reached      bool            // by a connection, admitted or not
+	refusal      clientauth.Refusal
+	status       Status // without what describe derives
+	reading      int    // connections from which requests may still come
+	inFlight     int    // requests that change the cluster's state and have no outcome yet
 	members      []*member
 	transactions map[string]*transaction
 	positions    map[Partition]int64 // the latest fetch offsets, which a fetch session does not repeat
@@ -62,6 +63,11 @@ type Endpoint struct {
 
 // Open starts to listen for one process. Without a process, faults that kill or freeze fail on this endpoint.
 func (p *Proxy) Open(name string, process Process) (*Endpoint, error) {
+	return p.OpenWith(name, process, Access{})
+}
+
+// OpenWith is Open for a process that logs in, or that is not on the loopback interface.
+func (p *Proxy) OpenWith(name string, process Process, access Access) (*Endpoint, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.anyCopy(func(e *Endpoint) bool { return e.name == name && !e.ended() }) {
@@ -71,13 +77,14 @@ func (p *Proxy) Open(name string, process Process) (*Endpoint, error) {
 		proxy: p, name: name, process: process, ports: map[int32]int32{}, transactions: map[string]*transaction{},
 		positions: map[Partition]int64{}, delivered: map[Partition]int64{},
 	}
+	e.guard, e.bind, e.host = access.Guard, net.ParseIP(cmp.Or(access.Bind, loopback)), cmp.Or(access.Host, loopback)
 	e.alive, e.end = context.WithCancel(p.ctx)
 	port, err := e.port(bootstrapNode)
 	if err != nil {
 		e.end()
 		return nil, err
 	}
-	e.host, e.addr = loopback, hostPort(loopback, port)
+	e.addr = hostPort(e.host, port)
 	p.endpoints = append(p.endpoints, e)
 	return e, nil
 }
@@ -87,6 +94,14 @@ func (e *Endpoint) Addr() string { return e.addr }
 
 // Status says what the process has done so far.
 func (e *Endpoint) Status() Status { return read(e.proxy, e.describe) }
+
+// OutsideGroups reports a process that has had an assignment, and now neither is a member of a group nor asks to be.
+func (e *Endpoint) OutsideGroups() (lastAssigned time.Time, isOutside bool) {
+	e.proxy.mu.Lock()
+	defer e.proxy.mu.Unlock()
+	isIn := slices.ContainsFunc(e.members, func(m *member) bool { return m.state != expelled })
+	return e.assignedAt, !e.assignedAt.IsZero() && !isIn
+}
 
 // Expire is for a process that has ended. It closes the endpoint, waits for the outcome of the requests in flight, and
 // then has the process's group sessions and open transactions time out at once. Call it before the copy is restarted,
@@ -113,7 +128,7 @@ func (e *Endpoint) port(node int32) (int32, error) {
 	if e.proxy.closed {
 		return 0, errClosed
 	}
-	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.ParseIP(loopback)})
+	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: e.bind})
 	if err != nil {
 		return 0, fmt.Errorf("open a port for %s: %w", e.name, err)
 	}
@@ -136,7 +151,7 @@ func (e *Endpoint) accept(listener *net.TCPListener, node int32) {
 			e.complain("the proxy cannot accept its connection: %v", err)
 			continue
 		}
-		e.proxy.tasks.Go(func() { e.serve(client, node) })
+		e.proxy.tasks.Go(func() { e.admit(client, node) })
 	}
 }
 

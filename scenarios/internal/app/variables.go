@@ -1,0 +1,152 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ister-mq/ister/internal/clientauth"
+	"github.com/ister-mq/ister/internal/platform"
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// BootstrapVariable has the address of a copy's endpoint, unless the user names another variable.
+const BootstrapVariable = "KAFKA_BOOTSTRAP_SERVERS"
+
+// placeholders are those that every copy has, beside the settings of its clients.
+var placeholders = []string{"bootstrap", "copy", "service", "port", "dir", "input", "output", "schema_registry"}
+
+// grant is one value that a process is given: as a placeholder, as a variable, or as both.
+type grant struct{ placeholder, variable, value string }
+
+// sharedGrants are those of the copies and of the user's commands, such as the output command.
+func (a *App) sharedGrants() []grant {
+	registry := grant{"schema_registry", "", a.registry}
+	if len(a.registryEnvironment()) > 0 {
+		registry.variable = RegistryVariable
+	}
+	return []grant{
+		{"dir", "ISTER_DIR", a.scratch}, {"input", "ISTER_INPUT", a.config.Input},
+		{"output", "ISTER_OUTPUT", a.config.Output}, registry,
+	}
+}
+
+// grantsOf is all that one process of a copy is given. Where it runs in a container, the addresses on the loopback
+// interface are replaced by some that it can reach.
+func (a *App) grantsOf(r *replica, p *process) ([]grant, error) {
+	grants := append(a.sharedGrants(),
+		grant{"copy", "ISTER_COPY", strconv.Itoa(r.number)},
+		grant{"service", "ISTER_SERVICE", r.service.name},
+		grant{"port", "", strconv.Itoa(r.port)},
+		// Without it a Python program's log would have the wrong times, and lose its end in a kill.
+		grant{"", "PYTHONUNBUFFERED", "1"})
+	if a.site.isContainer(r.service) {
+		for i := range grants {
+			var err error
+			if grants[i].value, err = a.site.containers.reachable(grants[i].value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	files, err := a.site.guard.WriteProperties(r.fileName()+".", p.endpoint.Addr())
+	for _, s := range append(files, a.site.guard.Settings()...) {
+		g := grant{s.Name(), s.Variable(), s.Value}
+		if s.Property == "security.protocol" && !a.config.security().IsSecured() {
+			g.variable = "" // Whatever the user's environment says stays.
+		}
+		grants = append(grants, g)
+	}
+	return append(grants, grant{"bootstrap", "", p.endpoint.Addr()}), err
+}
+
+func valuesOf(grants []grant) map[string]string {
+	values := map[string]string{}
+	for _, g := range grants {
+		values[g.placeholder] = g.value
+	}
+	return values
+}
+
+// variablesOf lists NAME=VALUE. Of two with one name the later counts: the user's prevail, but for the address.
+func (a *App) variablesOf(grants []grant, values map[string]string, own []string) (env []string) {
+	for _, g := range grants {
+		if g.variable != "" {
+			env = append(env, g.variable+"="+g.value)
+		}
+	}
+	return append(append(env, expandAll(slices.Concat(a.config.Env, own), values)...),
+		a.bootstrapVariable()+"="+values["bootstrap"])
+}
+
+func (a *App) bootstrapVariable() string { return cmp.Or(a.config.BootstrapEnv, BootstrapVariable) }
+
+func expandAll(words []string, values map[string]string) (expanded []string) {
+	for _, word := range words {
+		expanded = append(expanded, expand(word, values))
+	}
+	return expanded
+}
+
+// placeholders are the values of the user's commands. Their address is plaintext, and {{port}} is that of the first copy
+// that is given one.
+func (a *App) placeholders() map[string]string {
+	values := valuesOf(a.sharedGrants())
+	values["bootstrap"] = a.site.toolsAddr
+	if i := slices.IndexFunc(a.site.services, a.takesPort); i >= 0 {
+		values["port"] = strconv.Itoa(a.site.portsOf[a.site.services[i]][0])
+	}
+	return values
+}
+
+// environment is that of the user's commands.
+func (a *App) environment(values map[string]string) []string {
+	return append(os.Environ(), a.variablesOf(a.sharedGrants(), values, nil)...)
+}
+
+// takesPort reports whether a service is told its {{port}}.
+func (a *App) takesPort(s *service) bool {
+	return slices.Contains(placeholdersIn(slices.Concat(a.config.Env, s.env, s.command)), "port")
+}
+
+func placeholdersIn(texts []string) (names []string) {
+	for _, text := range texts {
+		for _, match := range placeholder.FindAllStringSubmatch(text, -1) {
+			names = append(names, match[1])
+		}
+	}
+	return names
+}
+
+// checkPlaceholders refuses those that would stay as they are. An argument may have one of another tool's.
+func (c Config) checkPlaceholders(env, arguments []string) error {
+	known := slices.Concat(placeholders, c.security().Names())
+	secured := clientauth.Options{ClientCertificate: true, Mechanism: clientauth.Mechanisms[0]}.Names()
+	inEnv := placeholdersIn(env)
+	for _, name := range append(placeholdersIn(arguments), inEnv...) {
+		switch {
+		case slices.Contains(known, name):
+		case slices.Contains(secured, name):
+			return fmt.Errorf("{{%s}} has no value: it comes with --sasl, --tls or --tls-client-cert", name)
+		case slices.Contains(inEnv, name):
+			return fmt.Errorf("{{%s}} is not known: expected one of {{%s}}", name, strings.Join(known, "}}, {{"))
+		}
+	}
+	return nil
+}
+
+// quoted returns the values as words of a shell's line.
+func quoted(values map[string]string) map[string]string {
+	quote := text.Word
+	if runtime.GOOS == "windows" {
+		quote = platform.CmdWord
+	}
+	words := map[string]string{}
+	for name, value := range values {
+		words[name] = quote(value)
+	}
+	return words
+}

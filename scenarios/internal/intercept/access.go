@@ -2,6 +2,7 @@ package intercept
 
 import (
 	"net"
+	"strings"
 
 	"github.com/ister-mq/ister/internal/clientauth"
 )
@@ -72,3 +73,11 @@ func (e *Endpoint) Refusal() clientauth.Refusal {
 
 // WasReached reports whether the process has connected, even if it was refused.
 func (e *Endpoint) WasReached() bool { return read(e.proxy, func() bool { return e.reached }) }
+
+// Applies reports whether a process whose name begins with prefix has ever done what a fault needs.
+func (p *Proxy) Applies(kind Kind, prefix string) bool {
+	row, isKnown := Lookup(kind)
+	return isKnown && read(p, func() bool {
+		return p.anyCopy(func(e *Endpoint) bool { return strings.HasPrefix(e.name, prefix) && row.need.seen(e) })
+	})
+}

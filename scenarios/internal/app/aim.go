@@ -1,0 +1,93 @@
+package app
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// injector injects a fault into the copy that it names, or into the first to reach its moment.
+type injector func(context.Context, intercept.Fault) (intercept.Outcome, error)
+
+// inEachService injects a fault into one copy of each service in turn: the first copy to reach a moment would nearly
+// always be one of the first service. f.Copy may name one service or one copy. Services that do nothing which the fault
+// could hit are passed over.
+func (a *App) inEachService(ctx context.Context, f intercept.Fault, inject injector) (intercept.Outcome, error) {
+	named, err := a.copiesNamed(f.Copy)
+	if err != nil {
+		return intercept.Outcome{Kind: f.Kind}, err
+	}
+	if len(a.site.services) == 1 {
+		if f.Copy == a.site.services[0].name {
+			f.Copy = ""
+		}
+		return inject(ctx, f)
+	}
+	var groups [][]*replica
+	for _, s := range a.services() {
+		if named == nil && (isDirect(f.Kind) || a.proxy.Applies(f.Kind, s+" ")) {
+			copies, _ := a.copiesNamed(s) // It is a service.
+			groups = append(groups, copies)
+		}
+	}
+	if named != nil {
+		groups = append(groups, named)
+	}
+	if groups == nil { // The proxy says why it does not apply.
+		return inject(ctx, f)
+	}
+	var outcomes []intercept.Outcome
+	for _, copies := range groups {
+		if len(outcomes) > 0 && a.Halted() != "" {
+			break
+		}
+		out, err := inject(ctx, a.aim(f, copies))
+		if err != nil {
+			return out, err
+		}
+		outcomes = append(outcomes, out)
+	}
+	return combine(outcomes), nil
+}
+
+// aim chooses one of the copies by the seed, among those that have had work, and the topic that it writes.
+func (a *App) aim(f intercept.Fault, copies []*replica) intercept.Fault {
+	var busy []*replica
+	var written []string
+	for _, r := range copies {
+		for _, p := range r.recent() {
+			s := p.endpoint.Status()
+			if written = append(written, s.Writing...); !s.Expired && s.Delivered+s.Produced > 0 {
+				busy = append(busy, r)
+			}
+		}
+	}
+	if len(busy) == 0 {
+		busy = copies
+	}
+	// What it hands on matters most: to the next service, or else as the output.
+	for _, topic := range slices.Concat(a.site.topics, []string{a.config.Output}, written) {
+		if f.Topic == "" && slices.Contains(written, topic) {
+			f.Topic = topic
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f.Copy = busy[a.random.IntN(len(busy))].name
+	return f
+}
+
+// combine tells the outcomes in several services as one, which has hit if any has. The verdict counts each by itself.
+func combine(outcomes []intercept.Outcome) intercept.Outcome {
+	all := outcomes[max(0, slices.IndexFunc(outcomes, func(o intercept.Outcome) bool { return o.Hit }))]
+	var copies, details []string
+	for _, o := range outcomes {
+		if details = append(details, o.Detail); o.Hit {
+			copies, all.Until = append(copies, o.Copy), o.Until
+		}
+	}
+	all.Copy, all.Detail = strings.Join(copies, ", "), strings.Join(details, "; ")
+	return all
+}

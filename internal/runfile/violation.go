@@ -15,6 +15,18 @@ type Program struct {
 	// Counts has the number of violations by kind.
 	Counts  map[string]int `json:"counts"`
 	Summary string         `json:"summary"`
+	// Traits is what the proxy saw of its clients, such as "acks=1, no idempotence".
+	Traits string `json:"traits,omitempty"`
+	Bugs   []Bug  `json:"bugs,omitempty"`
+}
+
+// Bug is a program's violations that have the same likely cause.
+type Bug struct {
+	Kind   string   `json:"kind"`
+	Count  int      `json:"count"`
+	Cause  string   `json:"cause"`
+	Mend   string   `json:"mend"`
+	Faults []string `json:"faults,omitempty"` // that showed it
 }
 
 // Incident is one entry of a run's timeline: a fault, a change of the cluster, or a step that failed.
@@ -39,6 +51,8 @@ type Violation struct {
 	Fault     string `json:"fault,omitempty"`
 	FaultStep string `json:"fault_step,omitempty"`
 	Tied      bool   `json:"tied,omitempty"`
+	// Bug numbers the bugs of all programs from 1. It is 0 for a broker's violation.
+	Bug int `json:"bug,omitempty"`
 	// History is what happened to the record, and Log what the program, or else the brokers, printed at that moment.
 	// In run.json only the first violation of each kind and fault has them.
 	History []Line `json:"history,omitempty"`
@@ -50,5 +64,5 @@ type Line struct {
 	AtMS   *int64 `json:"at_ms,omitempty"`  // nil where it is not known
 	Source string `json:"source,omitempty"` // the copy or broker that printed it
 	Text   string `json:"text"`
-	Marked bool   `json:"marked,omitempty"` // the fault, or the record itself among its neighbors
+	Marked bool   `json:"marked,omitempty"` // the fault, the record among its neighbors, or a complaint
 }

@@ -26,7 +26,7 @@ var layers = [][]string{
 	// words
 	{"internal/userinput", "internal/userinput/saved", "internal/xslices"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
-	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern", "internal/testissuer"},
+	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern", "scenarios/internal/same", "internal/testissuer"},
 	{"internal/objectstore", "internal/s3test", "internal/runfile", "scenarios/internal/children", "internal/schema", "internal/clientauth"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/chromium", "internal/spelling"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},

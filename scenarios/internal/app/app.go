@@ -1,8 +1,8 @@
 package app
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -40,6 +40,8 @@ type Host struct {
 	// StepOf names the step that a call belongs to.
 	StepOf func(context.Context) string
 	Say    func(string)
+	// Reset deletes topics and groups, and creates the topics of the test anew.
+	Reset func(ctx context.Context, topics, groups []string) error
 }
 
 // App is a program under test. Its methods may be called concurrently.
@@ -48,17 +50,21 @@ type App struct {
 	host      Host
 	scratch   string
 	extractor extractor
+	inputID   place
 	ledger    *ledger
 	proxy     *intercept.Proxy
 	feeder    *feeder
 	sink      sink
 	copies    []*replica
+	spare     []*replica       // copies that were stopped at the start
+	compared  *effect.Evidence // once the runs without faults are made
 	site      site
 	registry  string         // the URL of the schema registry; "" if there is none
 	codec     *records.Codec // of that registry, or nil
 
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
+	closing sync.Once
 
 	mu         sync.Mutex
 	random     *mathrand.Rand // guarded by mu: chooses copies
@@ -68,19 +74,24 @@ type App struct {
 	recoveries []time.Time    // guarded by mu: when the program had caught up
 	halted     string         // guarded by mu: why further faults are pointless
 	stall      string         // guarded by mu: what the program failed to do in time
+	unfinished int            // guarded by mu: inputs that it had not finished then
+	isGone     bool           // guarded by mu: that is a consumer which has left its group for good
 	floodTold  bool           // guarded by mu
 }
 
 // Start starts the copies and returns at once; AwaitOutput tells whether they work. The topics must exist. The App
 // lives until Close, not only as long as ctx.
 func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
-	source, x, err := config.compile()
+	tape, x, err := config.compile()
 	if err != nil {
 		return nil, err
 	}
 	dir, err := filepath.Abs(filepath.Join(host.Dir, "apps", config.Name))
 	if err != nil {
 		return nil, err
+	}
+	if config.Settle > config.StartTimeout { // The first output may come that late, too.
+		config.StartTimeout += config.Settle
 	}
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	a := &App{
@@ -98,7 +109,7 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 	if err := a.openSite(ctx); err != nil {
 		return nil, err
 	}
-	if err := a.connect(ctx, life, source); err != nil {
+	if err := a.connect(ctx, life, tape); err != nil {
 		return nil, err
 	}
 	a.proxy, err = intercept.New(intercept.Config{
@@ -110,8 +121,8 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 	return a, a.startCopies(life)
 }
 
-// connect starts the feeder, paused, and the sink. They work until life ends.
-func (a *App) connect(ctx, life context.Context, source *source) error {
+// connect starts the feeder, paused, and the sinks. They work until life ends.
+func (a *App) connect(ctx, life context.Context, t *tape) error {
 	ctx, cancel := context.WithTimeout(ctx, max(a.config.StartTimeout, time.Minute))
 	defer cancel()
 	c := a.config
@@ -122,41 +133,38 @@ func (a *App) connect(ctx, life context.Context, source *source) error {
 	if err != nil {
 		return fmt.Errorf("create the producer of inputs: %w", err)
 	}
-	f := &feeder{
-		source: source, client: client, options: producing, rate: c.Rate, number: max(1, c.FirstID),
-		random: mathrand.New(mathrand.NewPCG(uint64(c.Seed), 2)), seqs: map[string]int{}, sinceAbort: abortAfter,
+	f := &feeder{tape: t, client: client, options: producing, script: c.script}
+	a.feeder, a.inputID = f, t.sources[c.Input].id
+	if c.isCompared() {
+		f.script.rate = cmp.Or(f.script.rate, c.Rate, comparedRate)
 	}
-	a.feeder = f
-	if f.encoder, err = a.openRegistry(ctx, life, source); err != nil {
+	f.script.rate = cmp.Or(f.script.rate, c.Rate, defaultRate)
+	if err := a.openRegistry(ctx, life, t); err != nil {
 		return err
 	}
-	ends, err := endOffsets(ctx, client, c.Input)
-	if err != nil {
-		return err
+	counts, isUsed := map[string]int{}, false
+	if c.handedBy() != "" {
+		counts[""], f.hands = 1, newHands(a)
 	}
-	a.ledger = newLedger(c.Input, len(ends))
-	keys := c.Keys
-	if keys == 0 {
-		keys = 2 * len(ends)
+	for _, topic := range slices.Concat(c.inputs(), c.Table) {
+		ends, err := endOffsets(ctx, client, topic)
+		if err != nil {
+			return err
+		}
+		counts[topic], isUsed = len(ends), isUsed || slices.Max(slices.Collect(maps.Values(ends))) > 0
 	}
-	f.ledger, f.keys = a.ledger, spreadKeys(keys, len(ends))
-	if c.Expect == effect.ExactlyOnce {
-		f.abortAs = "ister-test-" + rand.Text()
-	}
-	if c.Output != "" {
-		err = a.openTopic(ctx)
-	} else {
-		a.openCommand(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	if slices.Max(slices.Collect(maps.Values(ends))) > 0 {
+	t.load(maps.Clone(counts))
+	maps.DeleteFunc(counts, func(topic string, _ int) bool { return slices.Contains(c.Table, topic) })
+	a.ledger = newLedger(counts)
+	f.ledger, a.ledger.isCompared, a.ledger.evidence.HandedBy = a.ledger, c.isCompared(), c.handedBy()
+	if isUsed {
 		// The program may process records that were there before. Their ids are unknown, so ours come from the clock.
-		f.number = max(f.number, time.Now().UnixMicro())
+		t.first = max(t.first, time.Now().UnixMicro())
 		a.ledger.foreign = func(string) bool { return true }
 	}
-	a.workers.Go(func() { a.sink.run(life) })
+	if err := a.openSinks(ctx, life); err != nil {
+		return err
+	}
 	a.workers.Go(func() { a.fail(f.run(life)) })
 	return nil
 }
@@ -164,35 +172,6 @@ func (a *App) connect(ctx, life context.Context, source *source) error {
 func (a *App) clientOptions() []kgo.Opt {
 	return slices.Clip(append(a.host.Clients(), kgo.ClientID("ister-test"), kgo.MetadataMinAge(retryAfter),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryAfter }), kgo.RequestTimeoutOverhead(5*time.Second)))
-}
-
-func (a *App) openTopic(ctx context.Context) error {
-	ends, err := endOffsets(ctx, a.feeder.client, a.config.Output)
-	if err != nil {
-		return err
-	}
-	sink, err := newTopicSink(a.config.Output, ends, a.clientOptions(), a.ledger, a.extractor)
-	a.sink, sink.codec = sink, a.codec
-	return err
-}
-
-// openCommand runs the output command once before the program starts. What it prints then is left from earlier runs:
-// it is ignored, and new ids begin after the highest one in it.
-func (a *App) openCommand(ctx context.Context) {
-	values := a.placeholders()
-	s := &commandSink{
-		line: expand(a.config.OutputCommand, quoted(values)), env: a.environment(values), runDir: a.host.Dir,
-		timeout: a.config.StallTimeout, ledger: a.ledger, extractor: a.extractor, turn: make(chan struct{}, 1),
-	}
-	a.sink = s
-	s.refresh(ctx) // There may be no file or table yet.
-	old := map[string]bool{}
-	for _, out := range a.ledger.snapshot(nil).Outputs {
-		old[out.ID] = true
-		a.feeder.number = max(a.feeder.number, numberOf(out.ID)+1)
-	}
-	a.ledger.replace(nil)
-	a.ledger.foreign = func(id string) bool { return old[id] }
 }
 
 // fail keeps the first error of a worker, with which every wait then ends.
@@ -230,7 +209,12 @@ func distinct(names []string) []string { return slices.Compact(slices.Sorted(sli
 func listed(names []string) string { return excerpt(strings.Join(distinct(names), ", ")) }
 
 // Close kills the copies with all that they started, and completes their logs.
-func (a *App) Close() error {
+func (a *App) Close() (err error) {
+	a.closing.Do(func() { err = a.close() })
+	return err
+}
+
+func (a *App) close() error {
 	a.cancel()
 	a.workers.Wait()
 	if a.proxy != nil {
@@ -240,7 +224,7 @@ func (a *App) Close() error {
 		a.feeder.close()
 	}
 	err := a.site.close()
-	for _, r := range a.copies {
+	for _, r := range slices.Concat(a.copies, a.spare) {
 		err = errors.Join(err, r.log.close())
 	}
 	return err

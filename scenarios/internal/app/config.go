@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
-	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
@@ -16,12 +14,14 @@ type Config struct {
 	Name string
 	Deployment
 	Dependencies
+	Streams
+	Comparison
 
 	Input            string
 	ID, Key          string
 	Template, Sample string
 	Keys             int // 0: two for each partition
-	Rate             int // inputs a second, at most
+	Rate             int // inputs a second, at most; 0: the default
 	FirstID          int64
 	Seed             int64
 
@@ -37,6 +37,10 @@ type Config struct {
 	Ordered               bool
 
 	StartTimeout, StallTimeout, Settle time.Duration
+
+	// Of a run without faults: the first timestamp, and how its tape is played.
+	epoch  time.Time
+	script script
 }
 
 // SettingError is a mistake in one setting, which is named as an input of app.start.
@@ -72,19 +76,18 @@ func CheckTopic(setting, name string) error {
 	return nil
 }
 
-func (c Config) compile() (*source, extractor, error) {
+func (c Config) compile() (*tape, extractor, error) {
 	x := extractor{format: cmp.Or(c.OutputFormat, "auto"), named: c.OutputID != ""}
 	if err := cmp.Or(c.checkTopics(), c.checkEnvironment(), c.checkTimes()); err != nil {
 		return nil, x, err
 	}
-	s, err := newSource(c)
+	s, err := newTape(c)
 	if err != nil {
 		return nil, x, err
 	}
-	if err := c.checkSchemas(s); err != nil {
-		return nil, x, err
-	}
-	if c.Ordered && s.id.kind == inKey {
+	if id := s.sources[c.Input].id; c.InputURL != "" && id.kind == inKey || c.InputCommand != "" && id.kind == inHeader {
+		return nil, x, mistake("id", "an input that is sent %s cannot have it in %s", c.handedBy(), id)
+	} else if c.Ordered && id.kind == inKey {
 		return nil, x, mistake("ordered", "order is judged by key, and with the id in the key no two inputs share one")
 	}
 	if x.id, err = c.outputPlace("output_id", cmp.Or(c.OutputID, c.ID), x.named); err != nil {
@@ -107,7 +110,7 @@ func (c Config) outputPlace(setting, given string, named bool) (place, error) {
 	switch {
 	case err != nil:
 		return p, &SettingError{setting, err}
-	case c.OutputCommand == "" || p.kind == inField || p.kind == inValue:
+	case c.Output != "" || p.kind == inField || p.kind == inValue:
 		return p, nil
 	case named && p.kind == inHeader:
 		return p, mistake(setting, "what a command prints has no headers: expected a field, a column, or value")
@@ -115,25 +118,6 @@ func (c Config) outputPlace(setting, given string, named bool) (place, error) {
 		return place{name: given}, nil
 	}
 	return place{name: "id"}, nil
-}
-
-func (c Config) checkTopics() error {
-	switch {
-	case c.Input == "":
-		return mistake("input", "it is missing: name the topic that the program reads")
-	case c.Output == "" && strings.TrimSpace(c.OutputCommand) == "":
-		return mistake("output", "it is missing: name the topic that the program writes, "+
-			"or give an output command that prints its effects")
-	case c.Output != "" && c.OutputCommand != "":
-		return mistake("output_command", "an output topic is given too: effects are read from one of them")
-	case c.Output == c.Input:
-		return mistake("output", "%s is the input too: inputs would count as their own effects", text.Show(c.Output))
-	case c.Output == "":
-		return CheckTopic("input", c.Input)
-	case c.OutputFormat != "" && c.OutputFormat != "auto":
-		return mistake("output_format", "it is the format of an output command, and the output is a topic")
-	}
-	return cmp.Or(CheckTopic("input", c.Input), CheckTopic("output", c.Output))
 }
 
 func (c Config) checkTimes() error {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
@@ -68,6 +70,7 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 	if out.Hit {
 		i := a.record(effect.Fault{
 			Step: step, Kind: string(f.Kind), Class: out.Class, Copy: out.Copy, Start: out.At, End: out.Until, Hit: out.Detail,
+			IDs: a.idsOf(ctx, out),
 		})
 		if err := a.awaitStable(ctx); err != nil {
 			return out, err
@@ -80,6 +83,21 @@ func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome,
 		}
 	}
 	return out, a.Recover(ctx)
+}
+
+// idsOf names the outputs that a fault of a produce request has hit. A crash can also cost those that were not sent.
+func (a *App) idsOf(ctx context.Context, out intercept.Outcome) (ids []string) {
+	if out.Class != effect.ProduceError && out.Class != effect.Rejection {
+		return nil
+	}
+	decoder := &topicSink{codec: a.codec}
+	for _, r := range out.Records {
+		record := &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		if id := a.outputOf(ctx, decoder, record, false).ID; a.ledger.knows(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // copyNamed returns nil for "".
@@ -108,7 +126,7 @@ func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica) (i
 		f.Copy = p.name
 	}
 	if !direct {
-		if f.Topic == "" {
+		if f.Topic == "" && len(a.config.written()) == 1 && !a.config.isCompared() {
 			f.Topic = a.config.Output
 		}
 		return a.proxy.Inject(ctx, f)

@@ -2,8 +2,7 @@ package app
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
+	"crypto/rand"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,41 +10,47 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
 const (
 	// feedEvery is short, so that the program has several produce requests in flight when a fault hits one.
-	feedEvery = 20 * time.Millisecond
-	// Under exactly-once, abortedRecords inputs are written and aborted after every abortAfter others.
-	abortAfter, abortedRecords = 50, 2
-	abortTimeout               = 10 * time.Second
-	retryAfter                 = 100 * time.Millisecond
+	feedEvery    = 20 * time.Millisecond
+	abortTimeout = 10 * time.Second
+	retryAfter   = 100 * time.Millisecond
+	// While some partitions have no room, the others get so many inputs more. Under same-result that is also how far
+	// the partitions' timestamps can be apart.
+	backlogMax, comparedBacklogMax = 10_000, 64
 )
 
-// feeder writes inputs, as fast as the rate and the ledger's windows allow.
+// feeder writes the tape's inputs, as fast as the rate and the ledger's windows allow. Each partition gets its inputs
+// in the tape's order.
 type feeder struct {
-	source  *source
-	encoder *records.Encoder // nil: inputs have no schema
 	ledger  *ledger
 	client  *kgo.Client
 	options []kgo.Opt // of its clients
-	rate    int
-	keys    []string
-	abortAs string // the transactional id for aborted inputs; "": there are none
+	hands   *hands    // nil: inputs are produced
+	script  script
 
 	flowing atomic.Bool
 
 	// mu is held while a burst is written, also across I/O, so that pause can wait for its end.
-	mu         sync.Mutex
-	random     *rand.Rand
-	turn       int
-	number     int64 // of the next input
-	seqs       map[string]int
-	sinceAbort int
-	aborter    *kgo.Client // nil until it is needed, and after an error
+	mu      sync.Mutex
+	tape    *tape
+	backlog []input     // drawn and not yet written, oldest first
+	aborter *kgo.Client // nil until it is needed, and after an error
+	abortAs string      // the transactional id for aborted inputs
+}
+
+// script says how a tape is played.
+type script struct {
+	rate       int  // inputs a second, at most
+	ignoreRoom bool // the ledger's windows do not count
+	turns      int  // at which the tape ends; 0: never
+	// The turns from gapFrom on, up to and without gapTo, are left out.
+	gapFrom, gapTo int
 }
 
 // run feeds until ctx ends, or an input cannot be made.
@@ -58,7 +63,7 @@ func (f *feeder) run(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		credit += float64(f.rate) * feedEvery.Seconds()
+		credit += float64(f.script.rate) * feedEvery.Seconds()
 		n := int(credit)
 		credit -= float64(n)
 		if err := f.burst(ctx, n); err != nil {
@@ -73,64 +78,77 @@ func (f *feeder) burst(ctx context.Context, n int) error {
 	if !f.flowing.Load() {
 		return nil
 	}
-	for range n {
-		in, key, err := f.draw()
-		if err != nil {
-			return err
-		}
-		if !f.ledger.hasRoom(in.record.Partition) {
+	full := map[intercept.Partition]bool{}
+	limit := backlogMax
+	if f.tape.config.isCompared() {
+		limit = comparedBacklogMax
+	}
+	for next, draws := 0, n; n > 0; {
+		if next == len(f.backlog) {
+			if draws == 0 || len(f.backlog) >= limit || f.hasEnded() {
+				break
+			}
+			draws--
+			if err := f.draw(); err != nil {
+				return err
+			}
 			continue
 		}
-		f.number++
-		f.seqs[key]++
-		f.sinceAbort++
+		in := f.backlog[next]
+		if at := in.partition(); full[at] || !f.script.ignoreRoom && !f.ledger.hasRoom(at) {
+			full[at], next = true, next+1
+			continue
+		}
+		f.backlog, n = slices.Delete(f.backlog, next, next+1), n-1
+		f.write(ctx, in)
+	}
+	return nil
+}
+
+// hasEnded needs mu.
+func (f *feeder) hasEnded() bool { return f.script.turns > 0 && f.tape.turn >= f.script.turns }
+
+// draw adds a turn to the backlog. It needs mu.
+func (f *feeder) draw() error {
+	turn := f.tape.turn
+	inputs, err := f.tape.next()
+	if turn < f.script.gapFrom || turn >= f.script.gapTo {
+		f.backlog = append(f.backlog, inputs...)
+	}
+	return err
+}
+
+// write needs mu.
+func (f *feeder) write(ctx context.Context, in input) {
+	switch {
+	case in.isAborted:
+		f.writeAborted(ctx, in)
+	case f.hands != nil:
+		f.hands.give(ctx, in)
+	default:
 		i := f.ledger.send(in, effect.Unknown)
 		f.client.Produce(ctx, in.record, func(r *kgo.Record, err error) { f.ledger.sent(i, r.Offset, err) })
 	}
-	if f.abortAs == "" || f.sinceAbort < abortAfter {
-		return nil
-	}
-	f.sinceAbort = 0
-	return f.writeAborted(ctx)
 }
 
-// draw makes the next input. It uses up neither its number nor its place in its key's sequence.
-func (f *feeder) draw() (in input, key string, err error) {
-	key = f.keys[f.random.IntN(len(f.keys))]
-	if in, err = f.source.make(draw{turn: f.turn, number: f.number, key: key, seq: f.seqs[key] + 1}); err != nil {
-		return in, key, fmt.Errorf("make an input: %w", err)
+// writeAborted writes an input in a transaction that it aborts. It returns only when no transaction is open, since one
+// would hold the program's reads back. No commit is ever sent, so the input is aborted whatever fails.
+func (f *feeder) writeAborted(ctx context.Context, in input) {
+	if f.client.Flush(ctx) != nil { // The inputs before it keep their places.
+		return
 	}
-	if in.record.Value, err = f.encoder.Encode(in.record.Value); err != nil {
-		return in, key, fmt.Errorf("input %s %w", excerpt(in.id), err)
-	}
-	f.turn++
-	in.record.Topic, in.record.Partition = f.ledger.topic, partitionOf(in.record.Key, len(f.ledger.partitions))
-	return in, key, nil
-}
-
-// writeAborted writes inputs in a transaction that it aborts. It returns only when no transaction is open, since one
-// would hold the program's reads back. No commit is ever sent, so the inputs are aborted whatever fails.
-func (f *feeder) writeAborted(ctx context.Context) error {
-	var inputs []input
-	for range abortedRecords {
-		in, _, err := f.draw()
-		if err != nil {
-			return err
-		}
-		f.number++
-		inputs = append(inputs, in)
-	}
-	for f.abort(ctx, inputs) != nil && sleep.For(ctx, retryAfter) == nil {
+	for inputs := []input{in}; f.abort(ctx, inputs) != nil && sleep.For(ctx, retryAfter) == nil; inputs = nil {
 		// A new producer with the same transactional id aborts what the old one left open.
 		f.closeAborter()
-		inputs = nil
 	}
-	return nil
 }
 
 func (f *feeder) abort(ctx context.Context, inputs []input) error {
 	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
 	defer cancel()
+	if f.abortAs == "" {
+		f.abortAs = "ister-test-" + rand.Text()
+	}
 	if f.aborter == nil {
 		transactional := []kgo.Opt{kgo.TransactionalID(f.abortAs), kgo.TransactionTimeout(abortTimeout)}
 		client, err := kgo.NewClient(slices.Concat(f.options, transactional)...)
@@ -169,6 +187,9 @@ func (f *feeder) pause(ctx context.Context) error {
 	go func() { // It ends with the burst that is under way, at the latest when the feeder does.
 		f.mu.Lock()
 		defer f.mu.Unlock()
+		if f.hands != nil {
+			f.hands.busy.Wait()
+		}
 		close(paused)
 	}()
 	select {
@@ -181,8 +202,50 @@ func (f *feeder) pause(ctx context.Context) error {
 
 func (f *feeder) resume() { f.flowing.Store(true) }
 
+// playTo writes what is left of the tape up to a turn, without regard to the windows. The feeder is paused.
+func (f *feeder) playTo(ctx context.Context, turn int) (turns int, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for err == nil && f.tape.turn < turn {
+		err = f.draw()
+	}
+	if err != nil {
+		return 0, err
+	}
+	return f.tape.turn, f.flush(ctx)
+}
+
+// closeWindows writes an input for every key, far later than all others. The feeder is paused.
+func (f *feeder) closeWindows(ctx context.Context) (err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.backlog, err = f.tape.forEachKey(f.tape.topics(), closingAfter); err != nil {
+		return err
+	}
+	return f.flush(ctx)
+}
+
+// flush writes the backlog. It needs mu.
+func (f *feeder) flush(ctx context.Context) error {
+	for _, in := range f.backlog {
+		f.write(ctx, in)
+	}
+	f.backlog = nil
+	return f.client.Flush(ctx)
+}
+
+// isPlayed reports that the script's last turn has been written.
+func (f *feeder) isPlayed() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.hasEnded() && len(f.backlog) == 0
+}
+
 // close is called after run has returned.
 func (f *feeder) close() {
+	if f.hands != nil {
+		f.hands.busy.Wait()
+	}
 	f.closeAborter()
 	f.client.Close()
 }

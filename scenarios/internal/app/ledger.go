@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
 // A partition may have windowMin inputs outstanding, and as many more as the program finished in the last windowSpan.
@@ -24,15 +25,17 @@ const (
 
 // ledger is all that is known of a program's work. Its lock is taken last, also under the proxy's.
 type ledger struct {
-	topic string // of the inputs
+	// partitions are those of the input topics. Inputs that are handed over have one, without a topic.
+	partitions map[intercept.Partition]*partition
+	isCompared bool // outputs name no inputs, so deliveries are the program's progress
 
 	mu         sync.Mutex
 	evidence   effect.Evidence
 	index      map[string]int // of an input, by id
-	has        []int          // distinct outputs, by input
-	parts      map[[2]string]bool
-	open       map[int]bool // inputs that lack outputs, and were or may still be acknowledged
-	partitions []partition
+	has        map[slot]int   // distinct outputs
+	parts      map[part]bool
+	open       map[int]bool         // inputs that lack outputs, and were or may still be acknowledged
+	writtenOff map[int]bool         // open inputs that no wait but the last is for
 	known      int                  // outputs that name an input
 	progressAt map[string]time.Time // when a copy last finished an input
 	// foreign reports an id that no input has and that is not the program's fault, since it is older than the run.
@@ -41,60 +44,79 @@ type ledger struct {
 	observed
 }
 
-// partition is the progress on one partition of the input topic.
+// slot is where one input has its effects.
+type slot struct{ input, target int }
+
+type part struct {
+	slot
+	name string
+}
+
+// partition is the progress on one partition of an input topic. The ledger's lock guards it.
 type partition struct {
+	at            intercept.Partition
 	queue         []int       // inputs that may have outputs, and that the program has not passed; oldest first
 	finished      []time.Time // when inputs left the queue, within windowSpan
 	window, extra int
 	owner         string // the copy that it was last delivered to; "" before the first delivery
 	grownAt       time.Time
-	moved         bool  // an input has left the queue
-	last          int64 // offset after the last acknowledged input
-	reached       int64 // offset after the last input that has an output
+	movedAt       time.Time // when an input last left the queue
+	last          int64     // offset after the last acknowledged input
+	reached       int64     // offset after the last input that has an output
 }
 
-func newLedger(topic string, partitions int) *ledger {
+// newLedger is for topics with so many partitions.
+func newLedger(counts map[string]int) *ledger {
 	l := &ledger{
-		topic: topic, index: map[string]int{}, parts: map[[2]string]bool{}, open: map[int]bool{},
-		progressAt: map[string]time.Time{},
-		partitions: make([]partition, partitions), foreign: func(string) bool { return false }, observed: newObserved(),
+		partitions: map[intercept.Partition]*partition{}, index: map[string]int{}, has: map[slot]int{},
+		parts: map[part]bool{}, open: map[int]bool{}, writtenOff: map[int]bool{}, progressAt: map[string]time.Time{},
+		foreign: func(string) bool { return false }, observed: newObserved(),
 	}
-	for i := range l.partitions {
-		l.partitions[i].window = windowMin
+	for topic, count := range counts {
+		for index := range int32(count) {
+			at := intercept.Partition{Topic: topic, Index: index}
+			l.partitions[at] = &partition{at: at, window: windowMin}
+		}
 	}
 	return l
 }
 
+func (l *ledger) partitionOf(in *effect.Input) *partition {
+	return l.partitions[intercept.Partition{Topic: in.Topic, Index: in.Partition}]
+}
+
 // hasRoom reports whether a partition's window allows another input.
-func (l *ledger) hasRoom(index int32) bool {
+func (l *ledger) hasRoom(at intercept.Partition) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p, now := l.advance(index), time.Now()
+	p, now := l.advance(l.partitions[at]), time.Now()
 	for len(p.finished) > 0 && now.Sub(p.finished[0]) > windowSpan {
 		p.finished = p.finished[1:]
 	}
 	if len(p.queue) < p.window+p.extra+len(p.finished) {
 		return true
 	}
-	switch idle := now.Sub(l.progressAt[p.owner]); {
-	case now.Sub(p.grownAt) < windowGrowEvery:
-	case !p.moved && idle > windowSpan:
+	switch idle, grown := now.Sub(l.progressAt[p.owner]), now.Sub(p.grownAt); {
+	case grown < windowGrowEvery:
+	case p.movedAt.IsZero() && idle > windowSpan:
 		p.window, p.grownAt = p.window+1, now
 	case idle > windowIdle:
+		p.extra, p.grownAt = p.extra+1, now
+	case !l.tellsProgress() && !p.movedAt.IsZero() && min(grown, now.Sub(p.movedAt)) > windowSpan:
+		// It may have dropped the whole window, which only the output of one more input can show.
 		p.extra, p.grownAt = p.extra+1, now
 	}
 	return false
 }
 
 // advance takes the inputs that the program has passed off a partition's queue. It needs mu.
-func (l *ledger) advance(index int32) *partition {
-	p := &l.partitions[index]
-	passed := max(p.reached, l.committedOf(index))
+func (l *ledger) advance(p *partition) *partition {
+	passed := max(p.reached, l.committedOf(p.at))
 	for len(p.queue) > 0 {
-		if in := l.evidence.Inputs[p.queue[0]]; in.Offset < 0 || in.Offset >= passed {
+		if in := &l.evidence.Inputs[p.queue[0]]; in.Offset < 0 || in.Offset >= passed && !l.acknowledged[in.Position] {
 			break
 		}
-		p.queue, p.finished, p.moved = p.queue[1:], append(p.finished, time.Now()), true
+		p.queue, p.finished, p.movedAt = p.queue[1:], append(p.finished, time.Now()), time.Now()
 		p.extra, l.progressAt[p.owner] = 0, time.Now()
 	}
 	return p
@@ -106,11 +128,11 @@ func (l *ledger) send(in input, outcome effect.Outcome) int {
 	defer l.mu.Unlock()
 	i := len(l.evidence.Inputs)
 	l.evidence.Inputs = append(l.evidence.Inputs, effect.Input{
-		Position: effect.Position{Topic: l.topic, Partition: in.record.Partition, Offset: -1},
-		ID:       in.id, Key: string(in.record.Key), At: time.Now(), Outcome: outcome, Want: in.want,
+		Position: effect.Position{Topic: in.record.Topic, Partition: in.record.Partition, Offset: -1},
+		ID:       in.id, Key: string(in.record.Key), At: time.Now(), Outcome: outcome, Want: in.want, Value: in.text,
 	})
-	l.index[in.id], l.has = i, append(l.has, 0)
-	if p := &l.partitions[in.record.Partition]; outcome != effect.Aborted && in.want.Max != 0 {
+	l.index[in.id] = i
+	if p := l.partitions[in.partition()]; outcome != effect.Aborted && in.want.Max != 0 {
 		p.queue = append(p.queue, i)
 		if in.want.Min > 0 {
 			l.open[i] = true
@@ -124,7 +146,7 @@ func (l *ledger) sent(i int, offset int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	in := &l.evidence.Inputs[i]
-	p := &l.partitions[in.Partition]
+	p := l.partitionOf(in)
 	if err != nil {
 		l.release(i)
 		return
@@ -132,16 +154,23 @@ func (l *ledger) sent(i int, offset int64, err error) {
 	if in.Offset = offset; in.Outcome == effect.Unknown {
 		in.Outcome, p.last = effect.Acknowledged, max(p.last, offset+1)
 	}
-	if l.has[i] > 0 {
+	if l.has[slot{i, 0}] > 0 {
 		p.reached = max(p.reached, offset+1)
 	}
 }
 
 // release stops waiting for an input. It needs mu.
 func (l *ledger) release(i int) {
-	p := &l.partitions[l.evidence.Inputs[i].Partition]
+	p := l.partitionOf(&l.evidence.Inputs[i])
 	p.queue = slices.DeleteFunc(p.queue, func(queued int) bool { return queued == i })
 	delete(l.open, i)
+}
+
+func (l *ledger) knows(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, known := l.index[id]
+	return known
 }
 
 // add notes more outputs.
@@ -151,14 +180,15 @@ func (l *ledger) add(outputs []effect.Output) {
 	l.addLocked(outputs)
 }
 
-// replace notes all outputs anew.
-func (l *ledger) replace(outputs []effect.Output) {
+// replace notes all outputs of a target anew.
+func (l *ledger) replace(target int, outputs []effect.Output) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	others := slices.DeleteFunc(slices.Clone(l.evidence.Outputs), func(o effect.Output) bool { return o.Target == target })
 	l.evidence.Outputs, l.known = nil, 0
 	clear(l.has)
 	clear(l.parts)
-	l.addLocked(outputs)
+	l.addLocked(append(others, outputs...))
 }
 
 func (l *ledger) addLocked(outputs []effect.Output) {
@@ -173,19 +203,30 @@ func (l *ledger) addLocked(outputs []effect.Output) {
 		out.Text = ""
 		l.evidence.Outputs = append(l.evidence.Outputs, out)
 		l.known++
+		at := slot{i, out.Target}
 		if out.Part != "" {
-			if l.parts[[2]string{out.ID, out.Part}] {
+			if l.parts[part{at, out.Part}] {
 				continue
 			}
-			l.parts[[2]string{out.ID, out.Part}] = true
+			l.parts[part{at, out.Part}] = true
 		}
-		in := &l.evidence.Inputs[i]
-		if l.has[i]++; l.has[i] >= in.Want.Min {
+		if l.has[at]++; l.isComplete(i) {
 			delete(l.open, i)
 		}
-		p := &l.partitions[in.Partition]
+		in := &l.evidence.Inputs[i]
+		p := l.partitionOf(in)
 		p.reached = max(p.reached, in.Offset+1)
 	}
+}
+
+// isComplete needs mu.
+func (l *ledger) isComplete(i int) bool {
+	for target := range max(1, len(l.evidence.Targets)) {
+		if l.has[slot{i, target}] < l.evidence.Inputs[i].Want.Min {
+			return l.has[slot{i, effect.DeadLetter}] > 0
+		}
+	}
+	return true
 }
 
 // debt is what the program still owes.
@@ -194,35 +235,68 @@ type debt struct {
 	overdue int // inputs that it has moved past, and that lack outputs
 }
 
+// tellsProgress reports that the program tells Kafka which inputs it is done with. It needs mu.
+func (l *ledger) tellsProgress() bool { return len(l.committed) > 0 || l.evidence.Shared }
+
+// isPast reports that the program will not be delivered an input again. It needs mu.
+func (l *ledger) isPast(in *effect.Input) bool {
+	p := l.partitionOf(in)
+	switch {
+	case in.Offset < 0:
+		return false
+	case l.evidence.Shared:
+		return l.acknowledged[in.Position]
+	case l.tellsProgress():
+		return in.Offset < l.committedOf(p.at)
+	}
+	return in.Offset < p.reached-1
+}
+
 // debtBefore is the debt on the first n inputs.
 func (l *ledger) debtBefore(n int) debt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := debt{waiting: max(0, n-len(l.evidence.Inputs))}
-	commits := len(l.committed) > 0
 	for i := range l.open {
-		in := &l.evidence.Inputs[i]
-		passed := l.committedOf(in.Partition)
-		if !commits {
-			passed = l.partitions[in.Partition].reached - 1
-		}
 		switch {
-		case i >= n:
-		case in.Offset >= 0 && in.Offset < passed:
+		case i >= n || l.writtenOff[i]:
+		case l.isPast(&l.evidence.Inputs[i]):
 			d.overdue++
 		default:
 			d.waiting++
 		}
 	}
 	// Only a commit or a later output shows that an input is done whose output is optional.
-	for index := range int32(len(l.partitions)) {
-		for _, i := range l.advance(index).queue {
-			if commits && i < n && l.evidence.Inputs[i].Want.Min == 0 {
+	for _, p := range l.partitions {
+		for _, i := range l.advance(p).queue {
+			if (l.tellsProgress() || l.isCompared) && i < n && l.evidence.Inputs[i].Want.Min == 0 {
 				d.waiting++
 			}
 		}
 	}
 	return d
+}
+
+// writeOff ends the waits for the overdue among the first n inputs.
+func (l *ledger) writeOff(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.open {
+		if i < n && l.isPast(&l.evidence.Inputs[i]) {
+			l.writtenOff[i] = true
+		}
+	}
+}
+
+// lacking returns the ids of the inputs that lack outputs.
+func (l *ledger) lacking() map[string]bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ids := map[string]bool{}
+	for i := range l.open {
+		ids[l.evidence.Inputs[i].ID] = true
+	}
+	return ids
 }
 
 // tally is a summary of the ledger.
@@ -231,17 +305,19 @@ type tally struct {
 	stranger               *effect.Output // the first output, if none names an input
 	// Partitions with inputs on which the program has committed nothing, and not everything.
 	neverCommitted, notAllCommitted int
+	isShared                        bool
 }
 
 func (l *ledger) tally() tally {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := tally{inputs: len(l.evidence.Inputs), outputs: len(l.evidence.Outputs), known: l.known}
-	if t.known == 0 && t.outputs > 0 {
-		t.stranger = new(l.evidence.Outputs[0])
+	e := &l.evidence
+	t := tally{inputs: len(e.Inputs), outputs: len(e.Outputs) + len(e.Results), known: l.known, isShared: e.Shared}
+	if t.known == 0 && len(e.Outputs) > 0 {
+		t.stranger = new(e.Outputs[0])
 	}
-	for index, p := range l.partitions {
-		if committed := l.committedOf(int32(index)); committed < p.last {
+	for _, p := range l.partitions {
+		if committed := l.committedOf(p.at); committed < p.last && !e.Shared && e.HandedBy == "" {
 			t.notAllCommitted++
 			if committed == 0 {
 				t.neverCommitted++
@@ -251,12 +327,16 @@ func (l *ledger) tally() tally {
 	return t
 }
 
-// oldestOpen is the partition of the oldest input that lacks outputs, or -1.
-func (l *ledger) oldestOpen() int32 {
+// oldestOpen is the oldest input that is waited for, or nil.
+func (l *ledger) oldestOpen() *effect.Input {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.open) == 0 {
-		return -1
+	waited := slices.DeleteFunc(slices.Collect(maps.Keys(l.open)), func(i int) bool { return l.writtenOff[i] })
+	for _, p := range l.partitions {
+		waited = append(waited, p.queue[:min(1, len(p.queue))]...)
 	}
-	return l.evidence.Inputs[slices.Min(slices.Collect(maps.Keys(l.open)))].Partition
+	if len(waited) == 0 {
+		return nil
+	}
+	return new(l.evidence.Inputs[slices.Min(waited)])
 }

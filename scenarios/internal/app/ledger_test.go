@@ -11,11 +11,13 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
+var only = intercept.Partition{Topic: "in"}
+
 // ledgerOf has n acknowledged inputs on one partition, whose ids are their offsets.
 func ledgerOf(n int) *ledger {
-	l := newLedger("in", 1)
+	l := newLedger(map[string]int{"in": 1})
 	for i := range n {
-		l.sent(l.send(input{&kgo.Record{}, strconv.Itoa(i), effect.One}, effect.Unknown), int64(i), nil)
+		l.sent(l.send(input{record: &kgo.Record{Topic: "in"}, id: strconv.Itoa(i), want: effect.One}, effect.Unknown), int64(i), nil)
 	}
 	return l
 }
@@ -62,8 +64,8 @@ func TestOnlyAnIdleCopyGetsALargerWindow(t *testing.T) {
 		l := ledgerOf(windowMin)
 		l.observe(event(intercept.Delivered, 0, 1))
 		l.progressAt["copy 1"] = time.Now().Add(-idle) // on another partition
-		if l.hasRoom(0) || l.partitions[0].window != want {
-			t.Errorf("idle for %s: the window is %d, expected %d", idle, l.partitions[0].window, want)
+		if l.hasRoom(only) || l.partitions[only].window != want {
+			t.Errorf("idle for %s: the window is %d, expected %d", idle, l.partitions[only].window, want)
 		}
 	}
 }
@@ -71,11 +73,39 @@ func TestOnlyAnIdleCopyGetsALargerWindow(t *testing.T) {
 func TestTheWindowClosesOnAProgramThatIsBehind(t *testing.T) {
 	l := ledgerOf(3 * windowMin)
 	l.add([]effect.Output{{ID: "0"}})
-	if l.hasRoom(0) {
+	if l.hasRoom(only) {
 		t.Error("there is room behind a backlog")
 	}
 	l.observe(event(intercept.Committed, 0, 3*windowMin))
-	if !l.hasRoom(0) {
+	if !l.hasRoom(only) {
 		t.Error("inputs that are lost take room")
 	}
+}
+
+func TestAWindowThatWasDroppedWholeGrowsWhileTheCopyWorksElsewhere(t *testing.T) {
+	l := ledgerOf(windowMin)
+	l.observe(event(intercept.Delivered, 0, windowMin))
+	l.progressAt["copy 1"], l.partitions[only].movedAt = time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
+	if l.hasRoom(only) || !l.hasRoom(only) {
+		t.Errorf("the window has gained %d, expected 1", l.partitions[only].extra)
+	}
+}
+
+func TestAShareConsumerIsPastOnlyWhatItAcknowledged(t *testing.T) {
+	l := ledgerOf(4)
+	l.add([]effect.Output{{ID: "3"}})
+	l.observe(event(intercept.Acknowledged, 2, 4))
+	expectDebt(t, l, debt{waiting: 2, overdue: 1})
+	l.writeOff(4)
+	expectDebt(t, l, debt{waiting: 2})
+}
+
+func TestAGroupThatARestartLeftBehindHoldsNothingBack(t *testing.T) {
+	l := ledgerOf(4)
+	l.observe(event(intercept.Committed, 0, 1))
+	l.end("copy 1#1")
+	anew := event(intercept.Committed, 0, 4)
+	anew.Copy, anew.Group = "copy 1#2", "other"
+	l.observe(anew)
+	expectDebt(t, l, debt{overdue: 4})
 }

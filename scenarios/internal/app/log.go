@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -81,11 +82,21 @@ func (l *copyLog) addChunk(partial, chunk []byte) []byte {
 		if !complete {
 			break
 		}
-		l.add(now, string(bytes.TrimRight(partial, "\r")))
+		l.add(now, string(bytes.TrimRight(withoutColours(partial), "\r")))
 		partial, chunk = partial[:0], rest
 	}
 	_ = l.writer.Flush() // A bufio.Writer keeps its error, and close returns it.
 	return partial
+}
+
+// escapeSequence matches what colours a terminal or moves its cursor.
+var escapeSequence = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]?|\][^\x07\x1b]*(\x07|\x1b\\)|\(B)`)
+
+func withoutColours(line []byte) []byte {
+	if bytes.IndexByte(line, '\x1b') < 0 {
+		return line
+	}
+	return escapeSequence.ReplaceAll(line, nil)
 }
 
 // notePrefix marks the lines that the runner adds.
@@ -141,16 +152,22 @@ func (l *copyLog) lines() []effect.LogLine {
 	return slices.Concat(l.head, l.rest())
 }
 
-// ending is the last lines of the last process that printed any, for a message.
+// ending is the last lines of the last process that printed any, for a message. If none of them is a complaint, the
+// last one before them is added, as a stack trace begins with its error.
 func (l *copyLog) ending() string {
-	const linesMax = 8
+	const linesMax, reach = 8, 200
 	var last []string
+	complained, looked := false, 0
 	for _, line := range slices.Backward(l.lines()) {
-		isNote := strings.HasPrefix(line.Text, notePrefix)
-		if len(last) == linesMax || isNote && len(last) > 0 {
+		isNote, isFull := strings.HasPrefix(line.Text, notePrefix), len(last) >= linesMax
+		if looked++; isNote && len(last) > 0 || isFull && (complained || looked > reach) {
 			break
 		}
-		if shown := "  | " + excerpt(line.Text); !isNote && (len(last) == 0 || last[len(last)-1] != shown) {
+		shown, complains := "  | "+excerpt(line.Text), !isNote && effect.IsComplaint(line.Text)
+		switch complained = complained || complains; {
+		case isFull && complains:
+			last = append(last, "  | ...", shown)
+		case !isFull && !isNote && (len(last) == 0 || last[len(last)-1] != shown):
 			last = append(last, shown)
 		}
 	}

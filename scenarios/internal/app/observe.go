@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
@@ -11,24 +12,33 @@ import (
 
 // observed is what the ledger keeps of the proxy's events, beside the evidence. The ledger's lock guards it.
 type observed struct {
-	committed  map[string]map[int32]int64 // offsets in the input topic, by group and partition
-	group      string                     // that committed last
-	pending    map[string][]groupCommit   // offsets in an open transaction, by endpoint
-	left       map[string]bool            // endpoints that left their group
-	ended      map[string]bool            // endpoints whose process has ended
-	expulsions []effect.Fault             // that no fault asked for
-	staged     bool                       // the program reads other topics too
+	committed  map[string]map[intercept.Partition]int64 // offsets in the input topics, by group
+	committer  map[string]string                        // the endpoint that committed last, by group
+	pending    map[string][]groupCommit                 // offsets in an open transaction, by endpoint
+	left       map[string]bool                          // endpoints that left their group
+	ended      map[string]bool                          // endpoints whose process has ended
+	expulsions []effect.Fault                           // that no fault asked for
+	staged     bool                                     // the program reads other topics too
+
+	acknowledged map[effect.Position]bool // by a member of a share group
+
+	flows    map[intercept.Partition]flow
+	assigned map[intercept.Partition]bool // ever, to a member of a group
+	// When the program last wrote or committed anything new, and when it last fetched or committed further.
+	activeAt, movedAt time.Time
 }
 
 type groupCommit struct {
-	group string
+	group, endpoint string
 	effect.Commit
 }
 
 func newObserved() observed {
 	return observed{
-		committed: map[string]map[int32]int64{}, pending: map[string][]groupCommit{},
-		left: map[string]bool{}, ended: map[string]bool{},
+		committed: map[string]map[intercept.Partition]int64{}, committer: map[string]string{},
+		pending: map[string][]groupCommit{}, left: map[string]bool{}, ended: map[string]bool{},
+		acknowledged: map[effect.Position]bool{}, flows: map[intercept.Partition]flow{},
+		assigned: map[intercept.Partition]bool{},
 	}
 }
 
@@ -38,8 +48,7 @@ var processNumber = regexp.MustCompile(`(\w \d+)#\d+`)
 func withoutProcess(s string) string { return processNumber.ReplaceAllString(s, "$1") }
 
 // committedOf is the committed offset of a partition, or 0. Of several groups the slowest counts. It needs mu.
-func (l *ledger) committedOf(partition int32) int64 {
-	least := l.committed[l.group][partition]
+func (l *ledger) committedOf(partition intercept.Partition) (least int64) {
 	for _, offsets := range l.committed {
 		if offset, ok := offsets[partition]; ok && (least == 0 || offset < least) {
 			least = offset
@@ -58,16 +67,24 @@ func (l *ledger) observe(e intercept.Event) {
 		for _, s := range e.Spans {
 			ev.Deliveries = append(ev.Deliveries, effect.Delivery{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
 			l.noteDelivery(s, name)
+			l.noteFlow(e.Kind, s)
 		}
 	case intercept.Produced:
 		for _, s := range e.Spans {
 			if e.Err == "" {
 				ev.Writes = append(ev.Writes, effect.Write{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
+				l.noteFlow(e.Kind, s)
+			}
+		}
+	case intercept.Acknowledged:
+		for _, s := range e.Spans {
+			if ev.Shared = true; e.Err == "" {
+				l.noteAcknowledgement(effect.Delivery{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
 			}
 		}
 	case intercept.Committed:
 		for _, s := range e.Spans {
-			c := groupCommit{e.Group, effect.Commit{Position: startOf(s), Copy: name}}
+			c := groupCommit{e.Group, e.Copy, effect.Commit{Position: startOf(s), Copy: name}}
 			if c.Offset = s.To; e.Transactional && e.Err == "" {
 				l.pending[e.Copy] = append(l.pending[e.Copy], c)
 			} else {
@@ -88,7 +105,7 @@ func (l *ledger) observe(e intercept.Event) {
 	case intercept.Assigned:
 		a := effect.Assignment{Copy: name, At: e.At, Partitions: map[string][]int32{}}
 		for _, s := range e.Spans {
-			a.Partitions[s.Topic] = append(a.Partitions[s.Topic], s.Index)
+			a.Partitions[s.Topic], l.assigned[s.Partition] = append(a.Partitions[s.Topic], s.Index), true
 		}
 		ev.Assignments = append(ev.Assignments, a)
 	case intercept.Left:
@@ -110,20 +127,20 @@ func startOf(s intercept.Span) effect.Position {
 // noteDelivery excuses the inputs before a partition's first delivery: with auto.offset.reset=latest, the default of
 // most clients, a new group begins at whatever is the end when it first asks.
 func (l *ledger) noteDelivery(s intercept.Span, to string) {
-	if s.Topic != l.topic {
-		l.staged = true
+	p := l.partitions[s.Partition]
+	if p == nil { // The first partition of a topic tells whether it is an input.
+		l.staged = l.staged || l.partitions[intercept.Partition{Topic: s.Topic}] == nil
 		return
 	}
-	if int(s.Index) >= len(l.partitions) {
-		return
+	if l.isCompared {
+		p.reached = max(p.reached, s.To)
 	}
-	p := &l.partitions[s.Index]
 	isFirst := p.owner == ""
-	if p.owner = to; !isFirst {
+	if p.owner = to; !isFirst || l.evidence.Shared {
 		return
 	}
 	for i := range l.evidence.Inputs {
-		if in := &l.evidence.Inputs[i]; in.Partition == s.Index && in.Offset >= 0 && in.Offset < s.From {
+		if in := &l.evidence.Inputs[i]; l.partitionOf(in) == p && in.Offset >= 0 && in.Offset < s.From {
 			in.Want.Min = 0
 			l.release(i)
 		}
@@ -136,13 +153,42 @@ func (l *ledger) noteCommit(c groupCommit, e intercept.Event, failure string) {
 		c.Error = "no response"
 	}
 	l.evidence.Commits = append(l.evidence.Commits, c.Commit)
-	if !c.Applied || c.Topic != l.topic {
+	at := intercept.Partition{Topic: c.Topic, Index: c.Partition}
+	if c.Applied {
+		l.noteFlow(intercept.Committed, intercept.Span{Partition: at, To: c.Offset})
+	}
+	if !c.Applied || l.partitions[at] == nil {
 		return
 	}
 	if l.committed[c.group] == nil {
-		l.committed[c.group] = map[int32]int64{}
+		l.forgetGroupsOf(func(endpoint string) bool { return withoutProcess(endpoint) == c.Copy })
+		l.committed[c.group] = map[intercept.Partition]int64{}
 	}
-	l.committed[c.group][c.Partition], l.group = c.Offset, c.group
+	l.committed[c.group][at], l.committer[c.group] = c.Offset, c.endpoint
+}
+
+// forgetGroupsOf forgets the groups in which such an endpoint, which has ended, was the last to commit. A program
+// that names its group anew at each start would else seem to stand still in the old one. It needs mu.
+func (l *ledger) forgetGroupsOf(is func(endpoint string) bool) {
+	for group, endpoint := range l.committer {
+		if l.ended[endpoint] && is(endpoint) {
+			delete(l.committed, group)
+			delete(l.committer, group)
+		}
+	}
+}
+
+func (l *ledger) forgetEndedGroups() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.forgetGroupsOf(func(string) bool { return true })
+}
+
+func (l *ledger) noteAcknowledgement(d effect.Delivery) {
+	l.evidence.Acknowledgements, l.activeAt = append(l.evidence.Acknowledgements, d), time.Now()
+	for at := d.Position; at.Offset <= d.Last; at.Offset++ {
+		l.acknowledged[at] = true
+	}
 }
 
 // end notes that an endpoint's process has ended, and reports whether it had left its group.
@@ -159,7 +205,7 @@ func (l *ledger) isStaged() bool {
 	return l.staged
 }
 
-// groups are those that have committed offsets of the input topic.
+// groups are those that have committed offsets of an input topic.
 func (l *ledger) groups() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,9 +227,9 @@ func (l *ledger) snapshot(faults []effect.Fault) *effect.Evidence {
 			e.Faults = append(e.Faults, x)
 		}
 	}
-	for index := range int32(len(l.partitions)) {
-		if offset := l.committedOf(index); offset > 0 {
-			e.Committed = append(e.Committed, effect.Position{Topic: l.topic, Partition: index, Offset: offset})
+	for at := range l.partitions {
+		if offset := l.committedOf(at); offset > 0 {
+			e.Committed = append(e.Committed, effect.Position{Topic: at.Topic, Partition: at.Index, Offset: offset})
 		}
 	}
 	return &e

@@ -87,6 +87,34 @@ func (p place) read(r *kgo.Record) string {
 	return scalar(value)
 }
 
+// search returns the values of all members, at any depth, that are called as the place's field. It also looks into
+// strings that are JSON.
+func (p place) search(value []byte) (found []string) {
+	name := p.name[strings.LastIndexByte(p.name, '.')+1:]
+	var visit func(node any)
+	visit = func(node any) {
+		switch v := node.(type) {
+		case map[string]any:
+			found = append(found, scalar(v[name]))
+			for _, member := range slices.Sorted(maps.Keys(v)) {
+				visit(v[member])
+			}
+		case []any:
+			for _, item := range v {
+				visit(item)
+			}
+		case string:
+			if inner, err := decodeJSON([]byte(v)); err == nil && strings.HasPrefix(v, "{") {
+				visit(inner)
+			}
+		}
+	}
+	if document, err := decodeJSON(withoutSchemaID(value)); err == nil && p.kind == inField {
+		visit(document)
+	}
+	return found
+}
+
 // withoutSchemaID drops the magic byte and the schema id that a schema registry's JSON serializer writes first.
 func withoutSchemaID(value []byte) []byte {
 	const prefixBytes = 5

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
@@ -158,4 +159,30 @@ func cell(row []string, column int) string {
 		return ""
 	}
 	return row[column]
+}
+
+// documents reads what a command printed as rows that are compared: JSON, or columns that are named by their numbers.
+func (x extractor) documents(printed []byte) []string {
+	trimmed := bytes.TrimSpace(printed)
+	isJSON := bytes.HasPrefix(trimmed, []byte("{")) || bytes.HasPrefix(trimmed, []byte("["))
+	if values, err := jsonSample(trimmed); err == nil && (x.format == "json" || x.format == "auto" && isJSON) {
+		return xslices.Map(values, func(value []byte) string { return string(value) })
+	}
+	var rows []string
+	for line := range bytes.Lines(trimmed) {
+		if line = bytes.TrimSpace(line); len(line) == 0 || decoration.Match(line) {
+			continue
+		}
+		reader := csv.NewReader(bytes.NewReader(line))
+		reader.Comma, reader.LazyQuotes = separatorOf(trimmed), true
+		if cells, err := reader.Read(); err == nil && !isJSON && x.format != "lines" {
+			object := map[string]any{}
+			for i, cell := range cells {
+				object[strconv.Itoa(i+1)] = strings.TrimSpace(cell)
+			}
+			line = encodeJSON(object)
+		}
+		rows = append(rows, string(line))
+	}
+	return rows
 }

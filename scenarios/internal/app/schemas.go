@@ -21,7 +21,6 @@ import (
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
-	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
 var schemaTypes = map[string]schema.Type{".avsc": schema.Avro, ".proto": schema.Protobuf, ".json": schema.JSON}
@@ -109,25 +108,37 @@ func (s *source) checkFit(encode func([]byte) ([]byte, error)) error {
 	return nil
 }
 
-// openRegistry sets the registry of the run, if it has one, and returns the encoder of inputs, or nil.
-func (a *App) openRegistry(ctx, life context.Context, s *source) (_ *records.Encoder, err error) {
+// openRegistry sets the registry of the run, if it has one, and gives the tape its encoders.
+func (a *App) openRegistry(ctx, life context.Context, t *tape) (err error) {
 	c := a.config
 	if a.registry = c.SchemaRegistry; a.registry == "" && len(a.host.Admins()) > 0 {
 		if a.registry, err = a.serveRegistry(life); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if a.registry == "" && c.InputSchema != "" {
-		return nil, mistake("schema_registry", "it is missing: the input has a schema, and the cluster has no admin API")
+	if a.registry == "" && c.hasSchemas() {
+		return mistake("schema_registry", "it is missing: the input has a schema, and the cluster has no admin API")
 	} else if a.registry == "" {
-		return nil, nil
+		return nil
 	}
 	registry, err := client.SchemasAt(a.registry, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	a.codec = records.NewCodec(registry)
 	a.codec.Pause = 0 // An output waits for its schema.
+	for _, topic := range slices.Concat(c.inputs(), c.Table) {
+		if t.encoders[topic], err = a.encoderOf(ctx, registry, c.configOf(topic), t.sources[topic]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Config) hasSchemas() bool { return c.InputSchema != "" || len(c.SchemaFor) > 0 }
+
+// encoderOf returns the encoder of a configuration's input, or nil.
+func (a *App) encoderOf(ctx context.Context, registry client.Schemas, c Config, s *source) (*records.Encoder, error) {
 	choice := c.InputSchema
 	if choice == "" {
 		return nil, nil
@@ -188,19 +199,18 @@ func (a *App) register(
 
 // registryEnvironment keeps a registry that the user's environment names, unless the test is told of schemas.
 func (a *App) registryEnvironment() []string {
-	isTold := a.config.SchemaRegistry != "" || a.config.InputSchema != ""
+	isTold := a.config.SchemaRegistry != "" || a.config.hasSchemas()
 	if a.registry == "" || os.Getenv(RegistryVariable) != "" && !isTold {
 		return nil
 	}
 	return []string{RegistryVariable + "=" + a.registry}
 }
 
-// output reads a record, as JSON where it has a schema. It waits for a registry that is unavailable: an output that
-// was taken for one without an id would count as lost.
-func (s *topicSink) output(ctx context.Context, r *kgo.Record) effect.Output {
+// decoded returns a record with those parts as JSON that have a schema. It waits for a registry that is unavailable: an
+// output that was taken for one without an id would count as lost.
+func (s *topicSink) decoded(ctx context.Context, r *kgo.Record, parts []records.Part) (_ *kgo.Record, problem error) {
 	plain := *r
-	var problem error
-	for _, part := range s.extractor.parts() {
+	for _, part := range parts {
 		decoded, err := s.codec.Decode(ctx, r, part)
 		for isUnavailable(err) && sleep.For(ctx, retryAfter) == nil {
 			s.mu.Lock()
@@ -214,11 +224,7 @@ func (s *topicSink) output(ctx context.Context, r *kgo.Record) effect.Output {
 			problem = fmt.Errorf("its %s is not decoded: %w", part, err)
 		}
 	}
-	out := s.extractor.record(&plain)
-	if out.ID == "" && problem != nil {
-		out.Text = excerpt(problem.Error())
-	}
-	return out
+	return &plain, problem
 }
 
 // parts are those of a record that have to be decoded.

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
 // DefaultTemplate is the value of an input when the user gives neither a template nor a sample.
@@ -40,14 +42,17 @@ type source struct {
 	id       place
 	keyField string // "": keys are generated
 	wants    wants
+	// needsNoID: outputs are not matched to inputs, which so need no field for an id.
+	needsNoID bool
 }
 
 // draw is what one input is made from.
 type draw struct {
-	turn   int    // counts draws, also those that were not written
-	number int64  // unique among the inputs that are written
+	turn   int    // counts draws
+	number int64  // unique among them
 	key    string // a generated one
 	seq    int    // counts the inputs of that key
+	at     time.Time
 }
 
 // input is a record that is ready to be written.
@@ -55,10 +60,17 @@ type input struct {
 	record *kgo.Record
 	id     string
 	want   effect.Want
+	text   string // the start of its value, before that was encoded
+
+	isAborted, isPoison bool
+}
+
+func (in input) partition() intercept.Partition {
+	return intercept.Partition{Topic: in.record.Topic, Index: in.record.Partition}
 }
 
 func newSource(c Config) (*source, error) {
-	s := &source{seed: c.Seed, template: c.Template}
+	s := &source{seed: c.Seed, template: c.Template, needsNoID: c.isCompared()}
 	var err error
 	if s.id, err = parsePlace(c.ID); err != nil {
 		return nil, &SettingError{"id", err}
@@ -86,11 +98,13 @@ func newSource(c Config) (*source, error) {
 			return nil, &SettingError{setting, err}
 		}
 	case c.Template == "":
-		s.template = defaultTemplate(s.id)
+		if s.template = defaultTemplate(s.id); c.isCompared() && s.id.kind != inValue {
+			s.template = strings.TrimSuffix(s.template, "}") + `,"time":{{time}}}`
+		}
 	}
 	for _, match := range placeholder.FindAllStringSubmatch(s.template, -1) {
-		if !slices.Contains([]string{"id", "key", "seq", "amount"}, match[1]) {
-			err := fmt.Errorf("%s is not known: expected {{id}}, {{key}}, {{seq}} or {{amount}}", match[0])
+		if !slices.Contains([]string{"id", "key", "seq", "amount", "time"}, match[1]) {
+			err := fmt.Errorf("%s is not known: expected {{id}}, {{key}}, {{seq}}, {{amount}} or {{time}}", match[0])
 			return nil, &SettingError{setting, err}
 		}
 	}
@@ -153,16 +167,22 @@ func (s *source) check(setting string) error {
 	return nil
 }
 
+// values are those of a template's placeholders. The time is in milliseconds since 1970.
+func (s *source) values(d draw) map[string]string {
+	amount := 1 + rand.New(rand.NewPCG(uint64(s.seed), uint64(d.turn))).IntN(100)
+	return map[string]string{
+		"id": strconv.FormatInt(d.number, 10), "key": d.key, "seq": strconv.Itoa(d.seq), "amount": strconv.Itoa(amount),
+		"time": strconv.FormatInt(max(0, d.at.UnixMilli()), 10),
+	}
+}
+
 func (s *source) make(d draw) (input, error) {
 	in := input{record: &kgo.Record{Key: []byte(d.key)}, id: strconv.FormatInt(d.number, 10)}
 	r, name := in.record, "the record"
 	if len(s.samples) > 0 {
 		r.Value, name = s.samples[d.turn%len(s.samples)], fmt.Sprintf("record %d", 1+d.turn%len(s.samples))
 	} else {
-		amount := 1 + rand.New(rand.NewPCG(uint64(s.seed), uint64(d.turn))).IntN(100)
-		r.Value = []byte(expand(s.template, map[string]string{
-			"id": in.id, "key": d.key, "seq": strconv.Itoa(d.seq), "amount": strconv.Itoa(amount),
-		}))
+		r.Value = []byte(expand(s.template, s.values(d)))
 	}
 	document, notJSON := decodeJSON(r.Value)
 	switch s.id.kind {
@@ -178,9 +198,10 @@ func (s *source) make(d draw) (input, error) {
 	case inField:
 		old, set := locate(document, s.id.name)
 		switch {
-		case notJSON != nil:
+		case notJSON != nil && !s.needsNoID:
 			return in, fmt.Errorf("%s is not JSON (%w), and its id is to be in %s: %s; "+
 				"put the id in the key or a header instead", name, notJSON, s.id, excerpt(string(r.Value)))
+		case set == nil && s.needsNoID:
 		case set == nil:
 			return in, fmt.Errorf("%s has no %s for the id: %s; say which field is the id", name, s.id, fieldsOf(document))
 		case !s.hasID() || !s.varies(d):
@@ -188,7 +209,9 @@ func (s *source) make(d draw) (input, error) {
 			set(old)
 			r.Value = encodeJSON(document)
 		}
-		in.id = scalar(old)
+		if !s.needsNoID {
+			in.id = scalar(old)
+		}
 	}
 	if s.keyField != "" {
 		key, found := lookup(document, s.keyField)
@@ -210,7 +233,8 @@ func (s *source) hasID() bool {
 // varies reports whether the template has that placeholder in the id's field, and not only elsewhere.
 func (s *source) varies(d draw) bool {
 	with := func(id string) string {
-		values := map[string]string{"id": id, "key": d.key, "seq": "1", "amount": "1"}
+		values := s.values(d)
+		values["id"] = id
 		return s.id.read(&kgo.Record{Value: []byte(expand(s.template, values))})
 	}
 	return with("1") != with("2")

@@ -40,10 +40,11 @@ func file(t *testing.T, name string, content []byte) string {
 
 func made(t *testing.T, c Config, turn int) input {
 	t.Helper()
-	s, _, err := valid(c).compile()
+	tape, _, err := valid(c).compile()
 	if err != nil {
 		t.Fatal(err)
 	}
+	s := tape.sources["orders"]
 	in, err := s.make(draw{turn: turn, number: 17, key: "key-3", seq: 2})
 	if err != nil {
 		t.Fatal(err)

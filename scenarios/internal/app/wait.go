@@ -3,15 +3,10 @@ package app
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
@@ -19,6 +14,9 @@ import (
 
 // lookEvery is the pace of every wait.
 const lookEvery = 25 * time.Millisecond
+
+// recordLockMax is how long a share group keeps a record for a member that has gone, by default.
+const recordLockMax = 30 * time.Second
 
 // poll looks until done is true, ctx ends, or a worker has failed.
 func (a *App) poll(ctx context.Context, done func() bool) error {
@@ -111,9 +109,17 @@ func (a *App) Recover(ctx context.Context) error {
 	if err := a.catchUp(ctx, a.ledger.tally().inputs+2*len(a.ledger.partitions), ""); err != nil {
 		return err
 	}
+	if a.config.isCompared() {
+		if err := a.awaitWork(ctx); err != nil {
+			return err
+		}
+	}
 	a.mu.Lock()
 	a.recoveries = append(a.recoveries, time.Now())
 	a.mu.Unlock()
+	if a.Halted() != "" {
+		return nil
+	}
 	verdict, err := effect.Judge(a.evidence())
 	if err == nil && len(verdict.Violations) > 0 {
 		a.halt("a violation is certain")
@@ -138,7 +144,10 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 		patience := a.config.StallTimeout
 		if d.waiting == 0 && !a.ledger.isStaged() {
 			patience = a.config.Settle
+		} else if a.ledger.tally().isShared {
+			patience += recordLockMax
 		}
+		patience = max(patience, a.config.Settle)
 		if time.Since(since) < patience {
 			return false
 		}
@@ -148,13 +157,17 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 		}
 		if d.waiting == 0 && unread == nil {
 			a.halt("inputs are lost")
+			a.ledger.writeOff(n)
 		} else if ctx.Err() == nil {
 			what := fmt.Sprintf("no progress for %s on %d inputs", patience, d.waiting+d.overdue)
+			if in := a.ledger.oldestOpen(); in != nil {
+				hint += fmt.Sprintf("; the oldest is %s", in.Value)
+			}
 			a.stalled(what+hint, a.ownerOfOldest())
 		}
 		return true
 	})
-	if _, isCommand := a.sink.(*commandSink); err == nil && isCommand {
+	if err == nil && len(a.listings()) > 0 && a.sink.failure() != nil {
 		err = unread // That is the command's failure, not the program's.
 	}
 	return cmp.Or(ctx.Err(), err)
@@ -162,11 +175,11 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 
 // ownerOfOldest is the copy that the oldest unfinished input is assigned to, or the first.
 func (a *App) ownerOfOldest() *replica {
-	partition := a.ledger.oldestOpen()
+	in := a.ledger.oldestOpen()
 	for _, r := range a.copies {
-		if p := r.process(); p != nil {
+		if p := r.process(); p != nil && in != nil {
 			for _, assigned := range p.endpoint.Status().Assigned {
-				if assigned.Topic == a.config.Input && assigned.Index == partition {
+				if assigned.Topic == in.Topic && assigned.Index == in.Partition {
 					return r
 				}
 			}
@@ -177,135 +190,9 @@ func (a *App) ownerOfOldest() *replica {
 
 // sync reads the outputs to their end. Its own limit is generous, since it measures the runner and not the program.
 func (a *App) sync(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, max(a.config.StallTimeout, 15*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, a.syncMax())
 	defer cancel()
 	return a.sink.sync(ctx)
 }
 
-// Result is the outcome of a test.
-type Result struct {
-	Evidence *effect.Evidence
-	Verdict  *effect.Verdict
-	Attempts []Attempt
-	// Stall says what the program failed to do in time, with the end of its log; "" if it did not stall.
-	Stall string
-}
-
-// Verify stops feeding, waits until the program is done, and judges. If outputs are missing then, the copies are
-// stopped first, so that whatever they still hold is written and nothing can come after the verdict.
-func (a *App) Verify(ctx context.Context) (*Result, error) {
-	if err := a.finish(ctx); err != nil {
-		return nil, err
-	}
-	if err := a.sync(ctx); err != nil {
-		return nil, fmt.Errorf("read the outputs: %w", err)
-	}
-	e := a.evidence()
-	e.Settled = true
-	committed, err := a.committed(ctx)
-	if err != nil {
-		return nil, err
-	}
-	e.Committed = committed
-	for _, r := range a.copies {
-		e.Log = append(e.Log, r.log.lines()...)
-	}
-	verdict, err := effect.Judge(e)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return &Result{Evidence: e, Verdict: verdict, Attempts: slices.Clone(a.attempts), Stall: a.stall}, err
-}
-
-func (a *App) finish(ctx context.Context) error {
-	if err := a.feeder.pause(ctx); err != nil {
-		return fmt.Errorf("write the last inputs: %w", err)
-	}
-	n := a.ledger.tally().inputs
-	if err := a.catchUp(ctx, n, ", the last ones: it may be waiting for a full batch"); err != nil {
-		return err
-	}
-	// What is not committed may still be processed again.
-	outputs, since := -1, time.Now()
-	err := a.poll(ctx, func() bool {
-		t := a.ledger.tally()
-		if t.outputs != outputs {
-			outputs, since = t.outputs, time.Now()
-		}
-		return t.notAllCommitted == 0 || time.Since(since) > a.config.Settle || a.Halted() != ""
-	})
-	if err != nil || a.ledger.debtBefore(n) == (debt{}) {
-		return err
-	}
-	a.halt("the program was stopped for its verdict")
-	var stopping errgroup.Group
-	for _, r := range a.copies {
-		if p := r.retire(); p != nil {
-			stopping.Go(func() error { return p.stop(ctx) })
-		}
-	}
-	return stopping.Wait()
-}
-
-// committed asks the cluster for the committed offsets. Of several groups the slowest counts.
-func (a *App) committed(ctx context.Context) ([]effect.Position, error) {
-	least := map[int32]int64{}
-	for _, group := range a.ledger.groups() {
-		offsets, err := a.offsetsOf(ctx, group)
-		if err != nil {
-			return nil, fmt.Errorf("fetch the offsets of group %s: %w", excerpt(group), err)
-		}
-		for partition, o := range offsets[a.config.Input] {
-			if before, ok := least[partition]; o.At >= 0 && (!ok || o.At < before) {
-				least[partition] = o.At
-			}
-		}
-	}
-	var positions []effect.Position
-	for partition, offset := range least {
-		positions = append(positions, effect.Position{Topic: a.config.Input, Partition: partition, Offset: offset})
-	}
-	slices.SortFunc(positions, func(x, y effect.Position) int { return cmp.Compare(x.Partition, y.Partition) })
-	return positions, nil
-}
-
-func (a *App) offsetsOf(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		offsets, err := kadm.NewClient(a.feeder.client).FetchOffsets(ctx, group)
-		if err = cmp.Or(err, offsets.Error()); err == nil {
-			return offsets, nil
-		}
-		if waitErr := sleep.For(ctx, retryAfter); waitErr != nil {
-			return nil, errors.Join(err, waitErr)
-		}
-	}
-}
-
-// evidence is all that is known now.
-func (a *App) evidence() *effect.Evidence {
-	outages := a.host.Outages()
-	a.mu.Lock()
-	faults := slices.Clone(a.faults)
-	for _, f := range outages {
-		// A broker is killed in an instant, but clients feel it until they have recovered.
-		i := slices.IndexFunc(a.recoveries, func(at time.Time) bool { return !f.End.IsZero() && at.After(f.End) })
-		if f.End = (time.Time{}); i >= 0 {
-			f.End = a.recoveries[i]
-		}
-		faults = append(faults, f)
-	}
-	a.mu.Unlock()
-	e := a.ledger.snapshot(faults)
-	slices.SortStableFunc(e.Faults, func(x, y effect.Fault) int {
-		return cmp.Or(x.Start.Compare(y.Start), strings.Compare(x.Step, y.Step))
-	})
-	e.Program, e.Expect, e.Ordered, e.Start = a.config.Name, a.config.Expect, a.config.Ordered, a.host.Began
-	return e
-}
-
-// Progress counts the inputs and the outputs so far.
-func (a *App) Progress() (inputs, outputs int) {
-	t := a.ledger.tally()
-	return t.inputs, t.outputs
-}
+func (a *App) syncMax() time.Duration { return max(a.config.StallTimeout, 15*time.Second) }

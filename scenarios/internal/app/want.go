@@ -2,7 +2,9 @@ package app
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
@@ -75,10 +77,16 @@ func parseWants(fanOut string, where []string) (wants, error) {
 
 // of is what one input wants. name stands for it in an error.
 func (w wants) of(document any, name string) (effect.Want, error) {
+	passes := true
 	for _, c := range w.conditions {
-		if !c.holds(document) {
-			return effect.None, nil
+		holds, err := c.holds(document)
+		if err != nil {
+			return effect.None, mistake("where", "%s%s%s cannot be decided for %s: %w", c.field, c.op, c.value, name, err)
 		}
+		passes = passes && holds
+	}
+	if !passes {
+		return effect.None, nil
 	}
 	if w.field == "" {
 		return w.fixed, nil
@@ -96,21 +104,49 @@ func (w wants) of(document any, name string) (effect.Want, error) {
 	return effect.Want{Min: n, Max: n}, nil
 }
 
-// holds compares numbers as numbers, and all else as text. A missing field is null.
-func (c condition) holds(document any) bool {
+// holds compares numbers as numbers, and text as text. A missing field is null. It refuses to guess how the program
+// reads anything else, since an input that wrongly wants no output hides its loss.
+func (c condition) holds(document any) (bool, error) {
 	value, _ := lookup(document, c.field)
-	got := scalar(value)
-	if value == nil {
-		if got = "null"; c.op[0] == '<' || c.op[0] == '>' {
-			return false
+	got, orders := scalar(value), c.op[0] == '<' || c.op[0] == '>'
+	a, b := decimal(got), decimal(c.value)
+	switch value.(type) {
+	case nil:
+		return !orders && c.allows(strings.Compare("null", c.value)), nil
+	case map[string]any, []any:
+		if c.value == "null" && !orders {
+			return c.allows(1), nil
 		}
+		return false, errors.New("the field is an object or an array: name a number or a text within it")
 	}
-	order := strings.Compare(got, c.value)
-	a, aErr := strconv.ParseFloat(got, 64)
-	b, bErr := strconv.ParseFloat(c.value, 64)
-	if aErr == nil && bErr == nil {
-		order = cmp.Compare(a, b)
+	switch {
+	case a != nil && b != nil:
+		return c.allows(a.Cmp(b)), nil
+	case b != nil && (orders || formatted.MatchString(got)):
+		return false, fmt.Errorf("the field is %q, which is no plain number such as 1200.5", excerpt(got))
+	case a != nil && (orders || formatted.MatchString(c.value)):
+		return false, fmt.Errorf("the field is the number %s, and %q is no plain number such as 1200.5", got, c.value)
 	}
+	return c.allows(strings.Compare(got, c.value)), nil
+}
+
+var (
+	plainNumber = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?$`)
+	// formatted matches a number with separators, a currency or a percent sign.
+	formatted = regexp.MustCompile(`^[-+(\s\p{Sc}]*\d[\d\s\p{Zs},.'_]*[)%\s\p{Sc}]*$`)
+)
+
+// decimal returns nil for text that is no number.
+func decimal(text string) *big.Rat {
+	if !plainNumber.MatchString(text) {
+		return nil
+	}
+	number, _ := new(big.Rat).SetString(text)
+	return number
+}
+
+// allows reports whether the operator holds for the result of a comparison.
+func (c condition) allows(order int) bool {
 	switch c.op {
 	case "!=":
 		return order != 0

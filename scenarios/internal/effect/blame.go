@@ -40,8 +40,13 @@ func (s suspicion) rank(x exposure, holder string) int {
 }
 
 func (j *judge) blame(x *Violation, deliveries []*Delivery, known bool, s suspicion) {
-	if f := j.hitBy[x.ID]; f != nil && slices.Contains(s.causes, f.Class) {
-		x.Fault, x.Tied = f, true
+	// A record is lost in its last attempt, and doubled or overtaken by its first.
+	for _, f := range j.hitBy[x.ID] {
+		if slices.Contains(s.causes, f.Class) && (x.Fault == nil || x.Kind == Lost) {
+			x.Fault, x.Tied = f, true
+		}
+	}
+	if x.Tied {
 		return
 	}
 	best := 0
@@ -67,6 +72,9 @@ func (j *judge) blameLoss(x *Violation) {
 	s := suspicion{
 		causes: []Class{Crash, Rejection, ProduceError, Outage, Rebalance},
 		after:  in.At, before: never, deadline: never, preferFirst: true,
+	}
+	if j.Traits.Transactional { // Its outputs are gone with a transaction that is aborted.
+		s.causes = classes
 	}
 	deliveries, known := j.holders(in)
 	if known {

@@ -113,7 +113,8 @@ func (j *judge) duplicated(i int32, extra int) {
 // lost reports an input that lacks outputs if they can no longer come, and says whether it did.
 func (j *judge) lost(i int32, has int) bool {
 	in := &j.Inputs[i]
-	committed := in.Offset >= 0 && j.sourceOf[i].committed > in.Offset
+	acknowledged := j.sourceOf[i].acknowledged.covering(in.Offset)
+	committed := in.Offset >= 0 && j.sourceOf[i].committed > in.Offset || len(acknowledged) > 0 || j.HandedBy != ""
 	if !j.Settled {
 		if committed {
 			j.v.Overdue++
@@ -122,8 +123,13 @@ func (j *judge) lost(i int32, has int) bool {
 	}
 	// An input that is not committed will be delivered again, however far the program got. Only where the program
 	// keeps its offsets elsewhere does a later input's output show that it has moved on.
-	if !committed && (j.usesCommits || j.neighborsOf(i).after == none) {
+	if !committed && (j.usesCommits || j.Shared || j.neighborsOf(i).after == none) {
 		return false
+	}
+	if topic := j.Elsewhere[in.ID]; topic != "" {
+		j.doubt("id %s has no output, but is in topic %s. If that is a dead-letter topic, pass --dead-letters %[2]s",
+			quote(in.ID), topic)
+		return true
 	}
 	lacks := "no output"
 	if has > 0 {
@@ -137,10 +143,16 @@ func (j *judge) lost(i int32, has int) bool {
 	if commit := j.commitPast(in.Position); commit != nil {
 		why, x.At = commit.Copy+" committed its offset", commit.At
 	}
-	if len(j.Deliveries) > 0 && len(j.deliveriesOf(in.Position)) == 0 {
+	where := in.String()
+	switch {
+	case len(acknowledged) > 0:
+		why, x.At = acknowledged[0].Copy+" acknowledged it", acknowledged[0].At
+	case j.HandedBy != "":
+		where, why = "sent "+j.HandedBy, "the program accepted it"
+	case len(j.Deliveries) > 0 && len(j.deliveriesOf(in.Position)) == 0:
 		why += " without fetching it (is auto.offset.reset latest?)"
 	}
-	x.Message = fmt.Sprintf("id %s (%s) has %s, but %s", quote(in.ID), in.Position, lacks, why)
+	x.Message = fmt.Sprintf("id %s (%s) has %s, but %s", quote(in.ID), where, lacks, why)
 	j.blameLoss(&x)
 	j.report(x)
 	return true

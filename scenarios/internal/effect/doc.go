@@ -13,7 +13,11 @@
 //	trace.go      indexes of what the proxy saw
 //	exposure.go   which faults can have affected an input, and what they excuse
 //	blame.go      which of them explains a violation
-//	history.go    a violation's history and log, for reports
+//	targets.go    several outputs, and dead letters
+//	compare.go    results against those of runs without faults
+//	bugs.go       violations grouped by their likely cause, with its mend
+//	history.go    a violation's history, for reports
+//	log.go        the lines of the program's log that belong to it
 //	simulate.go   evidence of a model program, correct or with one bug
 //	selftest.go   planted anomalies and legal runs, for `scenario verify --selftest`
 package effect

@@ -13,9 +13,11 @@ const (
 	MinimalDuplicates Expectation = "minimal-duplicates"
 	// ExactlyOnce allows no duplicate.
 	ExactlyOnce Expectation = "exactly-once"
+	// SameResult matches no ids: the outputs must be those of runs without faults.
+	SameResult Expectation = "same-result"
 )
 
-// Expectations lists them from the weakest to the strongest.
+// Expectations lists those that match ids, from the weakest to the strongest.
 var Expectations = []Expectation{AtLeastOnce, MinimalDuplicates, ExactlyOnce}
 
 // Evidence is all that a verdict rests on. While the run goes on, take the outputs first and all else after them:
@@ -32,17 +34,31 @@ type Evidence struct {
 	Start time.Time `json:"start"`
 	// Committed is the group's committed offsets when the evidence was taken, as the cluster gave them.
 	Committed []Position `json:"committed,omitempty"`
+	// Targets names the program's outputs. Every input must have its effect in each.
+	Targets []string `json:"targets,omitempty"`
+	// HandedBy says how inputs were handed to the program, such as "by HTTP"; "" where it reads them from topics.
+	// The Offset of such an input counts those before it.
+	HandedBy string `json:"handed_by,omitempty"`
+	// Shared says that the program is in a share group, which is done with an input once that is in Acknowledgements.
+	Shared bool   `json:"shared,omitempty"`
+	Traits Traits `json:"traits,omitzero"`
+	// Elsewhere names, by the id of an input that lacks outputs, a topic that was not given as an output and has it.
+	Elsewhere map[string]string `json:"elsewhere,omitempty"`
+	Comparing *Comparing        `json:"comparing,omitempty"` // under SameResult
 
 	Inputs []Input `json:"-"`
 	// Outputs are in the order of their offsets within each partition, or as the command printed them.
 	Outputs []Output `json:"-"`
 	Faults  []Fault  `json:"-"`
+	Results []Result `json:"-"` // under SameResult, in place of Outputs
 
 	// What the proxy saw. All may be empty: blame is then by the clock, and more duplicates are excused.
 	Deliveries  []Delivery   `json:"-"`
 	Writes      []Write      `json:"-"`
 	Commits     []Commit     `json:"-"`
 	Assignments []Assignment `json:"-"`
+	// Acknowledgements are the records that a member of a share group accepted or rejected.
+	Acknowledgements []Delivery `json:"-"`
 
 	// Log is what the copies printed. It is shown, never judged.
 	Log []LogLine `json:"-"`
@@ -92,6 +108,7 @@ type Input struct {
 	At       time.Time `json:"at"` // when it was sent
 	Outcome  Outcome   `json:"outcome"`
 	Want     Want      `json:"want"`
+	Value    string    `json:"value,omitempty"` // its start, for reports
 }
 
 // Output is one effect: a record of a topic, or a row that a command printed. A row has no Topic and no At, and its
@@ -106,6 +123,8 @@ type Output struct {
 	Text string `json:"text,omitempty"`
 	// Truncated marks a row of JSON that ends too soon, as a buffered writer leaves one when its process is killed.
 	Truncated bool `json:"truncated,omitempty"`
+	// Target is an index into the evidence's Targets, or DeadLetter.
+	Target int `json:"target,omitempty"`
 }
 
 // Class is what a fault can do to a program.

@@ -42,6 +42,9 @@ type line struct {
 	Commit     *Commit     `json:"commit,omitempty"`
 	Assignment *Assignment `json:"assignment,omitempty"`
 	Log        *LogLine    `json:"log,omitempty"`
+
+	Acknowledgement *Delivery `json:"acknowledgement,omitempty"`
+	Result          *Result   `json:"result,omitempty"`
 }
 
 // Encode writes the evidence as gzipped lines of JSON. Strings that are not UTF-8 survive, as package text quotes them.
@@ -53,6 +56,8 @@ func (e *Evidence) Encode(w io.Writer) error {
 	out := json.NewEncoder(packed)
 	head := &Evidence{
 		Program: e.Program, Expect: e.Expect, Ordered: e.Ordered, Settled: e.Settled, Start: e.Start, Committed: e.Committed,
+		Targets: e.Targets, HandedBy: e.HandedBy, Shared: e.Shared, Traits: e.Traits, Elsewhere: e.Elsewhere,
+		Comparing: e.Comparing,
 	}
 	errs := []error{
 		out.Encode(text.EncodeAll(line{Format: format, Evidence: head})),
@@ -64,6 +69,8 @@ func (e *Evidence) Encode(w io.Writer) error {
 		encodeEach(out, e.Commits, func(v *Commit) line { return line{Commit: v} }),
 		encodeEach(out, e.Assignments, func(v *Assignment) line { return line{Assignment: v} }),
 		encodeEach(out, e.Log, func(v *LogLine) line { return line{Log: v} }),
+		encodeEach(out, e.Acknowledgements, func(v *Delivery) line { return line{Acknowledgement: v} }),
+		encodeEach(out, e.Results, func(v *Result) line { return line{Result: v} }),
 		packed.Close(),
 	}
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
@@ -129,6 +136,10 @@ func (e *Evidence) add(l line) error {
 		e.Assignments = append(e.Assignments, *l.Assignment)
 	case l.Log != nil:
 		e.Log = append(e.Log, *l.Log)
+	case l.Acknowledgement != nil:
+		e.Acknowledgements = append(e.Acknowledgements, *l.Acknowledgement)
+	case l.Result != nil:
+		e.Results = append(e.Results, *l.Result)
 	default:
 		return errors.New("an entry of an unknown kind")
 	}

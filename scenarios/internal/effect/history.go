@@ -3,7 +3,6 @@ package effect
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"time"
 )
 
@@ -14,16 +13,12 @@ type Moment struct {
 	Fault bool      `json:"fault,omitempty"` // it is the violation's Fault
 }
 
-// Bounds on what History and Log return.
-const (
-	repeatsMax = 10 // deliveries, and outputs
-	logBefore  = 12
-	logAfter   = 12 // enough for most stack traces
-)
+// repeatsMax bounds the deliveries and the outputs in a history.
+const repeatsMax = 10
 
 // History returns what happened to a violation's record, by time.
 func (v *Verdict) History(x Violation) []Moment {
-	j := v.judge
+	j := x.judge
 	var moments []Moment
 	if x.input != none {
 		moments = j.inputHistory(x.input)
@@ -53,7 +48,9 @@ func (f *Fault) String() string {
 func (j *judge) inputHistory(input int32) []Moment {
 	in := &j.Inputs[input]
 	written := "written to " + in.String()
-	if in.Key != "" {
+	if j.HandedBy != "" {
+		written = "sent " + j.HandedBy
+	} else if in.Key != "" {
 		written += " with key " + quote(in.Key)
 	}
 	switch in.Outcome {
@@ -61,6 +58,9 @@ func (j *judge) inputHistory(input int32) []Moment {
 		written += ", in a transaction that was aborted"
 	case Unknown:
 		written += ", without an acknowledgement"
+	}
+	if in.Value != "" {
+		written += ": " + quoteLong(in.Value)
 	}
 	moments := []Moment{{At: in.At, Text: written}}
 	deliveries := j.deliveriesOf(in.Position)
@@ -129,42 +129,4 @@ func (j *judge) commitHistory(in *Input, deliveries []*Delivery) []Moment {
 		}
 	}
 	return moments
-}
-
-// Log returns the lines around a violation's moment: those of the copies that handled its record, or of all where
-// that is not known.
-func (v *Verdict) Log(x Violation) []LogLine {
-	j := v.judge
-	if j.sortedLog == nil {
-		j.sortedLog = slices.Clone(j.Log)
-		slices.SortStableFunc(j.sortedLog, func(a, b LogLine) int { return a.At.Compare(b.At) })
-	}
-	var copies []string
-	moment := x.At
-	if x.input != none {
-		if deliveries, known := j.holders(&j.Inputs[x.input]); known {
-			for _, d := range deliveries {
-				copies = append(copies, d.Copy)
-			}
-			if moment.IsZero() {
-				moment = last(deliveries).At
-			}
-		}
-	}
-	// A log that names copies otherwise than the proxy does is better shown whole than not at all.
-	all := !slices.ContainsFunc(j.sortedLog, func(l LogLine) bool { return slices.Contains(copies, l.Copy) })
-	moment = orNever(moment)
-	at := sort.Search(len(j.sortedLog), func(i int) bool { return j.sortedLog[i].At.After(moment) })
-	var lines []LogLine
-	take := func(from, step, most int) {
-		for i := from; i >= 0 && i < len(j.sortedLog) && most > 0; i += step {
-			if all || slices.Contains(copies, j.sortedLog[i].Copy) {
-				lines, most = append(lines, j.sortedLog[i]), most-1
-			}
-		}
-	}
-	take(at-1, -1, logBefore)
-	slices.Reverse(lines)
-	take(at, 1, logAfter)
-	return lines
 }

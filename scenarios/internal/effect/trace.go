@@ -44,17 +44,18 @@ type trace struct {
 	// staged: it also consumes other topics than the inputs', so an input's deliveries and commits do not bound the
 	// time in which it is being worked on.
 	staged bool
-	// hitBy is the first produce fault that names an id.
-	hitBy map[string]*Fault
+	// hitBy is the produce faults that name an id, in their order.
+	hitBy map[string][]*Fault
 }
 
 type partition struct {
-	deliveries spans[*Delivery]
-	writes     spans[*Write]
-	commits    []appliedCommit // by time
-	committed  int64           // now; 0 without a commit
-	inputCount int
-	inputs     []located // by offset; only once neighborsOf has run
+	deliveries   spans[*Delivery]
+	writes       spans[*Write]
+	acknowledged spans[*Delivery]
+	commits      []appliedCommit // by time
+	committed    int64           // now; 0 without a commit
+	inputCount   int
+	inputs       []located // by offset; only once neighborsOf has run
 }
 
 type located struct {
@@ -83,7 +84,7 @@ type copyTrace struct {
 // newTrace is empty. It is given the inputs, and then the rest.
 func newTrace(e *Evidence) *trace {
 	return &trace{
-		partitions: map[Position]*partition{}, copies: map[string]*copyTrace{}, hitBy: map[string]*Fault{},
+		partitions: map[Position]*partition{}, copies: map[string]*copyTrace{}, hitBy: map[string][]*Fault{},
 		sourceOf: make([]*partition, 0, len(e.Inputs)), usesCommits: len(e.Commits) > 0,
 	}
 }
@@ -114,6 +115,10 @@ func (t *trace) addTraffic(e *Evidence) {
 		w := &e.Writes[i]
 		t.partition(w.Position).writes.add(w.Offset, w.Last, w)
 	}
+	for i := range e.Acknowledgements {
+		a := &e.Acknowledgements[i]
+		t.partition(a.Position).acknowledged.add(a.Offset, a.Last, a)
+	}
 	for i := range e.Commits {
 		t.addCommit(&e.Commits[i])
 	}
@@ -121,9 +126,9 @@ func (t *trace) addTraffic(e *Evidence) {
 		c := t.copy(a.Copy)
 		c.assigned = append(c.assigned, a.At)
 	}
-	for i := range slices.Backward(e.Faults) {
+	for i := range e.Faults {
 		for _, id := range e.Faults[i].IDs {
-			t.hitBy[id] = &e.Faults[i]
+			t.hitBy[id] = append(t.hitBy[id], &e.Faults[i])
 		}
 	}
 	for _, p := range t.partitions {
@@ -157,6 +162,7 @@ func (t *trace) addCommit(commit *Commit) {
 func (p *partition) sort() {
 	p.deliveries.sort()
 	p.writes.sort()
+	p.acknowledged.sort()
 	if len(p.commits) == 0 {
 		return
 	}

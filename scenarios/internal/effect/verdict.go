@@ -22,10 +22,11 @@ const (
 	AbortedEffect  Kind = "aborted"    // an input of an aborted transaction has an output
 	FilteredEffect Kind = "filtered"   // an input that must be filtered out has an output
 	UnknownID      Kind = "unknown_id" // an output names no input
+	Differs        Kind = "differs"    // a result is not that of the runs without faults
 )
 
 // Kinds lists them in the order of reports.
-var Kinds = []Kind{Lost, Duplicated, Reordered, AbortedEffect, FilteredEffect, UnknownID}
+var Kinds = []Kind{Lost, Duplicated, Reordered, AbortedEffect, FilteredEffect, UnknownID, Differs}
 
 // Label is the kind as it reads after a count.
 func (k Kind) Label() string {
@@ -36,6 +37,8 @@ func (k Kind) Label() string {
 		return "not filtered out"
 	case UnknownID:
 		return "without a known id"
+	case Differs:
+		return "different from the runs without faults"
 	}
 	return string(k)
 }
@@ -49,7 +52,10 @@ type Violation struct {
 	// Fault is the fault before it, or nil. Tied says that deliveries, commits or ids link the two, not only the clock.
 	Fault *Fault `json:"fault,omitempty"`
 	Tied  bool   `json:"tied,omitempty"`
+	// Bug is an index into the verdict's Bugs.
+	Bug int `json:"bug"`
 
+	judge *judge // that found it
 	// Indexes into the evidence, or none. output is the one without an input, or the one that overtook.
 	input, output int32
 }
@@ -72,6 +78,10 @@ type Verdict struct {
 	Aborted        int `json:"aborted,omitempty"`
 	Filtered       int `json:"filtered,omitempty"`
 	Unacknowledged int `json:"unacknowledged,omitempty"`
+	// Parked counts the inputs that are in a dead-letter topic.
+	Parked int `json:"parked,omitempty"`
+	// Compared says for each output how it was compared with the runs without faults.
+	Compared []string `json:"compared,omitempty"`
 	// Truncated counts the rows that a crash cut short, and that the expectation allows.
 	Truncated int `json:"truncated,omitempty"`
 	// Duplicates counts the outputs too many; Excused those of them that the expectation allows.
@@ -80,6 +90,7 @@ type Verdict struct {
 	Counts     map[Kind]int `json:"counts"`
 	// Violations are by kind, then in the order of the evidence. Each is certain, also before the evidence is Settled.
 	Violations []Violation `json:"violations"`
+	Bugs       []Bug       `json:"bugs,omitempty"`
 	// Doubt says why the absence of violations proves nothing; "" when it does.
 	Doubt string `json:"doubt,omitempty"`
 
@@ -109,6 +120,19 @@ func Judge(e *Evidence) (*Verdict, error) {
 	if err := e.validate(); err != nil {
 		return nil, err
 	}
+	judge := judgeTargets
+	if e.Expect == SameResult {
+		judge = judgeOne
+	}
+	v, err := judge(e)
+	if err == nil {
+		v.diagnose()
+	}
+	return v, err
+}
+
+// judgeOne takes all outputs for those of one target.
+func judgeOne(e *Evidence) (*Verdict, error) {
 	v := &Verdict{
 		Program: e.Program, Expect: e.Expect, Inputs: len(e.Inputs), Outputs: len(e.Outputs), Counts: map[Kind]int{},
 	}
@@ -125,7 +149,11 @@ func Judge(e *Evidence) (*Verdict, error) {
 	if !e.Settled {
 		j.doubt("the program had not finished when the evidence was taken")
 	}
-	j.count()
+	if e.Expect == SameResult {
+		j.compare()
+	} else {
+		j.count()
+	}
 	if e.Ordered {
 		j.order(keys.First())
 	}
@@ -139,7 +167,7 @@ func Judge(e *Evidence) (*Verdict, error) {
 }
 
 func (e *Evidence) validate() error {
-	if !slices.Contains(Expectations, e.Expect) {
+	if !slices.Contains(Expectations, e.Expect) && e.Expect != SameResult {
 		return fmt.Errorf("the expectation is %q: expected one of %v", e.Expect, Expectations)
 	}
 	for _, f := range e.Faults {
@@ -194,7 +222,10 @@ func (j *judge) join(first []int32) error {
 
 func (j *judge) outputsOf(input int32) []int32 { return j.grouped[j.starts[input]:j.starts[input+1]] }
 
-func (j *judge) report(x Violation) { j.found[x.Kind] = append(j.found[x.Kind], x) }
+func (j *judge) report(x Violation) {
+	x.judge = j
+	j.found[x.Kind] = append(j.found[x.Kind], x)
+}
 
 // doubt keeps the first reason.
 func (j *judge) doubt(format string, args ...any) {
@@ -219,7 +250,7 @@ func (v *Verdict) Summary() string {
 		ofKind := rest[:v.Counts[rest[0].Kind]]
 		rest = rest[len(ofKind):]
 		part := fmt.Sprintf("%d %s", len(ofKind), ofKind[0].Kind.Label())
-		if ofKind[0].Kind != UnknownID {
+		if ofKind[0].input != none {
 			part += " (" + someIDs(ofKind) + ")"
 		}
 		if faults := blamed(ofKind, func(f *Fault) string { return f.Kind }); len(faults) > 0 {
@@ -232,11 +263,16 @@ func (v *Verdict) Summary() string {
 
 // passSummary accounts for the inputs that rightly have no output: fewer outputs than inputs would read as a loss.
 func (v *Verdict) passSummary() string {
+	if v.Expect == SameResult {
+		return fmt.Sprintf("%s gave the same result as without faults: %s", plural(v.Inputs, "input"),
+			strings.Join(v.Compared, "; "))
+	}
 	var without []string
 	for _, x := range []struct {
 		n   int
 		why string
-	}{{v.Aborted, "aborted"}, {v.Filtered, "filtered out"}, {v.Unacknowledged, "unacknowledged"}} {
+	}{{v.Aborted, "aborted"}, {v.Filtered, "filtered out"}, {v.Parked, "dead-lettered"},
+		{v.Unacknowledged, "unacknowledged"}} {
 		if x.n > 0 {
 			without = append(without, fmt.Sprint(x.n, " ", x.why))
 		}
@@ -308,6 +344,9 @@ func (p Position) String() string {
 const quotedBytesMax = 80
 
 func quote(s string) string { return text.Abridge(text.Show(s), quotedBytesMax) }
+
+// quoteLong is for a whole value, or a sentence with a user's text in it.
+func quoteLong(s string) string { return text.Abridge(text.Line(s), 2*quotedBytesMax) }
 
 func plural(n int, noun string) string {
 	if n == 1 {

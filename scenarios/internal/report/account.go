@@ -19,7 +19,7 @@ import (
 const (
 	pageViolationsMax   = 200
 	recordViolationsMax = 50
-	recordUnfoldedMax   = 3 // violations with their history and log
+	recordUnfoldedMax   = 4 // violations with their history and log
 	recordIncidentsMax  = 40
 	lineBytesMax        = 400
 )
@@ -105,9 +105,12 @@ func Explain(r *runfile.Run, h *history.History, dir fs.FS) error {
 }
 
 // group is the violations that one example stands for.
-type group struct{ kind, fault string }
+type group struct {
+	kind, fault string
+	bug         int
+}
 
-func groupOf(v runfile.Violation) group { return group{v.Kind, v.Fault + v.FaultStep} }
+func groupOf(v runfile.Violation) group { return group{v.Kind, v.Fault + v.FaultStep, v.Bug} }
 
 // accountOf reads the evidence. dir may be nil.
 func accountOf(r *runfile.Run, h *history.History, dir fs.FS, judgeHistory bool) (*account, error) {
@@ -131,13 +134,13 @@ func accountOf(r *runfile.Run, h *history.History, dir fs.FS, judgeHistory bool)
 	return a, nil
 }
 
-// Headlines say what was found, in a line for each program and one for the brokers.
+// Headlines say what was found, in a line for each program, one for the brokers, and one for each bug.
 func (a *account) Headlines() []string {
 	var all []runfile.Violation
 	for _, v := range a.Violations {
 		all = append(all, v.Violation)
 	}
-	return headlines(a.Programs, all, a.Omitted)
+	return append(headlines(a.Programs, all, a.Omitted), bugLines(a.Programs)...)
 }
 
 // movers are the verbs that move partitions without being a disturbance in the history.
@@ -188,23 +191,33 @@ func (a *account) addProgram(p Judged) {
 	for kind, n := range p.Counts {
 		counts[string(kind)] = n
 	}
+	bugsBefore := 0
+	for _, earlier := range a.Programs {
+		bugsBefore += len(earlier.Bugs)
+	}
 	a.Programs = append(a.Programs, runfile.Program{
 		Step: p.Step, Name: oneLine(p.Program), Expect: string(p.Expect), Inputs: p.Inputs, Outputs: p.Outputs,
 		Duplicates: p.Duplicates, Excused: p.Excused, Counts: counts, Summary: text.Line(p.Summary()),
+		Traits: oneLine(p.evidence.Traits.Text), Bugs: bugsOf(p.Verdict),
 	})
 	incidents := map[*effect.Fault]int{}
 	for i := range p.evidence.Faults {
 		f := &p.evidence.Faults[i]
 		incidents[f] = a.incidentOf(f)
 	}
-	// The first violation of each kind and fault leads, so that a bound cuts off repetitions, not causes.
+	// The example of each bug leads, and then the first violation of each kind and fault. So a bound cuts off
+	// repetitions, not causes.
 	type cause struct {
 		kind  effect.Kind
 		fault *effect.Fault
 	}
 	seen := map[cause]bool{}
 	var first, others []effect.Violation
-	for _, x := range p.Violations {
+	for _, b := range p.Bugs {
+		x := p.Violations[b.Example]
+		seen[cause{x.Kind, x.Fault}], first = true, append(first, x)
+	}
+	for i, x := range p.Violations {
 		if x.Fault != nil {
 			if _, ok := incidents[x.Fault]; !ok {
 				incidents[x.Fault] = a.incidentOf(x.Fault) // a failed commit, which is no entry of Faults
@@ -213,7 +226,7 @@ func (a *account) addProgram(p Judged) {
 		}
 		if c := (cause{x.Kind, x.Fault}); !seen[c] {
 			seen[c], first = true, append(first, x)
-		} else {
+		} else if i != p.Bugs[x.Bug].Example {
 			others = append(others, x)
 		}
 	}
@@ -222,11 +235,14 @@ func (a *account) addProgram(p Judged) {
 	a.Omitted += len(all) - room
 	for _, x := range all[:room] {
 		v := violationOf(x)
+		v.Bug = bugsBefore + x.Bug + 1
 		for _, m := range p.History(x) {
 			v.History = append(v.History, runfile.Line{AtMS: a.msIfKnown(m.At), Text: oneLine(m.Text), Marked: m.Fault})
 		}
 		for _, l := range p.Log(x) {
-			v.Log = append(v.Log, runfile.Line{AtMS: a.msIfKnown(l.At), Source: oneLine(l.Copy), Text: oneLine(l.Text)})
+			v.Log = append(v.Log, runfile.Line{
+				AtMS: a.msIfKnown(l.At), Source: oneLine(l.Copy), Text: oneLine(l.Text), Marked: x.Tells(l.Text),
+			})
 		}
 		a.Violations = append(a.Violations, unfolded{Violation: v})
 	}

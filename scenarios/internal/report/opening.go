@@ -107,8 +107,7 @@ func unfold(r *runfile.Run, v runfile.Violation, logMax int) []string {
 	if len(v.Log) > 0 {
 		lines = append(lines, "  the log at that moment:")
 	}
-	from := max(0, (len(v.Log)-logMax)/2) // The moment is about in the middle of the lines.
-	for _, l := range v.Log[from:min(len(v.Log), from+logMax)] {
+	for _, l := range telling(v.Log, logMax) {
 		lines = append(lines, fmt.Sprintf("%10s   %s | %s", sinceFirstStep(r, l.AtMS), l.Source, l.Text))
 	}
 	return lines
@@ -148,11 +147,15 @@ func (t *Terminal) opening(r *runfile.Run) {
 }
 
 func (t *Terminal) violations(r *runfile.Run) {
-	if len(r.Violations) == 0 {
+	rest := t.bugs(r)
+	if len(rest) == 0 {
+		if all := len(r.Violations) + r.ViolationsOmitted; all > 1 {
+			t.line("  %s", text.Line(fmt.Sprintf("all %d violations: ister scenario verify %s", all, r.Name())))
+		}
 		return
 	}
 	t.line("%s", t.paint(bold, "violations"))
-	listed := r.Violations[:min(len(r.Violations), terminalViolationsMax)]
+	listed := rest[:min(len(rest), terminalViolationsMax)]
 	for i, v := range listed {
 		t.indented("  ", lineOf(v))
 		if i == 0 {
@@ -185,7 +188,7 @@ func colorOf(v runfile.Verdict) string {
 
 // junitOpening is the verdict, the timeline and the violations as plain text; "" for a run without any.
 func junitOpening(r *runfile.Run) string {
-	lines := headlines(r.Programs, r.Violations, r.ViolationsOmitted)
+	lines := append(headlines(r.Programs, r.Violations, r.ViolationsOmitted), bugLines(r.Programs)...)
 	for _, x := range r.Timeline {
 		lines = append(lines, fmt.Sprintf("%10s   %s", sinceFirstStep(r, &x.AtMS), detailOf(x)))
 	}
@@ -217,6 +220,9 @@ func markdownOpening(b *strings.Builder, r *runfile.Run) {
 	}
 	if len(r.Violations) > 0 {
 		b.WriteString("\n## Violations\n\n")
+	}
+	for _, line := range bugLines(r.Programs) {
+		_, _ = fmt.Fprintf(b, "%s\n\n", text.Markdown(line))
 	}
 	for _, v := range r.Violations {
 		_, _ = fmt.Fprintf(b, "- %s\n", text.Markdown(lineOf(v)))

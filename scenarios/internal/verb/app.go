@@ -24,34 +24,37 @@ import (
 type appStartInputs struct {
 	App string `json:"app" default:"app" doc:"a name for the program, where a run has several"`
 	app.Deployment
-	app.Dependencies
 
-	Input      string   `json:"input" required:"true" doc:"the topic that it reads, as Kafka clients name it; created if it is missing"`
+	Input      string   `json:"input" doc:"the topic that it reads, as Kafka clients name it; created if it is missing"`
 	Topics     []string `json:"topics" doc:"more topics to create for it"`
 	Partitions int64    `json:"partitions" default:"4" min:"1" max:"1000" doc:"of each topic that is created"`
 	Existing   bool     `json:"use_existing_topics" doc:"on an attached cluster, allow writing to topics that the run did not create; they are never deleted"`
 
 	ID       string `json:"id" default:"id" doc:"where an input has its id: a field such as order.id, key, value or header:NAME"`
-	Template string `json:"template" doc:"the value of an input, with {{id}}, {{key}}, {{seq}} and {{amount}}; default: JSON with those four fields"`
+	Template string `json:"template" doc:"the value of an input, with {{id}}, {{key}}, {{seq}}, {{amount}} and {{time}}; default: JSON with the first four"`
 	Sample   string `json:"sample" shell:"true" doc:"a file with input values: JSON, JSON lines, CSV or text; they are used in turn, with new ids"`
 	Key      string `json:"key" doc:"the field of an input that is its record key; default: generated keys"`
 	Keys     int64  `json:"keys" default:"0" min:"0" max:"100000" doc:"generated keys; 0: two for each partition"`
 	FirstID  int64  `json:"first_id" default:"1" min:"1" max:"1000000000000000" doc:"the number in the first id"`
-	Rate     int64  `json:"rate" default:"100" min:"1" max:"100000" doc:"inputs a second at most; a slow program gets fewer"`
+	Rate     int64  `json:"rate" default:"0" min:"0" max:"100000" doc:"inputs a second at most; 0: 100, or 20 under same-result"`
 
 	InputSchema    string `json:"input_schema" shell:"true" doc:"encode inputs by this schema: a file (.avsc, .proto, .json), latest, an id or a subject"`
 	InputMessage   string `json:"input_message" doc:"the Protobuf message type of inputs; default: the schema's first"`
 	SchemaRegistry string `json:"schema_registry" shell:"true" doc:"the URL of the schema registry; default: the cluster's own"`
 
-	Output        string   `json:"output" doc:"the topic that it writes; created if it is missing"`
-	OutputCommand string   `json:"output_command" shell:"true" doc:"in place of output: a shell command that prints all its effects so far, one a line"`
+	Output        string   `json:"output" doc:"the topic that it writes, or several with commas, of which any will do; created if missing"`
+	OutputCommand string   `json:"output_command" shell:"true" doc:"a shell command that prints all its effects so far, one a line"`
 	OutputFormat  string   `json:"output_format" default:"auto" enum:"auto|lines|json|csv" doc:"of what that command prints"`
 	OutputID      string   `json:"output_id" doc:"where an output has the id of its input, also a column's name or number; default: as id"`
 	OutputPart    string   `json:"output_part" doc:"what tells the outputs of one input apart, such as the field line"`
 	FanOut        string   `json:"fan_out" default:"1" doc:"outputs of one input: a number, a range such as 0..1, any (at least one), or an input field with an array or a count"`
 	Where         []string `json:"where" doc:"conditions such as amount>50: only inputs that meet them all have outputs"`
-	Expect        string   `json:"expect" default:"at-least-once" enum:"at-least-once|minimal-duplicates|exactly-once" doc:"the guarantee that is judged"`
+	Expect        string   `json:"expect" default:"at-least-once" enum:"at-least-once|minimal-duplicates|exactly-once|same-result" doc:"the guarantee that is judged"`
 	Ordered       bool     `json:"ordered" doc:"outputs must be in the order of their inputs, by key"`
+
+	app.Streams
+	app.Comparison
+	app.Dependencies
 
 	StartTimeout time.Duration `json:"start_timeout" default:"30s" doc:"how long it may take to consume, and then to have its first output"`
 	StallTimeout time.Duration `json:"stall_timeout" default:"30s" doc:"how long it may make no progress"`
@@ -163,8 +166,9 @@ func (in appStartInputs) check() error {
 
 func (in appStartInputs) config(seed int64) app.Config {
 	return app.Config{
-		Name: in.App, Deployment: in.Deployment, Dependencies: in.Dependencies,
-		Input: in.Input, ID: in.ID, Key: in.Key, Template: in.Template, Sample: in.Sample, Keys: int(in.Keys),
+		Name: in.App, Deployment: in.Deployment, Dependencies: in.Dependencies, Streams: in.Streams,
+		Comparison: in.Comparison,
+		Input:      in.Input, ID: in.ID, Key: in.Key, Template: in.Template, Sample: in.Sample, Keys: int(in.Keys),
 		Rate: int(in.Rate), FirstID: in.FirstID, Seed: seed,
 		InputSchema: in.InputSchema, InputMessage: in.InputMessage, SchemaRegistry: in.SchemaRegistry,
 		Output: in.Output, OutputCommand: in.OutputCommand, OutputFormat: in.OutputFormat, OutputID: in.OutputID,
@@ -181,6 +185,10 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	if _, err := appNamed(env, in.App); err == nil {
 		return out, fmt.Errorf("a program called %s runs already: give this one another name in app", in.App)
 	}
+	reset, err := resetOf(ctx, env, in)
+	if err != nil {
+		return out, err
+	}
 	if err := ensureTopics(ctx, env, in); err != nil {
 		return out, &EnvironmentError{err}
 	}
@@ -193,6 +201,7 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	if err != nil {
 		return out, err
 	}
+	host.Reset = reset
 	a, err := app.Start(ctx, in.config(env.Seed), host)
 	if err != nil {
 		return out, err
@@ -277,7 +286,7 @@ func outagesOf(env *Env) []effect.Fault {
 // ensureTopics creates the program's topics that are missing. On an attached cluster it first refuses topics that are
 // somebody else's, and notes those that it creates, which alone are deleted afterwards.
 func ensureTopics(ctx context.Context, env *Env, in appStartInputs) error {
-	names := append([]string{in.Input, in.Output}, in.Topics...)
+	names := append(in.config(0).Topics(), in.Topics...)
 	names = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(names, func(s string) bool { return s == "" }))))
 	note := func(string, setups.TopicState) error { return nil }
 	borrowed, attached := env.Cluster.(setups.Borrowed)

@@ -41,12 +41,13 @@ type appVerifyOutputs struct {
 	Lost       int64  `json:"lost" doc:"inputs whose offset was committed, and that lack an output"`
 	Duplicated int64  `json:"duplicated" doc:"inputs with more outputs than the expectation allows"`
 	Reordered  int64  `json:"reordered" doc:"inputs whose output was overtaken by that of a later one with the same key"`
-	Unexpected int64  `json:"unexpected" doc:"outputs of aborted or filtered inputs, or of none"`
+	Unexpected int64  `json:"unexpected" doc:"outputs of aborted or filtered inputs, or of none; results that differ"`
 	Violations int64  `json:"violations" doc:"the sum of those four"`
 	Duplicates int64  `json:"duplicates" doc:"outputs too many, allowed or not"`
 	Summary    string `json:"summary" doc:"the verdict in one line"`
 	Stalled    int64  `json:"stalled" doc:"inputs that the program never finished, and did not commit either"`
 	Stall      string `json:"stall" doc:"what it failed to do in time, with the end of its log"`
+	Gone       int64  `json:"gone" doc:"1 if a consumer has left its group for good, which no slow machine explains; else 0"`
 
 	Faults       int64  `json:"faults" doc:"faults that hit"`
 	Missed       int64  `json:"missed" doc:"faults that hit nothing, though they apply to the program"`
@@ -136,8 +137,8 @@ func verifyOutputsOf(result *app.Result, cutShort string) appVerifyOutputs {
 		Reordered: int64(v.Counts[effect.Reordered]), Duplicates: int64(v.Duplicates), Stall: result.Stall, Doubt: v.Doubt,
 	}
 	out.Unexpected = out.Violations - out.Lost - out.Duplicated - out.Reordered
-	if result.Stall != "" {
-		out.Stalled = int64(v.Missing)
+	if out.Stalled = int64(result.Unfinished); result.IsGone {
+		out.Gone = 1
 	}
 	for _, f := range result.Evidence.Faults {
 		if f.Step != "" {

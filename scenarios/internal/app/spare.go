@@ -1,0 +1,64 @@
+package app
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// stopSpareCopies ends each copy that is delivered the same inputs as another of its service. Its outputs would stand
+// in for those that the other loses.
+func (a *App) stopSpareCopies(ctx context.Context) error {
+	var kept []*replica
+	for _, r := range a.copies {
+		i := slices.IndexFunc(kept, func(other *replica) bool { return a.doubles(r, other) })
+		if i < 0 {
+			kept = append(kept, r)
+			continue
+		}
+		a.host.Say(r.name + " is stopped: it is in no group with " + kept[i].name + " and reads the same inputs, " +
+			"so it would hide a loss")
+		if p := r.retire(); p != nil {
+			if err := p.stop(ctx); err != nil {
+				return err
+			}
+		}
+		a.spare = append(a.spare, r)
+	}
+	if len(a.spare) > 0 {
+		a.copies = kept
+		a.ledger.forgetEndedGroups()
+	}
+	return nil
+}
+
+func (a *App) doubles(r, other *replica) bool {
+	service := func(r *replica) string { return strings.TrimRight(r.name, "0123456789") }
+	p, q := r.process(), other.process()
+	if p == nil || q == nil || service(r) != service(other) {
+		return false
+	}
+	mine, theirs := p.endpoint.Status(), q.endpoint.Status()
+	isCommon := func(group string) bool { return slices.Contains(theirs.Groups, group) }
+	if len(mine.Subscribed) > 0 && len(theirs.Subscribed) > 0 && slices.ContainsFunc(mine.Groups, isCommon) {
+		return false
+	}
+	own, others := a.ledger.deliveredTo(r.name), a.ledger.deliveredTo(other.name)
+	return slices.ContainsFunc(own, func(at intercept.Partition) bool { return slices.Contains(others, at) })
+}
+
+// deliveredTo lists the input partitions of which a copy has got records.
+func (l *ledger) deliveredTo(name string) []intercept.Partition {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []intercept.Partition
+	for _, d := range l.evidence.Deliveries {
+		at := intercept.Partition{Topic: d.Topic, Index: d.Partition}
+		if d.Copy == name && l.partitions[at] != nil && !slices.Contains(all, at) {
+			all = append(all, at)
+		}
+	}
+	return all
+}

@@ -1,0 +1,51 @@
+package effect
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+)
+
+// compared has for each run the values of one key, separated by spaces.
+func compared(t *testing.T, runs map[Run]string) *Verdict {
+	t.Helper()
+	e := story(t, SameResult, "in 3; crash a")
+	e.Targets, e.Comparing = []string{"totals"}, &Comparing{}
+	for run, values := range runs {
+		e.Comparing.Runs = append(e.Comparing.Runs, run)
+		for _, value := range strings.Fields(values) {
+			e.Results = append(e.Results, Result{Position: Position{Topic: "totals"}, Run: run, Key: "k", Value: value})
+		}
+	}
+	var file bytes.Buffer
+	if err := e.Encode(&file); err != nil {
+		t.Fatal(err)
+	}
+	e, err := Decode(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := Judge(e)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func TestResultsPassOnlyByAComparisonThatNoticesALoss(t *testing.T) {
+	for says, runs := range map[string]map[Run]string{
+		"gave the same result":  {WithFaults: "1 2 2 3", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2"},
+		"1 lost":                {WithFaults: "1 2", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2", Confirming: "1 2 3"},
+		"1 different":           {WithFaults: "1 4", Burst: "3", Paced: "1 2 3", Gapped: "2", Confirming: "2 3"},
+		"would not be noticed":  {WithFaults: "1", Burst: "1", Paced: "1", Gapped: "1"},
+		"is not deterministic":  {WithFaults: "4", Burst: "3", Paced: "3", Gapped: "2", Confirming: "5"},
+		"faults were not made":  {WithFaults: "3", Burst: "3", Paced: "3"},
+		"a loss would not be n": {WithFaults: "7", Burst: "8", Paced: "9", Gapped: "6"},
+	} {
+		v := compared(t, runs)
+		passes := len(v.Violations) == 0 && v.Doubt == ""
+		if !strings.Contains(v.Summary(), says) || passes != (says == "gave the same result") {
+			t.Errorf("%v: got %q, expected %q", runs, v.Summary(), says)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package effect
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestShapesOfProgramsAreJudged(t *testing.T) {
+	const hole = "in 3; fetch a 0 2; out a 0 2"
+	share := func(last int64) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Shared, e.Acknowledgements = true, []Delivery{{Position{"in", 0, 0}, last, "a", epoch}}
+		}
+	}
+	for _, c := range []struct {
+		name, steps string
+		change      func(*Evidence)
+		says        string
+	}{
+		{"a dead letter", "in 3; out a 0 2 1; commit a 3", func(e *Evidence) { e.Outputs[2].Target = DeadLetter },
+			"3 inputs (1 dead-lettered) and 2 outputs"},
+		{"a dead letter beside the output", "in 1; out a 0 0; commit a 1", func(e *Evidence) {
+			e.Expect, e.Outputs[1].Target = ExactlyOnce, DeadLetter
+		}, "no duplicates"},
+		{"a dead-letter topic that was not named", hole + "; commit a 3", func(e *Evidence) {
+			e.Elsewhere = map[string]string{"1": "dlq"}
+		}, "pass --dead-letters dlq"},
+		{"one of two outputs lacks it", "in 2; out a 0 1 0; commit a 2", func(e *Evidence) {
+			e.Targets, e.Outputs[2].Target = []string{"out", "audit"}, 1
+		}, "1 lost (id 1)"},
+		{"a share consumer that holds a record", hole, share(0), "did not finish"},
+		{"a share consumer that accepted it", hole, share(2), "1 lost (id 1)"},
+		{"a service that accepted its last input", "in 2; out a 0", func(e *Evidence) { e.HandedBy = "by HTTP" }, "1 lost"},
+	} {
+		e := story(t, AtLeastOnce, c.steps)
+		c.change(e)
+		if v, err := Judge(e); err != nil || !strings.Contains(v.Summary(), c.says) {
+			t.Errorf("%s: got %q, %v; expected %q", c.name, v.Summary(), err, c.says)
+		}
+	}
+}
+
+func TestALossIsBlamedOnTheLastFaultThatHitItsRecord(t *testing.T) {
+	v, err := Judge(story(t, AtLeastOnce, "in 2; fetch a 0 1; produce-error a 0; rejection a 0; out a 1; commit a 2"))
+	if err != nil || v.Violations[0].Fault.Class != Rejection {
+		t.Errorf("%v, %v", v.Summary(), err)
+	}
+}
+
+func TestEachPlantedBugIsNamedWithItsMend(t *testing.T) {
+	mends := map[bug]string{
+		commitsFirst: "commit the offset afterwards", ignoresErrors: "delivery report", notIdempotent: "enable.idempotence",
+		skipsOnRevoke: "revoked", offsetsOutside: "transaction", retryReorders: "max.in.flight",
+		readsAborted: "read_committed", skipsFilter: "--where", manglesIDs: "--dead-letters",
+	}
+	for _, a := range anomalies {
+		v, err := Judge(model{inputs: 2000, faults: 80, expect: a.expect, bug: a.bug}.run().Evidence)
+		if err != nil {
+			t.Fatal(err)
+		}
+		count := 0
+		for _, b := range v.Bugs {
+			count += b.Count
+		}
+		isNamed := slices.ContainsFunc(v.Bugs, func(b Bug) bool { return strings.Contains(b.Mend, mends[a.bug]) })
+		if !isNamed || count != len(v.Violations) {
+			t.Errorf("%s: %+v", a.bug, v.Bugs)
+		}
+	}
+	for _, kind := range Kinds {
+		if !slices.ContainsFunc(diagnoses, func(d diagnosis) bool { return d.kind == kind && d.fits(symptom{class: "x"}) }) {
+			t.Errorf("no diagnosis fits every violation of the kind %s", kind)
+		}
+	}
+}

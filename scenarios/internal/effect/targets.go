@@ -1,0 +1,72 @@
+package effect
+
+import (
+	"cmp"
+	"slices"
+)
+
+// DeadLetter is the Target of an output by which the program gave an input up. It stands for all that input's outputs.
+const DeadLetter = -1
+
+// judgeTargets judges each output of the program by itself, and sums the verdicts up.
+func judgeTargets(e *Evidence) (*Verdict, error) {
+	isDeadLetter := func(out Output) bool { return out.Target == DeadLetter }
+	if len(e.Targets) <= 1 && !slices.ContainsFunc(e.Outputs, isDeadLetter) {
+		return judgeOne(e)
+	}
+	parked := map[string]bool{}
+	for _, out := range e.Outputs {
+		if isDeadLetter(out) {
+			parked[out.ID] = true
+		}
+	}
+	inputs, count := slices.Clone(e.Inputs), 0
+	for i := range inputs {
+		if in := &inputs[i]; parked[in.ID] && in.Want.Min > 0 && in.Outcome != Aborted {
+			in.Want.Min, count = 0, count+1
+		}
+	}
+	var sum *Verdict
+	for target := range max(1, len(e.Targets)) {
+		one := *e
+		one.Inputs = inputs
+		one.Outputs = slices.DeleteFunc(slices.Clone(e.Outputs), func(out Output) bool { return out.Target != target })
+		v, err := judgeOne(&one)
+		if err != nil {
+			return nil, err
+		}
+		for i := range v.Violations {
+			if x := &v.Violations[i]; x.Kind == Lost && len(e.Targets) > 1 {
+				x.Message = "in " + e.Targets[target] + ", " + x.Message
+			}
+		}
+		if sum == nil {
+			sum = v
+			for i := range int32(len(inputs)) {
+				if inputs[i].Want != e.Inputs[i].Want && len(v.judge.outputsOf(i)) == 0 {
+					sum.Filtered--
+				}
+			}
+		} else {
+			sum.add(v)
+		}
+	}
+	sum.Parked = count
+	return sum, nil
+}
+
+// add counts in the verdict on another output of the same inputs.
+func (v *Verdict) add(other *Verdict) {
+	v.Outputs, v.Truncated = v.Outputs+other.Outputs, v.Truncated+other.Truncated
+	v.Duplicates, v.Excused = v.Duplicates+other.Duplicates, v.Excused+other.Excused
+	v.Complete = min(v.Complete, other.Complete)
+	v.Missing, v.Overdue = max(v.Missing, other.Missing), max(v.Overdue, other.Overdue)
+	v.Doubt = cmp.Or(v.Doubt, other.Doubt)
+	for kind, n := range other.Counts {
+		v.Counts[kind] += n
+	}
+	v.Violations = append(v.Violations, other.Violations...)
+	slices.SortStableFunc(v.Violations, func(a, b Violation) int {
+		return slices.Index(Kinds, a.Kind) - slices.Index(Kinds, b.Kind)
+	})
+}

@@ -40,7 +40,7 @@ func (a *App) inEachService(ctx context.Context, f intercept.Fault, inject injec
 	}
 	var outcomes []intercept.Outcome
 	for _, copies := range groups {
-		if len(outcomes) > 0 && a.Halted() != "" {
+		if len(outcomes) > 0 && a.hasStalled() {
 			break
 		}
 		out, err := inject(ctx, a.aim(f, copies))

@@ -100,8 +100,7 @@ func (c Config) compile() (*tape, extractor, error) {
 		}
 		x.part = &part
 	}
-	_, err = c.isShellLine()
-	return s, x, err
+	return s, x, nil
 }
 
 // outputPlace reads a place in an output. What a command prints has no key and no headers.

@@ -179,9 +179,6 @@ func (c Config) checkEnvironment() error {
 	return c.checkListen(l)
 }
 
-// isShellLine is for Config.compile.
-func (c Config) isShellLine() (bool, error) { return false, nil }
-
 // isShellLine reports a command that is one word with spaces and no file: a line for the shell. Any other command
 // must begin with a program.
 func (s *service) isShellLine() (bool, error) {

@@ -40,6 +40,10 @@ func (a *App) record(f effect.Fault) int {
 // Inject injects one fault while inputs flow, and waits as Recover does. f.Copy is a name such as "copy 1", or "" for
 // any. A fault that hits nothing is no error; the verdict tells of it.
 func (a *App) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome, error) {
+	return a.inEachService(ctx, f, a.inject)
+}
+
+func (a *App) inject(ctx context.Context, f intercept.Fault) (intercept.Outcome, error) {
 	out := intercept.Outcome{Kind: f.Kind, Detail: "the program had stalled before"}
 	target, err := a.copyNamed(f.Copy)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -64,12 +65,10 @@ func (h *hands) give(ctx context.Context, in input) {
 func (h *hands) try(ctx context.Context, in input) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
-	values, err := h.app.valuesOfCopy(int(h.turn.Add(1)))
-	switch {
-	case err != nil:
-	case h.app.config.InputURL != "":
+	var err error
+	if values := h.app.valuesOfCopy(int(h.turn.Add(1))); h.app.config.InputURL != "" {
 		err = h.post(ctx, expand(h.app.config.InputURL, values), in)
-	default:
+	} else {
 		err = h.run(ctx, values, in)
 	}
 	h.mu.Lock()
@@ -138,9 +137,13 @@ func (h *hands) run(ctx context.Context, values map[string]string, in input) err
 	return err
 }
 
-// valuesOfCopy are the placeholders of the copy whose turn it is.
-func (a *App) valuesOfCopy(turn int) (map[string]string, error) {
-	values := a.placeholders()
-	values["copy"] = strconv.Itoa(a.copies[turn%len(a.copies)].number)
-	return values, nil
+// valuesOfCopy are the placeholders of the copy whose turn it is, among those that are told a port if any is.
+func (a *App) valuesOfCopy(turn int) map[string]string {
+	copies := slices.DeleteFunc(slices.Clone(a.copies), func(r *replica) bool { return !a.takesPort(r.service) })
+	if len(copies) == 0 {
+		copies = a.copies
+	}
+	r, values := copies[turn%len(copies)], a.placeholders()
+	values["copy"], values["port"] = strconv.Itoa(r.number), strconv.Itoa(r.port)
+	return values
 }

@@ -113,12 +113,15 @@ func (a *App) serveFixed(life context.Context) {
 func (a *App) ownerOf(ctx context.Context, conn net.Conn) *process {
 	near, far := conn.LocalAddr().(*net.TCPAddr).AddrPort(), conn.RemoteAddr().(*net.TCPAddr).AddrPort()
 	isThis := func(s socket) bool { return s.local.Port() == far.Port() && s.remote.Port() == near.Port() }
-	for _, r := range a.copies {
+	a.mu.Lock()
+	copies := a.copies // Spare ones are taken out at the start.
+	a.mu.Unlock()
+	for _, r := range copies {
 		p := r.process()
 		if p == nil {
 			continue
 		}
-		if <-p.started; len(a.copies) == 1 || slices.ContainsFunc(p.sockets(), isThis) ||
+		if <-p.started; len(copies) == 1 || slices.ContainsFunc(p.sockets(), isThis) ||
 			p.container != nil && p.container.HasAddress(ctx, far.Addr().Unmap()) {
 			return p
 		}

@@ -259,7 +259,7 @@ func TestAFloodedLogKeepsItsStartAndItsEnd(t *testing.T) {
 		!strings.HasSuffix(lines[logHeadLines], "lines left out") {
 		t.Errorf("%d bytes in %d lines, %v", len(kept), len(lines), err)
 	}
-	if end := l.ending(); !strings.Contains(end, "| line 99999\n") || !strings.HasSuffix(end, `[2Jlast`) ||
+	if end := l.ending(); !strings.Contains(end, "| line 99999\n") || !strings.HasSuffix(end, "| last") ||
 		strings.Contains(end+string(kept), "\x1b") || len(end) > 1000 {
 		t.Errorf("the ending is %q", end)
 	}

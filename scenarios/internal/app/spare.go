@@ -3,7 +3,6 @@ package app
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
@@ -28,16 +27,17 @@ func (a *App) stopSpareCopies(ctx context.Context) error {
 		a.spare = append(a.spare, r)
 	}
 	if len(a.spare) > 0 {
+		a.mu.Lock()
 		a.copies = kept
+		a.mu.Unlock()
 		a.ledger.forgetEndedGroups()
 	}
 	return nil
 }
 
 func (a *App) doubles(r, other *replica) bool {
-	service := func(r *replica) string { return strings.TrimRight(r.name, "0123456789") }
 	p, q := r.process(), other.process()
-	if p == nil || q == nil || service(r) != service(other) {
+	if p == nil || q == nil || r.service != other.service {
 		return false
 	}
 	mine, theirs := p.endpoint.Status(), q.endpoint.Status()

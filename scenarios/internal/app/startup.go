@@ -118,7 +118,7 @@ func (a *App) notConsuming() *finding {
 			}
 		}
 	}
-	for _, input := range a.inputTopics() {
+	for _, input := range a.config.inputs() {
 		switch {
 		case first != nil, slices.Contains(fetched, input):
 		case len(a.site.services) > 1 && !slices.Contains(asked, input):
@@ -130,8 +130,6 @@ func (a *App) notConsuming() *finding {
 	}
 	return first
 }
-
-func (a *App) inputTopics() []string { return []string{a.config.Input} }
 
 // absence is a time in which a process is in no group. It is told from the next by the assignment before it.
 type absence struct{ assigned, since time.Time }
@@ -155,7 +153,7 @@ func (a *App) absent(p *process, s intercept.Status) *finding {
 
 // examine finds what keeps a running copy from reading. One program must read an input; a service may read any topic.
 func (a *App) examine(r *replica, s intercept.Status) *finding {
-	topics, asked := a.inputTopics(), slices.Concat(s.Subscribed, s.Fetching, s.Missing)
+	topics, asked := a.config.inputs(), slices.Concat(s.Subscribed, s.Fetching, s.Missing)
 	isConsumer, isService := r.service.isConsumer, len(a.site.services) > 1
 	if isService || len(topics) == 0 {
 		isConsumer, topics = isConsumer && isService, slices.Concat(s.Subscribed, s.Fetching)

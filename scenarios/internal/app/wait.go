@@ -89,7 +89,14 @@ func (a *App) awaitStable(ctx context.Context) error {
 	began, limit := time.Now(), max(a.config.StallTimeout, a.config.StartTimeout)
 	return a.poll(ctx, func() bool {
 		found := a.notConsuming()
-		if found != nil && time.Since(began) > limit {
+		switch {
+		case found == nil || a.hasStalled():
+		case found.gone:
+			a.stalled(found.what, found.about)
+			a.mu.Lock()
+			a.isGone = true
+			a.mu.Unlock()
+		case time.Since(began) > limit && !found.absent: // An absence ends, or becomes certain.
 			a.stalled(fmt.Sprintf("after %s, %s", limit, found.what), cmp.Or(found.about, a.copies[0]))
 		}
 		return found == nil || a.hasStalled()
@@ -150,6 +157,10 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 		patience = max(patience, a.config.Settle)
 		if time.Since(since) < patience {
 			return false
+		}
+		if found := a.notConsuming(); found != nil && found.absent && a.awaitStable(ctx) == nil {
+			since = time.Now()
+			return a.hasStalled()
 		}
 		// The outputs may be there, and only the runner late.
 		if unread = a.sync(ctx); unread == nil && a.ledger.debtBefore(n) != d {

@@ -232,6 +232,7 @@ var criteria = []check{
 	none("duplicated", "inputs with effects too many", "verify.duplicated", ""),
 	none("reordered", "effects out of order", "verify.reordered", ""),
 	none("unexpected", "effects that must not be there", "verify.unexpected", ""),
+	none("gone", "consumers that left their group for good", "verify.gone", "verify.stall"),
 	{
 		ID: "stalled", Title: "inputs that were never finished", Metric: "verify.stalled", Op: "==",
 		Detail: "verify.stall", Timed: true,

@@ -182,7 +182,7 @@ func (t *appTest) plan(cmd *cobra.Command, command []string) (*apptest.Plan, set
 		Brokers: t.brokers, Attached: len(a.admin)+len(a.bootstrap) > 0, Deadline: t.flags.timeout, StopEarly: true,
 	}
 	switch dash := cmd.ArgsLenAtDash(); {
-	case len(command) == 0:
+	case len(command) == 0 && t.deployed() == "":
 		return nil, nil, &usageError{errors.New("there is no program to test"),
 			"give it after --, as in: ister test --input orders --output invoices -- python3 app.py"}
 	case dash > 0:
@@ -225,6 +225,11 @@ func notBegun(err error) error {
 	return environment(err)
 }
 
+// deployed is the file or the image that stands for the program, or "".
+func (t *appTest) deployed() string {
+	return cmp.Or(*t.start["services"].(*string), *t.start["compose"].(*string), *t.start["image"].(*string))
+}
+
 func (t *appTest) heading(command []string) (heading, settings string) {
 	text := func(name string) string { return *t.start[name].(*string) }
 	expect, copies := text("expect"), "1 copy"
@@ -233,6 +238,12 @@ func (t *appTest) heading(command []string) (heading, settings string) {
 	}
 	if n := *t.start["copies"].(*int64); n > 1 {
 		copies = fmt.Sprint(n, " copies")
+	}
+	if text("services")+text("compose") != "" {
+		copies = "services" // Each has its own number of copies.
+	}
+	if t.deployed() != "" {
+		command = append([]string{t.deployed()}, command...)
 	}
 	return fmt.Sprintf("%s -> %s -> %s", text("input"), shellLine(command), cmp.Or(text("output"), "output command")),
 		fmt.Sprintf("%s, %s, seed %d", copies, expect, t.flags.seed)

@@ -147,7 +147,9 @@ func testRepro(cmd *cobra.Command, command []string, seed int64, faults string) 
 	if faults != "default" {
 		words = append(words, "--faults", faults)
 	}
-	words = append(append(words, "--seed", fmt.Sprint(seed), "--"), command...)
+	if words = append(words, "--seed", fmt.Sprint(seed)); len(command) > 0 {
+		words = append(append(words, "--"), command...)
+	}
 	return shellLine(words)
 }
 

@@ -147,7 +147,7 @@ func TestJudgeAgreesWithANaiveModel(t *testing.T) {
 			}
 		}
 	}
-	if len(counts) != len(Kinds) {
+	if len(counts) != len(Kinds)-1 { // Differs is no verdict on ids.
 		t.Errorf("only these kinds came up: %v", counts)
 	}
 }

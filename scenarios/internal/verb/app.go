@@ -185,6 +185,11 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	if _, err := appNamed(env, in.App); err == nil {
 		return out, fmt.Errorf("a program called %s runs already: give this one another name in app", in.App)
 	}
+	outline, err := in.Outline()
+	if err != nil {
+		return out, err
+	}
+	in.Topics = slices.Concat(in.Topics, outline.Topics)
 	reset, err := resetOf(ctx, env, in)
 	if err != nil {
 		return out, err
@@ -215,7 +220,7 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	}
 	t := a.Traits()
 	out = appStartOutputs{
-		Copies: in.Copies, Group: strings.Join(t.Groups, ","), Idempotent: t.Idempotent, Transactional: t.Transactional,
+		Copies: int64(outline.Copies), Group: strings.Join(t.Groups, ","), Idempotent: t.Idempotent, Transactional: t.Transactional,
 		Summary: "no group",
 	}
 	if out.Group != "" {

@@ -138,7 +138,7 @@ func verifyOutputsOf(result *app.Result, cutShort string) appVerifyOutputs {
 	}
 	out.Unexpected = out.Violations - out.Lost - out.Duplicated - out.Reordered
 	if out.Stalled = int64(result.Unfinished); result.IsGone {
-		out.Gone = 1
+		out.Gone, out.Stalled = 1, 0 // One reason is enough, and this one holds on a busy machine.
 	}
 	for _, f := range result.Evidence.Faults {
 		if f.Step != "" {

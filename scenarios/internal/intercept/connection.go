@@ -28,8 +28,9 @@ type exchange struct {
 	correlation int32
 	request     kmsg.Request // decoded if its key is in decodedRequests; else it has only its version
 	sent        time.Time
-	spans       []Span // of a produce, 0 to its number of records; of a commit, To is the offset
-	advance     []Span // of a commit, the delivered records that it is the first to cover
+	spans       []Span             // of a produce, 0 to its number of records; of a commit, To is the offset
+	advance     []Span             // of a commit, the delivered records that it is the first to cover
+	fenced      map[Partition]bool // whose leader epoch is older than any of the broker's; see epochs
 
 	response kmsg.Response   // nil: none came, or its key is not in decodedResponses
 	injected bool            // the proxy made the response, and the broker never saw the request
@@ -48,6 +49,8 @@ func (x *exchange) changesState() bool {
 		kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.LeaveGroup,
 		kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat:
 		return true
+	case kmsg.ShareFetch, kmsg.ShareAcknowledge:
+		return len(x.spans) > 0
 	}
 	return false
 }
@@ -133,7 +136,7 @@ func (c *connection) forward(x *exchange, frame []byte) bool {
 	p.update(func() { c.endpoint.observeRequest(x) })
 	verdict := decision{answer: refuseNewerAPIVersions(x.request)}
 	if verdict.answer == nil {
-		verdict = p.consult(atRequest, x)
+		verdict = p.consult(Before, x)
 	}
 	switch {
 	case verdict.drop, verdict.answer != nil && x.unanswered():
@@ -144,7 +147,7 @@ func (c *connection) forward(x *exchange, frame []byte) bool {
 	case verdict.answer != nil:
 		x.response, x.injected, x.release = verdict.answer, true, verdict.release
 	default:
-		if _, err := c.broker.Write(frame); err != nil || x.unanswered() {
+		if _, err := c.broker.Write(p.lowerEpochs(x, frame)); err != nil || x.unanswered() {
 			c.finish(x)
 			return err == nil
 		}
@@ -227,8 +230,8 @@ func (c *connection) returnForwarded(x *exchange, frame []byte) {
 		x.response = nil
 		c.hangUp()
 		_ = c.broker.Close()
-	} else if e.proxy.consult(atResponse, x).drop {
-		c.hangUp()
+	} else {
+		frame = c.intercept(x, frame)
 	}
 	c.deliver(x, frame)
 }
@@ -248,7 +251,7 @@ func (c *connection) nextFrame() []byte {
 
 // deliver reports the outcome before the client can act on it, so that events are in causal order.
 func (c *connection) deliver(x *exchange, frame []byte) {
-	x.lost = c.open.Err() != nil || c.endpoint.ended()
+	x.lost = x.lost || c.open.Err() != nil || c.endpoint.ended()
 	c.finish(x)
 	if c.open.Err() != nil {
 		return

@@ -11,6 +11,7 @@
 //	doc.go           this page
 //	proxy.go         Proxy, and waiting for its state
 //	endpoint.go      the ports of one process, and its end
+//	access.go        fixed addresses, TLS and SASL on the program's side
 //	connection.go    one connection: requests forwarded, responses returned in order
 //	wire.go          frames, headers and record batches
 //	upstream.go      connections to brokers, and the proxy's own requests
@@ -22,6 +23,12 @@
 //	share.go         acknowledgements and record locks of share consumers
 //	traits.go        Traits: how the program uses Kafka
 //	table.go         Row, Table, Case
+//	rows.go          the generic rows: for each API, what a broker and the network can do to it
+//	boundary.go      the kinds of exchanges at which those strike
+//	strike.go        their script, and what provokes a rare request
+//	refusal.go       responses with an error
+//	batches.go       fetch responses that are cut or compacted
+//	epochs.go        leader elections that only the program sees
 //	trap.go          how a fault stops a request or a response
 //	fault.go         Fault, Outcome, Inject
 //	fault_produce.go faults of produce requests

@@ -67,13 +67,15 @@ type Outcome struct {
 	Hit  bool
 	// Inapplicable: it did not hit because the program does no such thing, as with transactions that it does not use.
 	Inapplicable bool
-	Copy         string
-	At, Until    time.Time // when it struck, and when it was over
+	// Partial: what provokes the moment struck, such as a restart, but the moment did not come. Hit is true.
+	Partial   bool
+	Copy      string
+	At, Until time.Time // when it struck, and when it was over
 	// Detail is a sentence: what it hit, or why it hit nothing.
 	Detail string
 	// Spans are the records of the produce request, as in Produced, or the input that was at stake.
 	Spans []Span
-	// Class is that of the row, unless the fault had to do more, such as a restart to provoke its moment.
+	// Class is that of the row.
 	Class effect.Class
 	// Records are those of the produce requests that it refused or dropped, at most recordsMax.
 	Records []Record
@@ -124,28 +126,43 @@ func (p *Proxy) Inject(ctx context.Context, f Fault) (Outcome, error) {
 	if !known {
 		return Outcome{}, fmt.Errorf("unknown fault %q; `ister test --list-faults` lists the faults", f.Kind)
 	}
+	return p.inject(ctx, f, s)
+}
+
+func (p *Proxy) inject(ctx context.Context, f Fault, s Row) (Outcome, error) {
 	named := func(e *Endpoint) bool { return e.name == f.Copy && !e.ended() }
 	if f.Copy != "" && !read(p, func() bool { return p.anyCopy(named) }) {
 		return Outcome{}, fmt.Errorf("%s: no copy called %q is running", f.Kind, f.Copy)
 	}
 	within := cmp.Or(f.Within, defaultWithin)
-	in := &injection{proxy: p, fault: f, deadline: time.Now().Add(within), outcome: Outcome{Kind: f.Kind}}
 	lacks := func() bool { return !p.anyCopy(s.need.seen) }
+	// A working program would soon make a steady request that it has not made so far, or never.
+	unseen := func() bool {
+		return s.at != nil && s.at.provoke == nil && !p.crossed[s.at] && !lacks() && p.anyCopy(hasInput)
+	}
+	if read(p, unseen) {
+		within = min(within, max(unseenFor, read(p, p.commitInterval)+commitSlack))
+	}
+	in := &injection{proxy: p, fault: f, row: s, deadline: time.Now().Add(within), outcome: Outcome{Kind: f.Kind}}
 	var err error
 	if !read(p, func() bool { return lacks() && p.anyCopy(s.need.due) }) {
-		err = s.run(in, ctx)
-		for _, t := range in.traps {
-			t.close()
+		run := s.run
+		if run == nil {
+			run = (*injection).strike
 		}
+		err = run(in, ctx)
+		in.closeTraps()
 	}
 	o := in.outcome
-	o.Class = cmp.Or(o.Class, s.Class)
+	o.Class = s.Class
 	switch {
 	case o.Hit:
 		o.Until = time.Now()
 	case o.Detail != "":
 	case read(p, func() bool { return lacks() && p.anyCopy(hasInput) }):
 		o.Inapplicable, o.Detail = true, s.need.lacking
+	case read(p, unseen):
+		o.Inapplicable, o.Detail = true, "the program makes no "+s.at.what
 	default:
 		o.Detail = fmt.Sprintf("no copy %s within %v", s.awaits, within)
 	}
@@ -162,9 +179,17 @@ type injection struct {
 	deadline time.Time // for the moment
 	traps    []*trap   // closed when the script returns
 	outcome  Outcome
+	row      Row             // zero in a script that is part of another
+	struck   func(*Endpoint) // learns of the first hit; may be nil
 }
 
-func (in *injection) trap(at stage, match func(*exchange) bool) *trap {
+func (in *injection) closeTraps() {
+	for _, t := range in.traps {
+		t.close()
+	}
+}
+
+func (in *injection) trap(at Moment, match func(*exchange) bool) *trap {
 	t := in.proxy.setTrap(at, func(x *exchange) bool {
 		return (in.fault.Copy == "" || x.copy().name == in.fault.Copy) && match(x)
 	})
@@ -173,7 +198,7 @@ func (in *injection) trap(at stage, match func(*exchange) bool) *trap {
 }
 
 // first stops the first exchange that matches, and no other. It returns nil if none comes in time.
-func (in *injection) first(ctx context.Context, at stage, match func(*exchange) bool) *catch {
+func (in *injection) first(ctx context.Context, at Moment, match func(*exchange) bool) *catch {
 	taken := false
 	t := in.trap(at, func(x *exchange) bool {
 		if taken {
@@ -192,6 +217,9 @@ func (in *injection) hit(e *Endpoint, spans []Span, format string, args ...any) 
 	o := &in.outcome
 	if !o.Hit {
 		o.At = time.Now()
+		if in.struck != nil {
+			in.struck(e)
+		}
 	}
 	o.Hit, o.Copy, o.Spans, o.Detail = true, e.name, spans, fmt.Sprintf(format, args...)
 }

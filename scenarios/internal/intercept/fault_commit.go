@@ -44,7 +44,7 @@ func hasCommitted(x *exchange) bool {
 }
 
 func (in *injection) loseCommitResponse(ctx context.Context) error {
-	if c := in.first(ctx, atResponse, hasCommitted); c != nil {
+	if c := in.first(ctx, After, hasCommitted); c != nil {
 		in.hit(c.copy(), c.advance, "%s lost the response to its commit of %s", c.copy().name, describeSpans(c.advance))
 		c.decide(decision{drop: true})
 	}
@@ -52,36 +52,16 @@ func (in *injection) loseCommitResponse(ctx context.Context) error {
 }
 
 func (in *injection) failCommit(ctx context.Context) error {
-	if c := in.first(ctx, atRequest, commits); c != nil {
+	if c := in.first(ctx, Before, commits); c != nil {
 		e, code := c.copy(), kerr.CoordinatorNotAvailable
 		in.hit(e, c.advance, "%s got %s for its commit of %s", e.name, code.Message, describeSpans(c.advance))
-		c.decide(decision{answer: commitError(c.request, code)})
+		c.decide(decision{answer: refusal(c.request, code)})
 	}
 	return nil
 }
 
-func commitError(request kmsg.Request, code *kerr.Error) kmsg.Response {
-	commit, ok := request.(*kmsg.OffsetCommitRequest)
-	if !ok {
-		response := responseTo(request).(*kmsg.EndTxnResponse)
-		response.Default()
-		response.ErrorCode = code.Code
-		return response
-	}
-	response := responseTo(request).(*kmsg.OffsetCommitResponse)
-	for _, t := range commit.Topics {
-		topic := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, part := range t.Partitions {
-			topic.Partitions = append(topic.Partitions,
-				kmsg.OffsetCommitResponseTopicPartition{Partition: part.Partition, ErrorCode: code.Code})
-		}
-		response.Topics = append(response.Topics, topic)
-	}
-	return response
-}
-
 func (in *injection) killBeforeCommit(ctx context.Context) error {
-	c := in.first(ctx, atRequest, commits)
+	c := in.first(ctx, Before, commits)
 	if c == nil {
 		return nil
 	}
@@ -107,7 +87,7 @@ func (in *injection) killWhileBusy(ctx context.Context) error {
 	p := in.proxy
 	var only *Endpoint
 	backlog := map[Partition]int64{} // where it begins
-	fetches := in.trap(atResponse, func(x *exchange) bool {
+	fetches := in.trap(After, func(x *exchange) bool {
 		fetched := x.copy().fetched(x)
 		if len(fetched) == 0 || only != nil && x.copy() != only {
 			return false
@@ -128,7 +108,7 @@ func (in *injection) killWhileBusy(ctx context.Context) error {
 	_ = sleep.For(living, read(p, func() time.Duration { return e.untilCommit(began) })) // the next wait ends too
 	fetches.close()
 	in.deadline = in.deadline.Add(time.Since(began))
-	c := in.first(living, atRequest, func(x *exchange) bool {
+	c := in.first(living, Before, func(x *exchange) bool {
 		return x.copy() == e && commits(x) && slices.ContainsFunc(x.advance, func(s Span) bool {
 			from, ok := backlog[s.Partition]
 			return ok && s.To > from
@@ -151,7 +131,7 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	p := in.proxy
 	var only *Endpoint
 	var before map[Partition]int64 // what had been delivered when the hold began
-	held := in.trap(atRequest, func(x *exchange) bool {
+	held := in.trap(Before, func(x *exchange) bool {
 		if only == nil && in.produces(x) {
 			only, before = x.copy(), maps.Clone(x.copy().delivered)
 		}
@@ -162,13 +142,17 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	}
 	e, began := held.copy(), time.Now()
 	// A commit of what was delivered earlier may be a correct one, for output that got through: the hold goes on.
-	premature := in.trap(atResponse, func(x *exchange) bool {
+	premature := in.trap(After, func(x *exchange) bool {
 		return x.copy() == e && hasCommitted(x) &&
 			slices.ContainsFunc(x.advance, func(s Span) bool { return s.To > before[s.Partition]+1 })
 	})
 	holding, cancel := during(ctx, e)
 	defer cancel()
 	c := premature.next(holding, began.Add(min(read(p, p.commitInterval)+commitSlack, holdMax)))
+	if c == nil {
+		premature.close()
+		c = in.awaitTimerCommit(holding, e, began)
+	}
 	switch {
 	case holding.Err() != nil:
 		in.miss("%s ended while its output was held", e.name)
@@ -185,12 +169,27 @@ func (in *injection) killWithOutputHeld(ctx context.Context) error {
 	return in.kill(ctx, e)
 }
 
+// awaitTimerCommit is for a program that commits by hand, and whose output has been held for longer than it takes
+// between two commits. If it has left automatic commits on, the timer now commits the record that it has in hand.
+func (in *injection) awaitTimerCommit(ctx context.Context, e *Endpoint, heldSince time.Time) *catch {
+	p := in.proxy
+	if t := p.Traits(); t.Transactional || !t.CommitsByHand {
+		return nil
+	}
+	in.deadline = heldSince.Add(p.timerInterval + commitSlack)
+	c := in.first(ctx, After, func(x *exchange) bool { return x.copy() == e && hasCommitted(x) })
+	if c != nil {
+		p.update(func() { p.traits.CommitsByTimer = true })
+	}
+	return c
+}
+
 // commitInterval is the longest of the program's latest. The caller holds mu.
 func (p *Proxy) commitInterval() time.Duration {
 	if len(p.commitIntervals) == 0 {
 		return autoCommitInterval
 	}
-	return slices.Max(p.commitIntervals)
+	return slices.Max(p.commitIntervals[max(0, len(p.commitIntervals)-commitsKept):])
 }
 
 // untilCommit is the time until just before a commit is due, and at least backlogFor. The caller holds proxy.mu.
@@ -207,7 +206,7 @@ func (e *Endpoint) untilCommit(now time.Time) time.Duration {
 }
 
 func (in *injection) timeOutTransaction(ctx context.Context) error {
-	c := in.first(ctx, atRequest, func(x *exchange) bool {
+	c := in.first(ctx, Before, func(x *exchange) bool {
 		r, ok := x.request.(*kmsg.EndTxnRequest)
 		return ok && r.Commit && x.copy().transaction(r.TransactionalID).open
 	})

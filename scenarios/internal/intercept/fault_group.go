@@ -28,7 +28,7 @@ const (
 func (in *injection) delivery(ctx context.Context) (c *catch, m member, uncommitted []Span) {
 	var found member
 	var spans []Span
-	c = in.first(ctx, atResponse, func(x *exchange) bool {
+	c = in.first(ctx, After, func(x *exchange) bool {
 		e := x.copy()
 		fetched := e.fetched(x)
 		at := slices.IndexFunc(e.members, func(m *member) bool {
@@ -70,7 +70,7 @@ func (in *injection) expel(ctx context.Context) error {
 // does, and only the group's generation fences the zombie then.
 func (in *injection) freezeBeforeCommit(ctx context.Context) error {
 	p := in.proxy
-	c := in.first(ctx, atRequest, func(x *exchange) bool { return len(x.advance) > 0 && x.key() != kmsg.EndTxn })
+	c := in.first(ctx, Before, func(x *exchange) bool { return len(x.advance) > 0 && x.key() != kmsg.EndTxn })
 	if c == nil {
 		return nil
 	}

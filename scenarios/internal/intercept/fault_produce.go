@@ -35,7 +35,7 @@ func (in *injection) concerns(spans []Span) bool {
 // appended stops the response to a produce request that the broker has appended.
 func (in *injection) appended(ctx context.Context) (c *catch, spans []Span) {
 	var appended []Span
-	c = in.first(ctx, atResponse, func(x *exchange) bool {
+	c = in.first(ctx, After, func(x *exchange) bool {
 		if !in.produces(x) {
 			return false
 		}
@@ -82,8 +82,8 @@ func (in *injection) killAfterProduce(ctx context.Context) error {
 func (in *injection) failProduce(ctx context.Context) error {
 	var only *Endpoint
 	for range overtakeTries {
-		c := in.first(ctx, atRequest, func(x *exchange) bool {
-			return in.produces(x) && (only == nil || x.copy() == only)
+		c := in.first(ctx, Before, func(x *exchange) bool {
+			return in.produces(x) && (only == nil || x.copy() == only) && (in.row.at == nil || in.row.at.matches(x))
 		})
 		if c == nil || !in.failOne(ctx, c) {
 			break
@@ -97,26 +97,26 @@ func (in *injection) failProduce(ctx context.Context) error {
 func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 	e, request := c.copy(), c.request.(*kmsg.ProduceRequest)
 	what := count(records(c.spans), "record")
-	idempotent, first := sequencing(request)
-	if first || request.Acks == 0 {
-		// A broker that has seen nothing of a producer takes any sequence number, so a later batch would be appended
-		// ahead of this one, against which no client can guard (KAFKA-15591). All in flight are lost instead.
+	idempotent, _ := sequencing(request)
+	if couldBeOvertaken(request) || request.Acks == 0 {
 		in.hit(e, c.spans, "%s lost a produce request of %s with its connection", e.name, what)
 		in.noteRecords(c)
 		c.decide(decision{drop: true})
 		return false
 	}
 	code := kerr.NotEnoughReplicas
-	if request.Acks == 1 {
+	if in.row.code != nil {
+		code = in.row.code
+	} else if request.Acks == 1 {
 		code = kerr.NotLeaderForPartition
 	}
 	in.hit(e, c.spans, "%s got %s for a produce of %s", e.name, code.Message, what)
 	in.noteRecords(c)
-	later := in.trap(atRequest, func(x *exchange) bool { return x.conn == c.conn && x.key() == kmsg.Produce })
+	later := in.trap(Before, func(x *exchange) bool { return x.conn == c.conn && x.key() == kmsg.Produce })
 	defer later.close()
 	release := make(chan struct{})
 	defer close(release)
-	c.decide(decision{answer: produceError(request, code), release: release})
+	c.decide(decision{answer: refusal(request, code), release: release})
 
 	failed := keysOf(request)
 	for until := time.Now().Add(overtakeFor); ; again = !idempotent {
@@ -138,7 +138,7 @@ func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 // program may skip such a record.
 func (in *injection) rejectProduce(ctx context.Context) error {
 	var only *Endpoint
-	t := in.trap(atRequest, func(x *exchange) bool {
+	t := in.trap(Before, func(x *exchange) bool {
 		if only == nil && in.produces(x) {
 			only = x.copy()
 		}
@@ -156,23 +156,21 @@ func (in *injection) rejectProduce(ctx context.Context) error {
 		spans = append(spans, c.spans...)
 		in.hit(e, spans, "%s got %s for %s", e.name, code.Message, count(records(spans), "record"))
 		in.noteRecords(c)
-		c.decide(decision{answer: produceError(c.request.(*kmsg.ProduceRequest), code)})
+		c.decide(decision{answer: refusal(c.request, code)})
 	}
 	return nil
 }
 
-func produceError(request *kmsg.ProduceRequest, code *kerr.Error) kmsg.Response {
-	response := responseTo(request).(*kmsg.ProduceResponse)
-	for _, t := range request.Topics {
-		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, part := range t.Partitions {
-			refused := kmsg.NewProduceResponseTopicPartition()
-			refused.Partition, refused.ErrorCode, refused.BaseOffset = part.Partition, code.Code, -1
-			topic.Partitions = append(topic.Partitions, refused)
-		}
-		response.Topics = append(response.Topics, topic)
+// couldBeOvertaken says whether a request must not get a retriable error while later ones go on. A broker that has
+// seen nothing of a producer takes any sequence number, so a later batch would be appended ahead of its first, against
+// which no client can guard (KAFKA-15591). All in flight must be lost instead.
+func couldBeOvertaken(request kmsg.Request) bool {
+	produce, ok := request.(*kmsg.ProduceRequest)
+	if !ok {
+		return false
 	}
-	return response
+	_, first := sequencing(produce)
+	return first
 }
 
 // sequencing says whether the producer is idempotent, and whether a batch is its first for a partition in its epoch.

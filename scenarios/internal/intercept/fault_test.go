@@ -23,6 +23,10 @@ func exactlyOnce(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error
 	if err := c.BeginTransaction(); err != nil {
 		return err
 	}
+	return finishTransaction(ctx, c, inputs)
+}
+
+func finishTransaction(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error {
 	if err := c.ProduceSync(ctx, copiesOf(inputs)...).FirstErr(); err != nil {
 		return err
 	}

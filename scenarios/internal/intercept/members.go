@@ -38,7 +38,8 @@ type member struct {
 	state       memberState
 	since       time.Time // of the latest change of the group
 	assigned    []Partition
-	assignments int // how many it has got
+	assignments int  // how many it has got
+	doubted     bool // a fault has hit a request of it, and none has succeeded since
 }
 
 func (m *member) joined() bool { return m.assignments > 0 && m.state != expelled }
@@ -108,10 +109,42 @@ func (e *Endpoint) observeGroupRequest(x *exchange) {
 		e.subscribe(r.Group, subscriptionOf(r, "").Topics)
 		if r.MemberID != "" || r.InstanceID != nil && *r.InstanceID != "" {
 			e.enter(kmsg.JoinGroup, r.Group, r.MemberID, r.InstanceID)
+		} else {
+			e.expireDoubted(r.Group)
 		}
 		e.proxy.groupChanged(r.Group)
 	} else if b, ok := beatOf(x.request); ok {
 		e.subscribe(b.group, b.topics)
+	}
+}
+
+// doubt notes that a fault hits a request of a classic group's member.
+func (e *Endpoint) doubt(request kmsg.Request) {
+	var m *member
+	switch r := request.(type) {
+	case *kmsg.JoinGroupRequest:
+		m = e.findMember(r.Group, r.MemberID, nil)
+	case *kmsg.SyncGroupRequest:
+		m = e.findMember(r.Group, r.MemberID, nil)
+	case *kmsg.HeartbeatRequest:
+		m = e.findMember(r.Group, r.MemberID, nil)
+	case *kmsg.OffsetCommitRequest:
+		m = e.findMember(r.Group, r.MemberID, nil)
+	}
+	if m != nil {
+		m.doubted = true
+	}
+}
+
+// expireDoubted is for a client that joins without a member id. Some give theirs up after an error, and the rebalance
+// would wait for its session to time out. If this fails, it does.
+func (e *Endpoint) expireDoubted(group string) {
+	for _, m := range e.members {
+		if m.group == group && m.doubted && m.state != expelled {
+			was := *m
+			e.lose(m, Event{Kind: Expelled})
+			e.proxy.tasks.Go(func() { _ = e.proxy.leave(e.proxy.ctx, &was) })
+		}
 	}
 }
 
@@ -219,6 +252,9 @@ func (e *Endpoint) observeBeat(x *exchange, b beat, err error) {
 	if id == "" {
 		id = b.id
 	}
+	if x.key() == kmsg.ShareGroupHeartbeat && isOneOf(err, kerr.UnknownMemberID, kerr.FencedMemberEpoch) {
+		e.proxy.releaseLocks(b.id)
+	}
 	switch {
 	case b.epoch < 0:
 		e.left(x, e.findMember(b.group, id, nil))
@@ -299,6 +335,7 @@ func (e *Endpoint) heard(x *exchange, group, id string, err error) *member {
 	switch {
 	case m == nil || m.state == expelled:
 	case err == nil:
+		m.doubted = m.doubted && x.lost
 		if m.state == stale && x.sent.After(m.since) {
 			m.state = stable
 		}
@@ -403,6 +440,7 @@ func (e *Endpoint) expel(ctx context.Context) (err error) {
 		p.update(func() {
 			if m.state != expelled && m.id == was.id {
 				e.lose(m, Event{Kind: Expelled, Injected: true})
+				p.releaseLocks(m.id)
 			}
 		})
 	}

@@ -14,15 +14,15 @@ import (
 // commitsKept is how many commits tell the commit interval.
 const commitsKept = 4
 
+// intervalsKept is how many intervals between commits tell a timer.
+const intervalsKept = 32
+
 func (e *Endpoint) observeRequest(x *exchange) {
 	if e.status.Requests == 0 {
 		e.emit(Event{Kind: Connected})
 	}
 	e.status.Requests++
 	e.status.LastRequest = x.sent
-	if x.changesState() {
-		e.inFlight++
-	}
 	switch r := x.request.(type) {
 	case *kmsg.FetchRequest:
 		e.observeFetch(r)
@@ -40,6 +40,9 @@ func (e *Endpoint) observeRequest(x *exchange) {
 			e.status.Groups = with(e.status.Groups, r.Group)
 		}
 	}
+	if x.changesState() {
+		e.inFlight++
+	}
 	e.proxy.observeTraits(x.request)
 	e.observeGroupRequest(x)
 	e.observeTransactionRequest(x)
@@ -49,6 +52,7 @@ func (e *Endpoint) observeOutcome(x *exchange) {
 	if x.changesState() {
 		e.inFlight--
 	}
+	e.proxy.observeBoundaries(x)
 	switch x.key() {
 	case kmsg.Metadata:
 		e.learnTopics(x.response)
@@ -199,7 +203,10 @@ func (e *Endpoint) observeProduce(r *kmsg.ProduceRequest) (spans []Span) {
 
 func (e *Endpoint) observeProduced(x *exchange) {
 	event, outcomes := x.event(Produced), e.outcomes(x)
-	event.Transactional = x.request.(*kmsg.ProduceRequest).TransactionID != nil
+	if id := x.request.(*kmsg.ProduceRequest).TransactionID; id != nil {
+		t := e.transaction(*id)
+		event.Transactional, t.written = true, t.written || len(outcomes[""]) > 0
+	}
 	e.status.Produced += records(outcomes[""])
 	if x.unanswered() && !x.injected {
 		e.status.Produced += records(x.spans)
@@ -237,7 +244,7 @@ func (e *Endpoint) observeCommit(x *exchange) {
 	e.status.Groups = with(e.status.Groups, commitGroup(x.request))
 	// A rebalance holds commits up, and brings some forward.
 	if last := len(e.commits) - 1; last >= 0 && e.commits[last].After(e.assignedAt) && e.rebalancing() == "" {
-		kept := p.commitIntervals[max(0, len(p.commitIntervals)+1-commitsKept):]
+		kept := p.commitIntervals[max(0, len(p.commitIntervals)+1-intervalsKept):]
 		p.commitIntervals = append(kept, x.sent.Sub(e.commits[last]))
 	}
 	e.commits = append(e.commits[max(0, len(e.commits)+1-commitsKept):], x.sent)

@@ -29,6 +29,8 @@ type Proxy struct {
 	ctx    context.Context // the lifetime of the connections, which no caller's context covers
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
+	// timerInterval is that of the automatic commits which a program may have left on.
+	timerInterval time.Duration
 
 	// mu guards the fields below, and the observed state of every endpoint.
 	mu         sync.Mutex
@@ -43,8 +45,11 @@ type Proxy struct {
 	committed  map[Partition]int64  // the latest commit; before one, the first offset that was delivered
 	producers  map[string]*Endpoint // who initialized each transactional id last
 
-	traits                       Traits          // without what describeTraits derives
-	commitIntervals              []time.Duration // the latest, each between two commits of one copy
+	crossed                      map[*boundary]bool
+	epochs                       epochs
+	shareSessions                map[*connection]string // the member id on each connection that has had one
+	traits                       Traits                 // without what describeTraits derives
+	commitIntervals              []time.Duration        // the latest, each between two commits of one copy
 	firstDelivery                time.Time
 	acknowledged, unacknowledged bool // produce requests have been seen with acks, and with acks=0
 }
@@ -56,9 +61,10 @@ func New(config Config) (*Proxy, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Proxy{
-		config: config, ctx: ctx, cancel: cancel,
+		config: config, ctx: ctx, cancel: cancel, timerInterval: autoCommitInterval,
 		brokers: map[int32]string{}, topics: map[[16]byte]string{}, partitions: map[string]int{},
 		delivered: map[Partition]int64{}, committed: map[Partition]int64{}, producers: map[string]*Endpoint{},
+		crossed: map[*boundary]bool{}, shareSessions: map[*connection]string{},
 	}, nil
 }
 

@@ -125,7 +125,9 @@ func TestACopyReachesBrokersOnlyThroughItsEndpoint(t *testing.T) {
 	last := []Span{{Partition{"out", 0}, 2, 3}}
 	for _, kind := range []EventKind{Produced, Delivered, Committed} {
 		r.expectEvent("offset 2 is "+string(kind), func(e Event) bool {
-			return e.Kind == kind && e.Copy == "a" && e.Err == "" && slices.Equal(e.Spans, last)
+			// The coordinator moves with the nodes, and a rebalance has the client fetch from an earlier commit.
+			again := kind == Delivered && len(e.Spans) == 1 && e.Spans[0].To == last[0].To
+			return e.Kind == kind && e.Copy == "a" && e.Err == "" && (again || slices.Equal(e.Spans, last))
 		})
 	}
 	r.must(r.proxy.AwaitStable(r.ctx))

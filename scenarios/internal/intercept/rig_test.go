@@ -49,6 +49,7 @@ func newRigWith(t *testing.T, config Config, options ...kfake.Opt) *rig {
 	r.proxy, err = New(config)
 	r.must(err)
 	t.Cleanup(r.proxy.Close)
+	r.proxy.timerInterval = 0
 	return r
 }
 

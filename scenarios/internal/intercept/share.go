@@ -31,6 +31,9 @@ func appendFinished(spans []Span, at Partition, first, last int64, types []int8)
 
 // observeShareRequest notes which records a request finishes. It runs under proxy.mu.
 func (e *Endpoint) observeShareRequest(x *exchange) {
+	if _, id := shareMember(x.request); id != "" {
+		e.proxy.shareSessions[x.conn] = id
+	}
 	switch r := x.request.(type) {
 	case *kmsg.ShareFetchRequest:
 		for _, t := range r.Topics {
@@ -110,4 +113,17 @@ func (e *Endpoint) observeAcknowledged(x *exchange) {
 		e.status.Commits++
 	}
 	e.emitEach(event, outcomes)
+}
+
+// releaseLocks breaks the connections of a share group's member that has lost its session, as the outage would have
+// that it stands for. A broker releases the records that were acquired on a connection when that ends; else they would
+// wait for the lock to time out. The member may acquire more until it learns of its expulsion, so that is a time to
+// call this again. It runs under mu.
+func (p *Proxy) releaseLocks(member string) {
+	for c, id := range p.shareSessions {
+		if id == member || c.open.Err() != nil {
+			c.hangUp()
+			delete(p.shareSessions, c)
+		}
+	}
 }

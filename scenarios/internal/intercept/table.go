@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/scenarios/internal/effect"
@@ -59,7 +60,16 @@ type Row struct {
 	cost   time.Duration // see Case.Cost
 	need   need
 	awaits string // completes "no copy ..."
-	run    script
+	run    script // nil: strike
+
+	// The fields of the generic rows.
+	at     *boundary
+	code   *kerr.Error
+	delay  time.Duration   // of a Hold
+	span   time.Duration   // for which it goes on striking the copy; 0: it strikes once
+	edit   func(*exchange) // changes the response, under proxy.mu
+	change change          // may be nil
+	next   script          // may be nil
 }
 
 // Table lists every fault. Those of Kinds come first.
@@ -95,18 +105,51 @@ func (p *Proxy) Cases() []Case {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var cases []Case
-	for _, r := range table {
-		if p.anyCopy(r.need.seen) {
-			cases = append(cases, Case{Kind: r.Kind, Boundary: r.API, Doc: r.Doc, Rank: r.rank, Cost: r.cost})
+	traits := p.describeTraits()
+	for i := range table {
+		if r := &table[i]; p.applies(r, traits) {
+			cases = append(cases, r.caseFor(traits))
 		}
 	}
 	slices.SortStableFunc(cases, func(a, b Case) int { return cmp.Compare(a.Rank, b.Rank) })
 	return cases
 }
 
+// applies runs under mu.
+func (p *Proxy) applies(r *Row, t Traits) bool {
+	switch {
+	case !p.anyCopy(r.need.seen):
+		return false
+	case r.at != nil:
+		return p.crossed[r.at]
+	case r.Kind == LoseProduceResponse, r.Kind == KillAfterProduce:
+		return p.acknowledged
+	case r.Kind == Rebalance:
+		return t.Group != ShareProtocol && t.Group != StreamsProtocol
+	}
+	return true
+}
+
+// caseFor fits a row's rank and cost to a program.
+func (r *Row) caseFor(t Traits) Case {
+	c := Case{Kind: r.Kind, Boundary: r.API, Doc: r.Doc, Rank: r.rank, Cost: r.cost}
+	if r.need.lacking == needCommit.lacking || r.need.lacking == needTransaction.lacking {
+		c.Cost += t.CommitInterval
+	}
+	if r.API == kmsg.Heartbeat.Name() {
+		c.Cost += rebalanceCost
+	}
+	// A timer commits whatever the program has done, and without acks it cannot know what it has done.
+	if r.Kind == KillAfterCommit && !t.Transactional && t.CommitsByTimer ||
+		r.Kind == FailProduce && t.Produces && t.Acks == 0 {
+		c.Rank = 1
+	}
+	return c
+}
+
 const apiCommit = "commit"
 
-var table = scripted
+var table = slices.Concat(scripted, generic)
 
 // scripted are the faults that have a script of their own.
 var scripted = []Row{{

@@ -126,9 +126,12 @@ func (p *Proxy) describeTraits() Traits {
 	if len(p.commitIntervals) == 0 {
 		return t
 	}
-	shortest, longest := slices.Min(p.commitIntervals), slices.Max(p.commitIntervals)
-	if shortest >= timerMin && longest-shortest <= longest/5 {
-		t.CommitsByTimer, t.CommitInterval = true, longest.Round(100*time.Millisecond)
+	// Faults and idle times disturb some intervals, so the usual one decides.
+	sorted := slices.Sorted(slices.Values(p.commitIntervals))
+	median := sorted[len(sorted)/2]
+	regular := slices.DeleteFunc(sorted, func(d time.Duration) bool { return (d - median).Abs() > median/10 })
+	if median >= timerMin && 2*len(regular) >= len(p.commitIntervals) {
+		t.CommitsByTimer, t.CommitInterval = true, median.Round(100*time.Millisecond)
 	} else {
 		t.CommitsByHand = true
 	}

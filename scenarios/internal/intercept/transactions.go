@@ -15,6 +15,7 @@ import (
 type transaction struct {
 	timeoutMillis int32
 	open          bool   // it may have reached a broker, and has not been seen to end
+	written       bool   // a broker has acknowledged records of it
 	offsets       []Span // that commit with it
 }
 
@@ -76,7 +77,7 @@ func (e *Endpoint) observeTransactionOutcome(x *exchange) {
 	}
 }
 
-func (t *transaction) end() { t.open, t.offsets = false, nil }
+func (t *transaction) end() { t.open, t.written, t.offsets = false, false, nil }
 
 // abortTransactions times the open transactions of a dead copy out. The caller does not hold proxy.mu.
 func (e *Endpoint) abortTransactions(ctx context.Context) (err error) {

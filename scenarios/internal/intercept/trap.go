@@ -6,21 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// stage is where a trap stops an exchange.
-type stage int
-
-const (
-	atRequest  stage = iota // before the broker gets the request
-	atResponse              // after the broker's response, before the client gets it
 )
 
 // decision is what becomes of an exchange. The zero value lets it pass.
 type decision struct {
 	drop    bool            // the connection breaks
-	answer  kmsg.Response   // at a request: the broker never gets it, and the client gets this
+	answer  kmsg.Response   // the client gets this; at a request, the broker never gets that
+	edited  bool            // at a response: the fault has changed it
 	release <-chan struct{} // the answer waits for it, while later requests go on; may be nil
 }
 
@@ -28,7 +22,7 @@ type decision struct {
 // a stalled network would, until the fault decides or closes the trap. If its process ends first, it is dropped.
 type trap struct {
 	proxy  *Proxy
-	stage  stage
+	moment Moment
 	match  func(*exchange) bool // runs under proxy.mu
 	caught chan *catch
 	closed chan struct{}
@@ -43,8 +37,8 @@ type catch struct {
 
 func (c *catch) decide(d decision) { c.decided <- d }
 
-func (p *Proxy) setTrap(at stage, match func(*exchange) bool) *trap {
-	t := &trap{proxy: p, stage: at, match: match, caught: make(chan *catch), closed: make(chan struct{})}
+func (p *Proxy) setTrap(at Moment, match func(*exchange) bool) *trap {
+	t := &trap{proxy: p, moment: at, match: match, caught: make(chan *catch), closed: make(chan struct{})}
 	p.update(func() { p.traps = append(p.traps, t) })
 	return t
 }
@@ -76,11 +70,11 @@ func (t *trap) next(ctx context.Context, deadline time.Time) *catch {
 }
 
 // consult returns what the first trap that matches makes of an exchange.
-func (p *Proxy) consult(at stage, x *exchange) decision {
+func (p *Proxy) consult(at Moment, x *exchange) decision {
 	e := x.copy()
 	t := read(p, func() *trap {
 		for _, t := range p.traps {
-			if t.stage == at && !e.ended() && x.conn.open.Err() == nil && t.match(x) {
+			if t.moment == at && !e.ended() && x.conn.open.Err() == nil && t.match(x) {
 				return t
 			}
 		}
@@ -106,4 +100,24 @@ func (p *Proxy) consult(at stage, x *exchange) decision {
 			return decision{drop: e.ended()}
 		}
 	}
+}
+
+// intercept returns the frame that the client gets for a response, after the faults have had their say.
+func (c *connection) intercept(x *exchange, frame []byte) []byte {
+	p := c.endpoint.proxy
+	if x.fenced != nil {
+		p.update(func() { p.spoil(x.response, kerr.FencedLeaderEpoch, x.fenced) })
+	}
+	verdict := p.consult(After, x)
+	raised := read(p, func() bool { return p.raiseEpochs(x.response) })
+	switch {
+	case verdict.drop:
+		c.hangUp()
+	case verdict.answer != nil:
+		x.lost = true
+		return encodeResponse(x.correlation, verdict.answer)
+	case verdict.edited, raised, x.fenced != nil:
+		return encodeResponse(x.correlation, x.response)
+	}
+	return frame
 }

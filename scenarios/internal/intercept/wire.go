@@ -27,13 +27,14 @@ var (
 		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
 		kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat,
 		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit,
-		kmsg.EndTxn, kmsg.ShareAcknowledge, kmsg.ApiVersions,
+		kmsg.EndTxn, kmsg.ShareAcknowledge, kmsg.ApiVersions, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch,
 	}
 	decodedResponses = []kmsg.Key{
 		kmsg.ApiVersions, kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.ShareAcknowledge,
 		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
 		kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.ShareGroupHeartbeat,
-		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.TxnOffsetCommit, kmsg.EndTxn,
+		kmsg.ShareFetch, kmsg.InitProducerID, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ListOffsets,
+		kmsg.OffsetForLeaderEpoch, kmsg.OffsetFetch, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn,
 	}
 )
 
@@ -111,6 +112,19 @@ func decodeRequest(frame []byte) (correlation int32, request kmsg.Request, err e
 	return correlation, request, nil
 }
 
+// replaceBody returns a frame with the header of one that decodeRequest has taken, and the request as it is now.
+func replaceBody(frame []byte, request kmsg.Request) []byte {
+	const clientIDAt = sizeBytes + 8
+	r := kbin.Reader{Src: frame[clientIDAt:]}
+	r.NullableString()
+	if request.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	frame = request.AppendTo(slices.Clone(frame[:len(frame)-len(r.Src)]))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-sizeBytes))
+	return frame
+}
+
 // decodeResponse returns nil for a response that passes as it is.
 func decodeResponse(frame []byte, correlation int32, request kmsg.Request) (kmsg.Response, error) {
 	if !slices.Contains(decodedResponses, kmsg.Key(request.Key())) {
@@ -161,6 +175,7 @@ type batch struct {
 	control     bool
 	producer    int64 // negative: not idempotent
 	sequence    int32
+	bytes       []byte // all of it
 }
 
 // batches yields the complete batches of a partition's records. A fetch may end in a partial one.
@@ -173,7 +188,7 @@ func batches(records []byte) iter.Seq[batch] {
 			if end > int64(len(records)) || end <= magicAt {
 				return
 			}
-			b := batch{first: offset, last: offset, producer: -1}
+			b := batch{first: offset, last: offset, producer: -1, bytes: records[:end]}
 			var header kmsg.RecordBatch
 			if records[magicAt] == 2 && header.ReadFrom(records[:end]) == nil {
 				b.last += int64(header.LastOffsetDelta)

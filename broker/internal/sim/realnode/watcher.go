@@ -290,10 +290,11 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 			holders |= 1 << i
 			// Where the damaged copy is the only one in sync that runs, it must not lead, or nobody can copy from it.
 			// Nor may a log that recovery cut after an I/O error: it waits to be compared with the other members'.
-			// After a power cut it does so too, which takes a person if one of them is lost for ever.
+			// After a power cut it does so too, as does a restarted leader that gave way to a longer follower. That
+			// lasts as long as one of them is away (decisions 6 and 18).
 			impairment := p.Impairment(id)
-			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && (m.hadDiskErrors() ||
-				hasFencedMember(im, p) && (w.cluster.plan.losesMachine() || isOutreached(p, impairment, machines)))
+			inDoubt := impairment != nil && impairment.State == metadata.CopyCut &&
+				(m.hadDiskErrors() || hasAbsentMember(im, p, machines, core))
 			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged() && !inDoubt
 		}
 	}
@@ -303,24 +304,16 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 	return holders
 }
 
-// isOutreached reports that a replica which cannot be elected has a longer log than a cut one. A restarted leader that
-// meets such a follower cannot tell that its own disk is no old snapshot, and gives way (decision 18). Only another
-// member can then say what was committed.
-func isOutreached(p *metadata.Partition, cut *metadata.Impairment, machines []*machine) bool {
-	return slices.ContainsFunc(machines, func(m *machine) bool {
-		n := m.running()
-		if n == nil {
-			return false
+// hasAbsentMember reports that a replica which may hold the newest records is fenced, and on no machine of the core.
+func hasAbsentMember(im *metadata.Image, p *metadata.Partition, machines []*machine, core uint) bool {
+	absent := slices.DeleteFunc(slices.Concat(p.ISR, p.Eligible), im.Unfenced)
+	for i, m := range machines {
+		if n := m.running(); n != nil && core>>i&1 == 1 {
+			id, _ := n.Self()
+			absent = model.WithoutNode(absent, id)
 		}
-		id, _ := n.Self()
-		return !p.Member(id) && slices.ContainsFunc(n.Replicas(), func(r dataplane.ReplicaState) bool {
-			return r.Partition == p.ID && r.LogEnd > cut.End
-		})
-	})
-}
-
-func hasFencedMember(im *metadata.Image, p *metadata.Partition) bool {
-	return slices.ContainsFunc(p.Replicas, func(id model.NodeID) bool { return p.Member(id) && !im.Unfenced(id) })
+	}
+	return len(absent) > 0
 }
 
 // together are the machines that hold a partition when all of them run, can talk to each other and are

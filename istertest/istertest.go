@@ -17,8 +17,10 @@ package istertest
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +36,36 @@ func Brokers(n int) Option { return Option{func(o *devcluster.Options) { o.Broke
 // Topic creates a topic at the start, with a replica on each of up to three brokers.
 func Topic(name string, partitions int) Option {
 	return Option{func(o *devcluster.Options) {
-		o.Topics = append(o.Topics, devcluster.Topic{Name: name, Partitions: partitions})
+		// It may have its settings already, and must not be created with the default number of partitions.
+		i := slices.IndexFunc(o.Topics, func(t devcluster.Topic) bool { return t.Name == name && t.Partitions == 0 })
+		if i >= 0 {
+			o.Topics[i].Partitions = partitions
+		} else {
+			o.Topics = append(o.Topics, devcluster.Topic{Name: name, Partitions: partitions})
+		}
+	}}
+}
+
+// TopicConfig gives a topic a setting, such as cleanup.policy, and creates it at the start.
+func TopicConfig(name, key, value string) Option {
+	return Option{func(o *devcluster.Options) { o.Topics = devcluster.WithConfig(o.Topics, name, key, value) }}
+}
+
+// Port fixes the Kafka port of broker 1, which the others follow. Such tests cannot run in parallel.
+func Port(port int) Option { return Option{func(o *devcluster.Options) { o.Port = port }} }
+
+// TLS makes Kafka clients use TLS: see [Cluster.TLSConfig].
+func TLS() Option { return Option{func(o *devcluster.Options) { o.Security.TLS = true }} }
+
+// TLSClientCert is [TLS] that also requires a client certificate.
+func TLSClientCert() Option {
+	return Option{func(o *devcluster.Options) { o.Security.ClientCertificate = true }}
+}
+
+// SASL makes Kafka clients log in, by "PLAIN", "SCRAM-SHA-256" or "SCRAM-SHA-512". The user may do everything.
+func SASL(mechanism, user, password string) Option {
+	return Option{func(o *devcluster.Options) {
+		o.Security.Mechanism, o.Security.User, o.Security.Password = mechanism, user, password
 	}}
 }
 
@@ -70,6 +101,7 @@ func Start(t testing.TB, options ...Option) *Cluster {
 // bounds only the start.
 func New(ctx context.Context, options ...Option) (*Cluster, error) {
 	o := devcluster.Options{Brokers: 1, Port: devcluster.AnyPort, CanCutOff: true}
+	o.Gateways.SchemaRegistry = true
 	for _, option := range options {
 		if option.apply != nil {
 			option.apply(&o)
@@ -102,6 +134,23 @@ func (c *Cluster) BootstrapServers() string { return strings.Join(c.Addrs(), ","
 
 // AdminAddr returns the address of broker 1's admin API.
 func (c *Cluster) AdminAddr() string { return c.cluster.Brokers()[0].Admin }
+
+// SchemaRegistryURL returns the URL of broker 1's schema registry.
+func (c *Cluster) SchemaRegistryURL() string {
+	return "http://" + c.cluster.Brokers()[0].Gateways.SchemaRegistry
+}
+
+// TLSConfig returns a client's configuration, with its certificate if one is required. It is nil without [TLS].
+func (c *Cluster) TLSConfig() *tls.Config { return c.cluster.Guard().ClientTLS() }
+
+// Environ returns the addresses and the security settings as NAME=VALUE, for a program that the test starts.
+func (c *Cluster) Environ() []string {
+	env := []string{"KAFKA_BOOTSTRAP_SERVERS=" + c.BootstrapServers(), "SCHEMA_REGISTRY_URL=" + c.SchemaRegistryURL()}
+	for _, s := range c.cluster.Settings() {
+		env = append(env, s.Variable()+"="+s.Value)
+	}
+	return env
+}
 
 // CreateTopic creates a topic, and returns once each partition has a leader. One that exists with as many partitions
 // is left as it is.

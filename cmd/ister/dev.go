@@ -30,6 +30,9 @@ printed. No broker outlives this command, even after SIGKILL, and the command st
 The data is deleted at the end, unless --data-dir names a directory to keep and continue on. Flags after -- go to each
 broker (see ister broker --help). Unlike there, --group-initial-delay is 0s.
 
+With --tls or --sasl, Kafka clients must use them, with throwaway credentials that are printed as variables and written
+to properties files. That tries a program's settings and protects nothing: the other ports stay open.
+
 With --control, a test fixture disturbs the cluster. After the line with the addresses, each JSON line on standard input
 gets one line, {"ok":true} or {"ok":false,"error":"..."}, and the end of the input stops the cluster:
 
@@ -37,17 +40,17 @@ gets one line, {"ok":true} or {"ok":false,"error":"..."}, and the end of the inp
   {"op":"restart","broker":2}   on the same data and ports; a running broker is stopped cleanly first
   {"op":"cut_off","broker":2}   traffic with Kafka clients and other brokers stalls; the admin port stays open
   {"op":"heal","broker":2}      restart and heal wait until the broker is ready, if a majority is reachable
-  {"op":"create_topic","topic":"orders","partitions":6}
+  {"op":"create_topic","topic":"orders","partitions":6,"configs":{"cleanup.policy":"compact"}}
   {"op":"leader","topic":"orders","partition":0}    adds "broker" to the response; waits for a failover
 
 Exit status: 0 stopped as asked, 1 the cluster failed, 2 wrong usage.`
 
 // dev is what `ister dev` was asked.
 type dev struct {
-	options                   devcluster.Options
-	topics, mqttRules         []string
-	output                    string
-	isControl, outlivesParent bool
+	options                         devcluster.Options
+	topics, topicConfigs, mqttRules []string
+	output                          string
+	isControl, outlivesParent       bool
 }
 
 // devInfo is what `ister dev -o json` prints once the cluster is ready.
@@ -60,6 +63,10 @@ type devInfo struct {
 	Brokers           []devcluster.Broker `json:"brokers"`
 	DataDir           string              `json:"data_dir"`
 	ReadyMS           int64               `json:"ready_ms"`
+	// The whole configuration of a client, and with TLS or SASL the same as variables.
+	JavaProperties       map[string]string `json:"java_properties"`
+	LibrdkafkaProperties map[string]string `json:"librdkafka_properties"`
+	Environment          map[string]string `json:"environment,omitempty"`
 }
 
 func newDevCommand() *cobra.Command {
@@ -70,6 +77,7 @@ func newDevCommand() *cobra.Command {
 		Long:  devHelp,
 		Example: `  ister dev
   ister dev --brokers 3 --topic orders:6 --topic invoices
+  ister dev --topic-config prices:cleanup.policy=compact --tls --sasl SCRAM-SHA-512
   ister dev --data-dir .ister -- --auto-create-topics=false
   ister dev --port 0 -o json`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -90,6 +98,14 @@ func newDevCommand() *cobra.Command {
 		"Kafka port of broker 1, which the others follow; 0: any free ports (default 9092 if it is free, else any)")
 	f.StringVar(&d.options.DataDir, "data-dir", "", "directory that keeps the data (default: a temporary one)")
 	f.StringSliceVar(&d.topics, "topic", nil, "topic to create, as NAME or NAME:PARTITIONS; repeatable")
+	f.StringArrayVar(&d.topicConfigs, "topic-config", nil,
+		"setting of a topic, which is created, as NAME:KEY=VALUE; repeatable")
+	security := &d.options.Security
+	f.BoolVar(&security.TLS, "tls", false, "Kafka clients must use TLS, with a generated CA")
+	f.BoolVar(&security.ClientCertificate, "tls-client-cert", false, "they must also show a generated client certificate")
+	f.StringVar(&security.Mechanism, "sasl", "", "they must log in by PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+	f.StringVar(&security.User, "sasl-user", "", "user of that login (default: app)")
+	f.StringVar(&security.Password, "sasl-password", "", "its password, which is no secret (default: a generated one)")
 	f.BoolVar(&d.options.Gateways.SchemaRegistry, "schema-registry", true, "serve the schema registry")
 	f.BoolVar(&d.options.Gateways.HTTP, "http", false, "serve records over HTTP")
 	f.StringSliceVar(&d.mqttRules, "mqtt", nil, "serve MQTT with this rule, FILTER=TOPIC, and create the topic; repeatable")
@@ -136,6 +152,18 @@ func (d *dev) complete(c *cobra.Command, args []string) (err error) {
 		}
 		d.options.Topics = append(d.options.Topics, topic)
 	}
+	for _, given := range d.topicConfigs {
+		name, setting, _ := strings.Cut(given, ":")
+		key, value, hasValue := strings.Cut(setting, "=")
+		if name == "" || key == "" || !hasValue {
+			return fmt.Errorf("got --topic-config %q, expected NAME:KEY=VALUE, such as prices:cleanup.policy=compact", given)
+		}
+		d.options.Topics = devcluster.WithConfig(d.options.Topics, name, key, value)
+	}
+	if d.options.Security.Mechanism == "" && c.Flags().Changed("sasl") {
+		return errors.New("got an empty --sasl, expected a mechanism; without the flag nobody logs in")
+	}
+	d.options.Refused = func(why string) { _, _ = fmt.Fprintln(c.ErrOrStderr(), "ister dev:", text.Line(why)) }
 	d.options.Gateways.MQTTRules = strings.Join(d.mqttRules, ",")
 	for _, rule := range d.mqttRules {
 		topic := strings.TrimSpace(rule[strings.LastIndex(rule, "=")+1:])
@@ -224,6 +252,12 @@ func (d *dev) announce(w io.Writer, cluster *devcluster.Cluster, took time.Durat
 	}
 	first := brokers[0].Gateways
 	info.SchemaRegistryURL, info.HTTPURL, info.MQTTAddr = urlOf(first.SchemaRegistry), urlOf(first.HTTP), first.MQTT
+	info.JavaProperties = cluster.Guard().JavaProperties(info.BootstrapServers)
+	info.LibrdkafkaProperties = cluster.Guard().LibrdkafkaProperties(info.BootstrapServers)
+	info.Environment = map[string]string{}
+	for _, s := range cluster.Settings() {
+		info.Environment[s.Variable()] = s.Value
+	}
 	if d.output == "json" || d.isControl {
 		return json.NewEncoder(w).Encode(info)
 	}
@@ -243,6 +277,9 @@ func (d *dev) announce(w io.Writer, cluster *devcluster.Cluster, took time.Durat
 		if port[1] != "" {
 			lines = append(lines, "export "+port[0]+"="+port[1])
 		}
+	}
+	for _, s := range cluster.Settings() {
+		lines = append(lines, "export "+s.Variable()+"="+text.Word(s.Value))
 	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err

@@ -59,10 +59,10 @@ func (o Options) Check() error {
 
 // Guard admits the clients that have its credentials. It is safe for concurrent use.
 type Guard struct {
-	options Options // completed
-	dir     string
-	tls     *tls.Config // nil: plaintext
-	scram   *scramKeys  // nil: another mechanism
+	options        Options // completed
+	dir            string
+	tls, clientTLS *tls.Config // nil: plaintext
+	scram          *scramKeys  // nil: another mechanism
 }
 
 // New makes the credentials, and writes those that are files into dir, which must be absolute. Clients reach the
@@ -88,6 +88,9 @@ func New(o Options, dir string, hosts ...string) (_ *Guard, err error) {
 	return g, nil
 }
 
+// ClientTLS is the configuration of a client in this process; nil without TLS.
+func (g *Guard) ClientTLS() *tls.Config { return g.clientTLS.Clone() }
+
 // The files of TLS.
 const (
 	caFile          = "ca.pem"
@@ -110,6 +113,8 @@ func (g *Guard) makeCertificates(hosts []string) error {
 		MinVersion:   tls.VersionTLS12,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{server.Raw}, PrivateKey: key}},
 	}
+	g.clientTLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
+	g.clientTLS.RootCAs.AddCert(ca.Certificate)
 	trusted := []*x509.Certificate{ca.Certificate}
 	err = errors.Join(
 		g.writer(caFile)(certs.Encode(nil, ca.Certificate)),
@@ -121,8 +126,8 @@ func (g *Guard) makeCertificates(hosts []string) error {
 	if err != nil {
 		return err
 	}
-	g.tls.ClientAuth, g.tls.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
-	g.tls.ClientCAs.AddCert(ca.Certificate)
+	g.tls.ClientAuth, g.tls.ClientCAs = tls.RequireAndVerifyClientCert, g.clientTLS.RootCAs
+	g.clientTLS.Certificates = []tls.Certificate{{Certificate: [][]byte{client.Raw}, PrivateKey: key}}
 	return errors.Join(
 		g.writer(certificateFile)(certs.Encode(nil, client)),
 		g.writer(keyFile)(certs.Encode(key)),

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/internal/clientauth"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/fault"
 	"github.com/ister-mq/ister/setups/process"
@@ -50,6 +51,9 @@ type Options struct {
 	Gateways setups.GatewayChoice
 	// CanCutOff routes Kafka and node-to-node traffic through proxies in this process, which CutOff needs.
 	CanCutOff bool
+	// Security is what Kafka clients must do. Refused, which may be nil, is told once of each mistake that one makes.
+	Security clientauth.Options
+	Refused  func(string)
 	// Adjust may change a broker's command before each start.
 	Adjust func(*exec.Cmd)
 }
@@ -66,6 +70,9 @@ func (o Options) check() error {
 	if o.Brokers < 1 || o.Brokers > BrokersMax {
 		return usagef("got %d brokers, expected 1 to %d", o.Brokers, BrokersMax)
 	}
+	if err := o.Security.Check(); err != nil {
+		return usagef("SASL: %w", err)
+	}
 	for _, flag := range o.BrokerFlags {
 		if name, _, _ := strings.Cut(flag, "="); strings.HasPrefix(name, "--") && slices.Contains(ownFlags, name[2:]) {
 			return usagef("the broker flag %s is set by the cluster itself: drop it, or run `ister broker`", name)
@@ -73,6 +80,9 @@ func (o Options) check() error {
 	}
 	return nil
 }
+
+// hasProxies reports that clients reach the brokers through this process.
+func (o Options) hasProxies() bool { return o.CanCutOff || o.Security.IsSecured() }
 
 // Broker is one broker. Its addresses stay the same over restarts.
 type Broker struct {
@@ -86,12 +96,13 @@ type Broker struct {
 
 // Cluster is a running cluster. Any goroutine may call its methods; those that change it take turns.
 type Cluster struct {
-	options Options
-	dir     string
-	ports   setups.Ports
-	setup   setups.Cluster
-	release func()        // ends the watchdog, which removes a temporary directory
-	clients fault.Network // between Kafka clients and brokers
+	options  Options
+	dir      string
+	ports    setups.Ports
+	setup    setups.Cluster
+	release  func()        // ends the watchdog, which removes a temporary directory
+	clients  fault.Network // between Kafka clients and brokers
+	security security
 
 	mu      sync.Mutex
 	members []*member // in the order of their ids; the slice is fixed, its elements are guarded by mu
@@ -99,10 +110,11 @@ type Cluster struct {
 
 // member is what the setup does not know of a broker.
 type member struct {
-	name     string
-	place    process.Place
-	proxy    *fault.Proxy // in front of its Kafka port; nil while it is killed, or without CanCutOff
-	isCutOff bool
+	name        string
+	place       process.Place
+	proxy       *fault.Proxy // in front of its Kafka port; nil while it is killed, or without proxies
+	behindProxy string       // where that leads
+	isCutOff    bool
 }
 
 // Start returns once clients can create a topic, produce and join a group. The context bounds only the start.
@@ -137,6 +149,9 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		return err
 	}
 	if c.release, err = process.Tie(c.setup, scratch); err != nil {
+		return err
+	}
+	if err := c.secure(); err != nil {
 		return err
 	}
 	if err := c.configure(); err != nil {
@@ -202,6 +217,7 @@ func (c *Cluster) Close() error {
 	for _, m := range c.members {
 		errs = append(errs, m.closeProxy())
 	}
+	c.security.close()
 	isTemporary := c.options.DataDir == ""
 	if c.setup != nil {
 		ctx, cancel := context.WithCancel(context.Background())

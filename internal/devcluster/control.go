@@ -10,11 +10,12 @@ import (
 
 // request is one line of `ister dev --control`.
 type request struct {
-	Op         string `json:"op"`
-	Broker     int    `json:"broker"`
-	Topic      string `json:"topic"`
-	Partition  int    `json:"partition"`
-	Partitions int    `json:"partitions"`
+	Op         string            `json:"op"`
+	Broker     int               `json:"broker"`
+	Topic      string            `json:"topic"`
+	Partition  int               `json:"partition"`
+	Partitions int               `json:"partitions"`
+	Configs    map[string]string `json:"configs"`
 }
 
 // Response answers one line.
@@ -53,7 +54,7 @@ func (c *Cluster) control(ctx context.Context, line []byte) (broker int, err err
 	case "heal":
 		return 0, c.Heal(ctx, r.Broker)
 	case "create_topic":
-		return 0, c.CreateTopic(ctx, Topic{Name: r.Topic, Partitions: r.Partitions})
+		return 0, c.CreateTopic(ctx, Topic{Name: r.Topic, Partitions: r.Partitions, Configs: r.Configs})
 	case "leader":
 		return c.Leader(ctx, r.Topic, r.Partition)
 	}

@@ -6,6 +6,7 @@
 //	cluster.go  options, start and stop
 //	datadir.go  a data directory that is kept
 //	ports.go    where brokers listen
+//	security.go TLS and SASL for clients
 //	faults.go   kill, restart, cut off, heal
 //	topics.go   requests to the cluster as a Kafka client
 //	control.go  the same as JSON lines, for fixtures in other languages

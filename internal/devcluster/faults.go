@@ -111,9 +111,9 @@ func (c *Cluster) settle(ctx context.Context) error {
 // openProxy lets clients reach a broker that listens. The proxy exists only while the broker does: a connection that
 // is accepted and then closed looks to clients like a missing TLS or SASL setting, which they do not retry.
 func (c *Cluster) openProxy(m *member) (err error) {
-	if c.options.CanCutOff {
+	if c.options.hasProxies() {
 		m.proxy, err = c.clients.Listen(m.place.AdvertisedKafka, m.name,
-			func(context.Context) (string, error) { return m.place.Kafka, nil },
+			func(context.Context) (string, error) { return m.behindProxy, nil },
 			func(net.Conn) (string, bool) { return "client", true })
 	}
 	return err

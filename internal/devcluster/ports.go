@@ -43,10 +43,10 @@ func (c *Cluster) placeMembers() error {
 		if i == 0 && c.options.Port == UsualPort {
 			takeUsualPorts(&place, c.options.Gateways)
 		}
-		if c.options.CanCutOff {
+		if c.options.hasProxies() {
 			place.AdvertisedKafka, place.Kafka = place.Kafka, free[4]
 		}
-		c.members = append(c.members, &member{name: nameOf(i + 1), place: place})
+		c.members = append(c.members, &member{name: nameOf(i + 1), place: place, behindProxy: place.Kafka})
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -26,7 +27,8 @@ var errNoLeader = kerr.LeaderNotAvailable
 // Topic is a topic to create, with the brokers' default replication factor.
 type Topic struct {
 	Name       string
-	Partitions int // 0: the brokers' default
+	Partitions int               // 0: the brokers' default
+	Configs    map[string]string // such as cleanup.policy; also set in a topic that exists
 }
 
 // ParseTopic reads NAME or NAME:PARTITIONS.
@@ -42,13 +44,29 @@ func ParseTopic(text string) (Topic, error) {
 	return Topic{Name: name, Partitions: int(partitions)}, nil
 }
 
+// WithConfig returns the topics with a setting for one of them, which is added if it is not among them.
+func WithConfig(topics []Topic, name, key, value string) []Topic {
+	i := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == name })
+	if i < 0 {
+		i, topics = len(topics), append(topics, Topic{Name: name})
+	}
+	if topics[i].Configs == nil {
+		topics[i].Configs = map[string]string{}
+	}
+	topics[i].Configs[key] = value
+	return topics
+}
+
 // CreateTopic returns once every reachable broker knows a leader for each partition. A topic that exists is fine,
 // unless another number of partitions was asked for.
 func (c *Cluster) CreateTopic(ctx context.Context, topic Topic) error {
 	if topic.Partitions < 0 || topic.Partitions > math.MaxInt32 {
 		return usagef("got %d partitions for topic %q, expected 1 or more", topic.Partitions, topic.Name)
 	}
-	err := c.withSession(ctx, func(ctx context.Context, s session) error {
+	err := c.withSession(ctx, func(ctx context.Context, s session) (err error) {
+		if topic.Configs, err = userinput.KafkaSettings(topic.Configs); err != nil {
+			return UsageError{err}
+		}
 		if err := s.create(ctx, topic); err != nil {
 			return err
 		}
@@ -140,7 +158,7 @@ func (c *Cluster) withSession(ctx context.Context, use func(context.Context, ses
 	}
 	var addresses []string
 	for _, b := range brokers {
-		addresses = append(addresses, b.Kafka)
+		addresses = append(addresses, c.members[b.ID-1].place.Kafka) // It has neither TLS nor SASL.
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ClientID("ister-dev"), kgo.DisableClientMetrics())
 	if err != nil {
@@ -158,6 +176,9 @@ func (s session) create(ctx context.Context, topic Topic) error {
 	if topic.Partitions != 0 {
 		wanted.NumPartitions = int32(topic.Partitions)
 	}
+	for _, key := range slices.Sorted(maps.Keys(topic.Configs)) {
+		wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(topic.Configs[key])})
+	}
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics = append(request.Topics, wanted)
 	return retry(ctx, func() error {
@@ -166,14 +187,40 @@ func (s session) create(ctx context.Context, topic Topic) error {
 			return err
 		}
 		result := response.Topics[0]
-		switch err := kerr.ErrorForCode(result.ErrorCode); {
-		case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
-			return nil
-		case kerr.IsRetriable(err), result.ErrorMessage == nil:
-			return err
+		if result.ErrorCode == kerr.TopicAlreadyExists.Code {
+			return s.configure(ctx, wanted)
 		}
-		return usagef("%s", *result.ErrorMessage)
+		return refusalOf(result.ErrorCode, result.ErrorMessage)
 	})
+}
+
+// configure gives a topic that exists the settings that it was to be created with.
+func (s session) configure(ctx context.Context, topic kmsg.CreateTopicsRequestTopic) error {
+	if len(topic.Configs) == 0 {
+		return nil
+	}
+	resource := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic.Topic,
+	}
+	for _, config := range topic.Configs {
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config.Name, Value: config.Value})
+	}
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = append(request.Resources, resource)
+	response, err := request.RequestWith(ctx, s.seeds[0])
+	if err != nil {
+		return err
+	}
+	return refusalOf(response.Resources[0].ErrorCode, response.Resources[0].ErrorMessage)
+}
+
+// refusalOf makes a usage error of one that no retry mends.
+func refusalOf(code int16, message *string) error {
+	if err := kerr.ErrorForCode(code); err == nil || kerr.IsRetriable(err) || message == nil {
+		return err
+	}
+	return usagef("%s", *message)
 }
 
 // leaders has the leader of each partition as one broker knows it; 0 where that is none, or an unreachable one.

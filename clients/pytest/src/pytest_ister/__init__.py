@@ -8,6 +8,7 @@
 To share a cluster, yield a `Cluster` from a fixture of a wider scope.
 """
 
+import os
 from collections.abc import Iterator
 
 import pytest
@@ -19,14 +20,17 @@ __all__ = ["Cluster", "IsterError"]
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", "ister(brokers=1, topics={name: partitions}, broker_flags=[]): the cluster of the fixture ister"
+        "markers", "ister(brokers=1, topics={name: partitions}, ...): the arguments of the fixture ister's Cluster"
     )
 
 
 @pytest.fixture
 def ister(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    """A new cluster, as the marker `ister` describes it. KAFKA_BOOTSTRAP_SERVERS has its addresses meanwhile."""
+    """A new cluster, as the marker `ister` describes it. Its variables are set meanwhile."""
     marker = request.node.get_closest_marker("ister")
     with Cluster(*marker.args, **marker.kwargs) if marker else Cluster() as cluster:
-        monkeypatch.setenv("KAFKA_BOOTSTRAP_SERVERS", cluster.bootstrap_servers)
+        for name, value in cluster.environment.items():
+            monkeypatch.setenv(name, value)
+        if "SCHEMA_REGISTRY_URL" not in os.environ:  # The tests may have a registry of their own.
+            monkeypatch.setenv("SCHEMA_REGISTRY_URL", cluster.schema_registry_url)
         yield cluster

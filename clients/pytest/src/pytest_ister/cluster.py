@@ -18,8 +18,9 @@ class IsterError(RuntimeError):
 class Cluster:
     """A running cluster, whose brokers have the ids 1, 2 and so on. It never outlives this process.
 
-    `topics` maps names to numbers of partitions. `broker_flags` are flags of `ister broker`. The binary is `binary`,
-    else $ISTER_BIN, else `ister` on the PATH.
+    `topics` maps names to numbers of partitions, and `topic_configs` to their settings. `port` fixes the Kafka port of
+    broker 1. With `tls`, `tls_client_cert` or a `sasl` mechanism, clients need the settings in `client_config`.
+    `broker_flags` are flags of `ister broker`. The binary is `binary`, else $ISTER_BIN, else `ister` on the PATH.
     """
 
     def __init__(
@@ -27,6 +28,13 @@ class Cluster:
         brokers: int = 1,
         *,
         topics: Mapping[str, int] | None = None,
+        topic_configs: Mapping[str, Mapping[str, object]] | None = None,
+        port: int = 0,
+        tls: bool = False,
+        tls_client_cert: bool = False,
+        sasl: str | None = None,
+        sasl_user: str | None = None,
+        sasl_password: str | None = None,
         broker_flags: Sequence[str] = (),
         binary: str | os.PathLike[str] | None = None,
     ) -> None:
@@ -35,8 +43,13 @@ class Cluster:
         if isinstance(broker_flags, str):
             raise TypeError(f"got broker_flags={broker_flags!r}, expected a list of flags")
         program = os.fspath(binary or os.environ.get("ISTER_BIN") or "ister")
-        command = [program, "dev", "--control", "--port=0", f"--brokers={brokers}"]
+        command = [program, "dev", "--control", f"--port={port}", f"--brokers={brokers}"]
         command += [f"--topic={name}:{partitions}" for name, partitions in (topics or {}).items()]
+        for name, configs in (topic_configs or {}).items():
+            command += [f"--topic-config={name}:{key}={value}" for key, value in configs.items()]
+        command += [flag for flag, on in (("--tls", tls), ("--tls-client-cert", tls_client_cert)) if on]
+        login = {"--sasl": sasl, "--sasl-user": sasl_user, "--sasl-password": sasl_password}
+        command += [f"{flag}={value}" for flag, value in login.items() if value is not None]
         pipe = subprocess.PIPE
         try:
             self._process = subprocess.Popen(
@@ -58,10 +71,22 @@ class Cluster:
         self.bootstrap_servers: str = info["bootstrap_servers"]
         #: The address of broker 1's admin API.
         self.admin_addr: str = info["admin_addr"]
+        #: The URL of broker 1's schema registry.
+        self.schema_registry_url: str = info["schema_registry_url"]
+        #: The addresses and the security settings, as confluent-kafka takes them.
+        self.client_config: dict[str, str] = info.get(
+            "librdkafka_properties", {"bootstrap.servers": self.bootstrap_servers}
+        )
+        #: The same as variables, such as KAFKA_BOOTSTRAP_SERVERS and KAFKA_SSL_CA_LOCATION.
+        self.environment: dict[str, str] = {
+            "KAFKA_BOOTSTRAP_SERVERS": self.bootstrap_servers,
+            **info.get("environment", {}),
+        }
 
-    def create_topic(self, name: str, partitions: int = 1) -> None:
+    def create_topic(self, name: str, partitions: int = 1, configs: Mapping[str, object] | None = None) -> None:
         """Creates a topic, and returns once each partition has a leader."""
-        self._ask(op="create_topic", topic=name, partitions=partitions)
+        more = {"configs": {key: str(value) for key, value in configs.items()}} if configs else {}
+        self._ask(op="create_topic", topic=name, partitions=partitions, **more)
 
     def leader(self, topic: str, partition: int = 0) -> int:
         """Returns the id of a partition's leader. While that is a killed or cut-off broker, waits for the failover."""

@@ -2,6 +2,7 @@ package io.github.istermq.junit;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
@@ -43,6 +44,10 @@ final class DevProcess {
 
   String info(String field) {
     return info.get(field).asText();
+  }
+
+  Map<String, Object> infoMap(String field) {
+    return JSON.convertValue(info.get(field), new TypeReference<Map<String, Object>>() {});
   }
 
   synchronized JsonNode ask(Map<String, Object> request) {

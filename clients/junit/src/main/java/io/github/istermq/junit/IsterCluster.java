@@ -35,16 +35,50 @@ public final class IsterCluster
   public IsterCluster() {}
 
   /** Sets the number of brokers, 1 to 7. It takes 3 to keep serving after a broker is lost. */
-  public synchronized IsterCluster brokers(int count) {
-    requireStopped();
-    flags.add("--brokers=" + count);
-    return this;
+  public IsterCluster brokers(int count) {
+    return with("--brokers=" + count);
   }
 
   /** Adds a topic that is created at the start. */
-  public synchronized IsterCluster topic(String name, int partitions) {
+  public IsterCluster topic(String name, int partitions) {
+    return with("--topic=" + name + ":" + partitions);
+  }
+
+  /** Adds a topic with settings, such as {@code cleanup.policy}. */
+  public synchronized IsterCluster topic(String name, int partitions, Map<String, String> configs) {
+    topic(name, partitions);
+    configs.forEach((key, value) -> flags.add("--topic-config=" + name + ":" + key + "=" + value));
+    return this;
+  }
+
+  /** Fixes the Kafka port of broker 1, which the others follow. */
+  public IsterCluster port(int port) {
+    return with("--port=" + port);
+  }
+
+  /** Makes clients use TLS, with the truststore in {@link #clientProperties}. */
+  public IsterCluster tls() {
+    return with("--tls");
+  }
+
+  /** Makes clients use TLS with a certificate, which {@link #clientProperties} has too. */
+  public IsterCluster tlsClientCert() {
+    return with("--tls-client-cert");
+  }
+
+  /** Makes clients log in by PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, with a generated password. */
+  public IsterCluster sasl(String mechanism) {
+    return with("--sasl=" + mechanism);
+  }
+
+  /** Makes clients log in as this user. */
+  public IsterCluster sasl(String mechanism, String user, String password) {
+    return with("--sasl=" + mechanism, "--sasl-user=" + user, "--sasl-password=" + password);
+  }
+
+  private synchronized IsterCluster with(String... more) {
     requireStopped();
-    flags.add("--topic=" + name + ":" + partitions);
+    flags.addAll(List.of(more));
     return this;
   }
 
@@ -72,9 +106,25 @@ public final class IsterCluster
     return running().info("admin_addr");
   }
 
+  /** Returns the URL of broker 1's schema registry. */
+  public String schemaRegistryUrl() {
+    return running().info("schema_registry_url");
+  }
+
+  /** Returns a new map with the addresses and the security settings, as Kafka's clients take it. */
+  public Map<String, Object> clientProperties() {
+    return running().infoMap("java_properties");
+  }
+
   /** Creates a topic, and returns once each partition has a leader. */
   public void createTopic(String name, int partitions) {
     running().ask(Map.of("op", "create_topic", "topic", name, "partitions", partitions));
+  }
+
+  /** Creates a topic with settings. */
+  public void createTopic(String name, int partitions, Map<String, String> configs) {
+    running().ask(
+        Map.of("op", "create_topic", "topic", name, "partitions", partitions, "configs", configs));
   }
 
   /** Returns the id of a partition's leader. If that broker is down, waits for the failover. */

@@ -212,6 +212,7 @@ func (f *feeder) playTo(ctx context.Context, turn int) (turns int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	f.backlog = append(f.backlog, f.tape.end()...)
 	return f.tape.turn, f.flush(ctx)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/internal/records"
@@ -36,6 +37,7 @@ type tape struct {
 	random *rand.Rand
 	turn   int
 	seqs   map[string]int // by key
+	held   [][]input      // of further topics, for each of the next turns
 }
 
 // newTape checks the settings of the inputs. The tape can be played once it is loaded.
@@ -85,8 +87,31 @@ func (t *tape) draw(key string) draw {
 	return d
 }
 
-// next returns the inputs of one turn: one, or under same-result one for each topic, with the same id and key.
+// next returns the inputs of one turn. Under same-result each id goes to every topic, and to the further ones some
+// turns later, so that a join always has something that waits.
 func (t *tape) next() ([]input, error) {
+	const lag = 8
+	inputs, err := t.nextID()
+	if err != nil {
+		return nil, err
+	}
+	if t.held = append(t.held, inputs[1:]); len(t.held) <= lag {
+		return inputs[:1:1], nil
+	}
+	due := t.held[0]
+	t.held = t.held[1:]
+	return append(inputs[:1:1], due...), nil
+}
+
+// end returns the inputs that are still held.
+func (t *tape) end() []input {
+	held := slices.Concat(t.held...)
+	t.held = nil
+	return held
+}
+
+// nextID returns one input, or under same-result one for each topic.
+func (t *tape) nextID() ([]input, error) {
 	c, topics := t.config, t.topics()
 	d := t.draw(t.keys[t.random.IntN(len(t.keys))])
 	place, round := d.turn%rareEvery, d.turn/rareEvery

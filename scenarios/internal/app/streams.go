@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"errors"
+	"hash/crc32"
 	"net/url"
 	"slices"
 	"strings"
@@ -187,7 +188,7 @@ func (c Config) configOf(topic string) Config {
 	if slices.Contains(c.Table, topic) {
 		c.FanOut, c.Where = "", nil
 	}
-	c.Input = topic
+	c.Input, c.Seed = topic, c.Seed+int64(crc32.ChecksumIEEE([]byte(topic))) // Its amounts are its own.
 	return c
 }
 

@@ -124,6 +124,12 @@ func (j *judge) differs(output string, d same.Difference, results, reference []*
 		want := reference[d.Want]
 		x.Kind, x.ID = Lost, want.Key
 		x.Message = fmt.Sprintf("%s lacks %s, which the runs without faults have", output, want.describe())
+		if len(j.found[Lost]) == 0 {
+			x.At = dueAt(results, reference, d.Want)
+			x.Fault = j.lastFaultBefore(x.At)
+		} else {
+			x.Fault = j.found[Lost][0].Fault
+		}
 		j.report(x)
 		return
 	}
@@ -139,12 +145,28 @@ func (j *judge) differs(output string, d same.Difference, results, reference []*
 	}
 	x.Message += " (" + got.Position.String() + ")"
 	// A wrong state shows in every later result, so the first difference alone points to a fault.
-	if earlier := slices.Concat(j.found[Differs], j.found[Duplicated]); len(earlier) > 0 {
+	if earlier := j.found[x.Kind]; len(earlier) > 0 {
 		x.Fault = earlier[0].Fault
 	} else {
 		x.Fault = j.lastFaultBefore(x.At)
 	}
 	j.report(x)
+}
+
+// dueAt guesses when a result of the reference should have come: with that which has its place among those of its key.
+func dueAt(results, reference []*Result, missing int) (at time.Time) {
+	key, place := reference[missing].Key, 0
+	for _, r := range reference[:missing] {
+		if r.Key == key {
+			place++
+		}
+	}
+	for _, r := range results {
+		if r.Key == key && place >= 0 {
+			at, place = r.At, place-1
+		}
+	}
+	return at
 }
 
 func (r *Result) describe() string {

@@ -58,7 +58,8 @@ var layers = [][]string{
 	{"setups/process", "setups/apachekafka", "setups/internal/chart"},
 	{"setups/internal/docker", "setups/kubernetes"},
 	{"admin/health", "admin/backup", "admin/capacity", "admin/operate"}, // operate is a program of its own, beside the brokers on Kubernetes
-	{"scenarios/internal/intercept", "scenarios/internal/driver", "internal/ports"},
+	{"scenarios/internal/intercept", "scenarios/internal/driver", "internal/ports", "scenarios/internal/postgres"},
+	{"scenarios/internal/dependency"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"internal/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
 	{"broker/internal/sim/histories"},

@@ -34,4 +34,5 @@
 //	fault_produce.go faults of produce requests
 //	fault_commit.go  faults of offset commits and transactions
 //	fault_group.go   expulsion, zombies and rebalances
+//	outside.go       what faults of a database or a service need of Kafka
 package intercept

@@ -1,0 +1,178 @@
+package dependency
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+const (
+	defaultWithin = 40 * time.Second
+	// boundaryWithin bounds the wait for one boundary of several, which the program may cross only now and then.
+	boundaryWithin = 12 * time.Second
+	// refuseFor outlasts a few quick retries.
+	refuseFor = 2 * time.Second
+	// delayMax is just above the usual timeouts of a call.
+	delayMax = 11 * time.Second
+)
+
+// Inject arms a fault, waits for its moment, and returns when the fault is over. As with intercept.Proxy.Inject, the
+// program must have finished some input before and be getting more, and a miss is no error.
+func (p *Proxy) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcome, error) {
+	r, at, ok := lookup(f.Kind)
+	if !ok {
+		return intercept.Outcome{}, fmt.Errorf("unknown fault %q", f.Kind)
+	}
+	out := intercept.Outcome{Kind: f.Kind, Class: r.Class}
+	seen := p.seen(r.points)
+	if len(seen) == 0 {
+		out.Inapplicable, out.Detail = true, p.lacking(r.points)
+		return out, nil
+	}
+	t := &trap{points: r.points, copy: f.Copy, slug: at, caught: make(chan *catch, 1)}
+	within := cmp.Or(f.Within, defaultWithin)
+	if at != "" {
+		within = min(within, boundaryWithin)
+	} else if seen[0].points&reads == 0 {
+		t.points &^= reads
+	}
+	c := p.await(ctx, t, within)
+	if c == nil {
+		out.Detail = fmt.Sprintf("no copy reached a %s within %v", r.API, within)
+		if at != "" {
+			var slugs []string
+			for _, b := range seen {
+				slugs = append(slugs, slug(b.name))
+			}
+			out.Inapplicable = true
+			out.Detail = fmt.Sprintf("no copy reached %s within %v; the boundaries seen are %s",
+				at, within, strings.Join(slugs, ", "))
+		}
+		return out, ctx.Err()
+	}
+	defer c.decide(decision{})
+	began := time.Now()
+	detail, err := r.strike(ctx, c)
+	if out.Detail = detail; err == nil {
+		out.Hit, out.Copy, out.At, out.Until = true, c.endpoint.name, began, time.Now()
+	}
+	return out, cmp.Or(err, ctx.Err())
+}
+
+// lacking says why the program has no boundary with these points.
+func (p *Proxy) lacking(at points) string {
+	isHTTP := at&(beforeLookup|beforeCall|afterCall) != 0
+	switch {
+	case isHTTP && len(p.config.Services) == 0:
+		return "no HTTP service is behind the proxy (--http)"
+	case isHTTP:
+		return "no call of the program's has taken effect"
+	case p.config.Database == nil:
+		return "no database is behind the proxy (--postgres)"
+	case at == beforeSerializableCommit:
+		return "the program commits no serializable transaction"
+	}
+	return "the program writes nothing to PostgreSQL"
+}
+
+// await sets a trap, and returns what it catches in time, or nil.
+func (p *Proxy) await(ctx context.Context, t *trap, within time.Duration) *catch {
+	p.update(func() { p.traps = append(p.traps, t) })
+	select {
+	case c := <-t.caught:
+		return c
+	case <-time.After(within):
+	case <-ctx.Done():
+	case <-p.ctx.Done():
+	}
+	p.update(func() { p.traps = slices.DeleteFunc(p.traps, func(other *trap) bool { return other == t }) })
+	select {
+	case c := <-t.caught: // It came before the trap was gone.
+		return c
+	default:
+		return nil
+	}
+}
+
+// strike does the fault, and says what it hit.
+func (r row) strike(ctx context.Context, c *catch) (detail string, err error) {
+	e, what := c.endpoint, "its "+c.boundary
+	if r.points&(beforeCommit|beforeSerializableCommit|afterCommit) != 0 {
+		what = "the commit of " + what
+	}
+	living, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.alive, cancel)()
+	switch r.Action {
+	case intercept.Break:
+		c.decide(decision{drop: true})
+		if r.Moment == intercept.After {
+			return fmt.Sprintf("%s lost the answer to %s, which took effect", e.name, what), nil
+		}
+		return fmt.Sprintf("%s lost its connection before %s", e.name, what), nil
+	case intercept.Refuse:
+		if status, err := strconv.Atoi(r.Error); err == nil && r.points&beforeCall != 0 {
+			c.refuse(living, status)
+			return fmt.Sprintf("%s got %d for %s, for %v", e.name, status, what, refuseFor), nil
+		}
+		c.decide(decision{code: r.Error})
+		return fmt.Sprintf("%s got %q (%s) for %s", e.name, errorMessages[r.Error], r.Error, what), nil
+	case intercept.Hold:
+		return c.delay(living, what), nil
+	case intercept.Kill:
+		detail = fmt.Sprintf("killed %s %s %s", e.name, r.Moment, what)
+		if r.Moment == intercept.Before && e.kafka.AwaitCommit(living) {
+			detail += ", which was held while it committed offsets"
+		}
+		err = e.process.Kill()
+		c.decide(decision{drop: true})
+		return detail, errors.Join(err, e.kafka.Expire(ctx))
+	}
+	return c.freeze(living, what)
+}
+
+// refuse answers this call with a status, and so the copy's next ones on the same route.
+func (c *catch) refuse(ctx context.Context, status int) {
+	e := c.endpoint
+	e.proxy.update(func() { e.refusals[c.boundary] = status })
+	c.decide(decision{status: status})
+	_ = sleep.For(ctx, refuseFor) // A copy that has ended needs no more of it.
+	e.proxy.update(func() { delete(e.refusals, c.boundary) })
+}
+
+func (c *catch) delay(ctx context.Context, what string) string {
+	began := time.Now()
+	select {
+	case <-time.After(delayMax):
+		return fmt.Sprintf("%s got the answer to %s %v late", c.endpoint.name, what, delayMax)
+	case <-c.gone:
+	case <-ctx.Done():
+	}
+	return fmt.Sprintf("%s gave %s up after %v, though it had taken effect",
+		c.endpoint.name, what, time.Since(began).Round(100*time.Millisecond))
+}
+
+// freeze holds the crossing until the copy is a zombie. Its open transaction keeps its locks meanwhile.
+func (c *catch) freeze(ctx context.Context, what string) (detail string, err error) {
+	e := c.endpoint
+	if err := e.process.Freeze(); err != nil {
+		return e.name + " could not be frozen", fmt.Errorf("freeze %s: %w", e.name, err)
+	}
+	detail = fmt.Sprintf("froze %s before %s", e.name, what)
+	wasMember, err := e.kafka.Supersede(ctx)
+	if wasMember {
+		detail += ", expelled it, and thawed it as a zombie"
+	}
+	if err = errors.Join(err, e.process.Thaw()); e.alive.Err() != nil {
+		return detail, nil
+	}
+	return detail, err
+}

@@ -40,27 +40,30 @@ type Host struct {
 	// StepOf names the step that a call belongs to.
 	StepOf func(context.Context) string
 	Say    func(string)
+	// Left is told of what the run has made and cannot remove.
+	Left func(string)
 	// Reset deletes topics and groups, and creates the topics of the test anew.
 	Reset func(ctx context.Context, topics, groups []string) error
 }
 
 // App is a program under test. Its methods may be called concurrently.
 type App struct {
-	config    Config
-	host      Host
-	scratch   string
-	extractor extractor
-	inputID   place
-	ledger    *ledger
-	proxy     *intercept.Proxy
-	feeder    *feeder
-	sink      sink
-	copies    []*replica
-	spare     []*replica       // copies that were stopped at the start
-	compared  *effect.Evidence // once the runs without faults are made
-	site      site
-	registry  string         // the URL of the schema registry; "" if there is none
-	codec     *records.Codec // of that registry, or nil
+	config       Config
+	host         Host
+	scratch      string
+	extractor    extractor
+	inputID      place
+	ledger       *ledger
+	proxy        *intercept.Proxy
+	feeder       *feeder
+	sink         sink
+	copies       []*replica
+	spare        []*replica       // copies that were stopped at the start
+	compared     *effect.Evidence // once the runs without faults are made
+	site         site
+	dependencies dependencies
+	registry     string         // the URL of the schema registry; "" if there is none
+	codec        *records.Codec // of that registry, or nil
 
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
@@ -107,6 +110,9 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 		return nil, fmt.Errorf("create the program's directory: %w", err)
 	}
 	if err := a.openSite(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.openDependencies(ctx); err != nil {
 		return nil, err
 	}
 	if err := a.connect(ctx, life, tape); err != nil {
@@ -223,6 +229,7 @@ func (a *App) close() error {
 	if a.feeder != nil {
 		a.feeder.close()
 	}
+	a.dependencies.close(a.host.Left)
 	err := a.site.close()
 	for _, r := range slices.Concat(a.copies, a.spare) {
 		err = errors.Join(err, r.log.close())

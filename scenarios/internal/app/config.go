@@ -78,7 +78,7 @@ func CheckTopic(setting, name string) error {
 
 func (c Config) compile() (*tape, extractor, error) {
 	x := extractor{format: cmp.Or(c.OutputFormat, "auto"), named: c.OutputID != ""}
-	if err := cmp.Or(c.checkTopics(), c.checkEnvironment(), c.checkTimes()); err != nil {
+	if err := cmp.Or(c.checkTopics(), c.checkDependencies(), c.checkEnvironment(), c.checkTimes()); err != nil {
 		return nil, x, err
 	}
 	s, err := newTape(c)

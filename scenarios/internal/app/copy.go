@@ -41,6 +41,7 @@ func (a *App) startCopies(life context.Context) (err error) {
 			if r.log, err = newCopyLog(r.name, path); err != nil {
 				return err
 			}
+			r.log.secrets = a.dependencies.secrets
 			a.copies = append(a.copies, r)
 		}
 	}

@@ -11,6 +11,8 @@
 //	config.go    what the user says about the program, and its checks
 //	deployment.go    how the program runs: its command, copies and variables
 //	dependencies.go  what it uses beside Kafka
+//	dependency_site.go     its database and the proxy in front of that and of its services
+//	dependency_outputs.go  rows and calls as outputs
 //	app.go       App: start and close
 //	copy.go      the processes of one copy, and their restarts
 //	log.go       what a copy prints, bounded

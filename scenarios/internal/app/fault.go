@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/scenarios/internal/dependency"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
@@ -128,6 +129,9 @@ func (a *App) strike(ctx context.Context, f intercept.Fault, target *replica) (i
 			return intercept.Outcome{}, err
 		}
 		f.Copy = p.name
+	}
+	if _, ok := dependency.Lookup(f.Kind); ok {
+		return a.dependencies.proxy.Inject(ctx, f)
 	}
 	if !direct {
 		if f.Topic == "" && len(a.config.written()) == 1 && !a.config.isCompared() {

@@ -27,6 +27,9 @@ func (a *App) AwaitOutput(ctx context.Context) error {
 		if found != nil && time.Since(fed) < a.config.Settle-suspicionMax { // An output may still come in time.
 			found.suspicious = false
 		}
+		if found != nil {
+			found.what += a.unreached()
+		}
 		return found
 	})
 	if err != nil {

@@ -33,6 +33,7 @@ const (
 // copyLog is what all processes of one copy printed, with times.
 type copyLog struct {
 	name, path string
+	secrets    *strings.Replacer // hides passwords; may be nil
 
 	mu      sync.Mutex
 	file    *os.File
@@ -112,6 +113,9 @@ func (l *copyLog) note(format string, args ...any) {
 
 // add needs mu.
 func (l *copyLog) add(at time.Time, line string) {
+	if l.secrets != nil {
+		line = l.secrets.Replace(line)
+	}
 	entry := effect.LogLine{Copy: l.name, At: at, Text: line}
 	if len(l.head) < logHeadLines {
 		l.head = append(l.head, entry)

@@ -98,7 +98,7 @@ func (a *App) listings() []listing {
 	if a.config.OutputCommand != "" {
 		all = append(all, listing{commandListing, a.runOutputCommand})
 	}
-	return all
+	return append(all, a.dependencies.listings...)
 }
 
 // take brings records of an output topic into the ledger.

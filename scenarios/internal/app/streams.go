@@ -106,11 +106,11 @@ func (c Config) checkInputs() error {
 func (c Config) checkOutputs() error {
 	hasCommand := strings.TrimSpace(c.OutputCommand) != ""
 	switch {
-	case c.Output == "" && !hasCommand:
+	case c.Output == "" && !hasCommand && !c.hasDependencyOutputs():
 		return mistake("output", "it is missing: name the topic that the program writes, "+
-			"or give an output command that prints its effects")
+			"or give an output command, query or service that has its effects")
 	case !hasCommand && c.OutputFormat != "" && c.OutputFormat != "auto":
-		return mistake("output_format", "it is the format of an output command, and the output is a topic")
+		return mistake("output_format", "it is the format of an output command, and there is none")
 	}
 	return nil
 }

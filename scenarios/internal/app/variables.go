@@ -52,6 +52,11 @@ func (a *App) grantsOf(r *replica, p *process) ([]grant, error) {
 			}
 		}
 	}
+	own, err := a.dependencyGrants(r, p)
+	if err != nil {
+		return nil, err
+	}
+	grants = append(grants, own...)
 	files, err := a.site.guard.WriteProperties(r.fileName()+".", p.endpoint.Addr())
 	for _, s := range append(files, a.site.guard.Settings()...) {
 		g := grant{s.Name(), s.Variable(), s.Value}
@@ -94,7 +99,7 @@ func expandAll(words []string, values map[string]string) (expanded []string) {
 // placeholders are the values of the user's commands. Their address is plaintext, and {{port}} is that of the first copy
 // that is given one.
 func (a *App) placeholders() map[string]string {
-	values := valuesOf(a.sharedGrants())
+	values := valuesOf(a.commandGrants())
 	values["bootstrap"] = a.site.toolsAddr
 	if i := slices.IndexFunc(a.site.services, a.takesPort); i >= 0 {
 		values["port"] = strconv.Itoa(a.site.portsOf[a.site.services[i]][0])
@@ -104,7 +109,7 @@ func (a *App) placeholders() map[string]string {
 
 // environment is that of the user's commands.
 func (a *App) environment(values map[string]string) []string {
-	return append(os.Environ(), a.variablesOf(a.sharedGrants(), values, nil)...)
+	return append(os.Environ(), a.variablesOf(a.commandGrants(), values, nil)...)
 }
 
 // takesPort reports whether a service is told its {{port}}.
@@ -123,7 +128,7 @@ func placeholdersIn(texts []string) (names []string) {
 
 // checkPlaceholders refuses those that would stay as they are. An argument may have one of another tool's.
 func (c Config) checkPlaceholders(env, arguments []string) error {
-	known := slices.Concat(placeholders, c.security().Names())
+	known := slices.Concat(placeholders, c.security().Names(), c.placeholderNames())
 	secured := clientauth.Options{ClientCertificate: true, Mechanism: clientauth.Mechanisms[0]}.Names()
 	inEnv := placeholdersIn(env)
 	for _, name := range append(placeholdersIn(arguments), inEnv...) {
@@ -131,6 +136,8 @@ func (c Config) checkPlaceholders(env, arguments []string) error {
 		case slices.Contains(known, name):
 		case slices.Contains(secured, name):
 			return fmt.Errorf("{{%s}} has no value: it comes with --sasl, --tls or --tls-client-cert", name)
+		case lackingDependency(name) != nil:
+			return lackingDependency(name)
 		case slices.Contains(inEnv, name):
 			return fmt.Errorf("{{%s}} is not known: expected one of {{%s}}", name, strings.Join(known, "}}, {{"))
 		}

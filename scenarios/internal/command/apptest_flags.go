@@ -87,6 +87,9 @@ func startInputs(cmd *cobra.Command, values map[string]any, command []string) (m
 			if *value == "" {
 				return nil, &usageError{fmt.Errorf("--%s is empty", f.flag), "give it a value, or leave it out"}
 			}
+			if f.Name == "postgres" { // In the flag itself, of which the command that repeats the test is made.
+				*value = app.TakePasswords(*value)
+			}
 			if len(f.Enum) > 0 {
 				if err := oneOf(f.flag, *value, f.Enum...); err != nil {
 					return nil, err

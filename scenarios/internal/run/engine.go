@@ -558,6 +558,7 @@ func (e *engine) aftermath(ctx context.Context, judged runfile.Verdict) {
 	e.machine.stop()
 	e.sampler.stop() // before the cleanup, which would look like an outage
 	e.env.Close()
+	e.record.Leftovers = append(e.record.Leftovers, e.env.Leftovers()...)
 	e.record.Leftovers = append(e.record.Leftovers, children.EndAll(e.dir, childGrace, e.env.Say)...)
 	e.unwritten = e.journal.Close()
 	keep := e.options.Keep == KeepAlways || (e.options.Keep == KeepOnFailure || e.keepsLate()) && judged != runfile.Pass

@@ -208,7 +208,9 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	}
 	host.Reset = reset
 	a, err := app.Start(ctx, in.config(env.Seed), host)
-	if err != nil {
+	if _, isOutside := errors.AsType[*app.DependencyError](err); isOutside {
+		return out, &EnvironmentError{err}
+	} else if err != nil {
 		return out, err
 	}
 	all := owned[apps](env)
@@ -267,7 +269,7 @@ func hostOf(env *Env) (app.Host, error) {
 			free, hindered := env.addresses(func(b setups.Broker) string { return b.Admin })
 			return append(free, hindered...)
 		},
-		IsAttached: attached,
+		IsAttached: attached, Left: env.leave,
 	}, nil
 }
 

@@ -58,7 +58,21 @@ type Env struct {
 	transfers []*load.Transfers       // guarded by mu, in order of their start
 	builds    *builds                 // guarded by mu; nil until build.find
 	shapes    map[string]load.Shape   // guarded by mu: of the traffic of mirrors, by topic
+	leftovers []string                // guarded by mu: what could not be removed
 	resources []resource              // guarded by mu, in order of their first use
+}
+
+func (e *Env) leave(what string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.leftovers = append(e.leftovers, what)
+}
+
+// Leftovers lists what steps have made outside the cluster, and Close could not remove.
+func (e *Env) Leftovers() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.leftovers)
 }
 
 // BeginDisturbance records that the step disturbs the cluster from now on, and lets the loads go on that wait for

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/scenarios/internal/app"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -42,14 +43,14 @@ func init() {
 		}, nil)
 	}
 	define(meta{
-		name: "protocol.inject", doc: "Inject any fault of the Kafka protocol, by its name.",
+		name: "protocol.inject", doc: "Inject any fault of Kafka's protocol, PostgreSQL or HTTP, by its name.",
 		note: "{detail}", risk: spec.Disruptive, command: "ister test --faults {fault} <...>",
 	}, injectProtocolFault, nil)
 }
 
 func injectProtocolFault(ctx context.Context, env *Env, in injectInputs) (protocolOutputs, error) {
 	kind := intercept.Kind(in.Fault)
-	if _, known := intercept.Lookup(kind); !known {
+	if !app.IsFault(kind) {
 		return protocolOutputs{}, fmt.Errorf("unknown fault %q; `ister test --list-faults` lists the faults", in.Fault)
 	}
 	a, err := appNamed(env, in.App)

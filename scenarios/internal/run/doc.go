@@ -13,6 +13,7 @@
 //	abilities.go  what the steps need, against what the setup can
 //	step.go       one step: inputs, timeout, until
 //	meanwhile.go  a step and those that run beside it
+//	part.go       parts of a step that are recorded as steps
 //	pause.go      stopping between steps, and the orders that end a pause
 //	sample.go     looks at the cluster and its clients while a run goes on
 //	machine.go    whether other programs leave the run the CPU time it needs

@@ -92,10 +92,11 @@ type engine struct {
 	machine *machine   // as sampler
 	mu      sync.Mutex // guards values and record while steps run side by side
 	values  spec.Values
-	failed  bool // a step failed
-	late    bool // it had no time, and the machine or the runner is why
-	expired bool // the run's deadline has passed
-	envErr  bool // it was the environment
+	parts   []string // the ids that parts of steps were given
+	failed  bool     // a step failed
+	late    bool     // it had no time, and the machine or the runner is why
+	expired bool     // the run's deadline has passed
+	envErr  bool     // it was the environment
 
 	mode    Pause
 	clock   *clock

@@ -29,7 +29,8 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	e.log.Add(runfile.Event{Kind: runfile.StepStarted, Stage: stage, Step: &shown})
 	var out map[string]any
 	if err == nil {
-		out, err = e.perform(ctx, s, v, with, &record.Attempts)
+		parts := func(ctx context.Context, p verb.Part) error { return e.part(ctx, stage, s, p) }
+		out, err = e.perform(verb.WithParts(ctx, parts), s, v, with, &record.Attempts)
 	}
 	e.sampler.see(e.env.Cluster.Brokers())
 	e.mu.Lock()
@@ -40,17 +41,23 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 			e.values[s.ID] = out
 		}
 	}
+	return cmp.Or(err, e.endStep(record, began, err))
+}
+
+// endStep records a step with the error that it ended with, if any. It returns why the record could not be written.
+// The caller holds mu.
+func (e *engine) endStep(record runfile.Step, began time.Time, err error) error {
 	if err != nil {
 		record.Status, record.Error = runfile.StepFailed, err.Error()
 	}
 	record.TookMS = time.Since(began).Milliseconds()
 	e.record.Steps = append(e.record.Steps, record)
-	e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: stage, Step: &record})
+	e.log.Add(runfile.Event{Kind: runfile.StepEnded, Stage: record.Stage, Step: &record})
 	// The record on disk stays near the truth for `runs` and `stop`.
-	if saveErr := e.record.Save(e.dir); err == nil && saveErr != nil {
-		return &evidenceError{saveErr}
+	if err := e.record.Save(e.dir); err != nil {
+		return &evidenceError{err}
 	}
-	return err
+	return nil
 }
 
 // evidenceError: what a run has seen could not be written.

@@ -1,0 +1,90 @@
+package app
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/internal/xslices"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
+)
+
+// directCases apply to every program.
+var directCases = []intercept.Case{
+	{Kind: Kill, Boundary: "process", Doc: "SIGKILL at any moment", Rank: 40, Cost: 2 * time.Second},
+	{Kind: Restart, Boundary: "process", Doc: "SIGTERM, as in a deployment", Rank: 36, Cost: 2 * time.Second},
+}
+
+// Table lists every fault that Inject takes, whatever the program does.
+func Table() []intercept.Case {
+	var all []intercept.Case
+	for _, r := range intercept.Table() {
+		all = append(all, intercept.Case{Kind: r.Kind, Boundary: r.API, Doc: r.Doc})
+	}
+	return append(all, directCases...)
+}
+
+// Lookup returns the fault of a name.
+func Lookup(kind intercept.Kind) (intercept.Case, bool) {
+	return xslices.Find(Table(), func(c intercept.Case) bool { return c.Kind == kind })
+}
+
+// Coverage says which of the cases that apply to a program have been tried. Each list has the most telling first.
+type Coverage struct {
+	Traits intercept.Traits
+	// Fired cases have hit at least once. Missed ones were tried, but their moment never came.
+	Fired, Missed, Untried []intercept.Case
+	Attempts               []Attempt
+}
+
+// Coverage is of the boundaries that the program has crossed so far. A recovery may show it new ones.
+func (a *App) Coverage() Coverage {
+	a.mu.Lock()
+	attempts := slices.Clone(a.attempts)
+	a.mu.Unlock()
+	c := coverageOf(slices.Concat(a.proxy.Cases(), directCases), attempts)
+	c.Traits = a.proxy.Traits()
+	return c
+}
+
+// coverageOf sorts cases by their attempts. One that turned out not to apply is no case.
+func coverageOf(cases []intercept.Case, attempts []Attempt) Coverage {
+	c := Coverage{Attempts: attempts}
+	slices.SortStableFunc(cases, func(x, y intercept.Case) int { return cmp.Compare(x.Rank, y.Rank) })
+	for _, one := range cases {
+		has := func(is func(Attempt) bool) bool {
+			return slices.ContainsFunc(attempts, func(x Attempt) bool { return x.Kind == one.Kind && is(x) })
+		}
+		switch {
+		case has(func(x Attempt) bool { return x.Hit }):
+			c.Fired = append(c.Fired, one)
+		case has(func(x Attempt) bool { return !x.Inapplicable }):
+			c.Missed = append(c.Missed, one)
+		case !has(func(Attempt) bool { return true }):
+			c.Untried = append(c.Untried, one)
+		}
+	}
+	return c
+}
+
+// Next is the most telling untried case that costs no more than the time left. Cases at a boundary where more have
+// missed than fired come last: the program seldom crosses it, and each would wait in vain.
+func (c Coverage) Next(left time.Duration) (next intercept.Case, ok bool) {
+	balance := map[string]int{}
+	for _, one := range c.Fired {
+		balance[one.Boundary]++
+	}
+	for _, one := range c.Missed {
+		balance[one.Boundary]--
+	}
+	for _, one := range c.Untried {
+		switch {
+		case one.Cost > left:
+		case balance[one.Boundary] >= 0:
+			return one, true
+		case !ok:
+			next, ok = one, true
+		}
+	}
+	return next, ok
+}

@@ -22,6 +22,7 @@ const programName = "program_test"
 var withheldFlags = []string{
 	flagname.Kafka, flagname.Admin, "broker-command", "use-existing-topics", "ister-bin", "runs-dir", "run-id",
 	"detach", "supervisor", "print-scenario", "list-faults", "no-shrink", "format", "quiet", "no-color", "progress",
+	"replay", "times", // A file would add commands that the plan does not show.
 }
 
 func programTool() tool {

@@ -1,14 +1,19 @@
 // Package apptest is `ister test` without its flags. It plans the faults for a user's program, writes the plan as a
-// scenario, runs that, and shrinks a failure.
+// scenario, runs that, and shrinks, records and replays a failure.
 //
 // A plan runs only as the scenario that it prints, so what is printed and what is tested cannot differ.
 //
 // File map:
 //
-//	doc.go       this page
-//	plan.go      Plan, and the choice of its faults
-//	faults.go    the faults, each with its steps
-//	scenario.go  a plan as a scenario
-//	execute.go   one run of a plan
-//	shrink.go    the fewest faults that show a failure
+//	doc.go        this page
+//	plan.go       Plan, and its faults by their names
+//	faults.go     the faults, each with its steps
+//	default.go    the default plan, and its shares of the time
+//	scenario.go   a plan as a scenario
+//	execute.go    one run of a plan
+//	coverage.go   what a run has tried, and what it has not
+//	shrink.go     the fewest faults that show a failure
+//	recording.go  a failure as a file
+//	secrets.go    what is kept out of that file
+//	replay.go     running a recorded failure again
 package apptest

@@ -8,13 +8,13 @@ import (
 )
 
 func TestAnExpectationChangesOnlyTheOrderOfTheDefaultFaults(t *testing.T) {
-	want := slices.Sorted(slices.Values(defaultFaults))
+	want := slices.Sorted(slices.Values(usualFaults))
 	for _, expect := range effect.Expectations {
-		if plan := defaultOrder(expect); !slices.Equal(slices.Sorted(slices.Values(plan)), want) {
+		if plan := usualOrder(expect); !slices.Equal(slices.Sorted(slices.Values(plan)), want) {
 			t.Errorf("%s: %v", expect, plan)
 		}
 	}
-	plan := defaultOrder(effect.ExactlyOnce)
+	plan := usualOrder(effect.ExactlyOnce)
 	if slices.Index(plan, "kill-before-commit") > slices.Index(plan, "kill-after-commit") {
 		t.Errorf("exactly-once looks for losses before duplicates: %v", plan)
 	}

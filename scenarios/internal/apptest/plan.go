@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,7 +9,8 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/xslices"
-	"github.com/ister-mq/ister/scenarios/internal/effect"
+	"github.com/ister-mq/ister/scenarios/internal/app"
+	"github.com/ister-mq/ister/scenarios/internal/intercept"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
@@ -22,6 +24,11 @@ type Plan struct {
 	Faults []Fault
 	// StopEarly skips the remaining faults once a violation is certain.
 	StopEarly bool
+	// Explore adds every case that applies to the program, after the other faults.
+	Explore bool
+	// Budget is the time within which a plan that chooses its own faults ends. 0 is BudgetDefault, or with Explore as
+	// long as it takes.
+	Budget time.Duration
 
 	Brokers  int
 	Attached bool          // the cluster runs already
@@ -29,6 +36,7 @@ type Plan struct {
 
 	// chosen says that the user named the faults, so that one which cannot apply leaves the run inconclusive.
 	chosen  bool
+	hitOnce bool     // a fault that comes more than once has to hit only once
 	leftOut []string // faults of a set that this cluster cannot do
 }
 
@@ -36,40 +44,56 @@ type Plan struct {
 func (p *Plan) With(faults ...Fault) *Plan {
 	other := *p
 	other.Start, other.Faults, other.chosen, other.leftOut = maps.Clone(p.Start), faults, true, nil
+	other.Explore = false
 	return &other
 }
 
 // Choose adds faults by their names, or by those of sets: default, all, or none alone. Of a set it leaves out what the
-// cluster cannot do.
+// cluster cannot do. The other fields of the plan must be set before.
 func (p *Plan) Choose(names []string, setup setups.Setup) error {
 	if len(names) == 0 || len(names) > 1 && slices.Contains(names, "none") {
 		return fmt.Errorf("%q names no plan (expected names of faults, default, all, or none alone)",
 			strings.Join(names, ","))
 	}
-	expect, _ := p.Start["expect"].(string)
-	sets := map[string][]string{"default": defaultOrder(effect.Expectation(expect)), "all": Names(Faults()), "none": nil}
+	isAll := false
 	for _, name := range names {
-		name = strings.ReplaceAll(strings.TrimSpace(name), "_", "-")
-		set, isSet := sets[name]
-		if !isSet {
-			set, p.chosen = []string{name}, true
-		}
-		for _, member := range set {
-			f, err := faultNamed(member)
+		switch name = strings.ReplaceAll(strings.TrimSpace(name), "_", "-"); name {
+		case "none":
+		case "default":
+			p.addDefault(setup)
+		case "all":
+			isAll = true
+			for _, member := range slices.Concat(scriptedFaults, Names(brokerFaults)) {
+				p.addIfAble(mustFind(member), setup)
+			}
+		default:
+			f, err := faultNamed(name)
 			if err != nil {
 				return err
 			}
-			switch why := p.obstacle(f, setup); {
-			case why == "":
-				p.Faults = append(p.Faults, f)
-			case isSet:
-				p.leftOut = append(p.leftOut, member)
-			default:
-				return fmt.Errorf("%s: %s", member, why)
+			if why := p.obstacle(f, setup); why != "" {
+				return fmt.Errorf("%s: %s", name, why)
 			}
+			p.Faults, p.chosen = append(p.Faults, f), true
 		}
 	}
+	if p.Explore || isAll {
+		p.Faults = append(p.Faults, exploring(input{"end_by", min(cmp.Or(p.Budget, p.Deadline), p.Deadline) / 10 * 9}))
+	}
 	return nil
+}
+
+func (p *Plan) addIfAble(f Fault, setup setups.Setup) {
+	if p.obstacle(f, setup) == "" {
+		p.Faults = append(p.Faults, f)
+	} else {
+		p.leftOut = append(p.leftOut, f.Name)
+	}
+}
+
+// ChoosesFaults reports whether the plan decides on faults during the run, so that its Budget counts.
+func (p *Plan) ChoosesFaults() bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.isChoice })
 }
 
 // Names are those of faults, in their order.
@@ -78,17 +102,29 @@ func Names(faults []Fault) []string {
 }
 
 func faultNamed(name string) (Fault, error) {
-	all := Faults()
-	if f, ok := xslices.Find(all, func(f Fault) bool { return f.Name == name }); ok {
+	if c, ok := app.Lookup(intercept.Kind(name)); ok {
+		return programFault(c), nil
+	}
+	if f, ok := xslices.Find(brokerFaults, func(f Fault) bool { return f.Name == name }); ok {
 		return f, nil
 	}
 	hint := "ister test --list-faults names them"
 	// The shortest first, since the first name that begins alike is taken.
-	byLength := slices.SortedStableFunc(slices.Values(Names(all)), func(a, b string) int { return len(a) - len(b) })
+	byLength := Names(Faults())
+	slices.SortStableFunc(byLength, func(a, b string) int { return len(a) - len(b) })
 	if near := spec.Suggest(name, byLength); strings.HasPrefix(near, "did you mean") {
 		hint = near + " " + hint
 	}
 	return Fault{}, fmt.Errorf("no fault is called %s (%s)", spec.Named(name), hint)
+}
+
+// mustFind is for a name that the code gives.
+func mustFind(name string) Fault {
+	f, err := faultNamed(name)
+	if err != nil {
+		panic("apptest: " + err.Error())
+	}
+	return f
 }
 
 // obstacle is why a fault cannot be done, or "".

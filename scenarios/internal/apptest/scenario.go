@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,9 +19,10 @@ import (
 
 // The ids of the steps that are no faults.
 const (
-	clusterStep = "cluster"
-	startStep   = "start"
-	verifyStep  = "verify"
+	clusterStep  = "cluster"
+	startStep    = "start"
+	verifyStep   = "verify"
+	coverageStep = "coverage"
 )
 
 // document is as much of the scenario format as a test uses.
@@ -56,8 +58,15 @@ type step struct {
 	Title   string        `yaml:"title"`
 	Use     string        `yaml:"use"`
 	With    inputs        `yaml:"with,omitempty"`
+	When    *when         `yaml:"when,omitempty"`
 	Until   *until        `yaml:"until,omitempty"`
 	Timeout time.Duration `yaml:"timeout,omitempty"`
+}
+
+type when struct {
+	Metric string `yaml:"metric"`
+	Op     string `yaml:"op"`
+	Value  any    `yaml:"value"`
 }
 
 type until struct {
@@ -143,7 +152,9 @@ func encode(value any) ([]byte, error) {
 
 // Scenario is the plan as a scenario file. The steps bound their own waits, so each has the whole deadline.
 func (p *Plan) Scenario() ([]byte, error) {
-	steps := append(slices.Concat(p.faultSteps()...), step{ID: verifyStep, Title: "Judge the outputs", Use: "app.verify"})
+	steps := append(slices.Concat(p.faultSteps()...),
+		step{ID: verifyStep, Title: "Judge the outputs", Use: "app.verify"},
+		step{ID: coverageStep, Title: "Count what was tried", Use: "app.coverage"})
 	d := document{
 		APIVersion: spec.APIVersion, ID: "test", Title: "Test a program under faults",
 		Description: "Copies of a program get inputs while faults hit them and the cluster. Their outputs are judged.",
@@ -188,15 +199,21 @@ func (p *Plan) startInputs() inputs {
 func (p *Plan) faultSteps() [][]step {
 	var all [][]step
 	for i, id := range p.stepIDs() {
-		steps := p.Faults[i].steps(site{id: id, topic: fmt.Sprint("/default/", p.Start["input"])})
+		steps := p.Faults[i].steps(site{id: id, topic: p.struckTopic()})
 		for k, s := range steps {
-			if steps[k].Title = p.Faults[i].Name; s.ID != id {
+			if steps[k].Title = cmp.Or(s.Title, p.Faults[i].Name); s.ID != id {
 				steps[k].Title += " (" + strings.TrimPrefix(s.ID, id+"_") + ")"
 			}
 		}
 		all = append(all, steps)
 	}
 	return all
+}
+
+// struckTopic is the full name of the topic whose leaders the broker faults hit: the input, or else the first output.
+func (p *Plan) struckTopic() string {
+	name, _, _ := strings.Cut(spec.Format(cmp.Or(p.Start["input"], p.Start["output"])), ",")
+	return "/default/" + name
 }
 
 // stepIDs are the ids of the steps that do the faults themselves.
@@ -216,15 +233,27 @@ func none(id, title, metric string, detail reference) check {
 	return check{ID: id, Title: title, Metric: metric, Op: "==", Detail: detail}
 }
 
+// guards leave a run inconclusive in which a fault that was asked for hit nothing. A case that the plan chose may miss.
 func (p *Plan) guards() []check {
-	missed := "verify.missed"
+	hit, inapplicable := none("hit", "faults that hit nothing", "verify.missed", "verify.miss"), "verify.inapplicable"
+	if p.hitOnce || p.ChoosesFaults() {
+		hit.Metric, hit.Detail, inapplicable = "coverage.unfired", "coverage.why", "coverage.inapplicable"
+	}
 	if p.chosen {
-		missed += " + verify.inapplicable"
+		hit.Metric += " + " + inapplicable
 	}
-	return []check{
-		none("hit", "faults that hit nothing", missed, "verify.miss"),
-		none("tested", "doubts about the verdict", "verify.doubts", "verify.doubt"),
+	guards := []check{hit, none("tested", "doubts about the verdict", "verify.doubts", "verify.doubt")}
+	if p.ChoosesFaults() {
+		guards = append(guards, check{
+			ID: "fired", Title: "faults that hit, of which there must be some (raise --budget)",
+			Metric: "verify.faults", Op: ">", Detail: "coverage.summary",
+		})
 	}
+	if p.Explore && p.Budget == 0 {
+		guards = append(guards, none("explored", "cases that were left (raise --timeout, or give --budget)",
+			exploreStep+".left", "coverage.summary"))
+	}
+	return guards
 }
 
 var criteria = []check{
@@ -241,12 +270,16 @@ var criteria = []check{
 
 // View says which steps make one row of the terminal.
 func (p *Plan) View(heading, settings string) report.ProgramPlan {
-	view := report.ProgramPlan{Heading: heading, Settings: settings, LeftOut: p.leftOut, Rows: []report.ProgramRow{
-		{Name: "start", Steps: []string{clusterStep, startStep}},
-	}}
+	view := report.ProgramPlan{
+		Heading: heading, Settings: settings, LeftOut: p.leftOut, Notes: p.Notes,
+		Rows: []report.ProgramRow{{Name: "start", Steps: []string{clusterStep, startStep}}},
+	}
 	for i, steps := range p.faultSteps() {
-		ids := xslices.Map(steps, func(s step) string { return s.ID })
-		view.Rows = append(view.Rows, report.ProgramRow{Name: p.Faults[i].Name, Doc: p.Faults[i].Doc, Steps: ids})
+		if f := p.Faults[i]; !f.isChoice {
+			view.Rows = append(view.Rows, report.ProgramRow{Name: f.Name, Doc: f.Doc, Steps: idsOf(steps)})
+		}
 	}
 	return view
 }
+
+func idsOf(steps []step) []string { return xslices.Map(steps, func(s step) string { return s.ID }) }

@@ -1,8 +1,10 @@
 package apptest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,6 +29,8 @@ type Shrunk struct {
 	Repro     string   `json:"repro"`
 	Directory string   `json:"directory"` // of the run that had just these
 	Runs      int      `json:"runs"`      // that the search took
+
+	violations []string // the criteria that failed in that run
 }
 
 // Shrinker runs a failed test again with fewer faults.
@@ -40,31 +44,36 @@ type Shrinker struct {
 
 // Shrink returns nil if it is interrupted. The runs are below the failed one's directory; only the smallest stays.
 func (s Shrinker) Shrink(ctx context.Context, failed *runfile.Run) *Shrunk {
-	hit, guesses := s.suspects(failed)
+	hits := s.Plan.suspects(failed)
 	faultsAt := func(indexes []int) []Fault {
-		return xslices.Map(indexes, func(i int) Fault { return s.Plan.Faults[i] })
+		return xslices.Map(indexes, func(i int) Fault { return hits[i].Fault })
 	}
 	bounded, cancel := context.WithTimeout(ctx, shrinkCutOff)
 	defer cancel()
-	best, began, next := &Shrunk{Directory: failed.Directory}, time.Now(), s.Plan.after(failed)
+	best := &Shrunk{Directory: failed.Directory, violations: failedCriteria(failed)}
+	began, next := time.Now(), s.Plan.after(failed)
 	next.StopEarly = true
 	isOver := func() bool {
 		return best.Runs == shrinkRunsMax || time.Since(began) > shrinkTimeMax || ctx.Err() != nil
 	}
-	fewest := minimize(hit, guesses, isOver, func(indexes []int) bool {
+	fewest := minimize(upTo(len(hits)), guesses(hits, failed), isOver, func(indexes []int) bool {
 		best.Runs++
 		faults, options := faultsAt(indexes), s.Options
 		options.RunsDir, options.RunID = filepath.Join(failed.Directory, "shrink"), fmt.Sprint(best.Runs)
 		options.Show, options.Repro = nil, s.Repro(Names(faults))
 		s.Say("shrinking: trying " + List(Names(faults)))
-		record, err := Execute(bounded, next.With(faults...), options)
+		plan := next.With(faults...)
+		if len(faults) == 1 {
+			plan = plan.insisting()
+		}
+		record, err := Execute(bounded, plan, options)
 		if err != nil {
 			return false
 		}
 		next = next.after(record)
-		same, spare := failsAlike(failed, record), record.Directory
+		same, spare := failsWith(record, failedCriteria(failed)), record.Directory
 		if same {
-			spare, best.Directory = best.Directory, record.Directory
+			spare, best.Directory, best.violations = best.Directory, record.Directory, failedCriteria(record)
 		}
 		if spare != failed.Directory && len(record.Leftovers) == 0 {
 			_ = os.RemoveAll(spare) // What stays only takes room.
@@ -87,31 +96,67 @@ func List(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// suspects are the faults that hit, and what to try first: the fault with the most violations after it. Where only the
-// clock ties the two, no fault at all is tried before that.
-func (s Shrinker) suspects(failed *runfile.Run) (hit []int, first [][]int) {
-	ids := s.Plan.stepIDs()
-	for _, step := range failed.Steps {
-		if i := slices.Index(ids, step.ID); i >= 0 && step.Status == runfile.StepOK && step.Outputs["hit"] != false {
-			hit = append(hit, i)
-		}
-	}
-	if len(hit) == 0 {
-		return nil, nil
-	}
-	blames, blamed, tied := map[int]int{}, hit[len(hit)-1], false
+// suspects are the faults that hit. If each violation is tied to a fault, they end with the last such fault.
+func (p *Plan) suspects(failed *runfile.Run) []hit {
+	hits, last := p.hits(failed), -1
 	for _, v := range failed.Violations {
-		tied = tied || v.Tied
-		if i := slices.Index(ids, v.FaultStep); i >= 0 {
-			if blames[i]++; blames[i] > blames[blamed] {
-				blamed = i
-			}
+		i := blamed(hits, v)
+		if !v.Tied || i < 0 {
+			return hits
+		}
+		last = max(last, i)
+	}
+	if last < 0 {
+		return hits
+	}
+	return hits[:last+1]
+}
+
+// blamed is the index of the fault that a violation is blamed on, or -1.
+func blamed(hits []hit, v runfile.Violation) int {
+	return slices.IndexFunc(hits, func(h hit) bool { return slices.Contains(h.ids, v.FaultStep) })
+}
+
+func faultsOf(hits []hit) []Fault { return xslices.Map(hits, func(h hit) Fault { return h.Fault }) }
+
+// upTo is the indexes below n.
+func upTo(n int) []int {
+	indexes := make([]int, n)
+	for i := range indexes {
+		indexes[i] = i
+	}
+	return indexes
+}
+
+// guesses are the sets to try first: each of the most blamed faults alone, and then the first of them with all that
+// came before it. Where only the clock ties violations to faults, no fault at all is tried before those.
+func guesses(hits []hit, failed *runfile.Run) [][]int {
+	const aloneMax = 3
+	if len(hits) == 0 {
+		return nil
+	}
+	blames, tied := map[int]int{}, false
+	for _, v := range failed.Violations {
+		if i := blamed(hits, v); i >= 0 && v.Tied {
+			blames[i], tied = blames[i]+len(failed.Violations), true // One that is tied outweighs all that are not.
+		} else if i >= 0 {
+			blames[i]++
 		}
 	}
-	if !tied && len(failed.Violations) > 0 {
-		first = append(first, []int{})
+	if len(blames) == 0 {
+		blames[len(hits)-1] = 1
 	}
-	return hit, append(first, []int{blamed})
+	order := slices.SortedFunc(maps.Keys(blames), func(a, b int) int {
+		return cmp.Or(cmp.Compare(blames[b], blames[a]), cmp.Compare(a, b))
+	})
+	var sets [][]int
+	if !tied && len(failed.Violations) > 0 {
+		sets = append(sets, []int{})
+	}
+	for _, i := range order[:min(len(order), aloneMax)] {
+		sets = append(sets, []int{i})
+	}
+	return append(sets, upTo(order[0]+1))
 }
 
 // minimize returns the smallest set that it finds to fail. It tries the first guesses, and then drops ever smaller
@@ -129,7 +174,7 @@ func minimize(failing []int, guesses [][]int, isOver func() bool, fails func([]i
 		failing = candidate
 		return true
 	}
-	if slices.ContainsFunc(guesses, shrinks) {
+	if slices.ContainsFunc(guesses, shrinks) && len(failing) <= 1 {
 		return failing
 	}
 	for chunk := (len(failing) + 1) / 2; chunk > 0; chunk /= 2 {
@@ -143,11 +188,13 @@ func minimize(failing []int, guesses [][]int, isOver func() bool, fails func([]i
 	return failing
 }
 
-// failsAlike reports whether a criterion that failed in one run failed in the other too.
-func failsAlike(a, b *runfile.Run) bool {
-	return slices.ContainsFunc(a.Criteria, func(x runfile.Check) bool {
-		return x.Status == runfile.CheckFail && slices.ContainsFunc(b.Criteria, func(y runfile.Check) bool {
-			return y.ID == x.ID && y.Status == runfile.CheckFail
-		})
-	})
+// failedCriteria are the ids of the criteria that failed, each of which is a kind of violation.
+func failedCriteria(r *runfile.Run) []string {
+	failed := xslices.Filter(r.Criteria, func(c runfile.Check) bool { return c.Status == runfile.CheckFail })
+	return xslices.Map(failed, func(c runfile.Check) string { return c.ID })
+}
+
+// failsWith reports whether one of these criteria failed.
+func failsWith(r *runfile.Run, criteria []string) bool {
+	return slices.ContainsFunc(failedCriteria(r), func(id string) bool { return slices.Contains(criteria, id) })
 }

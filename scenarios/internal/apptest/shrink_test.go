@@ -1,8 +1,11 @@
 package apptest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/ister-mq/ister/internal/runfile"
 )
 
 func TestMinimizeFindsTheFaultsThatFailTogether(t *testing.T) {
@@ -22,6 +25,21 @@ func TestMinimizeFindsTheFaultsThatFailTogether(t *testing.T) {
 		})
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %v after %d runs", c, got, runs)
+		}
+	}
+}
+
+func TestTheBlamedFaultIsTriedAloneFirst(t *testing.T) {
+	hits := []hit{{ids: []string{"a"}}, {ids: []string{"b", "b_restart"}}, {ids: []string{"c"}}}
+	tied, byClock := runfile.Violation{FaultStep: "b_restart", Tied: true}, runfile.Violation{FaultStep: "c"}
+	for want, violations := range map[string][]runfile.Violation{
+		"[[1] [0 1]]":      {tied},
+		"[[1] [2] [0 1]]":  {byClock, byClock, tied},
+		"[[] [2] [0 1 2]]": {byClock},
+		"[[2] [0 1 2]]":    nil, // a stall
+	} {
+		if got := fmt.Sprint(guesses(hits, &runfile.Run{Violations: violations})); got != want {
+			t.Errorf("%+v: got %s, expected %s", violations, got, want)
 		}
 	}
 }

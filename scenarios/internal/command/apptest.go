@@ -2,13 +2,19 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/ister-mq/ister/internal/text"
 
 	"github.com/spf13/cobra"
 
@@ -26,8 +32,9 @@ import (
 const testHelp = `Test your own Kafka program under faults, and judge its effects.
 
 It starts a cluster and copies of the program, feeds them inputs, injects one fault after the other, and matches outputs
-to inputs by id. A failure names each lost, duplicated or reordered effect and the fault before it, and is then shrunk
-to the fewest faults that still show it.
+to inputs by id. The faults are chosen by what the program does, and a pass says which were not tried. A failure names
+each lost, duplicated or reordered effect and the fault before it. It is shrunk to the fewest faults that still show it,
+and left as a file for --replay.
 
 A copy gets these, as variables, and as placeholders in its arguments and in --env:
 
@@ -51,7 +58,9 @@ const testExamples = `  ister test --input orders --output invoices -- python3 a
   ister test --input orders --sample orders.json --id order.id --output invoices --output-id orderId -- ./app
   ister test --input orders --output-command 'sqlite3 {{dir}}/app.db "select id from paid"' -- ./sink {{dir}}/app.db
   ister test --input orders --output lines --fan-out 3 --output-part line --where 'amount>50' -- ./split
-  ister test --input orders --output invoices --broker-addr 127.0.0.1:9092 -- python3 app.py`
+  ister test --input orders --output invoices --broker-addr 127.0.0.1:9092 -- python3 app.py
+  ister test --input orders --output invoices --explore -- python3 app.py
+  ister test --replay runs/20260102-150405-test/replay.yaml --times 10`
 
 // appTest is `ister test`: a scenario that is generated from flags.
 type appTest struct {
@@ -60,8 +69,12 @@ type appTest struct {
 	start   map[string]any // see addStartFlags
 	brokers int
 	faults  []string
+	budget  time.Duration
+	replay  string
+	times   int
+	singles []*singleValue
 
-	print, list, noShrink bool
+	print, list, noShrink, explore, stopEarly bool
 }
 
 // NewTestCommand tests a user's program under faults. Its errors carry exit codes; see Failed.
@@ -76,6 +89,11 @@ func NewTestCommand() *cobra.Command {
 	flags.SortFlags = false
 	t.start = addStartFlags(flags)
 	flags.StringSliceVar(&t.faults, "faults", []string{"default"}, "names of faults in their order, default, all or none")
+	flags.BoolVar(&t.explore, "explore", false, "also inject every case that applies to the program")
+	flags.DurationVar(&t.budget, "budget", 0, "time within which a run ends (default 3m; with --explore, none)")
+	flags.BoolVar(&t.stopEarly, "stop-early", false, "inject no more faults once a violation is certain")
+	flags.StringVar(&t.replay, "replay", "", "repeat the failure in this file; other flags replace what it has")
+	flags.IntVar(&t.times, "times", 1, "runs of a replay")
 	flags.BoolVar(&t.list, "list-faults", false, "list the faults, and do nothing else")
 	flags.Int64Var(&f.seed, "seed", 0, "seed of the inputs and of random choices; 0 picks one")
 	flags.BoolVar(&t.noShrink, "no-shrink", false, "after a failure, do not look for the fewest faults that show it")
@@ -84,7 +102,7 @@ func NewTestCommand() *cobra.Command {
 	flags.StringSliceVar(&f.attach.bootstrap, flagname.Kafka, nil, "attach to a running cluster, such as Apache Kafka")
 	flags.StringSliceVar(&f.attach.admin, flagname.Admin, nil, "attach to a running Ister: admin addresses of all brokers")
 	flags.StringVar(&f.attach.command, "broker-command", "", "an executable that starts and ends attached brokers")
-	flags.DurationVar(&f.timeout, "timeout", 15*time.Minute, "bound on one run")
+	flags.DurationVar(&f.timeout, "timeout", 15*time.Minute, "bound on one run; 2h with --explore, and twice a longer --budget")
 	flags.StringVarP(&t.output, "format", "o", "text", "text or json")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show the result only")
 	flags.BoolVar(&t.noColor, "no-color", false, "no colours (also with NO_COLOR set)")
@@ -95,6 +113,7 @@ func NewTestCommand() *cobra.Command {
 	flags.BoolVar(&f.detach, "detach", false, "print the run's id and return; it goes on, without shrinking")
 	flags.BoolVar(&f.supervisor, "supervisor", false, "")
 	_ = flags.MarkHidden("supervisor") // It exists.
+	t.singles = watchSingles(flags)
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if cmd.Flags().NArg() > 0 {
 			return &usageError{err, "if it is the program's flag, put -- before the program"}
@@ -108,98 +127,174 @@ func (t *appTest) run(cmd *cobra.Command, command []string) error {
 	if err := oneOf("format", t.output, "text", "json"); err != nil {
 		return &usageError{err, "-o is the format here; the output topic is --output"}
 	}
-	if t.list {
-		return t.listFaults(cmd.OutOrStdout())
-	}
-	plan, setup, err := t.plan(cmd, command)
-	if err != nil {
+	if err := cmp.Or(refuseRepeated(t.singles), t.refuseIdle(cmd.Flags(), command)); err != nil {
 		return err
 	}
-	if t.print {
-		source, err := plan.Scenario()
-		if err == nil {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "# Generated by ister test. Run it with: ister scenario run FILE\n%s", source)
-		}
-		return environment(err)
+	switch {
+	case cmd.ArgsLenAtDash() > 0:
+		return &usageError{fmt.Errorf("%q stands before --, and is no flag", command[0]),
+			"put a value with spaces in quotes, and the whole program after --"}
+	case t.list:
+		return t.listFaults(cmd.OutOrStdout())
+	case cmd.Flags().Changed("replay"):
+		return t.runReplay(cmd, command)
 	}
-	if t.flags.detach {
+	plan, setup, err := t.plan(cmd, command)
+	switch {
+	case err != nil:
+		return err
+	case t.print:
+		return environment(printScenario(cmd, plan))
+	case t.flags.detach:
 		return t.detach(cmd, command)
 	}
+	return t.showing(cmd, setup, func(ctx context.Context, display report.Display, options run.Options) error {
+		return t.test(ctx, cmd, command, plan, report.NewProgramView(display, plan.View(t.heading(command))), options)
+	})
+}
+
+// showing calls do with what every run of this command has.
+func (t *appTest) showing(
+	cmd *cobra.Command, setup setups.Setup, do func(context.Context, report.Display, run.Options) error,
+) error {
 	t.flags.seed = cmp.Or(t.flags.seed, 1+rand.Int64N(1_000_000))
 	display, err := t.display(t.progressOut(cmd), t.flags.progress, t.flags.quiet)
 	if err != nil {
 		return err
 	}
-	show := report.NewProgramView(display, plan.View(t.heading(command)))
 	ctx, hurry, stop := interruptible(cmd.Context(), cmd.ErrOrStderr())
 	defer stop()
-	options := run.Options{
-		Seed: t.flags.seed, Setup: setup, Binary: t.flags.binary, RunsDir: t.runsDir, RunID: t.flags.runID, Show: show,
+	return do(ctx, display, run.Options{
+		Seed: t.flags.seed, Setup: setup, Binary: t.flags.binary, RunsDir: t.runsDir, RunID: t.flags.runID,
 		Keep: run.KeepNever, Tie: true, Hurry: hurry,
-		Repro: testRepro(cmd, command, t.flags.seed, strings.Join(t.faults, ",")),
-	}
-	if t.flags.supervisor {
+	})
+}
+
+// test runs a plan. It shrinks a failure, and records it.
+func (t *appTest) test(
+	ctx context.Context, cmd *cobra.Command, command []string, plan *apptest.Plan, show *report.ProgramView,
+	options run.Options,
+) error {
+	repro := func(faults []string) string { return testRepro(cmd, command, t.flags.seed, faults) }
+	if options.Show, options.Repro = show, repro(nil); t.flags.supervisor {
 		options.Begun = announce
 	}
-	record, err := apptest.Execute(ctx, plan, options)
+	r, err := apptest.Execute(ctx, plan, options)
 	if err != nil {
 		return notBegun(err)
 	}
 	if !t.json() {
-		show.Summary(record)
+		show.Summary(r)
 	}
-	result, repro, fewest := testResult{Run: record}, record.Repro, []string(nil)
-	if record.Verdict == runfile.Fail && !t.noShrink && !t.flags.supervisor {
-		s := apptest.Shrinker{Plan: plan, Options: options, Say: show.Say, Repro: func(faults []string) string {
-			return testRepro(cmd, command, t.flags.seed, apptest.List(faults))
-		}}
-		if result.Shrunk = s.Shrink(ctx, record); result.Shrunk != nil {
-			repro, fewest = result.Shrunk.Repro, result.Shrunk.Faults
+	result := testResult{Run: r, Coverage: plan.Coverage(r)}
+	if r.Verdict == runfile.Fail {
+		if !t.noShrink && !t.flags.supervisor {
+			result.Shrunk = apptest.Shrinker{Plan: plan, Options: options, Say: show.Say, Repro: repro}.Shrink(ctx, r)
+		}
+		result.ReplayFile, result.Replay, err = record(cmd, command, plan.Record(r, result.Shrunk), r.Directory)
+		if err != nil { // The exit code stays that of the violation.
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "Error:", err)
 		}
 	}
-	if t.json() {
-		err = printJSON(cmd.OutOrStdout(), result)
-	} else {
-		show.Footer(record, repro, fewest)
+	if !t.json() {
+		show.Footer(r, result.footer()...)
 	}
-	if err == nil && record.ExitCode != runfile.ExitPass {
-		return &exitError{code: record.ExitCode, silent: true}
-	}
-	return environment(err)
+	return t.ended(cmd, result)
 }
 
-// testResult is what -o json prints: the record of the run, and what shrinking found.
+// ended prints a result as JSON if that is asked for, and is the error of its exit code.
+func (t *appTest) ended(cmd *cobra.Command, result testResult) error {
+	if t.json() {
+		if err := printJSON(cmd.OutOrStdout(), result); err != nil {
+			return environment(err)
+		}
+	}
+	if result.ExitCode != runfile.ExitPass {
+		return &exitError{code: result.ExitCode, silent: true}
+	}
+	return nil
+}
+
+// testResult is what -o json prints: the record of the run, and what was found out about it.
 type testResult struct {
 	*runfile.Run
-	Shrunk *apptest.Shrunk `json:"shrunk,omitempty"`
+	Coverage *apptest.Coverage `json:"coverage,omitempty"`
+	Shrunk   *apptest.Shrunk   `json:"shrunk,omitempty"`
+	// Replay is the command that runs the failure in ReplayFile again.
+	ReplayFile string        `json:"replay_file,omitempty"`
+	Replay     string        `json:"replay,omitempty"`
+	Rate       *apptest.Rate `json:"rate,omitempty"` // of a replay
 }
+
+// footer says how to repeat a run that did not pass.
+func (r testResult) footer() (rows []report.Labeled) {
+	const namedMax = 6
+	add := func(label, text string) { rows = append(rows, report.Labeled{Label: label, Text: text}) }
+	repro := r.Repro
+	switch s := r.Shrunk; {
+	case s == nil:
+	case len(s.Faults) > namedMax:
+		add("shrunk", "to no fewer than "+count(len(s.Faults), "fault"))
+	case len(s.Faults) == 0:
+		repro = s.Repro
+		add("shrunk", "it fails without any fault")
+	default:
+		repro = s.Repro
+		add("shrunk", fmt.Sprintf("to %s: %s", count(len(s.Faults), "fault"), strings.Join(s.Faults, ", ")))
+	}
+	if r.Verdict != runfile.Pass {
+		add("repeat", repro)
+	}
+	if r.Replay != "" {
+		add("replay", r.Replay)
+	}
+	return rows
+}
+
+// printScenario prints a plan. The flags that a scenario file has no key for go into the command that runs it.
+func printScenario(cmd *cobra.Command, plan *apptest.Plan) error {
+	source, err := plan.Scenario()
+	if err != nil {
+		return err
+	}
+	words := []string{"ister", "scenario", "run", "FILE"}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		ofRun := []string{"seed", "runs-dir", "run-id", "ister-bin", flagname.Kafka, flagname.Admin, "broker-command"}
+		if slices.Contains(ofRun, f.Name) {
+			words = append(words, wordsOfFlag(f)...)
+		}
+	})
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "# Generated by ister test. Run it with: %s\n%s",
+		text.Line(shellLine(words)), source)
+	return err
+}
+
+// exploreTimeout bounds a run that takes every case.
+const exploreTimeout = 2 * time.Hour
 
 // plan checks the flags. It starts nothing, and asks only an attached cluster.
 func (t *appTest) plan(cmd *cobra.Command, command []string) (*apptest.Plan, setups.Setup, error) {
 	const brokersMax = 9
 	a := &t.flags.attach
 	p := &apptest.Plan{
-		Brokers: t.brokers, Attached: len(a.admin)+len(a.bootstrap) > 0, Deadline: t.flags.timeout, StopEarly: true,
+		Brokers: t.brokers, Attached: len(a.admin)+len(a.bootstrap) > 0, Deadline: t.flags.timeout,
+		StopEarly: t.stopEarly, Explore: t.explore, Budget: t.budget,
 	}
-	switch dash := cmd.ArgsLenAtDash(); {
-	case len(command) == 0 && t.deployed() == "":
-		return nil, nil, &usageError{errors.New("there is no program to test"),
-			"give it after --, as in: ister test --input orders --output invoices -- python3 app.py"}
-	case dash > 0:
-		return nil, nil, &usageError{fmt.Errorf("%q stands before --, and is no flag", command[0]),
-			"put a value with spaces in quotes, and the whole program after --"}
+	if !cmd.Flags().Changed("timeout") {
+		if p.Deadline = max(p.Deadline, 2*t.budget); t.explore {
+			p.Deadline = max(p.Deadline, exploreTimeout)
+		}
+	}
+	err := cmp.Or(above(cmd, "timeout", t.flags.timeout), above(cmd, "budget", t.budget))
+	switch {
+	case err != nil:
+		return nil, nil, err
 	case t.brokers < 1 || t.brokers > brokersMax:
 		return nil, nil, &usageError{err: fmt.Errorf("--brokers %d: expected 1 to %d", t.brokers, brokersMax)}
-	case p.Attached && cmd.Flags().Changed("brokers"):
-		return nil, nil, &usageError{fmt.Errorf("--brokers does not go with %s", a.given()), "that cluster has its brokers"}
-	case !p.Attached && a.command != "":
-		return nil, nil, &usageError{errors.New("--broker-command is for an attached cluster"), "give --admin-addr too"}
+	case t.budget > p.Deadline:
+		return nil, nil, &usageError{err: fmt.Errorf("--budget %s is above --timeout %s", t.budget, p.Deadline)}
 	case t.runsDir == "":
 		return nil, nil, &usageError{errors.New("--runs-dir is empty"), "leave it out, and it is runs"}
-	}
-	err := above(cmd, "timeout", t.flags.timeout)
-	if err != nil {
-		return nil, nil, err
 	}
 	if p.Start, err = startInputs(cmd, t.start, command); err != nil {
 		return nil, nil, err
@@ -214,6 +309,10 @@ func (t *appTest) plan(cmd *cobra.Command, command []string) (*apptest.Plan, set
 	if err := p.Choose(t.faults, setup); err != nil {
 		return nil, nil, &usageError{err: fmt.Errorf("--faults: %w", err)}
 	}
+	if t.budget > 0 && !p.ChoosesFaults() {
+		return nil, nil, &usageError{errors.New("--budget has no effect: faults that are named are all injected"),
+			"it bounds the default plan and --explore; --timeout bounds any run"}
+	}
 	return p, setup, nil
 }
 
@@ -225,28 +324,26 @@ func notBegun(err error) error {
 	return environment(err)
 }
 
-// deployed is the file or the image that stands for the program, or "".
-func (t *appTest) deployed() string {
-	return cmp.Or(*t.start["services"].(*string), *t.start["compose"].(*string), *t.start["image"].(*string))
-}
-
 func (t *appTest) heading(command []string) (heading, settings string) {
-	text := func(name string) string { return *t.start[name].(*string) }
-	expect, copies := text("expect"), "1 copy"
+	value := func(name string) string { return *t.start[name].(*string) }
+	topics := func(name, otherwise string) string {
+		return cmp.Or(strings.Join(*t.start[name].(*[]string), ", "), otherwise)
+	}
+	expect, copies := value("expect"), "1 copy"
 	if *t.start["ordered"].(*bool) {
 		expect += ", ordered"
 	}
 	if n := *t.start["copies"].(*int64); n > 1 {
 		copies = fmt.Sprint(n, " copies")
 	}
-	if text("services")+text("compose") != "" {
+	if value("services")+value("compose") != "" {
 		copies = "services" // Each has its own number of copies.
 	}
-	if t.deployed() != "" {
-		command = append([]string{t.deployed()}, command...)
+	if deployed := cmp.Or(value("services"), value("compose"), value("image")); deployed != "" {
+		command = append([]string{deployed}, command...)
 	}
-	return fmt.Sprintf("%s -> %s -> %s", text("input"), shellLine(command), cmp.Or(text("output"), "output command")),
-		fmt.Sprintf("%s, %s, seed %d", copies, expect, t.flags.seed)
+	return fmt.Sprintf("%s -> %s -> %s", topics("input", "inputs"), shellLine(command),
+		topics("output", "output command")), fmt.Sprintf("%s, %s, seed %d", copies, expect, t.flags.seed)
 }
 
 func (t *appTest) listFaults(out io.Writer) error {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/runfile"
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/scenarios/internal/apptest"
 )
 
 // programRig attaches `ister test` to kfake, with the test binary as the program.
@@ -167,7 +168,7 @@ func TestCorrectProgramsPass(t *testing.T) {
 func TestALossIsBlamedAndShrunkToItsFault(t *testing.T) {
 	t.Parallel()
 	r := newProgramRig(t)
-	code, out := r.test("commit-first", "--faults fail-commit,kill-after-commit,restart --settle 300ms -o json -q")
+	code, out := r.test("commit-first", "--faults fail-commit,kill-after-commit,restart --settle 300ms --stop-early -o json -q")
 	var result testResult
 	if err := json.Unmarshal([]byte(out), &result); err != nil || code != runfile.ExitFail || result.Shrunk == nil {
 		t.Fatalf("exit code %d, %v:\n%s", code, err, out)
@@ -175,11 +176,69 @@ func TestALossIsBlamedAndShrunkToItsFault(t *testing.T) {
 	if v := result.Violations[0]; v.Kind != "lost" || v.Fault != "kill-after-commit" {
 		t.Errorf("the first violation is %+v", v)
 	}
-	if restart := result.Steps[len(result.Steps)-2]; restart.Status != runfile.StepSkipped {
+	if restart := result.Steps[len(result.Steps)-3]; restart.Status != runfile.StepSkipped {
 		t.Errorf("the fault after the violation is %+v", restart)
 	}
 	if s := result.Shrunk; !strings.Contains(s.Repro, " --faults kill-after-commit --seed 7 -- ") || s.Runs != 1 {
 		t.Errorf("shrunk to %+v", s)
+	}
+	if want := "ister test --replay " + result.ReplayFile + " --broker-addr " + r.address; result.Replay != want {
+		t.Errorf("got the command %q, expected %q", result.Replay, want)
+	}
+	code, out = r.replay(result.ReplayFile)
+	r.expect(code, out, runfile.ExitFail, "failed again in 1 of 1")
+}
+
+func (r *programRig) replay(file string, more ...string) (code int, out string) {
+	return isterTest(r.t, append([]string{"--replay", file, "--broker-addr", r.address, "--runs-dir", r.runs}, more...)...)
+}
+
+func TestAMendedProgramPassesAReplayOnlyIfTheFaultFired(t *testing.T) {
+	t.Parallel()
+	start, wait := unbounded(t)
+	defer wait()
+	for fault, c := range map[string]struct {
+		code int
+		says string
+	}{
+		"lose-commit-response": {runfile.ExitPass, "failed again in 0 of 2"},
+		"time-out-transaction": {runfile.ExitInconclusive, "had no verdict in 2"},
+	} {
+		start(fault, func(t *testing.T) {
+			r, file := newProgramRig(t), filepath.Join(t.TempDir(), "replay.yaml")
+			recording := apptest.Recording{
+				Violations: []string{"lost"}, Faults: []string{fault}, Seed: 7, Command: []string{"the-old-program"},
+				Flags: []string{"--input=orders", "--output=invoices", "--copies=1", "--brokers=3", "--settle=10ms"},
+			}
+			if err := recording.Save(file, nil); err != nil {
+				t.Fatal(err)
+			}
+			code, out := r.replay(file, "--times", "2", "--", os.Args[0], asProgram, "plain", r.mark)
+			r.expect(code, out, c.code, c.says)
+		})
+	}
+}
+
+func TestTheDefaultPlanKeepsItsBudgetAndSaysWhatItLeft(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t)
+	var result testResult
+	// On a busy machine the start may use up the budget, which is inconclusive.
+	for budget := 5 * time.Second; result.Run == nil || result.Verdict == runfile.Inconclusive; budget *= 2 {
+		_, out := r.test("plain", fmt.Sprint("--copies 1 --settle 10ms -o json -q --budget ", budget))
+		result = testResult{}
+		if err := json.Unmarshal([]byte(out), &result); err != nil || result.Coverage == nil || budget > time.Minute {
+			t.Fatalf("%v:\n%s", err, out)
+		}
+	}
+	c := result.Coverage
+	if result.Verdict != runfile.Pass || len(c.Fired) == 0 || len(c.Untried) == 0 || !strings.Contains(c.Traits, "acks=all") {
+		t.Fatalf("%s: %+v", result.Verdict, c)
+	}
+	for _, name := range c.Fired {
+		if !slices.ContainsFunc(result.Steps, func(s runfile.Step) bool { return s.Title == name && s.During != "" }) {
+			t.Errorf("%s has no step", name)
+		}
 	}
 }
 

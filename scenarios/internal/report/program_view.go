@@ -17,6 +17,8 @@ type ProgramPlan struct {
 	Heading, Settings string
 	Rows              []ProgramRow
 	LeftOut           []string // faults that this cluster cannot do
+	// Notes gives the lines below a verdict. It may be nil.
+	Notes func(*runfile.Run) []string
 }
 
 // ProgramRow is the steps that are shown as one row: those of the start, or of one fault.
@@ -53,12 +55,15 @@ func (v *ProgramView) Event(e runfile.Event) {
 		v.t.line("  %s", v.t.paint(dim, clip(e.Text, 3*v.t.width)))
 	case e.Kind == runfile.StepStarted || e.Kind == runfile.StepEnded:
 		i := slices.IndexFunc(v.plan.Rows, func(row ProgramRow) bool { return slices.Contains(row.Steps, e.Step.ID) })
-		if i < 0 {
-			v.t.replaceable("  ..    " + e.Step.Title)
-		} else if e.Kind == runfile.StepStarted {
-			v.t.replaceable("  ..    " + v.plan.Rows[i].Name)
+		row := ProgramRow{Name: e.Step.Title, Doc: e.Step.Title, Steps: []string{e.Step.ID}}
+		if i >= 0 {
+			row = v.plan.Rows[i]
+		}
+		// A step that runs during another is a fault that the plan has chosen.
+		if e.Kind == runfile.StepEnded && (i >= 0 || e.Step.During != "") {
+			v.stepEnded(row, e.Step)
 		} else {
-			v.stepEnded(v.plan.Rows[i], e.Step)
+			v.t.replaceable("  ..    " + row.Name)
 		}
 	}
 }
@@ -88,7 +93,7 @@ func (v *ProgramView) stepEnded(row ProgramRow, s *runfile.Step) {
 	case s.Outputs["hit"] == false:
 		mark, color = "miss", yellow
 	}
-	room := v.t.width - before
+	room := v.t.width - before - max(0, len(row.Name)-nameWidth)
 	if !v.t.live { // A file or a CI log has no right edge.
 		room = lineBytesMax
 	}
@@ -127,6 +132,9 @@ func (v *ProgramView) Summary(r *runfile.Run) {
 		reasons = slices.Insert(reasons, 0, r.Programs[0].Summary)
 	}
 	reasons = append(reasons, hintsOf(r.Violations)...)
+	if v.plan.Notes != nil {
+		reasons = append(reasons, v.plan.Notes(r)...)
+	}
 	word := strings.ToUpper(string(r.Verdict))
 	if r.Verdict == runfile.StepError || r.Verdict == runfile.Environment {
 		word = "ERROR"
@@ -170,7 +178,8 @@ func hintsOf(violations []runfile.Violation) []string {
 func reasonsOf(r *runfile.Run) []string {
 	var reasons []string
 	for _, s := range r.Steps {
-		if s.Status == runfile.StepFailed && r.Verdict != runfile.Interrupted {
+		// The step during which another failed has the same error.
+		if s.Status == runfile.StepFailed && r.Verdict != runfile.Interrupted && s.During == "" {
 			reasons = append(reasons, s.Error)
 			if r.Verdict == runfile.Inconclusive && len(r.Failures) > 0 {
 				reasons = append(reasons, strings.TrimPrefix(afterLast(r.Failures[0].Message, s.Error), "; "))
@@ -212,22 +221,30 @@ func afterLast(s, part string) string {
 	return s
 }
 
-// Footer says how to repeat a run that did not pass, and where its report is. fewest is what shrinking found, or nil.
-func (v *ProgramView) Footer(r *runfile.Run, repro string, fewest []string) {
+// Labeled is a line of a footer.
+type Labeled struct{ Label, Text string }
+
+// Footer shows what follows a verdict, and last where the run's report is.
+func (v *ProgramView) Footer(r *runfile.Run, rows ...Labeled) {
 	if v.t == nil {
 		return
 	}
-	row := func(label, value string) { v.t.line("%s %s", v.t.paint(dim, pad(label, 7)), text.Line(value)) }
 	v.t.line("")
-	switch {
-	case fewest == nil:
-	case len(fewest) == 0:
-		row("shrunk", "it fails without any fault")
-	default:
-		row("shrunk", fmt.Sprintf("to %s: %s", plural(len(fewest), "fault"), strings.Join(fewest, ", ")))
+	report := Labeled{"report", fmt.Sprintf("%s (%s)", filepath.Join(r.Directory, "report.html"), runTook(r))}
+	for _, row := range append(rows, report) {
+		v.t.line("%s %s", v.t.paint(dim, pad(row.Label, 7)), text.Line(row.Text))
 	}
-	if r.Verdict != runfile.Pass {
-		row("repeat", repro)
+}
+
+// RunEnded shows one of several runs in a line.
+func (v *ProgramView) RunEnded(n, of int, r *runfile.Run) {
+	if v.t == nil || v.t.quiet {
+		return
 	}
-	row("report", fmt.Sprintf("%s (%s)", filepath.Join(r.Directory, "report.html"), runTook(r)))
+	summary := ""
+	if len(r.Programs) > 0 {
+		summary = ": " + r.Programs[0].Summary
+	}
+	v.t.line("  run %d of %d  %s%s (%s)", n, of, v.t.paint(colorOf(r.Verdict), strings.ToUpper(string(r.Verdict))),
+		summary, runTook(r))
 }

@@ -84,6 +84,8 @@ func TestEveryLossOfTheStoreHasAWayOut(t *testing.T) {
 		"the store is moved":                movedStoreIsTheOnlyOne,
 		"a snapshot is older":               snapshotIsOlderThanTheStore,
 		"a snapshot is older at level 3":    snapshotAtLevel3,
+		"a snapshot lacks partitions":       snapshotLacksPartitions,
+		"a damaged topic leaves the store":  damageEndsWithTiering,
 		"the only replica is lost":          onlyReplicaIsLost,
 		"replicas start at other offsets":   startsAgreeOnceTieringIsOff,
 		"only the store is left":            onlyTheStoreIsLeft,
@@ -242,6 +244,43 @@ func snapshotIsOlderThanTheStore(t *testing.T) {
 	}
 	later.id.Topic = c.image().TopicByKafkaName("later").ID
 	later.goOnAfterLoss(stored)
+}
+
+func snapshotLacksPartitions(t *testing.T) {
+	c := newTierCluster(t, 1, nil)
+	p := c.tiered("grown")
+	restore := c.snapshot()
+	c.mustRun("topics", "add-partitions", p.name, "--partitions", "2")
+	p.id.Index, p.producer = 1, p.newProducer()
+	records := p.records(50)
+	for _, r := range records {
+		r.Partition = 1
+	}
+	p.send(p.producer, records...)
+	p.awaitOnlyStored(30)
+	c.awaitDescribed(p.name)
+	_, stored := p.head()
+
+	restore()
+	c.awaitImages("the partition is back with its records", func(im *metadata.Image) bool {
+		head := im.Head(p.id)
+		return head != nil && head.Start == 0 && int64(head.End) >= stored
+	})
+	from := map[string]map[int32]kgo.Offset{p.name: {1: kgo.NewOffset().AtStart()}}
+	p.expectOf(p.newClient(kgo.ConsumePartitions(from)), records[:c.image().Head(p.id).End])
+}
+
+func damageEndsWithTiering(t *testing.T) {
+	c := newTierCluster(t, 1, nil)
+	p := c.tiered("damaged")
+	p.offload(30)
+	p.harm("c", "removed")
+	c.awaitFinding("STORE_DAMAGED")
+	p.set("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+	eventually(t, "health has nothing to say of the store", func() bool {
+		findings, isKnown := c.storeFindings()
+		return isKnown && len(findings) == 0
+	})
 }
 
 // goOnFrom checks that a partition takes writes from an offset on, with a new producer, and uploads them.

@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -91,7 +92,7 @@ func (p *Plane) writeCatalog(s *tier.Store) (descriptions, error) {
 	forEach(tierWorkersMax, len(prefixes), func(i int) {
 		var err error
 		if d := all[prefixes[i]]; d != nil {
-			err = s.Describe(p.ctx, catalog, prefixes[i], d)
+			err = p.describe(s, catalog, prefixes[i], d)
 		} else {
 			err = s.Forget(p.ctx, catalog, prefixes[i])
 		}
@@ -103,6 +104,24 @@ func (p *Plane) writeCatalog(s *tier.Store) (descriptions, error) {
 		return nil, *err
 	}
 	return all, nil
+}
+
+// describe writes a topic's description, unless the store has partitions that were added after a snapshot which has
+// been restored. The topic then gets them back, and is described once their leaders have found their heads.
+func (p *Plane) describe(s *tier.Store, catalog tier.Catalog, prefix string, d *metadata.TopicDescription) error {
+	err := s.Describe(p.ctx, catalog, prefix, d)
+	var more *tier.MorePartitionsError
+	if !errors.As(err, &more) {
+		return err
+	}
+	t := p.control.Image().TopicAt(prefix)
+	if t == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
+	defer cancel()
+	_, err = p.control.Propose(ctx, &metadata.AddPartitions{ID: t.ID, Partitions: more.Partitions, FromStore: true})
+	return err
 }
 
 // heartbeatLoop shows other clusters that this one runs, so that none takes its store over.
@@ -128,9 +147,8 @@ func (p *Plane) heartbeatLoop() {
 
 // newestHead is the head of a partition by the store alone, unless the given one is newer.
 func (p *Plane) newestHead(
-	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int, mayWrite bool,
+	ctx context.Context, s *tier.Store, place tier.Place, d *metadata.TopicDescription, index int, how tier.Search,
 ) (metadata.Head, error) {
-	how := tier.Search{MayWrite: mayWrite}
 	if d != nil && index < len(d.Starts) {
 		how.Start = d.Starts[index]
 	}

@@ -16,13 +16,13 @@ import (
 // The holder is a follower that can mend some of it, or NoNode.
 func (l *local) ledDamage(im *metadata.Image) (_ *tier.Damage, holder model.NodeID) {
 	own, state, head := l.tier.damage.Load(), im.Partition(l.id), im.Head(l.id)
-	if own == nil || !l.leads.Load() {
+	if own == nil || head == nil || !l.leads.Load() { // Without a head, tiering was switched off since.
 		return nil, model.NoNode
 	}
 	self, _ := l.plane.control.Self()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if own.GiveUpTo == 0 || state == nil || head == nil || l.log == nil || l.log.LogStart() <= head.Start {
+	if own.GiveUpTo == 0 || state == nil || l.log == nil || l.log.LogStart() <= head.Start {
 		return own, model.NoNode
 	}
 	d, least := *own, l.log.LogStart()

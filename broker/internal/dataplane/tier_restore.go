@@ -230,7 +230,7 @@ func (v *StoreVisit) Restore(
 	errs := make([]error, len(d.Starts))
 	forEach(storeReadsMax, len(d.Starts), func(i int) {
 		place := tier.Place{Prefix: fmt.Sprintf("%s%d/", prefix, i), Head: &metadata.Head{Epoch: model.NoEpoch}}
-		command.Heads[i], errs[i] = p.newestHead(ctx, v.store, place, d, i, mayWrite)
+		command.Heads[i], errs[i] = p.newestHead(ctx, v.store, place, d, i, tier.Search{MayWrite: mayWrite})
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return nil, nil, v.failed(err)

@@ -247,7 +247,12 @@ func (l *local) findHead(s *tier.Store, place tier.Place, localStart model.Offse
 	if err != nil && !errors.Is(err, tier.ErrDamaged) { // The manifests have to do without one.
 		return err
 	}
-	newest, err := p.newestHead(p.ctx, s, place, d, int(l.id.Index), true)
+	how := tier.Search{MayWrite: true}
+	// The metadata is no older than this log, unless the log has been cut for a head that the metadata does not know.
+	if log, _ := l.committed(); log != nil && localStart <= place.Head.End {
+		how.Epoch = log.LastEpoch()
+	}
+	newest, err := p.newestHead(p.ctx, s, place, d, int(l.id.Index), how)
 	if err != nil {
 		return err
 	}

@@ -138,6 +138,8 @@ type AddPartitions struct {
 	Assignment [][]model.NodeID `json:"assignment,omitempty"`
 	// AsSource: the topic is a standby, and the one that it follows has so many partitions.
 	AsSource bool `json:"as_source,omitempty"`
+	// FromStore: the remote store has objects of the new partitions, which their leaders have to find. Level 4.
+	FromStore bool `json:"from_store,omitempty"`
 	// ValidateOnly decides and writes nothing.
 	ValidateOnly bool `json:"validate_only,omitempty"`
 }
@@ -152,7 +154,7 @@ func (c *AddPartitions) decide(im *Image, _ Env) (Decision, error) {
 	case t.Name.IsInternal():
 		return Decision{}, refusal.New(refusal.TopicProtected, t.Name,
 			"groups are found by the number of partitions of this topic, which stays", "")
-	case t.Follows != nil && !c.AsSource:
+	case t.Follows != nil && !c.AsSource && !c.FromStore:
 		return Decision{}, errFollows(t)
 	case t.Restoring():
 		return Decision{}, ErrRestoring(t)
@@ -174,6 +176,9 @@ func (c *AddPartitions) decide(im *Image, _ Env) (Decision, error) {
 	d := Decision{Result: &TopicResult{Topic: &changed}}
 	if !c.ValidateOnly {
 		d.Records = []Record{&PartitionsAdded{Partitions: added}}
+		for i := 0; c.FromStore && i < len(added); i++ {
+			d.Records = append(d.Records, &HeadChanged{Partition: added[i].ID, Head: im.doubted(added[i].ID)})
+		}
 	}
 	return d, nil
 }

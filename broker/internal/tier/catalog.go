@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -59,8 +60,18 @@ func (s *Store) Description(ctx context.Context, c Catalog, prefix string) (*met
 	return d, nil
 }
 
+// MorePartitionsError says that the store describes a topic with more partitions than the metadata has. No partition
+// is ever taken away, so the metadata was put back.
+type MorePartitionsError struct{ Partitions int }
+
+func (e *MorePartitionsError) Error() string {
+	return fmt.Sprintf("the store describes the topic with %d partitions", e.Partitions)
+}
+
 // Describe makes a description the one that counts, and deletes the others that the catalog has of the topic. A
 // deposed controller can thus put an old one in front at worst, which the present one replaces at its next look.
+// A description with more partitions stays, since nothing else leads to their objects: the error is a
+// *MorePartitionsError.
 func (s *Store) Describe(ctx context.Context, c Catalog, prefix string, d *metadata.TopicDescription) error {
 	body, err := json.Marshal(d)
 	if err != nil {
@@ -71,6 +82,13 @@ func (s *Store) Describe(ctx context.Context, c Catalog, prefix string, d *metad
 	if n := len(names); n > 0 {
 		if strings.HasSuffix(names[n-1], suffix) {
 			return s.Delete(ctx, names[:n-1])
+		}
+		switch old, err := s.Description(ctx, c, prefix); {
+		case errors.Is(err, ErrDamaged):
+		case err != nil:
+			return err
+		case len(old.Starts) > len(d.Starts):
+			return &MorePartitionsError{len(old.Starts)}
 		}
 		_, _ = fmt.Sscanf(path.Base(names[n-1]), "%d-", &sequence) // Another name is replaced by the first.
 	}

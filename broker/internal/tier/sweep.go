@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/objectstore"
 )
 
 const deletesAtOnce = 8
@@ -129,8 +131,11 @@ func (s *Store) removeFolder(ctx context.Context, dir string) {
 	_ = s.cfg.Objects.Delete(ctx, dir) // An empty folder that stays does no harm.
 }
 
-// Search is what Newest needs if the store has lost the newest manifest.
+// Search is what Newest needs beside the head.
 type Search struct {
+	// Epoch is a leader epoch that had begun when the head was still the newest. Leaders before it have committed
+	// nothing since.
+	Epoch model.LeaderEpoch
 	// Start is an offset below which the records are known to be deleted.
 	Start model.Offset
 	// AtMs is no earlier than now, by metadata.Tier.ClockMs.
@@ -140,25 +145,32 @@ type Search struct {
 }
 
 // Newest finds the head of the newest manifest in the store, which is the given one unless the metadata has lost
-// changes. A manifest that was never committed will do as well, since it has committed records only. Chunks that
-// only a lost manifest can have listed get a new one.
+// changes. A manifest that was never committed will do as well, since it has committed records only, unless a later
+// leader is known to have gone on without it: after an unclean election, that one has other records at its offsets.
+// Chunks that only a lost manifest can have listed get a new one.
 func (s *Store) Newest(ctx context.Context, p Place, how Search) (metadata.Head, error) {
 	objects, err := s.list(ctx, p.Prefix)
 	if err != nil {
 		return metadata.Head{}, err
 	}
+	objects = slices.DeleteFunc(objects, func(o objectstore.Object) bool {
+		w, isOurs := writerOf(strings.TrimPrefix(o.Name, p.Prefix))
+		return isOurs && w.generation == p.Head.Generation+1 && w.epoch < how.Epoch
+	})
 	var rivals []string
-	generation, highest := p.Head.Generation+1, writer{}
+	latest, highest := writer{p.Head.Generation + 1, model.NoEpoch}, writer{}
 	for _, o := range objects {
 		name := strings.TrimPrefix(o.Name, p.Prefix)
 		w, isOurs := writerOf(name)
 		if isOurs {
 			highest = writer{max(highest.generation, w.generation), max(highest.epoch, w.epoch)}
 		}
-		switch isOurs = isOurs && strings.HasPrefix(name, manifests); {
-		case isOurs && w.generation > generation:
-			rivals, generation = []string{name}, w.generation
-		case isOurs && w.generation == generation:
+		// A leader that writes a generation has seen that no leader before it has committed that one.
+		switch order := cmp.Or(cmp.Compare(w.generation, latest.generation), cmp.Compare(w.epoch, latest.epoch)); {
+		case !isOurs || !strings.HasPrefix(name, manifests):
+		case order > 0:
+			rivals, latest = []string{name}, w
+		case order == 0:
 			rivals = append(rivals, name)
 		}
 	}
@@ -170,7 +182,7 @@ func (s *Store) Newest(ctx context.Context, p Place, how Search) (metadata.Head,
 		if err != nil {
 			return metadata.Head{}, err
 		}
-		head := m.head(name, generation)
+		head := m.head(name, latest.generation)
 		if start = max(start, head.Start); head.End >= best.End {
 			best = head
 		}

@@ -113,7 +113,7 @@ func (p *Plane) Survey(ctx context.Context) (Survey, error) {
 				if e, ok := p.addresses.get(n.ID, out.Image); ok {
 					to.Address = e.address
 				}
-				a.err = p.peer.Call(ctx, to, methodSurvivor, nothing{}, &a.survivor)
+				a.err = p.peer.Query(ctx, to, methodSurvivor, nothing{}, &a.survivor)
 			}
 			answers <- a
 		}()

@@ -141,7 +141,7 @@ func gather[Q, A any](ctx context.Context, b *backend, im *metadata.Image, timeo
 			var answers []A
 			if node := im.Nodes[id]; id == self {
 				answers = here(ctx, list)
-			} else if b.n.endpoint.Call(ctx, peer.Target{Address: node.Endpoints.Raft, Node: node.ID, Incarnation: node.Incarnation}, call, list, &answers) != nil {
+			} else if b.n.endpoint.Query(ctx, peer.Target{Address: node.Endpoints.Raft, Node: node.ID, Incarnation: node.Incarnation}, call, list, &answers) != nil {
 				return
 			}
 			mu.Lock()

@@ -96,6 +96,38 @@ func TestGivenUpVotersStopWhenTheyAreReached(t *testing.T) {
 	allReady(t, left...)
 }
 
+// A node that starts has only its raft snapshot applied until there is a controller. Restored voters wait for each other
+// before they elect one, so they must not forget the nodes that joined after that snapshot.
+func TestNodeThatStartsRemembersNodesNewerThanItsSnapshot(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 2)
+	nodes[1].kill()
+	recoverFrom(t, nodes[:1], 1) // The new quorum begins with a snapshot.
+	var joined []*node
+	for _, address := range porttest.Addresses(t, 2) {
+		n, err := start(t, address, joining)
+		must(t, n, err)
+		_, err = nodes[0].AddNode(t.Context(), n.cfg.Endpoints.Admin, false)
+		check(t, err)
+		allReady(t, n)
+		joined = append(joined, n)
+	}
+	first, last := joined[0], id(joined[1])
+	knowsLast := func() bool {
+		return slices.ContainsFunc(first.store.get().OtherNodes, func(o otherNode) bool { return o.Node == last })
+	}
+	eventually(t, "the last node is on the disk of the first", knowsLast)
+	for _, n := range append(joined, nodes[0]) {
+		n.kill()
+	}
+	check(t, first.run())
+	eventually(t, "the snapshot is applied", func() bool { return first.Image().Cluster != "" })
+	first.followIdentity(nil, first.Image())
+	if address, _ := first.raftAddress(last); address != joined[1].cfg.Endpoints.Raft {
+		t.Errorf("node %v is looked for at %q, and listens at %s", last, address, joined[1].cfg.Endpoints.Raft)
+	}
+}
+
 // recoverFrom has survivors go on, and waits until they are a cluster.
 func recoverFrom(t *testing.T, left []*node, lost int) {
 	t.Helper()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path"
 	"sort"
 
@@ -415,11 +416,17 @@ func FirstInBatch(h record.Header, batch []byte, start model.Offset, ms int64) (
 		return 0, 0, false
 	}
 	if h.LogAppendTime() {
-		return max(h.BaseOffset, start), h.MaxTimestamp, true
+		if h.Records == h.LastOffsetDelta+1 {
+			return max(h.BaseOffset, start), h.MaxTimestamp, true
+		}
+		ms = math.MinInt64 // Compaction has removed records. The timestamps in those that are left do not count.
 	}
 	rec, found, err := record.FirstSince(batch, start, ms, maxDecodedBytes)
 	if err != nil {
 		return max(h.BaseOffset, start), h.MaxTimestamp, true
+	}
+	if h.LogAppendTime() {
+		rec.Timestamp = h.MaxTimestamp
 	}
 	return rec.Offset, rec.Timestamp, found
 }

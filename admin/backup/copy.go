@@ -127,7 +127,15 @@ const (
 	// then take about a fifth of a processor.
 	restShare = 5*atOnce - 1
 	restMax   = 10 * time.Second
+	// A piece costs the brokers no more than requestCost and byteCost for each byte, even when they are busy.
+	requestCost, byteCost = 2 * time.Millisecond, 100 * time.Nanosecond
 )
+
+// effort is how much of the time since a fetch was sent can have been work. The rest was spent waiting, for the network
+// or a remote store, and is no reason to wait even longer.
+func (f fetched) effort(asked time.Time) time.Duration {
+	return min(time.Since(asked), requestCost+byteCost*time.Duration(len(f.records)))
+}
 
 // rest leaves the brokers to others after a piece that took so long, where no rate was asked for.
 func (c *cluster) rest(ctx context.Context, took time.Duration) error {
@@ -248,10 +256,10 @@ func (c *cluster) read(ctx context.Context, p partitionOf, from, end int64, leve
 		case err != nil:
 			return 0, fmt.Errorf("copy %s: %w", p, err)
 		case next >= end:
-			c.unrested.Add(int64(time.Since(asked)))
+			c.unrested.Add(int64(got.effort(asked)))
 			return expired, nil
 		case next > at:
-			if err := c.rest(ctx, time.Since(asked)); err != nil {
+			if err := c.rest(ctx, got.effort(asked)); err != nil {
 				return 0, err
 			}
 			at, empty = next, 0

@@ -156,9 +156,12 @@ func (j *judge) standbys() {
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(behind)) {
-		j.found(Warning, "STANDBY_BEHIND", object{topic, Subject{Topic: topic}},
-			fmt.Sprintf("`topics standby %s` says why; `topics promote %s` lets clients write to it when its source is lost", topic, topic),
-			"standby topic %s has not had everything from its source for %s", topic, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
+		name := j.fullName(topic)
+		j.found(Warning, "STANDBY_BEHIND", object{name, Subject{Topic: name}},
+			fmt.Sprintf("`topics standby %[1]s` says why; `topics promote %[1]s` lets clients write to it when its source is "+
+				"lost. If it has stopped because the source has lost records, delete it and follow anew, or keep what it "+
+				"has with `topics promote %[1]s --accept-data-loss`", name),
+			"standby topic %s has not had everything from its source for %s", name, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
 	}
 }
 

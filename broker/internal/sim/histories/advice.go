@@ -26,6 +26,7 @@ var (
 	// condition marks advice whose command need not apply.
 	condition   = regexp.MustCompile("(?i)(\\bif [^.;]*`|` (if|when) )")
 	placeholder = regexp.MustCompile(`^[A-Z_]{2,}$|=[A-Z_]+$`)
+	advisedRack = regexp.MustCompile(`--join --rack (\w+)`)
 )
 
 // follow runs the commands in a piece of advice, and reports whether one has changed something. It fails if all those
@@ -33,7 +34,7 @@ var (
 func (h *history) follow(s *site, advice string, depth int) (hasChanged bool) {
 	var refused []string
 	for _, match := range advisedCommand.FindAllStringSubmatch(advice, -1) {
-		words, isComplete := h.fillIn(s, strings.Fields(strings.ReplaceAll(match[1], "'", "")))
+		words, isComplete := h.fillIn(s, strings.Fields(strings.ReplaceAll(match[1], "'", "")), rackIn(advice))
 		if !isComplete {
 			continue
 		}
@@ -57,23 +58,33 @@ func (h *history) follow(s *site, advice string, depth int) (hasChanged bool) {
 	return hasChanged
 }
 
+// rackIn is the rack in which advice says to start a broker, or empty.
+func rackIn(advice string) string {
+	if match := advisedRack.FindStringSubmatch(advice); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
 // fillIn starts a new broker for ADDRESS. It cannot guess what other placeholders stand for.
-func (h *history) fillIn(s *site, words []string) (_ []string, isComplete bool) {
+func (h *history) fillIn(s *site, words []string, rack string) (_ []string, isComplete bool) {
 	if slices.ContainsFunc(words, func(word string) bool { return word != "ADDRESS" && placeholder.MatchString(word) }) {
 		return nil, false
 	}
 	if at := slices.Index(words, "ADDRESS"); at >= 0 {
-		words[at] = h.waitingBroker(s).Config().AdminAddr
+		words[at] = h.waitingBroker(s, rack).Config().AdminAddr
 	}
 	return words, true
 }
 
 // waitingBroker is one that was started with --join and is no member yet. It is started if there is none.
-func (h *history) waitingBroker(s *site) *machine {
-	if m, isThere := xslices.Find(s.up(), func(m *machine) bool { return m.id == 0 && m.Config().Join }); isThere {
+// An empty rack is any.
+func (h *history) waitingBroker(s *site, rack string) *machine {
+	fits := func(m *machine) bool { return m.id == 0 && m.Config().Join && (rack == "" || m.Config().Rack == rack) }
+	if m, isThere := xslices.Find(s.up(), fits); isThere {
 		return m
 	}
-	return h.startJoiner(s, "")
+	return h.startJoiner(s, rack)
 }
 
 // health runs `cluster health`. A command that fails gives a report with a finding that says so.
@@ -128,6 +139,9 @@ func (s *site) unsettled() string {
 func (h *history) takeAdvice(s *site, f health.Finding) bool {
 	remedy := connectionFlags.ReplaceAllString(f.Remedy, "")
 	h.coverage.note("finding", f.Code)
+	if t := s.topicNamed(f.Object); f.Code == "STANDBY_BEHIND" && t != nil && t.follows != nil && !t.follows.isDetached {
+		remedy, _, _ = strings.Cut(remedy, ". If it has stopped") // Giving it up would hide why it is behind.
+	}
 	switch {
 	case strings.Contains(remedy, "put ") && len(s.lostObjects) > 0 && h.oneIn(2):
 		h.stage.Sayf("operator: puts the lost objects back")
@@ -148,7 +162,7 @@ func (h *history) takeAdvice(s *site, f health.Finding) bool {
 	case h.follow(s, remedy, 0):
 		return true
 	case wantsBrokers.MatchString(remedy) && len(s.machines) < machinesMax:
-		return h.insist(s, []string{"brokers", "add", h.waitingBroker(s).Config().AdminAddr, "--wait"}, 0).isDone()
+		return h.insist(s, line("brokers add %s --wait", h.waitingBroker(s, rackIn(remedy)).Config().AdminAddr), 0).isDone()
 	}
 	return false
 }

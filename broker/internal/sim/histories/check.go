@@ -48,7 +48,7 @@ func (h *history) checkTopic(s *site, t *topic, done map[*topic]bool) {
 		return
 	}
 	done[t] = true
-	if source := t.source(); source != nil {
+	if source := t.source(); source != nil && slices.Contains(h.sites, t.follows.site) {
 		h.checkTopic(t.follows.site, source, done)
 		h.waitForStandby(s, t)
 	}
@@ -70,8 +70,11 @@ func (h *history) waitForStandby(s *site, t *topic) {
 	}
 	h.copyFromSource(t)
 	h.requireSource(t)
-	for index, from := range source.logs {
-		p, due := partition{s, t, int32(index)}, int64(0)
+	for _, original := range t.follows.site.partitions() {
+		if original.topic != source {
+			continue
+		}
+		p, from, due := partition{s, t, original.index}, original.log(), int64(0)
 		for e := range p.log().claims {
 			if from.claims[e] == required && e.offset >= from.start {
 				due = max(due, e.offset+1)

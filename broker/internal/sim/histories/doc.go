@@ -5,9 +5,10 @@
 // realnode. Clients write, commit and ask for offsets meanwhile. Steps overlap: an outage lasts for the steps that
 // follow it, and a long step takes light ones in its middle.
 //
-// The model (model.go) holds a claim for each record: pending, required, awaited or released. Only a command or a setting that
-// says so beforehand releases a record (effects.go, reconcile.go). Now and then, and in the end, all outages end, the
-// operator does what `cluster health` advises until it is green, and everything that can be read is compared.
+// The model (model.go) holds a claim for each record: pending, required, awaited or released. Only a command or a
+// setting that says so beforehand releases a record (effects.go, reconcile.go). Now and then, and in the end, all
+// outages end, the operator does what `cluster health` advises until it is green, and everything that can be read is
+// compared.
 //
 // Invariants by name:
 //

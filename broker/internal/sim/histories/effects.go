@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -101,6 +102,11 @@ func recoversCluster(h *history, s *site, i invocation, run func(...string) outc
 		var said adminv1.RecoverClusterResponse
 		if o = run("cluster", "recover", "--unsafe", "--dry-run", "--output", "json"); !o.decode(&said) {
 			return
+		}
+		for _, lost := range said.GetLost() {
+			if m := s.machineOf(model.NodeID(lost.GetNodeId())); m != nil && !m.isOut && m.Node() != nil {
+				h.failf(s, "advice-works", "`cluster recover` would give up %v, which runs", m)
+			}
 		}
 		for _, p := range said.GetDamaged() {
 			if p.GetLeader() != 0 || p.GetEmpty() { // The others wait for `topics recover`.

@@ -134,9 +134,12 @@ type following struct {
 	site   *site
 	source model.TopicID
 	keys   *regexp.Regexp // nil: all
+	// seeds are the machines whose addresses it was given; nil if the source is in its own cluster.
+	seeds []*machine
 	// isHeldBack says that its delay is longer than any history, so that nothing may arrive.
 	isHeldBack bool
-	// isDetached says that the source is lost or has lost records, so that nothing more has to arrive.
+	// isDetached says that the source is lost, has lost records, or has none of those addresses any more, so that
+	// nothing more has to arrive.
 	isDetached bool
 }
 

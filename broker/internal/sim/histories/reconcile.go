@@ -121,6 +121,10 @@ func (h *history) copyFromSource(t *topic) {
 	}
 	h.copyFromSource(source)
 	t.wasCompacted, t.isUnknown = t.wasCompacted || source.wasCompacted, t.isUnknown || source.isUnknown
+	isThere := func(m *machine) bool { return slices.Contains(t.follows.site.machines, m) }
+	if t.follows.seeds != nil && !slices.ContainsFunc(t.follows.seeds, isThere) {
+		t.follows.isDetached = true
+	}
 	if !t.follows.isDetached {
 		t.grow(len(source.logs))
 	}

@@ -43,7 +43,7 @@ func follow(h *history, s *site) bool {
 	at, link := s, following{site: s, source: source.id}
 	words := line("--follow %v", source.name)
 	if h.oneIn(2) && !s.Image().Access.Enabled {
-		at = h.otherSite(s)
+		at, link.seeds = h.otherSite(s), slices.Clone(s.machines)
 		words = line("--follow %s --source-cluster %s", source.name.Kafka(), strings.Join(s.brokerAddrs(), ","))
 	}
 	if h.oneIn(3) {
@@ -183,6 +183,9 @@ func asSaved(then, now *topic) *topic {
 		l.allowLater(now.logs[i])
 		if then.follows != nil || l.rewinds != now.logs[i].rewinds {
 			clear(l.positions)
+		}
+		for group, at := range l.positions {
+			l.positions[group] = min(at, l.end) // The log has lost records, and a restore puts the group at its end.
 		}
 		l.end = 0 // An open transaction is left out.
 	}

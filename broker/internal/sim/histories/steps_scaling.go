@@ -52,7 +52,7 @@ func addBroker(h *history, s *site) bool {
 		return false
 	}
 	s.touch(scaling)
-	h.perhapsWaiting(s, line("brokers add %s", h.waitingBroker(s).Config().AdminAddr))
+	h.perhapsWaiting(s, line("brokers add %s", h.waitingBroker(s, "").Config().AdminAddr))
 	return true
 }
 
@@ -61,7 +61,7 @@ func addByStages(h *history, s *site) bool {
 		return false
 	}
 	s.touch(scaling)
-	m := h.waitingBroker(s)
+	m := h.waitingBroker(s, "")
 	if !h.may(s, line("cluster add-node --node-addr %s", m.Config().AdminAddr)...).isDone() {
 		return true
 	}

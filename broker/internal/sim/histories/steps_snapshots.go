@@ -92,6 +92,9 @@ func rolledBack(then, now *topic) *topic {
 		return then
 	}
 	then.wasCompacted, then.touched = now.wasCompacted, now.touched
+	if then.wasTiered {
+		then.grow(len(now.logs)) // The store brings back the partitions that were added since.
+	}
 	for i, l := range then.logs {
 		if then.wasTiered {
 			l.release(func(e *entry) bool { return now.logs[i].claims[e] != required })

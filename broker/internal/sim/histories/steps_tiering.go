@@ -154,9 +154,9 @@ func restoreFromStore(h *history, s *site) bool {
 				h.failf(next, "acked-kept", "the restore from the store does not bring %s back", name)
 			}
 		}
-		clear(next.expected)
 		h.purgeUnknown(next)
-		h.checkAll()
+		h.checkAll() // Health advises to restore the topics that were left out.
+		clear(next.expected)
 	})
 	return true
 }

@@ -37,6 +37,12 @@ func (h *history) furnish(s *site) {
 func (h *history) create(s *site, name string, build func() *topic, words []string) (*topic, outcome) {
 	s.expected[name] = build
 	o := h.may(s, words...)
+	if o.isDone() { // The model reads the metadata only while a broker is ready.
+		h.within(readyBound, func() string {
+			h.reconcile(s)
+			return lacking(s.topicNamed(name) != nil)
+		})
+	}
 	if !o.isUncertain() {
 		delete(s.expected, name)
 	}

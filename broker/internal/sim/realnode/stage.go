@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"path"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -89,8 +90,14 @@ func (c Cluster) WhileBusy(work func(keepBusy func())) {
 		b.keepUp(busyBefore + busyAfter)
 		_ = sleep.For(c.cluster.ctx, busyBefore)
 	}
-	b.keepUp(busyLead)
-	_ = sleep.For(c.cluster.ctx, busyLead)
+	// The producers may first wait for seed brokers that the operator has taken away.
+	hasDelayed := func(m *machine) bool { n := m.running(); return n != nil && n.DelayedRounds() > 0 }
+	for end := time.Now().Add(finishBound); time.Now().Before(end); {
+		b.keepUp(busyLead)
+		if sleep.For(c.cluster.ctx, busyLead) != nil || slices.ContainsFunc(c.cluster.all(), hasDelayed) {
+			break
+		}
+	}
 	work(keepBusy)
 	b.finish()
 }

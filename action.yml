@@ -1,9 +1,18 @@
 name: Ister scenarios
-description: Run a repository's Kafka fault scenarios on real brokers, or list them as a job matrix.
+description: Test a Kafka program under faults, or run a repository's fault scenarios, on real brokers.
 branding:
   icon: activity
   color: blue
 inputs:
+  test:
+    description: Arguments of `ister test`, to run that in place of scenarios. Quotes group words; nothing is expanded.
+    default: ""
+  replay:
+    description: Recorded failures to replay before the test, one file or pattern on each line.
+    default: ""
+  replay-times:
+    description: Runs of each replay.
+    default: "1"
   matrix:
     description: "true: run nothing; lint the repository's scenarios and set the output `matrix`."
     default: "false"
@@ -39,7 +48,7 @@ outputs:
     description: With `matrix`, a job for each scenario and setup, for fromJSON.
     value: ${{ steps.run.outputs.matrix }}
   evidence:
-    description: Directory of the runs, each with report.html and junit.xml.
+    description: Directory of the runs, each with report.html and junit.xml, and a failed test with replay.yaml.
     value: ${{ steps.prepare.outputs.evidence }}
 runs:
   using: composite
@@ -61,6 +70,9 @@ runs:
       env:
         ACTION_ISTER: ${{ steps.prepare.outputs.ister }}
         ACTION_EVIDENCE: ${{ steps.prepare.outputs.evidence }}
+        INPUT_TEST: ${{ inputs.test }}
+        INPUT_REPLAY: ${{ inputs.replay }}
+        INPUT_REPLAY_TIMES: ${{ inputs.replay-times }}
         INPUT_MATRIX: ${{ inputs.matrix }}
         INPUT_SCENARIO: ${{ inputs.scenario }}
         INPUT_SETUP: ${{ inputs.setup }}

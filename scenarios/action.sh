@@ -17,14 +17,16 @@ is_true() {
   esac
 }
 
-# runner ARGUMENT... is `ister scenario`, as root when the input says so. sudo has a PATH of its own.
-runner() {
+# ister ARGUMENT... runs as root when the input says so. sudo has a PATH of its own.
+ister() {
   if is_true sudo "${INPUT_SUDO:-}"; then
-    sudo env "PATH=$PATH" "$ACTION_ISTER" scenario --runs-dir "$ACTION_EVIDENCE" "$@"
+    sudo env "PATH=$PATH" "$ACTION_ISTER" "$@"
   else
-    "$ACTION_ISTER" scenario --runs-dir "$ACTION_EVIDENCE" "$@"
+    "$ACTION_ISTER" "$@"
   fi
 }
+
+runner() { ister scenario --runs-dir "$ACTION_EVIDENCE" "$@"; }
 
 prepare() {
   local work ister=${INPUT_ISTER_BIN:-}
@@ -68,9 +70,59 @@ run_all() {
   return "$status"
 }
 
+# test_one ARGUMENT... is `ister test`, again while it is inconclusive. Its verdict goes on the job's page.
+test_one() {
+  local log=$ACTION_EVIDENCE/../test.log try code
+  for ((try = 1; ; try++)); do
+    code=0
+    ister test --runs-dir "$ACTION_EVIDENCE" "$@" </dev/null 2>&1 | tee "$log" || code=$?
+    ((code == 3 && try < INPUT_TRIES)) || break
+  done
+  # Indented, it is a block of code whatever the program has printed.
+  { echo; sed -E -n '/^(PASS|FAIL|INCONCLUSIVE|ERROR|Error:) /,$s/^/    /p' "$log"; echo; } >>"$GITHUB_STEP_SUMMARY"
+  return "$code"
+}
+
+# run_tests replays each recorded failure and then runs the test, and returns the first exit code that is not 0.
+run_tests() {
+  local pattern matches file files=() word words=() status=0 code
+  if [[ -n ${INPUT_SCENARIO:-}${INPUT_SETUP:-}${INPUT_ASPECTS:-}${INPUT_PARAMS:-} ]] ||
+    is_true matrix "${INPUT_MATRIX:-}"; then
+    refuse "the inputs test and replay do not go with scenario, setup, aspects, params or matrix: use a step for each"
+  fi
+  [[ ${INPUT_TRIES:=1} =~ ^[1-9][0-9]*$ ]] || refuse "the input tries is '$INPUT_TRIES', expected a number above 0"
+  while read -r pattern; do
+    [[ -n $pattern ]] || continue
+    matches=$(compgen -G "$pattern") || refuse "the input replay has '$pattern', which matches no file"
+    while read -r file; do files+=("$file"); done < <(sort <<<"$matches")
+  done <<<"${INPUT_REPLAY:-}"
+  if [[ -n ${INPUT_TEST:-} ]]; then
+    # xargs splits at spaces and minds quotes as a shell does, but runs and expands nothing.
+    xargs printf '%s\0' <<<"${INPUT_TEST//$'\\\n'/ }" >"$ACTION_EVIDENCE/../words" ||
+      refuse "the input test has a quote that does not end on its line"
+    while IFS= read -r -d '' word; do words+=("$word"); done <"$ACTION_EVIDENCE/../words"
+  elif ((${#files[@]} == 0)); then
+    refuse "the input replay names no file"
+  fi
+  local seed=()
+  [[ ${INPUT_SEED:-0} == 0 ]] || seed=(--seed="$INPUT_SEED")
+  for file in ${files[@]+"${files[@]}"}; do
+    code=0
+    test_one --replay="$file" --times="${INPUT_REPLAY_TIMES:-1}" ${seed[@]+"${seed[@]}"} || code=$?
+    ((status != 0)) || status=$code
+  done
+  code=0
+  ((${#words[@]} == 0)) || test_one ${seed[@]+"${seed[@]}"} "${words[@]}" || code=$?
+  return "$((status != 0 ? status : code))"
+}
+
 run() {
   local matrix
-  if is_true matrix "${INPUT_MATRIX:-}"; then
+  if [[ -z ${INPUT_REPLAY:-} && ${INPUT_REPLAY_TIMES:-1} != 1 ]]; then
+    refuse "the input replay-times needs the input replay"
+  elif [[ -n ${INPUT_TEST:-}${INPUT_REPLAY:-} ]]; then
+    run_tests
+  elif is_true matrix "${INPUT_MATRIX:-}"; then
     runner lint
     matrix=$(runner matrix --own --format github)
     echo "matrix=$matrix" >>"$GITHUB_OUTPUT"
@@ -83,11 +135,15 @@ run() {
 
 # finish ends what a cancelled run has left, and puts each run's summary on the job's page.
 finish() {
-  local summary status=0
+  local summary recording status=0
   runner clean --all || status=$?
   if is_true sudo "${INPUT_SUDO:-}"; then sudo chown -R "$(id -u)" "$ACTION_EVIDENCE"; fi
   for summary in "$ACTION_EVIDENCE"/*/summary.md; do
     [[ ! -f $summary ]] || cat "$summary" >>"$GITHUB_STEP_SUMMARY"
+  done
+  for recording in "$ACTION_EVIDENCE"/*/replay.yaml; do
+    [[ -f $recording ]] || continue
+    { printf '\nTo replay the failure, save this file:\n\n'; sed 's/^/    /' "$recording"; } >>"$GITHUB_STEP_SUMMARY"
   done
   return "$status"
 }

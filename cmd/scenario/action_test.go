@@ -131,3 +131,55 @@ func TestTheActionRunsTheScenariosOfARepository(t *testing.T) {
 		t.Errorf("the action passes without having run anything:\n%s", none.log)
 	}
 }
+
+// standIn stands for `ister test`, which this binary has not. It prints its arguments. It fails as a test, and is
+// inconclusive as a replay of flaky.yaml.
+const standIn = `#!/bin/sh
+[ "$1" = test ] || exit 0
+runs=$3; shift 3; printf '<%s>' "$@"; echo
+case $1 in
+--replay=*flaky.yaml) exit 3 ;;
+--replay=*) echo "PASS  mended"; exit 0 ;;
+esac
+mkdir "$runs/r1"; echo "# test: FAIL" >"$runs/r1/summary.md"; echo "faults: [kill]" >"$runs/r1/replay.yaml"
+echo "FAIL  1 lost"; exit 1
+`
+
+func TestTheActionReplaysFailuresAndTestsAProgram(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("the action needs bash, as GitHub's runners have it")
+	}
+	dir := repository(t, map[string]string{"ister": standIn, "my bugs/a.yaml": "", "my bugs/b.yaml": "", "flaky.yaml": ""})
+	j := act(t, dir, map[string]string{
+		"replay": "my bugs/*.yaml\n", "replay-times": "2", "seed": "7",
+		"test": "--where 'a > 1' \\\n-- app '$(touch obeyed)' *\n",
+	})
+	for _, want := range []string{
+		"<--replay=my bugs/a.yaml><--times=2>", "<--replay=my bugs/b.yaml>",
+		"<--seed=7><--where><a > 1><--><app><$(touch obeyed)><*>\n",
+	} {
+		if !j.failed || !strings.Contains(j.log, want) {
+			t.Errorf("failed %t, and the log lacks %q:\n%s", j.failed, want, j.log)
+		}
+	}
+	for _, want := range []string{"    PASS  mended", "    FAIL  1 lost", "# test: FAIL", "    faults: [kill]"} {
+		if !strings.Contains(j.summary, want) {
+			t.Errorf("the summary lacks %q:\n%s", want, j.summary)
+		}
+	}
+	if j := act(t, dir, map[string]string{"replay": "my bugs/a.yaml"}); j.failed {
+		t.Errorf("a replay that passes:\n%s", j.log)
+	}
+	if j := act(t, dir, map[string]string{"replay": "flaky.yaml"}); !j.failed || strings.Count(j.log, "flaky") != 3 {
+		t.Errorf("an inconclusive replay: failed %t\n%s", j.failed, j.log)
+	}
+	for _, with := range []map[string]string{
+		{"replay": "none/*.yaml"}, {"replay": "\n"}, {"test": "-- 'app"}, {"test": "-- app", "scenario": "a"},
+		{"test": "-- app", "replay-times": "2"},
+	} {
+		if j := act(t, dir, with); !j.failed || !strings.Contains(j.log, "Error: the input") {
+			t.Errorf("%v: failed %t\n%s", with, j.failed, j.log)
+		}
+	}
+}

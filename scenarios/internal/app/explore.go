@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/scenarios/internal/dependency"
+
 	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
@@ -17,15 +19,18 @@ var directCases = []intercept.Case{
 
 // Table lists every fault that Inject takes, whatever the program does.
 func Table() []intercept.Case {
-	var all []intercept.Case
-	for _, r := range intercept.Table() {
-		all = append(all, intercept.Case{Kind: r.Kind, Boundary: r.API, Doc: r.Doc})
-	}
-	return append(all, directCases...)
+	return append(xslices.Map(slices.Concat(intercept.Table(), dependency.Table()), caseOf), directCases...)
 }
 
-// Lookup returns the fault of a name.
+func caseOf(r intercept.Row) intercept.Case {
+	return intercept.Case{Kind: r.Kind, Boundary: r.API, Doc: r.Doc}
+}
+
+// Lookup returns the fault of a name. That of a dependency's fault may end with one boundary.
 func Lookup(kind intercept.Kind) (intercept.Case, bool) {
+	if r, ok := dependency.Lookup(kind); ok {
+		return caseOf(r), true
+	}
 	return xslices.Find(Table(), func(c intercept.Case) bool { return c.Kind == kind })
 }
 
@@ -35,6 +40,7 @@ type Coverage struct {
 	// Fired cases have hit at least once. Missed ones were tried, but their moment never came.
 	Fired, Missed, Untried []intercept.Case
 	Attempts               []Attempt
+	HasStalled             bool // no fault can hit any more
 }
 
 // Coverage is of the boundaries that the program has crossed so far. A recovery may show it new ones.
@@ -42,8 +48,8 @@ func (a *App) Coverage() Coverage {
 	a.mu.Lock()
 	attempts := slices.Clone(a.attempts)
 	a.mu.Unlock()
-	c := coverageOf(slices.Concat(a.proxy.Cases(), directCases), attempts)
-	c.Traits = a.proxy.Traits()
+	c := coverageOf(slices.Concat(a.proxy.Cases(), a.dependencies.proxy.Cases(), directCases), attempts)
+	c.Traits, c.HasStalled = a.proxy.Traits(), a.hasStalled()
 	return c
 }
 

@@ -26,6 +26,10 @@ var leadingFaults = map[effect.Expectation][]string{
 	effect.ExactlyOnce:       {"lose-produce-response", "fail-produce", "kill-before-commit", "time-out-transaction"},
 }
 
+// leadingRankMax takes the cases that tell more than any usual fault, such as those at a database's commit. They come
+// first, since a slow program leaves little time after the usual ones.
+const leadingRankMax = 9
+
 var usualBrokerFaults = []string{"move-leaders", "kill-broker"}
 
 // weakAcksFault loses what a leader has acknowledged before its followers had it.
@@ -46,6 +50,7 @@ func (f Fault) IsDefault() bool {
 // The ids of the steps that choose faults while the program runs.
 const (
 	traitsStep  = "traits"
+	leadStep    = "lead"
 	usualStep   = "usual"
 	exploreStep = "explore"
 )
@@ -66,6 +71,8 @@ func (p *Plan) addDefault(setup setups.Setup) {
 		p.Faults = append(p.Faults, choosing(traitsStep, "See how the program uses Kafka", "app.coverage"),
 			cutOff.only(when{traitsStep + ".weak_acks", "==", true}))
 	}
+	p.Faults = append(p.Faults, choosing(leadStep, "Inject the most telling cases", "app.explore",
+		input{"rank_max", leadingRankMax}, input{"budget", p.share(30)}))
 	expect, _ := p.Start["expect"].(string)
 	usual := xslices.Map(usualOrder(effect.Expectation(expect)), func(name string) any { return name })
 	p.Faults = append(p.Faults, choosing(usualStep, "Inject the usual faults", "app.explore",

@@ -53,6 +53,13 @@ func TestTheDefaultPlanCutsALeaderOffFirstIfAcksAreWeak(t *testing.T) {
 	}
 }
 
+func TestAFaultOfADependencyIsNamedWithItsBoundary(t *testing.T) {
+	const name = "postgres-deadlock-at-insert-paid"
+	if got, _ := parsed(t, planOf(t, 1, name)).Aspects[0].Steps[0].With["fault"].Eval(nil); got != name {
+		t.Errorf("the step injects %v", got)
+	}
+}
+
 func TestAPassSaysWhatWasNotTried(t *testing.T) {
 	r := &runfile.Run{Verdict: runfile.Pass, Steps: []runfile.Step{
 		{ID: "expel", Title: "expel", During: usualStep, Status: runfile.StepOK, Outputs: map[string]any{"hit": true}},

@@ -3,6 +3,7 @@ package verb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,10 +19,11 @@ import (
 )
 
 type appExploreInputs struct {
-	App    string        `json:"app" doc:"name of the program; default: the only one"`
-	Faults []string      `json:"faults" doc:"just these, in this order; default: each case that applies and is untried"`
-	Budget time.Duration `json:"budget" default:"0s" doc:"how long the step may take; 0: up to its timeout"`
-	EndBy  time.Duration `json:"end_by" default:"0s" doc:"when it must end, counted from the run's start; 0: any time"`
+	App     string        `json:"app" doc:"name of the program; default: the only one"`
+	Faults  []string      `json:"faults" doc:"just these, in this order; default: each case that applies and is untried"`
+	RankMax int64         `json:"rank_max" default:"0" min:"0" doc:"only cases up to this rank, of which 1 tells most; 0: all"`
+	Budget  time.Duration `json:"budget" default:"0s" doc:"how long the step may take; 0: up to its timeout"`
+	EndBy   time.Duration `json:"end_by" default:"0s" doc:"when it must end, counted from the run's start; 0: any time"`
 }
 
 type appExploreOutputs struct {
@@ -114,6 +116,9 @@ func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreO
 	if in.Budget < 0 || in.EndBy < 0 {
 		return appExploreOutputs{}, fmt.Errorf("budget is %s and end_by %s: expected 0 or more", in.Budget, in.EndBy)
 	}
+	if len(in.Faults) > 0 && in.RankMax > 0 {
+		return appExploreOutputs{}, errors.New("rank_max limits a choice, and with faults there is none")
+	}
 	x := &exploration{env: env, program: a}
 	if deadline, ok := ctx.Deadline(); ok {
 		x.endBy(deadline.Add(-time.Until(deadline) / 10))
@@ -127,7 +132,7 @@ func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreO
 	if len(in.Faults) > 0 {
 		err = x.listed(ctx, in.Faults)
 	} else {
-		err = x.untried(ctx, in.Budget > 0)
+		err = x.untried(ctx, in)
 	}
 	x.out.Elapsed = time.Since(record.StartedAt).Round(time.Millisecond)
 	return x.out, err
@@ -142,7 +147,7 @@ func (x *exploration) endBy(end time.Time) {
 // left is the time that the next fault may cost. It is negative once further faults are pointless.
 func (x *exploration) left() time.Duration {
 	switch {
-	case x.env.Skip("app.explore") != "":
+	case x.env.Skip("app.explore") != "" || x.program.Coverage().HasStalled:
 		return -1
 	case x.end.IsZero():
 		return math.MaxInt64
@@ -171,15 +176,18 @@ func (x *exploration) listed(ctx context.Context, names []string) error {
 	return nil
 }
 
-func (x *exploration) untried(ctx context.Context, isHurried bool) error {
+func (x *exploration) untried(ctx context.Context, in appExploreInputs) error {
 	for {
 		coverage, within := x.program.Coverage(), momentWaitMax
+		coverage.Untried = slices.DeleteFunc(coverage.Untried, func(c intercept.Case) bool {
+			return in.RankMax > 0 && int64(c.Rank) > in.RankMax
+		})
 		c, ok := coverage.Next(x.left())
 		if !ok {
 			x.out.Left = int64(len(coverage.Untried))
 			return nil
 		}
-		if isHurried {
+		if in.Budget > 0 {
 			within = min(within, max(momentWaitMin, 3*coverage.Traits.CommitInterval))
 		}
 		if err := x.try(ctx, c, within); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
 )
 
 func (a *app) scaleInCommand() *cobra.Command {
@@ -64,10 +65,14 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 			if err != nil {
 				return err
 			}
-			// A drain has ended when it leads nothing, and a batch when it is no longer under way.
-			hasEnded := func() bool {
-				return r.GetOperationId() == 0 && (step != adminv1.TakeScaleInStepRequest_DRAIN || r.GetLeaders() == 0)
+			// A drain has ended when it leads nothing that another could, and a batch when it is no longer under way.
+			isDrain, staying := step == adminv1.TakeScaleInStepRequest_DRAIN, int32(0)
+			if isDrain && waits && r.GetLeaders() > 0 {
+				if staying, err = c.ledAlone(request.GetNodeId()); err != nil {
+					return err
+				}
 			}
+			hasEnded := func() bool { return r.GetOperationId() == 0 && (!isDrain || r.GetLeaders() <= staying) }
 			if waits && !hasEnded() {
 				look := &adminv1.GetScaleInRequest{NodeId: request.GetNodeId(), MaxMoves: request.GetMaxMoves()}
 				if err := c.ops().Until(c.context, batchUnfinished, func() (bool, string, error) {
@@ -105,6 +110,29 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 		waitFlag(c, &waits)
 	}
 	return c
+}
+
+// ledAlone counts the partitions that a broker leads as their only replica, among the topics that the caller may see.
+func (c *call) ledAlone(broker int32) (n int32, _ error) {
+	listed, err := c.Topics.ListTopics(c.context, &adminv1.ListTopicsRequest{BrokerId: broker})
+	if err != nil {
+		return 0, err
+	}
+	for _, t := range listed.GetTopics() {
+		if t.GetReplicationFactor() > 1 && t.GetUndersizedPartitions() == 0 {
+			continue
+		}
+		described, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: t.GetName()})
+		if err != nil && !client.IsReason(err, "TOPIC_NOT_FOUND") {
+			return 0, err
+		}
+		for _, p := range described.GetTopic().GetPartitions() {
+			if p.GetLeader() == broker && len(p.GetReplicas()) == 1 {
+				n++
+			}
+		}
+	}
+	return n, nil
 }
 
 func printScaleIn(w io.Writer, r *adminv1.ScaleIn) {

@@ -19,8 +19,14 @@ type Setting struct {
 // Name is the property with underscores, as a placeholder or a JSON key has it.
 func (s Setting) Name() string { return strings.ReplaceAll(s.Property, ".", "_") }
 
-// Variable is the name of the property in the environment, such as KAFKA_SASL_MECHANISM.
-func (s Setting) Variable() string { return "KAFKA_" + strings.ToUpper(s.Name()) }
+// Variable is the name of the property in the environment, such as KAFKA_SASL_MECHANISM. What no client knows begins
+// with ISTER, since many a program hands all variables that begin with KAFKA to its client.
+func (s Setting) Variable() string {
+	if s.clients == 0 {
+		return "ISTER_" + strings.ToUpper(s.Name())
+	}
+	return "KAFKA_" + strings.ToUpper(s.Name())
+}
 
 // clientKinds says which clients know a property.
 type clientKinds int

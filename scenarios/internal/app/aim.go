@@ -25,6 +25,7 @@ func (a *App) inEachService(ctx context.Context, f intercept.Fault, inject injec
 		}
 		return inject(ctx, f)
 	}
+	a.site.firstCommits.Do(func() { a.awaitFirstCommits(ctx) })
 	var groups [][]*replica
 	for _, s := range a.services() {
 		if named == nil && (isDirect(f.Kind) || a.proxy.Applies(f.Kind, s+" ")) {
@@ -50,6 +51,14 @@ func (a *App) inEachService(ctx context.Context, f intercept.Fault, inject injec
 		outcomes = append(outcomes, out)
 	}
 	return combine(outcomes), nil
+}
+
+// awaitFirstCommits does for the topics between services what AwaitOutput does for the inputs: before a partition has a
+// committed offset, its next owner begins where auto.offset.reset says.
+func (a *App) awaitFirstCommits(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstCommitMax)
+	defer cancel()
+	_ = a.proxy.AwaitCommitted(ctx) // A service may commit seldom, or never.
 }
 
 // aim chooses one of the copies by the seed, among those that have had work, and the topic that it writes.

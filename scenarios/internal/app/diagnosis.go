@@ -3,7 +3,6 @@ package app
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,9 +28,9 @@ var (
 		`(connect|resolve)|connect(ion)? (call )?(failed|error|timed? ?out)|no such host|ENOTFOUND|unreachable|` +
 		`error 111|DNS (resolution|lookup) failed`)
 	addressInLine = regexp.MustCompile(`([A-Za-z][\w.-]*|\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\])(?::|', )(\d{1,5})\b`)
-	sourceFile    = regexp.MustCompile(`\.(py|go|java|kt|scala|m?js|ts|rs|rb|cs|c|cc|cpp)$|^[A-Za-z]*\d\d$`)
-	kafkaClient   = regexp.MustCompile(`(?i)rdkafka|kafkajs|aiokafka|sarama|bootstrap|node -1`)
-	kafkaPort     = regexp.MustCompile(`:[1-5]?909\d$`)
+	sourceFile    = regexp.MustCompile(`\.(py|go|java|kt|scala|m?js|ts|rs|rb|cs|c|cc|cpp)$`)
+	kafkaClient   = regexp.MustCompile(`(?i)rdkafka|kafkajs|aiokafka|sarama|bootstrap broker|node -1`)
+	kafkaPort     = regexp.MustCompile(`^[1-4]?909[2-9]$`)
 )
 
 // diagnosis looks for the cause of a finding in what a program does beside the Kafka protocol. It never makes a finding
@@ -106,7 +105,8 @@ func refusalOf(r *replica) *finding {
 	return &finding{what: what, suspicious: refusal.IsCertain}
 }
 
-// portClash tells of a copy that cannot listen. That is certain if it has exited, and another copy holds the port.
+// portClash tells of a copy that cannot listen. That is certain if another copy holds the port and it keeps
+// exiting. One exit may have another reason, in a program that can do without the port.
 func (a *App) portClash(r *replica, log []string) *finding {
 	i := slices.IndexFunc(log, portInUse.MatchString)
 	if i < 0 {
@@ -129,55 +129,60 @@ func (a *App) portClash(r *replica, log []string) *finding {
 			port := strconv.Itoa(int(s.local.Port()))
 			if s.remote.Port() == 0 && int(s.local.Port()) != other.port && (named == nil || slices.Contains(named, port)) {
 				what := fmt.Sprintf("finds its port in use, and %s listens on port %s: %s", other.name, port, remedy)
-				return &finding{what: what, certain: futile > 0}
+				return &finding{what: what, certain: futile > 1}
 			}
 		}
 	}
 	return &finding{what: "finds its port in use: stop what listens there, or " + remedy}
 }
 
-// otherAddress tells of a copy that has not connected, and seeks Kafka elsewhere.
+// otherAddress tells of a copy that seeks Kafka elsewhere. If it has connected too, it may use two clusters on purpose.
 func (a *App) otherAddress(r *replica, log []string) *finding {
 	recent := r.recent()
-	if len(recent) == 0 || slices.ContainsFunc(recent, func(p *process) bool { return p.endpoint.WasReached() }) {
+	if len(recent) == 0 {
 		return nil
 	}
-	if a.site.hadStranger.Load() {
+	hasConnected := slices.ContainsFunc(recent, func(p *process) bool { return p.endpoint.WasReached() })
+	if !hasConnected && a.site.hadStranger.Load() {
 		return &finding{what: "may be behind the connections to " + a.config.Listen + " that no copy's process owns, " +
 			"as under sudo or docker run: use --copies 1, or --image"}
 	}
-	isElsewhere := func(address string) bool {
-		_, port, _ := net.SplitHostPort(address) // It has matched.
-		isOurs := func(p *process) bool { return strings.HasSuffix(p.endpoint.Addr(), ":"+port) }
-		return !slices.ContainsFunc(recent, isOurs) && address != a.config.Listen
+	isOurs := func(port string) bool {
+		return strings.HasSuffix(a.config.Listen, ":"+port) || a.proxy.HasOpened(port)
 	}
-	var seen, kafka string
+	kafka, other := failedAddresses(log, isOurs)
 	for _, s := range recent[0].sockets() {
-		if address := s.remote.String(); kafkaPort.MatchString(address) && isElsewhere(address) {
-			kafka = address
-		}
-	}
-	for _, line := range log {
-		if kafka != "" || !connectionFailed.MatchString(line) {
-			continue
-		}
-		for _, match := range addressInLine.FindAllStringSubmatch(line, -1) {
-			address := match[1] + ":" + match[2]
-			if sourceFile.MatchString(match[1]) || !isElsewhere(address) {
-				continue
-			}
-			if seen = cmp.Or(seen, address); kafkaPort.MatchString(address) || kafkaClient.MatchString(line) {
-				kafka = cmp.Or(kafka, address)
-			}
+		if port := strconv.Itoa(int(s.remote.Port())); kafkaPort.MatchString(port) && !isOurs(port) {
+			kafka = cmp.Or(kafka, s.remote.String())
 		}
 	}
 	switch {
 	case kafka != "":
-		return &finding{suspicious: true, what: fmt.Sprintf("seeks Kafka at %s, which is not the test's cluster: it must "+
-			"take the address from $%s (--bootstrap-env names another variable) or from {{bootstrap}} in its arguments. "+
-			"If it cannot, give --listen %[1]s", excerpt(kafka), a.bootstrapVariable())}
-	case seen != "":
-		return &finding{what: "logs that it cannot connect to " + excerpt(seen)}
+		return &finding{suspicious: !hasConnected && r.service.isConsumer, what: fmt.Sprintf("seeks Kafka at %s, which "+
+			"is not the test's cluster: it must take the address from $%s (--bootstrap-env names another variable) or "+
+			"from {{bootstrap}} in its arguments. If it cannot, give --listen %[1]s", excerpt(kafka), a.bootstrapVariable())}
+	case other != "":
+		return &finding{what: "logs that it cannot connect to " + excerpt(other)}
 	}
 	return nil
+}
+
+// failedAddresses returns the first addresses that a log says could not be reached: a broker's, and any.
+func failedAddresses(log []string, isOurs func(port string) bool) (kafka, other string) {
+	for _, line := range log {
+		if !connectionFailed.MatchString(line) {
+			continue
+		}
+		isBroker := kafkaClient.MatchString(line)
+		for _, match := range addressInLine.FindAllStringSubmatch(line, -1) {
+			host, port := match[1], match[2]
+			if sourceFile.MatchString(host) || len(port) < 3 || isOurs(port) { // A time has two digits.
+				continue
+			}
+			if other = cmp.Or(other, host+":"+port); kafkaPort.MatchString(port) || isBroker && len(port) > 3 {
+				return host + ":" + port, other
+			}
+		}
+	}
+	return "", other
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -32,11 +33,24 @@ type site struct {
 	// hadStranger is set by a connection to those whose owner was not found.
 	hadStranger atomic.Bool
 
+	firstCommits sync.Once // are awaited before the first fault among services
+
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 }
 
+// MachineError says that this machine lacks what the program needs, such as a free port or a Docker engine.
+type MachineError struct{ error }
+
+// Unwrap gives the cause.
+func (e *MachineError) Unwrap() error { return e.error }
+
 func (a *App) openSite(ctx context.Context) (err error) {
+	defer func() {
+		if _, isProgram := errors.AsType[*ProgramError](err); err != nil && !isProgram {
+			err = &MachineError{err}
+		}
+	}()
 	s := &a.site
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.cancel, s.dir, s.portsOf = cancel, filepath.Dir(a.scratch), map[*service][]int{}

@@ -15,6 +15,8 @@ import (
 const (
 	// futileExitsMax is how often a copy may exit at the start. Once is not enough: copies race for a file or a table.
 	futileExitsMax = 3
+	// waitingExitsMax takes its place among services, of which one may exit until another is up. They last over 10 s.
+	waitingExitsMax = 10
 	// suspicionMax is how long a sign of a wrong setting must last before the run ends on it.
 	suspicionMax = 5 * time.Second
 	// absenceMin is the least time for which a consumer must stay out of its group to be gone, whatever the stall timeout.
@@ -52,7 +54,7 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 	var told string
 	causes := diagnosis{app: a}
 	err := a.poll(ctx, func() bool {
-		if found = causes.explain(cmp.Or(a.crashing(), look()), false); found == nil {
+		if found = causes.explain(a.firstOf(look), false); found == nil {
 			return true
 		}
 		if found.what != last.what || found.suspicious != last.suspicious {
@@ -68,7 +70,7 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 		}
 		// The outputs may be there, and only the runner late.
 		a.sink.refresh(ctx)
-		again := causes.explain(cmp.Or(a.crashing(), look()), true)
+		again := causes.explain(a.firstOf(look), true)
 		return again != nil && (again.what == found.what || time.Since(began) > a.config.StartTimeout)
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil || found == nil {
@@ -84,9 +86,25 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 	return &ProgramError{message + ".\n" + about.log.ending(), !found.certain}
 }
 
+// firstOf puts what would explain any finding before that of look: a copy that keeps exiting, or has left its group.
+func (a *App) firstOf(look func() *finding) *finding {
+	found := cmp.Or(a.crashing(), look())
+	if found == nil || found.certain || found.suspicious {
+		return found
+	}
+	if idle := a.notConsuming(); idle != nil && idle.absent {
+		return idle
+	}
+	return found
+}
+
 func (a *App) crashing() *finding {
+	exitsMax := futileExitsMax
+	if len(a.site.services) > 1 || a.site.compose != nil {
+		exitsMax = waitingExitsMax
+	}
 	for _, r := range a.copies {
-		if futile, last := r.exits(); futile >= futileExitsMax {
+		if futile, last := r.exits(); futile >= exitsMax {
 			what := fmt.Sprintf("%s exited %d times in a row without doing any work (%s)", r.name, futile, last)
 			if last == "exit status 0" {
 				what += ": the program must keep running, in the foreground, until it gets SIGTERM"

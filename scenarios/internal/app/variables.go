@@ -45,7 +45,10 @@ func (a *App) grantsOf(r *replica, p *process) ([]grant, error) {
 		// Without it a Python program's log would have the wrong times, and lose its end in a kill.
 		grant{"", "PYTHONUNBUFFERED", "1"})
 	if a.site.isContainer(r.service) {
-		for i := range grants {
+		for i, g := range grants {
+			if g.placeholder == "schema_registry" {
+				grants[i].variable = a.registryVariableIn(r.service)
+			}
 			var err error
 			if grants[i].value, err = a.site.containers.reachable(grants[i].value); err != nil {
 				return nil, err
@@ -66,6 +69,17 @@ func (a *App) grantsOf(r *replica, p *process) ([]grant, error) {
 		grants = append(grants, g)
 	}
 	return append(grants, grant{"bootstrap", "", p.endpoint.Addr()}), err
+}
+
+// registryVariableIn is registryEnvironment for a container, whose own variables count in place of the runner's.
+func (a *App) registryVariableIn(s *service) string {
+	isSet := slices.ContainsFunc(a.site.containers.templates[s].Env, func(entry string) bool {
+		return strings.HasPrefix(entry, RegistryVariable+"=")
+	})
+	if a.registry == "" || isSet && a.config.SchemaRegistry+a.config.InputSchema == "" {
+		return ""
+	}
+	return RegistryVariable
 }
 
 func valuesOf(grants []grant) map[string]string {

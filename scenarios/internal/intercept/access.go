@@ -1,7 +1,10 @@
 package intercept
 
 import (
+	"maps"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ister-mq/ister/internal/clientauth"
@@ -79,5 +82,13 @@ func (p *Proxy) Applies(kind Kind, prefix string) bool {
 	row, isKnown := Lookup(kind)
 	return isKnown && read(p, func() bool {
 		return p.anyCopy(func(e *Endpoint) bool { return strings.HasPrefix(e.name, prefix) && row.need.seen(e) })
+	})
+}
+
+// HasOpened reports whether a port is or was that of an endpoint.
+func (p *Proxy) HasOpened(port string) bool {
+	isIt := func(opened int32) bool { return strconv.Itoa(int(opened)) == port }
+	return read(p, func() bool {
+		return p.anyCopy(func(e *Endpoint) bool { return slices.ContainsFunc(slices.Collect(maps.Values(e.ports)), isIt) })
 	})
 }

@@ -16,13 +16,16 @@ const (
 	batchHeaderBytes = 61
 )
 
-// fetchedPartitions points to the partitions of a fetch response; there are none without one.
-func fetchedPartitions(x *exchange) (parts []*kmsg.FetchResponseTopicPartition) {
-	if r, ok := x.response.(*kmsg.FetchResponse); ok {
-		for _, t := range r.Topics {
-			for i := range t.Partitions {
-				parts = append(parts, &t.Partitions[i])
-			}
+// fetchedPartitions points to the partitions of a fetch response; nil without one. It runs under proxy.mu.
+func fetchedPartitions(x *exchange) map[Partition]*kmsg.FetchResponseTopicPartition {
+	r, ok := x.response.(*kmsg.FetchResponse)
+	if !ok {
+		return nil
+	}
+	parts := map[Partition]*kmsg.FetchResponseTopicPartition{}
+	for _, t := range r.Topics {
+		for i, part := range t.Partitions {
+			parts[Partition{x.copy().proxy.topic(t.Topic, t.TopicID), part.Partition}] = &t.Partitions[i]
 		}
 	}
 	return parts
@@ -53,35 +56,58 @@ func abortMarker(part *kmsg.FetchResponseTopicPartition) (marker batch, found bo
 }
 
 func hasAbortMarker(x *exchange) bool {
-	return slices.ContainsFunc(fetchedPartitions(x), func(part *kmsg.FetchResponseTopicPartition) bool {
-		_, found := abortMarker(part)
-		return found
-	})
+	for _, part := range fetchedPartitions(x) {
+		if _, found := abortMarker(part); found {
+			return true
+		}
+	}
+	return false
 }
 
-func dropAborted(x *exchange)  { compactAborted(x, slices.Clone) }
-func emptyAborted(x *exchange) { compactAborted(x, emptied) }
+// compaction is an aborted transaction that the log cleaner has been over. It stays so for the rest of the run.
+type compaction struct {
+	producer      int64
+	first, marker int64 // offsets
+	keep          func(marker []byte) []byte
+}
 
-// compactAborted does to an aborted transaction of each partition what the log cleaner does: it removes the records,
-// and the entry of the transaction index. What is left of the marker is up to keep.
-func compactAborted(x *exchange, keep func(marker []byte) []byte) {
-	for _, part := range fetchedPartitions(x) {
-		marker, found := abortMarker(part)
-		if !found {
-			continue
+func dropAborted(x *exchange)  { noteCompaction(x, slices.Clone) }
+func emptyAborted(x *exchange) { noteCompaction(x, emptied) }
+
+// noteCompaction takes an aborted transaction of each partition. It runs under proxy.mu.
+func noteCompaction(x *exchange, keep func([]byte) []byte) {
+	p := x.copy().proxy
+	for at, part := range fetchedPartitions(x) {
+		if marker, found := abortMarker(part); found {
+			first := part.AbortedTransactions[0].FirstOffset
+			p.compactions[at] = append(p.compactions[at], compaction{marker.producer, first, marker.first, keep})
 		}
-		var kept []byte
-		began := part.AbortedTransactions[0].FirstOffset
-		for b := range batches(part.RecordBatches) {
-			switch {
-			case b.first == marker.first:
-				kept = append(kept, keep(b.bytes)...)
-			case b.producer != marker.producer || b.first < began || b.first > marker.first:
-				kept = append(kept, b.bytes...)
-			}
-		}
-		part.RecordBatches, part.AbortedTransactions = kept, part.AbortedTransactions[1:]
 	}
+	p.compact(x)
+}
+
+// compact takes out of a fetch response what the log cleaner has removed: the records of a transaction, and its entry
+// in the transaction index. It says whether it has changed the response. It runs under mu.
+func (p *Proxy) compact(x *exchange) (changed bool) {
+	for at, part := range fetchedPartitions(x) {
+		for _, c := range p.compactions[at] {
+			kept := []byte{}
+			for b := range batches(part.RecordBatches) {
+				switch {
+				case b.producer != c.producer || b.first < c.first || b.first > c.marker:
+					kept = append(kept, b.bytes...)
+				case b.first == c.marker:
+					kept = append(kept, c.keep(b.bytes)...)
+				}
+			}
+			part.RecordBatches, changed = kept, true
+			part.AbortedTransactions = slices.DeleteFunc(part.AbortedTransactions,
+				func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+					return t.ProducerID == c.producer && t.FirstOffset == c.first
+				})
+		}
+	}
+	return changed
 }
 
 // emptied is a batch without its records. The cleaner leaves such a one to keep its producer's last epoch.

@@ -71,11 +71,10 @@ var (
 	atReplicatedProduce = atProduce.where("Produce request with acks=all", func(x *exchange) bool {
 		return x.request.(*kmsg.ProduceRequest).Acks < 0
 	})
-	// A sequence error needs an earlier batch. In a transaction it waits for one, so that there is something to lose.
-	atSequencedProduce = atProduce.where("idempotent Produce request after another", func(x *exchange) bool {
+	atSequencedProduce = atProduce.where("second Produce request in a transaction", func(x *exchange) bool {
 		r := x.request.(*kmsg.ProduceRequest)
-		idempotent, first := sequencing(r)
-		return idempotent && !first && (r.TransactionID == nil || x.copy().transaction(*r.TransactionID).written)
+		_, first := sequencing(r)
+		return !first && r.TransactionID != nil && x.copy().transaction(*r.TransactionID).written
 	})
 	// Older versions of Produce do not have TRANSACTION_ABORTABLE (KIP-890).
 	atAbortableProduce = atProduce.where("transactional Produce request of KIP-890", func(x *exchange) bool {

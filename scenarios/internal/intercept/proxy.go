@@ -45,6 +45,7 @@ type Proxy struct {
 	committed  map[Partition]int64  // the latest commit; before one, the first offset that was delivered
 	producers  map[string]*Endpoint // who initialized each transactional id last
 
+	compactions                  map[Partition][]compaction
 	crossed                      map[*boundary]bool
 	epochs                       epochs
 	shareSessions                map[*connection]string // the member id on each connection that has had one
@@ -65,6 +66,7 @@ func New(config Config) (*Proxy, error) {
 		brokers: map[int32]string{}, topics: map[[16]byte]string{}, partitions: map[string]int{},
 		delivered: map[Partition]int64{}, committed: map[Partition]int64{}, producers: map[string]*Endpoint{},
 		crossed: map[*boundary]bool{}, shareSessions: map[*connection]string{},
+		compactions: map[Partition][]compaction{},
 	}, nil
 }
 

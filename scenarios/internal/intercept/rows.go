@@ -54,11 +54,8 @@ var generic = rowsOf(
 		applied(kerr.RequestTimedOut, 23).lasting(outageFor).excusing(effect.Rejection),
 		refused(kerr.NotEnoughReplicas, 24).lasting(outageFor).excusing(effect.Rejection),
 	),
-	// A new leader lacks the producer's state, as after retention or a truncation.
-	on(atSequencedProduce, effect.Rejection,
-		refused(kerr.OutOfOrderSequenceNumber, 18),
-		refused(kerr.UnknownProducerID, often),
-	),
+	// A new leader lacks the producer's last batch, so the transaction must abort.
+	on(atSequencedProduce, effect.Rejection, refused(kerr.OutOfOrderSequenceNumber, 18)),
 	on(atAbortableProduce, effect.Rejection, refused(kerr.TransactionAbortable, often)),
 
 	on(atFetch, harmless,
@@ -68,7 +65,7 @@ var generic = rowsOf(
 		spoiled(kerr.NotLeaderForPartition, often),
 		spoiled(kerr.UnknownTopicOrPartition, sometimes),
 		spoiled(kerr.KafkaStorageError, sometimes),
-		spoiled(kerr.TopicAuthorizationFailed, sometimes).excusing(effect.Interruption),
+		spoiled(kerr.TopicAuthorizationFailed, seldom).excusing(effect.Interruption),
 		edited("partial-batch", "for 1s, fetches end in a part of a batch, as at a size limit", cutBatches, often).
 			lasting(time.Second),
 	),

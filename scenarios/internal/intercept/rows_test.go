@@ -48,7 +48,7 @@ func listsOffsets(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) erro
 	return atLeastOnce(ctx, c, inputs)
 }
 
-// addsOffsets is exactlyOnce for the transactions before KIP-890.
+// addsOffsets is exactlyOnce for the transactions before KIP-890, with two produce requests in each.
 func addsOffsets(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error {
 	if err := c.BeginTransaction(); err != nil {
 		return err
@@ -66,6 +66,9 @@ func addsOffsets(ctx context.Context, c *kgo.Client, inputs []*kgo.Record) error
 		return err
 	}
 	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return err
+	}
+	if err := c.ProduceSync(ctx, &kgo.Record{Topic: "audit"}).FirstErr(); err != nil {
 		return err
 	}
 	return finishTransaction(ctx, c, inputs)
@@ -89,7 +92,7 @@ func TestACorrectProgramSurvivesEveryRow(t *testing.T) {
 		at      []*boundary
 	}{
 		"produce": {atLeastOnce, nil, []*boundary{
-			atProduce, atAcknowledgedProduce, atReplicatedProduce, atSequencedProduce, atInitProducer,
+			atProduce, atAcknowledgedProduce, atReplicatedProduce, atInitProducer,
 		}},
 		"fetch": {listsOffsets, nil, []*boundary{
 			atFetch, atEpochFetch, atSessionFetch, atAny, atMetadata, atValidation, atListOffsets,
@@ -104,13 +107,15 @@ func TestACorrectProgramSurvivesEveryRow(t *testing.T) {
 		"transactions": {exactlyOnce, transactional(byName), []*boundary{
 			atAbortableProduce, atInitTransaction, atTxnOffsetCommit, atMemberTxnCommit, atEndTxn, atMemberEndTxn,
 		}},
-		"older transactions": {addsOffsets, transactional(before890), []*boundary{atAddPartitions, atAddOffsets}},
+		"older transactions": {addsOffsets, transactional(before890), []*boundary{
+			atAddPartitions, atAddOffsets, atSequencedProduce,
+		}},
 	}
 	covered := []*boundary{atAbortedFetch, atShareFetch, atShareAcknowledge} // by the tests below
 	for name, test := range tests {
 		covered = append(covered, test.at...)
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newRig(t, kfake.SeedTopics(1, "audit"))
 			var cancel context.CancelFunc
 			r.ctx, cancel = context.WithTimeout(t.Context(), 5*patience) // for some thirty faults
 			defer cancel()

@@ -105,9 +105,12 @@ func (p *Proxy) consult(at Moment, x *exchange) decision {
 // intercept returns the frame that the client gets for a response, after the faults have had their say.
 func (c *connection) intercept(x *exchange, frame []byte) []byte {
 	p := c.endpoint.proxy
-	if x.fenced != nil {
-		p.update(func() { p.spoil(x.response, kerr.FencedLeaderEpoch, x.fenced) })
-	}
+	changed := read(p, func() bool {
+		if x.fenced != nil {
+			p.spoil(x.response, kerr.FencedLeaderEpoch, x.fenced)
+		}
+		return p.compact(x) || x.fenced != nil
+	})
 	verdict := p.consult(After, x)
 	raised := read(p, func() bool { return p.raiseEpochs(x.response) })
 	switch {
@@ -116,7 +119,7 @@ func (c *connection) intercept(x *exchange, frame []byte) []byte {
 	case verdict.answer != nil:
 		x.lost = true
 		return encodeResponse(x.correlation, verdict.answer)
-	case verdict.edited, raised, x.fenced != nil:
+	case verdict.edited, raised, changed:
 		return encodeResponse(x.correlation, x.response)
 	}
 	return frame

@@ -123,7 +123,7 @@ func TestSettingsOfBrokersGovernTopics(t *testing.T) {
 // kafka-reassign-partitions clears throttles with --verify and --cancel, also where none can be set.
 func TestThrottlesAreClearedBelowLevel3(t *testing.T) {
 	f, addrs := startCluster(t, 1, Config{})
-	f.image().Level = metadata.Level2
+	f.setLevel(metadata.Level2)
 	c := dial(t, addrs[0])
 	if err := c.change(ofBroker, "1", metadata.BrokerLeaderRate, metadata.BrokerFollowerRate); err != nil {
 		t.Error(err)

@@ -77,7 +77,7 @@ func TestInternalTopicsAreCreatedWithTheRightsOfTheMember(t *testing.T) {
 func TestStreamsGroupsAreOfferedFromLevel3(t *testing.T) {
 	for _, level := range []metadata.Level{metadata.Level2, metadata.Level3} {
 		f, addrs := startCluster(t, 1, Config{})
-		f.image().Level = level
+		f.setLevel(level)
 		c := dial(t, addrs[0])
 		versions := c.request(&kmsg.ApiVersionsRequest{ClientSoftwareName: "a", ClientSoftwareVersion: "1"}, 4)
 		isOffered := slices.ContainsFunc(versions.(*kmsg.ApiVersionsResponse).FinalizedFeatures,

@@ -288,6 +288,8 @@ func (l *load) run(topic string) {
 				slots <- struct{}{}
 			}
 			return
+		case <-l.t.Context().Done():
+			return
 		case slots <- struct{}{}:
 		}
 		l.mu.Lock()
@@ -297,6 +299,9 @@ func (l *load) run(topic string) {
 			defer func() { <-slots }() // last: the end of the load waits for it
 			l.mu.Lock()
 			defer l.mu.Unlock()
+			if l.t.Context().Err() != nil {
+				return // The test has ended without stopping the load. An error now would end all other tests.
+			}
 			if err != nil {
 				l.t.Errorf("produce %s to %s: %v", r.Value, topic, err)
 				return

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -64,8 +65,8 @@ func storeIsLostUnderShortLeaders(t *testing.T) {
 		p.ledByShort()
 	}
 	token := c.image().Tier.Token
-	c.mustNot(os.RemoveAll(c.store.dir))
-	c.mustNot(os.Mkdir(c.store.dir, 0o700))
+	c.mustNot(os.Rename(c.store.dir, filepath.Join(t.TempDir(), "gone"))) // in one step, since brokers write to it
+	c.mustNot(os.MkdirAll(c.store.dir, 0o700))
 	eventually(t, "the store is replaced", func() bool {
 		_, exit := c.run("store", "replace", c.store.dir, "--accept-data-loss")
 		return exit == 0 && c.image().Tier.Token != token

@@ -39,7 +39,7 @@ func TestSyncsWaitOnlyForLeadersThatAreDue(t *testing.T) {
 }
 
 func TestRecordsAreCommittedWhenAnExpectedLeaderStaysSilent(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, func(cfg *Config) { cfg.LagMax = time.Minute }) // A slow follower stays in the ISR.
 	id := c.topic("orders", nil, 1, 2, 3)
 	c.isr(id, 1, 2, 3)
 	for _, m := range c.nodes {

@@ -110,7 +110,7 @@ func (in *injection) failOne(ctx context.Context, c *catch) (again bool) {
 	} else if request.Acks == 1 {
 		code = kerr.NotLeaderForPartition
 	}
-	in.hit(e, c.spans, "%s got %s for a produce of %s", e.name, code.Message, what)
+	in.hit(e, c.spans, "%s got %s for a produce of %s", e.name, codeName(code), what)
 	in.noteRecords(c)
 	later := in.trap(Before, func(x *exchange) bool { return x.conn == c.conn && x.key() == kmsg.Produce })
 	defer later.close()

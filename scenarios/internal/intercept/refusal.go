@@ -7,6 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// codeName is what Kafka calls an error today.
+func codeName(code *kerr.Error) string {
+	if code == kerr.NotLeaderForPartition {
+		return "NOT_LEADER_OR_FOLLOWER"
+	}
+	return code.Message
+}
+
 // forVersion is the code by which a broker says the same in a version of an API.
 func forVersion(code *kerr.Error, key, version int16) int16 {
 	const byTopicID = 13 // of both Produce and Fetch

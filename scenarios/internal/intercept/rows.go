@@ -11,7 +11,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 )
 
-// A rank below often is for a fault that has shown a bug of a real client or framework.
+// Ranks below often are for the triggers of real bugs, and the lowest for those that have shown one in the corpus.
 const (
 	often     = 40
 	sometimes = 60
@@ -44,7 +44,7 @@ var generic = rowsOf(
 		silent(seldom).excusing(effect.Rejection),
 		// The leader has appended, and is deposed while it waits for its followers.
 		applied(kerr.NotLeaderForPartition, sometimes),
-		refused(kerr.TopicAuthorizationFailed, 17).excusing(effect.Rejection),
+		refused(kerr.TopicAuthorizationFailed, sometimes).excusing(effect.Rejection),
 	),
 	on(atReplicatedProduce, harmless,
 		// The append is truncated afterwards, by a new leader.
@@ -52,10 +52,10 @@ var generic = rowsOf(
 		applied(kerr.RequestTimedOut, often),
 		applied(kerr.NotEnoughReplicasAfterAppend, sometimes),
 		applied(kerr.RequestTimedOut, 23).lasting(outageFor).excusing(effect.Rejection),
-		refused(kerr.NotEnoughReplicas, 24).lasting(outageFor).excusing(effect.Rejection),
+		refused(kerr.NotEnoughReplicas, 37).lasting(outageFor).excusing(effect.Rejection),
 	),
 	// A new leader lacks the producer's last batch, so the transaction must abort.
-	on(atSequencedProduce, effect.Rejection, refused(kerr.OutOfOrderSequenceNumber, 18)),
+	on(atSequencedProduce, effect.Rejection, refused(kerr.OutOfOrderSequenceNumber, sometimes)),
 	on(atAbortableProduce, effect.Rejection, refused(kerr.TransactionAbortable, often)),
 
 	on(atFetch, harmless,
@@ -77,11 +77,11 @@ var generic = rowsOf(
 	),
 	on(atSessionFetch, harmless, spoiled(kerr.FetchSessionIDNotFound, often)),
 	on(atAbortedFetch, harmless,
-		edited("lone-abort-marker", "an abort marker comes without its records, as after compaction", dropAborted, 25),
-		edited("empty-marker", "an abort marker is an empty batch, as after two compactions", emptyAborted, 26),
+		edited("lone-abort-marker", "an abort marker comes without its records, as after compaction", dropAborted, 17),
+		edited("empty-marker", "an abort marker is an empty batch, as after two compactions", emptyAborted, 38),
 	),
 	on(atAny, harmless,
-		throttled("throttle-briefly", time.Millisecond, 27).lasting(outageFor),
+		throttled("throttle-briefly", time.Millisecond, often).lasting(outageFor),
 		throttled("throttle", 300*time.Millisecond, sometimes).lasting(time.Second),
 	),
 
@@ -95,10 +95,10 @@ var generic = rowsOf(
 	on(atValidation, harmless,
 		broken(After, sometimes),
 		held(After, often),
-		spoiled(kerr.FencedLeaderEpoch, 28).with("after a second election", (*injection).electAgain),
+		spoiled(kerr.FencedLeaderEpoch, 24).with("after a second election", (*injection).electAgain),
 		spoiled(kerr.UnknownLeaderEpoch, sometimes),
 		spoiled(kerr.NotLeaderForPartition, sometimes),
-		spoiled(kerr.TopicAuthorizationFailed, 29).excusing(effect.Interruption),
+		spoiled(kerr.TopicAuthorizationFailed, 25).excusing(effect.Interruption),
 	),
 	on(atListOffsets, effect.Crash,
 		broken(After, seldom),
@@ -129,7 +129,7 @@ var generic = rowsOf(
 		refused(kerr.GroupAuthorizationFailed, seldom),
 	),
 	on(atClassicCommit, effect.Interruption,
-		refused(kerr.IllegalGeneration, 30).with(andExpelled, (*injection).expelCopy),
+		refused(kerr.IllegalGeneration, 26).with(andExpelled, (*injection).expelCopy),
 		refused(kerr.RebalanceInProgress, 36).then("and the group rebalances", (*injection).rebalance),
 	),
 	on(atConsumerCommit, effect.Interruption,
@@ -138,7 +138,7 @@ var generic = rowsOf(
 
 	on(atJoinGroup, effect.Interruption,
 		broken(After, sometimes),
-		held(Before, 39),
+		held(Before, 27),
 		killed(After, seldom),
 		refused(kerr.NotCoordinator, sometimes),
 		refused(kerr.CoordinatorLoadInProgress, sometimes),
@@ -250,10 +250,7 @@ func killed(m Moment, rank int) draft {
 
 // refused is an error for a request that the broker never gets.
 func refused(code *kerr.Error, rank int) draft {
-	name := errorName(code.Code)
-	if code == kerr.NotLeaderForPartition {
-		name = "NOT_LEADER_OR_FOLLOWER" // as Kafka has called it since 2.6
-	}
+	name := codeName(code)
 	return draft{
 		Kind: Kind(slug(name)), Doc: "gets " + name, Moment: Before, Action: Refuse, Error: name,
 		rank: rank, code: code,

@@ -230,7 +230,7 @@ func (in *injection) denyLeadership(ctx context.Context) error {
 			return nil
 		}
 		only, in.deadline = c.copy(), time.Now().Add(secondErrorFor)
-		in.hit(only, nil, "%s got %s", only.name, errorName(code.Code))
+		in.hit(only, nil, "%s got %s", only.name, codeName(code))
 		if couldBeOvertaken(c.request) {
 			c.decide(decision{drop: true})
 		} else {
@@ -239,7 +239,7 @@ func (in *injection) denyLeadership(ctx context.Context) error {
 	}
 	c := in.first(ctx, After, func(x *exchange) bool { return (only == nil || x.copy() == only) && atFetch.matches(x) })
 	if c != nil {
-		in.hit(c.copy(), nil, "%s got %s", c.copy().name, errorName(code.Code))
+		in.hit(c.copy(), nil, "%s got %s", c.copy().name, codeName(code))
 		p.update(func() { p.spoil(c.response, code, nil) })
 		c.decide(decision{edited: true})
 	}

@@ -135,6 +135,12 @@ func (in *injection) rebalance(ctx context.Context) error {
 	extra := &member{group: like.group, protocol: like.protocol}
 	p.update(func() { p.groupChanged(like.group) })
 	moved, err := visit(ctx, co, &like, extra)
+	if extra.id != "" && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
+		// The coordinator waits for the program's members. Whether they ever come is for the verdict.
+		in.outcome.Detail = fmt.Sprintf("a member joined group %s, and left when the others had not rejoined after %v",
+			like.group, askFor)
+		moved, err = true, nil
+	}
 	if extra.id != "" {
 		// Also when ctx has ended: the group would wait for the extra member's session.
 		err = errors.Join(err, p.leave(p.ctx, extra))

@@ -77,8 +77,9 @@ var generic = rowsOf(
 	),
 	on(atSessionFetch, harmless, spoiled(kerr.FetchSessionIDNotFound, often)),
 	on(atAbortedFetch, harmless,
-		edited("lone-abort-marker", "an abort marker comes without its records, as after compaction", dropAborted, 17),
-		edited("empty-marker", "an abort marker is an empty batch, as after two compactions", emptyAborted, 38),
+		edited("lone-abort-marker", "an abort marker comes without any records of its transaction", dropAborted, 17),
+		edited("empty-marker", "an abort marker is an empty batch, as in a compacted topic", emptyAborted, seldom).
+			onRequest(),
 	),
 	on(atAny, harmless,
 		throttled("throttle-briefly", time.Millisecond, often).lasting(outageFor),
@@ -294,6 +295,12 @@ func (d draft) lasting(span time.Duration) draft {
 	if d.span = span; d.Action == Refuse {
 		d.Kind, d.Doc = d.Kind+"-lasting", fmt.Sprintf("%s, again and again for %v", d.Doc, span)
 	}
+	return d
+}
+
+// onRequest is for a fault that is true only of topics with a setting that the proxy does not know.
+func (d draft) onRequest() draft {
+	d.Doc, d.byName = d.Doc+" (only when it is named)", true
 	return d
 }
 

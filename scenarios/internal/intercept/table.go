@@ -70,6 +70,7 @@ type Row struct {
 	edit   func(*exchange) // changes the response, under proxy.mu
 	change change          // may be nil
 	next   script          // may be nil
+	byName bool            // it is never a case
 }
 
 // Table lists every fault. Those of Kinds come first.
@@ -118,7 +119,7 @@ func (p *Proxy) Cases() []Case {
 // applies runs under mu.
 func (p *Proxy) applies(r *Row, t Traits) bool {
 	switch {
-	case !p.anyCopy(r.need.seen):
+	case r.byName, !p.anyCopy(r.need.seen):
 		return false
 	case r.at != nil:
 		return p.crossed[r.at]

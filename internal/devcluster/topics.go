@@ -177,7 +177,8 @@ func (s session) create(ctx context.Context, topic Topic) error {
 		wanted.NumPartitions = int32(topic.Partitions)
 	}
 	for _, key := range slices.Sorted(maps.Keys(topic.Configs)) {
-		wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(topic.Configs[key])})
+		wanted.Configs = append(wanted.Configs,
+			kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(topic.Configs[key])})
 	}
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics = append(request.Topics, wanted)

@@ -12,7 +12,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// composeFile is what the runner must know of a Compose file. All else is left to Compose, which creates the containers.
+// composeFile is what the runner must know of a Compose file. All else is left to Compose.
 type composeFile struct {
 	path string
 	// supporting are started once, each after those that it depends on.

@@ -76,7 +76,7 @@ func (d Deployment) layout() (layout, error) {
 	copies := int(max(1, d.Copies))
 	switch {
 	case d.Services != "" && (len(d.Command) > 0 || d.Image != "" || d.Compose != ""):
-		return layout{}, mistake("services", "the file says what runs: leave out the program, the image and the Compose file")
+		return layout{}, mistake("services", "the file says what runs: give no program, image or Compose file")
 	case d.Compose != "" && (len(d.Command) > 0 || d.Image != ""):
 		return layout{}, mistake("compose", "the file says what runs: leave out the program and the image")
 	case d.Compose == "" && len(d.ComposeService) > 0:
@@ -203,7 +203,8 @@ func (s *service) isShellLine() (bool, error) {
 	case statErr == nil && (errors.Is(err, os.ErrPermission) || info.Mode()&0o111 == 0):
 		return false, fmt.Errorf("%s is not executable: put its interpreter first, as in python3 %[1]s", shown)
 	case statErr == nil:
-		return false, fmt.Errorf("%s is not on PATH: write ./%[1]s for the file in %s", shown, cmp.Or(s.dir, "this directory"))
+		return false, fmt.Errorf("%s is not on PATH: write ./%[1]s for the file in %s", shown,
+			cmp.Or(s.dir, "this directory"))
 	case strings.Contains(program, "="):
 		return false, fmt.Errorf("%s is not a program: to set a variable, begin with env %[1]s", shown)
 	}

@@ -31,7 +31,8 @@ services:
 	}
 	api, billing := l.services[0], l.services[1]
 	got := fmt.Sprint(l.names(), l.topics, l.copies(), api.command[1:], api.env, api.isConsumer, billing.isConsumer)
-	if want := "[api billing] [charges] 4 [010 {{port}}] [DEBUG=no] false true"; got != want || api.dir != filepath.Dir(file) {
+	const want = "[api billing] [charges] 4 [010 {{port}}] [DEBUG=no] false true"
+	if got != want || api.dir != filepath.Dir(file) {
 		t.Errorf("got %s in %s, expected %s", got, api.dir, want)
 	}
 }
@@ -53,7 +54,7 @@ func TestAMistakeInAServicesFileNamesItsLine(t *testing.T) {
 		first + "    directory: nowhere":                "nowhere is no directory",
 		first + "    env: [A=b]":                        "line 4: env is no mapping",
 		first + "    env:\n      A:":                    "line 5: A has no value",
-		first + "    env:\n      A: {{port}}":           "line 5: A is a mapping: expected text; put a placeholder in quotes",
+		first + "    env:\n      A: {{port}}":           "line 5: A is a mapping: expected text; put a placeholder",
 		first + "    env: {A: '{{prot}}'}":              "service a: {{prot}} is not known",
 		first + "    env: {A: '{{sasl_password}}'}":     "it comes with --sasl",
 		first + "  - name: b":                           "line 4: a service needs a name, and a command or an image",

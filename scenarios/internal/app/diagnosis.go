@@ -47,7 +47,7 @@ func (d *diagnosis) explain(found *finding, isFinal bool) *finding {
 		return nil
 	}
 	if isFinal || found.certain || time.Since(d.at) > diagnoseEvery {
-		d.at, d.cause = time.Now(), d.app.diagnose(found.about)
+		d.cause, d.at = d.app.diagnose(found.about), time.Now()
 	}
 	switch cause := d.cause; {
 	case cause == nil:

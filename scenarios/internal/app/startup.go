@@ -19,7 +19,7 @@ const (
 	waitingExitsMax = 10
 	// suspicionMax is how long a sign of a wrong setting must last before the run ends on it.
 	suspicionMax = 5 * time.Second
-	// absenceMin is the least time for which a consumer must stay out of its group to be gone, whatever the stall timeout.
+	// absenceMin is how long a consumer must at least stay out of its group to be gone, whatever the stall timeout.
 	absenceMin = 10 * time.Second
 )
 
@@ -165,8 +165,8 @@ func (a *App) absent(p *process, s intercept.Status) *finding {
 		p.absence.Store(seen)
 	}
 	gone := time.Since(seen.since) > max(a.config.StallTimeout, absenceMin)
-	return &finding{absent: true, gone: gone, certain: gone, what: "has left its consumer group or was expelled, and has " +
-		"not rejoined, though its process still runs" + lastError(s)}
+	what := "has left its consumer group or was expelled, and has not rejoined, though its process still runs"
+	return &finding{what: what + lastError(s), absent: true, gone: gone, certain: gone}
 }
 
 // examine finds what keeps a running copy from reading. One program must read an input; a service may read any topic.

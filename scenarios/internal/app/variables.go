@@ -110,8 +110,8 @@ func expandAll(words []string, values map[string]string) (expanded []string) {
 	return expanded
 }
 
-// placeholders are the values of the user's commands. Their address is plaintext, and {{port}} is that of the first copy
-// that is given one.
+// placeholders are the values of the user's commands. Their address is plaintext, and {{port}} is that of the first
+// copy that is given one.
 func (a *App) placeholders() map[string]string {
 	values := valuesOf(a.commandGrants())
 	values["bootstrap"] = a.site.toolsAddr

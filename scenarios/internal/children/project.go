@@ -58,7 +58,8 @@ func engineAddress(ctx context.Context) string {
 	if address := os.Getenv(client.EnvOverrideHost); address != "" {
 		return address
 	}
-	out, err := exec.CommandContext(ctx, "docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}").Output()
+	const format = "{{.Endpoints.docker.Host}}"
+	out, err := exec.CommandContext(ctx, "docker", "context", "inspect", "--format", format).Output()
 	if err != nil {
 		return client.DefaultDockerHost
 	}
@@ -85,8 +86,8 @@ func (p *Project) filter() client.Filters {
 	return client.Filters{}.Add("label", projectLabel+"="+p.Name())
 }
 
-// NewNetwork creates a bridge for the runner's traffic, and returns its name and the engine's address in it. The address
-// is not valid if the engine does not tell it.
+// NewNetwork creates a bridge for the runner's traffic, and returns its name and the engine's address in it. The
+// address is not valid if the engine does not tell it.
 func (p *Project) NewNetwork(ctx context.Context) (name string, gateway netip.Addr, err error) {
 	name = p.Name()
 	if _, err := p.engine.NetworkCreate(ctx, name, client.NetworkCreateOptions{Labels: p.labels()}); err != nil {

@@ -59,7 +59,8 @@ func serviceImage(t *testing.T) string {
 // inEngine lists all that the engine has.
 func inEngine(t *testing.T) string {
 	return docker(t, "ps", "--all", "--quiet") + docker(t, "network", "ls", "--quiet") +
-		docker(t, "volume", "ls", "--quiet") + docker(t, "images", "--filter", "dangling=false", "--format", "{{.Repository}}")
+		docker(t, "volume", "ls", "--quiet") +
+		docker(t, "images", "--filter", "dangling=false", "--format", "{{.Repository}}")
 }
 
 // awaitContainers waits until the store and the three copies of the Compose file run.
@@ -91,7 +92,8 @@ func TestContainers(t *testing.T) {
 	})
 	run("localhost is the runner's for one copy", func(t *testing.T, r *programRig) {
 		address := "localhost:" + closedPort(t)
-		code, out := r.deployed("--copies 1 --faults kill --listen " + address + " --image " + image + " -- -seed " + address)
+		code, out := r.deployed("--copies 1 --faults kill --listen " + address + " --image " + image +
+			" -- -seed " + address)
 		r.expect(code, out, runfile.ExitPass)
 	})
 	run("the log of a container that fails is shown", func(_ *testing.T, r *programRig) {
@@ -135,15 +137,16 @@ volumes: {data: {}}
 		r.expect(code, out, runfile.ExitInterrupted)
 	})
 	run("clean removes what a killed runner has left", func(t *testing.T, r *programRig) {
-		runner := exec.Command(os.Args[0], asRunner, "--input", "orders", "--output", "invoices", "--broker-addr", r.address,
-			"--runs-dir", r.runs, "--compose", compose)
+		runner := exec.Command(os.Args[0], asRunner, "--input", "orders", "--output", "invoices",
+			"--broker-addr", r.address, "--runs-dir", r.runs, "--compose", compose)
 		if err := runner.Start(); err != nil {
 			t.Fatal(err)
 		}
 		awaitContainers(t)
 		_, _ = runner.Process.Kill(), runner.Wait() // It ends by the signal.
 		var printed strings.Builder
-		if code := execute(r.ctx, NewCommand(), []string{"clean", "--all", "--runs-dir", r.runs}, &printed, &printed); code != 0 {
+		clean := []string{"clean", "--all", "--runs-dir", r.runs}
+		if code := execute(r.ctx, NewCommand(), clean, &printed, &printed); code != 0 {
 			t.Errorf("exit code %d:\n%s", code, &printed)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"flag"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -45,6 +46,7 @@ func runService(arguments []string) error {
 	seed := flags.String("seed", os.Getenv("KAFKA_BOOTSTRAP_SERVERS"), "")
 	port, needs := flags.String("port", "", "to serve HTTP at"), flags.String("needs", "", "a URL that must answer")
 	commitsFirst, leaves := flags.Bool("commit-first", false, ""), flags.Bool("leave", false, "its group at the start")
+	hangsAt := flags.Int64("hang-at", math.MaxInt64, "an offset")
 	_ = flags.Parse(arguments) // It exits.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -91,6 +93,10 @@ func runService(arguments []string) error {
 			_ = client.CommitRecords(work, records...) // A commit that fails causes only duplicates.
 		}
 		for _, r := range records {
+			if r.Offset >= *hangsAt {
+				<-ctx.Done()
+				os.Exit(1)
+			}
 			if err := client.ProduceSync(work, &kgo.Record{Topic: *to, Key: r.Key, Value: r.Value}).FirstErr(); err != nil {
 				return err
 			}
@@ -202,7 +208,8 @@ services:
   - {name: invoicing, command: SERVICE -from charges `
 	start("correct", func(t *testing.T) {
 		r := newProgramRig(t)
-		code, out := r.deployed("--copies 1 --faults kill,lose-produce-response --services " + fileOf(t, "s.yaml", services+"}"))
+		file := fileOf(t, "s.yaml", services+"}")
+		code, out := r.deployed("--copies 1 --faults kill,lose-produce-response --services " + file)
 		r.expect(code, out, runfile.ExitPass, "killed api 1; killed billing 1; killed invoicing 1", "invoicing 1 lost")
 	})
 	start("the last one commits first", func(t *testing.T) {

@@ -39,16 +39,11 @@ type site struct {
 	tasks  sync.WaitGroup
 }
 
-// MachineError says that this machine lacks what the program needs, such as a free port or a Docker engine.
-type MachineError struct{ error }
-
-// Unwrap gives the cause.
-func (e *MachineError) Unwrap() error { return e.error }
-
+// openSite fails with a *DependencyError where this machine lacks something, such as a free port or a Docker engine.
 func (a *App) openSite(ctx context.Context) (err error) {
 	defer func() {
 		if _, isProgram := errors.AsType[*ProgramError](err); err != nil && !isProgram {
-			err = &MachineError{err}
+			err = &DependencyError{err}
 		}
 	}()
 	s := &a.site

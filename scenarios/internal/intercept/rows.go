@@ -12,6 +12,7 @@ import (
 )
 
 // Ranks below often are for the triggers of real bugs, and the lowest for those that have shown one in the corpus.
+// The default plan begins with ranks below 10, so those are for faults that cost little.
 const (
 	often     = 40
 	sometimes = 60
@@ -48,10 +49,10 @@ var generic = rowsOf(
 	),
 	on(atReplicatedProduce, harmless,
 		// The append is truncated afterwards, by a new leader.
-		refused(kerr.RequestTimedOut, 22).by((*injection).failProduce),
+		refused(kerr.RequestTimedOut, 6).by((*injection).failProduce),
 		applied(kerr.RequestTimedOut, often),
 		applied(kerr.NotEnoughReplicasAfterAppend, sometimes),
-		applied(kerr.RequestTimedOut, 23).lasting(outageFor).excusing(effect.Rejection),
+		applied(kerr.RequestTimedOut, 8).lasting(outageFor).excusing(effect.Rejection),
 		refused(kerr.NotEnoughReplicas, 37).lasting(outageFor).excusing(effect.Rejection),
 	),
 	// A new leader lacks the producer's last batch, so the transaction must abort.
@@ -70,14 +71,14 @@ var generic = rowsOf(
 			lasting(time.Second),
 	),
 	on(atEpochFetch, harmless,
-		disturbed(After, "leader-election", "the leader epoch rises while fetches are in flight", 19).
+		disturbed(After, "leader-election", "the leader epoch rises while fetches are in flight", 5).
 			by((*injection).elect),
 		spoiled(kerr.UnknownLeaderEpoch, sometimes),
 		spoiled(kerr.OffsetNotAvailable, seldom),
 	),
 	on(atSessionFetch, harmless, spoiled(kerr.FetchSessionIDNotFound, often)),
 	on(atAbortedFetch, harmless,
-		edited("lone-abort-marker", "an abort marker comes without any records of its transaction", dropAborted, 17),
+		edited("lone-abort-marker", "an abort marker comes without any records of its transaction", dropAborted, 4),
 		edited("empty-marker", "an abort marker is an empty batch, as in a compacted topic", emptyAborted, seldom).
 			onRequest(),
 	),
@@ -96,10 +97,10 @@ var generic = rowsOf(
 	on(atValidation, harmless,
 		broken(After, sometimes),
 		held(After, often),
-		spoiled(kerr.FencedLeaderEpoch, 24).with("after a second election", (*injection).electAgain),
+		spoiled(kerr.FencedLeaderEpoch, 7).with("after a second election", (*injection).electAgain),
 		spoiled(kerr.UnknownLeaderEpoch, sometimes),
 		spoiled(kerr.NotLeaderForPartition, sometimes),
-		spoiled(kerr.TopicAuthorizationFailed, 25).excusing(effect.Interruption),
+		spoiled(kerr.TopicAuthorizationFailed, 8).excusing(effect.Interruption),
 	),
 	on(atListOffsets, effect.Crash,
 		broken(After, seldom),
@@ -130,7 +131,7 @@ var generic = rowsOf(
 		refused(kerr.GroupAuthorizationFailed, seldom),
 	),
 	on(atClassicCommit, effect.Interruption,
-		refused(kerr.IllegalGeneration, 26).with(andExpelled, (*injection).expelCopy),
+		refused(kerr.IllegalGeneration, 16).with(andExpelled, (*injection).expelCopy),
 		refused(kerr.RebalanceInProgress, 36).then("and the group rebalances", (*injection).rebalance),
 	),
 	on(atConsumerCommit, effect.Interruption,
@@ -139,7 +140,7 @@ var generic = rowsOf(
 
 	on(atJoinGroup, effect.Interruption,
 		broken(After, sometimes),
-		held(Before, 27),
+		held(Before, 17),
 		killed(After, seldom),
 		refused(kerr.NotCoordinator, sometimes),
 		refused(kerr.CoordinatorLoadInProgress, sometimes),
@@ -191,7 +192,7 @@ var generic = rowsOf(
 		refused(kerr.NotCoordinator, often),
 		refused(kerr.CoordinatorLoadInProgress, sometimes),
 		// The transaction must abort, and no rebalance or restart rewinds the consumer for the program.
-		refused(kerr.GroupAuthorizationFailed, 9),
+		refused(kerr.GroupAuthorizationFailed, 2),
 	),
 	on(atMemberTxnCommit, effect.Interruption,
 		refused(kerr.IllegalGeneration, often).with(andExpelled, (*injection).expelCopy),
@@ -205,10 +206,10 @@ var generic = rowsOf(
 		refused(kerr.NotCoordinator, often),
 		applied(kerr.CoordinatorNotAvailable, 37),
 		// The coordinator could not append to its log, for a reason that it has no code for.
-		refused(kerr.UnknownServerError, 16),
+		refused(kerr.UnknownServerError, 3),
 	),
 	on(atMemberEndTxn, effect.Interruption,
-		disturbed(Before, "hold-over-rebalance", "a commit waits until its member's partitions have moved", 21).
+		disturbed(Before, "hold-over-rebalance", "a commit waits until its member's partitions have moved", 9).
 			with("", (*injection).awaitTakeOver),
 	),
 

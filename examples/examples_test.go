@@ -63,6 +63,7 @@ var pairs = []pair{
 		"--output-command", `sqlite3 -cmd '.timeout 10000' invoices.db 'SELECT id FROM invoices'`,
 		"--expect", "exactly-once",
 	}, "duplicated", false},
+	{"python", "chain", toTopic("at-least-once"), "lost", false},
 	{"go", "ignored_delivery_error", toTopic("at-least-once"), "lost", false},
 	{"go", "retry_reorders", toTopic("at-least-once", "--ordered"), "reordered", false},
 	{"go", "read_uncommitted", toTopic("exactly-once"), "aborted", true},
@@ -181,11 +182,23 @@ func build(t *testing.T, language string) launcher {
 	// A distribution installs confluent_kafka for its own interpreter, which need not be first on the PATH.
 	for _, python := range []string{"python3", "/usr/bin/python3"} {
 		if exec.Command(python, "-c", "import confluent_kafka").Run() == nil {
-			return func(name string) []string { return []string{python, filepath.Join(source, name+".py")} }
+			return func(name string) []string { return pythonProgram(python, filepath.Join(source, name)) }
 		}
 	}
 	t.Fatal("python3 cannot import confluent_kafka: install it (on Debian: python3-confluent-kafka)")
 	return nil
+}
+
+// pythonProgram is a script, or the flags for a file of services, whose commands begin with python3.
+func pythonProgram(python, name string) []string {
+	if _, err := os.Stat(name + ".yaml"); err != nil {
+		return []string{python, name + ".py"}
+	}
+	flags := []string{"--services", name + ".yaml"}
+	if filepath.IsAbs(python) {
+		flags = append(flags, "--env", "PATH="+filepath.Dir(python)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	}
+	return flags
 }
 
 // run tests the program in a new working directory, and says how the result differs from the expected one.
@@ -200,8 +213,11 @@ func (p *program) run(ctx context.Context, ister, root string, seed int) error {
 	ctx, cancel := context.WithTimeout(ctx, runMax)
 	defer cancel()
 	common := []string{"test", "--input", "orders", "--seed", strconv.Itoa(seed), "-o", "json"}
-	cmd := exec.CommandContext(ctx, ister,
-		slices.Concat(common, p.promise, strings.Fields(*extra), []string{"--"}, p.command)...)
+	command := p.command
+	if command[0] != "--services" {
+		command = append([]string{"--"}, command...)
+	}
+	cmd := exec.CommandContext(ctx, ister, slices.Concat(common, p.promise, strings.Fields(*extra), command)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }

@@ -10,6 +10,15 @@
 //	doc.go       this page
 //	config.go    what the user says about the program, and its checks
 //	deployment.go    how the program runs: its command, copies and variables
+//	services.go      the file of several services
+//	compose.go       what becomes of each service of a Compose file
+//	site.go          what is set up for the processes before they start
+//	variables.go     the variables and placeholders that a process is given
+//	containers.go    copies and supporting services in a Docker engine
+//	listen.go        a fixed address, and whose connection is whose
+//	diagnosis.go     the cause of a wrong start, from logs, sockets and refused logins
+//	aim.go           a fault in each service
+//	backlog.go       records that wait between services
 //	dependencies.go  what it uses beside Kafka
 //	dependency_site.go     its database and the proxy in front of that and of its services
 //	dependency_outputs.go  rows and calls as outputs

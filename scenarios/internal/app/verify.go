@@ -60,6 +60,7 @@ func (a *App) verifyByID(ctx context.Context) (*effect.Evidence, error) {
 	}
 	e, err := a.settledEvidence(ctx)
 	if err == nil {
+		a.excuseUnderWay(e)
 		e.Elsewhere, err = a.elsewhere(ctx)
 	}
 	return e, err

@@ -166,7 +166,9 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 		if unread = a.sync(ctx); unread == nil && a.ledger.debtBefore(n) != d {
 			return false
 		}
-		if d.waiting == 0 && unread == nil {
+		if topic, reader := a.backlog(since); reader != nil && unread == nil {
+			a.stalled(fmt.Sprintf("no progress for %s, while records wait in %s", patience, topic), reader)
+		} else if d.waiting == 0 && unread == nil {
 			a.halt("inputs are lost")
 			a.ledger.writeOff(n)
 		} else if ctx.Err() == nil {

@@ -212,6 +212,14 @@ services:
 		code, out := r.deployed("--copies 1 --faults kill,lose-produce-response --services " + file)
 		r.expect(code, out, runfile.ExitPass, "killed api 1; killed billing 1; killed invoicing 1", "invoicing 1 lost")
 	})
+	start("the last one hangs", func(t *testing.T) {
+		r := newProgramRig(t)
+		file := fileOf(t, "s.yaml", services+"-hang-at 30}")
+		code, out := r.deployed("--copies 1 --faults restart,restart,restart --stall-timeout 3s --services " + file)
+		if r.expect(code, out, runfile.ExitFail, "stalled"); strings.Contains(out, "lost") {
+			t.Errorf("what waits between the services is told as a loss:\n%s", out)
+		}
+	})
 	start("the last one commits first", func(t *testing.T) {
 		r := newProgramRig(t)
 		file := fileOf(t, "s.yaml", services+"-commit-first}")

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/sleep"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 
 const (
 	defaultWithin = 40 * time.Second
-	// boundaryWithin bounds the wait for one boundary of several, which the program may cross only now and then.
-	boundaryWithin = 12 * time.Second
+	// unseenWithin bounds the wait for a boundary that the program has not crossed yet, whose name may be mistyped.
+	unseenWithin = 12 * time.Second
 	// refuseFor outlasts a few quick retries.
 	refuseFor = 2 * time.Second
 	// delayMax is just above the usual timeouts of a call.
@@ -38,23 +39,18 @@ func (p *Proxy) Inject(ctx context.Context, f intercept.Fault) (intercept.Outcom
 		return out, nil
 	}
 	t := &trap{points: r.points, copy: f.Copy, slug: at, caught: make(chan *catch, 1)}
-	within := cmp.Or(f.Within, defaultWithin)
-	if at != "" {
-		within = min(within, boundaryWithin)
-	} else if seen[0].points&reads == 0 {
+	within, slugs := cmp.Or(f.Within, defaultWithin), xslices.Map(seen, func(b boundary) string { return slug(b.name) })
+	isUnseen := at != "" && !slices.Contains(slugs, at)
+	if isUnseen {
+		within = min(within, unseenWithin)
+	} else if at == "" && seen[0].points&reads == 0 {
 		t.points &^= reads
 	}
 	c := p.await(ctx, t, within)
 	if c == nil {
-		out.Detail = fmt.Sprintf("no copy reached a %s within %v", r.API, within)
-		if at != "" {
-			var slugs []string
-			for _, b := range seen {
-				slugs = append(slugs, slug(b.name))
-			}
-			out.Inapplicable = true
-			out.Detail = fmt.Sprintf("no copy reached %s within %v; the boundaries seen are %s",
-				at, within, strings.Join(slugs, ", "))
+		out.Detail = fmt.Sprintf("no copy reached %s within %v", cmp.Or(at, "any "+r.API), within)
+		if out.Inapplicable = isUnseen; isUnseen {
+			out.Detail += "; the program's boundaries are " + strings.Join(slugs, ", ")
 		}
 		return out, ctx.Err()
 	}

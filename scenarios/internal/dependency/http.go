@@ -34,7 +34,7 @@ func ParseService(given string) (Service, error) {
 	name, address, hasURL := strings.Cut(given, "=")
 	s := Service{Name: name}
 	switch {
-	case strings.Contains(name, "://"):
+	case strings.ContainsAny(name, ":@"):
 		return s, errors.New("the URL has no name: expected NAME=URL, as in payments=http://localhost:8080")
 	case !serviceName.MatchString(name):
 		return s, fmt.Errorf("%s is not a name: expected lower-case letters and underscores, such as payments",

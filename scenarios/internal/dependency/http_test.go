@@ -183,7 +183,8 @@ func TestTheUsersCommandsAreNeitherHitNorCounted(t *testing.T) {
 	wait := arm(t.Context(), t, e.proxy, "http-lose-response")
 	_, err = call(t.Context(), tools, "POST /reports", "{}")
 	check(t, err)
-	if _, err = call(t.Context(), e, "POST /charges", "{}"); err == nil || !wait().Hit || effectsOf(t, e, "/reports") != "" {
+	_, err = call(t.Context(), e, "POST /charges", "{}")
+	if err == nil || !wait().Hit || effectsOf(t, e, "/reports") != "" {
 		t.Errorf("got %v, and the effects %s", err, effectsOf(t, e, ""))
 	}
 }

@@ -80,7 +80,8 @@ func (e *Endpoint) relay(client net.Conn) {
 	p.tasks.Go(func() {
 		// After a client has gone, the server still does what it was sent, and then closes.
 		err := s.requests.pump(s.request)
-		if half, ok := server.(interface{ CloseWrite() error }); errors.Is(err, errDropped) || !ok || half.CloseWrite() != nil {
+		half, ok := server.(interface{ CloseWrite() error })
+		if errors.Is(err, errDropped) || !ok || half.CloseWrite() != nil {
 			hangUp()
 		}
 	})

@@ -56,8 +56,8 @@ func batched(statements ...string) style {
 }
 
 // converse sends messages, and reads up to one of a type. Its error is the first of the server's.
-func converse[T pgproto3.BackendMessage](ctx context.Context, c *pgconn.PgConn, sent ...pgproto3.FrontendMessage) error {
-	for _, m := range sent {
+func converse[T pgproto3.BackendMessage](ctx context.Context, c *pgconn.PgConn, all ...pgproto3.FrontendMessage) error {
+	for _, m := range all {
 		c.Frontend().Send(m)
 	}
 	var refused error
@@ -244,9 +244,9 @@ func TestPostgres(t *testing.T) {
 		check(t, work(ctx, conn, "case"))
 		got, want := kindsOf(e.proxy.Cases()), []string{
 			"postgres-lose-commit-response", "postgres-break-before-commit", "postgres-deadlock-at-insert-seen",
-			"postgres-kill-after-commit", "postgres-kill-before-commit", "postgres-freeze-before-commit",
-			"postgres-freeze-before-write-at-insert-seen", "postgres-break-before-statement-at-insert-seen",
-			"postgres-deadlock-at-insert-paid", "postgres-freeze-before-write-at-insert-paid",
+			"postgres-kill-after-commit", "postgres-deadlock-at-insert-paid", "postgres-kill-before-commit",
+			"postgres-freeze-before-commit", "postgres-freeze-before-write-at-insert-seen",
+			"postgres-freeze-before-write-at-insert-paid", "postgres-break-before-statement-at-insert-seen",
 			"postgres-break-before-statement-at-insert-paid", "postgres-break-before-statement-at-select-seen",
 		}
 		if !slices.Equal(got, want) {
@@ -263,7 +263,8 @@ func TestPostgres(t *testing.T) {
 		const sql = "SELECT current_database() || ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
 		conn := connect(t, e, "sslmode=prefer")
 		result := conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
-		if _, isPlain := conn.Conn().(*net.TCPConn); !isPlain || result.Err != nil || string(result.Rows[0][0]) != d.Name+"true" {
+		_, isPlain := conn.Conn().(*net.TCPConn)
+		if !isPlain || result.Err != nil || string(result.Rows[0][0]) != d.Name+"true" {
 			t.Errorf("got %q, %v", result.Rows, result.Err)
 		}
 		_, err := pgconn.Connect(ctx, fmt.Sprintf("host=127.0.0.1 port=%d user=%s password=wrong", e.Port(Postgres), d.User))

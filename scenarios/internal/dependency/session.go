@@ -315,7 +315,8 @@ func (s *session) answered(kind byte, body []byte) (done step, committed []strin
 	if len(s.pending) == 0 || s.pending[0].isEnd {
 		return step{}, nil, at
 	}
-	if done, s.pending = s.pending[0], s.pending[1:]; done.Kind == postgres.Write && bytes.HasSuffix(body, []byte(" 0\x00")) {
+	done, s.pending = s.pending[0], s.pending[1:]
+	if done.Kind == postgres.Write && bytes.HasSuffix(body, []byte(" 0\x00")) {
 		return step{}, nil, at
 	}
 	return done, t.apply(done.Statement), at

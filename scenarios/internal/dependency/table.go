@@ -109,8 +109,9 @@ func Lookup(kind intercept.Kind) (intercept.Row, bool) {
 	return r.Row, ok
 }
 
-// laterBoundary is what each further boundary adds to a row's rank: every row is tried once before any is repeated.
-const laterBoundary = 25
+// laterBoundary is what each further boundary adds to a row's rank. The quick faults reach the second boundary before
+// the slow ones reach the first.
+const laterBoundary = 3
 
 // Cases lists a case for each fault and each boundary at which it can strike, the most telling first. Where a fault has
 // several, its name ends with the boundary.

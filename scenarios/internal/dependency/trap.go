@@ -91,7 +91,7 @@ type trap struct {
 	caught chan *catch // has room for the one
 }
 
-// catch is a stopped crossing. It holds up all behind it in its direction on its connection, as a stalled network would.
+// catch is a stopped crossing. It holds up all behind it on its connection, as a stalled network would.
 type catch struct {
 	endpoint *Endpoint
 	boundary string

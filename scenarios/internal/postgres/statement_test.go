@@ -75,14 +75,15 @@ func TestAnyMixOfStatementsIsSplitAndClassified(t *testing.T) {
 }
 
 func TestNoPasswordStaysInAURLOrGetsIntoAnError(t *testing.T) {
+	password := func(value string) map[string]string { return map[string]string{"PGPASSWORD": value} }
 	for given, want := range map[string]struct {
 		bare      string
 		variables map[string]string
 	}{
 		"postgres://app@h/shop?sslmode=require":    {"postgres://app@h/shop?sslmode=require", nil},
-		"postgres://app:s3c%2Fret@h:1,i:2/shop":    {"postgres://app@h:1,i:2/shop", map[string]string{"PGPASSWORD": "s3c/ret"}},
-		"postgres://app:s3c@ret@h/shop":            {"postgres://app@h/shop", map[string]string{"PGPASSWORD": "s3c@ret"}},
-		"postgresql:///shop?password=s3c+&host=/x": {"postgresql:///shop?host=%2Fx", map[string]string{"PGPASSWORD": "s3c+"}},
+		"postgres://app:s3c%2Fret@h:1,i:2/shop":    {"postgres://app@h:1,i:2/shop", password("s3c/ret")},
+		"postgres://app:s3c@ret@h/shop":            {"postgres://app@h/shop", password("s3c@ret")},
+		"postgresql:///shop?password=s3c+&host=/x": {"postgresql:///shop?host=%2Fx", password("s3c+")},
 		"postgres://h/shop?sslpassword=s3c":        {"postgres://h/shop", map[string]string{"PGSSLPASSWORD": "s3c"}},
 		"postgres://app:s3c/ret@h/shop":            {},
 		"postgres://app:12/s3c@h/shop":             {},

@@ -16,7 +16,8 @@ func TestAdviceNamesAStandbyAsCommandsTakeIt(t *testing.T) {
 	for _, found := range Judge(f).Findings {
 		if found.Code == "STANDBY_BEHIND" {
 			// A source that has lost records still answers, so only the last command ends a standby that has stopped.
-			for _, want := range []string{"standby /shop/copy`", "promote /shop/copy`", "/shop/copy --accept-data-loss`"} {
+			commands := []string{"standby /shop/copy`", "promote /shop/copy`", "/shop/copy --accept-data-loss`"}
+			for _, want := range commands {
 				if !strings.Contains(found.Remedy, want) {
 					t.Errorf("got the advice %q, want %q in it", found.Remedy, want)
 				}

@@ -158,9 +158,9 @@ func (j *judge) standbys() {
 	for _, topic := range slices.Sorted(maps.Keys(behind)) {
 		name := j.fullName(topic)
 		j.found(Warning, "STANDBY_BEHIND", object{name, Subject{Topic: name}},
-			fmt.Sprintf("`topics standby %[1]s` says why; `topics promote %[1]s` lets clients write to it when its source is "+
-				"lost. If it has stopped because the source has lost records, delete it and follow anew, or keep what it "+
-				"has with `topics promote %[1]s --accept-data-loss`", name),
+			fmt.Sprintf("`topics standby %[1]s` says why; `topics promote %[1]s` lets clients write to it when its "+
+				"source is lost. If it has stopped because the source has lost records, delete it and follow anew, "+
+				"or keep what it has with `topics promote %[1]s --accept-data-loss`", name),
 			"standby topic %s has not had everything from its source for %s", name, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
 	}
 }

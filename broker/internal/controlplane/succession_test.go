@@ -96,8 +96,8 @@ func TestGivenUpVotersStopWhenTheyAreReached(t *testing.T) {
 	allReady(t, left...)
 }
 
-// A node that starts has only its raft snapshot applied until there is a controller. Restored voters wait for each other
-// before they elect one, so they must not forget the nodes that joined after that snapshot.
+// A node that starts has only its raft snapshot applied until there is a controller. Restored voters wait for each
+// other before they elect one, so they must not forget the nodes that joined after that snapshot.
 func TestNodeThatStartsRemembersNodesNewerThanItsSnapshot(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 2)

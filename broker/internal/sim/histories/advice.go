@@ -162,7 +162,8 @@ func (h *history) takeAdvice(s *site, f health.Finding) bool {
 	case h.follow(s, remedy, 0):
 		return true
 	case wantsBrokers.MatchString(remedy) && len(s.machines) < machinesMax:
-		return h.insist(s, line("brokers add %s --wait", h.waitingBroker(s, rackIn(remedy)).Config().AdminAddr), 0).isDone()
+		m := h.waitingBroker(s, rackIn(remedy))
+		return h.insist(s, line("brokers add %s --wait", m.Config().AdminAddr), 0).isDone()
 	}
 	return false
 }

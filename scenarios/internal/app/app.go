@@ -163,6 +163,7 @@ func (a *App) connect(ctx, life context.Context, t *tape) error {
 	maps.DeleteFunc(counts, func(topic string, _ int) bool { return slices.Contains(c.Table, topic) })
 	a.ledger = newLedger(counts)
 	f.ledger, a.ledger.isCompared, a.ledger.evidence.HandedBy = a.ledger, c.isCompared(), c.handedBy()
+	a.ledger.staged, a.ledger.evidence.Staged = c.mayHaveOutbox(), c.mayHaveOutbox()
 	if isUsed {
 		// The program may process records that were there before. Their ids are unknown, so ours come from the clock.
 		t.first = max(t.first, time.Now().UnixMicro())

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/dependency"
-	"github.com/ister-mq/ister/scenarios/internal/intercept"
 	"github.com/ister-mq/ister/scenarios/internal/postgres"
 )
 
@@ -22,8 +21,8 @@ const LocalPostgres = "local"
 // Dependencies is what the program uses beside Kafka. Its fields are inputs of the verb app.start, and flags of
 // `ister test`.
 type Dependencies struct {
-	Postgres     string   `json:"postgres" shell:"true" doc:"the URL of a database, of which it gets a copy; local: start a server"`
-	PostgresInit []string `json:"postgres_init" shell:"true" doc:"a file of SQL that fills a new database, in place of the copy"`
+	Postgres     string   `json:"postgres" shell:"true" doc:"a database URL; it gets a copy. local: start a server"`
+	PostgresInit []string `json:"postgres_init" shell:"true" doc:"an SQL file that fills a new database instead"`
 	OutputQuery  []string `json:"output_query" doc:"a query of that database that lists all its effects"`
 
 	HTTP       []string `json:"http" shell:"true" doc:"a service that it calls at $NAME_URL: NAME=URL, or NAME for a stub"`
@@ -50,13 +49,6 @@ func TakePasswords(url string) string {
 		return url
 	}
 	return bare
-}
-
-// IsFault reports whether a fault of Kafka's protocol or of a dependency has this name.
-func IsFault(kind intercept.Kind) bool {
-	_, ofKafka := intercept.Lookup(kind)
-	_, ofDependency := dependency.Lookup(kind)
-	return ofKafka || ofDependency
 }
 
 // checkDependencies returns the first mistake as a *SettingError.
@@ -167,4 +159,10 @@ func (c Config) comparesTables() bool {
 // hasDependencyOutputs reports outputs in the database or in calls.
 func (c Config) hasDependencyOutputs() bool {
 	return len(c.OutputQuery)+len(c.OutputHTTP) > 0 || c.comparesTables()
+}
+
+// mayHaveOutbox reports a program with a database and an output outside it. Any copy may write that output, long after
+// the input's commit.
+func (c Config) mayHaveOutbox() bool {
+	return c.Postgres != "" && (c.Output != "" || len(c.OutputHTTP) > 0)
 }

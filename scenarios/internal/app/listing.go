@@ -76,6 +76,7 @@ func (a *App) openListing(ctx context.Context, l listing, target int) sink {
 		return s
 	}
 	s.refresh(ctx) // There may be no file or table yet.
+	seen := sightings{}
 	s.take = func(printed []byte) error {
 		outputs, err := x.rows(printed)
 		if err != nil {
@@ -85,10 +86,26 @@ func (a *App) openListing(ctx context.Context, l listing, target int) sink {
 		for i := range outputs {
 			outputs[i].Target = target
 		}
+		seen.date(outputs, time.Now())
 		a.ledger.replace(target, outputs)
 		return nil
 	}
 	return s
+}
+
+// sightings has, by id, when a listing first had one output with it, when two, and so on.
+type sightings map[string][]time.Time
+
+// date gives each output a time by which it had been written, so that no later fault is blamed for it or excuses it.
+func (s sightings) date(outputs []effect.Output, now time.Time) {
+	counts := map[string]int{}
+	for i, out := range outputs {
+		n := counts[out.ID]
+		if counts[out.ID]++; n == len(s[out.ID]) {
+			s[out.ID] = append(s[out.ID], now)
+		}
+		outputs[i].At = s[out.ID][n]
+	}
 }
 
 func (s *listSink) String() string { return s.name }

@@ -18,7 +18,7 @@ type observed struct {
 	left       map[string]bool                          // endpoints that left their group
 	ended      map[string]bool                          // endpoints whose process has ended
 	expulsions []effect.Fault                           // that no fault asked for
-	staged     bool                                     // the program reads other topics too
+	staged     bool                                     // the program reads other topics too, or may have an outbox
 
 	acknowledged map[effect.Position]bool // by a member of a share group
 

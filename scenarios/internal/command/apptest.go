@@ -343,7 +343,7 @@ func (t *appTest) heading(command []string) (heading, settings string) {
 		command = append([]string{deployed}, command...)
 	}
 	return fmt.Sprintf("%s -> %s -> %s", topics("input", "inputs"), shellLine(command),
-		topics("output", "output command")), fmt.Sprintf("%s, %s, seed %d", copies, expect, t.flags.seed)
+		topics("output", "its effects")), fmt.Sprintf("%s, %s, seed %d", copies, expect, t.flags.seed)
 }
 
 func (t *appTest) listFaults(out io.Writer) error {

@@ -39,6 +39,8 @@ type Evidence struct {
 	// HandedBy says how inputs were handed to the program, such as "by HTTP"; "" where it reads them from topics.
 	// The Offset of such an input counts those before it.
 	HandedBy string `json:"handed_by,omitempty"`
+	// Staged says that an output may be written after its input's commit, and by any copy, as through an outbox.
+	Staged bool `json:"staged,omitempty"`
 	// Shared says that the program is in a share group, which is done with an input once that is in Acknowledgements.
 	Shared bool   `json:"shared,omitempty"`
 	Traits Traits `json:"traits,omitzero"`
@@ -111,8 +113,8 @@ type Input struct {
 	Value    string    `json:"value,omitempty"` // its start, for reports
 }
 
-// Output is one effect: a record of a topic, or a row that a command printed. A row has no Topic and no At, and its
-// Offset is its line number.
+// Output is one effect: a record of a topic, or a row of a listing. A row has no Topic, its At is when it was first
+// listed, and its Offset is its line number.
 type Output struct {
 	Position
 	ID string `json:"id"` // of the input that it names; "" where it names none

@@ -8,7 +8,7 @@ import (
 
 // Moment is one line of a record's history.
 type Moment struct {
-	At    time.Time `json:"at,omitzero"` // zero for a row, which has no time
+	At    time.Time `json:"at,omitzero"` // zero where it is not known
 	Text  string    `json:"text"`
 	Fault bool      `json:"fault,omitempty"` // it is the violation's Fault
 }
@@ -89,7 +89,7 @@ func (j *judge) outputMoment(output int32, what string) Moment {
 		return Moment{At: w.At, Text: fmt.Sprintf("%s wrote %s to %s", w.Copy, what, out.Position)}
 	}
 	if out.Topic == "" {
-		return Moment{Text: fmt.Sprintf("the output command printed %s in %s", what, out.Position)}
+		return Moment{At: out.At, Text: fmt.Sprintf("%s was listed, in %s", what, out.Position)}
 	}
 	return Moment{At: out.At, Text: fmt.Sprintf("%s was read from %s", what, out.Position)}
 }

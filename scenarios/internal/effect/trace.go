@@ -85,7 +85,7 @@ type copyTrace struct {
 func newTrace(e *Evidence) *trace {
 	return &trace{
 		partitions: map[Position]*partition{}, copies: map[string]*copyTrace{}, hitBy: map[string][]*Fault{},
-		sourceOf: make([]*partition, 0, len(e.Inputs)), usesCommits: len(e.Commits) > 0,
+		sourceOf: make([]*partition, 0, len(e.Inputs)), usesCommits: len(e.Commits) > 0, staged: e.Staged,
 	}
 }
 

@@ -50,7 +50,7 @@ func init() {
 
 func injectProtocolFault(ctx context.Context, env *Env, in injectInputs) (protocolOutputs, error) {
 	kind := intercept.Kind(in.Fault)
-	if !app.IsFault(kind) {
+	if _, known := app.Lookup(kind); !known {
 		return protocolOutputs{}, fmt.Errorf("unknown fault %q; `ister test --list-faults` lists the faults", in.Fault)
 	}
 	a, err := appNamed(env, in.App)

@@ -81,9 +81,13 @@ func (p *Plan) Notes(r *runfile.Run) []string {
 	if len(untried) > 0 {
 		notes = append(notes, "not tried: "+strings.Join(untried, "; "))
 	}
-	if c.WeakAcks && slices.Contains(c.BrokerFaultsUntried, weakAcksFault) {
-		notes = append(notes, "warning: without acks=all, outputs are lost when a leader is replaced. That was not "+
-			"tried: --brokers 3 --faults "+weakAcksFault+" does it")
+	const weak = "warning: without acks=all, outputs can be lost when a leader is replaced"
+	switch {
+	case !c.WeakAcks || r.Verdict == runfile.Fail:
+	case slices.Contains(c.BrokerFaults, weakAcksFault):
+		notes = append(notes, weak+", though this run has lost none")
+	default:
+		notes = append(notes, weak+". That was not tried: --brokers 3 --faults "+weakAcksFault+" does it")
 	}
 	return notes
 }

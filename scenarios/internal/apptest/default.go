@@ -33,7 +33,11 @@ const leadingRankMax = 9
 var usualBrokerFaults = []string{"move-leaders", "kill-broker"}
 
 // weakAcksFault loses what a leader has acknowledged before its followers had it.
+// It does so in about every second round, since the program's next commit blocks until the leader has been replaced.
 const weakAcksFault = "cut-off-broker"
+
+// budgetPerCutOff is how much of the budget allows one round of weakAcksFault.
+const budgetPerCutOff = 40 * time.Second
 
 // usualOrder is usualFaults in the order for an expectation.
 func usualOrder(expect effect.Expectation) []string {
@@ -68,8 +72,10 @@ func (p *Plan) share(percent time.Duration) time.Duration {
 // does and by the time that it takes.
 func (p *Plan) addDefault(setup setups.Setup) {
 	if cutOff := mustFind(weakAcksFault); p.obstacle(cutOff, setup) == "" {
-		p.Faults = append(p.Faults, choosing(traitsStep, "See how the program uses Kafka", "app.coverage"),
-			cutOff.only(when{traitsStep + ".weak_acks", "==", true}))
+		p.Faults = append(p.Faults, choosing(traitsStep, "See how the program uses Kafka", "app.coverage"))
+		for range max(1, min(rounds, p.share(100)/budgetPerCutOff)) {
+			p.Faults = append(p.Faults, cutOff.only(when{traitsStep + ".weak_acks", "==", true}))
+		}
 	}
 	p.Faults = append(p.Faults, choosing(leadStep, "Inject the most telling cases", "app.explore",
 		input{"rank_max", leadingRankMax}, input{"budget", p.share(30)}))
@@ -83,9 +89,9 @@ func (p *Plan) addDefault(setup setups.Setup) {
 	if p.Explore {
 		return // It follows the last fault of the plan.
 	}
-	// A third of the default budget ends the run of a quick program at about half of it.
+	// A quarter of the default budget ends the run of a quick program at about half of it.
 	whole := p.share(100)
-	p.Faults = append(p.Faults, exploring(input{"budget", max(whole/3, whole-2*BudgetDefault/3)},
+	p.Faults = append(p.Faults, exploring(input{"budget", max(whole/4, whole-3*BudgetDefault/4)},
 		input{"end_by", p.share(90)}))
 }
 

@@ -35,11 +35,11 @@ func Execute(ctx context.Context, p *Plan, options run.Options) (*runfile.Run, e
 // after is the plan for the run that follows another. Its ids go on where those ended: the program may remember ids in
 // a store of its own, and would then skip them.
 func (p *Plan) after(r *runfile.Run) *Plan {
-	const unknown = 100_000 // A run without a verdict may have used some ids, but few.
+	const unwritten = 100_000 // more ids than the feeder can have drawn and held back
 	first, _ := p.Start["first_id"].(int64)
-	used := int64(unknown)
+	used := int64(unwritten)
 	if len(r.Programs) > 0 {
-		used = int64(r.Programs[0].Inputs)
+		used += int64(r.Programs[0].Inputs)
 	}
 	next := p.With(p.Faults...)
 	next.Start["first_id"] = max(1, first) + used

@@ -1,7 +1,9 @@
 package mcp
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -67,7 +69,7 @@ func testWords(in input) ([]string, error) {
 			f.Message += " (" + err.Error() + ")"
 		}
 		allowed.VisitAll(func(one *pflag.Flag) { f.Advice += fmt.Sprintf("--%s: %s\n", one.Name, one.Usage) })
-		f.Advice += faultTable()
+		f.Advice += defaultFaults()
 		return nil, f
 	}
 	command := in.texts("command")
@@ -77,14 +79,26 @@ func testWords(in input) ([]string, error) {
 	return slices.Concat(words, flags, []string{"--"}, command), nil
 }
 
-// faultTable is what --list-faults prints.
-func faultTable() string {
-	var table strings.Builder
+// defaultFaults names the faults that every default plan has. The whole table would not fit into an answer.
+func defaultFaults() string {
+	var printed bytes.Buffer
 	list := scenarios.NewTestCommand()
-	list.SetOut(&table)
-	list.SetArgs([]string{"--list-faults"})
-	_ = list.Execute() // It only writes to the builder.
-	return strings.Join(strings.FieldsFunc(table.String(), func(r rune) bool { return r == ' ' }), " ")
+	list.SetOut(&printed)
+	list.SetArgs([]string{"--list-faults", "--format=json"})
+	var faults []struct {
+		Name    string
+		Default bool
+	}
+	_ = list.Execute()                           // It only writes to the buffer.
+	_ = json.Unmarshal(printed.Bytes(), &faults) // It has just been encoded.
+	var usual []string
+	for _, f := range faults {
+		if f.Default {
+			usual = append(usual, f.Name)
+		}
+	}
+	return fmt.Sprintf("Default faults: %s. `ister test --list-faults` has all %d.", strings.Join(usual, ", "),
+		len(faults))
 }
 
 func commandLine(words []string) string {

@@ -26,6 +26,7 @@ func TestTieringAcrossStarts(t *testing.T) {
 		"a recovered topic keeps what is stored":    recoveredTopicKeepsTheStore,
 		"a recovered cluster finds newer manifests": recoveredClusterFindsManifests,
 		"a restored volume finds newer manifests":   restoredVolumeFindsManifests,
+		"a deposed leader's manifest is ignored":    deposedManifestReplacesNoRecord,
 		"a wrong store is refused":                  wrongStoreIsRefused,
 		"a cluster gets a store":                    clusterGetsAStore,
 	})
@@ -150,6 +151,51 @@ func restoredVolumeFindsManifests(t *testing.T) {
 	node.start(t)
 	node.ready(t)
 	p.goOnAfterLoss(stored)
+}
+
+// A leader uploads a manifest and never commits it. The partition loses those records, and a later leader gives their
+// offsets to others. Then the head is searched for. A snapshot stands in for the unclean election.
+func deposedManifestReplacesNoRecord(t *testing.T) {
+	c := newTierCluster(t, 1, nil)
+	p := c.tiered("deposed")
+	p.offload(30)
+	refuses, _ := always("put", storeRefuses)
+	p.fail(refuses)
+	restore := c.snapshot()
+	kept, before := slices.Clone(p.want), p.objects("*/*")
+	p.write(60)
+	losesAnswer, _ := always("put", storeLosesAnswer)
+	c.store.rules.Store("/m/", losesAnswer)
+	p.heal()
+	isNew := func(path string) bool { return !slices.Contains(before, path) }
+	eventually(t, "a manifest is uploaded", func() bool { return slices.ContainsFunc(p.objects("m/0*"), isNew) })
+	stale := map[string][]byte{}
+	c.restart(func() {
+		c.store.rules.Delete("/m/")
+		p.fail(refuses)
+		for _, path := range p.objects("*/*") {
+			if isNew(path) {
+				data, err := os.ReadFile(path)
+				c.mustNot(errors.Join(err, os.Remove(path)))
+				stale[path] = data
+			}
+		}
+	})
+	restore()
+	c.restart(func() {}) // The deposed leader's epoch was the first after the snapshot.
+	p.producer.Close()
+	p.want, p.producer = kept, p.newProducer()
+	p.write(60)
+
+	c.restart(func() {
+		for path, data := range stale {
+			c.mustNot(os.WriteFile(path, data, 0o600))
+		}
+		c.mustNot(os.WriteFile(filepath.Join(c.nodes[0].config.DataDir, "restored"), nil, 0o600))
+	})
+	p.heal()
+	p.offload(1)
+	p.expectAll()
 }
 
 // expectRefusedStart starts a node that must end by itself, and say why. A node goes on when the others are too slow to

@@ -102,7 +102,7 @@ func NewTestCommand() *cobra.Command {
 	flags.StringSliceVar(&f.attach.bootstrap, flagname.Kafka, nil, "attach to a running cluster, such as Apache Kafka")
 	flags.StringSliceVar(&f.attach.admin, flagname.Admin, nil, "attach to a running Ister: admin addresses of all brokers")
 	flags.StringVar(&f.attach.command, "broker-command", "", "an executable that starts and ends attached brokers")
-	flags.DurationVar(&f.timeout, "timeout", 15*time.Minute, "bound on one run; 2h with --explore, and twice a longer --budget")
+	flags.DurationVar(&f.timeout, "timeout", 15*time.Minute, "bound on one run; --explore and a long --budget raise it")
 	flags.StringVarP(&t.output, "format", "o", "text", "text or json")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show the result only")
 	flags.BoolVar(&t.noColor, "no-color", false, "no colours (also with NO_COLOR set)")

@@ -168,7 +168,8 @@ func TestCorrectProgramsPass(t *testing.T) {
 func TestALossIsBlamedAndShrunkToItsFault(t *testing.T) {
 	t.Parallel()
 	r := newProgramRig(t)
-	code, out := r.test("commit-first", "--faults fail-commit,kill-after-commit,restart --settle 300ms --stop-early -o json -q")
+	const faults = "--faults fail-commit,kill-after-commit,restart"
+	code, out := r.test("commit-first", faults+" --settle 300ms --stop-early -o json -q")
 	var result testResult
 	if err := json.Unmarshal([]byte(out), &result); err != nil || code != runfile.ExitFail || result.Shrunk == nil {
 		t.Fatalf("exit code %d, %v:\n%s", code, err, out)
@@ -232,7 +233,8 @@ func TestTheDefaultPlanKeepsItsBudgetAndSaysWhatItLeft(t *testing.T) {
 		}
 	}
 	c := result.Coverage
-	if result.Verdict != runfile.Pass || len(c.Fired) == 0 || len(c.Untried) == 0 || !strings.Contains(c.Traits, "acks=all") {
+	if result.Verdict != runfile.Pass || len(c.Fired) == 0 || len(c.Untried) == 0 ||
+		!strings.Contains(c.Traits, "acks=all") {
 		t.Fatalf("%s: %+v", result.Verdict, c)
 	}
 	for _, name := range c.Fired {

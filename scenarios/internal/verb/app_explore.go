@@ -21,7 +21,7 @@ import (
 type appExploreInputs struct {
 	App     string        `json:"app" doc:"name of the program; default: the only one"`
 	Faults  []string      `json:"faults" doc:"just these, in this order; default: each case that applies and is untried"`
-	RankMax int64         `json:"rank_max" default:"0" min:"0" doc:"only cases up to this rank, of which 1 tells most; 0: all"`
+	RankMax int64         `json:"rank_max" default:"0" min:"0" doc:"only cases up to this rank (1 is best); 0: all"`
 	Budget  time.Duration `json:"budget" default:"0s" doc:"how long the step may take; 0: up to its timeout"`
 	EndBy   time.Duration `json:"end_by" default:"0s" doc:"when it must end, counted from the run's start; 0: any time"`
 }

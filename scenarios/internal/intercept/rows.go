@@ -88,7 +88,7 @@ var generic = rowsOf(
 	),
 
 	on(atMetadata, harmless,
-		broken(After, sometimes),
+		broken(After, sometimes).onRequest(), // librdkafka 2.16 may not ask again for over a minute.
 		held(After, seldom),
 		spoiled(kerr.LeaderNotAvailable, often).lasting(time.Second).excusing(effect.Rejection),
 		// A broker that has just started may not know a young topic yet.
@@ -116,7 +116,7 @@ var generic = rowsOf(
 		broken(After, sometimes),
 		held(After, sometimes),
 		spoiled(kerr.CoordinatorLoadInProgress, often),
-		spoiled(kerr.NotCoordinator, sometimes),
+		spoiled(kerr.NotCoordinator, sometimes).onRequest(), // librdkafka 2.16 does not ask again.
 	),
 	on(atStableOffsetFetch, effect.Interruption, spoiled(kerr.UnstableOffsetCommit, often)),
 	on(atOffsetCommit, effect.Interruption,
@@ -299,7 +299,8 @@ func (d draft) lasting(span time.Duration) draft {
 	return d
 }
 
-// onRequest is for a fault that is true only of topics with a setting that the proxy does not know.
+// onRequest keeps a fault out of every plan. It is true only of topics with a setting that the proxy does not know, or
+// it stalls the current release of a major client, so that it would fail ordinary programs.
 func (d draft) onRequest() draft {
 	d.Doc, d.byName = d.Doc+" (only when it is named)", true
 	return d

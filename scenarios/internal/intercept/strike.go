@@ -38,7 +38,7 @@ type provocation struct {
 
 var (
 	byRestart   = &provocation{"in a restart after SIGKILL", (*injection).killAtDelivery, rebalanceCost, 0}
-	byExpulsion = &provocation{"after an expulsion", (*injection).expel, 2 * rebalanceCost, 3 * unseenFor}
+	byExpulsion = &provocation{"after an expulsion", (*injection).expel, 2 * rebalanceCost, 0}
 	byElection  = &provocation{"after a leader election", (*injection).elect, time.Second, unseenFor}
 
 	byLeaderErrors     = &provocation{"after a leader's error", (*injection).denyLeadership, time.Second, unseenFor}

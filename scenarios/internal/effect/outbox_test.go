@@ -1,6 +1,8 @@
 package effect
 
 import (
+	"bytes"
+	"reflect"
 	"testing"
 	"time"
 )
@@ -21,5 +23,25 @@ func TestAnOutboxMayRepeatWhatAnotherCopyHasCommitted(t *testing.T) {
 		if err != nil || (len(v.Violations) == 0) != isStaged {
 			t.Errorf("staged %v: got %+v, %v", isStaged, v, err)
 		}
+	}
+}
+
+// Reports judge the file anew, so a setting that it drops gives them another verdict than the run had.
+func TestTheFileKeepsEverySettingOfTheEvidence(t *testing.T) {
+	var written Evidence
+	for _, field := range reflect.ValueOf(&written).Elem().Fields() {
+		switch field.Kind() {
+		case reflect.Bool:
+			field.SetBool(true)
+		case reflect.String:
+			field.SetString("set")
+		}
+	}
+	var file bytes.Buffer
+	if err := written.Encode(&file); err != nil {
+		t.Fatal(err)
+	}
+	if read, err := Decode(&file); err != nil || !reflect.DeepEqual(read, &written) {
+		t.Errorf("got %+v, %v; expected %+v", read, err, written)
 	}
 }

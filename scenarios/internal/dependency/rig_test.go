@@ -2,6 +2,7 @@ package dependency
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -97,7 +98,7 @@ func arm(ctx context.Context, t *testing.T, p *Proxy, kind intercept.Kind) func(
 		}
 		outcome <- out
 	}()
-	for isArmed := false; !isArmed && len(outcome) == 0; {
+	for isArmed := false; !isArmed && len(outcome) == 0; runtime.Gosched() {
 		p.update(func() { isArmed = len(p.traps) > 0 })
 	}
 	return func() intercept.Outcome { return <-outcome }

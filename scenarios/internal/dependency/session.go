@@ -302,7 +302,8 @@ func (s *session) answered(kind byte, body []byte) (done step, committed []strin
 	t := &s.known
 	at = t.commitPoints()
 	if kind == 'Z' {
-		if i := slices.IndexFunc(s.pending, func(p step) bool { return p.isEnd && !(s.isSkipping && p.isSimple) }); i >= 0 {
+		isAnswered := func(p step) bool { return p.isEnd && (!s.isSkipping || !p.isSimple) }
+		if i := slices.IndexFunc(s.pending, isAnswered); i >= 0 {
 			done, s.pending = s.pending[i], s.pending[i+1:]
 		}
 		s.isSkipping = false

@@ -77,9 +77,8 @@ type Server struct {
 	log   bytes.Buffer  // may be read once ended is closed
 }
 
-// StartServer returns when a new server takes connections. It ends with the runner, also if that is killed. Settings
-// are those of postgresql.conf, as NAME=VALUE.
-func StartServer(ctx context.Context, runDir string, settings ...string) (_ *Server, err error) {
+// StartServer returns when a new server takes connections. It ends with the runner, also if that is killed.
+func StartServer(ctx context.Context, runDir string) (_ *Server, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startMax)
 	defer cancel()
 	s := &Server{runDir: runDir}
@@ -96,7 +95,7 @@ func StartServer(ctx context.Context, runDir string, settings ...string) (_ *Ser
 	password := rand.Text()
 	if err = s.initialize(ctx, password); err == nil {
 		for range portAttempts {
-			if err = s.listen(ctx, password, settings); err == nil || ctx.Err() != nil {
+			if err = s.listen(ctx, password); err == nil || ctx.Err() != nil {
 				break
 			}
 		}
@@ -154,7 +153,7 @@ func (s *Server) initialize(ctx context.Context, password string) error {
 	return os.Remove(file)
 }
 
-func (s *Server) listen(ctx context.Context, password string, settings []string) error {
+func (s *Server) listen(ctx context.Context, password string) error {
 	free, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -167,10 +166,10 @@ func (s *Server) listen(ctx context.Context, password string, settings []string)
 		return err
 	}
 	args := []string{"-D", "data", "-p", strconv.Itoa(port)}
-	for _, setting := range append([]string{
+	for _, setting := range []string{
 		"listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off", "full_page_writes=off",
 		"max_connections=400", "wal_level=logical", "log_min_messages=fatal", "log_min_error_statement=panic",
-	}, settings...) {
+	} {
 		args = append(args, "-c", setting)
 	}
 	if err := s.start("postgres", args...); err != nil {

@@ -63,12 +63,22 @@ var pairs = []pair{
 		"--output-command", `sqlite3 -cmd '.timeout 10000' invoices.db 'SELECT id FROM invoices'`,
 		"--expect", "exactly-once",
 	}, "duplicated", false},
+	{"python", "windowed_count", []string{"--output", "totals", "--expect", "same-result", "--no-shrink"}, "lost", false},
+	{"python", "join", toTopic("same-result", "--input", "payments", "--no-shrink"), "lost", false},
 	{"python", "chain", toTopic("at-least-once"), "lost", false},
 	{"go", "ignored_delivery_error", toTopic("at-least-once"), "lost", false},
 	{"go", "retry_reorders", toTopic("at-least-once", "--ordered"), "reordered", false},
 	{"go", "read_uncommitted", toTopic("exactly-once"), "aborted", true},
 	{"java", "OffsetsOutsideTransaction", toTopic("exactly-once"), "duplicated", false},
 	{"java", "NoCommitOnRevocation", toTopic("minimal-duplicates"), "duplicated", false},
+}
+
+// within is the promised time to a verdict on the bug. A comparison has it only after the whole plan and its repeats.
+func (p pair) within() time.Duration {
+	if slices.Contains(p.promise, "same-result") {
+		return runMax
+	}
+	return catchWithin
 }
 
 // program is one half of a pair, with its runs by seed.
@@ -112,8 +122,8 @@ func TestExamples(t *testing.T) {
 				seed, start := *firstSeed+i, time.Now()
 				err := p.run(t.Context(), ister, root, seed)
 				p.runs[i].took = time.Since(start)
-				if err == nil && !p.isFixed && p.runs[i].took > catchWithin {
-					err = fmt.Errorf("caught after %.0f s, expected within %s", p.runs[i].took.Seconds(), catchWithin)
+				if err == nil && !p.isFixed && p.runs[i].took > p.within() {
+					err = fmt.Errorf("caught after %.0f s, expected within %s", p.runs[i].took.Seconds(), p.within())
 				}
 				if err != nil {
 					p.runs[i].problem = err.Error()
@@ -212,7 +222,7 @@ func (p *program) run(ctx context.Context, ister, root string, seed int) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, runMax)
 	defer cancel()
-	common := []string{"test", "--input", "orders", "--seed", strconv.Itoa(seed), "-o", "json"}
+	common := []string{"test", "--input", "orders", "--seed", strconv.Itoa(seed), "-o", "json", "--stop-early"}
 	command := p.command
 	if command[0] != "--services" {
 		command = append([]string{"--"}, command...)

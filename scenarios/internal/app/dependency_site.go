@@ -15,7 +15,8 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/postgres"
 )
 
-// DependencyError says that the run could not set its database up. The program is not at fault.
+// DependencyError says that the run could not set up a database, an engine or an address.
+// The program is not at fault.
 type DependencyError struct{ error }
 
 // Unwrap gives the cause.

@@ -7,37 +7,47 @@
 //
 // File map:
 //
-//	doc.go       this page
-//	config.go    what the user says about the program, and its checks
-//	deployment.go    how the program runs: its command, copies and variables
-//	services.go      the file of several services
-//	compose.go       what becomes of each service of a Compose file
-//	site.go          what is set up for the processes before they start
-//	variables.go     the variables and placeholders that a process is given
-//	containers.go    copies and supporting services in a Docker engine
-//	listen.go        a fixed address, and whose connection is whose
-//	diagnosis.go     the cause of a wrong start, from logs, sockets and refused logins
-//	aim.go           a fault in each service
-//	backlog.go       records that wait between services
-//	dependencies.go  what it uses beside Kafka
-//	dependency_site.go     its database and the proxy in front of that and of its services
+//	doc.go                 this page
+//	app.go                 App: start and close
+//	config.go              what the user says about the program, and its checks
+//	streams.go             its further inputs and outputs, and how results are compared
+//	deployment.go          how the program runs: its command, copies and variables
+//	services.go            the file of several services
+//	compose.go             what becomes of each service of a Compose file
+//	site.go                what is set up for the processes before they start
+//	variables.go           the variables and placeholders that a process is given
+//	copy.go                the processes of one copy, and their restarts
+//	spare.go               copies that would hide another's losses
+//	containers.go          copies and supporting services in a Docker engine
+//	listen.go              a fixed address, and whose connection is whose
+//	log.go                 what a copy prints, bounded
+//	dependencies.go        what the program uses beside Kafka
+//	dependency_site.go     its database, and the proxy in front of that and of its services
 //	dependency_outputs.go  rows and calls as outputs
-//	app.go       App: start and close
-//	copy.go      the processes of one copy, and their restarts
-//	log.go       what a copy prints, bounded
-//	place.go     where a record has its id
-//	source.go    input records, from a template or samples
-//	sample.go    the user's sample file
-//	want.go      how many outputs an input must have
-//	feed.go      the producer of inputs
-//	output.go    the readers of outputs: a topic or a command
-//	schemas.go   inputs encoded and outputs decoded by a schema registry
-//	registry.go  the cluster's registry at one address
-//	rows.go      outputs in what a command printed
-//	ledger.go    inputs, outputs and progress by partition
-//	observe.go   the proxy's events as evidence
-//	startup.go   the wait until the copies consume, and what is wrong if they do not
-//	first_output.go  the wait for the first output, and what is wrong if none comes
-//	wait.go      the waits for recovery and for the end, and the verdict
-//	fault.go     faults
+//	registry.go            the cluster's schema registry at one address
+//	schemas.go             inputs encoded and outputs decoded by a schema registry
+//	place.go               where a record has its id
+//	sample.go              the user's sample file
+//	source.go              an input, from a template or samples
+//	want.go                how many outputs an input must have
+//	tape.go                all inputs in their order, which the seed fixes
+//	feed.go                the producer of inputs
+//	hands.go               inputs by HTTP or a command
+//	sinks.go               all outputs, and the search for an input in other topics
+//	output.go              the reader of an output topic
+//	listing.go             the reader of an output that is listed whole, as by a command
+//	rows.go                outputs in a listing
+//	ledger.go              inputs, outputs and progress by partition
+//	observe.go             the proxy's events as evidence
+//	backlog.go             records that wait between services
+//	startup.go             the wait until the copies consume, and what is wrong if they do not
+//	diagnosis.go           the cause of a wrong start, from logs, sockets and refused logins
+//	first_output.go        the wait for the first output, and what is wrong if none comes
+//	fault.go               faults
+//	aim.go                 a fault in each service
+//	explore.go             which cases apply to the program, and which have been tried
+//	wait.go                the waits for recovery, and stalls
+//	verify.go              the end of a run, and its verdict
+//	rest.go                the wait until a program whose outputs name no inputs is done
+//	compared.go            the runs without faults
 package app

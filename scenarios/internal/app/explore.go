@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/scenarios/internal/dependency"
-
 	"github.com/ister-mq/ister/internal/xslices"
+	"github.com/ister-mq/ister/scenarios/internal/dependency"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
 )
 

@@ -192,7 +192,7 @@ func (p *Plan) startInputs() inputs {
 			with = append(with, input{name, value})
 		}
 	}
-	return append(with, input{"stop_early", p.StopEarly})
+	return append(with, input{"stop_early", p.StopEarly}, input{"stop_at_stall", true})
 }
 
 // faultSteps has the steps of each fault. A fault may come more than once.

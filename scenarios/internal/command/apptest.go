@@ -12,14 +12,12 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/spf13/pflag"
-
-	"github.com/ister-mq/ister/internal/text"
-
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/internal/flagname"
 	"github.com/ister-mq/ister/internal/runfile"
+	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/apptest"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
@@ -38,7 +36,7 @@ and left as a file for --replay.
 
 A copy gets these, as variables, and as placeholders in its arguments and in --env:
 
-  KAFKA_BOOTSTRAP_SERVERS    {{bootstrap}}          its own plaintext address of the cluster
+  KAFKA_BOOTSTRAP_SERVERS    {{bootstrap}}          its own address of the cluster
   SCHEMA_REGISTRY_URL        {{schema_registry}}    the schema registry, by which outputs are decoded
   ISTER_COPY                 {{copy}}               1, 2, ...: the same after a restart, as a transactional id needs
   ISTER_DIR                  {{dir}}                an empty directory that all copies and the output command share
@@ -49,6 +47,7 @@ any JSON with the same id.
 
 --expect at-least-once allows any duplicate. minimal-duplicates allows only those that a crash, an expulsion or a failed
 commit forces. exactly-once allows none, and also writes inputs in aborted transactions, which must have no effect.
+same-result matches no ids: it compares aggregates, joins and tables with those of runs without faults.
 
 Exit codes: 0 pass, 1 a violation or a stall, 2 usage, 3 inconclusive (a fault hit nothing), 4 environment,
 5 something was left behind, 6 the program does not work at all or a step failed, 130 interrupted.`
@@ -59,6 +58,7 @@ const testExamples = `  ister test --input orders --output invoices -- python3 a
   ister test --input orders --output-command 'sqlite3 {{dir}}/app.db "select id from paid"' -- ./sink {{dir}}/app.db
   ister test --input orders --output lines --fan-out 3 --output-part line --where 'amount>50' -- ./split
   ister test --input orders --output invoices --broker-addr 127.0.0.1:9092 -- python3 app.py
+  ister test --input orders --input payments --output invoices --expect same-result -- python3 join.py
   ister test --input orders --output invoices --explore -- python3 app.py
   ister test --replay runs/20260102-150405-test/replay.yaml --times 10`
 
@@ -127,9 +127,10 @@ func (t *appTest) run(cmd *cobra.Command, command []string) error {
 	if err := oneOf("format", t.output, "text", "json"); err != nil {
 		return &usageError{err, "-o is the format here; the output topic is --output"}
 	}
-	if err := cmp.Or(refuseRepeated(t.singles), t.refuseIdle(cmd.Flags(), command)); err != nil {
+	if err := t.refuseConflicts(cmd.Flags()); err != nil {
 		return err
 	}
+	warn(cmd, slices.Concat(repeated(t.singles), t.idle(cmd.Flags(), command)))
 	switch {
 	case cmd.ArgsLenAtDash() > 0:
 		return &usageError{fmt.Errorf("%q stands before --, and is no flag", command[0]),

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/internal/flagname"
@@ -39,15 +40,24 @@ func watchSingles(flags *pflag.FlagSet) (singles []*singleValue) {
 	return singles
 }
 
-// refuseRepeated rejects a flag that was given two different values.
-func refuseRepeated(singles []*singleValue) error {
+// repeated tells of each flag that was given different values. The last counts, so that a script can replace its own
+// defaults.
+func repeated(singles []*singleValue) (warnings []string) {
 	for _, v := range singles {
-		if len(v.given) > 1 {
-			err := fmt.Errorf("--%s is given twice, as %s and as %s", v.name, text.Show(v.given[0]), text.Show(v.given[1]))
-			return &usageError{err, "it takes one value"}
+		if dropped := slices.DeleteFunc(v.given, func(s string) bool { return s == v.String() }); len(dropped) > 0 {
+			warnings = append(warnings, fmt.Sprintf("--%s %s has no effect: it takes one value, and the last is %s",
+				v.name, text.Show(dropped[0]), text.Show(v.String())))
 		}
+		v.given = nil
 	}
-	return nil
+	return warnings
+}
+
+// warn prints warnings about flags.
+func warn(cmd *cobra.Command, warnings []string) {
+	for _, warning := range warnings {
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
+	}
 }
 
 // isSet reports a flag that asks for something other than its default.
@@ -59,70 +69,65 @@ func isSet(flags *pflag.FlagSet, name string) bool {
 // switchesOff are the flags that only leave something out. They hold also where there is nothing to leave out.
 var switchesOff = []string{"no-shrink", "no-color", "quiet"}
 
-// exclusions has, for a flag, those that would have no effect beside it.
-var exclusions = []struct {
-	flag, why string
-	others    []string
-}{
-	{"print-scenario", "nothing runs", []string{"detach", "format", "progress", "replay"}},
-	{"detach", "nothing is shown", []string{"progress"}},
-	{"replay", "the file has the faults", []string{"faults", "explore", "budget"}},
-	{"replay", "its rate is printed at the end", []string{"detach"}},
-}
-
-// refuseIdle rejects a flag that would have no effect beside the others.
-func (t *appTest) refuseIdle(flags *pflag.FlagSet, command []string) error {
-	if t.list {
-		return refuseBesideList(flags, command)
-	}
-	for _, x := range exclusions {
-		for _, other := range x.others {
-			if isSet(flags, x.flag) && isSet(flags, other) {
-				return &usageError{fmt.Errorf("--%s does not go with --%s", other, x.flag), x.why}
-			}
+// refuseConflicts rejects flags that ask for different things.
+func (t *appTest) refuseConflicts(flags *pflag.FlagSet) error {
+	for _, other := range []string{"print-scenario", "faults", "explore", "budget", "detach"} {
+		if isSet(flags, "replay") && isSet(flags, other) {
+			return &usageError{fmt.Errorf("--%s does not go with --replay", other),
+				"a replay runs the faults of its file, and prints their rate at the end"}
 		}
 	}
 	a := t.flags.attach
 	attached := len(a.admin)+len(a.bootstrap) > 0
 	switch {
+	case t.list:
 	case flags.Changed("times") && !flags.Changed("replay"):
 		return &usageError{errors.New("--times is for a replay"), "give --replay FILE too"}
 	case t.explore && slices.Contains(t.faults, "none"):
 		return &usageError{errors.New("--explore does not go with --faults none"), "it injects faults"}
 	case attached && flags.Changed("brokers"):
 		return &usageError{fmt.Errorf("--brokers does not go with %s", a.given()), "that cluster has its brokers"}
-	case attached && isSet(flags, "ister-bin") && a.command == "":
-		return &usageError{fmt.Errorf("--ister-bin does not go with %s", a.given()), "no broker is started"}
 	case !attached && a.command != "":
 		return &usageError{errors.New("--broker-command is for an attached cluster"), "give --admin-addr too"}
-	case !attached && isSet(flags, "use-existing-topics"):
-		return &usageError{errors.New("--use-existing-topics is for an attached cluster"),
-			"a cluster that is started has no topics; give --" + flagname.Kafka + " too"}
 	}
-	return refuseUnusedKeys(flags)
+	return nil
 }
 
-func refuseBesideList(flags *pflag.FlagSet, command []string) (err error) {
-	if len(command) > 0 {
-		err = &usageError{errors.New("a program does not go with --list-faults"), "the list is the same for all"}
-	}
-	flags.Visit(func(f *pflag.Flag) {
-		if f.Name != "list-faults" && f.Name != "format" && !slices.Contains(switchesOff, f.Name) {
-			err = &usageError{fmt.Errorf("--%s does not go with --list-faults", f.Name), "it only lists"}
+// idle tells of each flag that has no effect beside the others.
+func (t *appTest) idle(flags *pflag.FlagSet, command []string) (warnings []string) {
+	tell := func(holds bool, flag, why string) {
+		if holds && flags.Changed(flag) {
+			warnings = append(warnings, fmt.Sprintf("--%s has no effect: %s", flag, why))
 		}
-	})
-	return err
+	}
+	if t.list {
+		flags.Visit(func(f *pflag.Flag) {
+			tell(f.Name != "list-faults" && f.Name != "format" && !slices.Contains(switchesOff, f.Name), f.Name,
+				"--list-faults only lists")
+		})
+		if len(command) > 0 {
+			warnings = append(warnings, "the program has no effect: --list-faults lists the same for all")
+		}
+		return warnings
+	}
+	a := t.flags.attach
+	attached := len(a.admin)+len(a.bootstrap) > 0
+	for _, flag := range []string{"detach", "format", "progress"} {
+		tell(t.print, flag, "with --print-scenario nothing runs")
+	}
+	tell(t.flags.detach && !t.print, "progress", "with --detach nothing is shown")
+	tell(attached && a.command == "", "ister-bin", "no broker is started in an attached cluster")
+	tell(!attached, "use-existing-topics", "it is for an attached cluster, which --"+flagname.Kafka+" names")
+	tell(hasOwnKeys(flags), "keys", "the inputs have their own keys, by --key or --id key")
+	return warnings
 }
 
 var keyPlaceholder = regexp.MustCompile(`\{\{\s*key\s*\}\}`)
 
-// refuseUnusedKeys rejects a number of generated keys where no input has one, as its record key or in its value.
-func refuseUnusedKeys(flags *pflag.FlagSet) error {
+// hasOwnKeys reports that no input has a generated key, as its record key or in its value.
+func hasOwnKeys(flags *pflag.FlagSet) bool {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	isOwnKey := value("key") != "" || value("id") == "key"
 	isOwnValue := value("sample") != "" || value("template") != "" && !keyPlaceholder.MatchString(value("template"))
-	if isSet(flags, "keys") && isOwnKey && isOwnValue {
-		return &usageError{errors.New("--keys has no effect"), "the inputs have their own keys, by --key or --id key"}
-	}
-	return nil
+	return isOwnKey && isOwnValue
 }

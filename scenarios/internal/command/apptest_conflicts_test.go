@@ -33,7 +33,8 @@ func twoValues(f *pflag.Flag) [2]string {
 	return [2]string{"first", "second"}
 }
 
-// Every flag is added to each command that prints all it would do. It must be refused, or change what is printed.
+// Every flag is added to each command that prints all it would do. It must be refused, be warned of, or change what
+// is printed.
 func TestNoFlagOfATestIsDroppedInSilence(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(2))
@@ -93,5 +94,16 @@ func TestNoFlagOfATestIsDroppedInSilence(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A script may give its defaults first, and its caller's flags after them.
+func TestTheLastValueOfAFlagCountsWithAWarning(t *testing.T) {
+	flags := "--print-scenario --input a --output b --brokers 1 --brokers 5 --use-existing-topics --"
+	code, out := isterTest(t, append(strings.Fields(flags), os.Args[0])...)
+	for _, says := range []string{"brokers: 5", "--brokers 1 has no effect", "--use-existing-topics has no effect"} {
+		if code != 0 || !strings.Contains(out, says) {
+			t.Errorf("exit code %d, expected 0 and %q: %s", code, says, out)
+		}
 	}
 }

@@ -24,11 +24,14 @@ type startField struct {
 	flag string
 }
 
+// withoutFlag are the inputs of app.start that `ister test` sets in another way.
+var withoutFlag = []string{"app", "command", "stop_early", "stop_at_stall", "more_inputs", "more_outputs"}
+
 func startFields() []startField {
 	start, _ := verb.Lookup("app.start")
 	var fields []startField
 	for _, f := range start.Inputs.Fields {
-		if !slices.Contains([]string{"app", "command", "stop_early", "more_inputs", "more_outputs"}, f.Name) {
+		if !slices.Contains(withoutFlag, f.Name) {
 			fields = append(fields, startField{f, flagOfSetting(f.Name)})
 		}
 	}

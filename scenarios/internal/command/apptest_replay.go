@@ -108,7 +108,8 @@ func (t *appTest) adopt(flags *pflag.FlagSet, r *apptest.Recording, command []st
 		}
 		command = append(command, word)
 	}
-	return command, refuseRepeated(t.singles)
+	warn(cmd, repeated(t.singles))
+	return command, nil
 }
 
 // runReplay is ister test --replay.

@@ -76,6 +76,13 @@ func TestACheckOnAStepThatDidNotSucceedHasNoValue(t *testing.T) {
 			if r.ExitCode == runfile.ExitPass || len(r.Criteria) == 0 {
 				t.Fatalf("exit code %d with %d criteria:\n%s", r.ExitCode, len(r.Criteria), log)
 			}
+			if name == "an unmet condition" { // Its last look can fail a check.
+				passed := func(c runfile.Check) bool { return c.Status == runfile.CheckPass }
+				if r.ExitCode != runfile.ExitFail || slices.ContainsFunc(slices.Concat(r.Guards, r.Criteria), passed) {
+					t.Fatalf("exit code %d:\n%s", r.ExitCode, log)
+				}
+				return
+			}
 			for _, check := range slices.Concat(r.Guards, r.Criteria) {
 				if check.Status != runfile.NotEvaluated || check.Value != nil {
 					t.Fatalf("judged: %+v", check)

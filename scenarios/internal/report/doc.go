@@ -13,6 +13,7 @@
 //	logs.go      the brokers' logs at the moment of a violation
 //	timeline.go  the timeline in report.html
 //	opening.go   the verdict, timeline and violations as text and Markdown
+//	bugs.go      a program's bugs, each with its cause, its mend and an example
 //	program_view.go  ister test on a terminal
 //	charts.go    plots over time, bars
 //	traffic.go   what clients saw: over the run, and around each disturbance

@@ -92,11 +92,13 @@ type engine struct {
 	machine *machine   // as sampler
 	mu      sync.Mutex // guards values and record while steps run side by side
 	values  spec.Values
-	parts   []string // the ids that parts of steps were given
-	failed  bool     // a step failed
-	late    bool     // it had no time, and the machine or the runner is why
-	expired bool     // the run's deadline has passed
-	envErr  bool     // it was the environment
+	// lastLooks are the outputs of the steps whose until did not come to hold. Guarded by mu.
+	lastLooks spec.Values
+	parts     []string // the ids that parts of steps were given
+	failed    bool     // a step failed
+	late      bool     // it had no time, and the machine or the runner is why
+	expired   bool     // the run's deadline has passed
+	envErr    bool     // it was the environment
 
 	mode    Pause
 	clock   *clock
@@ -190,6 +192,7 @@ func begin(options Options) (*engine, func(), error) {
 	if options.From != "" && e.mode != PauseEach {
 		e.mode = PauseOnFailure
 	}
+	e.lastLooks = spec.Values{}
 	e.values = spec.Values{"params": params, "run": map[string]any{"id": id, "seed": options.Seed}}
 	e.record = &runfile.Run{
 		SchemaVersion: runfile.SchemaVersion, ID: id, Scenario: options.Scenario.ID, Title: options.Scenario.Title, Aspects: judgedAspects(options),

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 		Aspect: a.ID, ID: c.ID, Title: c.Title, Guard: guard, Metric: c.Metric.String(), Op: c.Op, Status: runfile.NotEvaluated, Observed: "no value",
 		Expected: c.Value.String(), Evidence: filepath.Join(e.dir, "events.ndjson"), AtMS: time.Since(e.start).Milliseconds(),
 	}
-	values := e.proven()
+	values := e.valuesFor(c)
 	expected, err := c.Value.Eval(values)
 	if err == nil {
 		out.Expected = spec.Format(expected)
@@ -91,6 +92,21 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	e.log.Add(runfile.Event{Kind: runfile.CheckJudged, Stage: a.ID, Check: &shown})
 	e.blame(out)
 	return out
+}
+
+// valuesFor are the proven values, unless the check fails by the last look of a step whose until did not come to hold.
+// That look was a measurement: it can show a failure, though no success.
+func (e *engine) valuesFor(c *spec.Check) spec.Values {
+	proven := e.proven()
+	looked := maps.Clone(proven)
+	maps.Copy(looked, e.lastLooks)
+	expected, expectedErr := c.Value.Eval(looked)
+	observed, observedErr := c.Metric.Eval(looked)
+	if status, err := compare(c.Op, observed, expected); cmp.Or(expectedErr, observedErr, err) == nil &&
+		status == runfile.CheckFail {
+		return looked
+	}
+	return proven
 }
 
 // proven are the values that may be judged. A step that failed has its outputs only as far as it got, and the others

@@ -40,6 +40,9 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 		if err == nil || ctx.Err() == nil { // what an interrupt cut short is no value to judge
 			e.values[s.ID] = out
 		}
+		if delete(e.lastLooks, s.ID); ctx.Err() == nil && isUnmet(err) {
+			e.lastLooks[s.ID] = out
+		}
 	}
 	return cmp.Or(err, e.endStep(record, began, err))
 }
@@ -165,6 +168,7 @@ func because(ctx context.Context, err error) error {
 type unmet struct {
 	expected, last, after string
 	cause                 error // nil: its time was up
+	hasValue              bool  // the last look did not fail
 }
 
 // Error implements error.
@@ -178,6 +182,12 @@ func (u *unmet) Error() string {
 
 // Unwrap gives the cause.
 func (u *unmet) Unwrap() error { return u.cause }
+
+// isUnmet reports a condition whose time was up after a look that had a value.
+func isUnmet(err error) bool {
+	u, ok := errors.AsType[*unmet](err)
+	return ok && u.cause == nil && u.hasValue
+}
 
 // failureOf tells a step that failed as what was expected and what was observed.
 func (e *engine) failureOf(s *spec.Step, err error) runfile.Failure {
@@ -223,9 +233,9 @@ func (e *engine) until(ctx context.Context, u *spec.Until, call *verb.Call, out 
 		select {
 		case <-ticker.C:
 		case <-deadline.C:
-			return out, &unmet{fmt.Sprintf("%s %s %s", u.Path, u.Op, expected), last, fmt.Sprintf("after %d attempts in %.1f s", *attempts, time.Since(began).Seconds()), nil}
+			return out, &unmet{fmt.Sprintf("%s %s %s", u.Path, u.Op, expected), last, fmt.Sprintf("after %d attempts in %.1f s", *attempts, time.Since(began).Seconds()), nil, err == nil}
 		case <-ctx.Done():
-			return out, &unmet{fmt.Sprintf("%s %s %s", u.Path, u.Op, expected), last, fmt.Sprintf("after %d attempts", *attempts), ctx.Err()}
+			return out, &unmet{fmt.Sprintf("%s %s %s", u.Path, u.Op, expected), last, fmt.Sprintf("after %d attempts", *attempts), ctx.Err(), false}
 		}
 		*attempts++
 		var polled map[string]any

@@ -60,6 +60,7 @@ type appStartInputs struct {
 	StallTimeout time.Duration `json:"stall_timeout" default:"30s" doc:"how long it may make no progress"`
 	Settle       time.Duration `json:"settle" default:"2s" doc:"how long an output may come after the commit of its input"`
 	StopEarly    bool          `json:"stop_early" default:"true" doc:"once a violation is certain, skip the steps up to the next app.verify"`
+	StopAtStall  bool          `json:"stop_at_stall" doc:"without stop_early, skip them all the same once the program has stalled"`
 }
 
 type appStartOutputs struct {
@@ -88,8 +89,8 @@ type apps struct {
 
 type startedApp struct {
 	*app.App
-	stopEarly bool
-	verified  bool // since it halted; guarded by the mu of apps
+	stopEarly, stopAtStall bool
+	verified               bool // since it halted; guarded by the mu of apps
 }
 
 func (s *apps) close() {
@@ -130,8 +131,12 @@ func (e *Env) Skip(use string) string {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, a := range all.started {
-		if why := a.Halted(); why != "" && a.stopEarly && !a.verified {
+		switch why := a.Halted(); {
+		case why == "" || a.verified:
+		case a.stopEarly:
 			return why
+		case a.stopAtStall && a.Coverage().HasStalled:
+			return "the program has stalled"
 		}
 	}
 	return ""
@@ -215,7 +220,7 @@ func appStart(ctx context.Context, env *Env, in appStartInputs) (appStartOutputs
 	}
 	all := owned[apps](env)
 	all.mu.Lock()
-	all.started, all.say = append(all.started, &startedApp{App: a, stopEarly: in.StopEarly}), env.Say
+	all.started, all.say = append(all.started, &startedApp{App: a, stopEarly: in.StopEarly, stopAtStall: in.StopAtStall}), env.Say
 	all.mu.Unlock()
 	if err := a.AwaitOutput(ctx); err != nil {
 		return out, err

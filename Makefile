@@ -158,6 +158,7 @@ mcp-sdk: build ## the official TypeScript and Python SDKs against the MCP server
 .PHONY: containers
 containers: ## conformance of every setup, with Docker and root
 	CGO_ENABLED=0 go test -tags containers -count=1 -timeout 40m ./setups/setuptest ./setups/netns
+	CGO_ENABLED=0 go test -tags containers -count=1 -timeout 20m -run Container ./scenarios/internal/command
 
 .PHONY: setup-kubernetes
 setup-kubernetes: ## conformance of the setup kubernetes, on the cluster of your kubeconfig, with IMAGE=REGISTRY/ister:TAG
@@ -217,7 +218,7 @@ client-move: build ## the reliable topic move with the Go, Python, Java and Rust
 	./clients/move.sh bin/ister
 
 .PHONY: examples
-examples: build ## ister test catches each bug in examples/ and passes its twin, SEEDS=10 times; QUICK=1, NAMES=regex (needs confluent-kafka, sqlite3, a JDK, Maven)
+examples: build ## ister test catches each bug in examples/ and passes its twin, SEEDS=10 times; QUICK=1, NAMES=regex (needs confluent-kafka, psycopg, PostgreSQL, sqlite3, a JDK, Maven)
 	go test -tags examples -count=1 -timeout 0 -v ./examples -args $(if $(QUICK),-quick) -names '$(value NAMES)' -seeds $(if $(filter file,$(origin SEEDS)),10,$(SEEDS))
 
 .PHONY: fixtures

@@ -65,7 +65,11 @@ var pairs = []pair{
 	}, "duplicated", false},
 	{"python", "windowed_count", []string{"--output", "totals", "--expect", "same-result", "--no-shrink"}, "lost", false},
 	{"python", "join", toTopic("same-result", "--input", "payments", "--no-shrink"), "lost", false},
-	{"python", "chain", toTopic("at-least-once"), "lost", false},
+	{"python", "outbox", toTopic("at-least-once", "--postgres", "local", "--no-shrink"), "lost", false},
+	{"python", "payment", []string{
+		"--http", "payments", "--output-http", "payments", "--expect", "exactly-once",
+	}, "duplicated", false},
+	{"python", "chain", toTopic("at-least-once", "--no-shrink"), "lost", false},
 	{"go", "ignored_delivery_error", toTopic("at-least-once"), "lost", false},
 	{"go", "retry_reorders", toTopic("at-least-once", "--ordered"), "reordered", false},
 	{"go", "read_uncommitted", toTopic("exactly-once"), "aborted", true},
@@ -73,10 +77,13 @@ var pairs = []pair{
 	{"java", "NoCommitOnRevocation", toTopic("minimal-duplicates"), "duplicated", false},
 }
 
-// within is the promised time to a verdict on the bug. A comparison has it only after the whole plan and its repeats.
+// within is the promised time to a verdict on the bug.
 func (p pair) within() time.Duration {
-	if slices.Contains(p.promise, "same-result") {
+	switch p.name {
+	case "windowed_count", "join": // It comes after the whole plan and the runs without faults.
 		return runMax
+	case "outbox", "chain": // An input may wait between two stages for the stall timeout.
+		return 3 * catchWithin
 	}
 	return catchWithin
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -108,7 +109,9 @@ func (t *appTest) adopt(flags *pflag.FlagSet, r *apptest.Recording, command []st
 		}
 		command = append(command, word)
 	}
-	warn(cmd, repeated(t.singles))
+	if twice := repeated(t.singles); len(twice) > 0 {
+		return nil, errors.New(twice[0])
+	}
 	return command, nil
 }
 

@@ -44,9 +44,9 @@ func watchSingles(flags *pflag.FlagSet) (singles []*singleValue) {
 // defaults.
 func repeated(singles []*singleValue) (warnings []string) {
 	for _, v := range singles {
-		if dropped := slices.DeleteFunc(v.given, func(s string) bool { return s == v.String() }); len(dropped) > 0 {
+		for _, dropped := range slices.DeleteFunc(v.given, func(s string) bool { return s == v.String() }) {
 			warnings = append(warnings, fmt.Sprintf("--%s %s has no effect: it takes one value, and the last is %s",
-				v.name, text.Show(dropped[0]), text.Show(v.String())))
+				v.name, text.Show(dropped), text.Show(v.String())))
 		}
 		v.given = nil
 	}

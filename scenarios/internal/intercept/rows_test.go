@@ -125,8 +125,9 @@ func TestACorrectProgramSurvivesEveryRow(t *testing.T) {
 				if slices.Contains(test.at, row.at) {
 					r.strike(row)
 					r.awaitRecovery()
-					if !slices.ContainsFunc(r.proxy.Cases(), func(c Case) bool { return c.Kind == row.Kind }) {
-						t.Errorf("%s has hit, but is no case", row.Kind)
+					isCase := slices.ContainsFunc(r.proxy.Cases(), func(c Case) bool { return c.Kind == row.Kind })
+					if isCase == row.byName {
+						t.Errorf("%s has hit; it is a case: %v", row.Kind, isCase)
 					}
 				}
 			}
@@ -177,7 +178,7 @@ func TestACompactedAbortHidesNoCommittedRecord(t *testing.T) {
 
 func TestAShareConsumerAcknowledgesEveryRecordInSpiteOfFaults(t *testing.T) {
 	r := newRig(t, kfake.NumBrokers(1))
-	stop := r.feed()
+	r.feed()
 	r.background(func(ctx context.Context) {
 		process := &fakeProcess{}
 		process.dead, process.kill = context.WithCancel(ctx)
@@ -191,30 +192,39 @@ func TestAShareConsumerAcknowledgesEveryRecordInSpiteOfFaults(t *testing.T) {
 		}
 		_ = e.Expire(ctx) // It fails only at the end of the test.
 	})
+	// Each fault is over before the next, or a record could reach its limit of deliveries.
 	r.strikeKind(Expel)
 	for _, row := range generic {
 		if row.at == atShareFetch || row.at == atShareAcknowledge {
+			r.awaitAcknowledged()
 			r.strike(row)
 		}
 	}
-	stop()
-	// The lock of a record would time out only after the rig's patience.
-	r.until("each record is acknowledged", func() bool {
-		first, finished := map[Partition]int64{}, int64(0)
-		for _, e := range r.events {
-			for _, s := range e.Spans {
-				if _, seen := first[s.Partition]; e.Kind == Delivered && !seen {
-					first[s.Partition], finished = s.From, finished+s.From
-				} else if e.Kind == Acknowledged && e.Err == "" {
-					finished += s.To - s.From
-				}
-			}
-		}
-		return finished == r.fed.Load()
-	})
+	r.awaitAcknowledged()
 	if got := r.proxy.Traits(); got.Group != ShareProtocol {
 		t.Errorf("the traits are %s", got)
 	}
+}
+
+// awaitAcknowledged waits until each record that has been delivered by now is acknowledged.
+func (r *rig) awaitAcknowledged() {
+	r.t.Helper()
+	past := read(r.proxy, func() int { return len(r.events) })
+	r.until("each record is acknowledged", func() bool {
+		open := map[Span]bool{}
+		for i, e := range r.events {
+			for _, s := range e.Spans {
+				for offset := s.From; offset < s.To; offset++ {
+					if one := (Span{s.Partition, offset, offset + 1}); e.Kind == Delivered && i < past {
+						open[one] = true
+					} else if e.Kind == Acknowledged && e.Err == "" {
+						delete(open, one)
+					}
+				}
+			}
+		}
+		return len(open) == 0
+	})
 }
 
 func TestAForgottenTimerCommitLosesTheRecordInHand(t *testing.T) {

@@ -217,6 +217,10 @@ clients: build ## the examples for Rust and Node.js, as their skills say (needs 
 client-move: build ## the reliable topic move with the Go, Python, Java and Rust libraries (needs confluent-kafka, a JDK, Maven, Cargo, librdkafka)
 	./clients/move.sh bin/ister
 
+.PHONY: corpus
+corpus: build ## ister test finds the real bugs of clients in corpus/ and passes their fixes; NAMES=regex (needs Python, Node.js, a JDK, Maven)
+	go test -tags corpus -count=1 -timeout 0 -v ./corpus -args -names '$(value NAMES)'
+
 .PHONY: examples
 examples: build ## ister test catches each bug in examples/ and passes its twin, SEEDS=10 times; QUICK=1, NAMES=regex (needs confluent-kafka, psycopg, PostgreSQL, sqlite3, a JDK, Maven)
 	go test -tags examples -count=1 -timeout 0 -v ./examples -args $(if $(QUICK),-quick) -names '$(value NAMES)' -seeds $(if $(filter file,$(origin SEEDS)),10,$(SEEDS))

@@ -81,7 +81,7 @@ func TestNoFlagOfATestIsDroppedInSilence(t *testing.T) {
 			if code != runfile.ExitUsage && once == plain && !f.Hidden && !isInBase && !slices.Contains(switchesOff, f.Name) {
 				t.Errorf("%s: %s has no effect", base, first)
 			}
-			if base != printing {
+			if base != printing || f.Name == "print-scenario" { // Its second value would run the test.
 				return
 			}
 			_, last := with(second)

@@ -1,4 +1,6 @@
-//go:build unix
+// The race detector multiplies the CPU time that these tests bound.
+
+//go:build unix && !race
 
 package placement
 

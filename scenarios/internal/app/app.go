@@ -52,6 +52,7 @@ type App struct {
 	host         Host
 	scratch      string
 	extractor    extractor
+	readyAt      time.Time
 	inputID      place
 	ledger       *ledger
 	proxy        *intercept.Proxy
@@ -162,6 +163,7 @@ func (a *App) connect(ctx, life context.Context, t *tape) error {
 	t.load(maps.Clone(counts))
 	maps.DeleteFunc(counts, func(topic string, _ int) bool { return slices.Contains(c.Table, topic) })
 	a.ledger = newLedger(counts)
+	a.ledger.tables = c.Table
 	f.ledger, a.ledger.isCompared, a.ledger.evidence.HandedBy = a.ledger, c.isCompared(), c.handedBy()
 	a.ledger.staged, a.ledger.evidence.Staged = c.mayHaveOutbox(), c.mayHaveOutbox()
 	if isUsed {

@@ -94,7 +94,7 @@ func (a *App) finishCompared(ctx context.Context, least int) (turns int, err err
 		err = a.awaitDone(ctx, due)
 	}
 	if err == nil {
-		err = a.feeder.closeWindows(ctx)
+		err = a.feeder.writeLast(ctx, closingAfter)
 	}
 	if err == nil {
 		err = a.awaitRest(ctx, due)

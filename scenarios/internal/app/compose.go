@@ -14,7 +14,8 @@ import (
 
 // composeFile is what the runner must know of a Compose file. All else is left to Compose.
 type composeFile struct {
-	path string
+	path     string
+	services []*composeService
 	// supporting are started once, each after those that it depends on.
 	supporting []*composeService
 	// replaced are Kafka and its schema registry. leftOut would need them, and are not tested.
@@ -65,12 +66,31 @@ func readCompose(file string, tested []string, copies int) (layout, error) {
 				return l, err
 			}
 		}
-		l.compose = &composeFile{path: file}
+		l.compose = &composeFile{path: file, services: slices.Clone(all)}
 		l.compose.sort(slices.DeleteFunc(all, func(s *composeService) bool {
 			return slices.ContainsFunc(l.services, func(t *service) bool { return t.name == s.name })
 		}))
 		return l, nil
 	})
+}
+
+// override is a second file, which gives the run's own names to the images and containers that the first one names.
+// Without it a build would take the user's tag, and a container of the user's would be in the way.
+func (f *composeFile) override(project string) ([]byte, error) {
+	services := map[string]map[string]string{}
+	for _, s := range f.services {
+		names := map[string]string{}
+		if s.fields["build"] != nil && s.fields["image"] != nil {
+			names["image"] = project + "-" + strings.ToLower(s.name)
+		}
+		if s.fields["container_name"] != nil && !slices.Contains(f.supporting, s) { // Others may reach it by that name.
+			names["container_name"] = project + "-" + s.name
+		}
+		if len(names) > 0 {
+			services[s.name] = names
+		}
+	}
+	return yaml.Marshal(map[string]any{"services": services})
 }
 
 func parseComposeServices(node *yaml.Node) (all []*composeService, err error) {

@@ -123,7 +123,13 @@ func (a *App) runCompose(ctx context.Context, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	words := slices.Concat(command, []string{"--project-name", project.Name(), "--file", a.site.compose.path}, arguments)
+	own := filepath.Join(a.site.dir, "compose-names.yaml")
+	names, err := a.site.compose.override(project.Name())
+	if err = errors.Join(err, os.WriteFile(own, names, 0o600)); err != nil {
+		return fmt.Errorf("write the names of the run's images: %w", err)
+	}
+	files := []string{"--file", a.site.compose.path, "--file", own}
+	words := slices.Concat(command, []string{"--project-name", project.Name()}, files, arguments)
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	output, drained := logWriter(ctx, log)
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = append(os.Environ(), project.Variable()), output, output, drainMax

@@ -8,9 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/scenarios/internal/postgres"
 )
+
+const createdTablesListing = "the tables that the program creates"
 
 // dependencyListings are the outputs in the database and in calls.
 func (a *App) dependencyListings(ctx context.Context) (all []listing, err error) {
@@ -38,7 +42,7 @@ func (a *App) dependencyListings(ctx context.Context) (all []listing, err error)
 	for _, table := range tables {
 		all = append(all, a.queryListing("table "+table, "TABLE "+table))
 	}
-	return append(all, listing{"the tables that the program creates", func(ctx context.Context) ([]byte, error) {
+	return append(all, listing{createdTablesListing, func(ctx context.Context) ([]byte, error) {
 		return a.rowsOfTablesBut(ctx, tables)
 	}}), nil
 }
@@ -51,7 +55,8 @@ func (a *App) queryListing(name, query string) listing {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
 		}
-		if a.config.OutputID != "" || a.config.isCompared() {
+		first, _, _ := bytes.Cut(rows, []byte("\n"))
+		if a.config.isCompared() || a.config.OutputID != "" && a.extractor.id.read(&kgo.Record{Value: first}) != "" {
 			return rows, nil
 		}
 		return withSoleColumnAs(rows, a.extractor.id), nil

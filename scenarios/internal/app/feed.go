@@ -216,13 +216,18 @@ func (f *feeder) playTo(ctx context.Context, turn int) (turns int, err error) {
 	return f.tape.turn, f.flush(ctx)
 }
 
-// closeWindows writes an input for every key, far later than all others. The feeder is paused.
-func (f *feeder) closeWindows(ctx context.Context) (err error) {
+// writeLast writes an input for every key, with timestamps that are later by so much. The feeder is paused.
+func (f *feeder) writeLast(ctx context.Context, later time.Duration) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.backlog, err = f.tape.forEachKey(f.tape.topics(), closingAfter); err != nil {
+	topics := f.tape.topics()
+	if !f.tape.config.isCompared() { // An id is in one topic.
+		topics = topics[:1]
+	}
+	if f.backlog, err = f.tape.forEachKey(topics, later); err != nil {
 		return err
 	}
+	f.tape.turn += len(f.backlog)
 	return f.flush(ctx)
 }
 

@@ -47,8 +47,12 @@ func (a *App) AwaitOutput(ctx context.Context) error {
 	if err := a.Recover(ctx); err != nil {
 		return err
 	}
+	a.readyAt = time.Now()
 	return a.stopSpareCopies(ctx)
 }
+
+// ReadyAt is when AwaitOutput returned.
+func (a *App) ReadyAt() time.Time { return a.readyAt }
 
 // awaitReady returns when the program can be given inputs.
 func (a *App) awaitReady(ctx context.Context) error {

@@ -40,7 +40,11 @@ type hands struct {
 }
 
 func newHands(a *App) *hands {
-	return &hands{app: a, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	return &hands{app: a, client: &http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true},
+		// A redirect would turn the POST into a GET, whose success says nothing of the input.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
 }
 
 // give returns at once. The ledger's window bounds how many inputs are under way.

@@ -27,6 +27,7 @@ const (
 type ledger struct {
 	// partitions are those of the input topics. Inputs that are handed over have one, without a topic.
 	partitions map[intercept.Partition]*partition
+	tables     []string
 	isCompared bool // outputs name no inputs, so deliveries are the program's progress
 
 	mu         sync.Mutex
@@ -173,6 +174,14 @@ func (l *ledger) knows(id string) bool {
 	return known
 }
 
+// awaits reports an input that lacks outputs, or that is in a dead-letter topic already.
+func (l *ledger) awaits(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i, known := l.index[id]
+	return known && (l.open[i] || l.has[slot{i, effect.DeadLetter}] > 0)
+}
+
 // add notes more outputs.
 func (l *ledger) add(outputs []effect.Output) {
 	l.mu.Lock()
@@ -286,6 +295,13 @@ func (l *ledger) writeOff(n int) {
 			l.writtenOff[i] = true
 		}
 	}
+}
+
+// owesOutputs reports whether an input that is still waited for lacks outputs.
+func (l *ledger) owesOutputs() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Keys(l.open)), func(i int) bool { return !l.writtenOff[i] })
 }
 
 // lacking returns the ids of the inputs that lack outputs.

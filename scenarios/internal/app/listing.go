@@ -70,7 +70,7 @@ func (a *App) openListing(ctx context.Context, l listing, target int) sink {
 	}}
 	if a.config.isCompared() {
 		s.take = func(printed []byte) error {
-			a.ledger.replaceResults(target, x.documents(printed))
+			a.ledger.replaceResults(target, x.documents(printed), l.name == createdTablesListing)
 			return nil
 		}
 		return s

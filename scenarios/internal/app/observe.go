@@ -65,9 +65,11 @@ func (l *ledger) observe(e intercept.Event) {
 	switch e.Kind {
 	case intercept.Delivered:
 		for _, s := range e.Spans {
+			if l.noteFlow(e.Kind, s); slices.Contains(l.tables, s.Topic) { // Reading a table is no stage.
+				continue
+			}
 			ev.Deliveries = append(ev.Deliveries, effect.Delivery{Position: startOf(s), Last: s.To - 1, Copy: name, At: e.At})
 			l.noteDelivery(s, name)
-			l.noteFlow(e.Kind, s)
 		}
 	case intercept.Produced:
 		for _, s := range e.Spans {

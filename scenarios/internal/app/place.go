@@ -87,17 +87,18 @@ func (p place) read(r *kgo.Record) string {
 	return scalar(value)
 }
 
-// search returns the values of all members, at any depth, that are called as the place's field. It also looks into
+// search returns the values at the place's path within any part of a document, the innermost first. It also looks into
 // strings that are JSON.
 func (p place) search(value []byte) (found []string) {
-	name := p.name[strings.LastIndexByte(p.name, '.')+1:]
 	var visit func(node any)
 	visit = func(node any) {
 		switch v := node.(type) {
 		case map[string]any:
-			found = append(found, scalar(v[name]))
 			for _, member := range slices.Sorted(maps.Keys(v)) {
 				visit(v[member])
+			}
+			if id, ok := lookup(v, p.name); ok {
+				found = append(found, scalar(id))
 			}
 		case []any:
 			for _, item := range v {

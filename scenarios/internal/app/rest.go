@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,9 @@ import (
 
 // commitMax is a little more than the commit interval of Kafka Streams, which holds results back until a commit.
 const commitMax = 40 * time.Second
+
+// uncommittedSettles is how many settle times a program must be quiet that has not committed its last inputs.
+const uncommittedSettles = 5
 
 // flow is how far the program has got in a partition of any topic.
 type flow struct{ written, delivered, committed int64 }
@@ -44,23 +48,30 @@ func (l *ledger) addResults(results []effect.Result) {
 	}
 }
 
-// replaceResults notes all rows of a target anew. A row keeps the time at which it was first seen.
-func (l *ledger) replaceResults(target int, rows []string) {
+// replaceResults notes all rows of a target anew. A row keeps the time at which it was first seen. With hasTables
+// each is the one member of an object, under the name of its table.
+func (l *ledger) replaceResults(target int, rows []string, hasTables bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var kept []effect.Result
 	seen := map[string][]time.Time{}
 	for _, r := range l.evidence.Results {
 		if r.Target == target {
-			seen[r.Value] = append(seen[r.Value], r.At)
+			seen[r.Table+r.Value] = append(seen[r.Table+r.Value], r.At)
 		} else {
 			kept = append(kept, r)
 		}
 	}
 	for i, row := range rows {
 		r := effect.Result{Position: effect.Position{Offset: int64(i + 1)}, Target: target, Value: row, At: time.Now()}
-		if times := seen[row]; len(times) > 0 {
-			r.At, seen[row] = times[0], times[1:]
+		var tables map[string]json.RawMessage
+		if hasTables && json.Unmarshal([]byte(row), &tables) == nil {
+			for table, value := range tables {
+				r.Table, r.Value = table, string(value)
+			}
+		}
+		if times := seen[r.Table+r.Value]; len(times) > 0 {
+			r.At, seen[r.Table+r.Value] = times[0], times[1:]
 		} else {
 			l.activeAt = r.At
 		}
@@ -124,8 +135,11 @@ func (a *App) awaitRest(ctx context.Context, due map[intercept.Partition]int64) 
 	return a.poll(ctx, func() bool {
 		hasGroup := slices.ContainsFunc(a.proxy.Statuses(), func(s intercept.Status) bool { return s.Member })
 		isAtRest := func() bool {
-			s := a.ledger.standing(due, hasGroup)
-			return s.isDelivered && s.isCommitted && min(since(s.activeAt), since(s.movedAt)) > a.config.Settle
+			s, quiet := a.ledger.standing(due, hasGroup), a.config.Settle
+			if !a.ledger.standing(a.ledger.ends(), true).isCommitted { // Only silence shows that it is done with the rest.
+				quiet *= uncommittedSettles
+			}
+			return s.isDelivered && s.isCommitted && min(since(s.activeAt), since(s.movedAt)) > quiet
 		}
 		if isAtRest() { // It may only be the runner that has not seen the last results.
 			return a.sync(ctx) != nil || isAtRest()

@@ -130,8 +130,11 @@ func (a *App) outputOf(ctx context.Context, s *topicSink, r *kgo.Record, isDeadL
 	if out.ID == "" && problem != nil {
 		out.Text = excerpt(problem.Error())
 	}
-	if own := a.inputID; isDeadLetter && !a.ledger.knows(out.ID) {
-		out.ID, _ = xslices.Find(append([]string{own.read(plain)}, own.search(plain.Value)...), a.ledger.knows)
+	if own := a.inputID; isDeadLetter { // The envelope and the input's own members may have ids too.
+		candidates := append(own.search(plain.Value), own.read(plain), out.ID)
+		awaited, _ := xslices.Find(candidates, a.ledger.awaits)
+		known, _ := xslices.Find(slices.Concat([]string{own.read(plain), out.ID}, candidates), a.ledger.knows)
+		out.ID = cmp.Or(awaited, known)
 	}
 	return out
 }

@@ -160,7 +160,7 @@ func TestMistakesNameTheirSetting(t *testing.T) {
 		{Config{FanOut: "many"}, "fan_out", "no such field many"},
 		{Config{Deployment: Deployment{Env: []string{"A"}}}, "env", "not NAME=VALUE"},
 		{Config{Deployment: Deployment{Env: []string{"A={{broker}}"}}}, "env", "{{broker}} is not known"},
-		{Config{OutputFormat: "csv"}, "output_format", "the output is a topic"},
+		{Config{OutputFormat: "csv"}, "output_format", "and there is none"},
 		{Config{OutputCommand: "cat x", OutputID: "header:a"}, "output_id", "no headers"},
 	} {
 		var mistake *SettingError

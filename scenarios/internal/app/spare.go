@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
@@ -16,6 +17,10 @@ func (a *App) stopSpareCopies(ctx context.Context) error {
 		if i < 0 {
 			kept = append(kept, r)
 			continue
+		}
+		if a.config.isCompared() {
+			return &ProgramError{message: fmt.Sprintf("%s and %s are in no common group and read the same inputs, so each "+
+				"result would be there twice: give them one group.id, or pass --copies 1", kept[i].name, r.name)}
 		}
 		a.host.Say(r.name + " is stopped: it is in no group with " + kept[i].name + " and reads the same inputs, " +
 			"so it would hide a loss")
@@ -45,18 +50,18 @@ func (a *App) doubles(r, other *replica) bool {
 	if len(mine.Subscribed) > 0 && len(theirs.Subscribed) > 0 && slices.ContainsFunc(mine.Groups, isCommon) {
 		return false
 	}
-	own, others := a.ledger.deliveredTo(r.name), a.ledger.deliveredTo(other.name)
+	own, others := a.ledger.deliveredTo(r.name, a.site.topics), a.ledger.deliveredTo(other.name, a.site.topics)
 	return slices.ContainsFunc(own, func(at intercept.Partition) bool { return slices.Contains(others, at) })
 }
 
-// deliveredTo lists the input partitions of which a copy has got records.
-func (l *ledger) deliveredTo(name string) []intercept.Partition {
+// deliveredTo lists the partitions of which a copy has got records, in the inputs and in the topics between services.
+func (l *ledger) deliveredTo(name string, between []string) []intercept.Partition {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var all []intercept.Partition
 	for _, d := range l.evidence.Deliveries {
 		at := intercept.Partition{Topic: d.Topic, Index: d.Partition}
-		if d.Copy == name && l.partitions[at] != nil && !slices.Contains(all, at) {
+		if d.Copy == name && (l.partitions[at] != nil || slices.Contains(between, d.Topic)) && !slices.Contains(all, at) {
 			all = append(all, at)
 		}
 	}

@@ -92,13 +92,15 @@ func (a *App) finish(ctx context.Context) error {
 	}
 	err := a.feeder.pause(ctx)
 	if least := a.feeder.tape.least(); err == nil && least > 0 && a.feeder.hands == nil && !a.isStopped() {
-		_, err = a.feeder.playTo(ctx, least)
+		if _, err = a.feeder.playTo(ctx, least); err == nil && len(a.config.Poison) > 0 {
+			err = a.feeder.writeLast(ctx, 0) // Only an input behind it shows that the program gets past poison.
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("write the last inputs: %w", err)
 	}
 	n := a.ledger.tally().inputs
-	if err := a.catchUp(ctx, n, ", the last ones: it may be waiting for a full batch"); err != nil {
+	if err := a.catchUp(ctx, n, lastInputs); err != nil {
 		return err
 	}
 	// What is not committed may still be processed again.
@@ -192,8 +194,15 @@ func (a *App) evidence() *effect.Evidence {
 		}
 		faults = append(faults, f)
 	}
+	recoveries := a.recoveries
 	a.mu.Unlock()
 	e := a.ledger.snapshot(faults)
+	for i := range e.Faults {
+		isLater := func(at time.Time) bool { return !e.Faults[i].End.IsZero() && at.After(e.Faults[i].End) }
+		if k := slices.IndexFunc(recoveries, isLater); k >= 0 {
+			e.Faults[i].Recovered = recoveries[k]
+		}
+	}
 	slices.SortStableFunc(e.Faults, func(x, y effect.Fault) int {
 		return cmp.Or(x.Start.Compare(y.Start), strings.Compare(x.Step, y.Step))
 	})

@@ -134,6 +134,9 @@ func (a *App) Recover(ctx context.Context) error {
 	return err
 }
 
+// lastInputs is the hint of the wait after which no input comes.
+const lastInputs = ", the last ones: it may be waiting for a full batch"
+
 // catchUp waits until the first n inputs have their outputs, or the program makes no more progress on them. hint
 // ends the message of a stall.
 func (a *App) catchUp(ctx context.Context, n int, hint string) error {
@@ -146,6 +149,10 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 		}
 		if owed := d.waiting + d.overdue; d.waiting < leastWaiting || owed < leastOwed {
 			leastWaiting, leastOwed, since = min(leastWaiting, d.waiting), min(leastOwed, owed), time.Now()
+		}
+		// A program may skip an input without a commit, and leave that to the next one.
+		if hint == lastInputs && !a.ledger.owesOutputs() && time.Since(since) > a.config.Settle {
+			return true
 		}
 		// A program with stages commits an input long before its output, which still comes after a restart.
 		patience := a.config.StallTimeout

@@ -77,7 +77,7 @@ func (p *Plan) Choose(names []string, setup setups.Setup) error {
 			p.Faults, p.chosen = append(p.Faults, f), true
 		}
 	}
-	if p.Explore || isAll {
+	if p.Explore = p.Explore || isAll; p.Explore {
 		p.Faults = append(p.Faults, exploring(input{"end_by", min(cmp.Or(p.Budget, p.Deadline), p.Deadline) / 10 * 9}))
 	}
 	return nil
@@ -131,6 +131,11 @@ func mustFind(name string) Fault {
 func (p *Plan) obstacle(f Fault, setup setups.Setup) string {
 	for _, s := range f.steps(site{}) {
 		v, _ := verb.Lookup(s.Use)
+		isAimed := slices.Contains([]string{"topic.move", "topic.describe"}, s.Use) ||
+			slices.ContainsFunc(s.With, func(in input) bool { return in.name == "topic" })
+		if isAimed && p.Start["input"] == nil && p.Start["output"] == nil {
+			return "it hits the leaders of an input or an output topic, and there is none"
+		}
 		for _, ability := range v.Needs {
 			if refused := setups.Cannot(setup, ability); refused != nil {
 				return refused.Error()

@@ -15,9 +15,10 @@ const secretName = `[\w.-]*(?:password|passwd|passphrase|[_.-]pass|[_.-]pwd|secr
 var (
 	secretVariable = regexp.MustCompile(`(?i)^` + secretName + `$`)
 	secretFlag     = regexp.MustCompile(`(?i)^-` + secretName + `$`)
+	// secretAssignment takes the rest of its word, which is wrong only in a line for the shell.
+	secretAssignment = regexp.MustCompile(`(?is)^(?:--env=)?` + secretName + `=(.+)`)
 	// secretValues have the secret as their first group.
 	secretValues = []*regexp.Regexp{
-		regexp.MustCompile(`(?is)^(?:--env=)?` + secretName + `=(.+)`), // the rest of the word
 		regexp.MustCompile(`(?i)` + secretName + `"?\s*[=:]\s*"([^"]+)"`),
 		regexp.MustCompile(`(?i)` + secretName + `\s*=\s*'([^']+)'`),
 		regexp.MustCompile(`(?i)` + secretName + `=([^\s"'&;]+)`),
@@ -69,15 +70,19 @@ func (s *scrubber) scrub(given []string) []string {
 		if i > 0 && secretFlag.MatchString(given[i-1]) && word != "" && word[0] != '-' && !onlyAName.MatchString(word) {
 			clean[i] = s.hide(word)
 		} else {
-			clean[i] = s.scrubWord(word)
+			clean[i] = s.scrubWord(word, i == 0 && !strings.HasPrefix(word, "-"))
 		}
 	}
 	return clean
 }
 
-func (s *scrubber) scrubWord(word string) string {
+func (s *scrubber) scrubWord(word string, isProgram bool) string {
 	var spans [][]int
-	for _, pattern := range secretValues {
+	patterns := secretValues
+	if !isProgram {
+		patterns = append([]*regexp.Regexp{secretAssignment}, patterns...)
+	}
+	for _, pattern := range patterns {
 		if strings.HasPrefix(word, "--sasl-password=") { // It logs in to the test's own proxy, and nowhere else.
 			break
 		}

@@ -282,7 +282,7 @@ func (t *appTest) plan(cmd *cobra.Command, command []string) (*apptest.Plan, set
 		StopEarly: t.stopEarly, Explore: t.explore, Budget: t.budget,
 	}
 	if !cmd.Flags().Changed("timeout") {
-		if p.Deadline = max(p.Deadline, 2*t.budget); t.explore {
+		if p.Deadline = max(p.Deadline, 2*t.budget); t.explore || slices.Contains(t.faults, "all") {
 			p.Deadline = max(p.Deadline, exploreTimeout)
 		}
 	}

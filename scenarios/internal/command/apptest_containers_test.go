@@ -109,6 +109,8 @@ services:
   store: {image: IMAGE, command: -from none -port 5432, volumes: ["data:/data"]}
   billing:
     build: .
+    image: IMAGE
+    container_name: billing
     command: -to charges -seed kafka:9092 -needs http://store:5432
     depends_on: [kafka, store]
     ports: ["127.0.0.1:18080:8080"]

@@ -73,7 +73,7 @@ func shapedOutput(shape string, value []byte, write func(string, []byte) error) 
 	err := json.Unmarshal(value, &o)
 	switch {
 	case shape == "parks" && (err != nil || o.Amount%5 == 0):
-		letter, _ := json.Marshal(map[string]string{"error": "no price", "original": string(value)}) // It has only strings.
+		letter, _ := json.Marshal(map[string]string{"id": "1", "original": string(value)}) // It has only strings.
 		return write("parked", letter)
 	case err != nil:
 		return err

@@ -1,6 +1,7 @@
 package effect
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ type Result struct {
 	Position
 	Run     Run       `json:"run"`
 	Target  int       `json:"target,omitempty"`
+	Table   string    `json:"table,omitempty"` // where a target has several
 	Key     string    `json:"key,omitempty"`
 	Value   string    `json:"value,omitempty"`
 	Deleted bool      `json:"deleted,omitempty"`
@@ -43,10 +45,26 @@ type Comparing struct {
 	Ignore   []string      `json:"ignore,omitempty"`
 }
 
+// unit is what is compared by itself: a target, or one of its tables.
+type unit struct {
+	target int
+	table  string
+}
+
+func (j *judge) units() (all []unit) {
+	for _, r := range j.Results {
+		if u := (unit{r.Target, r.Table}); !slices.Contains(all, u) {
+			all = append(all, u)
+		}
+	}
+	slices.SortFunc(all, func(a, b unit) int { return cmp.Or(a.target-b.target, strings.Compare(a.table, b.table)) })
+	return all
+}
+
 // results is what a run left in an output.
-func (j *judge) results(run Run, target int) (results []*Result, records []same.Record) {
+func (j *judge) results(run Run, u unit) (results []*Result, records []same.Record) {
 	for i := range j.Results {
-		if r := &j.Results[i]; r.Run == run && r.Target == target {
+		if r := &j.Results[i]; r.Run == run && r.Target == u.target && r.Table == u.table {
 			results, records = append(results, r), append(records, same.Record{Key: r.Key, Value: r.Value, Deleted: r.Deleted})
 		}
 	}
@@ -75,7 +93,11 @@ func (j *judge) compare() {
 		return
 	}
 	noticed := false
-	for target, name := range j.Targets {
+	for _, target := range j.units() {
+		name := j.Targets[target.target]
+		if target.table != "" {
+			name = "table " + quote(target.table)
+		}
 		results, got := j.results(WithFaults, target)
 		reference, want := j.results(Paced, target)
 		_, burst := j.results(Burst, target)
@@ -86,11 +108,14 @@ func (j *judge) compare() {
 				"and a table that it joins must be given with --table", name, quoteLong(err.Error()))
 			continue
 		}
-		if len(got)+len(want) > 0 {
-			j.v.Compared = append(j.v.Compared, fmt.Sprintf("%s %s", name, quoteLong(c.String())))
-		}
+		j.v.Compared = append(j.v.Compared, fmt.Sprintf("%s %s", name, quoteLong(c.String())))
 		_, gapped := j.results(Gapped, target)
-		noticed = noticed || len(c.Differences(gapped, want)) > 0
+		if len(c.Differences(gapped, want)) > 0 {
+			noticed = true
+		} else if fields := c.Unsteady(); len(fields) > 0 {
+			j.doubt("in %s, %s differs without faults too, and a loss would not be noticed in the rest. If that field is "+
+				"meant to differ, pass --ignore with its name", name, quoteLong(strings.Join(fields, ", ")))
+		}
 		differences := c.Differences(got, want)
 		if len(differences) == 0 {
 			continue

@@ -2,6 +2,7 @@ package effect
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -34,18 +35,34 @@ func compared(t *testing.T, runs map[Run]string) *Verdict {
 
 func TestResultsPassOnlyByAComparisonThatNoticesALoss(t *testing.T) {
 	for says, runs := range map[string]map[Run]string{
-		"gave the same result":  {WithFaults: "1 2 2 3", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2"},
-		"1 lost":                {WithFaults: "1 2", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2", Confirming: "1 2 3"},
-		"1 different":           {WithFaults: "1 4", Burst: "3", Paced: "1 2 3", Gapped: "2", Confirming: "2 3"},
-		"would not be noticed":  {WithFaults: "1", Burst: "1", Paced: "1", Gapped: "1"},
-		"is not deterministic":  {WithFaults: "4", Burst: "3", Paced: "3", Gapped: "2", Confirming: "5"},
-		"faults were not made":  {WithFaults: "3", Burst: "3", Paced: "3"},
-		"a loss would not be n": {WithFaults: "7", Burst: "8", Paced: "9", Gapped: "6"},
+		"gave the same result": {WithFaults: "1 2 2 3", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2"},
+		"1 lost":               {WithFaults: "1 2", Burst: "1 2 3", Paced: "1 2 3", Gapped: "1 2", Confirming: "1 2 3"},
+		"1 different":          {WithFaults: "1 4", Burst: "3", Paced: "1 2 3", Gapped: "2", Confirming: "2 3"},
+		"would not be noticed": {WithFaults: "1", Burst: "1", Paced: "1", Gapped: "1"},
+		"is not deterministic": {WithFaults: "4", Burst: "3", Paced: "3", Gapped: "2", Confirming: "5"},
+		"faults were not made": {WithFaults: "3", Burst: "3", Paced: "3"},
+		"is meant to differ":   {WithFaults: "7", Burst: "8", Paced: "9", Gapped: "6"},
 	} {
 		v := compared(t, runs)
 		passes := len(v.Violations) == 0 && v.Doubt == ""
 		if !strings.Contains(v.Summary(), says) || passes != (says == "gave the same result") {
 			t.Errorf("%v: got %q, expected %q", runs, v.Summary(), says)
 		}
+	}
+}
+
+func TestOneTableDoesNotVouchForAnotherWhoseValuesAreLeftOut(t *testing.T) {
+	e := story(t, SameResult, "in 2")
+	e.Targets, e.Comparing = []string{"tables"}, &Comparing{Runs: []Run{Burst, Paced, Gapped}}
+	for i, run := range []Run{WithFaults, Burst, Paced, Gapped} {
+		e.Results = append(e.Results, Result{Run: run, Table: "totals", Value: fmt.Sprintf(`{"key":"k","total":%d}`, i)},
+			Result{Run: run, Table: "seen", Value: fmt.Sprint(run == Gapped)})
+	}
+	if v, err := Judge(e); err != nil || !strings.Contains(v.Doubt, "in table totals, total differs") {
+		t.Errorf("%q, %v", v.Summary(), err)
+	}
+	e.Comparing.Ignore = []string{"total"}
+	if v, err := Judge(e); err != nil || v.Doubt != "" {
+		t.Errorf("%q, %v", v.Summary(), err)
 	}
 }

@@ -161,6 +161,8 @@ type Fault struct {
 	Copy  string    `json:"copy,omitempty"`
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end,omitzero"` // Start for an instant; zero while it lasts
+	// Recovered is when the program had next caught up with all inputs; zero if it never did.
+	Recovered time.Time `json:"recovered,omitzero"`
 	// Hit says what happened: "killed copy 2 before its commit of orders/1 at offset 57".
 	Hit string `json:"hit,omitempty"`
 	// IDs are those of the outputs in the produce request that it hit, where they are known.

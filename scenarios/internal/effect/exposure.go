@@ -41,6 +41,9 @@ func (c *copyTrace) memberBefore(moment time.Time) time.Time {
 
 func (c *copyTrace) exposureTo(f *Fault) exposure {
 	x := exposure{Fault: f, from: f.Start, until: c.memberAfter(orNever(f.End))}
+	if len(c.assigned)+len(c.acknowledged) == 0 { // Nothing else shows that it is back.
+		x.until = orNever(f.Recovered)
+	}
 	if f.Step == "" && f.Copy != "" {
 		// What was not injected is noticed late: by then another copy may have repeated and committed the work.
 		x.from = c.memberBefore(f.Start)
@@ -84,7 +87,7 @@ func (j *judge) holders(in *Input) (deliveries []*Delivery, known bool) {
 	if deliveries = j.deliveriesOf(in.Position); len(deliveries) > 0 && !j.staged {
 		return deliveries, true
 	}
-	j.copy("") // the copy that is never seen to recover, and so is exposed to every earlier fault
+	j.copy("") // the copy that is never seen, and so is exposed to every fault until the whole program has recovered
 	deliveries = deliveries[:0]
 	for name := range j.copies {
 		deliveries = append(deliveries, &Delivery{Copy: name, At: in.At})

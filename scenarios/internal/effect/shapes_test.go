@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestShapesOfProgramsAreJudged(t *testing.T) {
@@ -22,7 +23,19 @@ func TestShapesOfProgramsAreJudged(t *testing.T) {
 			"3 inputs (1 dead-lettered) and 2 outputs"},
 		{"a dead letter beside the output", "in 1; out a 0 0; commit a 1", func(e *Evidence) {
 			e.Expect, e.Outputs[1].Target = ExactlyOnce, DeadLetter
-		}, "no duplicates"},
+		}, "1 duplicated"},
+		{"the same, at least once", "in 1; out a 0 0 0; commit a 1", func(e *Evidence) {
+			e.Outputs[1].Target, e.Outputs[2].Target = DeadLetter, DeadLetter
+		}, "1 duplicate that at-least-once allows"},
+		{"a dead letter of an aborted input", "in 1; in 1 aborted; out a 0 1; commit a 2", func(e *Evidence) {
+			e.Outputs[1].Target = DeadLetter
+		}, "1 from aborted"},
+		{"a key in two input topics", "in 3; out a 2 1 0", func(e *Evidence) {
+			e.Ordered, e.Inputs[1].Topic = true, "other"
+		}, "1 reordered (id 0)"},
+		{"a crash from which a program with stages had recovered", "crash a; in 1; out a 0 0", func(e *Evidence) {
+			e.Expect, e.Staged, e.Faults[0].Recovered = MinimalDuplicates, true, epoch.Add(time.Millisecond)
+		}, "1 duplicated"},
 		{"a dead-letter topic that was not named", hole + "; commit a 3", func(e *Evidence) {
 			e.Elsewhere = map[string]string{"1": "dlq"}
 		}, "pass --dead-letters dlq"},

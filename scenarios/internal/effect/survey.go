@@ -36,8 +36,10 @@ func (j *judge) survey() (ids, keys *intern.Keys[string], err error) {
 		if err := in.validate(); err != nil {
 			return nil, nil, err
 		}
-		if ids.Add(in.ID); j.Ordered {
+		if ids.Add(in.ID); j.Ordered && in.Topic == j.Inputs[0].Topic {
 			keys.Add(in.Key)
+		} else if j.Ordered { // Two topics have no order between them.
+			keys.Add(in.Topic + "\x00" + in.Key)
 		}
 		j.inputs[i] = inputBrief{in.Offset, in.Want, in.Outcome == Aborted, in.Outcome == Unknown, in.Key != ""}
 		j.addInput(in.Position)

@@ -26,6 +26,10 @@ func judgeTargets(e *Evidence) (*Verdict, error) {
 			in.Want.Min, count = 0, count+1
 		}
 	}
+	letters, err := judgeDeadLetters(e)
+	if err != nil {
+		return nil, err
+	}
 	var sum *Verdict
 	for target := range max(1, len(e.Targets)) {
 		one := *e
@@ -51,8 +55,40 @@ func judgeTargets(e *Evidence) (*Verdict, error) {
 			sum.add(v)
 		}
 	}
+	letters.Complete, letters.Outputs, letters.Doubt = sum.Complete, 0, ""
+	sum.add(letters)
 	sum.Parked = count
 	return sum, nil
+}
+
+// judgeDeadLetters allows each input one dead letter, and none from an aborted transaction. Under ExactlyOnce an input
+// that has one has no output beside it, unless it has several and may have got only as far as some.
+func judgeDeadLetters(e *Evidence) (*Verdict, error) {
+	one := *e
+	one.Inputs, one.Outputs, one.Ordered = slices.Clone(e.Inputs), nil, false
+	isSole := map[string]bool{} // by the id of every input
+	for i := range one.Inputs {
+		in := &one.Inputs[i]
+		isSole[in.ID] = e.Expect == ExactlyOnce && len(e.Targets) <= 1 && in.Want.Max == 1 && in.Outcome != Aborted
+		in.Want = AtMostOne
+	}
+	for _, out := range e.Outputs {
+		if _, known := isSole[out.ID]; known && out.Target == DeadLetter {
+			out.Part = ""
+			one.Outputs = append(one.Outputs, out)
+		}
+	}
+	beside := map[string]bool{}
+	for _, out := range one.Outputs {
+		beside[out.ID] = isSole[out.ID]
+	}
+	for _, out := range e.Outputs {
+		if out.Target != DeadLetter && beside[out.ID] {
+			out.Part, beside[out.ID] = "", false
+			one.Outputs = append(one.Outputs, out)
+		}
+	}
+	return judgeOne(&one)
 }
 
 // add counts in the verdict on another output of the same inputs.

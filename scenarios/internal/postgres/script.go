@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -12,6 +13,11 @@ import (
 )
 
 const scriptBytesMax = 256 << 20
+
+// beyondDatabase matches the statements that act outside the database of their session.
+var beyondDatabase = regexp.MustCompile(strings.ReplaceAll(`(?is)^((create|drop|alter) (database|system|tablespace)`+
+	`|(drop|reassign) owned|(drop|alter) (role|user|group)|(grant|revoke|comment|security)\b[^'"]*\bon database)\b`,
+	" ", `(\s|/\*.*?\*/|--[^\n]*\n)+`))
 
 // Script is a file of SQL, written by hand or by pg_dump.
 type Script struct {
@@ -47,6 +53,10 @@ func ReadScript(path string) (*Script, error) {
 			}
 			at = s.Start + len(meta)
 			continue
+		}
+		if beyond := beyondDatabase.FindString(c.sql); beyond != "" {
+			return nil, fmt.Errorf("%s:%d: %s would change the server or another database, and the run has made its own: "+
+				"take the statement out", path, line, text.Abridge(text.Line(beyond), 60))
 		}
 		if at = next; c.copiesIn {
 			c.rows, at = copyRows(sql, next)

@@ -118,3 +118,21 @@ func TestAScriptCannotConnectToAnotherDatabase(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAScriptCannotChangeAnotherDatabase(t *testing.T) {
+	for sql, isRefused := range map[string]bool{
+		"DROP DATABASE IF EXISTS shop": true, "-- reset\ncreate /* it */ database shop": true,
+		"alter database shop set x = 1": true, "ALTER SYSTEM SET fsync = off": true, "drop owned by app": true,
+		"revoke connect on database shop from app": true, "alter role app password 'x'": true,
+		"create table database_users (id int)": false, "comment on table t is 'on database'": false,
+		"insert into t values ('drop database shop')": false, "grant select on databases to app": false,
+	} {
+		path := filepath.Join(t.TempDir(), "init.sql")
+		if err := os.WriteFile(path, []byte("select 1;\n"+sql+";"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := ReadScript(path); (err != nil) != isRefused {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+}

@@ -55,6 +55,8 @@ func Calibrate(first, second []Record, wish Wish) (Comparison, error) {
 	case len(all) > 0 && len(best.mask) == len(all):
 		return Comparison{}, errors.New("two runs without faults differ in every field: " + strings.Join(all, ", "))
 	}
+	best.ignored = ignored
+	best.isCounted = best.relation == Set && Comparison{relation: Multiset, mask: best.mask}.agree(a, b)
 	return *best, nil
 }
 

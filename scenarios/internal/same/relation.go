@@ -25,6 +25,14 @@ type Comparison struct {
 	relation Relation
 	mask     names // fields that are left out
 	identity names // under LastValue, the fields that tell one entity from another
+	ignored  names // those of the mask that the user has named
+	// isCounted: under Set, a result must be there as often as in the reference, or more often.
+	isCounted bool
+}
+
+// Unsteady lists the fields that are left out since they differ by themselves.
+func (c Comparison) Unsteady() []string {
+	return slices.DeleteFunc(c.mask.sorted(), func(name string) bool { return c.ignored[name] })
 }
 
 // String says so in a few words.
@@ -110,7 +118,11 @@ type Difference struct {
 func (c Comparison) Differences(run, reference []Record) []Difference {
 	got, want := c.reduce(rowsOf(run)), c.reduce(rowsOf(reference))
 	missing := map[string][]row{} // by key
-	for _, r := range c.surplus(want, got) {
+	counting := c
+	if c.isCounted {
+		counting.relation = Multiset
+	}
+	for _, r := range counting.surplus(want, got) {
 		missing[c.keyOf(r)] = append(missing[c.keyOf(r)], r)
 	}
 	wanted := names{}

@@ -49,6 +49,9 @@ var shapes = []shape{
 	{"a transform", Wish{Relation: Set}, each(func(input, _ int, _ *rand.Rand) Record {
 		return Record{Key: keyOf(input), Value: fmt.Sprintf(`{"id":%d,"lines":[{"n":1},{"n":2}]}`, input)}
 	}), "as a set"},
+	{"results that repeat", Wish{Relation: Set}, each(func(input, _ int, _ *rand.Rand) Record {
+		return Record{Key: keyOf(input), Value: fmt.Sprint(input % 3)}
+	}), "as a set"},
 	{"text", Wish{Relation: Multiset}, each(func(input, _ int, _ *rand.Rand) Record {
 		return Record{Value: fmt.Sprint("order ", input)}
 	}), "as a multiset"},

@@ -104,6 +104,9 @@ type exploration struct {
 	tried   int
 }
 
+// startCounted is how much of a start counts as time of the run. A long build must not leave the faults without any.
+const startCounted = 20 * time.Second
+
 func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreOutputs, error) {
 	a, err := appNamed(env, in.App)
 	if err != nil {
@@ -119,6 +122,10 @@ func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreO
 	if len(in.Faults) > 0 && in.RankMax > 0 {
 		return appExploreOutputs{}, errors.New("rank_max limits a choice, and with faults there is none")
 	}
+	began := record.StartedAt
+	if late := a.ReadyAt().Add(-startCounted); late.After(began) {
+		began = late
+	}
 	x := &exploration{env: env, program: a}
 	if deadline, ok := ctx.Deadline(); ok {
 		x.endBy(deadline.Add(-time.Until(deadline) / 10))
@@ -127,14 +134,14 @@ func appExplore(ctx context.Context, env *Env, in appExploreInputs) (appExploreO
 		x.endBy(time.Now().Add(in.Budget))
 	}
 	if in.EndBy > 0 {
-		x.endBy(record.StartedAt.Add(in.EndBy))
+		x.endBy(began.Add(in.EndBy))
 	}
 	if len(in.Faults) > 0 {
 		err = x.listed(ctx, in.Faults)
 	} else {
 		err = x.untried(ctx, in)
 	}
-	x.out.Elapsed = time.Since(record.StartedAt).Round(time.Millisecond)
+	x.out.Elapsed = time.Since(began).Round(time.Millisecond)
 	return x.out, err
 }
 

@@ -19,8 +19,9 @@ type appInputs struct {
 }
 
 type appCopyInputs struct {
-	App  string `json:"app" doc:"name of the program; default: the only one"`
-	Copy int64  `json:"copy" default:"0" min:"0" doc:"number of the copy; 0: the seed chooses one that has partitions"`
+	App     string `json:"app" doc:"name of the program; default: the only one"`
+	Copy    int64  `json:"copy" default:"0" min:"0" doc:"number of the copy; 0: the seed chooses one that has partitions"`
+	Service string `json:"service" doc:"the service that the copy is of; default: each in turn"`
 }
 
 type appCopyOutputs struct {
@@ -83,9 +84,9 @@ func strikeApp(kind intercept.Kind) func(context.Context, *Env, appCopyInputs) (
 		if err != nil {
 			return appCopyOutputs{}, err
 		}
-		f := intercept.Fault{Kind: kind}
+		f := intercept.Fault{Kind: kind, Copy: in.Service}
 		if in.Copy > 0 {
-			f.Copy = fmt.Sprint("copy ", in.Copy)
+			f.Copy = fmt.Sprint(cmp.Or(in.Service, "copy"), " ", in.Copy)
 		}
 		out, err := a.Inject(ctx, f)
 		return appCopyOutputs{Hit: out.Hit, Copy: out.Copy, Detail: out.Detail}, err

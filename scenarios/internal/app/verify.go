@@ -91,7 +91,7 @@ func (a *App) finish(ctx context.Context) error {
 		}
 	}
 	err := a.feeder.pause(ctx)
-	if least := a.feeder.tape.least(); err == nil && least > 0 && a.feeder.hands == nil && !a.isStopped() {
+	if least := a.feeder.tape.least(); err == nil && least > 0 && a.feeder.hands == nil && !a.isStopped() && !a.hasStalled() {
 		if _, err = a.feeder.playTo(ctx, least); err == nil && len(a.config.Poison) > 0 {
 			err = a.feeder.writeLast(ctx, 0) // Only an input behind it shows that the program gets past poison.
 		}

@@ -103,7 +103,7 @@ func (e *engine) valuesFor(c *spec.Check) spec.Values {
 	expected, expectedErr := c.Value.Eval(looked)
 	observed, observedErr := c.Metric.Eval(looked)
 	if status, err := compare(c.Op, observed, expected); cmp.Or(expectedErr, observedErr, err) == nil &&
-		status == runfile.CheckFail {
+		status == runfile.CheckFail && observed != nil {
 		return looked
 	}
 	return proven

@@ -168,7 +168,7 @@ func (j *judge) differs(output string, d same.Difference, results, reference []*
 	default:
 		x.Message = fmt.Sprintf("%s has %s: %s", output, got.describe(), quoteLong(d.Fields))
 	}
-	x.Message += " (" + got.Position.String() + ")"
+	x.Message += " (" + got.String() + ")"
 	// A wrong state shows in every later result, so the first difference alone points to a fault.
 	if earlier := j.found[x.Kind]; len(earlier) > 0 {
 		x.Fault = earlier[0].Fault

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs every fuzz target for a time, one after the other: fuzz.sh 10m [pattern of names].
+# A count such as 50000x may stand for the time. CI gives one, since Go can take the end of the time for a failure.
 # What a target finds is written into its testdata; run that again with `go test`.
 # An input that reaches new code is made smaller in 100 tries. By default Go takes up to a
 # minute for each, and runs nothing else meanwhile: where goroutines make coverage differ

@@ -2,6 +2,7 @@ package histories
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,7 +45,12 @@ func deletesTopic(h *history, s *site, i invocation, run func(...string) outcome
 	wasAsked := t.mayGo
 	t.mayGo = true
 	o := run(i.words...)
-	if h.reconcile(s); !o.isUncertain() {
+	if h.reconcile(s); o.isDone() { // The model reads the metadata only while a broker is ready.
+		h.within(readyBound, func() string {
+			h.reconcile(s)
+			return lacking(!slices.Contains(s.topics, t))
+		})
+	} else if !o.isUncertain() {
 		t.mayGo = wasAsked
 	}
 	return o

@@ -61,7 +61,8 @@ aspects:
         title: Wait until it has left the brokers' disks
         use: store.status
         with: {topics: "${orders.kafka_names}"}
-        until: {path: local_bytes, op: "<", value: "${params.small_mb * 100000}", within: 5m}
+        # A partition that still has its oldest record counts as the whole bound.
+        until: {path: local_bytes + (partitions - cold_partitions) * params.small_mb * 100000, op: "<", value: "${params.small_mb * 100000}", within: 5m}
         timeout: 6m
         otherwise: "`ister admin cluster health` says why the store takes no uploads"
       - {id: warm, title: See transactions commit, use: transactions.wait, with: {id: "${bank.id}", more: 1}}

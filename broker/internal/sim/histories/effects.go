@@ -158,6 +158,15 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 		if actual := s.Image().Topics[t.id]; actual == nil || actual.Follows != nil {
 			return
 		}
+		h.within(readyBound, func() string { // A leader copies until it has learnt of the promotion.
+			return lacking(!slices.ContainsFunc(s.up(), func(m *machine) bool {
+				if n := m.Node(); n != nil {
+					known := n.Image().Topics[t.id]
+					return known != nil && known.Follows != nil
+				}
+				return false
+			}))
+		})
 		if h.copyFromSource(t); i.isSet("force") && !i.isSet("accept-data-loss") && o.isDone() {
 			h.reconcile(t.follows.site)
 			h.requireSource(t)

@@ -30,7 +30,7 @@ var (
 	firstSeed  = flag.Int("first-seed", 1, "the first of these seeds")
 	names      = flag.String("names", "", "regular expression for the programs to run, such as 'no_flush|_fixed$'")
 	sideBySide = flag.Int("side-by-side", 1, "how many runs go on at once")
-	quick      = flag.Bool("quick", false, "only the pairs that CI runs, with one seed")
+	quick      = flag.Bool("quick", false, "only the pairs that CI runs, with one seed and a short budget")
 	keep       = flag.String("keep", "", "directory that keeps the runs; by default they are removed")
 	extra      = flag.String("flags", "", "further flags of `ister test`, separated by spaces")
 )
@@ -104,7 +104,7 @@ type outcome struct {
 
 func TestExamples(t *testing.T) {
 	if *quick {
-		*seeds = 1
+		*seeds, *extra = 1, "--budget 45s --no-shrink "+*extra
 	}
 	if *seeds < 1 || *sideBySide < 1 {
 		t.Fatalf("got -seeds %d and -side-by-side %d, expected 1 or more of each", *seeds, *sideBySide)

@@ -134,7 +134,7 @@ func runTools() []tool {
 				runArgument,
 				{name: "after_seq", kind: kindInteger, doc: "return events after this one; left out: after the last one returned"},
 				{name: "max_wait_s", kind: kindInteger, doc: "seconds to wait at most", max: waitMax, fallback: waitMax},
-				{name: "until", kind: kindString, doc: "what to wait for: any event, the next stage, or the end, which leaves out steps that went well", oneOf: []string{"event", "stage", "end"}, fallback: "stage"},
+				{name: "until", kind: kindString, doc: "what to wait for: any event, the next stage, or the end, which leaves out steps that did not fail", oneOf: []string{"event", "stage", "end"}, fallback: "stage"},
 			},
 			result: typeSchema[waited](), run: waitScenario,
 		},
@@ -194,7 +194,7 @@ func (w *waiting) take(e runfile.Event) bool {
 		w.out.LastSeq = e.Seq
 		return true
 	}
-	if w.until == "end" && (e.Kind == "step_ended" && e.Step != nil && e.Step.Status == runfile.StepOK || e.Kind == "check_judged" && e.Check != nil && e.Check.Status == "pass") {
+	if w.until == "end" && (e.Kind == "step_ended" && e.Step != nil && e.Step.Status != runfile.StepFailed || e.Kind == "check_judged" && e.Check != nil && e.Check.Status == "pass") {
 		w.out.LastSeq = e.Seq
 		return true
 	}
@@ -430,6 +430,9 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
 	for _, p := range r.Programs {
 		a.summary += "; " + abridgeTo(p.Summary, 300)
+	}
+	if last := len(r.Steps) - 1; last >= 0 && r.Steps[last].Use == "app.coverage" { // What a pass has not tried.
+		a.summary += "; " + abridgeTo(r.Steps[last].Note, 300)
 	}
 	switch {
 	case r.Verdict == runfile.Running:

@@ -138,7 +138,7 @@ func TestAgentTasks(t *testing.T) {
 		t.Run("test "+program, func(t *testing.T) {
 			a := newAgent(t, ister, "--allow-commands")
 			args := map[string]any{"command": []string{build(t, "../examples/go/"+program)},
-				"input": "orders", "output": "invoices", "budget": "45s"}
+				"input": "orders", "output": "invoices", "flags": []string{"--budget=45s"}}
 			report := a.until("scenario_report", a.ask(programName, args))
 			if report["verdict"] != verdict {
 				t.Fatalf("%v", report)

@@ -168,8 +168,11 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 			}))
 		})
 		if h.copyFromSource(t); i.isSet("force") && !i.isSet("accept-data-loss") && o.isDone() {
-			h.reconcile(t.follows.site)
-			h.requireSource(t)
+			// A source of which no partition answers is lost, and --force then promotes what there is.
+			answers := func(p partition) bool { return p.topic == t.source() && p.leader() != nil }
+			if h.reconcile(t.follows.site); slices.ContainsFunc(t.follows.site.partitions(), answers) {
+				h.requireSource(t)
+			}
 		}
 		t.follows = nil
 		t.isWarned = t.isWarned || strings.Contains(o.stdout+o.stderr, "schema")

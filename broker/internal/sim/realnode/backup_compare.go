@@ -161,7 +161,11 @@ func expiresSoon(t *metadata.Topic) bool {
 // compare judges the restored cluster.
 func (b *backups) compare(target *cluster, m *backup.Manifest, apps *applications) {
 	c, seen := b.load.cluster, b.made[m.ID]
-	if !m.Consistent || len(m.LeftOut) > len(seen.created.Expired) {
+	// The standby is the only topic that the load deletes while a backup may run.
+	lacking := slices.DeleteFunc(slices.Clone(m.LeftOut), func(what string) bool {
+		return strings.HasPrefix(what, "topic /default/"+standbyTopic+", which was deleted")
+	})
+	if !m.Consistent || len(lacking) > len(seen.created.Expired) {
 		c.fail(restoreEqual, "backup %s is consistent: %v, and lacks %q", m.ID, m.Consistent, m.LeftOut)
 	}
 	var all, lasting []string // The source still has the lasting ones.

@@ -55,7 +55,13 @@ var verbHeartbeat = verb[heartbeat, heartbeatAnswer]{
 	repeatable:   always[heartbeat],
 	check:        func(from model.NodeID, h *heartbeat) error { return checkOwn(from, h.Node) },
 	needsNoProof: true,
-	run: func(term *controllerTerm, _ context.Context, h heartbeat) (heartbeatAnswer, error) {
+	run: func(term *controllerTerm, ctx context.Context, h heartbeat) (heartbeatAnswer, error) {
+		if n := term.plane.Image().Nodes[h.Node]; n != nil && n.Epoch < h.Epoch {
+			// A successor may have given that epoch. The node would register again, and be refused as its own copy.
+			if err := term.awaitProof(ctx); err != nil {
+				return heartbeatAnswer{}, err
+			}
+		}
 		age := term.proofAge()
 		answer, err := term.hear(h)
 		if !plantUnprovenLease {

@@ -49,6 +49,21 @@ func TestControllerWithoutAQuorumAnswersNothingFromItsImage(t *testing.T) {
 	}, patient)
 }
 
+// A node that registers again while its registration holds is refused as a copy of itself, and ends.
+func TestControllerWithoutAQuorumMakesNobodyRegisterAgain(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+		c := controllerOf(t, nodes...)
+		w.isolate(c, nodes)
+		_ = sleep.For(t.Context(), c.timing.Lease/2)
+		self, epoch := c.Self()
+		_, err := askOnce(c.Plane, t.Context(), verbHeartbeat, heartbeat{Node: self, Epoch: epoch + 1})
+		if !refusal.Is(err, refusal.NotController) {
+			t.Errorf("got %v, want NOT_CONTROLLER: a successor may have given that epoch", err)
+		}
+		w.heal()
+	}, patient)
+}
+
 // Links and disks fail and heal at random. At no moment may a node have a lease and not know of its latest fence.
 func TestNodeWithALeaseKnowsOfItsFence(t *testing.T) {
 	fences := 0

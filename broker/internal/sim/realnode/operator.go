@@ -190,7 +190,7 @@ func (o *operator) remove(id model.NodeID, removed func()) bool {
 		return errNotEmpty
 	}) && o.do(fmt.Sprintf("remove node %v", id), func(ctx context.Context, url string) error {
 		_, err := o.nodes(url).RemoveNode(ctx, &adminv1.RemoveNodeRequest{NodeId: int32(id), Reason: "simulation"})
-		if err == nil || o.cluster.image().Nodes[id] == nil {
+		if err == nil || o.cluster.image().Tombstones[id] != nil {
 			removed()
 			return nil
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/replica"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/internal/recordage"
-	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
@@ -26,9 +25,6 @@ const methodAges = "data.ages"
 
 const (
 	agesCallMax = 100 // partitions in one call
-	// agesInterval is the time between two looks for replicas that have to ask. It is short because a node that is back
-	// soon leads again.
-	agesInterval = time.Second
 	// agesRetry is the pause after a call that failed, as it does with a leader of an earlier release.
 	agesRetry = 15 * time.Second
 )
@@ -81,10 +77,18 @@ type ageing struct {
 // agesLoop saves the ages that copies have brought, and asks leaders for the others.
 func (p *Plane) agesLoop() {
 	failed := map[model.NodeID]time.Time{}
-	for range sleep.Every(p.ctx, agesInterval) {
-		for _, l := range p.snapshot() {
-			if log, _ := l.committed(); log != nil && p.ctx.Err() == nil {
-				l.noteAgeError(log.SaveCopiedAge())
+	tick := time.NewTicker(p.cfg.AgesInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-p.agesWanted: // A node that is back may lead again within a moment.
+		case <-tick.C:
+			for _, l := range p.snapshot() {
+				if log, _ := l.committed(); log != nil && p.ctx.Err() == nil {
+					l.noteAgeError(log.SaveCopiedAge())
+				}
 			}
 		}
 		maps.DeleteFunc(failed, func(_ model.NodeID, at time.Time) bool { return time.Since(at) >= agesRetry })

@@ -27,17 +27,27 @@ const deletionRetry = 250 * time.Millisecond
 type deletion struct {
 	since       time.Time
 	isRetention bool
+	isInherited bool  // see inheritDeletion
 	err         error // why the latest one was given up
 }
 
 // beginDeletion has the records before an offset deleted on all replicas. Under own, on the leader.
 func (l *local) beginDeletion(before model.Offset, isRetention bool) {
-	if _, isPending := l.replica.Deletion(); !isPending {
+	if _, isPending := l.replica.Deletion(); !isPending || l.deletion.isInherited {
 		l.deletion = deletion{since: time.Now(), isRetention: isRetention}
 	}
 	l.replica.BeginDeletion(before)
 	for _, f := range l.follows {
 		f.session.mark(f, true)
+	}
+}
+
+// inheritDeletion has a new leader make sure of its log start, which a predecessor that failed may have told to some
+// replicas only. Only those that can be elected are waited for, so a usual failover writes nothing. Under own.
+func (l *local) inheritDeletion() {
+	if start := l.replica.LogStart(); start > l.assigned.LogStart {
+		l.beginDeletion(start, false)
+		l.deletion.isInherited = true
 	}
 }
 
@@ -87,6 +97,11 @@ func (l *local) advanceDeletion(mayNote bool) (waits bool, note *metadata.LogSta
 		return false, nil
 	}
 	lag, state := l.laggards(before), p.control.Image().Partition(l.id)
+	if l.deletion.isInherited && !lag.inSync && lag.eligible == model.NoNode {
+		l.replica.AbandonDeletion()
+		l.mu.Unlock()
+		return false, nil
+	}
 	// Followers in the ISR are waited for also when the metadata has the start, since consumers may read from them.
 	isPatient := lag.inSync && time.Since(l.deletion.since) < p.cfg.LagMax
 	switch {

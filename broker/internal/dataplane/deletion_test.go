@@ -136,6 +136,28 @@ func TestEligibleReplicaThatMissedADeletionLeadsWithoutTheRecords(t *testing.T) 
 	}
 }
 
+func TestSuccessorFinishesTheDeletionThatItsLeaderBegan(t *testing.T) {
+	c := newCluster(t, 3, longPolls)
+	id := c.topic("orders", map[string]string{metadata.KeyMinISR: "3"}, 1, 2, 3)
+	c.send(id, "a", "b", "c")
+	first, second, last := c.nodes[0], c.nodes[1], c.nodes[2]
+	c.stop(last)
+	leader := first.plane.local(id)
+	leader.own()
+	leader.beginDeletion(2, false)
+	leader.mu.Unlock()
+	eventually(t, "the follower has deleted", func() bool { return second.plane.local(id).log.LogStart() == 2 })
+	c.stopAndFence(first)
+	c.must(&metadata.FenceNode{ID: last.id, Epoch: last.epoch, Reason: "stopped"})
+	eventually(t, "the start is noted", func() bool { return c.image().Partition(id).LogStart == 2 })
+	c.stopAndFence(second)
+	c.start(last, true)
+	eventually(t, "it leads", func() bool { return last.plane.Leads(id) })
+	if got := last.offset(t, id, dataapi.TimestampEarliest); got.Offset != 2 {
+		t.Errorf("the earliest offset is %+v, want 2", got)
+	}
+}
+
 func TestDeletionWaitsForAnEligibleReplicaBelowLevel4(t *testing.T) {
 	c := newClusterAt(t, metadata.Level3, 2, longPolls)
 	id, leader := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2), c.nodes[0]

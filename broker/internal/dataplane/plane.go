@@ -79,6 +79,8 @@ type Config struct {
 	CheckpointInterval time.Duration
 	// RetentionInterval is the time between retention rounds. Default 30 s.
 	RetentionInterval time.Duration
+	// AgesInterval is the time between two looks for ages to save or to ask for. Default 1 s.
+	AgesInterval time.Duration
 
 	// CompactionInterval is the time between rounds over the compacted logs. Default 15 s.
 	CompactionInterval time.Duration
@@ -121,6 +123,7 @@ func (c Config) withDefaults() Config {
 	orDuration(&c.EpochGrace, time.Second)
 	orDuration(&c.CheckpointInterval, 5*time.Second)
 	orDuration(&c.RetentionInterval, 30*time.Second)
+	orDuration(&c.AgesInterval, time.Second)
 	orDuration(&c.CompactionInterval, 15*time.Second)
 	c.CompactionMemoryBytes = cmp.Or(c.CompactionMemoryBytes, 64<<20)
 	orDuration(&c.StallAfter, 3*time.Second)
@@ -168,8 +171,9 @@ type Plane struct {
 	again     again // replicas that reconcile has to look at although no image is new
 
 	isr           isrQueue
-	deletions     isrQueue     // leaders whose deletion may go on
-	deleted       sleep.Signal // fires when one has ended
+	deletions     isrQueue      // leaders whose deletion may go on
+	agesWanted    chan struct{} // a replica has begun to follow
+	deleted       sleep.Signal  // fires when one has ended
 	confirmations confirmations
 	early         early
 	gathering     gathering
@@ -208,6 +212,7 @@ func Open(cfg Config) (*Plane, error) {
 	p.image.Store(metadata.Empty())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.isr.kick, p.deletions.kick = make(chan struct{}, 1), make(chan struct{}, 1)
+	p.agesWanted = make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
 	p.freeGradually()

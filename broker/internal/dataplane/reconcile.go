@@ -309,6 +309,8 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 	leading := change.After == replica.RoleLeader
 	if leading && state.LogStart > l.replica.LogStart() {
 		l.beginDeletion(state.LogStart, false) // Its own note may have arrived after it had given up.
+	} else if leading && change.Before != replica.RoleLeader {
+		l.inheritDeletion()
 	}
 	if _, isDeleting := l.replica.Deletion(); isDeleting {
 		p.deletions.add(l)
@@ -341,6 +343,9 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 	}
 	if change.After == replica.RoleFollower {
 		p.follow(l, change.Leader, change.NewEpoch)
+		if change.Before == replica.RoleNone || change.Before == replica.RoleOffline {
+			sleep.Wake(p.agesWanted)
+		}
 	} else {
 		p.unfollow(l)
 	}

@@ -94,6 +94,19 @@ func TestReplicaThatWasAwayKnowsTheAgeOfAllItsRecords(t *testing.T) {
 	}
 }
 
+// A node that is back may lead again within a moment, and nobody tells a leader ages.
+func TestReplicaAsksForAgesAsSoonAsItIsBack(t *testing.T) {
+	c := newCluster(t, 2, func(cfg *Config) { cfg.AgesInterval = time.Hour })
+	leader, away := c.nodes[0], c.nodes[1]
+	id := c.topic("orders", map[string]string{metadata.KeyMinISR: "1"}, 1, 2)
+	c.send(id, "both have it")
+	c.stopAndFence(away)
+	c.letTimePass(leader, 48*time.Hour)
+	c.elect(id, 1)
+	c.start(away, true)
+	c.wantHours(away, id, 48)
+}
+
 // restoreTwoSegments sends one request with records that were 41 and 3 hours old at their source.
 func (m *testNode) restoreTwoSegments(id model.Partition) error {
 	hour := time.Hour.Milliseconds()

@@ -193,7 +193,7 @@ abuse: ## attack brokers of its own as a stranger could; an honest client must n
 	go run ./cmd/internal/abuse $(if $(ONLY),-only $(ONLY))
 
 .PHONY: conformance
-conformance: build ## foreign Kafka, schema registry and MQTT clients use 3 brokers: client, check, result (needs a C compiler, kcat, mosquitto_pub, Python clients)
+conformance: build ## foreign Kafka, schema registry and MQTT clients use 3 brokers: client, check, result (needs a C compiler, kcat, mosquitto and its clients, Python clients)
 	go run ./cmd/internal/conformance -ister-bin bin/ister
 	for login in tls scram certificate; do \
 		go run ./cmd/internal/conformance -ister-bin bin/ister -login $$login -checks codec-none,idempotence,group-eager || exit 1; \

@@ -186,12 +186,12 @@ func TestMQTTOnOneNode(t *testing.T) {
 	// Version 3.1.1 cannot be told no.
 	d = dial(t).connect311()
 	d.send(publish311(1, "small/2", large), publish311(2, "small/2", "fits"), publish311(3, "other", "x"),
-		publish311(4, "small/2", "too late"))
-	d.expectBytes("\x40\x02\x00\x01\x40\x02\x00\x02")
-	d.expectEnd()
-	c.expectRecords("small", "small/1=fits", "small/2=fits")
+		publish311(4, "small/2", "goes on"))
+	d.expectBytes("\x40\x02\x00\x01\x40\x02\x00\x02\x40\x02\x00\x03\x40\x02\x00\x04")
+	c.expectRecords("small", "small/1=fits", "small/2=fits", "small/2=goes on")
 	c.expectRecords("mqtt-dead-letters",
-		"small/2=xxxxxxxxxx __dlq.errors.topic:small __dlq.errors.message:BATCH_TOO_LARGE")
+		"small/2=xxxxxxxxxx __dlq.errors.topic:small __dlq.errors.message:BATCH_TOO_LARGE",
+		"other=x __dlq.errors.message:no rule of --mq")
 	// The largest packet is too large for a topic with default settings, but not for that of the dead letters.
 	d = dial(t).connect311()
 	d.send(publish311(1, "a/2", strings.Repeat("y", 1<<20-16)))
@@ -293,6 +293,14 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 		d.send(publish(1, "denied", "x"), publish(2, "allowed", "x"))
 		d.expect(&packets.Puback{}, 0x87)
 		d.expect(&packets.Puback{}, 0)
+	}
+	// Only a client that may write somewhere has dead letters.
+	for user, want := range map[string]string{"ben": "", "anna": "\x40\x02\x00\x01"} {
+		d := dialMQTT(t, node.broker, withCertificate(t, c.tls, caFile, user)).connect311()
+		d.send(publish311(1, "denied", "x"))
+		if d.expectBytes(want); want == "" {
+			d.expectEnd()
+		}
 	}
 	anna.WillTopic = "denied"
 	dialMQTT(t, node.broker, c.tls).connect(anna, 0x87).expectEnd()

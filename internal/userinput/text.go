@@ -18,7 +18,7 @@ import (
 // Limits of the files that people hand to Ister, as saved. Nothing beyond a limit is read.
 const (
 	FileBytesMax   = 1 << 20  // settings, scenarios, certificates
-	SecretBytesMax = 16 << 10 // a password or a token
+	SecretBytesMax = 80 << 10 // a password or a token; the largest OIDC token has 32 KiB, and twice that in UTF-16
 )
 
 const byteOrderMark = "\uFEFF"

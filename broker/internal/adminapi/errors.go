@@ -65,6 +65,13 @@ func connectError(err error, controller model.NodeID) error {
 		}
 	}
 	out := connect.NewError(codes[r.Kind], errors.New(text.Line(r.Error())))
+	if r.Kind == refusal.Unauthenticated {
+		challenge := `Bearer realm="ister"`
+		if r.Reason == refusal.TokenExpired {
+			challenge += `, error="invalid_token"`
+		}
+		out.Meta().Set("WWW-Authenticate", challenge)
+	}
 	if d, detailErr := connect.NewErrorDetail(detail); detailErr == nil {
 		out.AddDetail(d)
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -22,8 +23,9 @@ import (
 // how it is told from others. Requests without the header come from no browser.
 //
 // A page can also call this port by its right address, without seeing the answer. Browsers
-// say from which page such a request comes, so it changes nothing either.
-func CheckHost(names []string, next http.Handler) http.Handler {
+// say from which page such a request comes, so it changes nothing either, unless
+// that page is of one of origins.
+func CheckHost(names []string, next http.Handler, origins ...string) http.Handler {
 	known := make(map[string]bool, len(names))
 	for _, name := range names {
 		known[canonicalHost(name)] = true
@@ -36,8 +38,9 @@ func CheckHost(names []string, next http.Handler) http.Handler {
 				fmt.Sprintf("use an IP address, or start the broker with --allowed-hosts %.100s", host)))
 			return
 		}
-		if err := samePage.Check(r); err != nil {
-			writeRefusal(w, refusal.New(refusal.HostRefused, r.Header.Get("Origin"), "the request comes from a page of another site", "use the console at /ui/ of this node"))
+		if origin := r.Header.Get("Origin"); samePage.Check(r) != nil && !slices.Contains(origins, origin) {
+			writeRefusal(w, refusal.New(refusal.HostRefused, origin, "the request comes from a page of another site",
+				"use the console at /ui/ of this node; the port for records takes --http-allowed-origins"))
 			return
 		}
 		next.ServeHTTP(w, r)

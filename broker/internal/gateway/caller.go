@@ -40,6 +40,15 @@ type Caller struct {
 	bearer   oidc.Identity // zero unless the login was by an OIDC issuer's token
 }
 
+// Until is when the login expires; zero: never.
+func (c Caller) Until() time.Time { return c.until }
+
+// WithoutExpiry is the caller for what it has asked for while its login was valid, and is done later.
+func (c Caller) WithoutExpiry() Caller {
+	c.until = time.Time{}
+	return c
+}
+
 // Authenticate finds out who a client is. Refusals: Unauthenticated; Exhausted while many passwords wait to be
 // checked; Unavailable while the node starts.
 func (g *Gateway) Authenticate(ctx context.Context, shown Credentials) (Caller, error) {

@@ -16,7 +16,7 @@
 //
 //	gateway.go    Gateway: configuration and stop
 //	topics.go     finding and creating topics
-//	read.go       what a client sends, in memory of the budget
+//	read.go       Intake: what a client sends, in memory of the budget
 //	caller.go     Caller: authentication and ACLs
 //	passwords.go  passwords that were checked before
 //	http.go       Exchange: one HTTP request, its memory and its deadlines

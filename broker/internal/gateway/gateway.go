@@ -65,6 +65,8 @@ type Gateway struct {
 	logged    *rate.Limiter
 	unlogged  atomic.Int64  // refusals since the last that was logged
 	creating  chan struct{} // full while a topic is created
+	// isOverdrawn: an Intake may take more than the budget has.
+	isOverdrawn atomic.Bool
 
 	stopping chan struct{}
 	drain    func()
@@ -103,6 +105,14 @@ func (g *Gateway) Self() model.NodeID { return g.cfg.Node.Self() }
 
 // Memory is the budget of all clients of the node.
 func (g *Gateway) Memory() *budget.Budget { return g.cfg.Memory }
+
+// TokenBytesMax is the room that a port has to leave for a token of an OIDC issuer; 0 when there is no issuer.
+func (g *Gateway) TokenBytesMax() int {
+	if g.cfg.Tokens == nil {
+		return 0
+	}
+	return oidc.TokenBytesMax
+}
 
 // Consumed counts bytes that a caller read against its consumer_byte_rate, and returns how long it has to pause.
 func (g *Gateway) Consumed(caller Caller, clientID string, bytes int) time.Duration {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
@@ -35,11 +36,12 @@ type connKey struct{}
 
 // NewServer is a server with every wait bounded. It speaks HTTP/1.1 only: a connection then has one request at a
 // time, so that the limit on connections bounds requests too, and one that stalls can be ended alone.
-func NewServer(handler http.Handler) *http.Server {
+func (g *Gateway) NewServer(handler http.Handler) *http.Server {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	return &http.Server{
-		Handler: handler, Protocols: protocols, MaxHeaderBytes: headerBytesMax,
+		Handler: handler, Protocols: protocols,
+		MaxHeaderBytes:    headerBytesMax + base64.StdEncoding.EncodedLen(g.TokenBytesMax()), // A token may be a password.
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: transferTimeout,
 		WriteTimeout: 2 * transferTimeout, IdleTimeout: 2 * time.Minute,
 		ConnContext: func(ctx context.Context,
@@ -56,6 +58,7 @@ type Exchange struct {
 	w      http.ResponseWriter
 	r      *http.Request
 	memory *budget.Account
+	intake Intake
 }
 
 // Begin authenticates a request. Unless it fails, End must follow.
@@ -67,7 +70,7 @@ func (g *Gateway) Begin(w http.ResponseWriter, r *http.Request) (*Exchange, erro
 	}
 	if err != nil {
 		if Status(err) == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Basic realm="ister", charset="UTF-8"`)
+			challenge(w, r)
 		}
 		return nil, err
 	}
@@ -75,11 +78,24 @@ func (g *Gateway) Begin(w http.ResponseWriter, r *http.Request) (*Exchange, erro
 		caller.Host = access.AnyHost
 	}
 	conn, _ := r.Context().Value(connKey{}).(net.Conn)
-	return &Exchange{Caller: caller, w: w, r: r, memory: g.cfg.Memory.Open(func() {
+	memory := g.cfg.Memory.Open(func() {
 		if conn != nil {
 			Abort(conn)
 		}
-	})}, nil
+	})
+	return &Exchange{Caller: caller, w: w, r: r, memory: memory, intake: g.NewIntake(memory)}, nil
+}
+
+// challenge says with a status of 401 how to authenticate. By invalid_token a client knows to fetch a new token
+// (RFC 6750, 3). It is not offered Basic then, for which a browser would ask its user.
+func challenge(w http.ResponseWriter, r *http.Request) {
+	const bearer = `Bearer realm="ister"`
+	if shown, _ := credentialsOf(r); shown.IsBearer {
+		w.Header().Set("WWW-Authenticate", bearer+`, error="invalid_token"`)
+		return
+	}
+	w.Header().Set("WWW-Authenticate", `Basic realm="ister", charset="UTF-8"`)
+	w.Header().Add("WWW-Authenticate", bearer)
 }
 
 func credentialsOf(r *http.Request) (Credentials, error) {
@@ -108,6 +124,7 @@ func (x *Exchange) End() {
 	if x != nil {
 		x.memory.Give(int(x.memory.Held()))
 		x.memory.Close()
+		x.intake.End()
 	}
 }
 
@@ -116,7 +133,7 @@ func (x *Exchange) Memory() *budget.Account { return x.memory }
 
 // Reserve takes n more bytes from the budget until End, and waits for room. Refusal: Exhausted.
 func (x *Exchange) Reserve(n int) error {
-	err := x.memory.Take(x.r.Context(), n)
+	err := x.intake.Take(x.r.Context(), n, int(x.memory.Held()))
 	if errors.Is(err, budget.ErrShort) {
 		return noRoom()
 	}
@@ -138,7 +155,7 @@ func (x *Exchange) Body(bytesMax int) ([]byte, error) {
 	if size < 0 {
 		size = bytesMax + 1
 	}
-	body, err := Read(x.r.Context(), x.memory, x.r.Body, size)
+	body, err := x.intake.Read(x.r.Context(), x.r.Body, size)
 	if errors.Is(err, budget.ErrShort) {
 		return nil, noRoom()
 	}
@@ -163,6 +180,9 @@ func (x *Exchange) Respond(status int, contentType string, body []byte) {
 	if len(body) > 0 {
 		x.w.Header().Set("Content-Type", contentType)
 		x.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	if status == http.StatusUnauthorized { // The login has ended during the request.
+		challenge(x.w, x.r)
 	}
 	x.w.WriteHeader(status)
 	x.memory.Await(budget.Reading, max(len(body), int(x.memory.Held())))

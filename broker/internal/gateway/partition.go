@@ -157,6 +157,8 @@ func (p *partition) write(batch []pending) (again []pending) {
 			r.done(Result{Partition: p.id.Index, Offset: answer.BaseOffset + int64(i)})
 		}
 		return nil
+	case errors.Is(err, errAborted) && !isUnknown:
+		return batch // The next round leaves those records out. After an attempt the others could be doubled by that.
 	case err == nil && !isUnknown:
 		return p.refused(batch, answer)
 	case err == nil:
@@ -212,9 +214,9 @@ func (p *partition) deliver(batch []pending) (_ *answer, isUnknown bool, _ error
 		if ctx.Err() != nil {
 			return nil, isUnknown, errStopping()
 		}
-		a, isSent, err := p.attempt(ctx, req)
+		a, isSent, err := p.attempt(ctx, req, batch)
 		switch {
-		case refusal.Is(err, refusal.TopicNotFound):
+		case refusal.Is(err, refusal.TopicNotFound), errors.Is(err, errAborted):
 			return nil, isUnknown, err
 		case err != nil:
 			isUnknown = isUnknown || isSent
@@ -259,10 +261,15 @@ func (p *partition) request(batch []pending) *kmsg.ProduceRequest {
 	}
 }
 
-var errLeaderChanged = errors.New("the leader changed")
+var (
+	errLeaderChanged = errors.New("the leader changed")
+	errAborted       = errors.New("a client with records in the same batch has moved to another broker")
+)
 
 // attempt asks the present leader once.
-func (p *partition) attempt(ctx context.Context, req *kmsg.ProduceRequest) (_ *answer, isSent bool, _ error) {
+func (p *partition) attempt(
+	ctx context.Context, req *kmsg.ProduceRequest, batch []pending,
+) (_ *answer, isSent bool, _ error) {
 	at := p.g.Image().Partition(p.id)
 	if at == nil {
 		return nil, false, refusal.New(refusal.TopicNotFound, "topic", "the topic was deleted", "create it again")
@@ -275,6 +282,10 @@ func (p *partition) attempt(ctx context.Context, req *kmsg.ProduceRequest) (_ *a
 	conn, err := p.g.link(ctx, at.Leader)
 	if err != nil {
 		return nil, false, err
+	}
+	// This follows the dial, since a leader takes no connection of a node that has yet to hear of an abort.
+	if slices.ContainsFunc(batch, func(r pending) bool { return r.writer.isAborted.Load() }) {
+		return nil, false, errAborted
 	}
 	resp, err := conn.Request(ctx, req)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/budget"
 )
@@ -17,13 +18,69 @@ const (
 	readGrowth = 8
 )
 
+// overdraftPoll is how often a request that waits for memory looks whether it may overdraw. It is longer than the
+// budget waits before it closes stalled connections.
+const overdraftPoll = 60 * time.Millisecond
+
+// Intake takes the memory of one request, which needs it in steps: as its body arrives, and then to decode it. Requests
+// that each hold a part could fill the budget and wait for each other, so one of them at a time may overdraw it. The
+// next may only when the budget is within its limit again, which bounds the excess by one request.
+type Intake struct {
+	g           *Gateway
+	memory      *budget.Account
+	isOverdrawn bool // it has the gateway's overdraft
+}
+
+// NewIntake begins a request. End must follow.
+func (g *Gateway) NewIntake(memory *budget.Account) Intake { return Intake{g: g, memory: memory} }
+
+// Take is Account.Take for a request that holds some bytes already.
+func (in *Intake) Take(ctx context.Context, n, held int) error {
+	b := in.memory.Budget()
+	if held <= budget.Reserve || int(in.memory.Held())+n > b.Largest() {
+		return in.memory.Take(ctx, n)
+	}
+	for began := time.Now(); !in.memory.TryTake(n); {
+		if in.overdraws() {
+			in.memory.Force(n)
+			break
+		}
+		poll, cancel := context.WithTimeout(ctx, overdraftPoll)
+		err := in.memory.Take(poll, n)
+		cancel()
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return err
+		case time.Since(began) > budget.WaitMax:
+			return budget.ErrShort
+		}
+	}
+	return nil
+}
+
+func (in *Intake) overdraws() bool {
+	if b := in.memory.Budget(); !in.isOverdrawn && b.Used() <= b.Limit() {
+		in.isOverdrawn = in.g.isOverdrawn.CompareAndSwap(false, true)
+	}
+	return in.isOverdrawn
+}
+
+// End says that the request takes nothing more.
+func (in *Intake) End() {
+	if in.isOverdrawn {
+		in.isOverdrawn = false
+		in.g.isOverdrawn.Store(false)
+	}
+}
+
 // Read reads size bytes, or fewer if r ends before, into memory of an account. The capacity of what it returns stays
 // in the account, also with an error. Errors: budget.ErrShort, and those of r and ctx.
-func Read(ctx context.Context, memory *budget.Account, r io.Reader, size int) ([]byte, error) {
+func (in *Intake) Read(ctx context.Context, r io.Reader, size int) ([]byte, error) {
+	memory := in.memory
 	var b []byte
 	for len(b) < size {
 		next := min(size, max(readStep, len(b)*readGrowth))
-		if err := memory.Take(ctx, next); err != nil {
+		if err := in.Take(ctx, next, len(b)); err != nil {
 			return b, err
 		}
 		b = append(make([]byte, 0, next), b...)
@@ -49,10 +106,11 @@ func Read(ctx context.Context, memory *budget.Account, r io.Reader, size int) ([
 // Abort closes a connection without waiting. TLS would first send an alert to a client that may not be reading.
 func Abort(c net.Conn) { _ = belowTLS(c).Close() }
 
-// Establish tells the port that a connection has a client, so that it is not the first to give way to new ones.
-func Establish(c net.Conn) {
-	if known, ok := belowTLS(c).(interface{ Established() }); ok {
-		known.Established()
+// Pin tells the port that a connection never gives way to new ones, and that its client may be unreachable for long.
+// HasKeepAlive says that its protocol notices a client that is gone.
+func Pin(c net.Conn, hasKeepAlive bool) {
+	if known, ok := belowTLS(c).(interface{ Pin(hasKeepAlive bool) }); ok {
+		known.Pin(hasKeepAlive)
 	}
 }
 

@@ -60,6 +60,8 @@ type Writer struct {
 	// isBroken: a record was given up for want of a leader. Later ones fail, or the client's retry would put it
 	// behind them.
 	isBroken atomic.Bool
+	// isAborted: not even a record that was sent before is sent again.
+	isAborted atomic.Bool
 
 	topic       model.TopicID // of the last record
 	name        string        // of that topic, since joining a name to its namespace allocates
@@ -160,6 +162,16 @@ func (w *Writer) WriteAll(topic *metadata.Topic, records []Record) []Result {
 	open.Wait()
 	return results
 }
+
+// Abort fails the records that are not on their way to a leader, and all later ones. Unlike the other methods it may
+// be called from any goroutine.
+func (w *Writer) Abort() {
+	w.isBroken.Store(true)
+	w.isAborted.Store(true)
+}
+
+// Count adds bytes that the client has sent, and that were not written for it, to what Throttle counts.
+func (w *Writer) Count(bytes int) { w.uncounted += bytes }
 
 // Throttle counts what was written since the last call against the caller's producer_byte_rate, and returns how long
 // the client has to pause.

@@ -58,6 +58,7 @@ func (s *State) SetCluster(now time.Time, c Cluster) Output {
 			s.removeReaders(now, g, restored)
 			continue
 		}
+		s.rememberBegun(now, g, earlier)
 		for _, at := range g.modern.sharedPartitions() {
 			if _, ok := c.WithID(at.Topic); !ok {
 				s.forgetShared(g, at)

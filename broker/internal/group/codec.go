@@ -152,6 +152,13 @@ func decodeKey(b []byte) (logKey, error) {
 		copy(k.shared.Topic[:], c.Take(len(k.shared.Topic)))
 		k.shared.Index = c.int32()
 		return k, c.end("the key of a share group")
+	case version == topicKeyVersion:
+		k := logKey{part: topicPart, kind: Share, group: ID(c.string())}
+		k.at.Topic = c.string()
+		return k, c.end("the key of a share group's topic")
+	case version == sessionKeyVersion:
+		k := logKey{part: sessionPart, group: ID(c.string())}
+		return k, c.end("the key of an MQTT session")
 	default:
 		kind, about, isKnown := partOf(version)
 		if !isKnown {

@@ -51,6 +51,9 @@
 //	convert.go       from one protocol to the other, and both in one group
 //	share.go         what share groups know of partitions
 //	share_partitions.go  where they begin in partitions that are added
+//	share_start.go       where they begin in a topic
+//	share_topics.go      the names of their topics, for those that are made later or again
+//	mqtt_sessions.go     which MQTT clients have a session
 //	modern_codec.go  the bytes of their records
 //	streams_group.go      groups of Kafka Streams (KIP-1071): their topology, plan and targets
 //	streams_heartbeat.go  their heartbeats and status codes

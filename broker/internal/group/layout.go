@@ -45,11 +45,18 @@ package group
 //	 int64  start: the first record that is not done; -1: the group has not begun
 //	 array  runs of records after it to which anything happened:
 //	   int64 first, int64 last, int8 0 free or 2 done, int16 deliveries, tags
-//	 tags
+//	 tags   0 (from format level 4): int64 time in ms by which the leader finds a start that is -1
 //
 // All partitions of a topic get their records at once. One that has none while the group has begun in another was added
 // later, and starts at 0. Kafka keeps this in a topic of its own, so that none of its tools reads key 1000 here; they
 // pass over keys that they do not know.
+//
+// Two more keys are Ister's own, from format level 4:
+//
+//   - A topic that a share group reads has the key `int16 1001`, `string group`, `string topic`. Value: `int16`
+//     version 0, tags; null: forgotten
+//   - The session of an MQTT client has the key `int16 1002`, `string` hash of the principal and the client id. Value:
+//     `int16` version 0, `string` its latest connection, `int64` when it ends in ms, tags; null: ended
 //
 // A streams group (KIP-1071, from format level 3) has the same parts under the keys 17, 19, 20, 21 and 22, and its
 // topology under key 23. The values are Kafka's `StreamsGroup…Value`, version 0: tasks stand in place of partitions, a

@@ -47,6 +47,8 @@ type modern struct {
 	owners map[model.Partition]MemberID
 	// shared is what a share group knows of partitions. Its members own nothing.
 	shared map[model.Partition]*Shared
+	// topics has the names of the topics that a share group reads, each with since when no topic has had it.
+	topics map[string]time.Time
 	// streams is nil unless it is a streams group. Its members own tasks instead of partitions.
 	streams *streamsGroup
 }
@@ -55,6 +57,7 @@ func newModern(kind Kind) *modern {
 	return &modern{
 		kind: kind, members: map[MemberID]*subscriber{}, instances: map[InstanceID]MemberID{},
 		owners: map[model.Partition]MemberID{}, shared: map[model.Partition]*Shared{}, streams: newStreamsGroup(kind),
+		topics: map[string]time.Time{},
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 	aimPart                  // a member's target
 	progressPart             // what a member has, and its epoch
 	sharedPart               // what a share group knows of a partition
+	topicPart                // the name of a topic that a share group reads
+	sessionPart              // the session of an MQTT client, which belongs to no group
 	topologyPart             // of a streams group
 )
 
@@ -215,7 +217,10 @@ func (s *State) snapshotModern(g *group) []record.Rec {
 		s.writeProgress(g, m)
 	}
 	for _, at := range g.modern.sharedPartitions() {
-		s.write(sharedRecord(g.modern.changed, g.id, at, g.modern.shared[at]))
+		s.writeShared(g.modern.changed, g, at)
+	}
+	for _, name := range g.modern.topicNames() {
+		s.write(topicRecord(g.modern.changed, g.id, name))
 	}
 	out := s.out.Records
 	s.out.Records = before
@@ -287,6 +292,10 @@ func (s *State) replayModern(g *group, kind Kind, k logKey, r record.Rec) error 
 	}
 	if k.part == sharedPart {
 		return s.replayShared(g, k, r)
+	}
+	if k.part == topicPart {
+		s.setTopic(g, k.at.Topic, r.Value != nil)
+		return nil
 	}
 	m := g.modern.members[k.member]
 	if r.Value == nil {
@@ -389,6 +398,9 @@ func (s *State) forgetPart(g *group, p part, m *subscriber) {
 		}
 		for at := range g.modern.shared {
 			s.setShared(g, at, nil)
+		}
+		for name := range g.modern.topics {
+			s.setTopic(g, name, false)
 		}
 		g.modern = nil
 	case p == memberPart && m != nil:

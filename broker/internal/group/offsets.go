@@ -278,14 +278,17 @@ func (s *State) Expire(now time.Time) Output {
 				s.forget(g, at)
 			}
 		}
-		if g.modern != nil && len(g.modern.shared) > 0 {
-			continue
+		if g.modern != nil {
+			if s.expireTopics(now, g); len(g.modern.shared)+len(g.modern.topics) > 0 {
+				continue
+			}
 		}
 		if isEmpty && len(g.offsets) == 0 && len(g.pending) == 0 && !s.IsPending(id, nil) {
 			s.drop(g)
 		}
 	}
 	s.forgetEnded(now)
+	s.expireSessions(now)
 	return s.take()
 }
 

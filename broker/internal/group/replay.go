@@ -44,6 +44,9 @@ func (s *State) Replay(r record.Rec) error {
 	if err != nil {
 		return err
 	}
+	if key.part == sessionPart {
+		return s.replaySession(key.group, r.Value)
+	}
 	if len(r.Headers) > 0 && r.Headers[0].Key == pendingHeader {
 		s.deletePending(key.group, key.at)
 	}

@@ -21,6 +21,9 @@ type Shared struct {
 	// Version grows when somebody else than a leader changes it. A leader that builds on an older one
 	// has to read it again.
 	Version int32 `json:"version"`
+	// From is set while there is no start because the leader was away when the group began. The group then begins at the
+	// first record that is as young as this time, in Unix milliseconds.
+	From int64 `json:"from,omitempty"`
 }
 
 // ShareRequest is a leader that reads or writes what a share group knows of a partition.
@@ -30,6 +33,9 @@ type ShareRequest struct {
 	LeaderEpoch model.LeaderEpoch `json:"leader_epoch"`
 	Version     int32             `json:"version"`
 	State       *share.State      `json:"state,omitempty"` // to write
+	// Reset is where the group begins in the topic if it has not, as share.auto.offset.reset says it. A leader of an
+	// earlier release gives none, and finds the start of its own partition.
+	Reset string `json:"reset,omitempty"`
 }
 
 // sharedBytes is about what a Shared takes, and sharedRunBytes each of its runs.
@@ -41,7 +47,10 @@ const (
 func (s *Shared) size() int { return sharedBytes + sharedRunBytes*len(s.Runs) }
 
 // isErased reports a record that only fences leaders, since an operator has left the group without a position here.
-func (s *Shared) isErased() bool { return s.Start == share.NoStart && s.Version > 0 }
+func (s *Shared) isErased() bool { return !s.hasBegun() && s.Version > 0 }
+
+// hasBegun is false for nil.
+func (s *Shared) hasBegun() bool { return s != nil && (s.Start != share.NoStart || s.From != 0) }
 
 // Shared gives a leader what a group knows of a partition. From then on older leaders are refused,
 // also after a change of the coordinator. It writes each time, also when nothing changes: a coordinator
@@ -193,23 +202,28 @@ func (s *State) areClosed(starts map[model.Partition]model.Offset) bool {
 	return len(starts) > 0
 }
 
-// SetShareStarts has a share group without members go on elsewhere; share.NoStart forgets where it
-// was. Leaders notice by the version. A group that does not exist is made, so that one can say where it
-// begins.
-func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]model.Offset) (Output, error) {
+// ensureShareGroup makes a share group that does not exist.
+func (s *State) ensureShareGroup(now time.Time, id ID) (*group, error) {
 	g := s.groups[id]
 	if id != "" && (g == nil || g.modern == nil) {
 		if g == nil && !s.hasRoomForGroup() {
-			return Output{}, s.errNoGroup(refusal.GroupStateFull)
+			return nil, s.errNoGroup(refusal.GroupStateFull)
 		}
 		if g == nil {
 			g = s.create(id, now)
 		} else if err := s.canUpgrade(g, Share); err != nil {
-			return Output{}, err
+			return nil, err
 		}
 		s.upgrade(now, g, Share)
 	}
-	g, err := s.shareGroup(id)
+	return s.shareGroup(id)
+}
+
+// SetShareStarts has a share group without members go on elsewhere; share.NoStart forgets where it
+// was. Leaders notice by the version. A group that does not exist is made, so that one can say where it
+// begins.
+func (s *State) SetShareStarts(now time.Time, id ID, starts map[model.Partition]model.Offset) (Output, error) {
+	g, err := s.ensureShareGroup(now, id)
 	if err != nil {
 		return Output{}, err
 	}
@@ -251,6 +265,9 @@ func (s *State) DeleteShareStarts(now time.Time, id ID, topics []model.TopicID) 
 		for _, at := range known[topic] {
 			s.resetShared(now, g, at, share.NoStart)
 		}
+		if t, ok := s.cluster.WithID(topic); ok {
+			s.forgetTopic(g, t.Name)
+		}
 		delete(known, topic)
 	}
 	return errs, s.take(), nil
@@ -274,10 +291,10 @@ func sharedKey(id ID, at model.Partition) []byte {
 }
 
 func (s *State) writeShared(now time.Time, g *group, at model.Partition) {
-	s.write(sharedRecord(now, g.id, at, g.modern.shared[at]))
+	s.write(s.sharedRecord(now, g.id, at, g.modern.shared[at]))
 }
 
-func sharedRecord(now time.Time, id ID, at model.Partition, kept *Shared) record.Rec {
+func (s *State) sharedRecord(now time.Time, id ID, at model.Partition, kept *Shared) record.Rec {
 	b := appendInt32(appendInt16(nil, valueVersion), kept.Version)
 	b = appendInt64(appendInt32(b, int32(kept.LeaderEpoch)), int64(kept.Start))
 	b = appendCount(b, len(kept.Runs))
@@ -285,7 +302,12 @@ func sharedRecord(now time.Time, id ID, at model.Partition, kept *Shared) record
 		b = append(appendInt64(appendInt64(b, int64(r.First)), int64(r.Last)), byte(r.Fate))
 		b = append(appendInt16(b, r.Deliveries), 0)
 	}
-	return record.Rec{Timestamp: now.UnixMilli(), Key: sharedKey(id, at), Value: append(b, 0)}
+	if kept.From != 0 && s.writesLevel4() {
+		b = appendInt64(append(b, 1, 0, 8), kept.From) // one tag: number 0, of 8 bytes
+	} else {
+		b = append(b, 0)
+	}
+	return record.Rec{Timestamp: now.UnixMilli(), Key: sharedKey(id, at), Value: b}
 }
 
 func readShared(b []byte) (*Shared, error) {
@@ -301,7 +323,7 @@ func readShared(b []byte) (*Shared, error) {
 		})
 		c.tags(nil)
 	}
-	c.tags(nil)
+	c.tags(func(c *cursor) { kept.From = c.int64() })
 	c.Bad = c.Bad || kept.Check() != nil
 	return kept, c.end("the state of a share group")
 }

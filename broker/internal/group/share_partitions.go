@@ -26,15 +26,19 @@ func (s *State) trackTopics(now time.Time, g *group, earlier Cluster) {
 			topics[model.Partition{Topic: t.ID}] = true
 		}
 	}
-	restores, _ := s.cluster.(Restores)
+	for name := range g.modern.topics {
+		if t, exists := s.cluster.Named(name); exists && s.isMadeLater(g, t) {
+			topics[model.Partition{Topic: t.ID}] = true
+		}
+	}
 	for _, first := range slices.SortedFunc(maps.Keys(topics), model.Partition.Compare) {
 		t, exists := s.cluster.WithID(first.Topic)
 		if !exists || !s.hasRoomForPosition() {
 			continue
 		}
 		_, existed := earlier.WithID(t.ID)
-		isNew := !existed && g.modern.shared[first] == nil && (restores == nil || !restores.IsRestored(t.ID))
-		s.track(now, g, t, isNew, 0)
+		isNew := !existed && g.modern.shared[first] == nil && !s.isRestored(t.ID)
+		s.track(now, g, t, isNew || s.isMadeLater(g, t), 0)
 	}
 }
 
@@ -54,7 +58,7 @@ func (s *State) track(now time.Time, g *group, t Topic, isNew bool, version int3
 		if kept == nil {
 			missing = append(missing, at)
 		}
-		if isNew || kept != nil && kept.Start != share.NoStart {
+		if isNew || kept.hasBegun() {
 			start = 0 // The leader moves it up to the log start offset.
 		}
 	}

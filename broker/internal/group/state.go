@@ -56,6 +56,8 @@ type State struct {
 	bytes        int // about what the groups hold
 	activeBytes  int // the part of it that ends by itself: members, and offsets of open transactions
 	out          Output
+	// sessions are those of MQTT clients.
+	sessions map[ID]mqttSession
 	// cluster is the newest metadata, never nil.
 	cluster Cluster
 	// joins are open ones of a group that changes its protocol in the present step.
@@ -68,7 +70,7 @@ type State struct {
 // New returns an empty state.
 func New(limits Limits) *State {
 	return &State{
-		limits: limits, groups: map[ID]*group{}, cluster: nowhere{},
+		limits: limits, groups: map[ID]*group{}, cluster: nowhere{}, sessions: map[ID]mqttSession{},
 		transactions: map[model.ProducerID]*transaction{}, ended: map[model.ProducerID]endedTransaction{},
 	}
 }
@@ -115,6 +117,9 @@ func (s *State) drop(g *group) {
 	if g.modern != nil {
 		for _, at := range g.modern.sharedPartitions() {
 			s.forgetShared(g, at)
+		}
+		for _, name := range g.modern.topicNames() {
+			s.forgetTopic(g, name)
 		}
 		s.writeNoModern(g)
 	}

@@ -10,14 +10,17 @@
 //   - A request that cannot be read changes nothing.
 //   - Size, depth and counts are checked before JSON is decoded, and memory is reserved by them.
 //   - No byte of a record is replaced: what is not text goes as base64.
-//   - Every route is a POST, so the node's check of origins covers them all.
+//   - Every route but the probes is a POST, so the node's check of origins covers them all.
 //
 // Files:
 //
 //	handler.go      routes, and errors as JSON
+//	probes.go       /healthz and /readyz
+//	origins.go      pages of other sites (CORS)
 //	query.go        the parameters of a URL
 //	body.go         JSON bodies and their limits
 //	produce.go      produce and produce-batch
+//	event.go        the attributes of CloudEvents
 //	receive.go      receive
 //	acknowledge.go  acknowledge
 //	outcome.go      what became of each part of a request

@@ -21,6 +21,10 @@ type Config struct {
 	Gateway *gateway.Gateway
 	Queues  *queue.Queues
 	Metrics *telemetry.Metrics
+	// Origins are those of the pages that may call, from ParseOrigins.
+	Origins []string
+	// Ready reports whether the node serves, and what it waits for when not.
+	Ready func() (bool, []string)
 }
 
 // clientID is the client id of HTTP callers for quotas.
@@ -29,7 +33,7 @@ const clientID = "http"
 const contentJSON = "application/json"
 
 const routes = "POST to /v1/topics/TOPIC/produce, /v1/topics/TOPIC/produce-batch, " +
-	"/v1/groups/GROUP/receive?topic=TOPIC or /v1/groups/GROUP/acknowledge"
+	"/v1/groups/GROUP/receive?topic=TOPIC or /v1/groups/GROUP/acknowledge; GET /healthz or /readyz"
 
 // request is one authenticated request.
 type request struct {
@@ -51,8 +55,10 @@ func New(cfg Config) http.Handler {
 	mux.Handle("/v1/topics/{topic}/produce-batch", cfg.route("produce", (*request).produceBatch))
 	mux.Handle("/v1/groups/{group}/receive", cfg.route("receive", (*request).receive))
 	mux.Handle("/v1/groups/{group}/acknowledge", cfg.route("acknowledge", (*request).acknowledge))
+	mux.HandleFunc("GET /healthz", health)
+	mux.HandleFunc("GET /readyz", cfg.ready)
 	mux.Handle("/", cfg.route("other", nil))
-	return mux
+	return allowOrigins(cfg.Origins, mux)
 }
 
 func (cfg Config) route(name string, serve func(*request) (response, error)) http.HandlerFunc {
@@ -84,10 +90,16 @@ func (cfg Config) route(name string, serve func(*request) (response, error)) htt
 			x.Respond(out.status, contentJSON, out.body)
 			return
 		}
-		header.Set("Content-Type", contentJSON)
-		w.WriteHeader(out.status)
-		_, _ = w.Write(out.body) // The client is gone if this fails.
+		out.send(w)
 	}
+}
+
+// send is for a response that is too small to count in the memory budget.
+func (r response) send(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", contentJSON)
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(r.status)
+	_, _ = w.Write(r.body) // The client is gone if this fails.
 }
 
 // misdirected answers a request that no route can take; for others the response is zero.

@@ -37,6 +37,9 @@ func (r *request) produce() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	if err := addEvent(&one, r.http.Header); err != nil {
+		return response{}, err
+	}
 	body, err := r.Body(bodyBytesMax)
 	if err != nil {
 		return response{}, err
@@ -55,6 +58,10 @@ func (r *request) produceBatch() (response, error) {
 	topic, err := r.target()
 	if err != nil {
 		return response{}, err
+	}
+	if isEvent(r.http.Header) {
+		return response{}, invalid("the request has the headers of a CloudEvent, which a batch would lose",
+			"send each event to /v1/topics/TOPIC/produce")
 	}
 	body, s, err := r.jsonBody()
 	if err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share/leader"
 	"github.com/ister-mq/ister/broker/internal/share/queue"
@@ -67,6 +69,9 @@ func (r *request) receive() (response, error) {
 		return response{}, err
 	}
 	topic, err := r.Gateway.Topic(r.http.Context(), in.topic)
+	if _, wrong := model.ParseTopicName(in.topic); wrong == nil && refusal.Is(err, refusal.TopicNotFound) {
+		err = cmp.Or(r.Queues.Await(r.http.Context(), in.Group, in.topic), err)
+	}
 	if err != nil {
 		return response{}, err
 	}

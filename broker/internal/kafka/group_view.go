@@ -46,6 +46,9 @@ func (v GroupView) newest() *metadata.Image {
 // HidesTopics implements group.Authorizing.
 func (v GroupView) HidesTopics() bool { return v.newest().Access.Enabled }
 
+// ReadsLevel4 implements group.Leveled.
+func (v GroupView) ReadsLevel4() bool { return v.newest().Level >= metadata.Level4 }
+
 // IsBeingRestored implements group.Restores.
 func (v GroupView) IsBeingRestored(id model.TopicID) bool {
 	t := v.newest().Topics[id]

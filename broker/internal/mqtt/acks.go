@@ -14,8 +14,7 @@ const inFlightMax = 1024
 // delivery is a message, or a reply that has to keep its place among acknowledgements.
 type delivery struct {
 	message
-	isWill bool   // it has no place in the window
-	target string // the topic that it goes to
+	target string // the topic that it goes to; "": there is none that the client may write to
 	held   int    // bytes of the account
 	reply  []byte
 
@@ -101,13 +100,13 @@ func (c *session) acknowledge(ctx context.Context) {
 		for range pings {
 			out = append(out, packetPingresp, 0)
 		}
-		held, places := 0, pings
+		held, places := 0, pings+len(done)
 		for _, d := range done {
 			c.count(d)
-			if held += d.held; !d.isWill {
-				places++
-			}
-			if d.failure != nil && c.endsConnection(d, d.failure) {
+			held += d.held
+			// Without an acknowledgement the client sends it again, which it would not after one that refuses.
+			if d.failure != nil && (d.failure.mayPass || !c.canBeTold(d)) {
+				c.release(d.id)
 				c.stop(d.failure)
 				isMute = true
 			}
@@ -137,9 +136,9 @@ func (c *session) appendAnswer(out []byte, d *delivery) []byte {
 	case d.id == 0:
 		return append(out, d.reply...)
 	case d.failure != nil:
-		return c.appendRefusedPuback(out, d.id, d.failure)
+		return c.appendRefused(out, &d.message, d.failure)
 	}
-	return c.appendPuback(out, d.id, d.partition, d.offset)
+	return c.appendWritten(out, &d.message, d.partition, d.offset)
 }
 
 // flush lets others have the memory of a client that does not read: that of later messages waits behind this write.

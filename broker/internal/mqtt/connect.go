@@ -5,7 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/gateway"
@@ -14,6 +16,11 @@ import (
 
 // connectTimeout is how long a client has for the TLS handshake and its CONNECT.
 const connectTimeout = 10 * time.Second
+
+// goneWait is how long a connection is watched for an end that has arrived with its CONNECT.
+const goneWait = 2 * time.Millisecond
+
+var errGone = errors.New("the client has left before its CONNECT was read")
 
 // accept reads the CONNECT and answers it with success. A *failure is left for the caller to tell.
 func (c *session) accept(ctx context.Context) error {
@@ -26,24 +33,55 @@ func (c *session) accept(ctx context.Context) error {
 	if c.caller, err = g.Authenticate(ctx, shown); err != nil {
 		return loginFailure(err)
 	}
-	if c.will != nil {
-		if _, f := c.route(c.will.topic); f != nil {
-			return failf(f.reason, "the will cannot be written: %s", f.message)
-		}
+	if f := c.checkWill(); f != nil {
+		return f
 	}
-	gateway.Establish(c.nc)
-	assigned := ""
-	if c.clientID == "" {
-		assigned = "ister-" + rand.Text()
-	} else {
-		c.key = keyOf(c.caller.Principal, c.clientID)
-		c.server.takeOver(ctx, c)
+	gateway.Pin(c.nc, c.keepAlive > 0)
+	assigned, err := c.identify(ctx)
+	if err != nil {
+		return err
 	}
-	c.writer = g.NewWriter(c.caller, c.clientID)
-	if err := c.send(c.connack(c.cfg.PacketBytesMax, assigned)); err != nil {
+	isPresent, f := c.openSession(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if f != nil {
+		return f
+	}
+	if err := c.send(c.connack(isPresent, c.expiry, c.cfg.PacketBytesMax, assigned)); err != nil {
 		return fmt.Errorf("send CONNACK: %w", err)
 	}
 	return nil
+}
+
+// identify makes the connection that of its client id, and returns the id if it had to make one up.
+func (c *session) identify(ctx context.Context) (assigned string, _ error) {
+	c.newWriters()
+	if c.clientID == "" {
+		if assigned = "ister-" + rand.Text(); c.sessionExpiry > 0 { // The client may return with it.
+			c.key = keyOf(c.caller.Principal, assigned)
+			c.server.register(c)
+		}
+		return assigned, nil
+	}
+	if c.isGone() {
+		return "", errGone
+	}
+	c.key = keyOf(c.caller.Principal, c.clientID)
+	if left := c.server.takeOver(ctx, c); !c.isClean {
+		c.inherit(left)
+	}
+	return "", nil
+}
+
+// isGone reports a client that has given up, as it does while a broker stalls. It may have connected elsewhere since,
+// and this CONNECT would end that connection and write two wills.
+func (c *session) isGone() bool {
+	if err := c.nc.SetReadDeadline(time.Now().Add(goneWait)); err != nil {
+		return true
+	}
+	_, err := c.in.Peek(1)
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // readConnect returns what the connection itself shows of its client.
@@ -59,15 +97,18 @@ func (c *session) readConnect(ctx context.Context) (gateway.Credentials, error) 
 		state := secure.ConnectionState()
 		shown.TLS = &state
 	}
-	first, size, err := readHeader(c.in)
+	first, size, isShortest, err := readHeader(c.in)
+	most := connectBytesMax + c.cfg.Gateway.TokenBytesMax()
 	switch {
 	case err != nil:
 		return shown, err
 	case first != packetConnect:
 		return shown, failf(protocolError, "the first byte is 0x%02x, expected an MQTT CONNECT (0x16 begins TLS)",
 			first)
-	case size > connectBytesMax:
-		return shown, failf(packetTooLarge, "CONNECT has %d bytes, expected at most %d", size, connectBytesMax)
+	case size > most:
+		head, _ := c.in.Peek(len("\x00\x04MQTT\x05")) // The version decides how the client is told.
+		c.connect, _ = decodeConnect(head)
+		return shown, failf(packetTooLarge, "CONNECT has %d bytes, expected at most %d", size, most)
 	}
 	body, err := c.readBody(ctx, size)
 	if err != nil {
@@ -77,8 +118,12 @@ func (c *session) readConnect(ctx context.Context) (gateway.Credentials, error) 
 	if c.connect, f = decodeConnect(body); f != nil {
 		return shown, f
 	}
-	if c.will == nil { // A will aliases the packet.
-		c.memory.Give(size)
+	if !isShortest && c.version == version5 {
+		return shown, errLongLength
+	}
+	if c.memory.Give(size); c.will != nil {
+		c.willBytes = c.will.detach()
+		c.memory.Force(c.willBytes)
 	}
 	return shown, nil
 }
@@ -89,11 +134,11 @@ func loginFailure(err error) error {
 	case r == nil:
 		return err
 	case r.Reason == refusal.LoginRequired:
-		return &failure{notAuthorized, r.Error()}
+		return failf(notAuthorized, "%s", r.Error())
 	case r.Kind == refusal.Unauthenticated:
-		return &failure{badUserOrPassword, r.Message}
+		return failf(badUserOrPassword, "%s", r.Message)
 	case r.Kind == refusal.Exhausted:
-		return &failure{serverBusy, r.Error()}
+		return failf(serverBusy, "%s", r.Error())
 	}
-	return &failure{serverUnavailable, r.Error()}
+	return failf(serverUnavailable, "%s", r.Error())
 }

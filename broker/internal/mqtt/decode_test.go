@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"reflect"
 	"strings"
@@ -21,7 +22,7 @@ func split(t testing.TB, p io.WriterTo) (first byte, body []byte) {
 		t.Fatal(err)
 	}
 	whole := b.Len()
-	first, size, err := readHeader(&b)
+	first, size, _, err := readHeader(&b)
 	if err != nil || size != b.Len() || size+headerBytes(size) != whole {
 		t.Fatalf("the header says %d of %d bytes (%v), and %d follow", size, whole, err, b.Len())
 	}
@@ -58,15 +59,15 @@ func TestPacketsOfPahoAreRead(t *testing.T) {
 	wantConnect := connect{
 		version: 5, clientID: "pump", user: "anna", password: "secret", keepAlive: 30 * time.Second,
 		will: &message{topic: []byte("state/pump"), payload: []byte("gone"),
-			headers: []gateway.Header{header("a", "b")}},
-		wantsSession: true, wantsOffsets: true, packetSizeMax: 999,
+			headers: []gateway.Header{header("a", "b")}, delay: 5 * time.Second},
+		sessionExpiry: time.Minute, wantsOffsets: true, packetSizeMax: 999,
 	}
 	if got, f := decodeConnect(body); f != nil || !reflect.DeepEqual(got, wantConnect) {
 		t.Errorf("got %+v (%v), want %+v", got, f, wantConnect)
 	}
 	first, body := split(t, fullPublish())
 	want := message{
-		topic: []byte("a/b"), payload: fullPublish().Payload, id: 7, alias: 3,
+		topic: []byte("a/b"), payload: fullPublish().Payload, id: 7, alias: 3, qos: 1,
 		headers: []gateway.Header{header("content-type", "text/plain"), header("k", "1"), header("k", "2")},
 	}
 	if got, f := decodePublish(first, body, version5); f != nil || !reflect.DeepEqual(got, want) {
@@ -110,9 +111,10 @@ func TestWrongPacketsGetTheirReason(t *testing.T) {
 		"property of a CONNECT": {0x30, "\x00\x01a\x03\x21\x00\x01", malformedPacket},
 		"property 300":          {0x30, "\x00\x01a\x02\xac\x02", malformedPacket},
 		"257 user properties": {0x30, "\x00\x01a\x85\x0a" + strings.Repeat("\x26\x00\x00\x00\x00", 257),
-			packetTooLarge},
+			implementationError},
 	} {
-		_, f := decodePublish(c.first, []byte(c.body), version5)
+		m, f := decodePublish(c.first, []byte(c.body), version5)
+		f = cmp.Or(f, m.refusal)
 		if c.first == packetConnect {
 			_, f = decodeConnect([]byte(c.body))
 		}
@@ -128,7 +130,7 @@ func TestReasonStringsRespectTheClient(t *testing.T) {
 		client connect
 		want   int
 	}{{connect{}, reasonBytesMax}, {connect{packetSizeMax: 100}, 0}, {connect{hidesProblems: true}, 0}} {
-		p, err := packets.ReadPacket(bytes.NewReader(c.client.appendRefusedPuback(nil, 9, why)))
+		p, err := packets.ReadPacket(bytes.NewReader(c.client.appendRefused(nil, &message{id: 9}, why)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +150,7 @@ func FuzzPacket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		in := bytes.NewBuffer(packet)
-		first, size, err := readHeader(in)
+		first, size, _, err := readHeader(in)
 		if err != nil {
 			return
 		}

@@ -3,12 +3,13 @@
 // Invariants:
 //
 //   - A PUBACK of success follows the commit, of the record or of its dead letter. PUBACKs are in order of arrival.
-//   - Where a refusal cannot be told and is not kept as a dead letter, the connection ends without a PUBACK.
-//   - A connection ends only when all its messages and its will have their result, so a client that connects again
-//     does not overtake them.
+//   - A message that can never be written is answered all the same: with a refusal, or after its dead letter. Only when
+//     neither is possible does the connection end without a PUBACK.
+//   - Nothing of a client's older connection, its will included, is written after a message of a newer one.
+//   - A client within its keep-alive is not disconnected for silence, or to make room.
 //   - A packet's length is checked before memory is taken, and all that a client makes the node hold is in its account.
 //
-// Not here: subscriptions, retained messages, QoS 2 and sessions that outlive their connection.
+// Not here: subscriptions and retained messages.
 //
 // The packets are decoded here since no maintained library reads both versions; tests compare with Eclipse Paho's.
 //
@@ -21,7 +22,14 @@
 //	server.go    Server: configuration, accepting, stop
 //	connect.go   the beginning of a connection
 //	takeover.go  one connection for each client id in the cluster
-//	session.go   the reader of a connection
-//	publish.go   from a message to a record, and dead letters
+//	cluster.go   Cluster: the calls to other nodes for that
+//	fence.go     nodes that have missed such a call
+//	presence.go  sessions that outlive their connection
+//	session.go   the life of a connection
+//	read.go      reading its packets, and skipping those that are too large
+//	publish.go   from a message to a record
+//	qos2.go      messages that wait for their PUBREL
+//	dead.go      dead letters
+//	will.go      wills, and what else remains of a connection
 //	acks.go      the messages in flight, and the writer that acknowledges them
 package mqtt

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // reasonBytesMax bounds a reason string.
@@ -39,54 +40,85 @@ func (c *connect) appendWith(b []byte, first byte, head, properties, tail []byte
 	return out
 }
 
-// connack accepts a connection. No session is ever present.
-func (c *connect) connack(packetBytesMax int, assignedID string) []byte {
+// connack accepts a connection.
+func (c *connect) connack(isPresent bool, expiry time.Duration, packetBytesMax int, assignedID string) []byte {
+	head := []byte{0, 0}
+	if isPresent {
+		head[0] = 1
+	}
 	if c.version == version311 {
-		return []byte{packetConnack, 2, 0, 0}
+		return appendPacket(nil, packetConnack, head)
 	}
 	p := []byte{propertyQoSMax, 1, propertyRetainAvailable, 0}
 	p = binary.BigEndian.AppendUint16(append(p, propertyReceiveMax), inFlightMax)
 	p = binary.BigEndian.AppendUint16(append(p, propertyTopicAliasMax), topicAliasesMax)
 	p = binary.BigEndian.AppendUint32(append(p, propertyPacketSizeMax), uint32(packetBytesMax))
-	if c.wantsSession {
-		p = binary.BigEndian.AppendUint32(append(p, propertySessionExpiry), 0)
+	if expiry != c.sessionExpiry {
+		p = binary.BigEndian.AppendUint32(append(p, propertySessionExpiry), uint32(expiry/time.Second))
 	}
 	if assignedID != "" {
 		p = appendText(append(p, propertyAssignedClientID), assignedID)
 	}
-	return appendPacket(nil, packetConnack, append(binary.AppendUvarint([]byte{0, 0}, uint64(len(p))), p...))
+	return appendPacket(nil, packetConnack, append(binary.AppendUvarint(head, uint64(len(p))), p...))
 }
 
 // returnCodes are the refusals that a CONNACK of version 3.1.1 has. For others the connection just ends.
 var returnCodes = map[reason]byte{
 	unsupportedVersion: 1, invalidClientID: 2, serverUnavailable: 3, serverBusy: 3, badUserOrPassword: 4,
-	notAuthorized: 5, invalidTopicName: 5,
+	notAuthorized: 5, invalidTopicName: 5, packetTooLarge: 5,
 }
 
 // refusal is the CONNACK that refuses a connection; nil if there is none.
 func (c *connect) refusal(f *failure) []byte {
+	code := f.reason
+	if code == serverShuttingDown || code == sessionTakenOver { // Only a DISCONNECT may have them.
+		code = serverUnavailable
+	}
 	switch {
 	case c.version == version5:
-		return c.appendWith(nil, packetConnack, []byte{0, byte(f.reason)}, reasonString(f.message), nil)
-	case c.version == version311 && returnCodes[f.reason] != 0:
-		return []byte{packetConnack, 2, 0, returnCodes[f.reason]}
+		return c.appendWith(nil, packetConnack, []byte{0, byte(code)}, reasonString(f.message), nil)
+	case c.version == version311 && returnCodes[code] != 0:
+		return []byte{packetConnack, 2, 0, returnCodes[code]}
 	}
 	return nil
 }
 
-// appendPuback acknowledges a message that is committed.
-func (c *connect) appendPuback(b []byte, id uint16, partition int32, offset int64) []byte {
+// ackOf is the type of the packet that answers a message.
+func ackOf(m *message) byte {
+	if m.qos == 2 {
+		return packetPubrec
+	}
+	return packetPuback
+}
+
+// appendAck appends a packet that has nothing but a packet id; nothing for the id 0 of QoS 0.
+func appendAck(b []byte, first byte, id uint16) []byte {
+	if id == 0 {
+		return b
+	}
+	return append(b, first, 2, byte(id>>8), byte(id))
+}
+
+// appendWritten acknowledges a message that is committed.
+func (c *connect) appendWritten(b []byte, m *message, partition int32, offset int64) []byte {
+	id := m.id
 	if !c.wantsOffsets || c.hidesProblems { // The second forbids user properties, too.
-		return append(b, packetPuback, 2, byte(id>>8), byte(id))
+		return appendAck(b, ackOf(m), id)
 	}
 	p := appendUserProperty(nil, "partition", strconv.Itoa(int(partition)))
 	p = appendUserProperty(p, "offset", strconv.FormatInt(offset, 10))
 	return c.appendWith(b, packetPuback, []byte{byte(id >> 8), byte(id), byte(success)}, p, nil)
 }
 
-// appendRefusedPuback is of version 5.
-func (c *connect) appendRefusedPuback(b []byte, id uint16, f *failure) []byte {
-	return c.appendWith(b, packetPuback, []byte{byte(id >> 8), byte(id), byte(f.reason)}, c.problem(f.message), nil)
+// appendRefused is of version 5. An acknowledgement lacks the codes of a DISCONNECT.
+func (c *connect) appendRefused(b []byte, m *message, f *failure) []byte {
+	code := f.reason
+	if code == packetTooLarge {
+		code = invalidPayloadFormat
+	} else if f.breaksLimit() {
+		code = implementationError
+	}
+	return c.appendWith(b, ackOf(m), []byte{byte(m.id >> 8), byte(m.id), byte(code)}, c.problem(f.message), nil)
 }
 
 func (c *connect) problem(message string) []byte {

@@ -3,7 +3,6 @@ package mqtt
 import (
 	"bytes"
 	"context"
-	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/gateway"
@@ -19,12 +18,6 @@ const (
 	headerCost    = 96
 )
 
-// The headers that a dead letter gets, named as those of share groups (KIP-1191).
-const (
-	headerTopic   = "__dlq.errors.topic"
-	headerMessage = "__dlq.errors.message"
-)
-
 // publish starts the write of a PUBLISH, whose body is in the account.
 func (c *session) publish(ctx context.Context, first byte, body []byte) error {
 	m, f := decodePublish(first, body, c.version)
@@ -34,12 +27,28 @@ func (c *session) publish(ctx context.Context, first byte, body []byte) error {
 	if f != nil {
 		return f
 	}
-	more := (copies-1)*(len(body)+len(m.topic)) + deliveryBytes + headerCost*len(m.headers)
+	return c.start(ctx, m, len(body))
+}
+
+// start puts a message in flight, of whose packet the account holds some bytes. It returns a failure that is known at
+// once and ends the connection, so that no later message is written.
+func (c *session) start(ctx context.Context, m message, held int) error {
+	if m.refusal == nil && c.isIgnored(m.topic) || c.isRepeated(&m) {
+		c.reply(appendAck([]byte{}, ackOf(&m), m.id), held)
+		return nil
+	}
+	more := (copies-1)*(held+len(m.topic)) + deliveryBytes + headerCost*len(m.headers)
 	c.memory.Force(more) // Connections that each held a body and waited for more could wait for each other.
-	d := &delivery{message: m, held: len(body) + more}
-	if f := c.start(ctx, d, c.writer); f != nil && c.endsConnection(d, f) {
+	d := &delivery{message: m, held: held + more}
+	c.flight.add(d)
+	f := c.write(ctx, d, c.writer, func() { c.flight.complete(d) })
+	switch {
+	case f == nil:
+		return nil
+	case f.mayPass, f.breaksLimit() && c.version == version5, !c.canBeTold(d) && !c.canBury():
 		return f
 	}
+	c.writer.Count(held) // A dead letter has no quota of its own.
 	return nil
 }
 
@@ -48,53 +57,59 @@ func (c *session) resolveAlias(m *message) *failure {
 	case m.alias == 0:
 	case len(m.topic) > 0:
 		c.memory.Give(len(c.aliases[m.alias]))
-		c.memory.Force(len(m.topic))
-		c.aliases[m.alias] = bytes.Clone(m.topic)
+		c.aliases[m.alias] = bytes.Clone(m.topic[:min(len(m.topic), topicBytesMax+1)]) // A long one stays too long.
+		c.memory.Force(len(c.aliases[m.alias]))
 	case c.aliases[m.alias] == nil:
 		return failf(protocolError, "topic alias %d has not been given a topic name", m.alias)
 	default:
-		m.topic = c.aliases[m.alias]
+		if m.topic = c.aliases[m.alias]; len(m.topic) > topicBytesMax && m.refusal == nil {
+			m.refusal = failf(invalidTopicName, "the topic name of alias %d has more than %d bytes", m.alias, topicBytesMax)
+		}
 	}
 	return nil
 }
 
-// publishWill has a writer of its own, since the connection may be ending for a failure of the other. No session
-// outlives its connection, so a will is never delayed.
-func (c *session) publishWill(ctx context.Context) {
-	d := &delivery{message: *c.will, isWill: true}
-	if f := c.start(ctx, d, c.cfg.Gateway.NewWriter(c.caller, c.clientID)); f != nil {
-		c.cfg.Gateway.LogRefusal("mqtt will not written", "peer", c.nc.RemoteAddr().String(), "reason", f.message)
-	}
-}
-
-// start puts a message in flight. It also returns a failure that is known at once.
-func (c *session) start(ctx context.Context, d *delivery, w *gateway.Writer) *failure {
+// write calls done when a message has its result. It also returns a failure that is known at once.
+func (c *session) write(ctx context.Context, d *delivery, w *gateway.Writer, done func()) *failure {
 	var topic *metadata.Topic
-	var f *failure
-	if d.target, f = c.route(d.topic); f == nil {
+	target, f := c.route(d.topic)
+	if d.target = target; d.refusal != nil && (f == nil || !f.mayPass) {
+		f = d.refusal
+	}
+	if f == nil {
 		topic, f = c.find(ctx, d.target, c.mayCreate, nil)
 	}
 	if f != nil {
-		d.isDone, d.failure = true, f
-		c.flight.add(d)
+		d.failure = f
+		done()
 		return f
 	}
-	c.flight.add(d)
 	w.Write(topic, gateway.Record{Key: d.topic, Value: d.payload, Headers: d.headers}, func(r gateway.Result) {
 		d.partition, d.offset, d.failure = r.Partition, r.Offset, failureOf(r.Err)
-		c.flight.complete(d)
+		done()
 	})
 	return nil
 }
 
-// route finds the topic for an MQTT topic name, if the client may write to it.
+// route finds the topic for an MQTT topic name, if the client may write to it. It names none that is denied, or whoever
+// replays dead letters would write there for the client.
 func (c *session) route(name []byte) (string, *failure) {
 	topic := c.cfg.Rules.topicOf(name)
 	if topic == "" {
-		return "", failf(invalidTopicName, "no rule of --mqtt-rules matches %s", text.Show(string(name)))
+		shown := text.Show(string(name[:min(len(name), topicBytesMax)]))
+		return "", failf(invalidTopicName, "no rule of --mqtt-rules matches %s", shown)
 	}
-	return topic, failureOf(c.cfg.Gateway.Authorize(c.caller, access.Write,
-		access.Resource{Type: access.Topic, Name: topic}))
+	if err := c.cfg.Gateway.Authorize(c.caller, access.Write, access.Resource{Type: access.Topic, Name: topic}); err != nil {
+		return "", failureOf(err)
+	}
+	return topic, nil
+}
+
+// isIgnored reports the notice of a mosquitto bridge that it is up or down, unless a rule asks for it. Every bridge
+// sends one, and it is no data.
+func (c *session) isIgnored(name []byte) bool {
+	return bytes.HasPrefix(name, []byte("$SYS/broker/connection/")) && bytes.HasSuffix(name, []byte("/state")) &&
+		c.cfg.Rules.topicOf(name) == ""
 }
 
 // mayCreate decides as the Kafka port does for a client that asks for a topic.
@@ -127,67 +142,21 @@ func failureOf(err error) *failure {
 	if err == nil {
 		return nil
 	}
-	code := serverUnavailable
+	f := passingf(serverUnavailable, "%v", err)
 	if r := refusal.As(err); r != nil {
 		switch r.Kind {
 		case refusal.Invalid:
-			code = invalidPayloadFormat
-		case refusal.Denied, refusal.Unauthenticated:
-			code = notAuthorized
+			f.reason, f.mayPass = invalidPayloadFormat, false
+		case refusal.Denied:
+			f.reason, f.mayPass = notAuthorized, false
+		case refusal.Unauthenticated:
+			f.reason = notAuthorized
 		case refusal.NotFound, refusal.Precondition:
-			code = implementationError
+			f.reason, f.mayPass = implementationError, false
 		}
 	}
-	return &failure{code, err.Error()}
+	return f
 }
 
 // canBeTold reports that the PUBACK of a message has room for a refusal.
 func (c *session) canBeTold(d *delivery) bool { return c.version == version5 && d.id != 0 }
-
-// endsConnection reports a failure after which the client has to connect again. It then sends again what was not
-// acknowledged, which it would not after a PUBACK that refuses.
-func (c *session) endsConnection(d *delivery, f *failure) bool {
-	return !c.canBeTold(d) || f.reason == serverUnavailable || f.reason == notAuthorized &&
-		c.cfg.Gateway.Check(c.caller) != nil
-}
-
-// bury writes the messages that their topic refused and whose client cannot be told to the dead letter topic. Those
-// count as written then. The client needs no right to that topic: it had the right to the other.
-func (c *session) bury(ctx context.Context, done []*delivery) {
-	if c.cfg.DeadLetterTopic == "" {
-		return
-	}
-	var dead []*delivery
-	for _, d := range done {
-		if d.failure != nil && d.failure.reason == invalidPayloadFormat && !c.canBeTold(d) {
-			dead = append(dead, d)
-		}
-	}
-	if len(dead) == 0 {
-		return
-	}
-	letters := make([]gateway.Record, len(dead))
-	for i, d := range dead {
-		letters[i] = gateway.Record{Key: d.topic, Value: d.payload, Headers: append(slices.Clip(d.headers),
-			gateway.Header{Key: headerTopic, Value: []byte(d.target)},
-			gateway.Header{Key: headerMessage, Value: []byte(d.failure.message)},
-		)}
-	}
-	topic, missing := c.find(ctx, c.cfg.DeadLetterTopic, func(string) bool { return true },
-		metadata.DeadLetterConfig(c.cfg.PacketBytesMax))
-	var results []gateway.Result
-	if missing == nil {
-		results = c.cfg.Gateway.NewOwnWriter().WriteAll(topic, letters)
-	}
-	for i, d := range dead {
-		f := missing
-		if f == nil {
-			f = failureOf(results[i].Err)
-		}
-		if f == nil {
-			d.failure, d.isDead = nil, true
-		} else {
-			d.failure = failf(d.failure.reason, "%s; and no dead letter was written: %s", d.failure.message, f.message)
-		}
-	}
-}

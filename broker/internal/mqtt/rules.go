@@ -49,14 +49,23 @@ func parseRule(text string) (r rule, err error) {
 	if !isText([]byte(r.filter)) {
 		return r, errors.New("expected a filter in UTF-8")
 	}
-	r.levels = strings.Split(r.filter, "/")
-	for i, level := range r.levels {
-		if len(level) > 1 && strings.ContainsAny(level, "+#") || level == "#" && i < len(r.levels)-1 {
-			return r, errors.New("expected + as a whole level of the filter, and # only as its last level")
-		}
+	if r.levels = strings.Split(r.filter, "/"); !isFilter(r.filter) {
+		return r, errors.New("expected + as a whole level of the filter, and # only as its last level")
 	}
 	r.topic, err = ParseTopic(strings.TrimSpace(text[at+1:]))
 	return r, err
+}
+
+// isFilter follows section 4.7 of the specification.
+func isFilter(filter string) bool {
+	hasEnded := false
+	for level := range strings.SplitSeq(filter, "/") {
+		if hasEnded || len(level) > 1 && strings.ContainsAny(level, "+#") {
+			return false
+		}
+		hasEnded = level == "#"
+	}
+	return filter != ""
 }
 
 // ParseTopic checks the name of a topic that messages go to, and returns it as Kafka clients write it.

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/gateway"
+	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -17,16 +20,17 @@ type Config struct {
 	Gateway *gateway.Gateway
 	Logger  *slog.Logger
 	Rules   Rules
-	// DeadLetterTopic keeps messages that their topic refuses and whose client cannot be told. It is created when it is
+	// DeadLetterTopic keeps messages that are refused and whose client cannot be told. It is created when it is
 	// needed. "": the connection ends instead.
 	DeadLetterTopic string
 	// PacketBytesMax bounds a whole packet. A small memory budget lowers it.
 	PacketBytesMax int
 	// CreatesTopics reports whether a rule's topic is created for a client that may create it.
 	CreatesTopics func() bool
-	// TakeOver calls Server.Evict on the other nodes, and returns when they have answered or ctx ends.
-	TakeOver func(ctx context.Context, clients []ClientKey)
-	Counters Counters
+	Cluster       *Cluster
+	// ChangeSession returns when the change of a client's session is committed.
+	ChangeSession func(context.Context, group.SessionChange) (group.SessionResult, error)
+	Counters      Counters
 }
 
 // Counters count messages by what became of them.
@@ -41,21 +45,28 @@ type Server struct {
 	listener net.Listener
 	stop     context.CancelCauseFunc
 	workers  sync.WaitGroup
+	// draining ends when Drain does. It bounds what is done for connections that have ended.
+	draining     context.Context
+	drained      context.CancelFunc
+	sessionCalls chan struct{} // a semaphore of sessionCallsMax
+	remains      atomic.Int64  // bytes that ended connections hold
 
 	mu       sync.Mutex // guards what follows
 	sessions map[*session]struct{}
-	clients  map[ClientKey]*session
-	// next collects the clients to take over while a round is under way; nil: none waits.
-	next         *takeover
-	isTakingOver bool
+	clients  map[clientKey][]*session // the newest last
 }
 
 // Serve begins to accept clients.
 func Serve(l net.Listener, cfg Config) *Server {
 	cfg.PacketBytesMax = min(cfg.PacketBytesMax, cfg.Gateway.Memory().Largest()/(copies+1))
-	s := &Server{cfg: cfg, listener: l, sessions: map[*session]struct{}{}, clients: map[ClientKey]*session{}}
+	s := &Server{
+		cfg: cfg, listener: l, sessions: map[*session]struct{}{}, clients: map[clientKey][]*session{},
+		sessionCalls: make(chan struct{}, sessionCallsMax),
+	}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancelCause(context.Background())
+	s.draining, s.drained = context.WithCancel(context.Background())
+	cfg.Cluster.server.Store(s)
 	s.workers.Go(func() { s.accept(ctx) })
 	return s
 }
@@ -75,17 +86,19 @@ func (s *Server) accept(ctx context.Context) {
 	}
 }
 
-func (s *Server) serve(ctx context.Context, nc net.Conn) {
+func (s *Server) serve(serving context.Context, nc net.Conn) {
 	c := newSession(s, nc)
-	ctx, c.stop = context.WithCancelCause(ctx)
+	var ctx context.Context
+	ctx, c.stop = context.WithCancelCause(serving)
 	s.mu.Lock()
 	s.sessions[c] = struct{}{}
 	s.mu.Unlock()
-	c.serve(ctx)
+	c.serve(ctx, serving)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.sessions, c)
-	if s.clients[c.key] == c {
+	s.clients[c.key] = slices.DeleteFunc(s.clients[c.key], func(other *session) bool { return other == c })
+	if len(s.clients[c.key]) == 0 {
 		delete(s.clients, c.key)
 	}
 }
@@ -102,12 +115,15 @@ func (s *Server) Drain(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	for _, c := range open {
-		select {
-		case <-c.closed:
-		case <-ctx.Done():
-			gateway.Abort(c.nc)
+		for _, end := range []chan struct{}{c.closed, c.settled} {
+			select {
+			case <-end:
+			case <-ctx.Done():
+				gateway.Abort(c.nc)
+			}
 		}
 	}
+	s.drained()
 }
 
 // Wait returns when all connections have ended, which they do once the gateway is closed.

@@ -19,7 +19,8 @@ import (
 
 const (
 	readBufferBytes = 2 << 10
-	// stallTimeout bounds the rest of a packet that has begun, and a write to a client that does not read.
+	// stallTimeout bounds the silence within a packet, unless the keep-alive is longer, and a write
+	// to a client that does not read.
 	stallTimeout = 30 * time.Second
 	// pingPause paces a client that sends pings back to back. They are two bytes each, and no quota counts them.
 	pingPause = 10 * time.Millisecond
@@ -43,44 +44,97 @@ type session struct {
 	nc     net.Conn
 	memory *budget.Account
 	caller gateway.Caller
-	key    ClientKey // "": the client has no id of its own
+	key    clientKey // "": the client has no id that it could return with
+	stamp  int64     // when it came; guarded by the server's mu
 	flight flight
+	presence
+	unreleased         unreleased
+	writer, willWriter *gateway.Writer
+	willBytes          int
 	// stop ends the reader. The first cause is what the client is told.
 	stop context.CancelCauseFunc
-	// settled is closed when all messages have their result, and closed when the connection is.
+	// superseded ends when the client has a newer connection.
+	superseded context.Context
+	supersede  context.CancelFunc
+	// settled is closed when all messages and the will have their result, and closed when the connection is.
 	settled, closed chan struct{}
 
 	// Owned by the reader:
+	source  patientReader
 	in      *bufio.Reader
-	writer  *gateway.Writer
 	pinged  time.Time
 	aliases [topicAliasesMax + 1][]byte
 }
 
 func newSession(s *Server, nc net.Conn) *session {
-	return &session{
-		server: s, cfg: &s.cfg, nc: nc, in: bufio.NewReaderSize(nc, readBufferBytes), flight: newFlight(),
+	c := &session{
+		server: s, cfg: &s.cfg, nc: nc, flight: newFlight(),
 		memory:  s.cfg.Gateway.Memory().Open(func() { gateway.Abort(nc) }),
 		settled: make(chan struct{}), closed: make(chan struct{}),
 	}
+	c.source.nc = nc
+	c.in = bufio.NewReaderSize(&c.source, readBufferBytes)
+	c.superseded, c.supersede = context.WithCancel(context.Background())
+	return c
 }
 
-func (c *session) serve(ctx context.Context) {
+// serve has the context of the connection, and that of the server.
+func (c *session) serve(ctx, serving context.Context) {
 	woken := make(chan struct{})
 	context.AfterFunc(ctx, func() {
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // A closed connection has woken the reader itself.
 		close(woken)
 	})
 	farewell := c.refusal
+	var keeper, closer sync.WaitGroup
 	if err := c.accept(ctx); err != nil {
 		c.stop(err)
+		c.will = nil
 	} else {
 		farewell = c.disconnect
+		lifetime := whileConnected(c.expiry)
+		keeper.Go(func() { c.keepSession(ctx, lifetime) })
 		c.run(ctx)
 	}
-	close(c.settled)
-	<-woken
 	cause := context.Cause(ctx)
+	var delay time.Duration
+	if c.will != nil {
+		if delay = c.willDelay(cause); delay == 0 {
+			c.writeWill()
+		}
+	}
+	closer.Go(func() {
+		<-woken
+		c.close(cause, farewell)
+	})
+	keeper.Wait()
+	c.closeSession()
+	c.remain(serving, delay)
+	close(c.settled)
+	closer.Wait()
+}
+
+// run serves an accepted connection until its reader has stopped and all messages have their result.
+func (c *session) run(ctx context.Context) {
+	if until := c.caller.Until(); !until.IsZero() {
+		expired := passingf(notAuthorized, "the token has expired: connect again with a new one")
+		defer time.AfterFunc(time.Until(until), func() { c.stop(expired) }).Stop()
+	}
+	var writer sync.WaitGroup
+	// Messages that were read are finished also when the connection is over, until the gateway closes.
+	writer.Go(func() { c.acknowledge(context.WithoutCancel(ctx)) })
+	c.source.stopped = ctx.Err
+	err := c.read(ctx)
+	c.source.stopped = nil
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = failf(keepAliveTimeout, "the client was silent for longer than its keep-alive allows, or within a packet")
+	}
+	c.stop(err)
+	c.flight.end()
+	writer.Wait()
+}
+
+func (c *session) close(cause error, farewell func(*failure) []byte) {
 	c.logEnd(cause)
 	if f, ok := errors.AsType[*failure](cause); ok {
 		c.linger(farewell(f))
@@ -91,29 +145,13 @@ func (c *session) serve(ctx context.Context) {
 	close(c.closed)
 }
 
-// run serves an accepted connection until its reader has stopped and all messages have their result.
-func (c *session) run(ctx context.Context) {
-	// Messages that were read are finished also when the connection is over, until the gateway closes.
-	finishing := context.WithoutCancel(ctx)
-	var writer sync.WaitGroup
-	writer.Go(func() { c.acknowledge(finishing) })
-	err := c.read(ctx)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = failf(keepAliveTimeout, "the client was silent for longer than its keep-alive allows, or within a packet")
-	}
-	c.stop(err)
-	if c.will != nil {
-		c.publishWill(finishing)
-	}
-	c.flight.end()
-	writer.Wait()
+func (c *session) logAttributes(cause error) []any {
+	client := text.Show(fmt.Sprintf("%.80s", c.clientID))
+	return []any{"peer", c.nc.RemoteAddr().String(), "client", client, "reason", cause.Error()}
 }
 
 func (c *session) logEnd(cause error) {
-	attributes := []any{
-		"peer", c.nc.RemoteAddr().String(), "client", text.Show(fmt.Sprintf("%.80s",
-			c.clientID)), "reason", cause.Error(),
-	}
+	attributes := c.logAttributes(cause)
 	f, isTold := errors.AsType[*failure](cause)
 	if !isTold || f.reason == serverShuttingDown || f.reason == keepAliveTimeout {
 		c.cfg.Logger.Debug("mqtt connection closed", attributes...)
@@ -148,11 +186,7 @@ func (c *session) read(ctx context.Context) error {
 		if err := c.flight.enter(ctx); err != nil {
 			return err
 		}
-		first, body, err := c.readPacket(ctx)
-		if err == nil {
-			err = c.handle(ctx, first, body)
-		}
-		if err != nil {
+		if err := c.readPacket(ctx); err != nil {
 			return err
 		}
 		if pause := c.writer.Throttle(); pause > 0 {
@@ -163,71 +197,15 @@ func (c *session) read(ctx context.Context) error {
 	}
 }
 
-// headerBytesMax is the first byte of a packet and the longest length.
-const headerBytesMax = 5
-
-func (c *session) readPacket(ctx context.Context) (first byte, body []byte, _ error) {
-	if err := c.await(ctx, headerBytesMax, c.keepAlive*3/2); err != nil {
-		return 0, nil, err
-	}
-	first, size, err := readHeader(c.in)
-	if err != nil {
-		return 0, nil, err
-	}
-	if size > c.cfg.PacketBytesMax-headerBytes(size) {
-		return 0, nil, failf(packetTooLarge, "a packet has %d bytes, expected at most %d (--mqtt-packet-bytes-max)",
-			size+headerBytes(size), c.cfg.PacketBytesMax)
-	}
-	if size > c.in.Buffered() {
-		// Waits for memory count too, since they lie between the reads.
-		if err := c.await(ctx, size, budget.WaitMax+stallTimeout); err != nil {
-			return 0, nil, err
-		}
-	}
-	body, err = c.readBody(ctx, size)
-	return first, body, err
-}
-
-func headerBytes(size int) int {
-	n := 2
-	for ; size >= 0x80; size >>= 7 {
-		n++
-	}
-	return n
-}
-
-// await sets the read deadline unless n bytes are at hand; a timeout of 0 is none. It looks at ctx afterwards, so that
-// it does not undo a stop.
-func (c *session) await(ctx context.Context, n int, timeout time.Duration) error {
-	if c.in.Buffered() < n {
-		var deadline time.Time
-		if timeout > 0 {
-			deadline = time.Now().Add(timeout)
-		}
-		if err := c.nc.SetReadDeadline(deadline); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
-}
-
-// readBody leaves the body in the account.
-func (c *session) readBody(ctx context.Context, size int) ([]byte, error) {
-	body, err := gateway.Read(ctx, c.memory, c.in, size)
-	if err == nil && len(body) < size {
-		err = io.ErrUnexpectedEOF
-	}
-	if errors.Is(err, budget.ErrShort) {
-		err = failf(serverBusy, "the broker has no memory for the message (--client-memory-bytes)")
-	}
-	return body, err
-}
-
 // handle uses the place in the window that the reader has for the packet.
 func (c *session) handle(ctx context.Context, first byte, body []byte) error {
-	switch {
-	case first&0xf0 == packetPublish:
+	if first&0xf0 == packetPublish {
 		return c.publish(ctx, first, body)
+	}
+	if err := c.cfg.Gateway.Check(c.caller); err != nil && first != packetDisconnect {
+		return failureOf(err)
+	}
+	switch {
 	case first == packetPingreq && len(body) == 0:
 		c.flight.ping()
 		since := time.Since(c.pinged)
@@ -240,16 +218,36 @@ func (c *session) handle(ctx context.Context, first byte, body []byte) error {
 		if f != nil {
 			return f
 		}
-		c.memory.Force(deliveryBytes)
-		c.flight.add(&delivery{isDone: true, held: len(body) + deliveryBytes, reply: c.filtersReply(first, id, count)})
+		c.reply(c.filtersReply(first, id, count), len(body))
 		return nil
-	case first == packetDisconnect && (len(body) == 0 || c.version == version5):
-		if len(body) == 0 || reason(body[0]) == success { // Any other reason leaves the will in force.
+	case first == packetPubrel:
+		id, f := decodePubrel(body, c.version)
+		if f != nil {
+			return f
+		}
+		c.release(id)
+		c.reply(appendAck(nil, packetPubcomp, id), len(body))
+		return nil
+	case first == packetDisconnect:
+		why, expiry, f := c.decodeDisconnect(body)
+		if f != nil {
+			return f
+		}
+		if why == success { // Any other reason leaves the will in force.
 			c.will = nil
+		}
+		if expiry != nil && c.expiry > 0 {
+			c.expiry = min(*expiry, sessionExpiryMax)
 		}
 		return errDisconnected
 	}
 	return failf(protocolError,
 		"got a packet that begins with 0x%02x and has %d more bytes, expected one of a publisher",
 		first, len(body))
+}
+
+// reply sends a packet in its place among the acknowledgements. The account holds some bytes for what it answers.
+func (c *session) reply(packet []byte, held int) {
+	c.memory.Force(deliveryBytes)
+	c.flight.add(&delivery{isDone: true, held: held + deliveryBytes, reply: packet})
 }

@@ -4,96 +4,98 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 )
 
-// takeoverWait bounds the wait for older connections to settle, here and on other nodes. After it a client is served
-// all the same: a node that does not answer must not keep devices from the others.
-const takeoverWait = time.Second
+// settleWait bounds the wait for the last messages and the will of an older connection. It is less than takeoverWait,
+// so that a node which is only slow to commit still answers.
+const settleWait = 700 * time.Millisecond
 
-// ClientKey stands for a client id of one principal, so that nobody disconnects the devices of another.
-type ClientKey string
+// clientKey stands for a client id of one principal, so that nobody disconnects the devices of another.
+type clientKey string
 
-func keyOf(p access.Principal, clientID string) ClientKey {
+func keyOf(p access.Principal, clientID string) clientKey {
 	sum := sha256.Sum256([]byte(p.String() + "\x00" + clientID))
-	return ClientKey(hex.EncodeToString(sum[:16]))
+	return clientKey(hex.EncodeToString(sum[:16]))
 }
 
-// takeover is one round of calls to the other nodes. Clients that connect meanwhile share the next.
-type takeover struct {
-	clients []ClientKey
-	done    chan struct{}
+// claim says that a client has a new connection.
+type claim struct {
+	Client clientKey `json:"client"`
+	Stamp  int64     `json:"stamp"` // of Cluster.tick
 }
 
-// takeOver makes c the connection of its client id. The older one, on whichever node, ends first and writes its will,
-// which would otherwise declare a device dead after its return.
-func (s *Server) takeOver(ctx context.Context, c *session) {
+// handover is the QoS 2 messages that the older connections of some clients have left unreleased.
+type handover map[clientKey]digests
+
+var errTakenOver = failf(sessionTakenOver, "another connection has the same client id")
+
+// register makes c a connection of its client id, and returns those that were there.
+func (s *Server) register(c *session) (older []*session) {
 	s.mu.Lock()
-	if s.next == nil {
-		s.next = &takeover{done: make(chan struct{})}
-	}
-	round := s.next
-	round.clients = append(round.clients, c.key)
-	if !s.isTakingOver {
-		s.isTakingOver = true
-		s.workers.Go(s.callOthers)
-	}
-	s.mu.Unlock()
-	select {
-	case <-round.done:
-	case <-ctx.Done():
-		return
-	}
-	s.mu.Lock()
-	old := s.clients[c.key]
-	s.clients[c.key] = c
-	s.mu.Unlock()
-	if old != nil {
-		evict(ctx, old)
-	}
+	defer s.mu.Unlock()
+	older, c.stamp = slices.Clone(s.clients[c.key]), s.cfg.Cluster.tick()
+	s.clients[c.key] = append(s.clients[c.key], c)
+	return older
 }
 
-func (s *Server) callOthers() {
-	for {
-		s.mu.Lock()
-		round := s.next
-		s.next, s.isTakingOver = nil, round != nil
-		s.mu.Unlock()
-		if round == nil {
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), takeoverWait)
-		s.cfg.TakeOver(ctx, round.clients)
-		cancel()
-		close(round.done)
+// takeOver ends the older connections of a client, on whichever node. They write their will first, which would
+// otherwise declare a device dead after its return.
+func (s *Server) takeOver(ctx context.Context, c *session) digests {
+	older := s.register(c)
+	unreleased := s.cfg.Cluster.claim(ctx, claim{c.key, c.stamp})
+	// The records of an older connection here are in the same queues, ahead of the new ones. Its will may not be.
+	if own := evict(ctx, older, (*session).abortWill)[c.key]; own != nil {
+		return own
 	}
+	return unreleased
 }
 
-// Evict ends the connections of clients that have connected to another node, and waits for their last messages.
-func (s *Server) Evict(ctx context.Context, clients []ClientKey) {
-	var old []*session
+// evictFor ends the connections of clients that have connected to another node. IsLate says that these may have
+// written there already, so nothing more of an older connection may be.
+func (s *Server) evictFor(ctx context.Context, claims []claim, isLate bool) handover {
+	var older []*session
 	s.mu.Lock()
-	for _, key := range clients {
-		if c := s.clients[key]; c != nil {
-			old = append(old, c)
+	for _, one := range claims {
+		for _, c := range s.clients[one.Client] {
+			if !isLate || c.stamp < one.Stamp { // The client may be back here by now.
+				older = append(older, c)
+			}
 		}
 	}
 	s.mu.Unlock()
-	evict(ctx, old...)
+	if isLate {
+		for _, c := range older {
+			c.abort()
+		}
+	}
+	return evict(ctx, older, (*session).abort)
 }
 
-func evict(ctx context.Context, old ...*session) {
-	ctx, cancel := context.WithTimeout(ctx, takeoverWait)
+// evict ends connections, and calls abort for those that do not settle in time.
+func evict(ctx context.Context, older []*session, abort func(*session)) handover {
+	if len(older) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, settleWait)
 	defer cancel()
-	for _, c := range old {
-		c.stop(failf(sessionTakenOver, "another connection has the same client id"))
+	for _, c := range older {
+		c.supersede()
+		c.stop(errTakenOver)
 	}
-	for _, c := range old {
+	left := handover{}
+	for _, c := range older {
 		select {
 		case <-c.settled:
+			if unreleased := c.unreleased.all(); len(unreleased) > 0 {
+				left[c.key] = unreleased
+			}
 		case <-ctx.Done():
+			abort(c)
 		}
 	}
+	return left
 }

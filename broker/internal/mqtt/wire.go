@@ -12,6 +12,8 @@ import (
 const (
 	version311 = 4
 	version5   = 5
+	// bridgeBit is set in the level by a bridge of mosquitto, which asks not to get its own messages back.
+	bridgeBit = 0x80
 )
 
 // The first bytes of packets. Only that of PUBLISH has flags that vary.
@@ -20,6 +22,9 @@ const (
 	packetConnack     = 0x20
 	packetPublish     = 0x30
 	packetPuback      = 0x40
+	packetPubrec      = 0x50
+	packetPubrel      = 0x62
+	packetPubcomp     = 0x70
 	packetSubscribe   = 0x82
 	packetSuback      = 0x90
 	packetUnsubscribe = 0xa2
@@ -50,6 +55,7 @@ const (
 	keepAliveTimeout     reason = 0x8d
 	sessionTakenOver     reason = 0x8e
 	invalidTopicName     reason = 0x90
+	packetIDNotFound     reason = 0x92
 	invalidTopicAlias    reason = 0x94
 	packetTooLarge       reason = 0x95
 	invalidPayloadFormat reason = 0x99
@@ -61,35 +67,57 @@ const (
 type failure struct {
 	reason  reason
 	message string
+	// mayPass: the fault is not the message's, and a new connection may succeed with it.
+	mayPass bool
 }
 
 func (f *failure) Error() string { return f.message }
 
 func failf(r reason, format string, args ...any) *failure {
-	return &failure{r, fmt.Sprintf(format, args...)}
+	return &failure{reason: r, message: fmt.Sprintf(format, args...)}
 }
 
+func passingf(r reason, format string, args ...any) *failure {
+	return &failure{r, fmt.Sprintf(format, args...), true}
+}
+
+// breaksLimit reports a message beyond what the CONNACK of version 5 has announced, which is a protocol error.
+func (f *failure) breaksLimit() bool {
+	return f.reason == packetTooLarge || f.reason == qosNotSupported || f.reason == retainNotSupported
+}
+
+// errLongLength is of version 5 alone [MQTT-1.5.5-1].
+var errLongLength = failf(malformedPacket, "a variable byte integer has more bytes than its value needs")
+
 // readHeader reads the first byte of a packet and the length of the rest.
-func readHeader(in io.ByteReader) (first byte, size int, err error) {
+func readHeader(in io.ByteReader) (first byte, size int, isShortest bool, err error) {
 	if first, err = in.ReadByte(); err != nil {
-		return 0, 0, err
+		return 0, 0, false, err
 	}
 	for shift := 0; shift < 28; shift += 7 {
 		b, err := in.ReadByte()
 		if err != nil {
-			return 0, 0, err
+			return 0, 0, false, err
 		}
 		if size |= int(b&0x7f) << shift; b < 0x80 {
-			return first, size, nil
+			return first, size, b != 0 || shift == 0, nil
 		}
 	}
-	return 0, 0, failf(malformedPacket, "the length of a packet has more than four bytes")
+	return 0, 0, false, failf(malformedPacket, "the length of a packet has more than four bytes")
 }
 
 // fields reads the fields of a packet, which alias it. After the first mistake all reads return zero.
 type fields struct {
 	left []byte
 	err  *failure
+	// refusal is the first thing that is well-formed and that this server does not take. Reading goes on after it.
+	refusal *failure
+}
+
+func (f *fields) refuse(r reason, format string, args ...any) {
+	if f.refusal == nil {
+		f.refusal = failf(r, format, args...)
+	}
 }
 
 func (f *fields) fail(r reason, format string, args ...any) {
@@ -120,6 +148,10 @@ func (f *fields) varint() int {
 	n, size := binary.Uvarint(f.left[:min(4, len(f.left))])
 	if size <= 0 {
 		f.fail(malformedPacket, "a variable byte integer does not end within four bytes")
+		return 0
+	}
+	if size > 1 && f.left[size-1] == 0 {
+		f.fail(errLongLength.reason, "%s", errLongLength.message)
 		return 0
 	}
 	f.left = f.left[size:]
@@ -154,6 +186,7 @@ const (
 	propertyContentType      = 0x03
 	propertyResponseTopic    = 0x08
 	propertyCorrelationData  = 0x09
+	propertySubscriptionID   = 0x0b
 	propertySessionExpiry    = 0x11
 	propertyAssignedClientID = 0x12
 	propertyAuthMethod       = 0x15
@@ -161,6 +194,7 @@ const (
 	propertyRequestProblems  = 0x17
 	propertyWillDelay        = 0x18
 	propertyRequestResponse  = 0x19
+	propertyServerReference  = 0x1c
 	propertyReasonString     = 0x1f
 	propertyReceiveMax       = 0x21
 	propertyTopicAliasMax    = 0x22
@@ -180,6 +214,10 @@ const (
 	ofConnect = 1<<propertySessionExpiry | 1<<propertyAuthMethod | 1<<propertyAuthData | 1<<propertyRequestProblems |
 		1<<propertyRequestResponse | 1<<propertyReceiveMax | 1<<propertyTopicAliasMax | 1<<propertyPacketSizeMax |
 		1<<propertyUser
+	ofSubscribe   = 1<<propertySubscriptionID | 1<<propertyUser
+	ofUnsubscribe = 1 << propertyUser
+	ofPubrel      = 1<<propertyReasonString | 1<<propertyUser
+	ofDisconnect  = ofPubrel | 1<<propertySessionExpiry | 1<<propertyServerReference
 )
 
 // property has a number or a value; a user property also has a key.
@@ -199,14 +237,14 @@ func (f *fields) properties(allowed uint64, each func(property)) {
 			list.fail(malformedPacket, "property 0x%02x does not belong in this packet", p.id)
 		case p.id == propertyUser:
 			if users++; users > userPropertiesMax {
-				list.fail(packetTooLarge, "the packet has more than %d user properties", userPropertiesMax)
+				f.refuse(implementationError, "the packet has more than %d user properties", userPropertiesMax)
 			}
 		case seen&bit != 0:
 			list.fail(protocolError, "property 0x%02x is given twice", p.id)
 		default:
 			seen |= bit
 		}
-		if list.value(&p); list.err == nil {
+		if list.value(&p); list.err == nil && (p.id != propertyUser || users <= userPropertiesMax) {
 			each(p)
 		}
 	}
@@ -225,6 +263,10 @@ func (f *fields) value(p *property) {
 		p.number = f.number(2)
 	case propertyMessageExpiry, propertySessionExpiry, propertyWillDelay, propertyPacketSizeMax:
 		p.number = f.number(4)
+	case propertySubscriptionID:
+		if f.varint() == 0 {
+			f.fail(protocolError, "the subscription identifier is 0, expected 1 or more")
+		}
 	case propertyCorrelationData, propertyAuthData:
 		p.value = f.binary()
 	case propertyUser:

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/ister-mq/ister/broker/internal/keyring"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // defaultRaftPort completes a seed given without a port.
@@ -112,18 +115,36 @@ func advertise(c Config, p ports) (endpoints metadata.Endpoints, hint bool) {
 		Kafka: derive(c.AdvertisedBroker, p.broker),
 		Admin: derive(c.AdvertisedAdmin, p.admin),
 		Raft:  derive(c.AdvertisedRaft, p.raft),
-
-		Aliases: c.AllowedHosts,
 	}
 	if p.metrics != nil {
 		endpoints.Metrics = derive("", p.metrics)
 	}
 	advertiseMore(c, p.more, derive, &endpoints)
+	endpoints.Aliases = aliases(c, p, endpoints)
 	if c.AdvertisedBroker != "" || !listensWild(p.broker) {
 		return endpoints, true
 	}
 	_, hint = fallback()
 	return endpoints, hint
+}
+
+// aliases are the hosts beside the advertised ones by which clients call a node, so that its certificate must name
+// them: --allowed-hosts, and each listen address, as it was given and as it was bound.
+func aliases(c Config, p ports, endpoints metadata.Endpoints) []string {
+	addresses := xslices.Map(c.addresses(), func(l listenAddress) string { return l.address })
+	for _, l := range p.gateways {
+		if l != nil {
+			addresses = append(addresses, l.Addr().String())
+		}
+	}
+	out, named := slices.Clone(c.AllowedHosts), keyring.Hosts(keyring.HostsOf(endpoints.All()...))
+	for _, host := range keyring.HostsOf(addresses...) {
+		host, _, _ = strings.Cut(host, "%") // A certificate has no zone.
+		if !isWildcard(host) && !slices.Contains(named, host) && !slices.Contains(out, host) {
+			out = append(out, host)
+		}
+	}
+	return out
 }
 
 func listensWild(l net.Listener) bool {

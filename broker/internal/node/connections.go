@@ -38,6 +38,9 @@ const (
 // 15 + 3 × 5 seconds without a sign of it.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
+// patientKeepAlive is for devices that may sleep and have named no keep-alive of their own (RFC 1122, 4.2.3.6).
+var patientKeepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Hour, Interval: 75 * time.Second, Count: 9}
+
 // limitedListener keeps the connections of a port within limits, so that a client
 // that opens many takes neither the port from others nor the file descriptors that
 // logs need. At the limit a new connection replaces one that was opened and never used,
@@ -140,7 +143,7 @@ func (l *limitedListener) idlest(now time.Time, address netip.Addr, same bool) *
 		}
 		since := c.waiting.Load()
 		switch {
-		case same && c.address != address:
+		case same && c.address != address, c.pinned.Load():
 		case !c.established.Load() && since < oldestStranger:
 			stranger, oldestStranger = c, since
 		case c.established.Load() && since < oldestIdle && l.limits.idle > 0:
@@ -202,6 +205,7 @@ type limitedConn struct {
 	// every server sets a deadline when it begins to.
 	waiting     atomic.Int64
 	established atomic.Bool // the client has made a request, or is another node
+	pinned      atomic.Bool // it never gives way
 	busy        atomic.Bool // an HTTP request is being answered
 	secured     bool        // it speaks TLS; guarded by the listener's mu
 }
@@ -218,6 +222,14 @@ func (c *limitedConn) Secured() {
 
 // Established is called by the servers once the client has shown what it is.
 func (c *limitedConn) Established() { c.established.Store(true) }
+
+// Pin is called for a client whose silence says nothing, as that of a device with its radio off.
+func (c *limitedConn) Pin(hasKeepAlive bool) {
+	c.pinned.Store(true)
+	probes := patientKeepAlive
+	probes.Enable = !hasKeepAlive
+	_ = c.SetKeepAliveConfig(probes) // the connection is gone if this fails
+}
 
 // SetReadDeadline implements net.Conn.
 func (c *limitedConn) SetReadDeadline(t time.Time) error {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -180,5 +181,31 @@ func TestRequestsAreAnsweredBeforeTLSIsRequired(t *testing.T) {
 	ended(t, idle)
 	if l.plain() != 1 {
 		t.Errorf("%d connections are left, expected the one with a request", l.plain())
+	}
+}
+
+// A pinned connection stays however long it is silent, and TCP does not probe it within hours.
+func TestADeviceNeverGivesWay(t *testing.T) {
+	for _, hasKeepAlive := range []bool{true, false} {
+		l, accepted := openLimited(t, limits{total: 1, perAddress: 1, idle: time.Second})
+		connect(t, l)
+		device := (<-accepted).(*limitedConn)
+		device.Pin(hasKeepAlive)
+		device.waiting.Store(time.Now().Add(-time.Hour).UnixNano())
+		refused(t, l)
+		raw, err := device.SyscallConn()
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = raw.Control(func(fd uintptr) {
+			probes, _ := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_KEEPALIVE)
+			idle, _ := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE)
+			if (probes == 0) != hasKeepAlive || probes != 0 && idle < 3600 {
+				t.Errorf("keep-alive %t: SO_KEEPALIVE is %d, after %d s", hasKeepAlive, probes, idle)
+			}
+		})
+		if err != nil {
+			t.Errorf("the device's connection: %v", err)
+		}
 	}
 }

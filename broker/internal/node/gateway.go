@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/mqtt"
 	"github.com/ister-mq/ister/broker/internal/peer"
 )
 
@@ -61,6 +62,7 @@ type gateways struct {
 	drains       []func(context.Context)
 	portStops    []func()
 	serviceStops []func()
+	mqttClients  *mqtt.Cluster // also on a node without that port
 	relay        *kafka.Relay
 	relaying     context.Context // ends with the Kafka ports
 }
@@ -89,7 +91,12 @@ func (n *Node) serveRelay(ctx context.Context, backend kafka.Backend, config kaf
 	config.Memory = budget.New(max(n.cfg.ClientMemory()/peerMemoryPart, clientMemoryLeast))
 	relay := kafka.NewRelay(backend, config)
 	n.gateways.relay, n.gateways.relaying = relay, ctx
-	n.endpoint.HandleRelay(func(c net.Conn) { relay.Serve(ctx, c) })
+	n.endpoint.HandleRelay(func(from peer.Identity, c net.Conn) {
+		if clients := n.gateways.mqttClients; clients.Admit(from.Node, c) {
+			defer clients.Release(c)
+			relay.Serve(ctx, c)
+		}
+	})
 }
 
 // serveGateways answers on the optional ports that are on.
@@ -101,9 +108,9 @@ func (n *Node) serveGateways() {
 	}
 }
 
-// serveGatewayHTTP answers on an optional port that speaks HTTP.
-func (n *Node) serveGatewayHTTP(l net.Listener, handler http.Handler) {
-	server := gateway.NewServer(adminapi.CheckHost(n.hostNames(), handler))
+// serveGatewayHTTP answers on an optional port that speaks HTTP, also to pages of some origins.
+func (n *Node) serveGatewayHTTP(l net.Listener, handler http.Handler, origins ...string) {
+	server := n.gateway.NewServer(adminapi.CheckHost(n.hostNames(), handler, origins...))
 	n.gateways.servers = append(n.gateways.servers, server)
 	n.runHTTP(server, l)
 }
@@ -192,8 +199,7 @@ func (g gatewayNode) AllocateProducerID(ctx context.Context) (model.ProducerID, 
 func (g gatewayNode) Dial(ctx context.Context, to *metadata.Node) (net.Conn, error) {
 	n := g.n
 	if to.ID != g.Self() {
-		return n.endpoint.OpenRelay(ctx,
-			peer.Target{Address: to.Endpoints.Raft, Node: to.ID, Incarnation: to.Incarnation})
+		return n.openRelay(ctx, to)
 	}
 	if err := n.gateways.relaying.Err(); err != nil {
 		return nil, fmt.Errorf("connect to this node, which stops: %w", err)
@@ -201,4 +207,28 @@ func (g gatewayNode) Dial(ctx context.Context, to *metadata.Node) (net.Conn, err
 	client, server := net.Pipe()
 	n.workers.Go(func() { n.gateways.relay.Serve(n.gateways.relaying, server) })
 	return client, nil
+}
+
+// openRelay refuses a node that has yet to hear of MQTT clients that left it, since its old records must go first.
+func (n *Node) openRelay(ctx context.Context, to *metadata.Node) (net.Conn, error) {
+	c, err := n.endpoint.OpenRelay(ctx, peer.Target{Address: to.Endpoints.Raft, Node: to.ID, Incarnation: to.Incarnation})
+	if err != nil {
+		return nil, err
+	}
+	if !n.gateways.mqttClients.Admit(to.ID, c) {
+		_ = c.Close() // Nothing was sent.
+		return nil, fmt.Errorf("node %d was away, and is catching up", to.ID)
+	}
+	return admittedRelay{c, n.gateways.mqttClients}, nil
+}
+
+type admittedRelay struct {
+	net.Conn
+	by *mqtt.Cluster
+}
+
+// Close implements net.Conn.
+func (r admittedRelay) Close() error {
+	r.by.Release(r.Conn)
+	return r.Conn.Close()
 }

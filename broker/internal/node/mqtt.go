@@ -1,19 +1,13 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"net"
-	"sync"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/mqtt"
-	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/internal/userinput"
 )
-
-// callTakeOver asks a node to end the MQTT connections of some clients.
-const callTakeOver = "mqtt-take-over"
 
 // The bounds of --mqtt-packet-bytes-max. The upper one is the protocol's.
 const (
@@ -21,7 +15,13 @@ const (
 	mqttPacketBytesMost  = 256 << 20
 )
 
-func init() { onPort(portMQTT, (*Node).serveMQTT) }
+func init() {
+	onStart(func(n *Node) (stop func()) {
+		n.gateways.mqttClients = mqtt.NewCluster(n.control, n.endpoint)
+		return n.gateways.mqttClients.Close
+	})
+	onPort(portMQTT, (*Node).serveMQTT)
+}
 
 func mqttRules(c *Config, v string) error {
 	c.MQTTRules = v
@@ -62,7 +62,7 @@ func (n *Node) serveMQTT(l net.Listener) (stop func()) {
 	count := n.metrics.MQTTMessages.WithLabelValues
 	server := mqtt.Serve(l, mqtt.Config{
 		Gateway: n.gateway, Logger: n.logger, Rules: rules, DeadLetterTopic: n.cfg.MQTTDeadLetterTopic,
-		PacketBytesMax: n.cfg.MQTTPacketBytesMax, TakeOver: n.takeOverMQTT,
+		PacketBytesMax: n.cfg.MQTTPacketBytesMax, Cluster: n.gateways.mqttClients, ChangeSession: n.groups.ChangeSession,
 		CreatesTopics: func() bool {
 			return n.Image().BrokerBool(n.gateway.Self(), metadata.BrokerAutoCreate, n.cfg.AutoCreateTopics)
 		},
@@ -71,25 +71,6 @@ func (n *Node) serveMQTT(l net.Listener) (stop func()) {
 			Refused: count("refused"), Failed: count("failed"),
 		},
 	})
-	n.endpoint.Handle(callTakeOver, peer.MembersOnly,
-		peer.Decoded(func(ctx context.Context, _ peer.Identity, clients []mqtt.ClientKey) (any, error) {
-			server.Evict(ctx, clients)
-			return struct{}{}, nil
-		}))
 	n.gateways.drains = append(n.gateways.drains, server.Drain)
 	return server.Wait
-}
-
-// takeOverMQTT calls every other live node. One that has no MQTT port does not know the call, and one that does not
-// answer ends the old connection by its keep-alive.
-func (n *Node) takeOverMQTT(ctx context.Context, clients []mqtt.ClientKey) {
-	self, _ := n.Self()
-	var calls sync.WaitGroup
-	for id, other := range n.Image().Nodes {
-		if id != self && !other.Fenced {
-			to := peer.Target{Address: other.Endpoints.Raft, Node: id, Incarnation: other.Incarnation}
-			calls.Go(func() { _ = n.endpoint.Call(ctx, to, callTakeOver, clients, nil) })
-		}
-	}
-	calls.Wait()
 }

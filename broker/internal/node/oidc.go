@@ -16,6 +16,9 @@ var oidcSettings = []Setting{
 		"URL of the OIDC issuer whose tokens are accepted, as in their claim iss; empty: no SASL OAUTHBEARER",
 		text(func(c *Config) *string { return &c.OIDC.Issuer })},
 	{"oidc-audience", TypeList, "", "values of which a token's claim aud must have one", audiences},
+	{"oidc-missing-audience", TypeString, "refuse",
+		"for tokens without aud: refuse, accept, or claim:NAME to compare that claim with --oidc-audience",
+		text(func(c *Config) *string { return &c.OIDC.MissingAudience })},
 	{"oidc-jwks", TypeString, "", "URL or file of the issuer's key set; empty: found by discovery",
 		text(func(c *Config) *string { return &c.OIDC.JWKS })},
 	{"oidc-jwks-refresh", TypeDuration, "5m", "time between fetches of the key set; a new key is fetched at once",
@@ -29,6 +32,14 @@ var oidcSettings = []Setting{
 		text(func(c *Config) *string { return &c.OIDC.PrincipalPrefix })},
 	{"oidc-clock-skew", TypeDuration, "30s", "how far the issuer's clock may be from this one",
 		duration(func(c *Config) *time.Duration { return &c.OIDC.ClockSkew })},
+	{"oidc-more-issuers", TypeList, "",
+		"further issuers, each ISSUER?principal-prefix=PREFIX, optionally with &audience=, &missing-audience=, &jwks=, " +
+			"&ca-file= and &principal-claim=", moreIssuers},
+}
+
+func moreIssuers(c *Config, v string) (err error) {
+	c.OIDC.More, err = oidc.ParseIssuers(v)
+	return err
 }
 
 // keysRefresh refuses 0, which a person means as never and oidc.Config takes for its default.
@@ -59,7 +70,7 @@ func (n *Node) openTokens() (err error) {
 	return nil
 }
 
-// fetchKeys keeps the issuer's keys fresh until the node stops.
+// fetchKeys keeps the issuers' keys fresh until the node stops.
 func (n *Node) fetchKeys() {
 	if n.tokens != nil {
 		n.workers.Go(func() { n.tokens.Run(n.ctx) })

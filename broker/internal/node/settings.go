@@ -28,6 +28,8 @@ type Config struct {
 
 	// Listen addresses of the optional ports; "": off.
 	SchemaRegistryAddr, HTTPAddr, MQTTAddr string
+	// HTTPOrigins are the origins of the pages that may call HTTPAddr, as browsers write them.
+	HTTPOrigins []string
 	// MQTTRules say which MQTT topics go to which topic, as --mqtt-rules does. MQTTDeadLetterTopic keeps messages that
 	// their topic refuses; "": none. MQTTPacketBytesMax bounds a packet.
 	MQTTRules, MQTTDeadLetterTopic string
@@ -169,6 +171,8 @@ var Settings = []Setting{
 		optional(address(func(c *Config) *string { return &c.SchemaRegistryAddr }))},
 	{"http-addr", TypeAddress, "", "listen address for records over HTTP (usually 8082); empty: off",
 		optional(address(func(c *Config) *string { return &c.HTTPAddr }))},
+	{"http-allowed-origins", TypeList, "",
+		"origins of web pages that may call --http-addr, such as https://app.example.com", httpOrigins},
 	{"mqtt-addr", TypeAddress, "", "listen address for MQTT publishers (usually 1883, or 8883 with TLS); empty: off",
 		optional(address(func(c *Config) *string { return &c.MQTTAddr }))},
 	{"mqtt-rules", TypeList, "", "where MQTT messages go, each FILTER=TOPIC; the first that matches counts", mqttRules},

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,8 +17,12 @@ import (
 type Config struct {
 	// Issuer is what the claim iss must be, byte for byte; "": no tokens are accepted.
 	Issuer string
-	// Audiences has the values of which the claim aud must have one. At least one.
+	// Audiences has the values of which the claim aud must have one. At least one, unless MissingAudience is
+	// accept.
 	Audiences []string
+	// MissingAudience says what becomes of a token without the claim aud: refuse (the default), accept, or claim:NAME
+	// for another claim that must have one of Audiences.
+	MissingAudience string
 	// JWKS is the URL or the file of the key set; "": the issuer's discovery document names it.
 	JWKS string
 	// CAFile has the certificates that the issuer is trusted by; "": those of the machine.
@@ -35,11 +40,31 @@ type Config struct {
 	AllowHTTP bool
 	// Logger is told when the keys change or cannot be fetched. Default: discards.
 	Logger *slog.Logger
+	// More are further issuers, from ParseIssuers.
+	More []Config
+}
+
+// The values of Config.MissingAudience.
+const (
+	missingRefused  = "refuse"
+	missingAccepted = "accept"
+	missingClaim    = "claim:"
+)
+
+// audienceClaim stands in for aud in a token that has none; "": none does.
+func (c Config) audienceClaim() string {
+	if name, isClaim := strings.CutPrefix(c.MissingAudience, missingClaim); isClaim {
+		return name
+	}
+	return ""
 }
 
 func (c Config) check() error {
 	switch {
-	case len(c.Audiences) == 0:
+	case !slices.Contains([]string{"", missingRefused, missingAccepted}, c.MissingAudience) && c.audienceClaim() == "":
+		return fmt.Errorf("--oidc-missing-audience: got %q, expected refuse, accept, or a claim such as claim:client_id",
+			c.MissingAudience)
+	case len(c.Audiences) == 0 && c.MissingAudience != missingAccepted:
 		return errors.New("--oidc-issuer needs --oidc-audience, or tokens for any other service would be accepted")
 	case strings.Contains(c.PrincipalPrefix, ":") || checkName(c.PrincipalPrefix+"x") != nil:
 		return fmt.Errorf("--oidc-principal-prefix: got %q, expected the start of a user's name, without a colon",

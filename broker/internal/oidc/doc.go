@@ -1,4 +1,4 @@
-// Package oidc checks the access tokens of an OpenID Connect issuer, which are signed JWTs, and says whose they are.
+// Package oidc checks the access tokens of OpenID Connect issuers, which are signed JWTs, and says whose they are.
 // go-jose does the parsing and the cryptography.
 //
 // What must hold:
@@ -8,8 +8,17 @@
 //   - However many tokens name unknown keys, the issuer is asked once in fetchInterval at most. A token of a new key
 //     waits for that fetch, so such a flood cannot have it refused.
 //   - A fetch that fails leaves the keys as they were.
+//   - A key of the set is used, or the log says why not.
+//   - A JWT that says it is something else than a bearer token is refused.
 //   - No error and no line of the log has a token.
 //
-// Files: config.go (the settings), verifier.go (a token's signature and claims), keyset.go (the keys, and when they are
-// fetched), fetch.go (discovery, and reading a key set from a URL or a file).
+// Files:
+//
+//	config.go    the settings of an issuer
+//	issuers.go   further issuers
+//	verifier.go  a token's signature and claims
+//	kind.go      JWTs that are no bearer tokens
+//	keyset.go    an issuer's keys, and when they are fetched
+//	fetch.go     discovery, and reading a key set from a URL or a file
+//	jwk.go       the keys in such a set
 package oidc

@@ -2,8 +2,6 @@ package oidc
 
 import (
 	"context"
-	"crypto"
-	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -11,11 +9,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 
 	"github.com/ister-mq/ister/internal/userinput"
 )
@@ -24,9 +19,6 @@ const (
 	fetchTimeout     = 10 * time.Second // for discovery and the key set together
 	documentBytesMax = 1 << 20
 	redirectsMax     = 5
-	// keysMax bounds the work for a token without a key id.
-	keysMax    = 100
-	rsaBitsMin = 2048 // RFC 7518, 3.3
 )
 
 // source is where the key set comes from. One goroutine uses it.
@@ -92,7 +84,7 @@ func (s *source) discover(ctx context.Context, client *http.Client) (string, err
 		return "", fmt.Errorf("the answer is not JSON: %w", err)
 	}
 	if found.Issuer != s.config.Issuer {
-		return "", fmt.Errorf("the issuer calls itself %.200q, and --oidc-issuer is %q", found.Issuer, s.config.Issuer)
+		return "", fmt.Errorf("the issuer calls itself %.200q, expected %q", found.Issuer, s.config.Issuer)
 	}
 	if err := s.config.checkURL(found.JWKS); err != nil {
 		return "", fmt.Errorf("jwks_uri: %w", err)
@@ -149,33 +141,4 @@ func readKeys(name string) ([]*key, error) {
 		return nil, err
 	}
 	return parseKeys(document)
-}
-
-// parseKeys skips the keys that cannot verify a token (RFC 7517, 5). A set without keys is good: it withdraws all.
-func parseKeys(document []byte) ([]*key, error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if json.Unmarshal(document, &set) != nil || set.Keys == nil {
-		return nil, errors.New(`it is not a key set, expected JSON such as {"keys": [...]}`)
-	}
-	if len(set.Keys) > keysMax {
-		return nil, fmt.Errorf("the key set has %d keys, expected at most %d", len(set.Keys), keysMax)
-	}
-	var keys []*key
-	for _, raw := range set.Keys {
-		var jwk jose.JSONWebKey
-		if jwk.UnmarshalJSON(raw) != nil || !jwk.IsPublic() || !jwk.Valid() || jwk.Use != "" && jwk.Use != "sig" {
-			continue
-		}
-		if public, isRSA := jwk.Key.(*rsa.PublicKey); isRSA && public.N.BitLen() < rsaBitsMin {
-			continue
-		}
-		thumbprint, err := jwk.Thumbprint(crypto.SHA256)
-		k := &key{JSONWebKey: jwk, thumbprint: string(thumbprint)}
-		if err == nil && !slices.ContainsFunc(keys, k.equals) {
-			keys = append(keys, k)
-		}
-	}
-	return keys, nil
 }

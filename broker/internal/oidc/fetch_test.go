@@ -37,6 +37,9 @@ func TestMistakesInTheSettings(t *testing.T) {
 		"--oidc-jwks: open":       func(c *Config) { c.JWKS = text + ".missing" },
 		"not a key set":           func(c *Config) { c.JWKS = text },
 		"no certificate":          func(c *Config) { c.CAFile = text },
+		"--oidc-missing-audience": func(c *Config) { c.MissingAudience = "client_id" },
+		"given twice":             func(c *Config) { c.More = []Config{{Issuer: c.Issuer}} },
+		"--oidc-more-issuers: b":  func(c *Config) { c.More = []Config{{Issuer: "b"}} },
 		"--oidc-principal-prefix": func(c *Config) { c.PrincipalPrefix = "oidc:" },
 	} {
 		c := Config{Issuer: "https://id.example", Audiences: []string{"ister"}}
@@ -59,8 +62,13 @@ func TestOnlyPublicSigningKeysAreTaken(t *testing.T) {
 		nil,
 		jose.JSONWebKey{KeyID: "good", Key: good},
 	}}))))
-	if len(keys) != 1 || keys[0].KeyID != "good" {
-		t.Errorf("got %v", keys)
+	for _, k := range keys {
+		if (k.leftOut == nil) != (k.KeyID == "good") {
+			t.Errorf("key %q: left out for %v", k.KeyID, k.leftOut)
+		}
+	}
+	if len(keys) < 6 {
+		t.Errorf("got %d keys, and the log cannot name the others", len(keys))
 	}
 }
 

@@ -2,6 +2,8 @@ package oidc
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -29,16 +31,19 @@ type key struct {
 	jose.JSONWebKey
 	thumbprint  string
 	isWithdrawn atomic.Bool
+	leftOut     error // why it verifies no token; it then has nothing but its id
 }
 
 func (k *key) equals(other *key) bool {
-	return k.thumbprint == other.thumbprint && k.KeyID == other.KeyID && k.Algorithm == other.Algorithm
+	return k.thumbprint == other.thumbprint && k.KeyID == other.KeyID && k.Algorithm == other.Algorithm &&
+		fmt.Sprint(k.leftOut) == fmt.Sprint(other.leftOut)
 }
 
 // verifies reports whether the token was signed with this key. One without a key id is tried with every key.
 func (k *key) verifies(signed *jose.JSONWebSignature) bool {
 	header := signed.Signatures[0].Header
-	if header.KeyID != "" && header.KeyID != k.KeyID || k.Algorithm != "" && k.Algorithm != header.Algorithm {
+	isOther := header.KeyID != "" && header.KeyID != k.KeyID || k.Algorithm != "" && k.Algorithm != header.Algorithm
+	if isOther || k.leftOut != nil {
 		return false
 	}
 	_, err := signed.Verify(k.Key)
@@ -102,7 +107,13 @@ func (s *keySet) signerOf(ctx context.Context, signed *jose.JSONWebSignature) (*
 	if next.err != nil {
 		return nil, errNoKeys
 	}
-	return nil, invalid("no key of the issuer verifies its signature (key id %.80q)", signed.Signatures[0].Header.KeyID)
+	id := signed.Signatures[0].Header.KeyID
+	for _, k := range s.all() {
+		if k.KeyID == id && k.leftOut != nil {
+			return nil, invalid("the issuer's key %.80q is left out: %v", id, k.leftOut)
+		}
+	}
+	return nil, invalid("no key of the issuer verifies its signature (key id %.80q)", id)
 }
 
 // errNoKeys leaves out why, which would tell a stranger about the broker's network.
@@ -110,11 +121,14 @@ var errNoKeys = refusal.New(refusal.NodeNotReady, "token",
 	"the token's key is unknown, and this broker cannot fetch the issuer's keys",
 	"try again; the broker's log says why")
 
-func (s *keySet) find(signed *jose.JSONWebSignature) *key {
+func (s *keySet) all() []*key {
 	s.mu.Lock()
-	keys := s.keys
-	s.mu.Unlock()
-	for _, k := range keys {
+	defer s.mu.Unlock()
+	return s.keys
+}
+
+func (s *keySet) find(signed *jose.JSONWebSignature) *key {
+	for _, k := range s.all() {
 		if k.verifies(signed) {
 			return k
 		}
@@ -138,6 +152,7 @@ func (s *keySet) run(ctx context.Context) {
 		case isChanged || !warned.IsZero():
 			warned = time.Time{}
 			s.logger.Info("oidc keys fetched", "keys", s.ids())
+			s.logLeftOut(ctx)
 		}
 		due := time.After(wait)
 		if sleep.For(ctx, fetchInterval) != nil {
@@ -189,8 +204,20 @@ func (s *keySet) replace(fetched []*key) (isChanged bool) {
 	return isChanged
 }
 
+// ids are those of the keys that verify tokens.
 func (s *keySet) ids() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return xslices.Map(s.keys, func(k *key) string { return k.KeyID })
+	usable := xslices.Filter(s.all(), func(k *key) bool { return k.leftOut == nil })
+	return xslices.Map(usable, func(k *key) string { return k.KeyID })
+}
+
+func (s *keySet) logLeftOut(ctx context.Context) {
+	for _, k := range s.all() {
+		level := slog.LevelWarn
+		if errors.Is(k.leftOut, errEncrypts) {
+			level = slog.LevelInfo
+		}
+		if k.leftOut != nil {
+			s.logger.Log(ctx, level, "oidc key left out", "key", fmt.Sprintf("%.80s", k.KeyID), "reason", k.leftOut.Error())
+		}
+	}
 }

@@ -38,7 +38,7 @@ func startFake(t *testing.T, ids ...string) *fakeIssuer {
 	f := &fakeIssuer{t: t, ids: ids}
 	config := Config{Issuer: "shop", Audiences: []string{"ister"}, PrincipalClaim: "sub"}
 	logger := slog.New(slog.NewTextHandler(&f.log, nil))
-	f.Verifier = running(t, &Verifier{config: config, keys: newKeySet(f.fetch, time.Minute, logger)})
+	f.Verifier = running(t, &Verifier{issuers: []*issuer{{config, newKeySet(f.fetch, time.Minute, logger)}}})
 	return f
 }
 

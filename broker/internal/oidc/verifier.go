@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -16,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 const (
@@ -33,6 +37,11 @@ var algorithms = []jose.SignatureAlgorithm{
 
 // Verifier checks tokens. It is safe for concurrent use. A nil one refuses every token.
 type Verifier struct {
+	issuers []*issuer // one or more
+}
+
+// issuer is one source of tokens. Only its own keys verify them.
+type issuer struct {
 	config Config
 	keys   *keySet
 }
@@ -59,25 +68,59 @@ func IsJWT(text string) bool { return userinput.IsJWT(text) }
 // that is away. Without an issuer it returns nil.
 func New(c Config) (*Verifier, error) {
 	if c.Issuer == "" {
-		if len(c.Audiences) > 0 || c.JWKS != "" || c.CAFile != "" {
-			return nil, errors.New("--oidc-audience, --oidc-jwks and --oidc-ca-file need --oidc-issuer")
+		isRefused := c.MissingAudience == "" || c.MissingAudience == missingRefused
+		if len(c.Audiences) > 0 || c.JWKS != "" || c.CAFile != "" || len(c.More) > 0 || !isRefused {
+			return nil, errors.New("--oidc-audience, --oidc-missing-audience, --oidc-jwks, --oidc-ca-file and " +
+				"--oidc-more-issuers need --oidc-issuer")
 		}
 		return nil, nil
 	}
 	c.PrincipalClaim, c.Refresh = cmp.Or(c.PrincipalClaim, "sub"), cmp.Or(c.Refresh, 5*time.Minute)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	if err := c.check(); err != nil {
+	v := &Verifier{}
+	if err := v.add(c); err != nil {
 		return nil, err
+	}
+	for _, more := range c.More {
+		if err := v.add(more.following(c)); err != nil {
+			return nil, fmt.Errorf("--oidc-more-issuers: %s: %w", more.Issuer, err)
+		}
+	}
+	return v, nil
+}
+
+func (v *Verifier) add(c Config) error {
+	if v.issuerOf(c.Issuer) != nil {
+		return errors.New("the issuer is given twice")
+	}
+	if err := c.check(); err != nil {
+		return err
 	}
 	from := &source{config: c}
 	if err := from.checkFiles(); err != nil {
-		return nil, err
+		return err
 	}
-	return &Verifier{config: c, keys: newKeySet(from.fetch, c.Refresh, c.Logger)}, nil
+	v.issuers = append(v.issuers, &issuer{c, newKeySet(from.fetch, c.Refresh, c.Logger.With("issuer", c.Issuer))})
+	return nil
+}
+
+func (v *Verifier) issuerOf(name string) *issuer {
+	for _, i := range v.issuers {
+		if i.config.Issuer == name {
+			return i
+		}
+	}
+	return nil
 }
 
 // Run fetches the keys, and keeps them fresh until ctx ends. No token is accepted before it is called.
-func (v *Verifier) Run(ctx context.Context) { v.keys.run(ctx) }
+func (v *Verifier) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, i := range v.issuers {
+		all.Go(func() { i.keys.run(ctx) })
+	}
+	all.Wait()
+}
 
 // Verify checks a token. For one of an unknown key it waits up to keyWait for the key set. Its errors are refusals:
 // TOKEN_EXPIRED, LOGIN_FAILED, or NODE_NOT_READY when the token may be good and the keys cannot be fetched.
@@ -102,21 +145,26 @@ func (v *Verifier) Verify(ctx context.Context, token string, rules *access.State
 		return Identity{}, invalid("its claims are malformed (%.100q)", err)
 	}
 	// The claims are not verified yet, so they can only refuse. That spares the issuer a fetch for each foreign token.
-	if claims.Issuer != v.config.Issuer {
-		return Identity{}, invalid("its issuer is %.200q, expected %q", claims.Issuer, v.config.Issuer)
+	from := v.issuerOf(claims.Issuer)
+	if from == nil {
+		known := xslices.Map(v.issuers, func(i *issuer) string { return strconv.Quote(i.config.Issuer) })
+		return Identity{}, invalid("its issuer is %.200q, expected %s", claims.Issuer, strings.Join(known, " or "))
 	}
-	signer, err := v.keys.signerOf(ctx, signed)
+	signer, err := from.keys.signerOf(ctx, signed)
 	if err != nil {
 		return Identity{}, err
 	}
+	if err := cmp.Or(checkKind(signed.Signatures[0].Header, all), from.checkAudience(claims.Audience, all)); err != nil {
+		return Identity{}, err
+	}
 	id := Identity{signer: signer}
-	if id.Expires, err = v.checkClaims(claims, time.Now()); err != nil {
+	if id.Expires, err = from.checkTimes(claims, time.Now()); err != nil {
 		return Identity{}, err
 	}
-	if id.Principal, err = v.principal(all[v.config.PrincipalClaim], rules); err != nil {
+	if id.Principal, err = v.principal(from.config, all, rules); err != nil {
 		return Identity{}, err
 	}
-	id.Claimed = id.Principal.Name[len(v.config.PrincipalPrefix):]
+	id.Claimed = id.Principal.Name[len(from.config.PrincipalPrefix):]
 	return id, nil
 }
 
@@ -126,13 +174,32 @@ func decodeClaims(signed *jose.JSONWebSignature, registered *jwt.Claims, all *ma
 	return cmp.Or(json.Unmarshal(payload, all), json.Unmarshal(payload, registered))
 }
 
-// checkClaims checks the audience and the times, and returns until when the token counts.
-func (v *Verifier) checkClaims(claims jwt.Claims, now time.Time) (time.Time, error) {
-	until, latest := claims.Expiry.Time().Add(v.config.ClockSkew), now.Add(v.config.ClockSkew)
+// checkAudience refuses a token for another service. One that names an audience is judged by that alone.
+func (i *issuer) checkAudience(audience jwt.Audience, all map[string]json.RawMessage) error {
+	what := "audience"
+	switch claim := i.config.audienceClaim(); {
+	case len(audience) > 0:
+	case i.config.MissingAudience == missingAccepted:
+		return nil
+	case claim == "":
+		return invalid("it has no audience (aud), expected one of %q; see --oidc-missing-audience", i.config.Audiences)
+	default:
+		what = "claim " + claim
+		if json.Unmarshal(all[claim], &audience) != nil {
+			audience = nil
+		}
+	}
+	if !slices.ContainsFunc(i.config.Audiences, audience.Contains) {
+		return invalid("its %s is %.200s, expected one of %q", what, fmt.Sprintf("%q", []string(audience)),
+			i.config.Audiences)
+	}
+	return nil
+}
+
+// checkTimes returns until when the token counts.
+func (i *issuer) checkTimes(claims jwt.Claims, now time.Time) (time.Time, error) {
+	until, latest := claims.Expiry.Time().Add(i.config.ClockSkew), now.Add(i.config.ClockSkew)
 	switch {
-	case !slices.ContainsFunc(v.config.Audiences, claims.Audience.Contains):
-		return until, invalid("its audience is %.200s, expected one of %q",
-			fmt.Sprintf("%q", []string(claims.Audience)), v.config.Audiences)
 	case claims.Expiry == nil:
 		return until, invalid("it has no expiry (exp)")
 	case !now.Before(until):
@@ -146,15 +213,23 @@ func (v *Verifier) checkClaims(claims jwt.Claims, now time.Time) (time.Time, err
 	return now.Add(min(until.Sub(now), sessionMax)), nil
 }
 
-// principal is the user that the value of the principal claim stands for.
-func (v *Verifier) principal(claim json.RawMessage, rules *access.State) (access.Principal, error) {
+// principal is the user that the principal claim of an issuer's token stands for.
+func (v *Verifier) principal(
+	from Config, claims map[string]json.RawMessage, rules *access.State,
+) (access.Principal, error) {
 	var name string
-	if json.Unmarshal(claim, &name) != nil || name == "" {
-		return access.Anonymous, invalid("it has no claim %q with the name of a user", v.config.PrincipalClaim)
+	if json.Unmarshal(claims[from.PrincipalClaim], &name) != nil || name == "" {
+		return access.Anonymous, invalid("it has no claim %q with the name of a user", from.PrincipalClaim)
 	}
-	name = v.config.PrincipalPrefix + name
+	name = from.PrincipalPrefix + name
 	if err := checkName(name); err != nil {
 		return access.Anonymous, invalid("%v", err)
+	}
+	// Where one prefix begins with another, a name belongs to the issuer with the longer one.
+	for _, other := range v.issuers {
+		if prefix := other.config.PrincipalPrefix; len(prefix) > len(from.PrincipalPrefix) && strings.HasPrefix(name, prefix) {
+			return access.Anonymous, invalid("it is for %q, and names that begin with %q are another issuer's", name, prefix)
+		}
 	}
 	// Whoever can choose a name at the issuer must not become the cluster's admin of that name.
 	if u := rules.Users[name]; u != nil && len(u.Scram) > 0 {

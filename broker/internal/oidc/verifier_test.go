@@ -77,7 +77,7 @@ func TestClaims(t *testing.T) {
 		{"iss", issuer.URL + "/", "its issuer is"},
 		{"iss", nil, "its issuer is"},
 		{"aud", "mail", `its audience is ["mail"]`},
-		{"aud", nil, "its audience is []"},
+		{"aud", nil, "it has no audience"},
 		{"exp", nil, "no expiry"},
 		{"exp", "tomorrow", "malformed"},
 		{"exp", in(-2 * time.Minute), "TOKEN_EXPIRED"},
@@ -186,7 +186,7 @@ func TestPasswordsAreNoJWTs(t *testing.T) {
 func FuzzToken(f *testing.F) {
 	issuer, config := startIssuer(f)
 	v, good := must(New(config)), issuer.Token("anna", 24*time.Hour)
-	v.keys.keys = must(parseKeys(must(json.Marshal(issuer.KeySet()))))
+	v.issuers[0].keys.keys = must(parseKeys(must(json.Marshal(issuer.KeySet()))))
 	ended, cancel := context.WithCancel(f.Context())
 	cancel() // No token waits for a fetch.
 	f.Add(good)

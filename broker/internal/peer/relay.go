@@ -7,7 +7,7 @@ import (
 
 // HandleRelay sets what serves relay streams, on which another member speaks a client's protocol for clients that it
 // has authenticated and authorized. Serve returns when the stream ends, as it does at Close.
-func (e *Endpoint) HandleRelay(serve func(net.Conn)) { e.relay.Store(&serve) }
+func (e *Endpoint) HandleRelay(serve func(Identity, net.Conn)) { e.relay.Store(&serve) }
 
 // OpenRelay opens a relay stream. It waits out the back-off of an address that failed lately.
 func (e *Endpoint) OpenRelay(ctx context.Context, to Target) (net.Conn, error) {
@@ -20,6 +20,6 @@ func (e *Endpoint) OpenRelay(ctx context.Context, to Target) (net.Conn, error) {
 
 func (e *Endpoint) serveRelay(c memberConn) {
 	if serve := e.relay.Load(); serve != nil {
-		(*serve)(c)
+		(*serve)(c.from, c)
 	}
 }

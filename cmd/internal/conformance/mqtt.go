@@ -129,8 +129,8 @@ func mosquittoIsRefused(ctx context.Context, s *site) error {
 		"-V 5 -q 1 -t small/a":   "Payload format invalid",
 		"-V 5 -q 1 -t unknown":   "Topic Name invalid",
 		"-V 5 -q 2 -t any/a":     "QoS not supported",
-		"-V 311 -q 2 -t any/a":   "connection was lost",
-		"-V 311 -q 1 -t unknown": "connection was lost",
+		"-V 311 -q 2 -t any/a":   "",
+		"-V 311 -q 1 -t unknown": "",
 		"-V 31 -t any/a":         "unacceptable protocol version",
 		"-V 311 -q 1 -t small/b": "",
 	} {
@@ -169,7 +169,7 @@ func mosquittoLeavesAWill(ctx context.Context, s *site) error {
 func pahoPublishes(version string, killsLeader bool) func(context.Context, *site) error {
 	const count = 2000
 	return func(ctx context.Context, s *site) error {
-		leader, err := s.mqttLeader(ctx)
+		leader, err := s.mqttLeader(ctx, mqttTopic)
 		if err != nil {
 			return err
 		}
@@ -199,13 +199,13 @@ func pahoPublishes(version string, killsLeader bool) func(context.Context, *site
 }
 
 // mqttLeader creates the topic if no check has yet, and finds its leader among the brokers.
-func (s *site) mqttLeader(ctx context.Context) (int, error) {
+func (s *site) mqttLeader(ctx context.Context, topic string) (int, error) {
 	if out, err := s.mosquitto(ctx, 0, "-q", "1", "-t", "any", "-n").CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)
 	}
-	topics, err := s.topics.ListTopics(ctx, mqttTopic)
+	topics, err := s.topics.ListTopics(ctx, topic)
 	if err == nil {
 		err = topics.Error()
 	}
-	return int(topics[mqttTopic].Partitions[0].Leader) - 1, err // Broker N is node N.
+	return int(topics[topic].Partitions[0].Leader) - 1, err // Broker N is node N.
 }

@@ -21,6 +21,7 @@ type suite struct {
 	flags []string // of every broker
 	// prepare, if set, finds or installs the clients before a broker starts. See missing.
 	prepare func(context.Context) error
+	bound   time.Duration // of one check, if that needs more than the flag gives
 	checks  []suiteCheck
 }
 
@@ -112,7 +113,7 @@ func (s suite) try(ctx context.Context, o options, on place) (failed int, err er
 	fmt.Printf(rowFormat, "client", "check", "result")
 	for _, k := range s.checks {
 		at.name, at.brokers = topicOf(client{name: k.client}, check{name: k.name}), ister.setup.Brokers()
-		bounded, cancel := context.WithTimeout(ctx, o.bound)
+		bounded, cancel := context.WithTimeout(ctx, max(o.bound, s.bound))
 		result := passed
 		if err := k.run(bounded, &at); err != nil {
 			failed++

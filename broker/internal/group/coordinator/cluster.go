@@ -46,6 +46,8 @@ func (c *Coordinator) handle(peers Peers) {
 	on(c, peers, keepShared)
 	on(c, peers, startShared)
 	on(c, peers, dropShared)
+	on(c, peers, awaitTopic)
+	on(c, peers, changeSession)
 }
 
 func on[Request, Response any](c *Coordinator, peers Peers, q question[Request, Response]) {

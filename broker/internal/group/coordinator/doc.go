@@ -19,6 +19,8 @@
 //	partition.go     partition: the groups as a state machine, and who waits for them
 //	requests.go      kafka.Groups
 //	shares.go        what share groups know, for the leaders of partitions
+//	share_start.go   where they begin in a topic
+//	mqtt_sessions.go the sessions of MQTT clients
 //	streams.go       kafka.StreamsGroups
 //	transactions.go  offsets committed in transactions
 //	cluster.go       groups of other nodes, for people: lists, lag, resets

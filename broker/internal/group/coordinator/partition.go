@@ -98,6 +98,7 @@ func isGone(im *metadata.Image) func(string, model.TopicID) bool {
 const (
 	groupKey       = "g"
 	transactionKey = "t" // the producer of a transaction with pending offsets
+	sessionKey     = "s" // an MQTT client
 )
 
 // Keys implements statemachine.Machine.
@@ -109,6 +110,9 @@ func (p *partition) Keys() []string {
 	for _, id := range p.state.SnapshotIDs() {
 		out = append(out, groupKey+string(id))
 	}
+	for _, client := range p.state.SessionClients() {
+		out = append(out, sessionKey+string(client))
+	}
 	return out
 }
 
@@ -116,6 +120,10 @@ func (p *partition) Keys() []string {
 func (p *partition) Snapshot(key string, w statemachine.Writer) {
 	if id, ok := strings.CutPrefix(key, groupKey); ok {
 		w.Write(p.state.Snapshot(group.ID(id)))
+		return
+	}
+	if client, ok := strings.CutPrefix(key, sessionKey); ok {
+		w.Write(p.state.SessionSnapshot(time.Now(), group.ID(client)))
 		return
 	}
 	producer, _ := strconv.ParseInt(key[1:], 10, 64)

@@ -79,6 +79,11 @@ func (c *Coordinator) KeepShared(ctx context.Context, r *group.ShareRequest) err
 
 func (c *Coordinator) readShared(ctx context.Context, r *group.ShareRequest) (group.Shared, error) {
 	var out group.Shared
+	if r.Reset != "" {
+		if err := c.beginShared(ctx, r); err != nil {
+			return out, err
+		}
+	}
 	err := c.change(ctx, r.Group, func(s *group.State, now time.Time) (written group.Output, err error) {
 		out, written, err = s.Shared(now, r)
 		return written, err

@@ -104,10 +104,13 @@ func (p *partition) load() {
 	ctx, cancel := context.WithTimeout(p.owner.ctx, keepTimeout)
 	defer cancel()
 	began := time.Now()
-	kept, err := p.owner.cfg.States.Shared(ctx, p.request())
+	setting, _ := p.owner.cfg.Control.Image().GroupSetting(string(p.group), metadata.KeyShareReset)
+	first := p.request()
+	first.Reset = cmp.Or(p.reset, setting)
+	kept, err := p.owner.cfg.States.Shared(ctx, first)
 	if err == nil && kept.Start == share.NoStart {
 		p.version = kept.Version
-		if kept.Start, err = p.begin(ctx); err == nil {
+		if kept.Start, err = p.begin(ctx, first.Reset, kept.From); err == nil {
 			r := p.request()
 			r.State = &kept.State
 			err = p.owner.cfg.States.KeepShared(ctx, r)
@@ -120,19 +123,22 @@ func (p *partition) load() {
 	p.version, p.state, p.confirmed = kept.Version, share.New(p.limits(), kept.State), began
 }
 
-// begin finds where a group begins that never read the partition.
-func (p *partition) begin(ctx context.Context) (model.Offset, error) {
-	reset, _ := p.owner.cfg.Control.Image().GroupSetting(string(p.group), metadata.KeyShareReset)
-	reset = cmp.Or(p.reset, reset)
-	at := dataapi.TimestampLatest
-	if age, isAge := metadata.ResetAge(reset); isAge {
-		at = time.Now().Add(-age).UnixMilli()
-	} else if reset == metadata.ResetEarliest {
-		at = dataapi.TimestampEarliest
+// begin finds the start that the coordinator has not given: by the time from, if this partition had no leader when the
+// group began, and else by reset, for a coordinator of an earlier release.
+func (p *partition) begin(ctx context.Context, reset string, from int64) (model.Offset, error) {
+	if age, isAge := metadata.ResetAge(reset); isAge && from == 0 {
+		from = max(1, time.Now().Add(-age).UnixMilli())
 	}
-	found, err := p.offset(ctx, at)
-	if err == nil && found < 0 { // nothing is as young
-		return p.offset(ctx, dataapi.TimestampLatest)
+	if from == 0 && reset == metadata.ResetEarliest {
+		return p.offset(ctx, dataapi.TimestampEarliest)
+	}
+	end, err := p.offset(ctx, dataapi.TimestampLatest) // It is read first, so that no record slips in between.
+	if err != nil || from == 0 {
+		return end, err
+	}
+	found, err := p.offset(ctx, from)
+	if found < 0 { // nothing is as young
+		found = end
 	}
 	return found, err
 }

@@ -39,7 +39,7 @@ const (
 // Source is where a receiver reads.
 type Source struct {
 	Partitions []model.Partition `json:"partitions"` // those named first are served first
-	// Reset replaces share.auto.offset.reset when the group begins in a partition; "": it does not.
+	// Reset replaces share.auto.offset.reset when the group begins in the topic; "": it does not.
 	Reset string `json:"reset,omitempty"`
 }
 

@@ -21,6 +21,8 @@ type Config struct {
 	Leader  *leader.Sharing // of this node
 	// EnsureGroup creates a share group that does not exist.
 	EnsureGroup func(context.Context, group.ID) error
+	// AwaitTopic has a share group begin at the first record of a topic that does not exist yet.
+	AwaitTopic func(ctx context.Context, id group.ID, topic string) error
 }
 
 const (

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share/leader"
+	"github.com/ister-mq/ister/internal/sleep"
 )
 
 const (
@@ -126,6 +127,22 @@ func (q *Queues) ensure(ctx context.Context, id group.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return q.cfg.EnsureGroup(ctx, id)
+}
+
+// Await notes that a group has asked for a topic that does not exist, so that it skips nothing once the topic is
+// created. It fails only if another try may succeed: a receive from that topic tells what else is wrong.
+func (q *Queues) Await(ctx context.Context, id group.ID, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		err := q.cfg.AwaitTopic(ctx, id, topic)
+		if err == nil || !isPassing(err) {
+			return nil
+		}
+		if sleep.For(ctx, retryPause) != nil {
+			return unavailable("the topic does not exist, and the group's coordinator does not answer: " + messageOf(err))
+		}
+	}
 }
 
 // isPassing reports an error that ends by itself, as one during the change of a leader does.

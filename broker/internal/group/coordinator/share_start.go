@@ -1,0 +1,123 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/dataapi"
+	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/share"
+	"github.com/ister-mq/ister/internal/sleep"
+)
+
+const (
+	// beginTimeout is how long a group that begins waits for leaders to give their offsets. It covers a failover, and
+	// leaves the question that waits for it time to commit.
+	beginTimeout = 1500 * time.Millisecond
+	beginPause   = 50 * time.Millisecond
+)
+
+var awaitTopic = question[awaited, struct{}]{Name: "groups.await-topic", Answer: (*Coordinator).awaitTopic}
+
+type awaited struct {
+	Group group.ID `json:"group"`
+	Topic string   `json:"topic"`
+}
+
+// AwaitTopic has a share group begin at the first record of a topic that does not exist yet, for consumers that never
+// join it. It creates the group if need be. Below format level 4 it does nothing.
+func (c *Coordinator) AwaitTopic(ctx context.Context, id group.ID, topic string) error {
+	if c.cfg.Control.Image().Level < metadata.Level4 {
+		return nil
+	}
+	node, err := c.GroupCoordinator(ctx, id)
+	if err == nil {
+		_, err = ask(ctx, c, node, awaitTopic, awaited{id, topic})
+	}
+	return err
+}
+
+func (c *Coordinator) awaitTopic(ctx context.Context, r awaited) (struct{}, error) {
+	return struct{}{}, c.change(ctx, r.Group, func(s *group.State, now time.Time) (group.Output, error) {
+		return s.AwaitTopic(now, r.Group, r.Topic)
+	})
+}
+
+// beginShared has a group begin in all partitions of the topic that a leader asks about, unless it has.
+func (c *Coordinator) beginShared(ctx context.Context, r *group.ShareRequest) error {
+	m, err := c.coordinated(r.Group)
+	if err != nil {
+		return err
+	}
+	var topic group.Topic
+	var isNeeded bool
+	err = read(m, func(s *group.State) (err error) {
+		topic, isNeeded, err = s.NeedsBeginning(r.Group, r.Partition.Topic)
+		return err
+	})
+	if err != nil || !isNeeded {
+		return err
+	}
+	b := group.ShareBeginning{Group: r.Group, Topic: topic.ID}
+	b.Starts, b.From = c.findStarts(ctx, topic, r.Reset)
+	return c.change(ctx, r.Group, func(s *group.State, now time.Time) (group.Output, error) {
+		return s.BeginShares(now, b)
+	})
+}
+
+// findStarts asks the leaders where a value of share.auto.offset.reset points. From is the time that it stands for.
+func (c *Coordinator) findStarts(ctx context.Context, t group.Topic, reset string) (starts []model.Offset, from int64) {
+	ctx, cancel := context.WithTimeout(ctx, beginTimeout)
+	defer cancel()
+	age, isAge := metadata.ResetAge(reset)
+	from = max(1, time.Now().Add(-age).UnixMilli())
+	starts = slices.Repeat([]model.Offset{share.NoStart}, int(t.Partitions))
+	for {
+		var open []group.TopicPartition
+		for index, start := range starts {
+			if start == share.NoStart {
+				open = append(open, group.TopicPartition{Topic: t.Name, Partition: int32(index)})
+			}
+		}
+		var found []model.Offset
+		switch {
+		case reset == metadata.ResetEarliest:
+			found = c.findEarliest(ctx, open)
+		case isAge:
+			found = c.findSince(ctx, open, from)
+		default:
+			found = c.find(ctx, open, dataapi.TimestampLatest)
+		}
+		for i, at := range open {
+			starts[at.Partition] = max(found[i], share.NoStart)
+		}
+		if !slices.Contains(starts, share.NoStart) || sleep.For(ctx, beginPause) != nil {
+			return starts, from
+		}
+	}
+}
+
+// findEarliest gives 0 for a leader that does not answer, which moves it up to the log start offset later.
+func (c *Coordinator) findEarliest(ctx context.Context, partitions []group.TopicPartition) []model.Offset {
+	found := c.find(ctx, partitions, dataapi.TimestampEarliest)
+	for i := range found {
+		found[i] = max(found[i], 0)
+	}
+	return found
+}
+
+// findSince gives the end of a log in which no record is as young as a time. The ends are read first, or a record that
+// is written between the two questions would be skipped.
+func (c *Coordinator) findSince(ctx context.Context, partitions []group.TopicPartition, from int64) []model.Offset {
+	ends := c.find(ctx, partitions, dataapi.TimestampLatest)
+	found := c.find(ctx, partitions, from)
+	for i := range found {
+		if found[i] < 0 && found[i] != unknownOffset {
+			found[i] = ends[i]
+		}
+	}
+	return found
+}

@@ -1,0 +1,215 @@
+package mqtt
+
+import (
+	"context"
+	"maps"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/internal/xslices"
+)
+
+// takeoverWait bounds the wait for other nodes. After it a client is served all the same: a node that does not answer
+// must not keep devices from the others.
+const takeoverWait = time.Second
+
+// The calls between nodes.
+const (
+	callClaim   = "mqtt.claim"    // ends older connections
+	callAbsent  = "mqtt.absent"   // names the nodes that have missed a claim
+	callCatchUp = "mqtt.catch-up" // brings such a node what it has missed
+	// callTakeOver is callClaim in releases of format level 3.
+	callTakeOver = "mqtt-take-over"
+)
+
+// Peers are the other nodes.
+type Peers interface {
+	Handle(name string, access peer.Access, handler peer.Handler)
+	Call(ctx context.Context, to peer.Target, name string, request, response any) error
+}
+
+// Control is the control plane as a Cluster uses it.
+type Control interface {
+	Image() *metadata.Image
+	Self() (model.NodeID, model.NodeEpoch)
+}
+
+// Cluster keeps one connection for each client id among all nodes. Every node has one, since also a node without the
+// port leads partitions. It has no goroutine while unused. Life: NewCluster, Close.
+type Cluster struct {
+	control  Control
+	peers    Peers
+	server   atomic.Pointer[Server] // nil: this node has no port
+	lifetime context.Context
+	end      context.CancelFunc
+	work     sync.WaitGroup
+
+	mu    sync.Mutex // guards what follows, and the backlogs
+	clock int64      // the latest stamp that was given or seen
+	// next collects the claims while a round is under way; nil: none waits.
+	next      *round
+	isCalling bool
+	backlogs  map[model.NodeID]*backlog
+	relays    map[net.Conn]model.NodeID
+}
+
+// round is one call to each of the other nodes. Clients that connect meanwhile share the next.
+type round struct {
+	claims []claim
+	done   chan struct{}
+	left   handover // set before done is closed
+}
+
+type claimRequest struct {
+	Claims []claim        `json:"claims"`
+	Absent []model.NodeID `json:"absent,omitempty"` // for callAbsent
+}
+
+type claimResponse struct {
+	Clock int64    `json:"clock"`
+	Left  handover `json:"left,omitempty"`
+}
+
+// NewCluster begins to answer the other nodes.
+func NewCluster(control Control, peers Peers) *Cluster {
+	c := &Cluster{
+		control: control, peers: peers, backlogs: map[model.NodeID]*backlog{}, relays: map[net.Conn]model.NodeID{},
+	}
+	c.lifetime, c.end = context.WithCancel(context.Background())
+	for _, name := range []string{callClaim, callAbsent, callCatchUp} {
+		answer := func(ctx context.Context, from peer.Identity, r claimRequest) (any, error) {
+			return c.answer(ctx, name, from.Node, r), nil
+		}
+		peers.Handle(name, peer.MembersOnly, peer.Decoded(answer))
+	}
+	takeOver := func(ctx context.Context, from peer.Identity, clients []clientKey) (any, error) {
+		claims := xslices.Map(clients, func(key clientKey) claim { return claim{Client: key} })
+		return c.answer(ctx, callClaim, from.Node, claimRequest{Claims: claims}), nil
+	}
+	peers.Handle(callTakeOver, peer.MembersOnly, peer.Decoded(takeOver))
+	return c
+}
+
+// Close ends the calls that are under way.
+func (c *Cluster) Close() {
+	c.mu.Lock()
+	c.end()
+	c.mu.Unlock()
+	c.work.Wait()
+}
+
+// tick is a hybrid logical clock. A stamp is above all that this node has heard of, however the wall clocks differ.
+func (c *Cluster) tick() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clock = max(c.clock+1, time.Now().UnixNano())
+	return c.clock
+}
+
+func (c *Cluster) answer(ctx context.Context, call string, from model.NodeID, r claimRequest) claimResponse {
+	c.mu.Lock()
+	for _, one := range r.Claims {
+		c.clock = max(c.clock, one.Stamp)
+		if b := c.backlogs[from]; b != nil && call == callClaim { // The client is back there, so it has taken over.
+			delete(b.claims, one.Client)
+		}
+	}
+	out := claimResponse{Clock: c.clock}
+	c.mu.Unlock()
+	if call == callAbsent {
+		c.noteAbsent(r)
+	} else if s := c.server.Load(); s != nil {
+		out.Left = s.evictFor(ctx, r.Claims, call == callCatchUp)
+	}
+	return out
+}
+
+// claim returns when no older connection of the client on another node can write any more, or ctx ends.
+func (c *Cluster) claim(ctx context.Context, one claim) digests {
+	c.mu.Lock()
+	if c.lifetime.Err() != nil {
+		c.mu.Unlock()
+		return nil
+	}
+	if c.next == nil {
+		c.next = &round{done: make(chan struct{})}
+	}
+	r := c.next
+	if r.claims = append(r.claims, one); !c.isCalling {
+		c.isCalling = true
+		c.work.Go(c.callRounds)
+	}
+	c.mu.Unlock()
+	select {
+	case <-r.done:
+		return r.left[one.Client]
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (c *Cluster) callRounds() {
+	for {
+		c.mu.Lock()
+		r := c.next
+		c.next, c.isCalling = nil, r != nil
+		c.mu.Unlock()
+		if r == nil {
+			return
+		}
+		request := claimRequest{Claims: r.claims}
+		if r.left, request.Absent = c.callOthers(callClaim, request); len(request.Absent) > 0 {
+			c.noteAbsent(request)
+			c.callOthers(callAbsent, request)
+		}
+		close(r.done)
+	}
+}
+
+// callOthers calls every other node that is not known to be absent, and returns all that have not answered.
+func (c *Cluster) callOthers(call string, r claimRequest) (left handover, absent []model.NodeID) {
+	self, _ := c.control.Self()
+	left = handover{}
+	var mu sync.Mutex // guards both results
+	var calls sync.WaitGroup
+	for id, other := range c.control.Image().Nodes {
+		if id == self || model.HasNode(r.Absent, id) {
+			continue
+		}
+		calls.Go(func() {
+			var got handover
+			isAnswered := false
+			if !other.Fenced {
+				got, isAnswered = c.call(other, call, r)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if maps.Copy(left, got); !isAnswered {
+				absent = append(absent, id)
+			}
+		})
+	}
+	calls.Wait()
+	return left, absent
+}
+
+// call counts a node that does not know the call as having answered, since asking again would change nothing.
+func (c *Cluster) call(n *metadata.Node, call string, r claimRequest) (_ handover, isAnswered bool) {
+	ctx, cancel := context.WithTimeout(c.lifetime, takeoverWait)
+	defer cancel()
+	to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
+	var out claimResponse
+	err := c.peers.Call(ctx, to, call, r, &out)
+	if peer.UnknownMethod(err) && call == callClaim {
+		err = c.peers.Call(ctx, to, callTakeOver, xslices.Map(r.Claims, func(one claim) clientKey { return one.Client }), nil)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clock = max(c.clock, out.Clock)
+	return out.Left, err == nil || peer.UnknownMethod(err)
+}

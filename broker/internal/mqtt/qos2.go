@@ -1,0 +1,87 @@
+package mqtt
+
+import (
+	"hash/fnv"
+	"maps"
+	"sync"
+)
+
+// A message of QoS 2 is written when it arrives, and its PUBREC follows the commit. Until its PUBREL the packet id
+// stands for it, so that it is not written again when the client repeats it. That knowledge goes from connection to
+// connection in memory, so a broker's crash may double a message. Version 5 is therefore told that QoS 1 is the most.
+
+// unreleasedBytes is what one such message is charged in its account.
+const unreleasedBytes = 32
+
+// digests has a hash of each message by its packet id. A stale id alone must never have a new message dropped.
+type digests map[uint16]uint64
+
+// unreleased is the messages of QoS 2 that wait for their PUBREL.
+type unreleased struct {
+	mu   sync.Mutex // guards what follows
+	open digests
+}
+
+func digestOf(m *message) uint64 {
+	h := fnv.New64a()
+	for _, part := range [][]byte{m.topic, {0}, m.payload} {
+		_, _ = h.Write(part) // It never fails.
+	}
+	return h.Sum64()
+}
+
+// add notes a message, and reports whether it is a repetition. Grown reports that there is one more now.
+func (u *unreleased) add(m *message) (isRepeated, isGrown bool) {
+	digest := digestOf(m)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	was, isKnown := u.open[m.id]
+	if u.open == nil {
+		u.open = digests{}
+	}
+	if isKnown || len(u.open) < inFlightMax {
+		u.open[m.id], isGrown = digest, !isKnown
+	}
+	return isKnown && was == digest && m.isDuplicate, isGrown
+}
+
+// remove forgets a message that was released or not written, and reports whether it was known.
+func (u *unreleased) remove(id uint16) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	_, isKnown := u.open[id]
+	delete(u.open, id)
+	return isKnown
+}
+
+func (u *unreleased) all() digests {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return maps.Clone(u.open)
+}
+
+// inherit takes over what the client's last connection has left.
+func (c *session) inherit(left digests) {
+	c.unreleased.mu.Lock()
+	defer c.unreleased.mu.Unlock()
+	c.unreleased.open = maps.Clone(left)
+	c.memory.Force(len(left) * unreleasedBytes)
+}
+
+// isRepeated reports a message of QoS 2 that is written already, or on its way.
+func (c *session) isRepeated(m *message) bool {
+	if m.qos != 2 || c.version != version311 {
+		return false
+	}
+	isRepeated, isGrown := c.unreleased.add(m)
+	if isGrown {
+		c.memory.Force(unreleasedBytes)
+	}
+	return isRepeated
+}
+
+func (c *session) release(id uint16) {
+	if c.unreleased.remove(id) {
+		c.memory.Give(unreleasedBytes)
+	}
+}

@@ -1,0 +1,128 @@
+package mqtt
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/budget"
+)
+
+// headWait is how long a client of version 5 has for the packet id of a message above the limit that it was told.
+const headWait = time.Second
+
+// patientReader bounds the silence before each read, and not the time for a packet: a slow link may take long for one.
+type patientReader struct {
+	nc       net.Conn
+	patience time.Duration // 0: no bound
+	stopped  func() error  // of the connection's context; nil: the caller sets deadlines itself
+}
+
+// Read looks for a stop after it has set the deadline, so that it does not undo one.
+func (r *patientReader) Read(b []byte) (int, error) {
+	if r.stopped != nil {
+		var deadline time.Time
+		if r.patience > 0 {
+			deadline = time.Now().Add(r.patience)
+		}
+		if err := cmp.Or(r.nc.SetReadDeadline(deadline), r.stopped()); err != nil {
+			return 0, err
+		}
+	}
+	return r.nc.Read(b)
+}
+
+// readPacket reads and handles one packet.
+func (c *session) readPacket(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c.source.patience = c.keepAlive * 3 / 2
+	first, size, isShortest, err := readHeader(c.in)
+	if err != nil {
+		return err
+	}
+	if !isShortest && c.version == version5 {
+		return errLongLength
+	}
+	c.source.patience = max(c.source.patience, stallTimeout)
+	if size > c.cfg.PacketBytesMax-headerBytes(size) {
+		return c.skipPacket(ctx, first, size)
+	}
+	body, err := c.readBody(ctx, size)
+	if err != nil {
+		return err
+	}
+	return c.handle(ctx, first, body)
+}
+
+func headerBytes(size int) int {
+	n := 2
+	for ; size >= 0x80; size >>= 7 {
+		n++
+	}
+	return n
+}
+
+// readBody leaves the body in the account.
+func (c *session) readBody(ctx context.Context, size int) ([]byte, error) {
+	intake := c.cfg.Gateway.NewIntake(c.memory)
+	defer intake.End()
+	body, err := intake.Read(ctx, c.in, size)
+	if err == nil && len(body) < size {
+		err = io.ErrUnexpectedEOF
+	}
+	if errors.Is(err, budget.ErrShort) {
+		err = passingf(serverBusy, "the broker has no memory for the message (--client-memory-bytes)")
+	}
+	return body, err
+}
+
+// skipPacket refuses a packet above the limit. Of a message it keeps the topic name and the packet id, and discards
+// the rest as it arrives, since only an answer keeps the client from sending it for ever.
+func (c *session) skipPacket(ctx context.Context, first byte, size int) error {
+	tooLarge := failf(packetTooLarge, "a packet has %d bytes, expected at most %d (--mqtt-packet-bytes-max)",
+		size+headerBytes(size), c.cfg.PacketBytesMax)
+	m := message{
+		qos: first & flagQoS >> 1, isDuplicate: first&flagDuplicate != 0,
+		payload: []byte{}, refusal: tooLarge, omitted: omittedRecord,
+	}
+	if first&0xf0 != packetPublish || m.qos == 3 || c.version == version5 && m.qos == 0 ||
+		c.version == version311 && !c.canBury() {
+		return tooLarge
+	}
+	patience := c.source.patience
+	if c.version == version5 {
+		c.source.patience = headWait
+	}
+	read, isWhole := c.readHead(&m)
+	if c.source.patience = patience; !isWhole || read > size {
+		return tooLarge
+	}
+	if _, err := c.in.Discard(size - read); err != nil {
+		return err
+	}
+	c.writer.Count(size)
+	return c.start(ctx, m, 0)
+}
+
+// readHead reads the topic name, of which it keeps what a name may have, and the packet id.
+func (c *session) readHead(m *message) (read int, isWhole bool) {
+	var length uint16
+	if binary.Read(c.in, binary.BigEndian, &length) != nil {
+		return 0, false
+	}
+	m.topic = make([]byte, min(int(length), topicBytesMax))
+	if _, err := io.ReadFull(c.in, m.topic); err != nil {
+		return 0, false
+	}
+	if _, err := c.in.Discard(int(length) - len(m.topic)); err != nil || m.qos == 0 {
+		return 2 + int(length), err == nil
+	}
+	err := binary.Read(c.in, binary.BigEndian, &m.id)
+	return 4 + int(length), err == nil && m.id != 0
+}

@@ -135,12 +135,25 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{"DELETE /subjects/s?permanent=true", refused(40405)},
 		{"DELETE /subjects/s", "200 [1]"},
 		{"DELETE /subjects/s", refused(40404)},
-		{"GET /config/s", refused(40408)},
+		{"GET /config/s", `200 {"compatibilityLevel":"NONE"}`},
 		{"GET /subjects?deletedOnly=true", `200 ["s"]`},
 		{"GET /schemas/ids/2/schema", `200 "long"`},
 		{"DELETE /subjects/s?permanent=true", "200 [1,2]"},
 		{"GET /schemas/ids/2", refused(40403)},
+		{"GET /config/s", refused(40408)},
 		{"POST /subjects/s/versions" + long, `200 {"id":3}`},
+		{"POST /subjects/s/versions" + integer, refused(409)},
+		{"POST /subjects/s/versions?force=true" + integer, `200 {"id":1}`},
+
+		{"GET /contexts?offset=1", "200 []"},
+		{`PUT /mode/:.__GLOBAL: {"mode":"READONLY"}`, `200 {"mode":"READONLY"}`},
+		{"GET /mode", `200 {"mode":"READONLY"}`},
+		{`PUT /mode {"mode":null}`, "200 {}"},
+		{"GET /mode", `200 {"mode":"READWRITE"}`},
+		{`PUT /mode {"mod":"READONLY"}`, refused(42204)},
+		{`PUT /mode/s {"mode":"READONLY"}`, "200 ..."},
+		{"DELETE /mode?recursive=true", "200 ..."},
+		{"GET /mode/s", refused(40409)},
 
 		{"GET /nothing", refused(404)},
 		{"PUT /subjects", refused(405)},
@@ -171,6 +184,7 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 	defer root.Close()
 	_, err = root.Access.ChangeRules(c.context(), &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{
 		{Effect: "allow", Principal: "User:anna", Action: "write", Resource: "topic:orders"},
+		{Effect: "allow", Principal: "User:anna", Action: "write", Resource: "topic:pay"},
 		{Effect: "allow", Principal: "User:anna", Action: "alter-configs", Resource: "topic:orders"},
 	}})
 	_, other := root.Access.SwitchAccess(c.context(), &adminv1.SwitchAccessRequest{Enabled: true})
@@ -193,6 +207,8 @@ func TestRegistrySpeaksConfluentsAPI(t *testing.T) {
 		{`PUT /config {"compatibility":"NONE"}`, refused(40301)},
 		{`PUT /mode/orders-key {"mode":"IMPORT"}`, refused(40301)},
 		{"POST /ister/import {}", refused(40301)},
+		{"POST /subjects/pay-value/versions" + integer, `200 {"id":1}`},
+		{"POST /subjects/pay-value/versions?force=true" + text, refused(409)},
 	})
 }
 

@@ -20,7 +20,7 @@ var (
 	schemaArguments = []argument{
 		subjectArgument,
 		{name: "schema", kind: kindString, doc: "its text", required: true, bytesMax: schemas.TextMaxBytes},
-		{name: "type", kind: kindString, doc: "its format", oneOf: []string{"AVRO", "PROTOBUF", "JSON"}, fallback: "AVRO"},
+		{name: "type", kind: kindString, doc: "left out: told by its text", oneOf: []string{"AVRO", "PROTOBUF", "JSON"}},
 		{name: "references", kind: kindMap, doc: "for each name that it imports, SUBJECT or SUBJECT:VERSION"},
 	}
 )
@@ -153,6 +153,9 @@ func getSchema(ctx context.Context, s *Server, in input) (_ *answer, err error) 
 
 func givenSchema(in input) client.Schema {
 	given, references := client.Schema{Type: in.text("type"), Text: in.text("schema")}, in.pairs("references")
+	if given.Type == "" {
+		given.Type = string(schemas.GuessType("", given.Text))
+	}
 	for _, name := range slices.Sorted(maps.Keys(references)) {
 		r := client.SchemaReference{Name: name, Subject: references[name], Version: client.LatestVersion}
 		i := strings.LastIndex(r.Subject, ":")

@@ -1,14 +1,15 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -178,7 +179,7 @@ func (f *schemaFile) read(c *call) (s client.Schema, _ error) {
 		return s, err
 	}
 	s.Text = string(raw)
-	kind, err := schema.ParseType(strings.ToUpper(cmp.Or(f.kind, guessSchemaType(c.args[1], s.Text))))
+	kind, err := schema.ParseType(cmp.Or(f.kind, string(schema.GuessType(c.args[1], s.Text))))
 	if err != nil {
 		return s, c.wrong("--type", f.kind, "avro, protobuf or json")
 	}
@@ -210,23 +211,13 @@ func (c *call) readInput(name string, limit int64) (raw []byte, err error) {
 	if err != nil {
 		return nil, c.misuse(err.Error(), "name another file, or - for the standard input")
 	}
+	for i, line := range bytes.Split(raw, []byte("\n")) {
+		if !utf8.Valid(line) { // JSON would carry other characters in place of these.
+			return nil, c.misuse(fmt.Sprintf("line %d of %s is not UTF-8", i+1, name),
+				"save it as UTF-8, or convert it, as with iconv -f latin1 -t utf-8")
+		}
+	}
 	return raw, nil
-}
-
-// guessSchemaType tells the type by the name of a file, or else by words that only one type has.
-func guessSchemaType(file, content string) string {
-	has := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(content, word) })
-	}
-	isJSON := strings.ContainsAny(strings.TrimSpace(content + "{")[:1], `{["`)
-	switch extension := strings.ToLower(filepath.Ext(file)); {
-	case extension == ".avsc":
-	case extension == ".proto" || !isJSON && extension != ".json":
-		return string(schema.Protobuf)
-	case has(`"$schema"`) || has(`"properties"`, `"object"`, `"oneOf"`, `"anyOf"`, `"$ref"`) && !has(`"fields"`):
-		return string(schema.JSON)
-	}
-	return string(schema.Avro)
 }
 
 func (a *app) schemasRegisterCommand() *cobra.Command {

@@ -51,6 +51,7 @@ type avroType struct {
 	doc        any // a string or nil
 	fallback   any // an enum's default: a string or nil
 	properties object
+	logical    avroLogical // nil without a logical type, or with one that is not valid
 }
 
 type avroField struct {
@@ -60,8 +61,8 @@ type avroField struct {
 	doc        any
 	order      string // "" for ascending
 	hasDefault bool
-	// fallback is the default. It is not checked against the type: Confluent's registry does not, and schemas with
-	// "type": "string", "default": null are in wide use.
+	// fallback is the default. The parser does not check it against the type, since schemas with "type": "string",
+	// "default": null are in wide use. It counts for compatibility only if a reader can use it.
 	fallback   any
 	properties object
 }
@@ -98,6 +99,10 @@ const avroNameMaxBytes = 1000
 type avroParser struct {
 	named       map[avroName]*avroType
 	isImporting bool
+	// A text may use a name before it defines it, and may define a type again in the same way. Both are checked when
+	// the text ends.
+	early    map[*avroType]bool // true until the definition is met
+	repeated []*avroType
 }
 
 func parseAvro(text string, references []Reference) (*avroType, error) {
@@ -117,17 +122,69 @@ func parseAvro(text string, references []Reference) (*avroType, error) {
 }
 
 func (p *avroParser) parseText(text string) (*avroType, error) {
-	tree, err := parseTree([]byte(text))
+	tree, err := parseTree(withoutComments(text))
 	if err != nil {
 		return nil, err
 	}
-	return p.parse(tree, "")
+	p.early, p.repeated = map[*avroType]bool{}, nil
+	t, err := p.parse(tree, "")
+	if err != nil {
+		return nil, err
+	}
+	return t, p.checkDefinitions(t)
+}
+
+// withoutComments blanks out the comments that Java's parser allows, so that the positions in errors stay right.
+func withoutComments(text string) []byte {
+	out := []byte(text)
+	for i := 0; i < len(out); i++ {
+		size := 0
+		switch rest := text[i:]; {
+		case out[i] == '"':
+			i = endOfString(out, i)
+		case strings.HasPrefix(rest, "//"):
+			if size = strings.IndexAny(rest, "\r\n"); size < 0 {
+				size = len(rest)
+			}
+		case strings.HasPrefix(rest, "/*"):
+			comment, _, ends := strings.Cut(rest[2:], "*/")
+			if !ends {
+				return out
+			}
+			size = len(comment) + 4
+		}
+		if size > 0 {
+			i += copy(out[i:], strings.Repeat(" ", size)) - 1
+		}
+	}
+	return out
+}
+
+func (p *avroParser) checkDefinitions(root *avroType) error {
+	var unknown []string
+	for t, isUndefined := range p.early {
+		if isUndefined {
+			unknown = append(unknown, t.name.String())
+		}
+	}
+	if len(unknown) > 0 {
+		return fmt.Errorf("unknown type %.100q: define it, or add a reference to its schema", slices.Min(unknown))
+	}
+	for _, again := range p.repeated {
+		if !isDefinedAlike(p.named[again.name], again) {
+			return fmt.Errorf("%s is defined already, in another way", again.name)
+		}
+	}
+	if len(p.early) > 0 { // The stored text has each definition at its first use, which can nest it deeper.
+		return checkJSON([]byte(avroPrinter{}.print(root)))
+	}
+	return nil
 }
 
 func (p *avroParser) parse(tree any, space string) (*avroType, error) {
 	switch v := tree.(type) {
 	case string:
-		return p.find(v, space)
+		return p.find(v, space), nil
 	case []any:
 		return p.parseUnion(v, space)
 	case object:
@@ -136,16 +193,23 @@ func (p *avroParser) parse(tree any, space string) (*avroType, error) {
 	return nil, fmt.Errorf("got %s, expected a type: a name, an object or an array", excerpt(tree))
 }
 
-func (p *avroParser) find(name, space string) (*avroType, error) {
+// find returns the type that a name stands for. For one that is not known yet, that is the node which its definition
+// will fill.
+func (p *avroParser) find(name, space string) *avroType {
 	if at := slices.Index(avroKinds[:avroString+1], name); at >= 0 {
-		return &avroType{kind: avroKind(at)}, nil
+		return &avroType{kind: avroKind(at)}
 	}
 	for _, space := range []string{space, ""} {
-		if t := p.named[avroNameIn(space, name)]; t != nil {
-			return t, nil
+		if t := p.named[avroNameIn(space, name)]; t != nil && !p.early[t] {
+			return t
 		}
 	}
-	return nil, fmt.Errorf("unknown type %.100q: define it before its first use, or add a reference to its schema", name)
+	full := avroNameIn(space, name)
+	if p.named[full] == nil {
+		p.named[full] = &avroType{kind: avroRecord, name: full}
+		p.early[p.named[full]] = true
+	}
+	return p.named[full]
 }
 
 func (p *avroParser) parseUnion(items []any, space string) (*avroType, error) {
@@ -192,26 +256,41 @@ func (p *avroParser) parseObject(o object, space string) (*avroType, error) {
 	case "fixed":
 		t.kind = avroFixed
 	default:
-		found, err := p.find(kind, space)
-		if err == nil && found.kind <= avroString {
+		found := p.find(kind, space)
+		if found.kind <= avroString {
 			found.properties = properties
+			found.logical = logicalOf(found)
 		}
-		return found, err
+		return found, nil
 	}
-	if err := p.define(t, o, space); err != nil {
+	if err := p.parseName(t, o, space); err != nil {
 		return nil, fmt.Errorf("%s: %w", kind, err)
 	}
-	if t.kind == avroRecord {
-		return t, p.parseFields(t, o)
+	if t = p.define(t); t.kind == avroRecord {
+		return p.named[t.name], p.parseFields(t, o)
 	}
 	if err := t.parseSymbolsOrSize(o); err != nil {
 		return nil, fmt.Errorf("%s %s: %w", kind, t.name, err)
 	}
-	return t, nil
+	t.logical = logicalOf(t)
+	return p.named[t.name], nil
 }
 
-// define gives a type its name, before its fields are parsed, so that they can refer to it.
-func (p *avroParser) define(t *avroType, o object, space string) error {
+// define makes a type known before its fields are parsed, so that they can refer to it. It returns the node to fill.
+func (p *avroParser) define(t *avroType) *avroType {
+	switch known := p.named[t.name]; {
+	case known == nil:
+		p.named[t.name] = t
+	case p.early[known]:
+		*known, p.early[known] = *t, false
+		return known
+	default:
+		p.repeated = append(p.repeated, t)
+	}
+	return t
+}
+
+func (p *avroParser) parseName(t *avroType, o object, space string) error {
 	name, ok := o.get("name").(string)
 	if !ok {
 		return fmt.Errorf(`"name": got %s, expected a string`, excerpt(o.get("name")))
@@ -226,10 +305,9 @@ func (p *avroParser) define(t *avroType, o object, space string) error {
 	if len(t.name.space) > avroNameMaxBytes {
 		return fmt.Errorf("a namespace has %d bytes, expected at most %d", len(t.name.space), avroNameMaxBytes)
 	}
-	if p.named[t.name] != nil || t.name.space == "" && slices.Contains(avroKinds[:avroString+1], t.name.simple) {
+	if t.name.space == "" && slices.Contains(avroKinds[:avroString+1], t.name.simple) {
 		return fmt.Errorf("%s is defined already", t.name)
 	}
-	p.named[t.name] = t
 	aliases, err := avroAliases(o)
 	for _, alias := range aliases {
 		t.aliases = append(t.aliases, avroNameIn(t.name.space, alias))

@@ -7,14 +7,27 @@ import (
 	"strings"
 )
 
-// avroComparison applies the specification's rules of schema resolution. Like the Java library, it ignores logical
-// types, and compares names without their namespaces.
-type avroComparison struct{ comparison[*avroType] }
+// avroComparison passes a pair if the Java library's check passes it and the library can read the records, which is
+// not the same. Like the library, it ignores logical types, and mostly compares names without their namespaces.
+type avroComparison struct {
+	comparison[*avroType]
+	renaming avroRenaming
+}
 
-func (t *avroType) differences(writer format) []difference {
-	c := &avroComparison{}
+func (t *avroType) differences(other format) []difference {
+	c, writer := &avroComparison{renaming: renamingOf(t)}, other.(*avroType)
 	c.rules = c.types
-	return c.run(t, writer.(*avroType))
+	if t.asSent(false) == writer.asSent(false) {
+		return nil
+	}
+	if !c.renaming.isEmpty() && t.essence() == writer.essence() {
+		c.renaming = avroRenaming{}
+	}
+	found := c.run(t, writer)
+	if len(found) == 0 && !c.renaming.isEmpty() {
+		return c.renamingDifferences(writer)
+	}
+	return found
 }
 
 // avroPromotions lists, for a reader's type, the other types that it reads.
@@ -29,14 +42,7 @@ var avroPromotions = map[avroKind][]avroKind{
 func (c *avroComparison) types(reader, writer *avroType) (found []difference) {
 	switch {
 	case writer.kind == avroUnion:
-		for i, branch := range writer.branches {
-			if reader.kind == avroUnion {
-				found = append(found, under(strconv.Itoa(i), c.branch(reader, branch))...)
-			} else {
-				found = append(found, c.compare(reader, branch)...)
-			}
-		}
-		return found
+		return c.branches(reader, writer)
 	case reader.kind == avroUnion:
 		return c.branch(reader, writer)
 	case slices.Contains(avroPromotions[reader.kind], writer.kind):
@@ -68,30 +74,83 @@ func (c *avroComparison) types(reader, writer *avroType) (found []difference) {
 func (k avroKind) upper() string { return strings.ToUpper(k.String()) }
 
 func (c *avroComparison) isNamedAlike(reader, writer *avroType) bool {
+	if reader.kind != avroRecord && reader.name.simple != c.renaming.typeName(writer).simple {
+		return false
+	}
 	return reader.name.simple == writer.name.simple ||
 		c.spend(len(reader.aliases)) && slices.Contains(reader.aliases, writer.name)
 }
 
-// branch looks for a branch of the reader's union that reads writer.
+// branch compares writer with the branch of the reader's union that will read it.
 func (c *avroComparison) branch(reader, writer *avroType) []difference {
 	if !c.spend(len(reader.branches) / 16) {
 		return nil
 	}
-	var inside []difference
-	for _, branch := range reader.branches {
-		if branch.kind >= avroRecord && (branch.kind != writer.kind || !c.isNamedAlike(branch, writer)) {
-			continue
-		}
-		found := c.compare(branch, writer)
-		if len(found) == 0 {
+	var inside []difference // What is wrong in the branch that was meant says what to mend.
+	if branch := c.chosenBranch(reader, writer); branch != nil {
+		if inside = c.compare(branch, writer); len(inside) == 0 {
 			return nil
 		}
-		if branch.kind == writer.kind {
-			inside = found // The branch that was meant: what is wrong inside it says what to mend.
-		}
+	}
+	detail := "reader union lacking writer type: " + writer.kind.upper()
+	if len(inside) == 0 && writer.kind >= avroRecord {
+		detail += " " + writer.name.String()
 	}
 	return append(differ("MISSING_UNION_BRANCH", "The union at path PATH in the READER lacks a type of the WRITER",
-		"reader union lacking writer type: "+writer.kind.upper()), inside...)
+		detail), inside...)
+}
+
+// chosenBranch goes by the full name. Only a record is also found in another namespace.
+func (c *avroComparison) chosenBranch(reader, writer *avroType) (chosen *avroType) {
+	name := c.renaming.typeName(writer)
+	for _, branch := range reader.branches {
+		switch {
+		case branch.kind == writer.kind && (writer.kind < avroRecord || branch.name == name):
+			return branch
+		case branch.kind == avroRecord && writer.kind == avroRecord && branch.name.simple == name.simple,
+			slices.Contains(avroPromotions[branch.kind], writer.kind):
+			chosen = branch
+		}
+	}
+	return chosen
+}
+
+// isLaidOutAlike reports types that differ in namespaces and defaults at most. Java pairs the branches of such unions
+// by their places.
+func (c *avroComparison) isLaidOutAlike(reader, writer *avroType, seen map[[2]*avroType]bool) bool {
+	if pair := [2]*avroType{reader, writer}; seen[pair] || reader == nil {
+		return true
+	} else if reader.kind == avroRecord {
+		seen[pair] = true
+	}
+	return c.spend(1+len(reader.symbols)/16) && reader.kind == writer.kind && reader.size == writer.size &&
+		reader.name.simple == c.renaming.typeName(writer).simple && slices.Equal(reader.symbols, writer.symbols) &&
+		c.isLaidOutAlike(reader.element, writer.element, seen) &&
+		slices.EqualFunc(reader.branches, writer.branches, func(r, w *avroType) bool {
+			return c.isLaidOutAlike(r, w, seen)
+		}) &&
+		slices.EqualFunc(reader.fields, writer.fields, func(r, w avroField) bool {
+			return r.name == c.renaming.fieldName(writer, w.name) && c.isLaidOutAlike(r.of, w.of, seen)
+		})
+}
+
+// branches compares each branch of the writer's union.
+func (c *avroComparison) branches(reader, writer *avroType) (found []difference) {
+	for i, branch := range writer.branches {
+		if reader.kind == avroUnion {
+			found = append(found, under(strconv.Itoa(i), c.branch(reader, branch))...)
+		} else {
+			found = append(found, c.compare(reader, branch)...)
+		}
+	}
+	if len(found) == 0 || !c.isLaidOutAlike(reader, writer, map[[2]*avroType]bool{}) {
+		return found
+	}
+	found = nil
+	for i, branch := range writer.branches {
+		found = append(found, under(strconv.Itoa(i), c.compare(reader.branches[i], branch))...)
+	}
+	return found
 }
 
 func missingSymbols(reader, writer *avroType) []difference {
@@ -110,21 +169,49 @@ func missingSymbols(reader, writer *avroType) []difference {
 }
 
 func (c *avroComparison) fields(reader, writer *avroType) (found []difference) {
+	if !c.spend(len(writer.fields) / 16) {
+		return nil
+	}
+	renamed := make(map[string]*avroType, len(writer.fields))
+	for _, field := range writer.fields {
+		renamed[c.renaming.fieldName(writer, field.name)] = field.of
+	}
 	for i, field := range reader.fields {
 		if !c.spend(1+len(field.aliases)) || len(found) >= differencesMax {
 			break
 		}
-		at, ok := writer.index[field.name]
-		for j := 0; !ok && j < len(field.aliases); j++ {
-			at, ok = writer.index[field.aliases[j]]
-		}
-		step := "fields/" + strconv.Itoa(i)
-		if ok {
-			found = append(found, under(step+"/type", c.compare(field.of, writer.fields[at].of))...)
-		} else if !field.hasDefault {
-			found = append(found, under(step, differ("READER_FIELD_MISSING_DEFAULT_VALUE",
-				"The field at path PATH in the READER has no default value and is missing in the WRITER", field.name))...)
-		}
+		found = append(found, under("fields/"+strconv.Itoa(i), c.field(field, writer, renamed[field.name]))...)
 	}
 	return found
+}
+
+// field compares a field with the one of the writer's that its name or an alias names, which is what Java checks, and
+// with the type that Java reads it from. That is nil if it takes the default.
+func (c *avroComparison) field(field avroField, writer, readFrom *avroType) []difference {
+	var named *avroType
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append([]string{field.name}, field.aliases...)))) {
+		if at, ok := writer.index[name]; ok && named != nil {
+			return differ("ALIAS_AMBIGUOUS",
+				"The name and the aliases of the field at path PATH in the READER name several fields in the WRITER", field.name)
+		} else if ok {
+			named = writer.fields[at].of
+		}
+	}
+	for _, of := range []*avroType{named, readFrom} {
+		switch {
+		case of != nil:
+			if found := c.compare(field.of, of); len(found) > 0 {
+				return under("type", found)
+			}
+		case !field.hasDefault:
+			return differ("READER_FIELD_MISSING_DEFAULT_VALUE",
+				"The field at path PATH in the READER has no default value and is missing in the WRITER", field.name)
+		}
+	}
+	if readFrom == nil && !(avroDefaults{spend: c.spend}).ofField(field, 0) {
+		return differ("READER_FIELD_MISSING_DEFAULT_VALUE",
+			"The field at path PATH in the READER has a default that does not fit its type, and is missing in the WRITER",
+			field.name)
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -14,7 +15,7 @@ var errShort = errors.New("the payload ends too early")
 // avroReader walks Avro's binary encoding. It allocates nothing unless it prints or fails.
 //
 // It prints Avro's JSON encoding, except that the value of a union of null and one other type is not wrapped in an
-// object that names the type.
+// object that names the type, and that logical types are printed as people write them.
 type avroReader struct {
 	rest   []byte
 	prints bool
@@ -40,6 +41,7 @@ func (t *avroType) decode(body []byte) ([]byte, error) {
 func (r *avroReader) all(t *avroType) error {
 	if t.kind == avroBytes { // Confluent's serializers write plain bytes without their length.
 		r.printBytes(r.rest)
+		r.printLogical(t, 0)
 		return nil
 	}
 	r.steps = 1024 + 16*len(r.rest)
@@ -59,6 +61,32 @@ func (r *avroReader) value(t *avroType, depth int) error {
 	if depth > DepthMax {
 		return errDepth
 	}
+	start := len(r.out)
+	err := r.baseValue(t, depth)
+	if t.logical != nil && err == nil {
+		r.printLogical(t, start)
+	}
+	return err
+}
+
+// printLogical replaces the value of the base type that was printed at start.
+func (r *avroReader) printLogical(t *avroType, start int) {
+	if !r.prints || t.logical == nil {
+		return
+	}
+	base := string(r.out[start:])
+	var value any = json.Number(base)
+	if base[0] == '"' {
+		_ = json.Unmarshal(r.out[start:], &value) // It was printed as JSON.
+	}
+	if text, ok := t.logical.format(value); ok {
+		r.out = appendQuoted(r.out[:start], text)
+	} else {
+		r.out = fmt.Appendf(r.out[:start], `{"%s":%s}`, t.kind, base)
+	}
+}
+
+func (r *avroReader) baseValue(t *avroType, depth int) error {
 	switch t.kind {
 	case avroNull:
 		r.print("null")
@@ -202,7 +230,13 @@ func (r *avroReader) union(t *avroType, depth int) error {
 	}
 	branch := t.branches[at]
 	if branch.kind == avroNull || t.isOptional() {
-		return r.value(branch, depth)
+		start := len(r.out)
+		err := r.value(branch, depth)
+		if err == nil && r.prints && branch.logical != nil && r.out[start] == '{' {
+			// An object around the value of a union names the branch, so that which names the base type comes second.
+			r.out = fmt.Appendf(r.out[:start], `{%s:%s}`, appendQuoted(nil, branch.label()), string(r.out[start:]))
+		}
+		return err
 	}
 	if r.prints {
 		r.print("{")

@@ -16,6 +16,8 @@ type avroWriter struct {
 	out []byte
 	// steps is how many more values may be tried. Unions are tried branch by branch, and defaults can nest.
 	steps int
+	// inDefault counts the defaults that are being written. They have logical types as their base types.
+	inDefault int
 }
 
 func (t *avroType) encode(dst, text []byte, _ string) ([]byte, error) {
@@ -24,6 +26,9 @@ func (t *avroType) encode(dst, text []byte, _ string) ([]byte, error) {
 		return nil, err
 	}
 	if t.kind == avroBytes { // Confluent's serializers write plain bytes without their length.
+		if tree, err = t.baseValue(tree); err != nil {
+			return nil, err
+		}
 		b, err := avroBytesOf(tree)
 		return append(dst, b...), err
 	}
@@ -41,6 +46,12 @@ func (w *avroWriter) value(t *avroType, tree any, depth int) error {
 	}
 	if depth > DepthMax {
 		return errDepth
+	}
+	if w.inDefault == 0 {
+		var err error
+		if tree, err = t.baseValue(tree); err != nil {
+			return err
+		}
 	}
 	switch t.kind {
 	case avroUnion:
@@ -166,6 +177,9 @@ func (w *avroWriter) union(t *avroType, tree any, depth int) error {
 	attempts := append(labelled, bare...)
 	if t.isOptional() {
 		attempts = append(bare, labelled...)
+		if len(labelled) > 0 && t.branches[labelled[0].branch].logical != nil { // The object is the branch's name.
+			attempts = labelled
+		}
 	}
 	start := len(w.out)
 	var telling error // of the only branch that can have been meant
@@ -201,17 +215,29 @@ func (w *avroWriter) record(t *avroType, o object, depth int) error {
 		given[at] = &o[i]
 	}
 	for i, field := range t.fields {
-		value := field.fallback
+		var err error
 		if given[i] != nil {
-			value = given[i].value
-		} else if !field.hasDefault && !field.of.isOptional() {
-			return inField(field.name, errors.New("it is missing, and has no default"))
+			err = w.value(field.of, given[i].value, depth+1)
+		} else {
+			err = w.missing(field, depth+1)
 		}
-		if err := w.value(field.of, value, depth+1); err != nil {
+		if err != nil {
 			return inField(field.name, err)
 		}
 	}
 	return nil
+}
+
+func (w *avroWriter) missing(field avroField, depth int) error {
+	if !field.hasDefault && !field.of.isOptional() {
+		return errors.New("it is missing, and has no default")
+	}
+	w.inDefault++
+	err := w.value(field.of, field.javaDefault(), depth)
+	if w.inDefault--; err != nil && w.inDefault == 0 {
+		return fmt.Errorf("it is missing, and its default does not fit: %w", err)
+	}
+	return err
 }
 
 // block writes a map, or an array whose items are members without names.

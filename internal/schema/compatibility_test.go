@@ -125,11 +125,15 @@ func TestProtobufCompatibility(t *testing.T) {
 		{"map<string, A> a = 1;", "", "", ""},
 		{"", "message Inner {}", "", "MESSAGE_REMOVED"},
 		{"enum F { X = 0; }", "", "", ""},
-		{"int32 a = 1;", "oneof o { int32 a = 1; int32 b = 2; }", "", ""},
+		{"int32 a = 1;", "oneof o { int32 a = 1; int32 b = 2; }", "", "ONEOF_FIELD_REMOVED"},
 		{"oneof o { int32 a = 1; }", "oneof o { int32 a = 1; int32 b = 2; }", "", "ONEOF_FIELD_REMOVED"},
 		{"int32 a = 1; int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", "MULTIPLE_FIELDS_MOVED_TO_ONEOF", ""},
 		{"int32 a = 1; oneof o { int32 b = 2; }", "oneof o { int32 a = 1; int32 b = 2; }",
-			"FIELD_MOVED_TO_EXISTING_ONEOF", "ONEOF_FIELD_REMOVED"},
+			"FIELD_MOVED_TO_EXISTING_ONEOF", ""},
+		{"oneof o { int32 a = 1; } oneof p { int32 b = 2; }", "oneof q { int32 a = 1; int32 b = 2; }",
+			"FIELD_MOVED_TO_EXISTING_ONEOF", ""},
+		{"oneof o { int32 a = 1; int32 b = 2; }", "oneof p { int32 a = 1; }", "ONEOF_FIELD_REMOVED", ""},
+		{"oneof o { int32 a = 1; int32 b = 2; }", "", "", ""},
 	})
 	checkChanges(t, Protobuf, proto2, []change{
 		{"message M {}", "message M { required int32 a = 1; }", "REQUIRED_FIELD_ADDED", "REQUIRED_FIELD_REMOVED"},
@@ -167,7 +171,9 @@ func TestOptionalPropertyIsAddedBackwardOnlyToAClosedObject(t *testing.T) {
 		{`"properties":{}` + texts, `"properties":{"a":{"type":"null"}}` + texts,
 			"PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL",
 			"PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL"},
-		{`"patternProperties":{"^a":{"type":"string"}}`, a, "", ""},
+		{`"patternProperties":{"^a":{"type":"string"}}`, a, "", "PATTERN_PROPERTY_ADDED"},
+		{`"patternProperties":{"^a":{"type":"null"}}` + closed,
+			`"patternProperties":{"^a":{"type":"null"},"^b-.*":{"type":"string"}}` + closed, "", "PATTERN_PROPERTY_REMOVED"},
 		{a, a + closed, "ADDITIONAL_PROPERTIES_REMOVED", ""},
 		{a, a + texts, "ADDITIONAL_PROPERTIES_NARROWED", ""},
 		{a, a + `,"required":["a"]`, "REQUIRED_ATTRIBUTE_ADDED", ""},
@@ -200,6 +206,39 @@ func TestJSONSchemaCompatibility(t *testing.T) {
 			"", "ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
 		{`{"items":{"$ref":"#"},"maxItems":1}`, `{"items":{"$ref":"#"}}`, "", "MAX_ITEMS_ADDED"},
 	})
+}
+
+// A oneOf refuses what two of its subschemas accept, so it may grow only by what is told apart from the rest.
+func TestOneOfGrowsWithoutOverlap(t *testing.T) {
+	const narrowed, overlap = "SUM_TYPE_NARROWED", "ONEOF_SUBSCHEMAS_OVERLAP"
+	tagged := func(tag string) string {
+		return `{"type":"object","required":["tag"],"properties":{"tag":{"type":"string","enum":["` + tag + `"]}}}`
+	}
+	closed := func(names ...string) string {
+		return `{"type":"object","additionalProperties":false,"properties":{"` + strings.Join(names, `":{},"`) + `":{}}}`
+	}
+	checkChanges(t, JSON, func(s string) string { return `{"oneOf":[` + s + `]}` }, []change{
+		{`{"type":"null"},{"type":"integer"}`, `{"type":"null"},{"type":"integer"},{"type":"string"}`, "", narrowed},
+		{`{"type":"null"},{"type":"integer"}`, `{"type":"null"},{"type":"integer"},{"type":"number"}`, overlap, narrowed},
+		{`{"const":1,"title":"a"},{"const":2}`, `{"const":1},{"const":2},{"const":1.5}`, "", narrowed},
+		{joined(tagged("a"), tagged("b")), joined(tagged("a"), tagged("b"), tagged("c")), "", narrowed},
+		{joined(closed("a"), closed("b")), joined(closed("a", "c"), closed("b", "d")), "",
+			"COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
+		{joined(closed("a"), closed("b")), joined(closed("a"), closed("b"), closed("c")), "", narrowed},
+		{joined(closed("a"), closed("b")), joined(closed("a", "b"), closed("b")), overlap,
+			"COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
+	})
+}
+
+func TestLongOneOfIsComparedWithinTheBound(t *testing.T) {
+	for _, branch := range []string{`{"const":%[1]d}`, `{"type":"object","properties":{"p%[1]d":{"type":"null"}}}`} {
+		branches := repeated(1000, branch, ",")
+		old, next := mustParse(t, JSON, `{"oneOf":[`+branches+`]}`), mustParse(t, JSON,
+			`{"oneOf":[`+branches+`,{"type":"null"}]}`)
+		if got := verdict(Backward, next, old); got != "" {
+			t.Errorf("%s: got %s", branch, got)
+		}
+	}
 }
 
 // B is first compared while A is assumed to be compatible, in a branch that then fails. That must not be remembered.

@@ -235,6 +235,13 @@ func (s *jsonSchema) normalized() string {
 	return string(appendTree(nil, sortedTree(tree)))
 }
 
+func (s *jsonSchema) asSent(normalize bool) string {
+	if normalize {
+		return s.normalized()
+	}
+	return s.text
+}
+
 func (s *jsonSchema) formatted(string) (string, bool) { return "", false }
 
 func (s *jsonSchema) recordName([]byte) string {

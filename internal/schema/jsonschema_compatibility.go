@@ -17,6 +17,7 @@ type jsonNode struct {
 	kind      string             // a type but "integer", or: any, never, enum, not, allOf, anyOf, oneOf
 	schema    *jsonschema.Schema // with the keywords of a type
 	isInteger bool
+	isUntyped bool            // it has the keywords of its kind without the type, so it accepts all values of other types
 	values    map[string]bool // of an enum
 	parts     []*jsonNode     // of not, allOf, anyOf and oneOf
 }
@@ -99,9 +100,10 @@ func (c *jsonComparison) unwrapped(n *jsonNode) *jsonNode {
 func enumNode(values []any) *jsonNode {
 	n := &jsonNode{kind: "enum", values: map[string]bool{}}
 	for _, value := range values {
-		text, _ := json.Marshal(value) // It was parsed from JSON.
-		if number, ok := new(big.Rat).SetString(string(text)); ok && number.IsInt() {
-			text = []byte(number.RatString()) // 1.0 is 1.
+		text, _ := json.Marshal(value)                              // It was parsed from JSON.
+		if number, ok := new(big.Rat).SetString(string(text)); ok { // 1.0 is 1.
+			digits, _ := number.FloatPrec()
+			text = []byte(number.FloatString(digits))
 		}
 		n.values[string(text)] = true
 	}
@@ -123,7 +125,7 @@ func typeNodes(s *jsonschema.Schema) (nodes []*jsonNode) {
 	}
 	add := func(kind string, isUsed ...bool) {
 		if slices.Contains(isUsed, true) {
-			nodes = append(nodes, &jsonNode{kind: kind, schema: s})
+			nodes = append(nodes, &jsonNode{kind: kind, schema: s, isUntyped: true})
 		}
 	}
 	add("object", s.Properties != nil, s.Required != nil, s.MinProperties != nil, s.MaxProperties != nil,
@@ -139,27 +141,29 @@ func typeNodes(s *jsonschema.Schema) (nodes []*jsonNode) {
 
 func (c *jsonComparison) kinds(reader, writer *jsonNode) []difference {
 	reader, writer = c.unwrapped(reader), c.unwrapped(writer)
-	reads := func(reader, writer *jsonNode) bool { return len(c.compare(reader, writer)) == 0 }
 	switch {
 	case reader.kind == "any" || writer.kind == "never":
 		return nil
 	case reader.isSum() && !writer.isSum() &&
-		slices.ContainsFunc(reader.parts, func(part *jsonNode) bool { return reads(part, writer) }):
-		return nil
+		slices.ContainsFunc(reader.parts, func(part *jsonNode) bool { return c.reads(part, writer) }):
+		at := slices.IndexFunc(reader.parts, func(part *jsonNode) bool { return c.reads(part, writer) })
+		return c.overlaps(reader, []*jsonNode{writer}, map[int]int{at: 0})
 	case writer.kind == "allOf" && reader.kind != "allOf" &&
-		slices.ContainsFunc(writer.parts, func(part *jsonNode) bool { return reads(reader, part) }):
+		slices.ContainsFunc(writer.parts, func(part *jsonNode) bool { return c.reads(reader, part) }):
 		return nil
 	case reader.isCombined() && writer.isCombined():
 		return c.combinations(reader, writer)
 	case reader.kind != writer.kind:
 		return differ("TYPE_CHANGED", "The type at path PATH in the READER does not accept that in the WRITER",
 			reader.kind+" cannot read "+writer.kind)
+	case writer.isUntyped && !reader.isUntyped:
+		return under("type", differ("TYPE_NARROWED", "The READER has a type at path PATH, and the WRITER allows any", ""))
 	}
 	switch reader.kind {
 	case "enum":
 		return c.enums(reader.values, writer.values)
 	case "not":
-		if !reads(writer.parts[0], reader.parts[0]) {
+		if !c.reads(writer.parts[0], reader.parts[0]) {
 			return under("not", differ("NOT_TYPE_EXTENDED", "The READER excludes more at path PATH than the WRITER", ""))
 		}
 	case "string":
@@ -172,6 +176,10 @@ func (c *jsonComparison) kinds(reader, writer *jsonNode) []difference {
 		return c.arrays(reader.schema, writer.schema)
 	}
 	return nil
+}
+
+func (c *jsonComparison) reads(reader, writer *jsonNode) bool {
+	return len(c.compare(reader, writer)) == 0
 }
 
 // combinations pairs the subschemas off: each of the shorter list needs one of its own in the other list.
@@ -210,7 +218,7 @@ func (c *jsonComparison) combinations(reader, writer *jsonNode) []difference {
 		}
 	}
 	if len(partners) == min(len(reader.parts), len(writer.parts)) {
-		return nil
+		return c.overlaps(reader, writer.parts, partners)
 	}
 	return append(differ("COMBINED_TYPE_SUBSCHEMAS_CHANGED",
 		"The subschemas at path PATH in the READER do not accept those in the WRITER", ""), inside...)

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,14 +39,94 @@ func itemsOfArray(s *jsonschema.Schema) (tuple []*jsonschema.Schema, model conte
 	return tuple, model
 }
 
-// contentOfProperty returns what an object allows under a name that is not among its properties.
-func (c *jsonComparison) contentOfProperty(s *jsonschema.Schema, name string) contentModel {
+// patternsOf returns the subschemas of the patterns that match the name of a property.
+func (c *jsonComparison) patternsOf(s *jsonschema.Schema, name string) (matching []*jsonschema.Schema) {
 	for _, p := range sortedPatterns(s) {
 		if c.spend(1+matchCost(p, name)) && p.MatchString(name) {
-			return contentModel{rest: s.PatternProperties[p]}
+			matching = append(matching, s.PatternProperties[p])
 		}
 	}
-	return contentOf(s.AdditionalProperties)
+	return matching
+}
+
+// contentsOfProperty returns all that an object demands of the value under a name.
+func (c *jsonComparison) contentsOfProperty(s *jsonschema.Schema, name string) (all []contentModel) {
+	if listed := s.Properties[name]; listed != nil {
+		all = append(all, contentModel{rest: listed})
+	}
+	for _, matching := range c.patternsOf(s, name) {
+		all = append(all, contentOf(matching))
+	}
+	if len(all) == 0 {
+		return []contentModel{contentOf(s.AdditionalProperties)}
+	}
+	return all
+}
+
+// property compares the values under a name that one side lists. Each demand of the reader has to follow from one of
+// the writer's. The first of each side is the listed one, if there is one.
+func (c *jsonComparison) property(reader, writer *jsonschema.Schema, name string) (found []difference) {
+	written := c.contentsOfProperty(writer, name)
+	for i, demand := range c.contentsOfProperty(reader, name) {
+		switch r, w := reader.Properties[name], writer.Properties[name]; {
+		case slices.ContainsFunc(written, func(w contentModel) bool { return c.covers(demand, w) }):
+		case r != nil && i == 0:
+			found = append(found, c.member("PROPERTY", r, w, written[0])...)
+		case r == nil:
+			found = append(found, c.member("PROPERTY", nil, w, demand)...)
+		default:
+			found = append(found, differ("PATTERN_PROPERTY_NARROWED",
+				"A pattern of the READER does not accept the property at path PATH in the WRITER", "")...)
+		}
+	}
+	return found
+}
+
+func (c *jsonComparison) covers(reader, writer contentModel) bool {
+	if writer.isClosed || reader.isClosed {
+		return writer.isClosed || c.unwrapped(c.node(writer.rest)).kind == "never"
+	}
+	return len(c.schemas(reader.rest, writer.rest)) == 0
+}
+
+// patterns compares the values under the names that neither side lists. Any two patterns may match one name, unless
+// they begin differently.
+func (c *jsonComparison) patterns(reader, writer *jsonschema.Schema) (found []difference) {
+	if !c.spend((1 + len(reader.PatternProperties)) * len(writer.PatternProperties) / 16) {
+		return nil
+	}
+	readers, writers := sortedPatterns(reader), sortedPatterns(writer)
+	find := func(list []jsonschema.Regexp, p jsonschema.Regexp) int {
+		return slices.IndexFunc(list, func(other jsonschema.Regexp) bool { return other.String() == p.String() })
+	}
+	for _, p := range readers {
+		step, demand := "patternProperties/"+pointerStep(p.String()), contentOf(reader.PatternProperties[p])
+		if at := find(writers, p); at >= 0 {
+			found = append(found, under(step, c.schemas(reader.PatternProperties[p], writer.PatternProperties[writers[at]]))...)
+		} else if !c.covers(demand, contentOf(writer.AdditionalProperties)) ||
+			slices.ContainsFunc(writers, func(q jsonschema.Regexp) bool {
+				return mayShareName(p, q) && !c.covers(demand, contentOf(writer.PatternProperties[q]))
+			}) {
+			found = append(found, under(step, differ("PATTERN_PROPERTY_ADDED",
+				"The READER adds the pattern at path PATH, under which the WRITER allows other values", ""))...)
+		}
+	}
+	for _, q := range writers {
+		if find(readers, q) < 0 && !c.covers(contentOf(reader.AdditionalProperties), contentOf(writer.PatternProperties[q])) {
+			found = append(found, under("patternProperties/"+pointerStep(q.String()), differ("PATTERN_PROPERTY_REMOVED",
+				"The READER lacks the pattern at path PATH in the WRITER, and its content model does not cover it", ""))...)
+		}
+	}
+	return found
+}
+
+// anchoredPrefix matches what a pattern without alternatives demands at the start of a name.
+var anchoredPrefix = regexp.MustCompile(`^\^([\w-]*)(?:[^|*?{][^|]*)?$`)
+
+func mayShareName(p, q jsonschema.Regexp) bool {
+	a, b := anchoredPrefix.FindStringSubmatch(p.String()), anchoredPrefix.FindStringSubmatch(q.String())
+	return a == nil || b == nil || strings.HasPrefix(a[1], b[1]) || strings.HasPrefix(b[1], a[1]) ||
+		p.(pattern).compiled == nil || q.(pattern).compiled == nil
 }
 
 func sortedPatterns(s *jsonschema.Schema) []jsonschema.Regexp {
@@ -110,27 +191,9 @@ func (c *jsonComparison) objects(reader, writer *jsonschema.Schema) []difference
 		if !c.spend(1) {
 			return nil
 		}
-		r, w := reader.Properties[name], writer.Properties[name]
-		var other contentModel
-		if r == nil {
-			other = c.contentOfProperty(reader, name)
-		} else if w == nil {
-			other = c.contentOfProperty(writer, name)
-		}
-		found = append(found, under("properties/"+pointerStep(name), c.member("PROPERTY", r, w, other))...)
+		found = append(found, under("properties/"+pointerStep(name), c.property(reader, writer, name))...)
 	}
-	written := map[string]*jsonschema.Schema{}
-	for p, s := range writer.PatternProperties {
-		written[p.String()] = s
-	}
-	c.spend(len(reader.PatternProperties) + len(written))
-	for _, p := range sortedPatterns(reader) {
-		if w := written[p.String()]; w != nil {
-			step := "patternProperties/" + pointerStep(p.String())
-			found = append(found, under(step, c.schemas(reader.PatternProperties[p], w))...)
-		}
-	}
-	return found
+	return append(found, c.patterns(reader, writer)...)
 }
 
 // required lets a property become required if it has a default, which a deserializer fills in.

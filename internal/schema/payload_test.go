@@ -16,7 +16,7 @@ var everyAvroType = record(`{"name":"n","type":"null"},{"name":"b","type":"boole
 	{"name":"m","type":{"type":"map","values":"E"}},{"name":"o","type":["null","R"]},
 	{"name":"u","type":["null","int","long"]}`)
 
-const everyAvroValue = `{"n":null,"b":true,"i":-1,"l":9007199254740993,"f":0.1,"d":"NaN","y":"\u0000\u00ff",` +
+const everyAvroValue = `{"n":null,"b":true,"i":-1,"l":{"long":9007199254740993},"f":0.1,"d":"NaN","y":"\u0000\u00ff",` +
 	`"s":"é\"","e":"B","x":"ab","a":[1,2],"m":{"k":"A"},"o":null,"u":{"long":1}}`
 
 func TestWireFormat(t *testing.T) {

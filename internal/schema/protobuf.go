@@ -30,10 +30,11 @@ const (
 
 // protoFile is a Protobuf schema.
 type protoFile struct {
-	text       string                            // with names and options as they were written
-	linked     *descriptorpb.FileDescriptorProto // with full names and interpreted options
-	descriptor protoreflect.FileDescriptor
-	types      *dynamicpb.Types // of the file and all its imports, for Any and extensions
+	text         string                            // with names and options as they were written
+	linked       *descriptorpb.FileDescriptorProto // with full names and interpreted options
+	descriptor   protoreflect.FileDescriptor
+	types        *dynamicpb.Types // of the file and all its imports, for Any and extensions
+	isDescriptor bool             // it was given as a FileDescriptorProto
 }
 
 // protoLoader links a file and its imports.
@@ -97,7 +98,9 @@ func (l *protoLoader) register(file protoreflect.FileDescriptor) error {
 }
 
 func (l *protoLoader) parse(name, text string) (*protoFile, error) {
-	if serialized, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
+	serialized, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
+	isDescriptor := err == nil
+	if isDescriptor {
 		if text, err = l.textOfDescriptor(name, serialized); err != nil {
 			return nil, err
 		}
@@ -117,7 +120,7 @@ func (l *protoLoader) parse(name, text string) (*protoFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &protoFile{text: printProto(written, false)}
+	f := &protoFile{text: printProto(written, false), isDescriptor: isDescriptor}
 	if f.linked, err = link(tree, imports, false); err != nil {
 		// Confluent's registry takes options that nothing defines, and many schemas have some.
 		if f.linked, err = link(tree, imports, true); err != nil {
@@ -257,7 +260,8 @@ func moveImplicitLast(messages []*descriptorpb.DescriptorProto) {
 		groups := map[string]bool{}
 		for _, field := range m.Field {
 			if field.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
-				groups[field.GetTypeName()] = true
+				name := field.GetTypeName()
+				groups[name[strings.LastIndexByte(name, '.')+1:]] = true
 			}
 		}
 		var explicit, implicit []*descriptorpb.DescriptorProto
@@ -302,7 +306,23 @@ func link(tree *ast.FileNode, imports linker.Files, isLenient bool) (*descriptor
 // The identity has full names and sorted options, which are all that a descriptor keeps of them.
 func (f *protoFile) texts() (stored, identity string) { return f.text, printProto(f.linked, true) }
 
-func (f *protoFile) normalized() string { return printProto(sortedProto(f.linked), true) }
+// Java's serializer sends text, and with normalize leaves the entries of maps out of its message indexes. Clients
+// that send a descriptor count them in any case, so theirs keep their places.
+func (f *protoFile) normalized() string {
+	if f.isDescriptor {
+		return printProto(sortedProto(f.linked), true)
+	}
+	return f.asSent(true)
+}
+
+func (f *protoFile) asSent(normalize bool) string {
+	if !normalize {
+		return printProto(f.linked, true)
+	}
+	sorted := sortedProto(f.linked)
+	moveImplicitLast(sorted.MessageType)
+	return printProto(sorted, true)
+}
 
 func (f *protoFile) formatted(name string) (string, bool) {
 	if name != "serialized" {

@@ -16,7 +16,7 @@ type protoComparison struct {
 }
 
 func (f *protoFile) differences(writer format) []difference {
-	c := &protoComparison{reader: f.descriptor, writer: writer.(*protoFile).descriptor}
+	c := &protoComparison{reader: f.indexed(), writer: writer.(*protoFile).indexed()}
 	c.rules = func(reader, writer protoreflect.Descriptor) []difference {
 		if message, ok := reader.(protoreflect.MessageDescriptor); ok {
 			return c.message(message, writer.(protoreflect.MessageDescriptor))
@@ -75,48 +75,58 @@ func (c *protoComparison) message(reader, writer protoreflect.MessageDescriptor)
 		}
 	}
 	for field := range listed(reader.Fields()) {
-		if field.Cardinality() == protoreflect.Required && writer.Fields().ByNumber(field.Number()) == nil {
-			at(field, differ("REQUIRED_FIELD_ADDED", "The required field at path PATH in the READER is not in the WRITER", ""))
+		old := writer.Fields().ByNumber(field.Number())
+		if field.Cardinality() == protoreflect.Required && (old == nil || old.Cardinality() != protoreflect.Required) {
+			at(field, differ("REQUIRED_FIELD_ADDED",
+				"The READER requires the field at path PATH, and the WRITER may omit it", ""))
 		}
 	}
+	for oneof := range listed(writer.Oneofs()) {
+		found = append(found, under(string(oneof.Name()), removedFromOneof(reader, oneof))...)
+	}
 	for oneof := range listed(reader.Oneofs()) {
-		if !oneof.IsSynthetic() {
-			found = append(found, under(string(oneof.Name()), oneofDifferences(oneof, writer))...)
-		}
+		found = append(found, under(string(oneof.Name()), joinedInOneof(oneof, writer))...)
 	}
 	return append(found, c.messages(reader.Messages(), writer.Messages())...)
 }
 
-// oneofDifferences finds where the reader would keep one value of several that the writer may set, or cannot tell
-// that the writer has set the oneof.
-func oneofDifferences(oneof protoreflect.OneofDescriptor, writer protoreflect.MessageDescriptor) (found []difference) {
-	if before := writer.Oneofs().ByName(oneof.Name()); before != nil && !before.IsSynthetic() {
-		for field := range listed(before.Fields()) {
-			if oneof.Fields().ByNumber(field.Number()) == nil {
-				found = append(found, under(strconv.Itoa(int(field.Number())), differ("ONEOF_FIELD_REMOVED",
-					"The READER lacks the field of a oneof at path PATH in the WRITER", ""))...)
-			}
+// removedFromOneof finds the members of the writer's oneof that the reader would take for none being set. The oneof
+// may go as a whole, as a field may.
+func removedFromOneof(reader protoreflect.MessageDescriptor, oneof protoreflect.OneofDescriptor) (found []difference) {
+	for field := range listed(oneof.Fields()) {
+		if reader.Fields().ByNumber(field.Number()) == nil {
+			found = append(found, under(strconv.Itoa(int(field.Number())), differ("ONEOF_FIELD_REMOVED",
+				"The READER lacks the field of a oneof at path PATH in the WRITER", ""))...)
 		}
 	}
-	moved, kept := 0, 0
+	if oneof.IsSynthetic() || len(found) == oneof.Fields().Len() && reader.Oneofs().ByName(oneof.Name()) == nil {
+		return nil
+	}
+	return found
+}
+
+// joinedInOneof finds where the reader would keep one value of several that the writer may set. The names of oneofs
+// are not in a record, so only the members count.
+func joinedInOneof(oneof protoreflect.OneofDescriptor, writer protoreflect.MessageDescriptor) []difference {
+	loose, origins := 0, map[protoreflect.OneofDescriptor]bool{}
 	for field := range listed(oneof.Fields()) {
 		switch old := writer.Fields().ByNumber(field.Number()); {
 		case old == nil:
 		case old.ContainingOneof() == nil || old.ContainingOneof().IsSynthetic():
-			moved++
+			loose++
 		default:
-			kept++
+			origins[old.ContainingOneof()] = true
 		}
 	}
-	if moved > 1 {
-		return append(found, differ("MULTIPLE_FIELDS_MOVED_TO_ONEOF",
-			"The oneof at path PATH in the READER has several fields that are outside a oneof in the WRITER", "")...)
+	switch {
+	case loose > 1:
+		return differ("MULTIPLE_FIELDS_MOVED_TO_ONEOF",
+			"The oneof at path PATH in the READER has several fields that are outside a oneof in the WRITER", "")
+	case loose+len(origins) > 1:
+		return differ("FIELD_MOVED_TO_EXISTING_ONEOF",
+			"The oneof at path PATH in the READER joins fields that the WRITER may set together", "")
 	}
-	if moved == 1 && kept > 0 {
-		return append(found, differ("FIELD_MOVED_TO_EXISTING_ONEOF",
-			"The oneof at path PATH in the READER joins a field to others that are in a oneof in the WRITER", "")...)
-	}
-	return found
+	return nil
 }
 
 // encodingOf returns the first of the scalar types that can stand for each other.

@@ -25,7 +25,7 @@ func (f *protoFile) messageOf(body []byte) (m protoreflect.MessageDescriptor, re
 	if err != nil || count < 0 {
 		return nil, nil, errors.New("the payload does not begin with message indexes")
 	}
-	messages := f.descriptor.Messages()
+	messages := f.indexed().Messages()
 	if count == 0 && messages.Len() > 0 {
 		return messages.Get(0), r.rest, nil
 	}
@@ -34,10 +34,47 @@ func (f *protoFile) messageOf(body []byte) (m protoreflect.MessageDescriptor, re
 		if err != nil {
 			return nil, nil, fmt.Errorf("message indexes: %w", err)
 		}
-		m = messages.Get(at)
+		if m = messageAt(messages, at); m == nil {
+			return nil, nil, fmt.Errorf("message indexes: the index %d names the entry of a map", at)
+		}
 		messages = m.Messages()
 	}
 	return m, r.rest, nil
+}
+
+// indexed returns the file whose messages the indexes count: a file with nothing but a public import stands for that.
+func (f *protoFile) indexed() protoreflect.FileDescriptor {
+	file := f.descriptor
+	for file.Messages().Len() == 0 && file.Imports().Len() == 1 && file.Imports().Get(0).IsPublic {
+		file = file.Imports().Get(0).FileDescriptor
+	}
+	return file
+}
+
+// messageAt returns the message with an index, or nil. No record is the entry of a map, so an index that names one
+// comes from a client that counts in the other way: without the entries, or where they come last here, with them first.
+func messageAt(messages protoreflect.MessageDescriptors, at int) protoreflect.MessageDescriptor {
+	if m := messages.Get(at); !m.IsMapEntry() {
+		return m
+	}
+	declared := slices.DeleteFunc(slices.Collect(listed(messages)), protoreflect.MessageDescriptor.IsMapEntry)
+	if at >= len(declared) {
+		at -= messages.Len() - len(declared)
+	}
+	if at < 0 {
+		return nil
+	}
+	return declared[at]
+}
+
+// appendIndexed appends the index and the name of every message that a record can be.
+func appendIndexed(dst []byte, messages protoreflect.MessageDescriptors) []byte {
+	for m := range listed(messages) {
+		if !m.IsMapEntry() {
+			dst = append(appendIndexed(fmt.Appendf(dst, "%d %s{", m.Index(), m.Name()), m.Messages()), '}')
+		}
+	}
+	return dst
 }
 
 func appendIndexes(dst []byte, m protoreflect.Descriptor) []byte {
@@ -114,16 +151,17 @@ func (f *protoFile) encode(dst, text []byte, message string) ([]byte, error) {
 
 // messageNamed finds a message of the file by its name, with or without the package.
 func (f *protoFile) messageNamed(name string) (protoreflect.MessageDescriptor, error) {
-	messages := f.descriptor.Messages()
+	file := f.indexed()
+	messages := file.Messages()
 	if messages.Len() == 0 {
 		return nil, errors.New("the schema has no message")
 	}
 	if name == "" {
 		return messages.Get(0), nil
 	}
-	for _, full := range []string{strings.TrimPrefix(name, "."), string(f.descriptor.Package()) + "." + name} {
+	for _, full := range []string{strings.TrimPrefix(name, "."), string(file.Package()) + "." + name} {
 		found, err := f.types.FindMessageByName(protoreflect.FullName(full))
-		if err == nil && found.Descriptor().ParentFile() == f.descriptor {
+		if err == nil && found.Descriptor().ParentFile() == file && !found.Descriptor().IsMapEntry() {
 			return found.Descriptor(), nil
 		}
 	}

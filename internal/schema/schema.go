@@ -75,6 +75,8 @@ type format interface {
 	// texts returns the schema as a registry stores it, and a text that is equal for schemas that count as the same.
 	texts() (stored, identity string)
 	normalized() string
+	// asSent returns a text that is the same for a source file and for what a serializer makes of it.
+	asSent(normalize bool) string
 	// formatted answers the format parameter of the REST API, if it knows the name.
 	formatted(name string) (string, bool)
 	// differences lists what keeps this schema from reading data of writer, which has the same format.
@@ -167,6 +169,26 @@ func (s *Schema) Normalized() string { return s.format.normalized() }
 // Identity is equal for schemas of one Type that differ only in who printed them. It leaves out the references, and
 // may change between releases, so it must not be stored.
 func (s *Schema) Identity() string { return s.identity }
+
+// Likeness has digests that are equal for a schema and for the forms in which serializers send it. Like Identity it
+// must not be stored.
+type Likeness struct {
+	Plain, Normalized [sha256.Size]byte
+	// Indexes is equal for Protobuf schemas in which the same message indexes name the same messages.
+	Indexes [sha256.Size]byte
+}
+
+// Likeness prints the schema twice. That of Avro covers its references, and the others leave them out.
+func (s *Schema) Likeness() Likeness {
+	l := Likeness{
+		Plain:      sha256.Sum256([]byte(s.format.asSent(false))),
+		Normalized: sha256.Sum256([]byte(s.format.asSent(true))),
+	}
+	if file, ok := s.format.(*protoFile); ok {
+		l.Indexes = sha256.Sum256(appendIndexed(nil, file.descriptor.Messages()))
+	}
+	return l
+}
 
 // Format returns the schema for the format parameter of the REST API: "serialized" gives Protobuf as a base64
 // FileDescriptorProto, and "resolved" gives Avro with its references written out. Anything else gives Text.

@@ -119,7 +119,7 @@ func TestInvalidSchemasAreRefused(t *testing.T) {
 		{Avro, `"int" "int"`, "not JSON"},
 		{Avro, `"` + strings.Repeat("a", TextMaxBytes) + `"`, "expected at most 1048576"},
 		{Avro, strings.Repeat(`{"type":"array","items":`, deep) + `"int"` + strings.Repeat("}", deep), "levels deep"},
-		{Avro, record(`{"name":"a","type":"Other"}`), `field a: unknown type "Other"`},
+		{Avro, record(`{"name":"a","type":"Other"}`), `unknown type "Other"`},
 		{Avro, record(`{"name":"a","type":"int"},{"name":"a","type":"int"}`), "twice"},
 		{Avro, record(`{"name":"a-b","type":"int"}`), "invalid name"},
 		{Avro, record(`{"name":"a","type":` + record("") + `}`), "defined already"},

@@ -27,6 +27,10 @@ func canonical(config map[string]string, lookup func(string) (ConfigKey, bool)) 
 			if number := javaSuffix.FindStringSubmatch(value); number != nil {
 				value = number[1]
 			}
+		case ConfigString:
+			if name == keyKeyStrategy || name == keyValueStrategy { // Serializers and Confluent's broker take the class.
+				value = strings.TrimPrefix(value, "io.confluent.kafka.serializers.subject.")
+			}
 		}
 		out[name] = value
 	}

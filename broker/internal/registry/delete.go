@@ -35,19 +35,28 @@ func (s *State) delete(d Delete) ([]record.Rec, Result, error) {
 			continue
 		}
 		records = append(records, newRecord(key, nil))
-		if removedUsers[v.ID]++; removedUsers[v.ID] == len(s.users[v.ID]) {
+		if removedUsers[v.ID]++; !s.hasMoreUsers(v.ID, removedUsers[v.ID]) {
 			records = append(records, newRecord(schemaKey(v.ID), nil))
 		}
 	}
-	// The settings of a subject end with its last live version.
-	if _, has := s.settings[d.Subject]; has && !d.IsPermanent && len(going) == len(s.versionsOf(d.Subject, false)) {
+	// The settings of a subject outlast a soft deletion, after which it is often registered again.
+	if d.IsPermanent && len(going) == len(s.subjects.get(d.Subject)) && s.settings.get(d.Subject) != (Settings{}) {
 		records = append(records, newRecord(settingsKey(d.Subject), nil))
 	}
 	return records, result, nil
 }
 
+func (s *State) hasMoreUsers(id int32, than int) bool {
+	for range s.usersOf(id) {
+		if than--; than < 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *State) chooseDeleted(d Delete) ([]Version, error) {
-	all, live := s.subjects[d.Subject], s.versionsOf(d.Subject, false)
+	all, live := s.subjects.get(d.Subject), s.versionsOf(d.Subject, false)
 	switch {
 	case len(all) == 0:
 		return nil, errNoSubject(d.Subject)
@@ -84,13 +93,14 @@ func (s *State) checkUnreferenced(d Delete, going []Version) error {
 		_, exists := slices.BinarySearchFunc(going, Version{Number: at.Version}, compareVersions)
 		return exists && at.Subject == d.Subject
 	}
-	for _, user := range s.referrers(goes) {
-		if goes(user.SubjectVersion) || user.IsDeleted && !d.IsPermanent {
-			continue
+	stays := func(user Registered) bool { return !goes(user.SubjectVersion) && (!user.IsDeleted || d.IsPermanent) }
+	for _, v := range going {
+		for id := range s.referrersOf(SubjectVersion{d.Subject, v.Number}) {
+			if slices.ContainsFunc(s.Users(id), stays) {
+				return Errorf(StillReferenced,
+					"One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.", d.Subject, v.Number)
+			}
 		}
-		to := user.References[slices.IndexFunc(user.References, func(r Reference) bool { return goes(r.SubjectVersion) })]
-		return Errorf(StillReferenced,
-			"One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.", to.Subject, to.Version)
 	}
 	return nil
 }

@@ -7,17 +7,20 @@
 //     import can name an id again, once its schema is gone.
 //   - A schema is kept while a version has it, also a soft-deleted one. So is every version that it refers to.
 //   - Only the last record of a key counts, and keys may come in any order.
-//   - Values that a State points to never change, so a Clone is cheap and can be read while the original moves on.
+//   - Values that a State points to never change, so a Clone shares them and can be read while the original moves on.
+//   - A change costs the logarithm of the registry's size, and otherwise grows only with the versions of its subject.
 //
 // It does not parse or compare schemas (internal/schema), know who asks (rest), or store anything (coordinator).
 //
 // Files:
 //
 //	state.go     State, and what it consists of
+//	table.go     the trees that it is kept in
 //	records.go   the records of the log; Apply
 //	errors.go    Error: refusals with Confluent's codes
 //	parse.go     schemas with their references, parsed
 //	read.go      look-ups and the check of compatibility
+//	find.go      the version that has a client's schema
 //	command.go   Command, Decide
 //	register.go  new versions
 //	delete.go    soft and permanent deletion

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"errors"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,14 +41,14 @@ func (s *State) Export(isVisible func(subject string) bool) Export {
 			out.Hidden++
 			continue
 		}
-		for _, v := range s.subjects[subject] {
+		for _, v := range s.subjects.get(subject) {
 			r := s.registered(subject, v)
 			out.Versions = append(out.Versions, ExportedVersion{r.SubjectVersion, r.ID, r.GUID, r.Definition, r.IsDeleted})
 		}
 	}
-	for _, subject := range slices.Sorted(maps.Keys(s.settings)) {
+	for subject, settings := range s.settings.from("") {
 		if subject == "" || isVisible(subject) {
-			out.Settings = append(out.Settings, ExportedSettings{subject, s.settings[subject]})
+			out.Settings = append(out.Settings, ExportedSettings{subject, settings})
 		}
 	}
 	return out
@@ -92,7 +91,7 @@ func (s *State) importAll(in Import) ([]record.Rec, Result, error) {
 		if err = errors.Join(err, s.checkRoomForSettings(one.Subject)); err != nil {
 			return nil, Result{}, err
 		}
-		if own := s.settings[one.Subject]; own.or(settings) != own {
+		if own := s.settings.get(one.Subject); own.or(settings) != own {
 			all = append(all, newRecord(settingsKey(one.Subject), own.or(settings)))
 		}
 	}
@@ -119,7 +118,7 @@ func (s *State) importVersion(v ExportedVersion, isDryRun bool) ([]record.Rec, e
 		return nil, err
 	}
 	old, exists := s.version(v.SubjectVersion)
-	stored := s.entries[v.ID]
+	stored := s.entries.get(v.ID)
 	if exists && old.ID == v.ID && stored.equals(v.Definition) {
 		return nil, nil
 	}

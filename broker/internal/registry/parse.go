@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/ister-mq/ister/internal/schema"
 )
@@ -21,14 +19,8 @@ type Cache interface {
 
 // CheckSubject refuses a name that no subject can have.
 func CheckSubject(subject string) error {
-	if subject == "" || len(subject) > nameBytesMax || !utf8.ValidString(subject) ||
-		strings.ContainsFunc(subject, unicode.IsControl) || subject == "__GLOBAL" || subject == "__EMPTY" {
-		return Errorf(InvalidSubject,
-			"The specified subject %.100q is not valid: expected 1 to %d bytes of UTF-8 without control characters",
-			subject, nameBytesMax)
-	}
-	if strings.HasPrefix(subject, ":.") {
-		return Errorf(InvalidSubject, "The subject %q names a context, and this registry has only the default one", subject)
+	if err := schema.CheckSubject(subject); err != nil {
+		return Errorf(InvalidSubject, "The specified subject %.100q is not valid: %v", subject, err)
 	}
 	return nil
 }
@@ -95,7 +87,8 @@ func (s *State) parse(d Definition, normalize, deleted bool) (*candidate, error)
 	d.Text = parsed.Text()
 	slices.Sort(referenced)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %q", d.Type, parsed.Identity(), referenced))
-	return &candidate{Entry{d, guidText(sum[:guidBytes]), hex.EncodeToString(sum[:])}, parsed}, d.Check()
+	entry := Entry{Definition: d, GUID: guidText(sum[:guidBytes]), Fingerprint: hex.EncodeToString(sum[:])}
+	return &candidate{entry, parsed}, d.Check()
 }
 
 // guidBytes is the length of a GUID in a record's header.

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,13 +16,13 @@ type Registered struct {
 }
 
 func (s *State) registered(subject string, v Version) Registered {
-	return Registered{SubjectVersion{subject, v.Number}, v.ID, v.IsDeleted, s.entries[v.ID]}
+	return Registered{SubjectVersion{subject, v.Number}, v.ID, v.IsDeleted, s.entries.get(v.ID)}
 }
 
 // versionsOf lists the live versions of a subject, and with deleted the soft-deleted ones too. The caller must not
 // change the list.
 func (s *State) versionsOf(subject string, deleted bool) []Version {
-	versions := s.subjects[subject]
+	versions := s.subjects.get(subject)
 	if deleted || !slices.ContainsFunc(versions, isDeleted) {
 		return versions
 	}
@@ -35,12 +34,14 @@ func isDeleted(v Version) bool { return v.IsDeleted }
 // Subjects lists by name those that begin with a prefix and have a version.
 func (s *State) Subjects(prefix string, deleted bool) []string {
 	subjects := []string{}
-	for subject := range s.subjects {
-		if strings.HasPrefix(subject, prefix) && len(s.versionsOf(subject, deleted)) > 0 {
+	for subject, versions := range s.subjects.from(prefix) {
+		if !strings.HasPrefix(subject, prefix) {
+			break
+		}
+		if deleted || slices.ContainsFunc(versions, func(v Version) bool { return !v.IsDeleted }) {
 			subjects = append(subjects, subject)
 		}
 	}
-	slices.Sort(subjects)
 	return subjects
 }
 
@@ -73,7 +74,7 @@ func (s *State) Get(subject string, version int32, deleted bool) (Registered, er
 // Users lists the versions that have an id, the soft-deleted ones too. It is empty for an id that is not known.
 func (s *State) Users(id int32) []Registered {
 	var out []Registered
-	for _, at := range s.users[id] {
+	for at := range s.usersOf(id) {
 		v, _ := s.version(at)
 		out = append(out, s.registered(at.Subject, v))
 	}
@@ -81,72 +82,21 @@ func (s *State) Users(id int32) []Registered {
 }
 
 // IDs lists the ids of the schema with a GUID. The caller must not change the list.
-func (s *State) IDs(guid string) []int32 { return s.byGUID[strings.ToLower(guid)] }
+func (s *State) IDs(guid string) []int32 { return s.byGUID.get(strings.ToLower(guid)) }
 
 // MaxID is the highest id that was ever given.
 func (s *State) MaxID() int32 { return s.nextID - 1 }
-
-// Lookup finds the newest version of a subject that has a schema.
-func (s *State) Lookup(subject string, d Definition, normalize, deleted bool) (Registered, error) {
-	versions := s.versionsOf(subject, deleted)
-	if len(versions) == 0 {
-		return Registered{}, errNoSubject(subject)
-	}
-	normalize = normalize || s.normalizes(subject)
-	c, err := s.parse(d, normalize, true)
-	if err != nil {
-		return Registered{}, err
-	}
-	if v, exists := s.find(versions, c, normalize); exists {
-		return s.registered(subject, v), nil
-	}
-	return Registered{}, Errorf(SchemaNotFound, "Schema not found")
-}
-
-// find returns the newest of versions that has a schema. With normalize it also finds one that was registered in
-// another form.
-func (s *State) find(versions []Version, c *candidate, normalize bool) (Version, bool) {
-	for _, v := range slices.Backward(versions) {
-		if c.matches(s.entries[v.ID]) {
-			return v, true
-		}
-	}
-	if !normalize {
-		return Version{}, false
-	}
-	for _, v := range slices.Backward(versions) {
-		e := s.entries[v.ID]
-		lacks := func(r Reference) bool { return !slices.Contains(c.References, r) }
-		if e.Type != c.Type || len(e.References) != len(c.References) || slices.ContainsFunc(e.References, lacks) {
-			continue
-		}
-		if parsed, err := s.Parsed(e); err == nil && parsed.Normalized() == c.Text {
-			return v, true
-		}
-	}
-	return Version{}, false
-}
 
 // ReferencedBy lists the ids of the schemas that refer to a version. Without deleted, only those of live versions
 // count.
 func (s *State) ReferencedBy(at SubjectVersion, deleted bool) []int32 {
 	ids := []int32{}
-	for _, user := range s.referrers(func(to SubjectVersion) bool { return to == at }) {
-		if deleted || !user.IsDeleted {
-			ids = append(ids, user.ID)
+	for id := range s.referrersOf(at) {
+		if deleted || slices.ContainsFunc(s.Users(id), func(user Registered) bool { return !user.IsDeleted }) {
+			ids = append(ids, id)
 		}
 	}
-	return slices.Compact(ids)
-}
-
-// referrers lists, by id, the versions whose schema refers to one of some versions.
-func (s *State) referrers(isMeant func(SubjectVersion) bool) (users []Registered) {
-	for _, id := range slices.Sorted(maps.Keys(s.entries)) {
-		if slices.ContainsFunc(s.entries[id].References, func(r Reference) bool { return isMeant(r.SubjectVersion) }) {
-			users = append(users, s.Users(id)...)
-		}
-	}
-	return users
+	return ids
 }
 
 // Check says why a schema is not compatible with a version of a subject; version 0 asks what Register would say.
@@ -168,7 +118,7 @@ func (s *State) Check(subject string, version int32, d Definition, normalize boo
 		return nil, err
 	}
 	if version == 0 {
-		if _, exists := s.find(against, c, normalize); exists {
+		if _, match := s.find(against, c, normalize); match == matchSame {
 			return nil, nil
 		}
 	}
@@ -184,7 +134,7 @@ func (s *State) incompatibilities(level schema.Level, c *candidate, against []Ve
 	}
 	// One at a time, so that a subject with many versions is never in memory as a whole.
 	for _, v := range slices.Backward(against) {
-		parsed, err := s.Parsed(s.entries[v.ID])
+		parsed, err := s.Parsed(s.entries.get(v.ID))
 		if err != nil {
 			return nil, err
 		}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -87,8 +85,10 @@ func (s *State) Apply(r record.Rec) error {
 		err = decode(r, func(v *Version) { s.setVersion(SubjectVersion{k.subject, k.number}, v) })
 	case keySettings:
 		err = decode(r, func(settings Settings) {
-			if s.settings[k.subject] = settings; settings == (Settings{}) {
-				delete(s.settings, k.subject)
+			if settings == (Settings{}) {
+				s.settings.remove(k.subject)
+			} else {
+				s.settings.set(k.subject, settings)
 			}
 		})
 	}
@@ -107,15 +107,15 @@ func decode[T any](r record.Rec, use func(T)) error {
 // Keys lists the keys of the records that the state consists of.
 func (s *State) Keys() []string {
 	keys := []string{keyNextID}
-	for _, id := range slices.Sorted(maps.Keys(s.entries)) {
+	for id := range s.entries.from(0) {
 		keys = append(keys, schemaKey(id))
 	}
-	for _, subject := range slices.Sorted(maps.Keys(s.subjects)) {
-		for _, v := range s.subjects[subject] {
+	for subject, versions := range s.subjects.from("") {
+		for _, v := range versions {
 			keys = append(keys, versionKey(SubjectVersion{subject, v.Number}))
 		}
 	}
-	for _, subject := range slices.Sorted(maps.Keys(s.settings)) {
+	for subject := range s.settings.from("") {
 		keys = append(keys, settingsKey(subject))
 	}
 	return keys
@@ -131,9 +131,9 @@ func (s *State) Snapshot(text string) record.Rec {
 	case keyNextID:
 		return newRecord(text, s.nextID)
 	case keySchema:
-		return newRecord(text, s.entries[k.number])
+		return newRecord(text, s.entries.get(k.number))
 	case keySettings:
-		return newRecord(text, s.settings[k.subject])
+		return newRecord(text, s.settings.get(k.subject))
 	}
 	if v, exists := s.version(SubjectVersion{k.subject, k.number}); exists {
 		return newRecord(text, v)

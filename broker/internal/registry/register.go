@@ -17,6 +17,8 @@ type Register struct {
 	ID int32 `json:"id,omitempty"`
 	Definition
 	Normalize bool `json:"normalize,omitempty"`
+	// Force skips the check of compatibility.
+	Force bool `json:"force,omitempty"`
 }
 
 func (s *State) register(r Register) ([]record.Rec, Result, error) {
@@ -24,7 +26,7 @@ func (s *State) register(r Register) ([]record.Rec, Result, error) {
 		return nil, Result{}, err
 	}
 	mode, live := s.Mode(r.Subject), s.versionsOf(r.Subject, false)
-	normalize := r.Normalize || mode != ModeImport && s.normalizes(r.Subject)
+	normalize := (r.Normalize || s.normalizes(r.Subject)) && (mode != ModeImport || r.ID == 0)
 	c, err := s.parse(r.Definition, normalize, mode == ModeImport)
 	if err != nil {
 		return nil, Result{}, err
@@ -32,8 +34,8 @@ func (s *State) register(r Register) ([]record.Rec, Result, error) {
 	meant := slices.DeleteFunc(slices.Clone(live), func(v Version) bool {
 		return r.ID != 0 && v.ID != r.ID || r.Version != 0 && v.Number != r.Version
 	})
-	if v, exists := s.find(meant, c, normalize); exists {
-		return nil, resultOf(v, s.entries[v.ID], 0), nil
+	if v, match := s.find(meant, c, normalize); match == matchSame {
+		return nil, resultOf(v, s.entries.get(v.ID), 0), nil
 	}
 	if err := s.checkRegister(r, c); err != nil {
 		return nil, Result{}, err
@@ -46,7 +48,7 @@ func (s *State) register(r Register) ([]record.Rec, Result, error) {
 	if err != nil {
 		return nil, Result{}, err
 	}
-	return records, resultOf(v, cmp.Or(s.entries[v.ID], &c.Entry), 1), nil
+	return records, resultOf(v, cmp.Or(s.entries.get(v.ID), &c.Entry), 1), nil
 }
 
 func resultOf(v Version, e *Entry, added int) Result {
@@ -69,6 +71,8 @@ func (s *State) checkRegister(r Register, c *candidate) error {
 	case r.Version != 0 && r.Version != s.nextVersion(r.Subject):
 		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, expected %d",
 			r.Version, s.nextVersion(r.Subject))
+	case r.Force:
+		return nil
 	}
 	messages, err := s.incompatibilities(s.Level(r.Subject), c, s.versionsOf(r.Subject, false))
 	if len(messages) > 0 {
@@ -81,7 +85,7 @@ func (s *State) checkRegister(r Register, c *candidate) error {
 
 // nextVersion follows the soft-deleted versions too.
 func (s *State) nextVersion(subject string) int32 {
-	if versions := s.subjects[subject]; len(versions) > 0 {
+	if versions := s.subjects.get(subject); len(versions) > 0 {
 		return versions[len(versions)-1].Number + 1
 	}
 	return 1
@@ -89,7 +93,7 @@ func (s *State) nextVersion(subject string) int32 {
 
 // idOf is the id that a schema has under any subject, or the next one.
 func (s *State) idOf(c *candidate) int32 {
-	if ids := s.byFingerprint[c.Fingerprint]; len(ids) > 0 {
+	if ids := s.byFingerprint.get(c.Fingerprint); len(ids) > 0 {
 		return ids[0]
 	}
 	return s.nextID
@@ -97,11 +101,11 @@ func (s *State) idOf(c *candidate) int32 {
 
 // add returns the records of a version. conflict is the code for an id or a version that stands for another schema.
 func (s *State) add(subject string, v Version, c *candidate, conflict Code) ([]record.Rec, error) {
-	at, stored := SubjectVersion{subject, v.Number}, s.entries[v.ID]
+	at, stored := SubjectVersion{subject, v.Number}, s.entries.get(v.ID)
 	if err := s.checkFree(at, v.ID, stored == nil || c.matches(stored), conflict); err != nil {
 		return nil, err
 	}
-	if s.versions >= versionsMax || len(s.subjects[subject]) >= subjectVersionsMax ||
+	if s.versions >= versionsMax || len(s.subjects.get(subject)) >= subjectVersionsMax ||
 		stored == nil && s.textBytes+c.size() > textBytesMax {
 		return nil, Errorf(NotPermitted, "The registry is full: it takes %d versions, %d of them in one subject, "+
 			"and %d MiB of schemas; delete some permanently", versionsMax, subjectVersionsMax, textBytesMax>>20)

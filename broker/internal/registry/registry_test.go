@@ -5,11 +5,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/btree"
 
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/internal/schema"
@@ -199,10 +202,18 @@ func compacted(log []record.Rec) (last []record.Rec) {
 	return last
 }
 
+// equal compares what two states have, and what follows from it.
 func equal(a, b *State) bool {
-	x, y := *a, *b
-	x.cache, y.cache = nil, nil
-	return reflect.DeepEqual(x, y)
+	content := func(s *State) (all []any) {
+		for _, key := range s.Keys() {
+			all = append(all, s.Snapshot(key))
+		}
+		for _, links := range []*btree.BTreeG[link]{s.users, s.referrers} {
+			links.Ascend(func(l link) bool { all = append(all, l); return true })
+		}
+		return append(all, maps.Collect(s.byFingerprint.from("")), maps.Collect(s.byGUID.from("")), s.textBytes, s.versions)
+	}
+	return reflect.DeepEqual(content(a), content(b))
 }
 
 // Random commands run on a state that is replaced now and then by the replay of its compacted log or of its snapshot.
@@ -223,12 +234,12 @@ func TestNoIDIsGivenTwiceOverCompactionAndSnapshots(t *testing.T) {
 			t.Fatalf("%v, or a clone has changed", err)
 		}
 		if result.ID != 0 {
-			if old, was := given[result.ID]; was && (old != result.GUID || before.entries[result.ID] == nil) {
+			if old, was := given[result.ID]; was && (old != result.GUID || before.entries.get(result.ID) == nil) {
 				t.Fatalf("id %d was given again", result.ID)
 			}
 			given[result.ID] = result.GUID
 		}
-		retired += max(0, len(before.entries)-len(l.entries))
+		retired += max(0, before.entries.size()-l.entries.size())
 		switch random.IntN(20) {
 		case 0:
 			l.log = compacted(l.log)

@@ -57,12 +57,22 @@ func (s Settings) or(other Settings) Settings {
 func (s Settings) HasConfig() bool { return s.Level != "" || s.Normalize != nil }
 
 // Own returns what is set for a subject, or with "" for the registry.
-func (s *State) Own(subject string) Settings { return s.settings[subject] }
+func (s *State) Own(subject string) Settings { return s.settings.get(subject) }
+
+// SubjectsWithMode lists the subjects that have a mode of their own.
+func (s *State) SubjectsWithMode() (subjects []string) {
+	for subject, settings := range s.settings.from("") {
+		if subject != "" && settings.Mode != "" {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
 
 // InForce returns the settings of a subject with what it inherits.
 func (s *State) InForce(subject string) Settings {
-	global := s.settings[""]
-	settings := s.settings[subject].or(global).or(Settings{Level: schema.Backward, Mode: ModeReadWrite})
+	global := s.settings.get("")
+	settings := s.settings.get(subject).or(global).or(Settings{Level: schema.Backward, Mode: ModeReadWrite})
 	if global.Mode == ModeReadOnlyOverride {
 		settings.Mode = global.Mode
 	}
@@ -103,7 +113,7 @@ func (s *State) configure(c Configure) ([]record.Rec, Result, error) {
 	if err := s.checkConfigure(c); err != nil {
 		return nil, Result{}, err
 	}
-	own := s.settings[c.Subject]
+	own := s.settings.get(c.Subject)
 	switch {
 	case !c.IsRemoval:
 		own = c.Set.or(own)
@@ -116,7 +126,7 @@ func (s *State) configure(c Configure) ([]record.Rec, Result, error) {
 }
 
 func (s *State) checkConfigure(c Configure) error {
-	own := s.settings[c.Subject]
+	own := s.settings.get(c.Subject)
 	if err := s.checkRoomForSettings(c.Subject); err != nil {
 		return err
 	}
@@ -136,10 +146,10 @@ func (s *State) checkConfigure(c Configure) error {
 }
 
 func (s *State) checkRoomForSettings(subject string) error {
-	if _, has := s.settings[subject]; has || subject == "" {
+	if s.settings.get(subject) != (Settings{}) || subject == "" {
 		return nil
 	}
-	if len(s.settings) >= versionsMax {
+	if s.settings.size() >= versionsMax {
 		return Errorf(NotPermitted, "The registry is full: %d subjects have settings; delete some", versionsMax)
 	}
 	return CheckSubject(subject)

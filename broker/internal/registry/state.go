@@ -2,8 +2,9 @@ package registry
 
 import (
 	"cmp"
-	"maps"
 	"slices"
+
+	"github.com/google/btree"
 
 	"github.com/ister-mq/ister/internal/schema"
 )
@@ -13,7 +14,7 @@ const (
 	textBytesMax       = 64 << 20 // of all schemas together
 	versionsMax        = 100_000  // of all subjects together; it also bounds the subjects that have settings
 	subjectVersionsMax = 10_000
-	nameBytesMax       = 512 // of a subject, and of the name of a reference
+	nameBytesMax       = schema.SubjectMaxBytes // of the name of a reference
 )
 
 // Latest stands for the newest version of a subject.
@@ -24,14 +25,15 @@ type State struct {
 	cache Cache
 
 	nextID   int32
-	entries  map[int32]*Entry
-	subjects map[string][]Version // never empty, oldest first
-	settings map[string]Settings  // "" has those of the registry
+	entries  table[int32, *Entry]
+	subjects table[string, []Version] // never empty, oldest first
+	settings table[string, Settings]  // "" has those of the registry
 
 	// These follow from the fields above. An import can give one schema several ids.
-	users         map[int32][]SubjectVersion
-	byFingerprint map[string][]int32
-	byGUID        map[string][]int32
+	users         *btree.BTreeG[link] // by id, the versions that have it
+	referrers     *btree.BTreeG[link] // by version, the schemas that refer to it
+	byFingerprint table[string, []int32]
+	byGUID        table[string, []int32]
 	textBytes     int
 	versions      int
 }
@@ -61,6 +63,8 @@ type Entry struct {
 	GUID string `json:"guid"`
 	// Fingerprint is equal for equal schemas with equal references. It is stored so that a replay parses nothing.
 	Fingerprint string `json:"fingerprint"`
+
+	likeness *likenessMemo // not nil in a State
 }
 
 // Version is one version of a subject.
@@ -74,32 +78,42 @@ type Version struct {
 func New(cache Cache) *State {
 	return &State{
 		cache: cache, nextID: 1,
-		entries: map[int32]*Entry{}, subjects: map[string][]Version{}, settings: map[string]Settings{},
-		users: map[int32][]SubjectVersion{}, byFingerprint: map[string][]int32{}, byGUID: map[string][]int32{},
+		entries: newTable[int32, *Entry](), subjects: newTable[string, []Version](), settings: newTable[string, Settings](),
+		users: btree.NewG(treeDegree, isBeforeByID), referrers: btree.NewG(treeDegree, isBeforeByVersion),
+		byFingerprint: newTable[string, []int32](), byGUID: newTable[string, []int32](),
 	}
 }
 
-// Clone returns a State that Apply can change without changing s.
+// Clone returns a State that Apply can change without changing s. It takes constant time. It may run beside readers
+// of s, but not beside another Clone.
 func (s *State) Clone() *State {
 	c := *s
-	c.entries, c.subjects, c.settings = maps.Clone(s.entries), maps.Clone(s.subjects), maps.Clone(s.settings)
-	c.users, c.byFingerprint, c.byGUID = maps.Clone(s.users), maps.Clone(s.byFingerprint), maps.Clone(s.byGUID)
+	c.entries, c.subjects, c.settings = s.entries.clone(), s.subjects.clone(), s.settings.clone()
+	c.users, c.referrers = s.users.Clone(), s.referrers.Clone()
+	c.byFingerprint, c.byGUID = s.byFingerprint.clone(), s.byGUID.clone()
 	return &c
 }
 
 // setEntry puts a schema in place, or with nil removes it.
 func (s *State) setEntry(id int32, e *Entry) {
-	if old := s.entries[id]; old != nil {
+	if old := s.entries.get(id); old != nil {
 		removeSorted(s.byFingerprint, old.Fingerprint, id, cmp.Compare)
 		removeSorted(s.byGUID, old.GUID, id, cmp.Compare)
 		s.textBytes -= old.size()
-		delete(s.entries, id)
+		s.entries.remove(id)
+		for _, r := range old.References {
+			s.referrers.Delete(link{id, r.SubjectVersion})
+		}
 	}
 	if e != nil {
 		insertSorted(s.byFingerprint, e.Fingerprint, id, cmp.Compare)
 		insertSorted(s.byGUID, e.GUID, id, cmp.Compare)
 		s.textBytes += e.size()
-		s.entries[id] = e
+		e.likeness = new(likenessMemo)
+		s.entries.set(id, e)
+		for _, r := range e.References {
+			s.referrers.ReplaceOrInsert(link{id, r.SubjectVersion})
+		}
 	}
 }
 
@@ -115,19 +129,19 @@ func (d Definition) size() int {
 func (s *State) setVersion(at SubjectVersion, v *Version) {
 	if old, exists := s.version(at); exists {
 		removeSorted(s.subjects, at.Subject, old, compareVersions)
-		removeSorted(s.users, old.ID, at, compareSubjectVersions)
+		s.users.Delete(link{old.ID, at})
 		s.versions--
 	}
 	if v != nil {
 		v.Number = at.Version
 		insertSorted(s.subjects, at.Subject, *v, compareVersions)
-		insertSorted(s.users, v.ID, at, compareSubjectVersions)
+		s.users.ReplaceOrInsert(link{v.ID, at})
 		s.versions++
 	}
 }
 
 func (s *State) version(at SubjectVersion) (Version, bool) {
-	versions := s.subjects[at.Subject]
+	versions := s.subjects.get(at.Subject)
 	if i, exists := slices.BinarySearchFunc(versions, Version{Number: at.Version}, compareVersions); exists {
 		return versions[i], true
 	}
@@ -141,16 +155,18 @@ func compareSubjectVersions(a, b SubjectVersion) int {
 }
 
 // insertSorted and removeSorted make a new slice, since clones share the old one.
-func insertSorted[K comparable, V any](m map[K][]V, key K, value V, compare func(V, V) int) {
-	i, _ := slices.BinarySearchFunc(m[key], value, compare)
-	m[key] = slices.Concat(m[key][:i], []V{value}, m[key][i:])
+func insertSorted[V any](t table[string, []V], key string, value V, compare func(V, V) int) {
+	list := t.get(key)
+	i, _ := slices.BinarySearchFunc(list, value, compare)
+	t.set(key, slices.Concat(list[:i], []V{value}, list[i:]))
 }
 
-func removeSorted[K comparable, V any](m map[K][]V, key K, value V, compare func(V, V) int) {
-	if i, exists := slices.BinarySearchFunc(m[key], value, compare); exists {
-		m[key] = slices.Concat(m[key][:i], m[key][i+1:])
-	}
-	if len(m[key]) == 0 {
-		delete(m, key)
+func removeSorted[V any](t table[string, []V], key string, value V, compare func(V, V) int) {
+	list := t.get(key)
+	switch i, exists := slices.BinarySearchFunc(list, value, compare); {
+	case exists && len(list) == 1:
+		t.remove(key)
+	case exists:
+		t.set(key, slices.Concat(list[:i], list[i+1:]))
 	}
 }

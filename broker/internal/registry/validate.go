@@ -81,7 +81,7 @@ func (v *validation) judge(data []byte, headers record.Headers) (string, error) 
 		return why, nil
 	}
 	if id != v.id || v.subject == "" {
-		entry := v.state.entries[id]
+		entry := v.state.entries.get(id)
 		if entry == nil {
 			v.isUnknown = true
 			return fmt.Sprintf("the %s names the schema id %d, which the registry does not have", v.part, id), nil
@@ -127,7 +127,7 @@ func (v *validation) identify(data []byte, headers record.Headers) (id int32, bo
 	id, indexes, ok := schema.Split(header)
 	if len(header) > guidBytes && header[0] == magicGUID {
 		guid := guidText(header[1:])
-		ids := v.state.byGUID[guid]
+		ids := v.state.byGUID.get(guid)
 		if len(ids) == 0 {
 			v.isUnknown = true
 			return 0, nil, fmt.Sprintf("the %s names the schema GUID %s, which the registry does not have", v.part, guid)
@@ -158,7 +158,7 @@ func (v *validation) checkSubject(body []byte) (why string) {
 	if subject != "" && subject == v.subject {
 		return ""
 	}
-	for _, version := range slices.Backward(v.state.subjects[subject]) {
+	for _, version := range slices.Backward(v.state.subjects.get(subject)) {
 		if version.ID == v.id {
 			v.subject = subject
 			return ""

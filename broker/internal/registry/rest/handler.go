@@ -23,7 +23,7 @@ type route struct {
 var routes = []route{
 	{http.MethodGet, "", constant(struct{}{})},
 	{http.MethodPost, "", constant(struct{}{})},
-	{http.MethodGet, "contexts", constant([]string{defaultContext})},
+	{http.MethodGet, "contexts", listContexts},
 	{http.MethodGet, "v1/metadata/id", getClusterID},
 
 	{http.MethodGet, "schemas", listSchemas},
@@ -65,6 +65,8 @@ const defaultContext = "."
 func constant(answer any) func(*request) (any, error) {
 	return func(*request) (any, error) { return answer, nil }
 }
+
+func listContexts(r *request) (any, error) { return paged(r, []string{defaultContext}, itself) }
 
 func getClusterID(r *request) (any, error) {
 	clusters := map[string]any{"kafka-cluster": r.Gateway.Image().Cluster, "schema-registry-cluster": "schema-registry"}

@@ -48,11 +48,14 @@ func (r *request) prefix() string {
 
 func unqualified(subject string) string { return strings.TrimPrefix(subject, ":"+defaultContext+":") }
 
+// globalContext has the settings that all contexts inherit. With one context they are the registry's.
+const globalContext = ":.__GLOBAL:"
+
 // subject returns the subject of the path if the caller may do something with it. It is "" for the settings of the
 // registry, which everybody may read.
 func (r *request) subject(action access.Action) (string, error) {
 	subject := ""
-	if len(r.args) > 0 {
+	if len(r.args) > 0 && r.args[0] != globalContext {
 		subject = unqualified(r.args[0])
 	}
 	switch {

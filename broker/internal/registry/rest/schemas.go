@@ -146,7 +146,13 @@ func (r *request) schemaOfID() (schemaAnswer, error) {
 	if err != nil {
 		return schemaAnswer{}, err
 	}
-	answer, err := r.formatted(state, registry.Registered{Entry: users[0].Entry})
+	found := registry.Registered{Entry: users[0].Entry}
+	for _, v := range users {
+		if v.Subject == unqualified(r.query.Get("subject")) && r.guid(v.GUID) != "" {
+			found.SubjectVersion = v.SubjectVersion
+		}
+	}
+	answer, err := r.formatted(state, found)
 	if r.flag("fetchMaxId") {
 		answer.MaxID = state.MaxID()
 	}

@@ -1,7 +1,9 @@
 package rest
 
 import (
+	"encoding/json"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/access"
@@ -94,13 +96,22 @@ func deleteConfig(r *request) (any, error) {
 }
 
 func setMode(r *request) (any, error) {
+	if _, err := r.subject(access.AlterConfigs); err != nil {
+		return nil, err
+	}
+	var body struct{ Mode json.RawMessage }
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	if string(body.Mode) == "null" {
+		_, err := r.configure(registry.Configure{IsMode: true, IsRemoval: true}, nil)
+		return registry.Settings{}, err
+	}
 	c := registry.Configure{IsMode: true, Force: r.flag("force")}
 	return r.configure(c, func() (settings registry.Settings, err error) {
-		var body struct{ Mode string }
-		if err := r.decode(&body); err != nil {
-			return settings, err
-		}
-		if settings.Mode, err = registry.ParseMode(body.Mode); settings.Mode == registry.ModeImport {
+		var mode string
+		_ = json.Unmarshal(body.Mode, &mode) // What is no string is no mode.
+		if settings.Mode, err = registry.ParseMode(mode); settings.Mode == registry.ModeImport {
 			err = r.authorizeCluster() // Who chooses ids can use them up for all subjects.
 		}
 		return settings, err
@@ -108,6 +119,32 @@ func setMode(r *request) (any, error) {
 }
 
 func deleteMode(r *request) (any, error) {
+	subject, err := r.subject(access.AlterConfigs)
+	if err == nil && subject == "" && r.flag("recursive") {
+		err = r.deleteModesOfSubjects()
+	}
+	if err != nil {
+		return nil, err
+	}
 	previous, err := r.configure(registry.Configure{IsMode: true, IsRemoval: true}, nil)
 	return registry.Settings{Mode: previous.Mode}, err
+}
+
+func (r *request) deleteModesOfSubjects() error {
+	state, err := r.Registry.State(r.context())
+	if err != nil {
+		return err
+	}
+	subjects := state.SubjectsWithMode()
+	for _, subject := range subjects {
+		if !r.Gateway.Allows(r.x.Caller, access.AlterConfigs, resourceOf(subject)) { // It may not even see the name.
+			return registry.Errorf(statusCodes[http.StatusForbidden],
+				"%s may not alter the configs of every subject that has a mode", r.x.Caller.Principal)
+		}
+	}
+	for i := 0; i < len(subjects) && err == nil; i++ {
+		_, err = r.change(registry.Command{Configure: &registry.Configure{Subject: subjects[i], IsMode: true,
+			IsRemoval: true}})
+	}
+	return err
 }

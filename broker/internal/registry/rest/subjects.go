@@ -126,6 +126,8 @@ func register(r *request) (any, error) {
 		// Clients send 0 or -1 for what they leave to the registry.
 		SubjectVersion: registry.SubjectVersion{Subject: subject, Version: max(body.Version, 0)}, ID: max(body.ID, 0),
 		Definition: body.Definition, Normalize: r.flag("normalize"),
+		// Only who could lower the level may pass it by.
+		Force: r.flag("force") && r.Gateway.Allows(r.x.Caller, access.AlterConfigs, resourceOf(subject)),
 	}})
 	if err != nil {
 		return nil, err

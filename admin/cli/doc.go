@@ -71,7 +71,9 @@
 //	consume.go        records of a topic to the output
 //	perf.go           perf: load on any Kafka cluster, and its figures
 //	schemas.go        schemas ...
-//	schemas_export.go schemas export and import
+//	schemas_export.go schemas export
+//	schemas_import.go schemas import
+//	schemas_import_plan.go what an import leaves out, and what differs afterwards
 //	transactions.go   transactions
 //	complete.go       shell completion of names and ids
 //

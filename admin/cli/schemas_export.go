@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -75,11 +74,14 @@ func (o *otherRegistry) export(c *call) (all client.SchemaExport, err error) {
 			Advice: "check --from and --from-ca-file",
 		}
 	}
-	if err == nil && len(all.Stripped) > 0 {
-		_, _ = fmt.Fprintf(c.stderr, "Warning: Ister has no data contracts, so metadata and rules are left out of: %s.\n",
+	return all, err
+}
+
+func (c *call) warnOfStripped(all client.SchemaExport) {
+	if len(all.Stripped) > 0 {
+		_, _ = fmt.Fprintf(c.stderr, "Warning: Ister has no data contracts or aliases, so these are left out: %s.\n",
 			text.Line(strings.Join(all.Stripped, ", ")))
 	}
-	return all, err
 }
 
 func (a *app) schemasExportCommand() *cobra.Command {
@@ -94,7 +96,7 @@ With --from they are those of another registry, and no broker is asked.`,
 			if err != nil {
 				return err
 			}
-			if all.Hidden > 0 {
+			if c.warnOfStripped(all); all.Hidden > 0 {
 				return &client.Refusal{
 					Kind: adminv1.Refusal_DENIED, Reason: "NOT_AUTHORIZED",
 					Message: "the export would lack " + plural(all.Hidden, "subject", "subjects") + " that you may not see",
@@ -117,60 +119,4 @@ With --from they are those of another registry, and no broker is asked.`,
 			})
 		}),
 	})
-}
-
-func (a *app) schemasImportCommand() *cobra.Command {
-	var from otherRegistry
-	var dryRun bool
-	c := from.addTo(&cobra.Command{
-		Use: "import [FILE]", Short: "Add the schemas of an export or of another registry, with their ids",
-		Long: `Add the schemas of an export or of another registry, with their ids and versions, so that existing
-records stay readable. If an id or a version stands for another schema here, nothing is changed.
-What is here already stays as it is, so the command can be repeated to catch up.`,
-		Example: `  ister admin schemas import --from http://old-registry:8081
-  ister admin schemas import schemas.json --dry-run`,
-		Args: optionalArgument("FILE"),
-		RunE: a.runFor(exportTimeout, func(c *call) (err error) {
-			var all client.SchemaExport
-			switch isOther := c.command.Flags().Changed("from"); {
-			case isOther == (len(c.args) > 0):
-				err = c.misuse("expected either a FILE or --from", "give one, such as --from http://old-registry:8081")
-			case isOther:
-				all, err = from.export(c)
-			default:
-				all, err = c.readExport(c.args[0])
-			}
-			if err != nil {
-				return err
-			}
-			added, err := c.Schemas().Import(c.context, all, dryRun)
-			if err != nil {
-				return err
-			}
-			result := map[string]any{"added": added, "present": len(all.Versions) - added, "dry_run": dryRun}
-			return c.printPlain(result, func(w io.Writer) {
-				_, _ = fmt.Fprintf(w, "%s %s; the registry had %d already.\n", map[bool]string{false: "Added", true: "Would add"}[dryRun],
-					plural(added, "version", "versions"), len(all.Versions)-added)
-			})
-		}),
-	})
-	dryRunFlag(c, &dryRun)
-	return c
-}
-
-func (c *call) readExport(file string) (all client.SchemaExport, _ error) {
-	raw, err := c.readInput(file, exportBytesMax)
-	if err != nil {
-		return all, err
-	}
-	decoder := json.NewDecoder(bytes.NewReader(raw))
-	decoder.DisallowUnknownFields()
-	if err = decoder.Decode(&all); err == nil && decoder.More() {
-		err = errors.New("more follows its end")
-	}
-	if err != nil {
-		return all, c.misuse(fmt.Sprintf("%s is no export of schemas: %v", file, err),
-			"make one with `ister admin schemas export`; a single schema takes `ister admin schemas register`")
-	}
-	return all, nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 )
 
 // LatestVersion stands for the newest version of a subject.
@@ -79,14 +80,24 @@ func (s Schemas) Register(ctx context.Context, subject string, schema Schema, no
 // RegisterVersion is Register with the whole answer. Older registries than Ister's give only the id.
 func (s Schemas) RegisterVersion(ctx context.Context, subject string, schema Schema, normalize bool) (Schema, error) {
 	var out Schema
-	err := s.do(ctx, http.MethodPost, subjectPath(subject)+"/versions"+flag("normalize", normalize), schema, &out)
+	err := s.post(ctx, subjectPath(subject)+"/versions"+flag("normalize", normalize), schema, &out)
 	return out, err
+}
+
+// post sends a schema, unless JSON would carry other characters than it has.
+func (s Schemas) post(ctx context.Context, path string, schema Schema, answer any) error {
+	if !utf8.ValidString(schema.Text) {
+		invalid := schemaErrors[42201]
+		invalid.Message, invalid.Advice = "the schema is not UTF-8", "save it as UTF-8"
+		return &invalid
+	}
+	return s.do(ctx, http.MethodPost, path, schema, answer)
 }
 
 // Lookup finds the version of a subject that has a schema.
 func (s Schemas) Lookup(ctx context.Context, subject string, schema Schema, normalize bool) (Schema, error) {
 	var out Schema
-	err := s.do(ctx, http.MethodPost, subjectPath(subject)+flag("normalize", normalize), schema, &out)
+	err := s.post(ctx, subjectPath(subject)+flag("normalize", normalize), schema, &out)
 	return out, err
 }
 
@@ -99,7 +110,7 @@ type Compatibility struct {
 // Check judges a schema as Register would, and changes nothing.
 func (s Schemas) Check(ctx context.Context, subject string, schema Schema) (Compatibility, error) {
 	var out Compatibility
-	err := s.do(ctx, http.MethodPost, "/compatibility"+subjectPath(subject)+"/versions?verbose=true", schema, &out)
+	err := s.post(ctx, "/compatibility"+subjectPath(subject)+"/versions?verbose=true", schema, &out)
 	return out, err
 }
 
@@ -145,9 +156,8 @@ func (s Schemas) SetMode(ctx context.Context, subject, mode string, force bool) 
 }
 
 type schemaConfig struct {
-	Level     string `json:"compatibilityLevel"`
-	Normalize *bool  `json:"normalize"`
-	Mode      string `json:"mode"`
+	Level string `json:"compatibilityLevel"`
+	Mode  string `json:"mode"`
 }
 
 func (s Schemas) set(ctx context.Context, path, field, value string) error {

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -17,7 +19,7 @@ type SchemaExport struct {
 	Settings []SubjectSettings `json:"settings,omitempty"`
 	// Hidden counts the subjects that were left out because the caller may not see them.
 	Hidden int `json:"hidden,omitempty"`
-	// Stripped names the versions of another registry whose metadata or rules were left out.
+	// Stripped names what was left out of another registry: metadata, rules, aliases and the settings that go with them.
 	Stripped []string `json:"stripped,omitempty"`
 }
 
@@ -35,23 +37,78 @@ func (s Schemas) Export(ctx context.Context) (SchemaExport, error) {
 		return getAs[SchemaExport](ctx, s, "/ister/export")
 	}
 	var out SchemaExport
-	subjects, err := s.Subjects(ctx, true)
+	subjects, err := s.allSubjects(ctx)
 	if err != nil {
 		return out, err
 	}
 	for _, subject := range append([]string{""}, subjects...) {
-		config, err := getAs[schemaConfig](ctx, s, settingPath("/config", subject))
-		if err == nil {
-			out.Settings = append(out.Settings, SubjectSettings{subject, config.Level, config.Normalize, ""})
-		}
-		if err = unlessNotFound(err); err == nil && subject != "" {
+		if err = unlessNotFound(s.exportSettings(ctx, subject, &out)); err == nil && subject != "" {
 			err = s.exportSubject(ctx, subject, &out)
 		}
 		if err != nil {
 			return out, fmt.Errorf("read subject %q: %w", subject, err)
 		}
 	}
-	return out, nil
+	return out, s.noteAliases(ctx, &out)
+}
+
+// paged reads a list that a registry may cut short. One that ignores the offset repeats itself, which ends the list.
+func paged[T any](ctx context.Context, s Schemas, path string, name func(T) string) (all []T, _ error) {
+	seen := map[string]bool{}
+	for {
+		page, err := getAs[[]T](ctx, s, fmt.Sprintf("%s&offset=%d", path, len(all)))
+		before := len(all)
+		for _, item := range page {
+			if !seen[name(item)] {
+				seen[name(item)], all = true, append(all, item)
+			}
+		}
+		if err != nil || len(all) == before {
+			return all, err
+		}
+	}
+}
+
+func (s Schemas) allSubjects(ctx context.Context) ([]string, error) {
+	return paged(ctx, s, "/subjects?deleted=true", func(subject string) string { return subject })
+}
+
+// noteAliases finds the aliases, which no list of subjects has. A registry that refuses the call has none.
+func (s Schemas) noteAliases(ctx context.Context, out *SchemaExport) error {
+	type aliased struct {
+		Subject string   `json:"subject"`
+		Aliases []string `json:"aliases"`
+	}
+	all, err := paged(ctx, s, "/schemas?aliases=true&latestOnly=true", func(a aliased) string { return a.Subject })
+	for _, one := range all {
+		for _, alias := range one.Aliases {
+			out.Stripped = append(out.Stripped, fmt.Sprintf("the alias %s of %s", alias, one.Subject))
+		}
+	}
+	if AsRefusal(err) != nil {
+		return nil
+	}
+	return err
+}
+
+func (s Schemas) exportSettings(ctx context.Context, subject string, out *SchemaExport) error {
+	config, err := getAs[map[string]any](ctx, s, settingPath("/config", subject))
+	if err != nil {
+		return err
+	}
+	settings := SubjectSettings{Subject: subject}
+	for _, name := range slices.Sorted(maps.Keys(config)) {
+		switch value := config[name]; {
+		case name == "compatibilityLevel":
+			settings.Level, _ = value.(string)
+		case name == "normalize" && value != nil:
+			settings.Normalize = new(value == true)
+		case value != nil && value != false && value != "":
+			out.Stripped = append(out.Stripped, fmt.Sprintf("the setting %s of %s", name, cmp.Or(subject, "the registry")))
+		}
+	}
+	out.Settings = append(out.Settings, settings)
+	return nil
 }
 
 func (s Schemas) exportSubject(ctx context.Context, subject string, out *SchemaExport) error {
@@ -74,7 +131,7 @@ func (s Schemas) exportSubject(ctx context.Context, subject string, out *SchemaE
 			return err
 		}
 		if len(one.Metadata)+len(one.Rules) > 0 {
-			out.Stripped = append(out.Stripped, fmt.Sprintf("%s version %d", subject, version))
+			out.Stripped = append(out.Stripped, fmt.Sprintf("the metadata and rules of %s version %d", subject, version))
 		}
 		one.Deleted = !slices.Contains(live, version)
 		out.Versions, out.NextID = append(out.Versions, one.Schema), max(out.NextID, one.ID+1)

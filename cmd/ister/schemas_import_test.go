@@ -1,0 +1,134 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/ister-mq/ister/admin/cli"
+	"github.com/ister-mq/ister/admin/client"
+)
+
+// schemasCommand runs a subcommand of `ister admin schemas`, and returns all that it prints.
+func schemasCommand(t *testing.T, command, in string, wantStatus int) string {
+	t.Helper()
+	var out bytes.Buffer
+	root := newCommand()
+	root.SetIn(strings.NewReader(in))
+	if status := cli.Execute(t.Context(), root, strings.Fields("admin schemas "+command), &out,
+		&out); status != wantStatus {
+		t.Fatalf("%s: got status %d, expected %d: %s", command, status, wantStatus, &out)
+	}
+	return out.String()
+}
+
+func expectWords(t *testing.T, out string, words ...string) {
+	t.Helper()
+	for _, word := range words {
+		if !strings.Contains(out, word) {
+			t.Errorf("%q is not in %s", word, out)
+		}
+	}
+}
+
+func TestImportListsAllThatItLeavesOut(t *testing.T) {
+	t.Setenv("ISTER_ADMIN_ENDPOINT", startBroker(t))
+	answers := map[string]string{
+		"/subjects?deleted=true&offset=0": `["tea","bad"]`, "/subjects?deleted=true&offset=2": `["user",":.test:mint"]`,
+		"/subjects?deleted=true&offset=4": `[]`, "/config": `{"compatibilityLevel":"FULL","compatibilityGroup":"g"}`,
+		"/schemas": `[{"subject":"tea","aliases":["chai"]}]`,
+	}
+	for subject, rest := range map[string]string{
+		"tea": `"id":1,"schema":"\"int\"","metadata":{"tags":{}}`, "bad": `"id":2,"schema":"\"first-name\""`,
+		"user":        `"id":3,"schema":"\"int\"","references":[{"name":"n","subject":"bad","version":-1}]`,
+		":.test:mint": `"id":9,"schema":"\"long\""`,
+	} {
+		answers["/subjects/"+subject+"/versions"] = "[1]"
+		answers["/subjects/"+subject+"/versions/1"] = fmt.Sprintf(`{"subject":%q,"version":1,%s}`, subject, rest)
+	}
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := answers[r.URL.Path] + answers[r.URL.Path+"?"+r.URL.RawQuery]
+		if answer == "" {
+			w.WriteHeader(http.StatusNotFound)
+			answer = `{"error_code":40408}`
+		}
+		_, _ = w.Write([]byte(answer))
+	}))
+	defer source.Close()
+	from := "import --from " + source.URL
+	obstacles := []string{"of bad", "of user", ":.test:mint", "alias chai", "compatibilityGroup", "rules of tea"}
+	expectWords(t, schemasCommand(t, from, "", 2), append(obstacles, "--skip-refused")...)
+	expectWords(t, schemasCommand(t, "list", "", 0), "No subjects")
+	expectWords(t, schemasCommand(t, from+" --skip-refused", "", 0), append(obstacles, "Added 1 version")...)
+	expectWords(t, schemasCommand(t, from+" --from-context .test", "", 0), "Added 1 version",
+		"tea: the source does not have")
+	expectWords(t, schemasCommand(t, "get mint", "", 0), `"long"`)
+	expectWords(t, schemasCommand(t, from+" --from-context .none", "", 2), "--from-context")
+
+	expectWords(t, schemasCommand(t, "register code -", `{"type":"string","maxLength":3}`, 0), "JSON schema", "id 10")
+	expectWords(t, schemasCommand(t, "register latin -", "{\"type\":\"int\",\n\"x\":\"gr\xfcn\"}", 2), "line 2", "UTF-8")
+}
+
+// A source changes at random. Each import names exactly the subjects that differ afterwards, and --mirror ends that.
+func TestRepeatedImportCatchesUpOrSaysWhere(t *testing.T) {
+	t.Setenv("ISTER_ADMIN_ENDPOINT", startBroker(t))
+	random := rand.New(rand.NewPCG(1, 2))
+	var source client.SchemaExport
+	levels, named := map[string]string{}, 0
+	summary := func(e client.SchemaExport) map[string]string {
+		all := map[string]string{}
+		for _, v := range e.Versions {
+			if !v.Deleted {
+				all[v.Subject] += fmt.Sprint(v.Version, ":", v.ID, " ")
+			}
+		}
+		for _, s := range e.Settings {
+			all[s.Subject] += s.Level
+		}
+		return all
+	}
+	here := func() (e client.SchemaExport) {
+		if err := json.Unmarshal([]byte(schemasCommand(t, "export", "", 0)), &e); err != nil {
+			t.Fatal(err)
+		}
+		return e
+	}
+	for id := int32(1); id <= 20; id++ {
+		subject := fmt.Sprint("tea", random.IntN(3))
+		source.Versions = append(source.Versions,
+			client.Schema{Subject: subject, Version: id, ID: id, Text: fmt.Sprintf(`{"type":"int","n":%d}`, id)})
+		source.Versions[random.IntN(int(id))].Deleted = true
+		levels[subject], source.Settings = []string{"", "NONE", "FULL"}[random.IntN(3)], nil
+		for subject, level := range levels {
+			if level != "" {
+				source.Settings = append(source.Settings, client.SubjectSettings{Subject: subject, Level: level})
+			}
+		}
+		file, err := json.Marshal(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, got := schemasCommand(t, "import -", string(file), 0), summary(here())
+		for subject := range levels {
+			differs := got[subject] != summary(source)[subject]
+			if differs != strings.Contains(out, subject) {
+				t.Fatalf("%s is %q here and %q at the source, and the import says %s", subject, got[subject],
+					summary(source)[subject], out)
+			} else if differs {
+				named++
+			}
+		}
+		if schemasCommand(t, "import - --mirror", string(file), 0); !reflect.DeepEqual(summary(here()), summary(source)) {
+			t.Fatalf("the mirror is %v, and the source %v", summary(here()), summary(source))
+		}
+	}
+	if named < 10 {
+		t.Errorf("only %d differences came up", named)
+	}
+}

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/group"
@@ -25,6 +26,9 @@ const (
 	// sessionCallsMax bounds the changes that are under way. Each has a connection to its coordinator.
 	sessionCallsMax = 64
 )
+
+var errNoSession = errors.New("the cluster is below format level 4, or has no room for more sessions; " +
+	"the client may discard unacknowledged messages when it connects again")
 
 // presence is what a connection knows of its client's stored session.
 type presence struct {
@@ -74,6 +78,9 @@ func (c *session) openSession(ctx context.Context) (isPresent bool, _ *failure) 
 		switch {
 		case err == nil:
 			if !result.IsStored {
+				if c.expiry > 0 && c.version == version5 {
+					c.cfg.Gateway.LogRefusal("mqtt session not stored", c.logAttributes(errNoSession)...)
+				}
 				c.connection, c.expiry = "", 0
 			}
 			return result.WasPresent && !c.isClean, nil

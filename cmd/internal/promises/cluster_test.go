@@ -25,13 +25,15 @@ type cluster struct {
 	binary string // the one that admin runs
 }
 
-// form starts a cluster for what a format level can store. From level 3 on it has a remote store of its own.
+// form starts a cluster for what a format level can store. From level 3 on it has a remote store of its own, and the
+// HTTP port.
 func form(t *testing.T, binary string, level int) *cluster {
 	t.Helper()
 	options := setups.Options{Dir: t.TempDir(), CacheDir: t.TempDir(), Binary: binary}
 	c := &cluster{Cluster: must(process.Setup{}.New(t.Context(), options))(t), t: t, binary: binary}
 	if level >= 3 {
 		c.Cluster.(setups.StoreUser).UseStore(setups.RemoteStore{Location: t.TempDir()})
+		c.Cluster.(setups.GatewayOpener).OpenGateways(setups.GatewayChoice{HTTP: true})
 	}
 	t.Cleanup(func() {
 		if left := c.Close(context.Background()); len(left) > 0 {

@@ -9,10 +9,10 @@ import (
 // GuessType tells the format of a schema by the name of its file, which may be "", or else by its text. What is the
 // same in Avro and in JSON Schema, such as {"type":"string"}, is Avro.
 func GuessType(file, text string) Type {
-	switch extension := strings.ToLower(filepath.Ext(file)); {
-	case extension == ".avsc":
+	switch strings.ToLower(filepath.Ext(file)) {
+	case ".avsc":
 		return Avro
-	case extension == ".proto":
+	case ".proto":
 		return Protobuf
 	}
 	bare := withoutComments(text)

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"github.com/ister-mq/ister/internal/schema"
 )
@@ -68,18 +67,13 @@ func (c *candidate) mayStandFor(e *Entry) bool {
 		len(e.References) == len(c.References) && !slices.ContainsFunc(e.References, lacks)
 }
 
-// likenessMemo keeps a registration from parsing every version of its subject again.
-type likenessMemo = atomic.Pointer[schema.Likeness]
-
 // likenessOf is like no other for a schema that does not parse.
-func (s *State) likenessOf(e *Entry) *schema.Likeness {
-	likeness := e.likeness.Load()
-	if likeness == nil {
-		likeness = new(schema.Likeness)
-		if parsed, err := s.Parsed(e); err == nil {
-			*likeness = parsed.Likeness()
+func (s *State) likenessOf(e *Entry) schema.Likeness {
+	return s.cache.Likeness(e, func() schema.Likeness {
+		parsed, err := s.Parsed(e)
+		if err != nil {
+			return schema.Likeness{}
 		}
-		e.likeness.Store(likeness)
-	}
-	return likeness
+		return parsed.Likeness()
+	})
 }

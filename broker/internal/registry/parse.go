@@ -15,6 +15,8 @@ import (
 type Cache interface {
 	Get(*Entry) *schema.Schema // nil if it has none
 	Put(*Entry, *schema.Schema)
+	// Likeness returns what compute does, or did before. It keeps a registration from parsing every earlier version.
+	Likeness(e *Entry, compute func() schema.Likeness) schema.Likeness
 }
 
 // CheckSubject refuses a name that no subject can have.

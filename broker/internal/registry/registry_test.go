@@ -23,6 +23,8 @@ type mapCache map[*Entry]*schema.Schema
 func (c mapCache) Get(e *Entry) *schema.Schema    { return c[e] }
 func (c mapCache) Put(e *Entry, s *schema.Schema) { c[e] = s }
 
+func (mapCache) Likeness(_ *Entry, compute func() schema.Likeness) schema.Likeness { return compute() }
+
 // logged is a State with the log that made it.
 type logged struct {
 	*State

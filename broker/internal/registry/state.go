@@ -63,8 +63,6 @@ type Entry struct {
 	GUID string `json:"guid"`
 	// Fingerprint is equal for equal schemas with equal references. It is stored so that a replay parses nothing.
 	Fingerprint string `json:"fingerprint"`
-
-	likeness *likenessMemo // not nil in a State
 }
 
 // Version is one version of a subject.
@@ -109,7 +107,6 @@ func (s *State) setEntry(id int32, e *Entry) {
 		insertSorted(s.byFingerprint, e.Fingerprint, id, cmp.Compare)
 		insertSorted(s.byGUID, e.GUID, id, cmp.Compare)
 		s.textBytes += e.size()
-		e.likeness = new(likenessMemo)
 		s.entries.set(id, e)
 		for _, r := range e.References {
 			s.referrers.ReplaceOrInsert(link{id, r.SubjectVersion})

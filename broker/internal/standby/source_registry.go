@@ -158,3 +158,7 @@ type noCache struct{}
 
 func (noCache) Get(*registry.Entry) *schema.Schema  { return nil }
 func (noCache) Put(*registry.Entry, *schema.Schema) {}
+
+func (noCache) Likeness(_ *registry.Entry, compute func() schema.Likeness) schema.Likeness {
+	return compute()
+}

@@ -13,6 +13,8 @@ const (
 	generationBytesMax = 4 << 20
 	// overheadBytes is what a schema counts for beside its text, and again for each reference.
 	overheadBytes = 1 << 10
+	// likenessesMax is twice the versions that a subject can have. Each takes some 200 bytes.
+	likenessesMax = 20_000
 )
 
 // cache implements registry.Cache. What is not used while a generation fills is dropped.
@@ -20,6 +22,7 @@ type cache struct {
 	mu            sync.Mutex // guards everything below
 	recent, older map[*registry.Entry]*schema.Schema
 	recentBytes   int
+	likenesses    map[string]schema.Likeness // by fingerprint
 }
 
 func (c *cache) Get(e *registry.Entry) *schema.Schema {
@@ -46,4 +49,21 @@ func (c *cache) put(e *registry.Entry, parsed *schema.Schema) {
 	}
 	c.recent[e] = parsed
 	c.recentBytes += len(e.Text) + overheadBytes*(1+len(e.References))
+}
+
+func (c *cache) Likeness(e *registry.Entry, compute func() schema.Likeness) schema.Likeness {
+	c.mu.Lock()
+	likeness, isKnown := c.likenesses[e.Fingerprint]
+	c.mu.Unlock()
+	if isKnown {
+		return likeness
+	}
+	likeness = compute() // It uses the cache too.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.likenesses == nil || len(c.likenesses) >= likenessesMax {
+		c.likenesses = map[string]schema.Likeness{}
+	}
+	c.likenesses[e.Fingerprint] = likeness
+	return likeness
 }

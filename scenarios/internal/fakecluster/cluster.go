@@ -158,12 +158,8 @@ func (c *cluster) openKafka(n *node) error {
 	if len(c.topics) > 0 {
 		c.leaders.moved.Store(true)
 	}
-	_, port, err := c.kafka.AddNode(n.id, n.port)
-	if err != nil {
-		return err
-	}
-	n.port, n.Kafka = port, net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	return nil
+	_, _, err := c.kafka.AddNode(n.id, n.port)
+	return err
 }
 
 func (c *cluster) add() (*node, error) {

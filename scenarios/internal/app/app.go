@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/platform"
 	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
@@ -63,6 +64,7 @@ type App struct {
 	compared     *effect.Evidence // once the runs without faults are made
 	site         site
 	dependencies dependencies
+	starvation   starvation
 	registry     string         // the URL of the schema registry; "" if there is none
 	codec        *records.Codec // of that registry, or nil
 
@@ -80,6 +82,7 @@ type App struct {
 	stall      string         // guarded by mu: what the program failed to do in time
 	unfinished int            // guarded by mu: inputs that it had not finished then
 	isGone     bool           // guarded by mu: that is a consumer which has left its group for good
+	hadCPU     bool           // guarded by mu: a busy machine does not explain the stall
 	floodTold  bool           // guarded by mu
 }
 
@@ -124,6 +127,9 @@ func Start(ctx context.Context, config Config, host Host) (_ *App, err error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the proxy: %w", err)
+	}
+	if a.site.containers == nil { // Their processes do not descend from this one.
+		a.workers.Go(func() { a.starvation.watch(life, platform.CPUWaits) })
 	}
 	return a, a.startCopies(life)
 }

@@ -46,6 +46,7 @@
 //	fault.go               faults
 //	aim.go                 a fault in each service
 //	explore.go             which cases apply to the program, and which have been tried
+//	starvation.go          whether a busy machine explains a stall
 //	wait.go                the waits for recovery, and stalls
 //	verify.go              the end of a run, and its verdict
 //	rest.go                the wait until a program whose outputs name no inputs is done

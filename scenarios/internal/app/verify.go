@@ -28,6 +28,8 @@ type Result struct {
 	Unfinished int
 	// IsGone says that the stall is certain however slow the machine is: a consumer has left its group for good.
 	IsGone bool
+	// HadCPU says that neither the program nor the cluster waited much for a processor during the stall.
+	HadCPU bool
 }
 
 // Verify stops feeding, waits until the program is done, and judges. If outputs are missing then, the copies are
@@ -49,7 +51,7 @@ func (a *App) Verify(ctx context.Context) (*Result, error) {
 	defer a.mu.Unlock()
 	r := &Result{Evidence: e, Verdict: verdict, Attempts: slices.Clone(a.attempts), Stall: a.stall, IsGone: a.isGone}
 	if a.stall != "" {
-		r.Unfinished = max(verdict.Missing, a.unfinished)
+		r.Unfinished, r.HadCPU = max(verdict.Missing, a.unfinished), a.hadCPU
 	}
 	return r, nil
 }

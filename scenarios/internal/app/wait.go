@@ -75,7 +75,9 @@ func (a *App) stalled(what string, about *replica) {
 			break
 		}
 	}
-	a.stall = cmp.Or(a.stall, what+".\n"+about.log.ending())
+	if a.stall == "" {
+		a.stall, a.hadCPU = what+".\n"+about.log.ending(), a.starvation.hadCPU(time.Now(), a.config.StallTimeout)
+	}
 }
 
 func (a *App) hasStalled() bool {

@@ -75,10 +75,11 @@ func (e *engine) check(a *spec.Aspect, c *spec.Check, guard bool, hindered strin
 	}
 	if err != nil {
 		out.Detail = err.Error()
-	} else if metric := e.lowerBound(c); metric != "" && !provenByLowerBound(c.Op, out.Status) {
+	} else if metric := e.markedAs(verb.AtLeast, c); metric != "" && !provenByLowerBound(c.Op, out.Status) {
 		out.Status = runfile.NotEvaluated
 		out.Detail = "this proves nothing: " + metric + " is only a lower bound, since a wait had not ended or none was seen"
-	} else if out.Status == runfile.CheckFail && hindered != "" && boundsTime(c) {
+	} else if out.Status == runfile.CheckFail && hindered != "" && boundsTime(c) &&
+		e.markedAs(verb.Unhindered, c) == "" {
 		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+hindered
 	} else if c.Detail != nil {
 		if detail, err := c.Detail.Eval(values); err == nil {
@@ -124,11 +125,11 @@ func (e *engine) proven() spec.Values {
 // outputPattern finds the outputs of steps in a metric.
 var outputPattern = regexp.MustCompile(`(\w+)\.(\w+)`)
 
-// lowerBound names an output in the metric of a check that its step gave as a lower bound; "" when there is none.
-func (e *engine) lowerBound(c *spec.Check) string {
+// markedAs is an output in the metric of a check that its step lists under a mark, such as verb.AtLeast, or "".
+func (e *engine) markedAs(mark string, c *spec.Check) string {
 	for _, m := range outputPattern.FindAllStringSubmatch(c.Metric.String(), -1) {
 		outputs, _ := e.values[m[1]].(map[string]any)
-		if names, _ := outputs[verb.AtLeast].([]any); slices.Contains(names, any(m[2])) {
+		if names, _ := outputs[mark].([]any); slices.Contains(names, any(m[2])) {
 			return m[0]
 		}
 	}

@@ -93,6 +93,10 @@ aspects:
 		if c[0].Status != want || !strings.Contains(c[0].Detail, hindered) || c[1].Status != runfile.CheckFail {
 			t.Errorf("hindered %q: %+v", hindered, c)
 		}
+		e.values["status"] = map[string]any{"took_ms": 9.0, verb.Unhindered: []any{"took_ms"}}
+		if c := e.check(scenario.Aspects[0], scenario.Aspects[0].Criteria[0], false, hindered); c.Status != runfile.CheckFail {
+			t.Errorf("hindered %q, but not in what was measured: %+v", hindered, c)
+		}
 	}
 }
 

@@ -50,6 +50,8 @@ type appVerifyOutputs struct {
 	Stall      string `json:"stall" doc:"what it failed to do in time, with the end of its log"`
 	Gone       int64  `json:"gone" doc:"1 if a consumer has left its group for good, which no slow machine explains; else 0"`
 
+	Unhindered []string `json:"unhindered" doc:"stalled, if the run had its processors meanwhile; a busy machine is no excuse"`
+
 	Faults       int64  `json:"faults" doc:"faults that hit"`
 	Missed       int64  `json:"missed" doc:"faults that hit nothing, though they apply to the program"`
 	Inapplicable int64  `json:"inapplicable" doc:"faults that cannot hit it, such as a transaction timeout without transactions"`
@@ -140,6 +142,9 @@ func verifyOutputsOf(result *app.Result, cutShort string) appVerifyOutputs {
 	out.Unexpected = out.Violations - out.Lost - out.Duplicated - out.Reordered
 	if out.Stalled = int64(result.Unfinished); result.IsGone {
 		out.Gone, out.Stalled = 1, 0 // One reason is enough, and this one holds on a busy machine.
+	}
+	if result.HadCPU {
+		out.Unhindered = []string{"stalled"}
 	}
 	for _, f := range result.Evidence.Faults {
 		if f.Step != "" {

@@ -15,6 +15,9 @@ import (
 // can break an upper bound, but never meets one.
 const AtLeast = "at_least"
 
+// Unhindered is the output in which a verb names those of its other outputs that a busy machine has not changed.
+const Unhindered = "unhindered"
+
 const (
 	// windowEvery is the least time between two measurements of a window in which something still waits.
 	windowEvery = 200 * time.Millisecond

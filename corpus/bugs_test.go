@@ -12,6 +12,8 @@ type bug struct {
 	effect            string
 	python            string   // the version that the package's wheels need; "": 3.11
 	with              []string // further packages
+	// hasOtherBug: the default plan rightly fails the fixed version too, so that one gets only the bug's own faults.
+	hasOtherBug bool
 }
 
 var (
@@ -19,6 +21,7 @@ var (
 	ordered           = []string{"--output", "invoices", "--ordered"}
 	minimalDuplicates = []string{"--output", "invoices", "--expect", "minimal-duplicates"}
 	exactlyOnce       = []string{"--output", "invoices", "--expect", "exactly-once"}
+	withPoison        = []string{"--output", "invoices", "--poison", "not an order"}
 	eachFileOnce      = []string{"--output-command", "ls {{dir}}", "--expect", "exactly-once"}
 	largeInvoices     = []string{"--output", "invoices", "--fan-out", "any", "--rate", "20"}
 )
@@ -27,7 +30,7 @@ var bugs = []bug{{
 	name: "librdkafka-fetch-in-validation",
 	pkg:  "confluent-kafka", buggy: "2.1.0", fixed: "2.1.1",
 	program: []string{"python/confluent_relay.py"}, promise: minimalDuplicates,
-	faults: "fetch-leader-election,fetch-leader-election", effect: "duplicated",
+	faults: "fetch-leader-election,fetch-leader-election", effect: "duplicated", hasOtherBug: true,
 }, {
 	name: "librdkafka-validation-loop",
 	pkg:  "confluent-kafka", buggy: "2.2.0", fixed: "2.3.0",
@@ -53,6 +56,11 @@ var bugs = []bug{{
 	pkg:  "confluent-kafka", buggy: "2.4.0", fixed: "2.5.0",
 	program: []string{"python/confluent_pipeline.py", "500"}, promise: largeInvoices,
 	faults: "fail-produce,fail-produce,fail-produce", effect: "stall",
+}, {
+	name: "librdkafka-missing-topic",
+	pkg:  "confluent-kafka", buggy: "1.8.2", fixed: "1.9.0", python: "3.9",
+	program: []string{"python/confluent_pipeline.py", "1"}, promise: atLeastOnce,
+	faults: "metadata-unknown-topic-or-partition", effect: "stall",
 }, {
 	name: "kafka-python-pause",
 	pkg:  "kafka-python", buggy: "2.1.1", fixed: "2.1.2",
@@ -84,7 +92,7 @@ var bugs = []bug{{
 	name: "kafkajs-sequences",
 	pkg:  "kafkajs", buggy: "1.16.0", fixed: "2.0.0",
 	program: []string{"node/relay.mjs", "idempotent"}, promise: atLeastOnce,
-	faults: "produce-hold-after,fail-produce", effect: "lost",
+	faults: "produce-hold-after,fail-produce", effect: "lost", hasOtherBug: true,
 }, {
 	name: "franz-go-timed-out",
 	pkg:  "github.com/twmb/franz-go", buggy: "v1.20.6", fixed: "v1.20.7",
@@ -115,4 +123,15 @@ var bugs = []bug{{
 	pkg:  "org.apache.kafka:kafka-clients", buggy: "3.2.1", fixed: "3.2.3",
 	program: []string{"java/AutoCommit.java"}, promise: minimalDuplicates,
 	faults: "rebalance,rebalance", effect: "duplicated",
+}, {
+	name: "spring-async-acks",
+	pkg:  "org.springframework.kafka:spring-kafka", buggy: "3.0.6", fixed: "3.0.7",
+	program: []string{"java/SpringRelay.java", "async"}, promise: withPoison,
+	faults: "none", effect: "stall",
+}, {
+	name: "spring-failed-commit",
+	pkg:  "org.springframework.kafka:spring-kafka", buggy: "3.1.1", fixed: "3.1.3",
+	program: []string{"java/SpringRelay.java", "batch"}, promise: atLeastOnce,
+	faults: "offset-commit-rebalance-in-progress,offset-commit-rebalance-in-progress,offset-commit-rebalance-in-progress",
+	effect: "lost",
 }}

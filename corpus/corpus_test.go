@@ -142,7 +142,7 @@ func (v *version) run(ctx context.Context, ister, root string, seed int) (outcom
 	ctx, cancel := context.WithTimeout(ctx, runMax)
 	defer cancel()
 	args := []string{"test", "--input", "orders", "--brokers", "1", "--no-shrink", "--stop-early", "-o", "json"}
-	if args = append(args, "--seed", strconv.Itoa(seed)); *plan == "named" {
+	if args = append(args, "--seed", strconv.Itoa(seed)); *plan == "named" || v.isFixed && v.hasOtherBug {
 		args = append(args, "--faults", v.faults)
 	}
 	cmd := exec.CommandContext(ctx, ister,

@@ -145,10 +145,12 @@ func (a *App) awaitRest(ctx context.Context, due map[intercept.Partition]int64) 
 			return a.sync(ctx) != nil || isAtRest()
 		}
 		s := a.ledger.standing(due, hasGroup)
-		if !s.isDelivered && since(s.movedAt) > patience {
-			a.stalled(fmt.Sprintf("it has not fetched all inputs, and nothing for %s", patience), a.ownerOfOldest())
+		moved := time.Now().Add(-since(s.movedAt))
+		isOver := a.isOver(moved, patience)
+		if !s.isDelivered && isOver {
+			a.stalled(moved, fmt.Sprintf("it has not fetched all inputs, and nothing for %s", patience), a.ownerOfOldest())
 		}
-		return since(s.movedAt) > patience || a.hasStalled()
+		return isOver || a.hasStalled()
 	})
 }
 
@@ -157,8 +159,9 @@ func (a *App) awaitWork(ctx context.Context) error {
 	began, patience := time.Now(), max(a.config.StallTimeout, commitMax)
 	return a.poll(ctx, func() bool {
 		worked := a.ledger.standing(nil, false).activeAt.After(began)
-		if !worked && time.Since(began) > patience {
-			a.stalled(fmt.Sprintf("it gets inputs, but has written and committed nothing for %s", patience), a.ownerOfOldest())
+		if !worked && a.isOver(began, patience) {
+			what := fmt.Sprintf("it gets inputs, but has written and committed nothing for %s", patience)
+			a.stalled(began, what, a.ownerOfOldest())
 		}
 		return worked || a.hasStalled()
 	})

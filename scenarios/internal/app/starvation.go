@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,8 +12,12 @@ import (
 // A busy machine explains a stall only if it has kept the program, the proxy or a broker from running. A program that
 // hangs asks for no processor, and waits for none.
 
-// starvedShare of the time may be spent in waiting for a processor, before a stall proves nothing.
-const starvedShare = 0.25
+const (
+	// unhinderedPercent of a patience must pass without waits for a processor, before its end proves anything.
+	unhinderedPercent = 75
+	// stretchMax is how many times its length a patience lasts at most.
+	stretchMax = 3
+)
 
 // starvation watches how long the threads of a run wait for a processor. The zero value knows nothing.
 type starvation struct {
@@ -48,15 +53,27 @@ func (s *starvation) note(now time.Time, threads map[string]time.Duration) {
 	}
 }
 
-// hadCPU reports whether the run is known to have had its processors for the span before now.
-func (s *starvation) hadCPU(now time.Time, span time.Duration) bool {
+// unhindered is for how long since a moment the run is known to have had its processors.
+func (s *starvation) unhindered(since time.Time) (span time.Duration, isKnown bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := len(s.looks) - 1; i >= 0; i-- {
-		if first, last := s.looks[i], s.looks[len(s.looks)-1]; now.Sub(first.at) >= span {
-			waited := last.waited - first.waited + now.Sub(last.at) // Of the last moments nothing is known.
-			return waited.Seconds() <= starvedShare*now.Sub(first.at).Seconds()
-		}
+	first, _ := slices.BinarySearchFunc(s.looks, since, func(l starved, t time.Time) int { return l.at.Compare(t) })
+	if first == len(s.looks) {
+		return 0, false
 	}
-	return false
+	from, to := s.looks[first], s.looks[len(s.looks)-1]
+	return to.at.Sub(from.at) - (to.waited - from.waited), true
+}
+
+// suffices reports whether the run has had its processors for long enough, since a moment, to make a patience count.
+func (s *starvation) suffices(since time.Time, patience time.Duration) bool {
+	span, _ := s.unhindered(since)
+	return span >= patience*unhinderedPercent/100
+}
+
+// isOver reports whether a patience has run out. It is stretched while waits for a processor could be the cause.
+func (s *starvation) isOver(now, since time.Time, patience time.Duration) bool {
+	_, isKnown := s.unhindered(since)
+	passed := now.Sub(since)
+	return passed >= patience && (!isKnown || s.suffices(since, patience) || passed >= stretchMax*patience)
 }

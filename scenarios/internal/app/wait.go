@@ -58,8 +58,13 @@ func (a *App) halt(why string) {
 	a.halted = cmp.Or(a.halted, why)
 }
 
-// stalled notes what the program has failed to do in time.
-func (a *App) stalled(what string, about *replica) {
+// isOver reports whether a patience that began at a moment has run out.
+func (a *App) isOver(since time.Time, patience time.Duration) bool {
+	return a.starvation.isOver(time.Now(), since, patience)
+}
+
+// stalled notes what the program has failed to do since a moment.
+func (a *App) stalled(since time.Time, what string, about *replica) {
 	for _, r := range a.copies {
 		if futile, last := r.exits(); futile > 0 {
 			what, about = fmt.Sprintf("%s; %s keeps exiting (%s)", what, r.name, last), r
@@ -76,7 +81,7 @@ func (a *App) stalled(what string, about *replica) {
 		}
 	}
 	if a.stall == "" {
-		a.stall, a.hadCPU = what+".\n"+about.log.ending(), a.starvation.hadCPU(time.Now(), a.config.StallTimeout)
+		a.stall, a.hadCPU = what+".\n"+about.log.ending(), a.starvation.suffices(since, a.config.StallTimeout)
 	}
 }
 
@@ -94,12 +99,12 @@ func (a *App) awaitStable(ctx context.Context) error {
 		switch {
 		case found == nil || a.hasStalled():
 		case found.gone:
-			a.stalled(found.what, found.about)
+			a.stalled(began, found.what, found.about)
 			a.mu.Lock()
 			a.isGone = true
 			a.mu.Unlock()
-		case time.Since(began) > limit && !found.absent: // An absence ends, or becomes certain.
-			a.stalled(fmt.Sprintf("after %s, %s", limit, found.what), cmp.Or(found.about, a.copies[0]))
+		case a.isOver(began, limit) && !found.absent: // An absence ends, or becomes certain.
+			a.stalled(began, fmt.Sprintf("after %s, %s", limit, found.what), cmp.Or(found.about, a.copies[0]))
 		}
 		return found == nil || a.hasStalled()
 	})
@@ -164,7 +169,7 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 			patience += recordLockMax
 		}
 		patience = max(patience, a.config.Settle)
-		if time.Since(since) < patience {
+		if !a.isOver(since, patience) {
 			return false
 		}
 		if found := a.notConsuming(); found != nil && found.absent && a.awaitStable(ctx) == nil {
@@ -176,7 +181,7 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 			return false
 		}
 		if topic, reader := a.backlog(since); reader != nil && unread == nil {
-			a.stalled(fmt.Sprintf("no progress for %s, while records wait in %s", patience, topic), reader)
+			a.stalled(since, fmt.Sprintf("no progress for %s, while records wait in %s", patience, topic), reader)
 		} else if d.waiting == 0 && unread == nil {
 			a.halt("inputs are lost")
 			a.ledger.writeOff(n)
@@ -185,7 +190,7 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 			if in := a.ledger.oldestOpen(); in != nil {
 				hint += fmt.Sprintf("; the oldest is %s", in.Value)
 			}
-			a.stalled(what+hint, a.ownerOfOldest())
+			a.stalled(since, what+hint, a.ownerOfOldest())
 		}
 		return true
 	})

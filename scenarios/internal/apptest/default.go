@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/setups"
 )
@@ -19,6 +18,10 @@ var usualFaults = []string{
 	"time-out-transaction", "rebalance", "kill-after-produce", "lose-commit-response", "fail-commit",
 	"freeze-before-commit", "expel", "restart",
 }
+
+// lastEssentialFault ends the usual faults that no budget leaves out. They show the commonest losses and duplicates,
+// so a pass without them would say nothing.
+const lastEssentialFault = "kill-before-commit"
 
 // leadingFaults come first under an expectation that forbids duplicates. Most faults cost a restart of the program.
 var leadingFaults = map[effect.Expectation][]string{
@@ -53,10 +56,11 @@ func (f Fault) IsDefault() bool {
 
 // The ids of the steps that choose faults while the program runs.
 const (
-	traitsStep  = "traits"
-	leadStep    = "lead"
-	usualStep   = "usual"
-	exploreStep = "explore"
+	traitsStep    = "traits"
+	leadStep      = "lead"
+	essentialStep = "essential"
+	usualStep     = "usual"
+	exploreStep   = "explore"
 )
 
 // share is so many percent of the time that a run has. What is left at the end is for the verdict and the cleanup.
@@ -80,9 +84,18 @@ func (p *Plan) addDefault(setup setups.Setup) {
 	p.Faults = append(p.Faults, choosing(leadStep, "Inject the most telling cases", "app.explore",
 		input{"rank_max", leadingRankMax}, input{"budget", p.share(30)}))
 	expect, _ := p.Start["expect"].(string)
-	usual := xslices.Map(usualOrder(effect.Expectation(expect)), func(name string) any { return name })
-	p.Faults = append(p.Faults, choosing(usualStep, "Inject the usual faults", "app.explore",
-		input{"faults", usual}, input{"end_by", p.share(80)}))
+	var essential, usual []any
+	for _, name := range usualOrder(effect.Expectation(expect)) {
+		if slices.Index(usualFaults, name) <= slices.Index(usualFaults, lastEssentialFault) ||
+			slices.Contains(leadingFaults[effect.Expectation(expect)], name) {
+			essential = append(essential, name)
+		} else {
+			usual = append(usual, name)
+		}
+	}
+	p.Faults = append(p.Faults,
+		choosing(essentialStep, "Inject the essential faults", "app.explore", input{"faults", essential}),
+		choosing(usualStep, "Inject the usual faults", "app.explore", input{"faults", usual}, input{"end_by", p.share(80)}))
 	for _, name := range usualBrokerFaults {
 		p.addIfAble(mustFind(name).only(when{usualStep + ".elapsed", "<", p.share(85)}), setup)
 	}

@@ -245,7 +245,7 @@ func (p *Plan) guards() []check {
 	guards := []check{hit, none("tested", "doubts about the verdict", "verify.doubts", "verify.doubt")}
 	if p.ChoosesFaults() {
 		guards = append(guards, check{
-			ID: "fired", Title: "faults that hit, of which there must be some (raise --budget)",
+			ID: "fired", Title: "faults that hit, of which there must be some",
 			Metric: "verify.faults", Op: ">", Detail: "coverage.summary",
 		})
 	}

@@ -90,7 +90,7 @@ func NewTestCommand() *cobra.Command {
 	t.start = addStartFlags(flags)
 	flags.StringSliceVar(&t.faults, "faults", []string{"default"}, "names of faults in their order, default, all or none")
 	flags.BoolVar(&t.explore, "explore", false, "also inject every case that applies to the program")
-	flags.DurationVar(&t.budget, "budget", 0, "time within which a run ends (default 3m; with --explore, none)")
+	flags.DurationVar(&t.budget, "budget", 0, "time for a run; the essential faults may exceed it (default 3m; with --explore, none)")
 	flags.BoolVar(&t.stopEarly, "stop-early", false, "inject no more faults once a violation is certain")
 	flags.StringVar(&t.replay, "replay", "", "repeat the failure in this file; other flags replace what it has")
 	flags.IntVar(&t.times, "times", 1, "runs of a replay")

@@ -224,7 +224,7 @@ func TestTheDefaultPlanKeepsItsBudgetAndSaysWhatItLeft(t *testing.T) {
 	t.Parallel()
 	r := newProgramRig(t)
 	var result testResult
-	// On a busy machine the start may use up the budget, which is inconclusive.
+	// On a busy machine a run may be inconclusive.
 	for budget := 5 * time.Second; result.Run == nil || result.Verdict == runfile.Inconclusive; budget *= 2 {
 		_, out := r.test("plain", fmt.Sprint("--copies 1 --settle 10ms -o json -q --budget ", budget))
 		result = testResult{}
@@ -236,6 +236,11 @@ func TestTheDefaultPlanKeepsItsBudgetAndSaysWhatItLeft(t *testing.T) {
 	if result.Verdict != runfile.Pass || len(c.Fired) == 0 || len(c.Untried) == 0 ||
 		!strings.Contains(c.Traits, "acks=all") {
 		t.Fatalf("%s: %+v", result.Verdict, c)
+	}
+	for _, name := range []string{"lose-produce-response", "reject-produce", "kill-after-commit", "kill-before-commit"} {
+		if slices.Contains(c.Untried, name) {
+			t.Errorf("it passes without %s, which shows the commonest losses", name)
+		}
 	}
 	for _, name := range c.Fired {
 		if !slices.ContainsFunc(result.Steps, func(s runfile.Step) bool { return s.Title == name && s.During != "" }) {

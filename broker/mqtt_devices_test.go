@@ -233,7 +233,7 @@ func TestSessionsFollowTheirClients(t *testing.T) {
 	for _, node := range c.nodes {
 		node.ready(t)
 	}
-	if !at(2).resume(4, "meter4") {
+	if !at(2).resume(5, "meter5") {
 		t.Error("a session has not outlived a crash of all brokers")
 	}
 }
@@ -255,7 +255,6 @@ func TestALivingDeviceIsNotReportedDead(t *testing.T) {
 		}, 0)
 	}
 	connect("first", time.Hour, 3600) // It has the topic of the sessions created, which takes a moment.
-	renews, dies := connect("renews", 4*time.Second, 0), connect("dies", 5*time.Second, 0)
 	for _, isClosed := range []bool{true, false} {
 		if d := connect("returns", time.Hour, 3600); isClosed {
 			d.must(d.conn.Close())
@@ -264,6 +263,7 @@ func TestALivingDeviceIsNotReportedDead(t *testing.T) {
 	connect("returns", time.Hour, 3600)
 	gone := connect("stays away", time.Hour, 1)
 	gone.must(gone.conn.Close())
+	renews, dies := connect("renews", 4*time.Second, 0), connect("dies", 5*time.Second, 0)
 	renews.expect(&packets.Disconnect{}, 0x87)
 	connect("renews", time.Hour, 0)
 	dies.expect(&packets.Disconnect{}, 0x87)

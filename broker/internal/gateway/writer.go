@@ -170,6 +170,9 @@ func (w *Writer) Abort() {
 	w.isAborted.Store(true)
 }
 
+// IsAborted reports whether Abort was called.
+func (w *Writer) IsAborted() bool { return w.isAborted.Load() }
+
 // Count adds bytes that the client has sent, and that were not written for it, to what Throttle counts.
 func (w *Writer) Count(bytes int) { w.uncounted += bytes }
 

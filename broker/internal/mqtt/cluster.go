@@ -82,14 +82,14 @@ func NewCluster(control Control, peers Peers) *Cluster {
 	}
 	c.lifetime, c.end = context.WithCancel(context.Background())
 	for _, name := range []string{callClaim, callAbsent, callCatchUp} {
-		answer := func(ctx context.Context, from peer.Identity, r claimRequest) (any, error) {
-			return c.answer(ctx, name, from.Node, r), nil
+		answer := func(ctx context.Context, _ peer.Identity, r claimRequest) (any, error) {
+			return c.answer(ctx, name, r), nil
 		}
 		peers.Handle(name, peer.MembersOnly, peer.Decoded(answer))
 	}
-	takeOver := func(ctx context.Context, from peer.Identity, clients []clientKey) (any, error) {
+	takeOver := func(ctx context.Context, _ peer.Identity, clients []clientKey) (any, error) {
 		claims := xslices.Map(clients, func(key clientKey) claim { return claim{Client: key} })
-		return c.answer(ctx, callClaim, from.Node, claimRequest{Claims: claims}), nil
+		return c.answer(ctx, callClaim, claimRequest{Claims: claims}), nil
 	}
 	peers.Handle(callTakeOver, peer.MembersOnly, peer.Decoded(takeOver))
 	return c
@@ -111,13 +111,10 @@ func (c *Cluster) tick() int64 {
 	return c.clock
 }
 
-func (c *Cluster) answer(ctx context.Context, call string, from model.NodeID, r claimRequest) claimResponse {
+func (c *Cluster) answer(ctx context.Context, call string, r claimRequest) claimResponse {
 	c.mu.Lock()
 	for _, one := range r.Claims {
 		c.clock = max(c.clock, one.Stamp)
-		if b := c.backlogs[from]; b != nil && call == callClaim { // The client is back there, so it has taken over.
-			delete(b.claims, one.Client)
-		}
 	}
 	out := claimResponse{Clock: c.clock}
 	c.mu.Unlock()

@@ -102,16 +102,27 @@ func TestAnOlderConnectionIsFencedUntilItHasEnded(t *testing.T) {
 				if isCut {
 					n.cut(at, random.IntN(2) == 0)
 				}
-				newest := connect(next)
+				newest, isMissed := connect(next), isCut && next != at
 				if synctest.Wait(); old.superseded.Err() == nil && (far.SetDeadline(time.Time{}) == nil || cluster.Admit(at, stream)) {
 					t.Fatalf("seed %d: node %d can still write at node %d", seed, at, leader)
 				}
 				if n.cut(0, false); random.IntN(2) == 0 { // It is back before the node has caught up.
-					next, newest = at, connect(at)
+					missed := newest.stamp
+					if next, newest = at, connect(at); isMissed && newest.stamp < missed {
+						// By its clock this connection is the older one. It may be ended, without its will, but only once.
+						time.Sleep(2 * takeoverWait)
+						if synctest.Wait(); newest.superseded.Err() != nil && !newest.willWriter.IsAborted() {
+							t.Fatalf("seed %d: a living device is reported dead", seed)
+						}
+						newest = connect(at)
+					}
 				}
 				time.Sleep(2 * takeoverWait)
 				if synctest.Wait(); old.superseded.Err() == nil || newest.superseded.Err() != nil {
 					t.Fatalf("seed %d: the old connection has %v, the new one %v", seed, old.superseded.Err(), newest.superseded.Err())
+				}
+				if isMissed && !old.writer.IsAborted() {
+					t.Fatalf("seed %d: node %d may still write what it holds of the old connection", seed, at)
 				}
 				at, old = next, newest
 			}

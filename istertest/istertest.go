@@ -25,6 +25,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/internal/devcluster"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // Option changes the cluster that [Start] or [New] starts.
@@ -37,7 +38,9 @@ func Brokers(n int) Option { return Option{func(o *devcluster.Options) { o.Broke
 func Topic(name string, partitions int) Option {
 	return Option{func(o *devcluster.Options) {
 		// It may have its settings already, and must not be created with the default number of partitions.
-		i := slices.IndexFunc(o.Topics, func(t devcluster.Topic) bool { return t.Name == name && t.Partitions == 0 })
+		i := slices.IndexFunc(o.Topics, func(t devcluster.Topic) bool {
+			return names.KafkaTopic(t.Name) == names.KafkaTopic(name) && t.Partitions == 0
+		})
 		if i >= 0 {
 			o.Topics[i].Partitions = partitions
 		} else {

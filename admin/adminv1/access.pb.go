@@ -23,7 +23,9 @@ const (
 )
 
 type GetAccessRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// check asks for findings.
+	Check         bool `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -58,6 +60,13 @@ func (*GetAccessRequest) Descriptor() ([]byte, []int) {
 	return file_admin_adminv1_access_proto_rawDescGZIP(), []int{0}
 }
 
+func (x *GetAccessRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 type GetAccessResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Enabled bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
@@ -70,7 +79,10 @@ type GetAccessResponse struct {
 	May []string `protobuf:"bytes,5,rep,name=may,proto3" json:"may,omitempty"`
 	// kafka_address is where a Kafka client can begin. It serves users who may write records and may not list
 	// brokers. Empty for a caller without a login while authorization is on.
-	KafkaAddress  string `protobuf:"bytes,6,opt,name=kafka_address,json=kafkaAddress,proto3" json:"kafka_address,omitempty"`
+	KafkaAddress string `protobuf:"bytes,6,opt,name=kafka_address,json=kafkaAddress,proto3" json:"kafka_address,omitempty"`
+	// findings are about the first stored ACLs and quotas that never match. They are given on request, to a caller who
+	// may list ACLs.
+	Findings      []*Finding `protobuf:"bytes,7,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -145,6 +157,13 @@ func (x *GetAccessResponse) GetKafkaAddress() string {
 		return x.KafkaAddress
 	}
 	return ""
+}
+
+func (x *GetAccessResponse) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
 }
 
 type SwitchAccessRequest struct {
@@ -246,12 +265,15 @@ type Rule struct {
 	// alter-configs, idempotent-write, create-tokens, describe-tokens or two-phase-commit.
 	Action string `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"`
 	// resource is TYPE:NAME such as topic:orders, topic:orders-* for a prefix, topic:* for all, or cluster,
-	// cluster.node, cluster.controller, cluster.placement or cluster.access.
+	// cluster.node, cluster.controller, cluster.placement or cluster.access. A topic may be given by its full name,
+	// and is listed by its Kafka name.
 	Resource string `protobuf:"bytes,4,opt,name=resource,proto3" json:"resource,omitempty"`
 	// host is the IP address that the principal connects from; empty: any.
 	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
 	// built_in is set for rules that exist always.
-	BuiltIn       bool `protobuf:"varint,6,opt,name=built_in,json=builtIn,proto3" json:"built_in,omitempty"`
+	BuiltIn bool `protobuf:"varint,6,opt,name=built_in,json=builtIn,proto3" json:"built_in,omitempty"`
+	// literal is set where the * at the end of resource is part of a name. Otherwise it ends a prefix.
+	Literal       *bool `protobuf:"varint,7,opt,name=literal,proto3,oneof" json:"literal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,6 +346,13 @@ func (x *Rule) GetHost() string {
 func (x *Rule) GetBuiltIn() bool {
 	if x != nil {
 		return x.BuiltIn
+	}
+	return false
+}
+
+func (x *Rule) GetLiteral() bool {
+	if x != nil && x.Literal != nil {
+		return *x.Literal
 	}
 	return false
 }
@@ -1187,7 +1216,10 @@ type ChangeRulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Add   []*Rule                `protobuf:"bytes,1,rep,name=add,proto3" json:"add,omitempty"`
 	// remove is refused when one of them does not exist.
-	Remove        []*Rule `protobuf:"bytes,2,rep,name=remove,proto3" json:"remove,omitempty"`
+	Remove []*Rule `protobuf:"bytes,2,rep,name=remove,proto3" json:"remove,omitempty"`
+	// verbatim takes names letter by letter, as Kafka's protocol does: no full name of a topic is translated, and no
+	// rule is refused because it would never match.
+	Verbatim      bool `protobuf:"varint,3,opt,name=verbatim,proto3" json:"verbatim,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1236,10 +1268,19 @@ func (x *ChangeRulesRequest) GetRemove() []*Rule {
 	return nil
 }
 
+func (x *ChangeRulesRequest) GetVerbatim() bool {
+	if x != nil {
+		return x.Verbatim
+	}
+	return false
+}
+
 type ChangeRulesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Added         []*Rule                `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
-	Removed       []*Rule                `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Added   []*Rule                `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
+	Removed []*Rule                `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	// warnings are about added rules that may not do what was meant.
+	Warnings      []*Finding `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1284,6 +1325,13 @@ func (x *ChangeRulesResponse) GetAdded() []*Rule {
 func (x *ChangeRulesResponse) GetRemoved() []*Rule {
 	if x != nil {
 		return x.Removed
+	}
+	return nil
+}
+
+func (x *ChangeRulesResponse) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1850,26 +1898,31 @@ var File_admin_adminv1_access_proto protoreflect.FileDescriptor
 
 const file_admin_adminv1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x1aadmin/adminv1/access.proto\x12\x0eister.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetAccessRequest\"\xb0\x01\n" +
+	"\x1aadmin/adminv1/access.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"(\n" +
+	"\x10GetAccessRequest\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\xe5\x01\n" +
 	"\x11GetAccessResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
 	"\x05roles\x18\x03 \x03(\tR\x05roles\x12\x16\n" +
 	"\x06admins\x18\x04 \x03(\tR\x06admins\x12\x10\n" +
 	"\x03may\x18\x05 \x03(\tR\x03may\x12#\n" +
-	"\rkafka_address\x18\x06 \x01(\tR\fkafkaAddress\"/\n" +
+	"\rkafka_address\x18\x06 \x01(\tR\fkafkaAddress\x123\n" +
+	"\bfindings\x18\a \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\"/\n" +
 	"\x13SwitchAccessRequest\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\"0\n" +
 	"\x14SwitchAccessResponse\x12\x18\n" +
-	"\aenabled\x18\x01 \x01(\bR\aenabled\"\x9f\x01\n" +
+	"\aenabled\x18\x01 \x01(\bR\aenabled\"\xca\x01\n" +
 	"\x04Rule\x12\x16\n" +
 	"\x06effect\x18\x01 \x01(\tR\x06effect\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06action\x18\x03 \x01(\tR\x06action\x12\x1a\n" +
 	"\bresource\x18\x04 \x01(\tR\bresource\x12\x12\n" +
 	"\x04host\x18\x05 \x01(\tR\x04host\x12\x19\n" +
-	"\bbuilt_in\x18\x06 \x01(\bR\abuiltIn\"v\n" +
+	"\bbuilt_in\x18\x06 \x01(\bR\abuiltIn\x12\x1d\n" +
+	"\aliteral\x18\a \x01(\bH\x00R\aliteral\x88\x01\x01B\n" +
+	"\n" +
+	"\b_literal\"v\n" +
 	"\x0eExplainRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
@@ -1922,13 +1975,15 @@ const file_admin_adminv1_access_proto_rawDesc = "" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\"?\n" +
 	"\x11ListRulesResponse\x12*\n" +
-	"\x05rules\x18\x01 \x03(\v2\x14.ister.admin.v1.RuleR\x05rules\"j\n" +
+	"\x05rules\x18\x01 \x03(\v2\x14.ister.admin.v1.RuleR\x05rules\"\x86\x01\n" +
 	"\x12ChangeRulesRequest\x12&\n" +
 	"\x03add\x18\x01 \x03(\v2\x14.ister.admin.v1.RuleR\x03add\x12,\n" +
-	"\x06remove\x18\x02 \x03(\v2\x14.ister.admin.v1.RuleR\x06remove\"q\n" +
+	"\x06remove\x18\x02 \x03(\v2\x14.ister.admin.v1.RuleR\x06remove\x12\x1a\n" +
+	"\bverbatim\x18\x03 \x01(\bR\bverbatim\"\xa6\x01\n" +
 	"\x13ChangeRulesResponse\x12*\n" +
 	"\x05added\x18\x01 \x03(\v2\x14.ister.admin.v1.RuleR\x05added\x12.\n" +
-	"\aremoved\x18\x02 \x03(\v2\x14.ister.admin.v1.RuleR\aremoved\"\xcf\x01\n" +
+	"\aremoved\x18\x02 \x03(\v2\x14.ister.admin.v1.RuleR\aremoved\x123\n" +
+	"\bwarnings\x18\x03 \x03(\v2\x17.ister.admin.v1.FindingR\bwarnings\"\xcf\x01\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -2032,60 +2087,63 @@ var file_admin_adminv1_access_proto_goTypes = []any{
 	(*ListAuditRequest)(nil),      // 30: ister.admin.v1.ListAuditRequest
 	(*ListAuditResponse)(nil),     // 31: ister.admin.v1.ListAuditResponse
 	(*AuditEntry)(nil),            // 32: ister.admin.v1.AuditEntry
-	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
+	(*Finding)(nil),               // 33: ister.admin.v1.Finding
+	(*timestamppb.Timestamp)(nil), // 34: google.protobuf.Timestamp
 }
 var file_admin_adminv1_access_proto_depIdxs = []int32{
-	4,  // 0: ister.admin.v1.ExplainResponse.rule:type_name -> ister.admin.v1.Rule
-	33, // 1: ister.admin.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	7,  // 2: ister.admin.v1.ListUsersResponse.users:type_name -> ister.admin.v1.User
-	7,  // 3: ister.admin.v1.CreateUserResponse.user:type_name -> ister.admin.v1.User
-	7,  // 4: ister.admin.v1.AlterUserResponse.user:type_name -> ister.admin.v1.User
-	4,  // 5: ister.admin.v1.Role.rules:type_name -> ister.admin.v1.Rule
-	16, // 6: ister.admin.v1.ListRolesResponse.roles:type_name -> ister.admin.v1.Role
-	4,  // 7: ister.admin.v1.ListRulesResponse.rules:type_name -> ister.admin.v1.Rule
-	4,  // 8: ister.admin.v1.ChangeRulesRequest.add:type_name -> ister.admin.v1.Rule
-	4,  // 9: ister.admin.v1.ChangeRulesRequest.remove:type_name -> ister.admin.v1.Rule
-	4,  // 10: ister.admin.v1.ChangeRulesResponse.added:type_name -> ister.admin.v1.Rule
-	4,  // 11: ister.admin.v1.ChangeRulesResponse.removed:type_name -> ister.admin.v1.Rule
-	33, // 12: ister.admin.v1.Token.created_at:type_name -> google.protobuf.Timestamp
-	33, // 13: ister.admin.v1.Token.expires_at:type_name -> google.protobuf.Timestamp
-	23, // 14: ister.admin.v1.CreateTokenResponse.info:type_name -> ister.admin.v1.Token
-	23, // 15: ister.admin.v1.ListTokensResponse.tokens:type_name -> ister.admin.v1.Token
-	32, // 16: ister.admin.v1.ListAuditResponse.entries:type_name -> ister.admin.v1.AuditEntry
-	33, // 17: ister.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	0,  // 18: ister.admin.v1.AccessService.GetAccess:input_type -> ister.admin.v1.GetAccessRequest
-	2,  // 19: ister.admin.v1.AccessService.SwitchAccess:input_type -> ister.admin.v1.SwitchAccessRequest
-	5,  // 20: ister.admin.v1.AccessService.Explain:input_type -> ister.admin.v1.ExplainRequest
-	8,  // 21: ister.admin.v1.AccessService.ListUsers:input_type -> ister.admin.v1.ListUsersRequest
-	10, // 22: ister.admin.v1.AccessService.CreateUser:input_type -> ister.admin.v1.CreateUserRequest
-	12, // 23: ister.admin.v1.AccessService.AlterUser:input_type -> ister.admin.v1.AlterUserRequest
-	14, // 24: ister.admin.v1.AccessService.DeleteUser:input_type -> ister.admin.v1.DeleteUserRequest
-	17, // 25: ister.admin.v1.AccessService.ListRoles:input_type -> ister.admin.v1.ListRolesRequest
-	19, // 26: ister.admin.v1.AccessService.ListRules:input_type -> ister.admin.v1.ListRulesRequest
-	21, // 27: ister.admin.v1.AccessService.ChangeRules:input_type -> ister.admin.v1.ChangeRulesRequest
-	24, // 28: ister.admin.v1.AccessService.CreateToken:input_type -> ister.admin.v1.CreateTokenRequest
-	26, // 29: ister.admin.v1.AccessService.ListTokens:input_type -> ister.admin.v1.ListTokensRequest
-	28, // 30: ister.admin.v1.AccessService.RevokeToken:input_type -> ister.admin.v1.RevokeTokenRequest
-	30, // 31: ister.admin.v1.AccessService.ListAudit:input_type -> ister.admin.v1.ListAuditRequest
-	1,  // 32: ister.admin.v1.AccessService.GetAccess:output_type -> ister.admin.v1.GetAccessResponse
-	3,  // 33: ister.admin.v1.AccessService.SwitchAccess:output_type -> ister.admin.v1.SwitchAccessResponse
-	6,  // 34: ister.admin.v1.AccessService.Explain:output_type -> ister.admin.v1.ExplainResponse
-	9,  // 35: ister.admin.v1.AccessService.ListUsers:output_type -> ister.admin.v1.ListUsersResponse
-	11, // 36: ister.admin.v1.AccessService.CreateUser:output_type -> ister.admin.v1.CreateUserResponse
-	13, // 37: ister.admin.v1.AccessService.AlterUser:output_type -> ister.admin.v1.AlterUserResponse
-	15, // 38: ister.admin.v1.AccessService.DeleteUser:output_type -> ister.admin.v1.DeleteUserResponse
-	18, // 39: ister.admin.v1.AccessService.ListRoles:output_type -> ister.admin.v1.ListRolesResponse
-	20, // 40: ister.admin.v1.AccessService.ListRules:output_type -> ister.admin.v1.ListRulesResponse
-	22, // 41: ister.admin.v1.AccessService.ChangeRules:output_type -> ister.admin.v1.ChangeRulesResponse
-	25, // 42: ister.admin.v1.AccessService.CreateToken:output_type -> ister.admin.v1.CreateTokenResponse
-	27, // 43: ister.admin.v1.AccessService.ListTokens:output_type -> ister.admin.v1.ListTokensResponse
-	29, // 44: ister.admin.v1.AccessService.RevokeToken:output_type -> ister.admin.v1.RevokeTokenResponse
-	31, // 45: ister.admin.v1.AccessService.ListAudit:output_type -> ister.admin.v1.ListAuditResponse
-	32, // [32:46] is the sub-list for method output_type
-	18, // [18:32] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	33, // 0: ister.admin.v1.GetAccessResponse.findings:type_name -> ister.admin.v1.Finding
+	4,  // 1: ister.admin.v1.ExplainResponse.rule:type_name -> ister.admin.v1.Rule
+	34, // 2: ister.admin.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	7,  // 3: ister.admin.v1.ListUsersResponse.users:type_name -> ister.admin.v1.User
+	7,  // 4: ister.admin.v1.CreateUserResponse.user:type_name -> ister.admin.v1.User
+	7,  // 5: ister.admin.v1.AlterUserResponse.user:type_name -> ister.admin.v1.User
+	4,  // 6: ister.admin.v1.Role.rules:type_name -> ister.admin.v1.Rule
+	16, // 7: ister.admin.v1.ListRolesResponse.roles:type_name -> ister.admin.v1.Role
+	4,  // 8: ister.admin.v1.ListRulesResponse.rules:type_name -> ister.admin.v1.Rule
+	4,  // 9: ister.admin.v1.ChangeRulesRequest.add:type_name -> ister.admin.v1.Rule
+	4,  // 10: ister.admin.v1.ChangeRulesRequest.remove:type_name -> ister.admin.v1.Rule
+	4,  // 11: ister.admin.v1.ChangeRulesResponse.added:type_name -> ister.admin.v1.Rule
+	4,  // 12: ister.admin.v1.ChangeRulesResponse.removed:type_name -> ister.admin.v1.Rule
+	33, // 13: ister.admin.v1.ChangeRulesResponse.warnings:type_name -> ister.admin.v1.Finding
+	34, // 14: ister.admin.v1.Token.created_at:type_name -> google.protobuf.Timestamp
+	34, // 15: ister.admin.v1.Token.expires_at:type_name -> google.protobuf.Timestamp
+	23, // 16: ister.admin.v1.CreateTokenResponse.info:type_name -> ister.admin.v1.Token
+	23, // 17: ister.admin.v1.ListTokensResponse.tokens:type_name -> ister.admin.v1.Token
+	32, // 18: ister.admin.v1.ListAuditResponse.entries:type_name -> ister.admin.v1.AuditEntry
+	34, // 19: ister.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	0,  // 20: ister.admin.v1.AccessService.GetAccess:input_type -> ister.admin.v1.GetAccessRequest
+	2,  // 21: ister.admin.v1.AccessService.SwitchAccess:input_type -> ister.admin.v1.SwitchAccessRequest
+	5,  // 22: ister.admin.v1.AccessService.Explain:input_type -> ister.admin.v1.ExplainRequest
+	8,  // 23: ister.admin.v1.AccessService.ListUsers:input_type -> ister.admin.v1.ListUsersRequest
+	10, // 24: ister.admin.v1.AccessService.CreateUser:input_type -> ister.admin.v1.CreateUserRequest
+	12, // 25: ister.admin.v1.AccessService.AlterUser:input_type -> ister.admin.v1.AlterUserRequest
+	14, // 26: ister.admin.v1.AccessService.DeleteUser:input_type -> ister.admin.v1.DeleteUserRequest
+	17, // 27: ister.admin.v1.AccessService.ListRoles:input_type -> ister.admin.v1.ListRolesRequest
+	19, // 28: ister.admin.v1.AccessService.ListRules:input_type -> ister.admin.v1.ListRulesRequest
+	21, // 29: ister.admin.v1.AccessService.ChangeRules:input_type -> ister.admin.v1.ChangeRulesRequest
+	24, // 30: ister.admin.v1.AccessService.CreateToken:input_type -> ister.admin.v1.CreateTokenRequest
+	26, // 31: ister.admin.v1.AccessService.ListTokens:input_type -> ister.admin.v1.ListTokensRequest
+	28, // 32: ister.admin.v1.AccessService.RevokeToken:input_type -> ister.admin.v1.RevokeTokenRequest
+	30, // 33: ister.admin.v1.AccessService.ListAudit:input_type -> ister.admin.v1.ListAuditRequest
+	1,  // 34: ister.admin.v1.AccessService.GetAccess:output_type -> ister.admin.v1.GetAccessResponse
+	3,  // 35: ister.admin.v1.AccessService.SwitchAccess:output_type -> ister.admin.v1.SwitchAccessResponse
+	6,  // 36: ister.admin.v1.AccessService.Explain:output_type -> ister.admin.v1.ExplainResponse
+	9,  // 37: ister.admin.v1.AccessService.ListUsers:output_type -> ister.admin.v1.ListUsersResponse
+	11, // 38: ister.admin.v1.AccessService.CreateUser:output_type -> ister.admin.v1.CreateUserResponse
+	13, // 39: ister.admin.v1.AccessService.AlterUser:output_type -> ister.admin.v1.AlterUserResponse
+	15, // 40: ister.admin.v1.AccessService.DeleteUser:output_type -> ister.admin.v1.DeleteUserResponse
+	18, // 41: ister.admin.v1.AccessService.ListRoles:output_type -> ister.admin.v1.ListRolesResponse
+	20, // 42: ister.admin.v1.AccessService.ListRules:output_type -> ister.admin.v1.ListRulesResponse
+	22, // 43: ister.admin.v1.AccessService.ChangeRules:output_type -> ister.admin.v1.ChangeRulesResponse
+	25, // 44: ister.admin.v1.AccessService.CreateToken:output_type -> ister.admin.v1.CreateTokenResponse
+	27, // 45: ister.admin.v1.AccessService.ListTokens:output_type -> ister.admin.v1.ListTokensResponse
+	29, // 46: ister.admin.v1.AccessService.RevokeToken:output_type -> ister.admin.v1.RevokeTokenResponse
+	31, // 47: ister.admin.v1.AccessService.ListAudit:output_type -> ister.admin.v1.ListAuditResponse
+	34, // [34:48] is the sub-list for method output_type
+	20, // [20:34] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_access_proto_init() }
@@ -2093,6 +2151,8 @@ func file_admin_adminv1_access_proto_init() {
 	if File_admin_adminv1_access_proto != nil {
 		return
 	}
+	file_admin_adminv1_refusal_proto_init()
+	file_admin_adminv1_access_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -114,16 +113,36 @@ func arguments(names, example string) cobra.PositionalArgs {
 const ruleHelp = `USER is a name, Role:NAME, or "*" for everybody. ACTION is read, write, create, delete,
 alter, describe, alter-configs, describe-configs or all. RESOURCE is topic:NAME,
 group:NAME, transactional-id:NAME (orders-* for a prefix, "*" for all), cluster, or a
-part of it: cluster.node, cluster.controller, cluster.placement, cluster.access.`
+part of it: cluster.node, cluster.controller, cluster.placement, cluster.access. A topic has
+either of its names, and topic:/hr/* stands for the namespace hr. A * is a wildcard only
+at the end, and one ACL has one name: one that could never match is refused.`
 
 // ruleWords gives "allow User:anna read topic:orders".
 func ruleWords(r *adminv1.Rule) string {
-	s := fmt.Sprintf("%s %s %s %s", r.GetEffect(), r.GetPrincipal(), r.GetAction(), r.GetResource())
+	s := fmt.Sprintf("%s %s %s %s", r.GetEffect(), r.GetPrincipal(), r.GetAction(), ruleResource(r))
 	if r.GetHost() != "" {
 		s += " from " + r.GetHost()
 	}
 	return s
 }
+
+// ruleResource tells a name that ends in a star from a prefix.
+func ruleResource(r *adminv1.Rule) string {
+	if r.GetLiteral() {
+		return r.GetResource() + " --literal"
+	}
+	return r.GetResource()
+}
+
+// changeRules is the request for the rule of a command with --literal.
+func changeRules(rule *adminv1.Rule, isLiteral bool) *adminv1.ChangeRulesRequest {
+	if isLiteral {
+		rule.Literal = &isLiteral
+	}
+	return &adminv1.ChangeRulesRequest{Verbatim: isLiteral}
+}
+
+const literalHelp = "take the names letter by letter: a * at the end of one is no wildcard"
 
 func (a *app) aclsCommand() *cobra.Command {
 	return newGroup("acls", "ACLs, which say who may do what",
@@ -151,43 +170,53 @@ func (a *app) aclsListCommand() *cobra.Command {
 func printRules(w io.Writer, listed *adminv1.ListRulesResponse) {
 	t := newTable("EFFECT", "WHO", "ACTION", "RESOURCE", "FROM")
 	for _, r := range listed.GetRules() {
-		t.row(r.GetEffect(), r.GetPrincipal(), r.GetAction(), r.GetResource(), orDash(r.GetHost()))
+		t.row(r.GetEffect(), r.GetPrincipal(), r.GetAction(), ruleResource(r), orDash(r.GetHost()))
 	}
 	t.print(w)
 }
 
 func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
-	rule := &adminv1.Rule{Effect: effect}
+	rule, isLiteral := &adminv1.Rule{Effect: effect}, false
 	c := &cobra.Command{
 		Use: effect + " USER ACTION RESOURCE", Short: short, Long: short + ".\n\n" + ruleHelp,
 		Example: fmt.Sprintf("  ister admin acls %s anna read topic:orders\n  ister admin acls %s Role:payments write 'topic:pay-*'", effect, effect),
 		Args:    arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2]
-			return show(c, c.Access.ChangeRules, &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{rule}},
+			request := changeRules(rule, isLiteral)
+			request.Add = append(request.Add, rule)
+			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
+					for _, f := range r.GetWarnings() {
+						warning := fmt.Sprintf("Warning: %s; %s. [%s]\n", capital(f.GetMessage()), f.GetRemedy(), f.GetCode())
+						_, _ = c.stderr.Write(typed([]byte(warning), c.command))
+					}
 					fmt.Fprintf(w, "There is a rule now: %s.\n", ruleWords(r.GetAdded()[0]))
 				})
 		}),
 	}
 	c.Flags().StringVar(&rule.Host, "from", "", "only for connections from this IP address, or a range such as 10.0.0.0/8")
+	c.Flags().BoolVar(&isLiteral, "literal", false, literalHelp)
 	return c
 }
 
 func (a *app) aclsRemoveCommand() *cobra.Command {
-	rule := &adminv1.Rule{}
+	rule, isLiteral := &adminv1.Rule{}, false
 	c := &cobra.Command{
 		Use: "remove allow|deny USER ACTION RESOURCE", Short: "Remove an ACL, given as acls list shows it", Long: "Remove an ACL, given as acls list shows it.\n\n" + ruleHelp,
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
-			return show(c, c.Access.ChangeRules, &adminv1.ChangeRulesRequest{Remove: []*adminv1.Rule{rule}},
+			request := changeRules(rule, isLiteral)
+			request.Remove = append(request.Remove, rule)
+			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
 					fmt.Fprintf(w, "This rule is gone: %s.\n", ruleWords(r.GetRemoved()[0]))
 				})
 		}),
 	}
 	c.Flags().StringVar(&rule.Host, "from", "", "IP address or range of the ACL, if it has one")
+	c.Flags().BoolVar(&isLiteral, "literal", false, literalHelp)
 	return c
 }
 
@@ -219,7 +248,7 @@ Every broker remembers the last 1000 since its start, and writes all of them to 
 					if e.GetOperationId() != 0 {
 						request = operationName(e.GetOperationId()) + " " + request
 					}
-					t.row(e.GetAt().AsTime().Local().Format(time.DateTime), who, e.GetHost(), outcome, e.GetMethod(), request)
+					t.row(moment(e.GetAt()), who, e.GetHost(), outcome, e.GetMethod(), request)
 				}
 				t.print(w)
 			})

@@ -4,13 +4,19 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/backup"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/userinput"
+	"github.com/ister-mq/ister/internal/xslices"
 )
 
 // How long a backup, a restore and a schedule may take where --timeout does not say.
@@ -65,7 +71,10 @@ func (c *call) backup(o backupOptions, do func(backup.Options) error) error {
 		defer with.Kafka.Close()
 		with.Admin, with.BytesPerSecond, with.TrustStore = c.Client, rate, o.trustStore
 		with.WithoutQuorum = o.withoutQuorum
-		return do(with)
+		if err = do(with); client.AsRefusal(err) == nil && kerr.IsRetriable(err) { // as without a leader
+			return notServed(err)
+		}
+		return err
 	})
 }
 
@@ -332,12 +341,12 @@ works after the topics are back.`,
 		Args: oneArgument("LOCATION", placeExample),
 		RunE: a.runFor(backupTimeout, func(c *call) error {
 			what.Topics = o.topics
-			if what.As != "" {
-				what.As = fullName(what.As)
-			}
 			return c.backup(o, func(with backup.Options) error {
 				m, err := backup.LoadToRestoreTopics(c.context, with.Store, id, what.Topics)
 				if err != nil {
+					return err
+				}
+				if what.As, err = c.restoredName(what.As, m); err != nil {
 					return err
 				}
 				c.warnOfLacks(m)
@@ -367,6 +376,30 @@ works after the topics are back.`,
 	c.Flags().StringVar(&what.As, "as", "", "another name for the one --topic, so that it comes back beside the live one")
 	dryRunFlag(c, &what.DryRun)
 	return c
+}
+
+// restoredName is the full name for --as. A dot in a Kafka name ends a namespace of the cluster or of the backup.
+func (c *call) restoredName(as string, m *backup.Manifest) (string, error) {
+	if as == "" {
+		return "", nil
+	}
+	var namespaces []string
+	if !names.IsFull(names.FullTopic(as)) {
+		listed, err := c.Namespaces.ListNamespaces(c.context, &adminv1.ListNamespacesRequest{})
+		if err != nil {
+			return "", err
+		}
+		namespaces = xslices.Map(listed.GetNamespaces(), (*adminv1.Namespace).GetName)
+	}
+	for _, t := range m.Topics {
+		saved, _ := names.SplitTopic(t.Name) // It was a topic's name.
+		namespaces = append(namespaces, saved.Namespace)
+	}
+	name, err := names.ParseTopic(as, func(namespace string) bool { return slices.Contains(namespaces, namespace) })
+	if err != nil {
+		return "", c.unreadable("--as", as, err)
+	}
+	return name.String(), nil
 }
 
 func printRestored(w io.Writer, r backup.Restored) {

@@ -119,6 +119,10 @@ func (a *app) once(usual time.Duration, do func(*call) error) func(*cobra.Comman
 		if command.Flags().Changed("timeout") && timeout <= 0 {
 			return misuse(command, fmt.Sprintf("--timeout: got %s, expected more than 0", timeout), "give a time such as 30s, 5m or 1h")
 		}
+		// An empty --topic, as of a shell variable that is not set, would stand for all topics.
+		if f := command.Flags().Lookup("topic"); f != nil && f.Changed && strings.Trim(f.Value.String(), `[]"`) == "" {
+			return misuse(command, "--topic: got nothing, expected the name of a topic", "name one, or leave the flag out")
+		}
 		if timeout == 0 {
 			timeout = usual
 			if waits, err := command.Flags().GetBool("wait"); err == nil && waits {

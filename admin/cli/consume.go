@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -90,10 +88,11 @@ func (c *call) consume(o consumeOptions) error {
 	if o.group != "" && (o.untilEnd || o.partition >= 0) {
 		return c.misuse("--group goes with neither --partition nor --until-end: the group says who reads which partition", "leave one of them out; --count ends a member of a group")
 	}
-	start, err := parseStart(o.from, c.started)
+	from, err := userinput.ParsePosition(o.from, c.started, time.UTC)
 	if err != nil {
 		return c.unreadable("--from", o.from, orTime("earliest, latest, an offset, -N, an age such as 15m or 7d", err))
 	}
+	start := startAt(from)
 	formatter, err := kgo.NewRecordFormatter(o.format)
 	if err != nil {
 		return c.wrong("--format", fmt.Sprintf("%q (%v)", o.format, err), "a layout such as '%p %o %v\\n'")
@@ -104,6 +103,9 @@ func (c *call) consume(o consumeOptions) error {
 	}
 	t, err := c.partitionTarget(c.args[0], o.partition)
 	if err != nil {
+		return err
+	}
+	if err := c.checkStart(t, o, from); err != nil {
 		return err
 	}
 	heard := &fetchAnswers{}
@@ -165,34 +167,41 @@ func (c *call) consume(o consumeOptions) error {
 	return err
 }
 
-// ageShape matches a number with a unit.
-var ageShape = regexp.MustCompile(`^[0-9.,]+ ?[A-Za-z]+$`)
-
-// parseStart reads --from.
-func parseStart(text string, now time.Time) (kgo.Offset, error) {
+// startAt is where a position of --from begins. A shift counts back from the end.
+func startAt(p userinput.Position) kgo.Offset {
 	offset := kgo.NewOffset()
-	switch text {
-	case "earliest":
-		return offset.AtStart(), nil
-	case "latest":
-		return offset.AtEnd(), nil
+	switch {
+	case p.Kind == userinput.AtEarliest:
+		return offset.AtStart()
+	case p.Kind == userinput.AtLatest:
+		return offset.AtEnd()
+	case p.Kind == userinput.AtTime:
+		return offset.AfterMilli(p.Time.UnixMilli())
+	case p.Number < 0:
+		return offset.AtEnd().Relative(p.Number)
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		if n < 0 {
-			return offset.AtEnd().Relative(n), nil
-		}
-		return offset.At(n), nil
+	return offset.At(p.Number)
+}
+
+// checkStart refuses a time that was given as a number, for which nothing would be printed.
+func (c *call) checkStart(t target, o consumeOptions, from userinput.Position) error {
+	if _, isTime := userinput.NumberAsTime(from.Number, c.started); !isTime {
+		return nil
 	}
-	age, notAge := userinput.Duration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago"))
-	if notAge == nil {
-		return offset.AfterMilli(max(now.Add(-age).UnixMilli(), 0)), nil
+	kafka, err := t.connect()
+	if err != nil {
+		return err
 	}
-	at, err := userinput.Time(text, time.UTC)
-	if errors.Is(err, userinput.ErrNoTime) && ageShape.MatchString(text) {
-		err = notAge
+	defer kafka.Close()
+	ends, err := endsOf(c.context, kadm.NewClient(kafka), t.topic, o.partition)
+	if err != nil {
+		return err
 	}
-	// In Kafka's protocol a negative time stands for the start or the end of a partition.
-	return offset.AfterMilli(max(at.UnixMilli(), 0)), err
+	end := slices.Max(append(slices.Collect(maps.Values(ends)), 0))
+	if err := userinput.CheckOffset(from.Number, end, c.started); err != nil {
+		return c.unreadable("--from", o.from, err)
+	}
+	return nil
 }
 
 // endsOf are the offsets at which there is nothing to print for now, by partition. Empty partitions are

@@ -29,7 +29,7 @@ func (v idValue) String() string {
 func (v idValue) Type() string { return "id" }
 
 func (v idValue) Set(text string) error {
-	n, err := strconv.ParseInt(text, 10, 64)
+	n, err := userinput.Int(text)
 	if err != nil || n < 1 || n > math.MaxInt32 {
 		return fmt.Errorf("expected a node id from 1 to %d, as `cluster members` shows", math.MaxInt32)
 	}
@@ -103,9 +103,9 @@ func (c *call) unreadable(what, text string, cause error) error {
 	return c.misuse(fmt.Sprintf("%s: got %q: %v", what, text, cause), "correct "+what)
 }
 
-// orTime is the cause for a value that may be one of some forms or a time, and that userinput refused as a time.
+// orTime is the cause for a value that may be one of some forms or a time, and that userinput refused as a position.
 func orTime(forms string, cause error) error {
-	if errors.Is(cause, userinput.ErrNoTime) {
+	if errors.Is(cause, userinput.ErrNoPosition) {
 		return fmt.Errorf("expected %s, or a time such as 2026-07-01T12:00:00Z", forms)
 	}
 	return cause

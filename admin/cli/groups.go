@@ -171,6 +171,7 @@ func (a *app) groupsResetCommand() *cobra.Command {
   earliest, latest      the first record there is, or the next to come
   1234                  an offset
   2026-07-01T12:00:00Z  a time: the first record at or after it
+  15m, 7d               the time so long ago
   +100, -100            that many records further on, or back
 
 An offset stays within what its partition holds.`,
@@ -199,23 +200,20 @@ An offset stays within what its partition holds.`,
 
 // aim reads --to.
 func aim(request *adminv1.ResetOffsetsRequest, to string) error {
-	n, notNumber := strconv.ParseInt(to, 10, 64)
-	at, notTime := userinput.CertainTime(to, time.Local)
-	switch {
-	case to == "earliest":
+	p, err := userinput.ParsePosition(to, time.Now(), time.Local)
+	switch p.Kind {
+	case userinput.AtEarliest:
 		request.Target = &adminv1.ResetOffsetsRequest_ToEarliest{ToEarliest: true}
-	case to == "latest":
+	case userinput.AtLatest:
 		request.Target = &adminv1.ResetOffsetsRequest_ToLatest{ToLatest: true}
-	case notNumber == nil && strings.ContainsAny(to[:1], "+-"):
-		request.Target = &adminv1.ResetOffsetsRequest_ShiftBy{ShiftBy: n}
-	case notNumber == nil:
-		request.Target = &adminv1.ResetOffsetsRequest_ToOffset{ToOffset: n}
-	case notTime == nil:
-		request.Target = &adminv1.ResetOffsetsRequest_ToTime{ToTime: timestamppb.New(at)}
-	default:
-		return orTime("earliest, latest, an offset, +N or -N", notTime)
+	case userinput.AtShift:
+		request.Target = &adminv1.ResetOffsetsRequest_ShiftBy{ShiftBy: p.Number}
+	case userinput.AtOffset:
+		request.Target = &adminv1.ResetOffsetsRequest_ToOffset{ToOffset: p.Number}
+	case userinput.AtTime:
+		request.Target = &adminv1.ResetOffsetsRequest_ToTime{ToTime: timestamppb.New(p.Time)}
 	}
-	return nil
+	return orTime("earliest, latest, an offset, +N or -N", err)
 }
 
 func printReset(w io.Writer, id string, r *adminv1.ResetOffsetsResponse) {

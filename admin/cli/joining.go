@@ -3,12 +3,12 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 func (a *app) joinTokensCommand() *cobra.Command {
@@ -45,7 +45,7 @@ that --join-token-file names.`,
 				return err
 			}
 			if c.output == formatTable {
-				fmt.Fprintf(c.stderr, "Good for %s until %s.\n", plural(int(r.GetInfo().GetUsesLeft()), "broker", "brokers"), r.GetInfo().GetExpiresAt().AsTime().Local().Format(time.DateTime))
+				fmt.Fprintf(c.stderr, "Good for %s until %s.\n", plural(int(r.GetInfo().GetUsesLeft()), "broker", "brokers"), moment(r.GetInfo().GetExpiresAt()))
 			}
 			return nil
 		}),
@@ -94,8 +94,8 @@ decommissioned. It never takes a vote away by itself: see cluster demote-node. W
 voters are chosen by hand.`,
 		Args: oneArgument("N", "3"),
 		RunE: a.run(func(c *call) error {
-			n, err := strconv.ParseInt(c.args[0], 10, 32)
-			if err != nil {
+			n, err := userinput.Int(c.args[0])
+			if err != nil || n != int64(int32(n)) {
 				return c.misuse(fmt.Sprintf("N: got %q, expected a number", c.args[0]), "give 1, 3, 5 or 7, or 0")
 			}
 			r, err := c.Cluster.SetVoters(c.context, &adminv1.SetVotersRequest{Voters: int32(n)})

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -28,13 +30,15 @@ func (a *app) loginCommand() *cobra.Command {
 
 The password is asked for, or read from --password-file or the standard input. It is not
 stored: the context in use keeps a token, which expires. ister produce, consume and mcp
-use it too.`,
+use it too. A login at addresses that --admin-addr or the environment names counts for
+later commands that name them too.`,
 		Example: "  ister admin login anna",
 		Args:    oneArgument("NAME", "anna"),
 	}
 	c.Flags().StringVar(&passwordFile, "password-file", "", "file with the password")
 	c.Flags().DurationVar(&valid, "valid", valid, "how long the token is valid")
 	c.RunE = a.run(func(c *call) error {
+		c.args[0] = names.User(c.args[0])
 		c.warnOfPlainText()
 		password, asSaved, err := c.readPassword(passwordFile)
 		if err != nil {
@@ -51,11 +55,16 @@ use it too.`,
 		if err != nil {
 			return err
 		}
-		name, err := c.keep(func(one *client.Context) { one.User, one.Token = c.args[0], r.GetToken() })
+		name, err := c.keep(func(one *client.Context) {
+			one.User, one.Token, one.ByAddress = c.args[0], r.GetToken(), one.ByAddress || c.as.Name == ""
+		})
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.stdout, "Logged in as %s until %s, in context %s.\n", c.args[0], r.GetInfo().GetExpiresAt().AsTime().Local().Format(time.DateTime), name)
+		if os.Getenv(client.TokenVariable) != "" {
+			_, _ = fmt.Fprintf(c.stderr, "Warning: commands use $%s and not this login, until you unset it.\n", client.TokenVariable)
+		}
+		fmt.Fprintf(c.stdout, "Logged in as %s until %s, in context %s.\n", c.args[0], moment(r.GetInfo().GetExpiresAt()), name)
 		return nil
 	})
 	return c
@@ -116,12 +125,22 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 		return "", err
 	}
 	one := c.as
+	if stored := all.Find(one.Name); stored != nil && stored.ByAddress && !c.command.Flags().Changed("context") {
+		one.Endpoints = stored.Endpoints // The command may have named only some of them.
+	}
 	if one.Name == "" {
 		one.Name = "default"
 		if old := all.Find(one.Name); old != nil && strings.Join(old.Endpoints, ",") != strings.Join(one.Endpoints, ",") {
 			one.Name = strings.TrimPrefix(strings.TrimPrefix(one.Endpoints[0], "https://"), "http://")
 		}
 		all.Current = one.Name
+	}
+	for _, file := range []*string{&one.CAFile, &one.CertificateFile} { // Later commands may run in another directory.
+		if *file != "" {
+			if *file, err = filepath.Abs(*file); err != nil {
+				return "", err
+			}
+		}
 	}
 	change(&one)
 	all.Put(one)

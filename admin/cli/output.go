@@ -211,7 +211,7 @@ func expiry(at *timestamppb.Timestamp, isOver bool) string {
 	if isOver {
 		return "expired"
 	}
-	return at.AsTime().Local().Format(time.DateTime)
+	return moment(at)
 }
 
 func round(d time.Duration) time.Duration {

@@ -91,7 +91,7 @@ func (o *perfOptions) addFlags(flags *pflag.FlagSet) {
 		"sasl-mechanism", "how --user logs in")
 	if o.Kind == perf.Consume {
 		flags.DurationVar(&o.duration, "duration", 0, "read again and again for so long (default: once)")
-		flags.StringVar(&o.Topic, "topic", "", "read this topic, by its Kafka name, in place of a new one")
+		flags.StringVar(&o.Topic, "topic", "", "read this topic in place of a new one")
 		flags.Int64Var(&o.Backlog, "backlog", o.Backlog, "records that are first written to the new topic")
 	} else {
 		flags.DurationVar(&o.duration, "duration", 0, "how long to measure (default 10s, unless --count is given)")

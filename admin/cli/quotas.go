@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/text"
 	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/internal/xslices"
@@ -26,6 +27,8 @@ const (
 	quotaWrites  = "producer_byte_rate"
 	quotaReads   = "consumer_byte_rate"
 	quotaRequest = "request_percentage"
+
+	quotaMutations = "controller_mutation_rate"
 )
 
 // quota is what some clients may use, as JSON. Limits that nobody set are left out.
@@ -35,6 +38,8 @@ type quota struct {
 	Writes   *float64 `json:"write_bytes_per_second,omitempty"`
 	Reads    *float64 `json:"read_bytes_per_second,omitempty"`
 	Percent  *float64 `json:"request_percentage,omitempty"`
+	// IsLiteral: "*" is a name like any other, and so is one that begins with User:.
+	IsLiteral bool `json:"literal,omitempty"`
 }
 
 func (a *app) quotasCommand() *cobra.Command {
@@ -79,7 +84,7 @@ func quotaOf(q kadm.DescribedClientQuota) quota {
 	for _, e := range q.Entity {
 		name := everyOther
 		if e.Name != nil {
-			name = *e.Name
+			name, out.IsLiteral = *e.Name, out.IsLiteral || *e.Name == everyOther
 		}
 		switch e.Type {
 		case quotaUser:
@@ -112,7 +117,11 @@ func printQuotas(w io.Writer, all []quota) {
 		if q.Percent != nil {
 			percent = strconv.FormatFloat(*q.Percent, 'f', -1, 64) + " %"
 		}
-		t.row(orDash(text.Show(q.User)), orDash(text.Show(q.ClientID)), perSecond(q.Writes, size), perSecond(q.Reads, size), percent)
+		client := orDash(text.Show(q.ClientID))
+		if q.IsLiteral && (q.User == everyOther || q.ClientID == everyOther) {
+			client += " --literal"
+		}
+		t.row(orDash(text.Show(q.User)), client, perSecond(q.Writes, size), perSecond(q.Reads, size), percent)
 	}
 	t.print(w)
 }
@@ -122,7 +131,41 @@ func quotaFor(c *cobra.Command, q *quota) *cobra.Command {
 	c.PreRun = func(*cobra.Command, []string) { q.User, q.ClientID = text.Decode(q.User), text.Decode(q.ClientID) }
 	c.Flags().StringVar(&q.User, "user", "", `for this user; "*": for each without a quota of its own`)
 	c.Flags().StringVar(&q.ClientID, "client-id", "", "for clients that call themselves so; with --user for those of the user alone")
+	c.Flags().BoolVar(&q.IsLiteral, "literal", false, "take the names letter by letter, also with a * or a comma in them")
 	return c
+}
+
+// readQuotaNames reads the names for `quotas set`. It refuses those that are probably no client's.
+func (c *call) readQuotaNames(q *quota) error {
+	if q.IsLiteral {
+		return nil
+	}
+	q.User = names.User(q.User)
+	for _, n := range []struct{ flag, name, why string }{
+		{"--user", q.User, names.MisleadingUser(q.User)}, {"--client-id", q.ClientID, names.Misleading(q.ClientID)},
+	} {
+		if n.why != "" && n.name != everyOther {
+			return c.misuse(fmt.Sprintf("%s: %q %s, so the quota would limit nobody", n.flag, n.name, n.why),
+				`set one quota for each user or client id, or one for "*". If somebody has this very name, give --literal`)
+		}
+	}
+	return nil
+}
+
+// storedUser is the user of the quota that `quotas remove` means: one that is listed as User:NAME comes before NAME's.
+func (c *call) storedUser(q quota) (user string, err error) {
+	if user = names.User(q.User); user == q.User || q.IsLiteral {
+		return q.User, nil
+	}
+	err = c.quotas(func(admin *kadm.Client) error {
+		found, err := admin.DescribeClientQuotas(c.context, false, nil)
+		isMeant := func(stored quota) bool { return stored.User == q.User && stored.ClientID == q.ClientID }
+		if slices.ContainsFunc(xslices.Map(found, quotaOf), isMeant) {
+			user = q.User
+		}
+		return err
+	})
+	return user, err
 }
 
 // change alters the quota of q.
@@ -132,9 +175,9 @@ func (c *call) changeQuota(q quota, ops []kadm.AlterClientQuotaOp) error {
 		if !utf8.ValidString(e.name) {
 			return c.wrong("--"+e.kind, text.Show(e.name), "a name in UTF-8")
 		}
-		switch e.name {
-		case "":
-		case everyOther:
+		switch {
+		case e.name == "":
+		case e.name == everyOther && !q.IsLiteral:
 			entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: e.kind})
 		default:
 			entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: e.kind, Name: &e.name})
@@ -164,6 +207,9 @@ func (a *app) quotasSetCommand() *cobra.Command {
 		Example: `  ister admin quotas set --user billing --writes 10MB --reads 50MB
   ister admin quotas set --client-id "*" --writes 5MB`,
 		RunE: a.run(func(c *call) error {
+			if err := c.readQuotaNames(&q); err != nil {
+				return err
+			}
 			var ops []kadm.AlterClientQuotaOp
 			for _, l := range []struct {
 				flag, key, text string
@@ -208,9 +254,13 @@ func (a *app) quotasRemoveCommand() *cobra.Command {
 	return quotaFor(&cobra.Command{
 		Use: "remove", Short: "Take all limits of a user or of a client id away", Args: noArguments,
 		Example: "  ister admin quotas remove --user billing",
-		RunE: a.run(func(c *call) error {
-			err := c.changeQuota(q, []kadm.AlterClientQuotaOp{{Key: quotaWrites, Remove: true}, {Key: quotaReads, Remove: true}, {Key: quotaRequest, Remove: true}})
-			if err != nil {
+		RunE: a.run(func(c *call) (err error) {
+			if q.User, err = c.storedUser(q); err != nil {
+				return err
+			}
+			all := xslices.Map([]string{quotaWrites, quotaReads, quotaRequest, quotaMutations},
+				func(key string) kadm.AlterClientQuotaOp { return kadm.AlterClientQuotaOp{Key: key, Remove: true} })
+			if err := c.changeQuota(q, all); err != nil {
 				return err
 			}
 			return c.printPlain(q, func(w io.Writer) { fmt.Fprintln(w, "There is no such quota any more.") })

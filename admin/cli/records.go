@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -54,12 +55,12 @@ func (c *call) target(name string) (target, error) {
 		out.topic, err = out.describeByKafka(c.context, name)
 		return out, err
 	}
-	found, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: fullName(name)})
-	if client.AsRefusal(err) != nil && strings.Contains(name, ".") && !strings.HasPrefix(name, "/") {
-		// The dot may belong to the name of a topic in the default namespace, such as orders.v1.
-		dotted, dottedErr := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: name})
-		if dottedErr == nil {
-			found, err = dotted, nil
+	found, err := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: name})
+	if client.IsReason(err, "TOPIC_NOT_FOUND") && !names.IsFull(name) && strings.Contains(name, ".") {
+		// Brokers of earlier releases look for a Kafka name only in the default namespace.
+		full := names.OfKafka(name, func(string) bool { return true })
+		if other, otherErr := c.Topics.DescribeTopic(c.context, &adminv1.DescribeTopicRequest{Name: full.String()}); otherErr == nil {
+			found, err = other, nil
 		}
 	}
 	out.topic = found.GetTopic()
@@ -134,17 +135,6 @@ func (c *call) login(withToken bool) []kgo.Opt {
 		out = append(out, kgo.SASL(mechanism))
 	}
 	return out
-}
-
-// fullName turns orders into /default/orders and shop.orders into /shop/orders.
-func fullName(name string) string {
-	if strings.HasPrefix(name, "/") {
-		return name
-	}
-	if namespace, topic, ok := strings.Cut(name, "."); ok {
-		return "/" + namespace + "/" + topic
-	}
-	return "/default/" + name
 }
 
 func (t target) connect(options ...kgo.Opt) (*kgo.Client, error) {

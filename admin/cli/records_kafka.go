@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/flagname"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // givenBrokers is the target that --broker-addr names, if the command has that flag and it was given.
@@ -55,12 +56,7 @@ func (c *call) brokerAlone(status *adminv1.GetStatusResponse) (target, error) {
 
 // describeByKafka finds what `produce` and `consume` need to know of a topic with Kafka's protocol alone.
 func (t target) describeByKafka(ctx context.Context, name string) (*adminv1.Topic, error) {
-	topic := &adminv1.Topic{Name: name, KafkaName: name, Config: map[string]string{}}
-	if path, isFull := strings.CutPrefix(name, "/"); isFull {
-		topic.KafkaName = strings.Replace(strings.TrimPrefix(path, "default/"), "/", ".", 1)
-	} else if !strings.Contains(name, ".") { // Kafka's metadata does not say whether a dot ends a namespace.
-		topic.Name = fullName(name)
-	}
+	topic := &adminv1.Topic{Name: names.FullTopic(name), KafkaName: names.KafkaTopic(name), Config: map[string]string{}}
 	kafka, err := t.connect()
 	if err != nil {
 		return nil, &usageError{message: err.Error(), advice: "give --" + flagname.Kafka + " as HOST:PORT"}

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 const (
@@ -175,7 +176,7 @@ func (o storeRestore) chosen(listed *adminv1.ListStoredTopicsResponse) (out []*a
 
 // namesTopic reports whether what was typed means the topic with a full name.
 func namesTopic(typed, full string) bool {
-	return typed == full || "/default/"+typed == full || typed == strings.Replace(full[1:], "/", ".", 1)
+	return typed == full || typed == names.KafkaTopic(full)
 }
 
 func noStoredTopic(subject, message string) error {

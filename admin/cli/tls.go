@@ -101,7 +101,7 @@ func printTLS(w io.Writer, tls *adminv1.Tls) {
 	fmt.Fprintln(w)
 	t := newTable("CA", "USE", "GOOD UNTIL", "SHA-256")
 	for _, a := range tls.GetAuthorities() {
-		t.row(a.GetName(), authorityUses[a.GetUse()], a.GetExpiresAt().AsTime().Local().Format(time.DateOnly), a.GetSha256()[:min(16, len(a.GetSha256()))])
+		t.row(a.GetName(), authorityUses[a.GetUse()], a.GetExpiresAt().AsTime().Format(time.DateOnly), a.GetSha256()[:min(16, len(a.GetSha256()))])
 	}
 	t.print(w)
 	fmt.Fprintln(w)
@@ -109,7 +109,7 @@ func printTLS(w io.Writer, tls *adminv1.Tls) {
 	for _, n := range tls.GetNodes() {
 		until := ""
 		if n.GetExpiresAt() != nil {
-			until = n.GetExpiresAt().AsTime().Local().Format(time.DateOnly)
+			until = n.GetExpiresAt().AsTime().Format(time.DateOnly)
 		}
 		t.row(number(n.GetNodeId()), orDash(n.GetAuthority()), orDash(until), number(n.GetPlainClients()), orDash(n.GetProblem()))
 	}

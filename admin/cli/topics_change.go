@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"time"
 
@@ -31,7 +32,7 @@ running; "cluster operations cancel" takes back what is not done yet.`,
   ister admin topics set-replication /default/orders 3 --wait`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				if n, err := strconv.ParseInt(args[1], 10, 32); err == nil && n > 0 {
+				if n, err := userinput.Int(args[1]); err == nil && n > 0 && n <= math.MaxInt32 {
 					request.Name, request.ReplicationFactor = args[0], int32(n)
 					return nil
 				}
@@ -65,6 +66,7 @@ func (a *app) topicsDeleteRecordsCommand() *cobra.Command {
   latest                all records that there are now
   1234                  those before this offset
   2026-07-01T12:00:00Z  those before the first record of this time or later
+  15m, 7d               the same for the time so long ago
 
 Records that were written as one batch go together, once all of them may go.`,
 		Example: `  ister admin topics delete-records /default/orders --before latest --dry-run
@@ -92,17 +94,16 @@ Records that were written as one batch go together, once all of them may go.`,
 
 // limitDeletion reads --before.
 func limitDeletion(request *adminv1.DeleteRecordsRequest, before string) error {
-	n, notNumber := strconv.ParseInt(before, 10, 64)
-	at, notTime := userinput.CertainTime(before, time.Local)
-	switch {
-	case before == "latest":
+	p, err := userinput.ParsePosition(before, time.Now(), time.Local)
+	switch p.Kind {
+	case userinput.AtLatest:
 		request.Before = &adminv1.DeleteRecordsRequest_Everything{Everything: true}
-	case notNumber == nil && n >= 0:
-		request.Before = &adminv1.DeleteRecordsRequest_Offset{Offset: n}
-	case notTime == nil:
-		request.Before = &adminv1.DeleteRecordsRequest_Time{Time: timestamppb.New(at)}
+	case userinput.AtOffset:
+		request.Before = &adminv1.DeleteRecordsRequest_Offset{Offset: p.Number}
+	case userinput.AtTime:
+		request.Before = &adminv1.DeleteRecordsRequest_Time{Time: timestamppb.New(p.Time)}
 	default:
-		return orTime("latest, an offset", notTime)
+		return orTime("latest, an offset", cmp.Or(err, userinput.ErrNoPosition))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 func (a *app) usersCommand() *cobra.Command {
@@ -33,7 +34,7 @@ checked against.`,
 		Example: "  ister admin users create anna --role admin\n  ister admin users create billing --password-file billing.txt",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
+			request.Name = names.User(c.args[0])
 			if err := c.password(passwordFile, &request.Password); err != nil {
 				return err
 			}
@@ -73,7 +74,7 @@ func (a *app) usersListCommand() *cobra.Command {
 				func(w io.Writer, r *adminv1.ListUsersResponse) {
 					t := newTable("NAME", "ROLES", "PASSWORD", "MADE")
 					for _, u := range r.GetUsers() {
-						t.row(u.GetName(), orDash(strings.Join(u.GetRoles(), ",")), orDash(strings.Join(u.GetMechanisms(), ",")), u.GetCreatedAt().AsTime().Local().Format(time.DateTime))
+						t.row(u.GetName(), orDash(strings.Join(u.GetRoles(), ",")), orDash(strings.Join(u.GetMechanisms(), ",")), moment(u.GetCreatedAt()))
 					}
 					t.print(w)
 				})
@@ -89,7 +90,7 @@ func (a *app) usersAlterCommand() *cobra.Command {
 		Example: "  ister admin users alter anna --new-password\n  ister admin users alter anna --grant operator --revoke admin",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			request.Name = c.args[0]
+			request.Name = names.User(c.args[0])
 			if err := c.password(passwordFile, &request.Password); err != nil {
 				return err
 			}
@@ -111,8 +112,10 @@ func (a *app) usersDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user with its password, roles, tokens and ACLs", Args: oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {
-			return show(c, c.Access.DeleteUser, &adminv1.DeleteUserRequest{Name: c.args[0]},
-				func(w io.Writer, r *adminv1.DeleteUserResponse) { fmt.Fprintf(w, "User %s is gone.\n", c.args[0]) })
+			return show(c, c.Access.DeleteUser, &adminv1.DeleteUserRequest{Name: names.User(c.args[0])},
+				func(w io.Writer, r *adminv1.DeleteUserResponse) {
+					fmt.Fprintf(w, "User %s is gone.\n", names.User(c.args[0]))
+				})
 		}),
 	}
 }
@@ -169,13 +172,16 @@ func (a *app) tokensCreateCommand() *cobra.Command {
 			if valid < time.Second {
 				return c.wrong("--valid", valid.String(), "a second or more")
 			}
+			if request.GetUser() == "" && c.command.Flags().Changed("user") { // It would be the caller's own.
+				return c.wrong("--user", "nothing", "the name of a user")
+			}
 			c.warnOfPlainText()
 			request.ValidSeconds = int64(valid / time.Second)
 			r, err := c.Access.CreateToken(c.context, &request)
 			if err != nil {
 				return err
 			}
-			return c.printPassword(r, r.GetToken(), fmt.Sprintf("Good for %s until %s.", r.GetInfo().GetUser(), r.GetInfo().GetExpiresAt().AsTime().Local().Format(time.DateTime)))
+			return c.printPassword(r, r.GetToken(), fmt.Sprintf("Good for %s until %s.", r.GetInfo().GetUser(), moment(r.GetInfo().GetExpiresAt())))
 		}),
 	}
 	c.Flags().StringVar(&request.User, "user", "", "whose token it is (default: yours)")

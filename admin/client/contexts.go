@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,8 @@ type Context struct {
 	CertificateFile string `yaml:"certificate_file,omitempty" json:"certificate_file,omitempty"`
 	Token           string `yaml:"token,omitempty" json:"-"`
 	User            string `yaml:"user,omitempty" json:"user,omitempty"` // of the token
+	// ByAddress is set by a login that named the endpoints, and no context. Commands that name them too get this context.
+	ByAddress bool `yaml:"by_address,omitempty" json:"-"`
 
 	tokenFile tokenFile
 }
@@ -140,8 +143,8 @@ type Given struct {
 }
 
 // Resolve finds the cluster and the login. What was given wins over the environment, and that over the context
-// in use. Whoever names endpoints and no context gets none: its token is for its own cluster, and must not be
-// sent to another.
+// in use. Whoever names endpoints and no context gets only the login that was made with those endpoints: a token is
+// for its own cluster, and must not be sent to another.
 func Resolve(given Given) (Context, error) {
 	var out Context
 	var err error
@@ -149,10 +152,11 @@ func Resolve(given Given) (Context, error) {
 	case given.Context != "":
 		out, err = readContext(given.Context)
 	case len(given.Endpoints) > 0:
+		out = loginAt(given.Endpoints)
 	case os.Getenv(ContextVariable) != "":
 		out, err = readContext(os.Getenv(ContextVariable))
 	case environment != "":
-		out.Endpoints = strings.Split(environment, ",")
+		out = loginAt(strings.Split(environment, ","))
 	default:
 		out, err = readContext("")
 	}
@@ -181,6 +185,31 @@ func Resolve(given Given) (Context, error) {
 		}
 	}
 	return out, nil
+}
+
+// loginAt is the context for endpoints that were named. Commands that name them work without a file of contexts, so one
+// that cannot be read has no login.
+func loginAt(endpoints []string) Context {
+	var out Context
+	if file, err := ContextsFile(); err == nil {
+		all, _ := ReadContexts(file)
+		for _, one := range all.All {
+			if one.ByAddress && hasEndpoints(one.Endpoints, endpoints) && (out.Name == "" || one.Name == all.Current) {
+				out = one
+			}
+		}
+	}
+	out.Endpoints = endpoints
+	return out
+}
+
+// hasEndpoints reports whether each of some endpoints is among those of a context.
+func hasEndpoints(of, some []string) bool {
+	own, ownErr := parseEndpoints(of, false)
+	named, err := parseEndpoints(some, false)
+	return ownErr == nil && err == nil && !slices.ContainsFunc(named, func(u *url.URL) bool {
+		return !slices.ContainsFunc(own, func(o *url.URL) bool { return *o == *u })
+	})
 }
 
 // readContext finds a context by name; "" is the one in use, if there is one.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/records"
 )
 
@@ -42,7 +43,7 @@ func (b *browser) produce(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		err = fmt.Errorf("expected at most 1 MiB of JSON with topic, partition, key, value and headers: %w", err)
 	case given.Topic == "":
-		err = errors.New("topic: got nothing, expected the name of a topic as clients know it")
+		err = errors.New("topic: got nothing, expected the name of a topic")
 	case given.Partition != nil && *given.Partition < 0:
 		err = fmt.Errorf("partition: got %d, expected a number from 0, or none", *given.Partition)
 	}
@@ -50,6 +51,7 @@ func (b *browser) produce(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
+	given.Topic = names.KafkaTopic(given.Topic)
 	b.serve(w, r, "write", given.Topic, given.write)
 }
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -15,8 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/records"
 	"github.com/ister-mq/ister/internal/text"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 const (
@@ -124,22 +126,22 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request, action, topic st
 
 func parseQuery(v url.Values) (records.Query, error) {
 	q := records.Query{
-		Topic: v.Get("topic"), Partition: records.AllPartitions, From: cmp.Or(v.Get("from"), records.Latest),
+		Topic: names.KafkaTopic(v.Get("topic")), Partition: records.AllPartitions, From: cmp.Or(v.Get("from"), records.Latest),
 		Contains: text.Decode(v.Get("search")), In: v.Get("in"), Limit: recordsUsual,
 	}
 	if q.Topic == "" {
-		return q, errors.New("topic: got nothing, expected the name of a topic as clients know it")
+		return q, errors.New("topic: got nothing, expected the name of a topic")
 	}
 	if given := v.Get("partition"); given != "all" {
-		partition, err := strconv.ParseInt(given, 10, 32)
-		if err != nil || partition < 0 {
+		partition, err := userinput.Int(given)
+		if err != nil || partition < 0 || partition > math.MaxInt32 {
 			return q, fmt.Errorf("partition: got %.40q, expected all, or a number from 0", given)
 		}
 		q.Partition = int32(partition)
 	}
 	if given := v.Get("limit"); given != "" {
-		var err error
-		if q.Limit, err = strconv.Atoi(given); err != nil || q.Limit < 1 || q.Limit > recordsMax {
+		limit, err := userinput.Int(given)
+		if q.Limit = int(limit); err != nil || limit < 1 || limit > recordsMax {
 			return q, fmt.Errorf("limit: got %.40q, expected 1 to %d", given, recordsMax)
 		}
 	}
@@ -149,7 +151,7 @@ func parseQuery(v url.Values) (records.Query, error) {
 			return q, fmt.Errorf("next: got %.40q, expected the next of the page before, such as 3:120", given)
 		}
 	}
-	if offset, err := strconv.ParseInt(q.From, 10, 64); err == nil && offset < 0 {
+	if offset, err := userinput.Int(q.From); err == nil && offset < 0 {
 		q.From = records.Earliest // as for any offset before the log's start
 	}
 	if q.Contains != "" && q.From == records.Latest {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/userinput"
 )
 
@@ -83,7 +84,7 @@ func (o Options) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	as := o.client(r)
-	as.Token, as.User, as.Password = "", given.User, given.Password
+	as.Token, as.User, as.Password = "", names.User(given.User), given.Password
 	admin, err := client.New(as)
 	if err != nil {
 		writeError(w, http.StatusInternalServerError, err)

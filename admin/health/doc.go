@@ -23,5 +23,6 @@
 //	judge_racks.go    replicas and voters that share a rack
 //	judge_store.go    the remote store of tiered topics
 //	judge_groups.go   the limits of groups, and the dead letters of share groups
+//	judge_access.go   ACLs and quotas that never match
 //	group.go          equal findings together, causes first
 package health

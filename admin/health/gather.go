@@ -32,8 +32,10 @@ type Facts struct {
 	Operations *adminv1.ListOperationsResponse
 	// RackSpread is read with Balance. It is nil also while no broker has a rack.
 	RackSpread *adminv1.RackSpread
+	// Access has the ACLs and quotas that never match. It is empty for a caller who may not list them.
+	Access []*adminv1.Finding
 	// Unread says why, by the question: members, brokers, topics, balance,
-	// operations.
+	// operations, access.
 	Unread map[string]string
 }
 
@@ -136,6 +138,14 @@ func (f *Facts) ask(ctx context.Context, admin *client.Client) {
 	})
 	ask("operations", func() (err error) {
 		f.Operations, err = admin.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{})
+		return err
+	})
+	ask("access", func() error {
+		a, err := admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{Check: true})
+		if errors.As(err, new(*client.NotAdmin)) { // a release without ACLs
+			return nil
+		}
+		f.Access = a.GetFindings()
 		return err
 	})
 	ask("topics", func() error {

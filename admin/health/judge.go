@@ -31,10 +31,10 @@ func Judge(f Facts) Report {
 	}{
 		{"controller", j.controller}, {"voters", j.voters}, {"brokers", j.brokers}, {"partitions", j.partitions}, {"balance", j.balance},
 		{"operations", j.operations}, {"replicas", j.replicas}, {"disk", j.disk}, {"clocks", j.clocks}, {"versions", j.versions}, {"certificates", j.certificates},
-		{"store", j.store}, {"groups", j.groups}, {"racks", j.racks},
+		{"store", j.store}, {"groups", j.groups}, {"racks", j.racks}, {"access", j.access},
 	} {
 		if c.name == "store" && !j.hasStore() || c.name == "groups" && !j.hasGroupMetrics() ||
-			c.name == "racks" && !j.hasRacks() {
+			c.name == "racks" && !j.hasRacks() || c.name == "access" && !j.hasAccessCheck() {
 			continue
 		}
 		before := len(j.report.Findings)

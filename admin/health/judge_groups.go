@@ -164,7 +164,7 @@ func (j *judge) lettersWait(n Node, labels map[string]string, records int) {
 		why, remedy = "waits for records that cannot be read", "mend the remote store or the disk that holds them"
 	}
 	j.found(Error, "DEAD_LETTERS_WAITING", object{name: "group " + group}, remedy,
-		"share group %s has given up %s at %s, and stalls unless its dead letters are written: %s %s",
+		"share group %q has given up %s at %s, and stalls unless its dead letters are written: %s %s",
 		group, count(records, "record"), broker(n.ID), topic, why)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/certs"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 func newCertsCommand() *cobra.Command {
@@ -64,7 +65,8 @@ func newCreateCACommand() *cobra.Command {
 func newCreateClientCommand() *cobra.Command {
 	return newIssueCommand("create-client NAME", "Make the certificate of a client, who is User:NAME to the cluster", cobra.ExactArgs(1), certs.ClientValid,
 		func(args []string) (certs.Request, string) {
-			return certs.Request{Identity: certs.Identity{Role: certs.RoleClient, Name: args[0]}}, "User:" + args[0]
+			name := names.User(args[0])
+			return certs.Request{Identity: certs.Identity{Role: certs.RoleClient, Name: name}}, "User:" + name
 		})
 }
 

@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/sleep"
 	"github.com/ister-mq/ister/internal/userinput"
 )
@@ -46,7 +49,7 @@ func ParseTopic(text string) (Topic, error) {
 
 // WithConfig returns the topics with a setting for one of them, which is added if it is not among them.
 func WithConfig(topics []Topic, name, key, value string) []Topic {
-	i := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == name })
+	i := slices.IndexFunc(topics, func(t Topic) bool { return names.KafkaTopic(t.Name) == names.KafkaTopic(name) })
 	if i < 0 {
 		i, topics = len(topics), append(topics, Topic{Name: name})
 	}
@@ -67,7 +70,16 @@ func (c *Cluster) CreateTopic(ctx context.Context, topic Topic) error {
 		if topic.Configs, err = userinput.KafkaSettings(topic.Configs); err != nil {
 			return UsageError{err}
 		}
-		if err := s.create(ctx, topic); err != nil {
+		name, err := names.ParseTopic(topic.Name, nil)
+		if err != nil {
+			return UsageError{err}
+		}
+		if topic.Name = name.Kafka(); name.Namespace == names.DefaultNamespace {
+			err = s.create(ctx, topic)
+		} else {
+			err = s.createInNamespace(ctx, name, topic)
+		}
+		if err != nil {
 			return err
 		}
 		for _, broker := range s.seeds {
@@ -96,7 +108,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, topic Topic) error {
 func (c *Cluster) Leader(ctx context.Context, topic string, partition int) (id int, err error) {
 	err = c.withSession(ctx, func(ctx context.Context, s session) error {
 		return retry(ctx, func() error {
-			leaders, err := s.leaders(ctx, s.seeds[0], topic)
+			leaders, err := s.leaders(ctx, s.seeds[0], names.KafkaTopic(topic))
 			switch {
 			case errors.Is(err, kerr.UnknownTopicOrPartition):
 				return errors.New("there is no such topic: create it first")
@@ -168,6 +180,30 @@ func (c *Cluster) withSession(ctx context.Context, use func(context.Context, ses
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
 	return use(ctx, session{brokers, client.SeedBrokers()})
+}
+
+// createInNamespace creates the namespace too, which Kafka's protocol cannot.
+func (s session) createInNamespace(ctx context.Context, name names.Topic, topic Topic) error {
+	admin, err := client.New(client.Options{Endpoints: []string{s.brokers[0].Admin}})
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	_, err = admin.Namespaces.CreateNamespace(ctx, &adminv1.CreateNamespaceRequest{Name: name.Namespace})
+	if err == nil || client.IsReason(err, "NAMESPACE_EXISTS") {
+		_, err = admin.Topics.CreateTopic(ctx, &adminv1.CreateTopicRequest{
+			Name: name.String(), Partitions: int32(topic.Partitions), Config: topic.Configs,
+		})
+	}
+	if client.IsReason(err, "TOPIC_EXISTS") {
+		if err = nil; len(topic.Configs) > 0 {
+			_, err = admin.Topics.AlterTopic(ctx, &adminv1.AlterTopicRequest{Name: name.String(), Config: topic.Configs})
+		}
+	}
+	if refusal := client.AsRefusal(err); refusal != nil && refusal.Kind == adminv1.Refusal_INVALID {
+		return usagef("%s", refusal.Message)
+	}
+	return err
 }
 
 func (s session) create(ctx context.Context, topic Topic) error {

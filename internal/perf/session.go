@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/sleep"
 )
 
@@ -69,7 +70,7 @@ func Open(ctx context.Context, cluster Cluster, w Workload) (_ *Session, err err
 		return nil, err
 	}
 	s := &Session{
-		cluster: cluster, workload: w, admin: kadm.NewClient(admin), topic: w.Topic, payload: newPayload(w.RecordBytes),
+		cluster: cluster, workload: w, admin: kadm.NewClient(admin), topic: names.KafkaTopic(w.Topic), payload: newPayload(w.RecordBytes),
 	}
 	s.hangUp = sync.OnceFunc(s.closeClients)
 	defer func() {

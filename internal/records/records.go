@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -94,12 +93,23 @@ type span struct {
 type reader struct {
 	client  *kgo.Client
 	query   Query
+	from    userinput.Position
 	topicID [16]byte
 	fetched int // bytes
 }
 
 // Read answers a query with a client of these options. A partition that cannot be read is an error, never a gap.
 func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
+	from, err := userinput.ParsePosition(q.From, time.Now(), time.UTC)
+	if errors.Is(err, userinput.ErrNoPosition) {
+		const expected = "earliest, latest, an offset, -N, an age such as 15m, or a time such as 2026-01-31T12:00:00Z"
+		return Page{}, fmt.Errorf("%w: from: got %.40q, expected %s", ErrQuery, q.From, expected)
+	} else if err != nil {
+		return Page{}, fmt.Errorf("%w: from: got %.40q: %w", ErrQuery, q.From, err)
+	}
+	if from.Kind == userinput.AtLatest {
+		q.From = Latest
+	}
 	if q.From == Latest && (q.Contains != "" || q.Resume != nil) {
 		return Page{}, fmt.Errorf("%w: a search or a next page begins at earliest, an offset or a time", ErrQuery)
 	}
@@ -111,7 +121,7 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 		return Page{}, err
 	}
 	defer client.Close()
-	r, page := &reader{client: client, query: q}, Page{}
+	r, page := &reader{client: client, query: q, from: from}, Page{}
 	spans, err := r.spans(ctx, &page)
 	switch {
 	case err != nil:
@@ -148,16 +158,10 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 	ends, endsErr := admin.ListEndOffsets(ctx, q.Topic)
 	stable, stableErr := admin.ListCommittedOffsets(ctx, q.Topic)
 	begins, beginsErr := starts, error(nil)
-	offset, notOffset := strconv.ParseUint(q.From, 10, 63)
-	if notOffset != nil && q.From != Earliest && q.From != Latest {
-		at, err := userinput.Time(q.From, time.UTC)
-		if err != nil {
-			const expected = "earliest, latest, an offset, or a time such as 2026-01-31T12:00:00Z"
-			return nil, fmt.Errorf("%w: from: got %.40q, expected %s", ErrQuery, q.From, expected)
-		}
-		offset = 0
-		begins, beginsErr = admin.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), q.Topic)
+	if r.from.Kind == userinput.AtTime {
+		begins, beginsErr = admin.ListOffsetsAfterMilli(ctx, r.from.Time.UnixMilli(), q.Topic)
 	}
+	furthest := int64(0)
 	var spans []span
 	for _, p := range topic.Partitions.Sorted() {
 		if q.Partition != AllPartitions && p.Partition != q.Partition {
@@ -171,7 +175,11 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 			}
 			return o.Offset
 		}
-		s := span{p.Partition, p.Leader, max(of(begins, beginsErr), int64(offset)), of(stable, stableErr)}
+		s := span{p.Partition, p.Leader, max(of(begins, beginsErr), r.from.Number), of(stable, stableErr)}
+		if r.from.Number < 0 {
+			s.start = max(s.start, s.end+r.from.Number)
+		}
+		furthest = max(furthest, of(ends, endsErr))
 		page.Offsets += of(ends, endsErr) - of(starts, startsErr)
 		page.Unstable += max(0, of(ends, endsErr)-s.end)
 		if q.Partition != AllPartitions {
@@ -181,6 +189,9 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 			return nil, fmt.Errorf("list the offsets of partition %d: %w", p.Partition, failed)
 		}
 		spans = append(spans, s)
+	}
+	if err := userinput.CheckOffset(r.from.Number, furthest, time.Now()); err != nil {
+		return nil, fmt.Errorf("%w: from: %w", ErrQuery, err)
 	}
 	return spans, nil
 }

@@ -56,6 +56,7 @@ func TestPagesOfAQuery(t *testing.T) {
 		"v0 v3 v6 v1 | v4 v7 v2 v5 | v8": {Partition: AllPartitions, From: Earliest, Limit: 4},
 		"v5 v6 v7 v8":                    {Partition: AllPartitions, From: Latest, Limit: 4},
 		"v5 v8":                          {Partition: 2, From: Latest, Limit: 2},
+		"v0 v3 v6":                       {Partition: 0, From: "-1000", Limit: 9},
 		"v4 | v7":                        {Partition: 1, From: "1", Limit: 1},
 		"v6 v7 v5 v8":                    {Partition: AllPartitions, From: "2026-01-01T00:00:05Z", Limit: 9},
 		"v3 v1 v7 | v5":                  {Partition: AllPartitions, From: Earliest, Contains: "k1", Limit: 3},
@@ -81,7 +82,7 @@ func TestPagesOfAQuery(t *testing.T) {
 			t.Errorf("%+v: got %q, want %q", q, got, want)
 		}
 	}
-	for _, q := range []Query{{Partition: 3, From: Earliest}, {From: "soon"}, {From: "-3"}, {From: Latest, Contains: "v"}} {
+	for _, q := range []Query{{Partition: 3, From: Earliest}, {From: "soon"}, {From: "1767225600000"}, {From: Latest, Contains: "v"}} {
 		q.Topic, q.Limit = "t", 1
 		if _, err := Read(t.Context(), options, q); !errors.Is(err, ErrQuery) {
 			t.Errorf("%+v: %v", q, err)

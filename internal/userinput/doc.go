@@ -12,6 +12,7 @@
 //	size.go      sizes and rates in bytes
 //	duration.go  durations
 //	time.go      dates and times
+//	position.go  places in a log: offsets, ages and times
 //	kafka.go     values of topic and group settings
 //	text.go      text files and streams: encodings, line ends, limits
 //	jwt.go       which tokens are JWTs

@@ -37,7 +37,8 @@ function detail(g) {
 }
 
 // target turns what a person typed into a field of ResetOffsetsRequest.
-function target(text) {
+function target(typed) {
+  const text = /^[+-]?\d{1,3}(,\d{3})+$/.test(typed) ? typed.replaceAll(",", "") : typed; // as the page prints offsets
   if (text === "earliest") return { to_earliest: true };
   if (text === "latest") return { to_latest: true };
   if (/^[+-]\d+$/.test(text)) return { shift_by: text.replace("+", "") };

@@ -75,12 +75,12 @@ function records(t) {
     element("div", { class: "title" }, element("h2", null, "Records"), button("Produce a record", "produce", { topic: t.kafka_name, partitions: t.partition_count })),
     element("form", { class: "line", "data-do": "browse", "data-topic": t.kafka_name },
       field("partition", "Partition", { type: "number", min: 0, max: t.partition_count - 1, placeholder: "all", class: "short" }),
-      field("from", "From: latest, earliest, an offset or a time", { value: "latest", required: true }),
+      field("from", "From: latest, earliest, an offset, an age or a time", { value: "latest", required: true }),
       field("search", "Contains", { type: "search", autocomplete: "off" }),
       element("label", null, "in", element("select", { name: "in" }, fields.map(([value, text]) => element("option", { value }, text)))),
       element("button", null, "Show")),
     mine && element("p", { class: "dim", role: "status" }, extent(mine)),
-    mine && table("", ["partition", "offset", "time", "key", "value", "headers"], mine.page.records.map((r) => [String(r.partition), String(r.offset), r.time.replace("T", " ").replace("Z", ""),
+    mine && table("", ["partition", "offset", "time", "key", "value", "headers"], mine.page.records.map((r) => [String(r.partition), String(r.offset), r.time,
       content(r.key), content(r.value), r.headers.map((h) => element("div", null, h.name, "=", content(h.value)))]), mine.query.search ? "No record matches." : "There is no record from there on."),
     mine?.page.next && element("form", { "data-do": "browseOn" }, element("button", null, mine.query.search ? "Search on" : "Next page")));
 }
@@ -164,9 +164,8 @@ export const actions = {
       content: [field("name", "Name", { required: true, placeholder: "orders", autocomplete: "off" }), field("partitions", "Partitions", { type: "number", min: 1, value: 12, required: true }),
         field("copies", "Replication factor", { type: "number", min: 1, placeholder: "as the cluster sets it" })] });
     if (!given) return;
-    const name = given.name.startsWith("/") ? given.name : "/default/" + given.name.trim();
-    await call("Topics", "CreateTopic", { name, partitions: Number(given.partitions), replication_factor: Number(given.copies) });
-    location.hash = "#/topics/" + name;
+    const { topic } = await call("Topics", "CreateTopic", { name: given.name.trim(), partitions: Number(given.partitions), replication_factor: Number(given.copies) });
+    location.hash = "#/topics/" + topic.name;
   },
 
   async addPartitions({ topic, now }) {

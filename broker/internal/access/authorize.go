@@ -159,8 +159,12 @@ func (d Decision) Refusal(p Principal, a Action, r Resource) *refusal.Refusal {
 	if strings.Contains(name, ":") { // Without its type, the name would be read as TYPE:NAME.
 		name = p.String()
 	}
+	resource := text.Word(r.String())
+	if r.Name != Everybody && strings.HasSuffix(r.Name, Everybody) { // A group called pay* must not be given as the prefix pay.
+		resource += " --literal"
+	}
 	return refusal.New(refusal.NotAuthorized, r.String(), what+": no rule allows it",
-		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", text.Word(name), a, text.Word(r.String())))
+		fmt.Sprintf("ask an admin for `ister admin acls allow %s %s %s`", text.Word(name), a, resource))
 }
 
 // Admins lists the users who may change the rights of others, wherever they connect from, and who have a

@@ -88,12 +88,15 @@ func keyed(m Mechanism, key []byte, text string) []byte {
 
 const saltMax = 256
 
+// HasShortSalt reports a salt with which builds before format level 4 refuse to compare a password.
+func (s Scram) HasShortSalt() bool { return len(s.Salt) < 8 }
+
 func checkScram(m Mechanism, salt []byte, iterations int) error {
 	switch {
 	case m.hash() == nil:
 		return invalid("mechanism", "got %.80q, expected %s or %s", string(m), ScramSHA256, ScramSHA512)
-	case len(salt) < 8 || len(salt) > saltMax:
-		return invalid("salt", "got %d bytes, expected 8 to %d", len(salt), saltMax)
+	case len(salt) == 0 || len(salt) > saltMax:
+		return invalid("salt", "got %d bytes, expected 1 to %d", len(salt), saltMax)
 	case iterations < iterationsMin || iterations > iterationsMax:
 		return invalid("iterations", "got %d, expected %d to %d", iterations, iterationsMin, iterationsMax)
 	}

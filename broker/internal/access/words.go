@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // Principal is who asks. Its text is "User:anna", as in Kafka.
@@ -12,8 +14,8 @@ type Principal struct{ Type, Name string }
 
 // The types of principals. A rule for a role counts for every user that has the role.
 const (
-	TypeUser = "User"
-	TypeRole = "Role"
+	TypeUser = names.TypeUser
+	TypeRole = names.TypeRole
 )
 
 // Everybody is the name that stands for every principal of a type in a rule.
@@ -33,10 +35,7 @@ func (p Principal) String() string { return p.Type + ":" + p.Name }
 
 // ParsePrincipal reads what String gives. A text without a type names a user.
 func ParsePrincipal(text string) (Principal, error) {
-	kind, name, typed := strings.Cut(text, ":")
-	if !typed {
-		kind, name = TypeUser, text
-	}
+	kind, name := names.Principal(text)
 	p := Principal{kind, name}
 	return p, p.check()
 }

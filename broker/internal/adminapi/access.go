@@ -5,22 +5,26 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"math"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/xslices"
 )
 
 type accessService struct{ *service }
 
 // GetAccess says whether the rules count, who asks, and what he may call.
-func (s accessService) GetAccess(ctx context.Context, _ *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
+func (s accessService) GetAccess(ctx context.Context, request *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
 	state, who := s.backend.Access(), callerOf(ctx)
 	out := &adminv1.GetAccessResponse{Enabled: state.Enabled, Principal: who.principal.String()}
 	if !state.Enabled || who.principal != access.Anonymous {
@@ -36,6 +40,9 @@ func (s accessService) GetAccess(ctx context.Context, _ *adminv1.GetAccessReques
 	}
 	if !state.Enabled || state.Authorize(who.principal, who.host, access.Describe, access.AccessPart).Allowed {
 		out.Admins = state.Admins()
+		if request.GetCheck() {
+			out.Findings = accessFindings(state)
+		}
 	}
 	return out, nil
 }
@@ -60,6 +67,15 @@ func (s accessService) Explain(_ context.Context, request *adminv1.ExplainReques
 	if pattern == access.Prefixed {
 		return nil, invalid("resource", request.GetResource(), "one name, such as topic:orders")
 	}
+	r = access.Meant(r, pattern)
+	if flaw := access.ResourceFlaw(r, pattern); flaw.IsCertain {
+		return nil, refusal.New(refusal.InvalidArgument, "resource", "resource: "+flaw.Why, "name one, such as topic:orders")
+	}
+	if host := request.GetHost(); host != "" && host != access.AnyHost {
+		if _, err := netip.ParseAddr(host); err != nil {
+			return nil, invalid("host", host, "an IP address")
+		}
+	}
 	a, err := access.ParseAction(request.GetAction(), r.Type)
 	if err != nil {
 		return nil, err
@@ -80,6 +96,8 @@ func ruleMessage(r access.Rule) *adminv1.Rule {
 	}
 	if r.Pattern == access.Prefixed {
 		out.Resource += "*"
+	} else if name := r.Resource.Name; name != access.Everybody && strings.HasSuffix(name, "*") {
+		out.Literal = new(true)
 	}
 	if r.Host != access.AnyHost {
 		out.Host = r.Host
@@ -100,6 +118,9 @@ func ruleOf(m *adminv1.Rule) (access.Rule, error) {
 	}
 	if out.Resource, out.Pattern, err = access.ParseResource(m.GetResource()); err != nil {
 		return out, err
+	}
+	if m.GetLiteral() && out.Pattern == access.Prefixed {
+		out.Pattern, out.Resource.Name = access.Literal, out.Resource.Name+"*"
 	}
 	if out.Action, err = access.ParseAction(m.GetAction(), out.Resource.Type); err != nil {
 		return out, err
@@ -158,17 +179,36 @@ func credentials(password string) (map[access.Mechanism]access.Scram, string, er
 
 // CreateUser makes a user.
 func (s accessService) CreateUser(ctx context.Context, request *adminv1.CreateUserRequest) (*adminv1.CreateUserResponse, error) {
-	command := &metadata.ChangeUser{Name: request.GetName(), New: true, Grant: request.GetRoles()}
+	command := &metadata.ChangeUser{Name: names.User(request.GetName()), New: true, Grant: s.roleNames(request.GetRoles())}
 	user, password, err := s.changeUser(ctx, command, !request.GetWithoutPassword(), request.GetPassword())
 	return &adminv1.CreateUserResponse{User: user, Password: password}, err
 }
 
 // AlterUser changes a password or roles.
 func (s accessService) AlterUser(ctx context.Context, request *adminv1.AlterUserRequest) (*adminv1.AlterUserResponse, error) {
-	command := &metadata.ChangeUser{Name: request.GetName(), Existing: true, Grant: request.GetGrant(), Revoke: request.GetRevoke()}
+	command := &metadata.ChangeUser{
+		Name: names.User(request.GetName()), Existing: true,
+		Grant: s.roleNames(request.GetGrant()), Revoke: s.roleNames(request.GetRevoke()),
+	}
+	for _, role := range command.Revoke { // After a typo, the user would keep the role that was meant.
+		if !slices.Contains(s.backend.Access().Roles(), role) {
+			return nil, refusal.New(refusal.RoleNotFound, role, fmt.Sprintf("there is no role %.80q", role),
+				"see `ister admin users list` for the roles of each user")
+		}
+	}
 	setsPassword := request.GetPassword() != "" || request.GetNewPassword()
 	user, password, err := s.changeUser(ctx, command, setsPassword, request.GetPassword())
 	return &adminv1.AlterUserResponse{User: user, Password: password}, err
+}
+
+// roleNames reads roles that are given as NAME or Role:NAME.
+func (s accessService) roleNames(given []string) []string {
+	return xslices.Map(given, func(role string) string {
+		if name := names.Role(role); name != role && !slices.Contains(s.backend.Access().Roles(), role) {
+			return name
+		}
+		return role
+	})
 }
 
 // changeUser returns the user as the command left it, and the password if one was made.
@@ -186,7 +226,7 @@ func (s accessService) changeUser(
 
 // DeleteUser ends a user.
 func (s accessService) DeleteUser(ctx context.Context, request *adminv1.DeleteUserRequest) (*adminv1.DeleteUserResponse, error) {
-	_, err := s.backend.Propose(ctx, &metadata.RemoveUser{Name: request.GetName()})
+	_, err := s.backend.Propose(ctx, &metadata.RemoveUser{Name: names.User(request.GetName())})
 	return &adminv1.DeleteUserResponse{}, err
 }
 
@@ -220,54 +260,6 @@ func (s accessService) ListRoles(context.Context, *adminv1.ListRolesRequest) (*a
 	return out, nil
 }
 
-// ListRules lists the rules that somebody made.
-func (s accessService) ListRules(_ context.Context, request *adminv1.ListRulesRequest) (*adminv1.ListRulesResponse, error) {
-	filter := access.Everything
-	if text := request.GetPrincipal(); text != "" {
-		p, err := access.ParsePrincipal(text)
-		if err != nil {
-			return nil, err
-		}
-		filter.Principal = &p
-	}
-	if text := request.GetResource(); text != "" {
-		r, _, err := access.ParseResource(text)
-		if err != nil {
-			return nil, err
-		}
-		filter.Type, filter.Name, filter.Pattern = r.Type, &r.Name, access.Match
-	}
-	return &adminv1.ListRulesResponse{Rules: xslices.Map(s.backend.Access().Rules(filter), ruleMessage)}, nil
-}
-
-// ChangeRules adds and removes rules.
-func (s accessService) ChangeRules(ctx context.Context, request *adminv1.ChangeRulesRequest) (*adminv1.ChangeRulesResponse, error) {
-	command := &metadata.ChangeRules{}
-	out := &adminv1.ChangeRulesResponse{}
-	state := s.backend.Access()
-	for _, m := range request.GetAdd() {
-		r, err := ruleOf(m)
-		if err != nil {
-			return nil, err
-		}
-		command.Add, out.Added = append(command.Add, r), append(out.Added, ruleMessage(r))
-	}
-	for _, m := range request.GetRemove() {
-		r, err := ruleOf(m)
-		switch {
-		case err != nil:
-			return nil, err
-		case access.IsBuiltIn(r):
-			return nil, refusal.New(refusal.RuleNotFound, r.String(), "this rule exists always, and cannot be removed", "take the role from its users: `ister admin users alter NAME --revoke ROLE`")
-		case !state.Has(r):
-			return nil, refusal.New(refusal.RuleNotFound, r.String(), "there is no such rule: "+r.String(), "see `ister admin acls list`")
-		}
-		command.Remove, out.Removed = append(command.Remove, r), append(out.Removed, ruleMessage(r))
-	}
-	_, err := s.backend.Propose(ctx, command)
-	return out, err
-}
-
 // lifetime is how long a token is to be good. Its bounds are judged later.
 func lifetime(seconds int64, usual time.Duration) time.Duration {
 	return cmp.Or(time.Duration(max(min(seconds, math.MaxInt32), math.MinInt32))*time.Second, usual)
@@ -280,7 +272,7 @@ const loginValid = 30 * 24 * time.Hour
 // does not live for ever.
 func (s accessService) CreateToken(ctx context.Context, request *adminv1.CreateTokenRequest) (*adminv1.CreateTokenResponse, error) {
 	who := callerOf(ctx)
-	user := cmp.Or(request.GetUser(), who.principal.Name)
+	user := cmp.Or(names.User(request.GetUser()), who.principal.Name)
 	if request.GetUser() == "" && who.principal == access.Anonymous {
 		return nil, refusal.New(refusal.LoginRequired, "token", "a token is for a user, and nobody has logged in", "name the user, or log in: `ister admin login NAME`")
 	}

@@ -29,6 +29,7 @@
 //	permissions.go    what each method needs
 //	audit.go          who asked for which change
 //	access.go         AccessService
+//	access_rules.go   its ACLs: what was meant, and what never matches
 //	body.go           requests within their memory
 //	forward.go        sending requests on to the controller
 //	errors.go         refusals and faults as Connect errors

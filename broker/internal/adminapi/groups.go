@@ -2,6 +2,8 @@ package adminapi
 
 import (
 	"context"
+	"maps"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -10,6 +12,8 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // Groups is the consumer groups of the whole cluster. Any node can answer.
@@ -108,6 +112,9 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 	if err := aim(&r, request); err != nil {
 		return nil, err
 	}
+	if err := s.checkResetOffset(ctx, r); err != nil {
+		return nil, err
+	}
 	changes, err := s.backend.ResetOffsets(ctx, r)
 	if err != nil {
 		return nil, err
@@ -119,6 +126,26 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 		out.Positions = append(out.Positions, one)
 	}
 	return out, nil
+}
+
+// checkResetOffset refuses a time that was given as a number. It would be clamped to the end of each log.
+func (s groupsService) checkResetOffset(ctx context.Context, r group.Reset) error {
+	if _, isTime := userinput.NumberAsTime(r.Value, s.now()); r.To != group.ResetToOffset || !isTime {
+		return nil
+	}
+	r.DryRun = true
+	changes, err := s.backend.ResetOffsets(ctx, r)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	end := int64(0)
+	for _, c := range changes {
+		end = max(end, int64(c.To))
+	}
+	if err := userinput.CheckOffset(r.Value, end, s.now()); err != nil {
+		return refusal.New(refusal.InvalidArgument, "to_offset", err.Error(), "give the time in that form, or latest")
+	}
+	return nil
 }
 
 func aim(r *group.Reset, request *adminv1.ResetOffsetsRequest) error {
@@ -163,12 +190,20 @@ func (s groupsService) AlterGroup(ctx context.Context,
 			return nil, invalid("delete_config", name+", which is also to be set", "one of the two")
 		}
 	}
-	who, deadLetters := callerOf(ctx), request.GetConfig()[metadata.KeyDeadLetterTopic]
+	who, config, deadLetters := callerOf(ctx), maps.Clone(request.GetConfig()), ""
+	if given := strings.TrimSpace(config[metadata.KeyDeadLetterTopic]); given != "" {
+		name, err := s.topicName(given)
+		if err != nil {
+			return nil, err
+		}
+		deadLetters = name.Kafka()
+		config[metadata.KeyDeadLetterTopic] = deadLetters
+	}
 	if err := s.backend.Access().CheckDeadLetters(who.principal, who.host, deadLetters); err != nil {
 		return nil, err
 	}
 	result, err := s.backend.Propose(ctx, &metadata.ConfigureGroup{
-		Group: request.GetGroupId(), Set: request.GetConfig(), Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
+		Group: request.GetGroupId(), Set: config, Delete: request.GetDeleteConfig(), ValidateOnly: request.GetDryRun(),
 	})
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // permission is what a method needs. A test fails for a method that has none.
@@ -52,15 +53,7 @@ func onNamed[Request any](a access.Action, t access.ResourceType, name func(Requ
 
 // onTopic needs an action on the topic that the request names.
 func onTopic(a access.Action) permission {
-	return onNamed(a, access.Topic, func(r interface{ GetName() string }) string { return kafkaName(r.GetName()) })
-}
-
-// kafkaName is how rules name a topic, whatever way a request names it.
-func kafkaName(text string) string {
-	if name, err := model.ParseTopicName(text); err == nil {
-		return name.Kafka()
-	}
-	return text
+	return onNamed(a, access.Topic, func(r interface{ GetName() string }) string { return names.KafkaTopic(r.GetName()) })
 }
 
 func onGroup(a access.Action) permission {
@@ -169,7 +162,7 @@ var permissions = map[string]permission{
 		needs: access.On(access.Alter, access.AccessPart), note: "users may change their own password, logged in with it",
 		own: func(request any, c caller) bool {
 			r := request.(*adminv1.AlterUserRequest)
-			return access.User(r.GetName()) == c.principal && c.hasPassword && len(r.GetGrant())+len(r.GetRevoke()) == 0
+			return access.User(names.User(r.GetName())) == c.principal && c.hasPassword && len(r.GetGrant())+len(r.GetRevoke()) == 0
 		},
 	},
 	adminv1connect.AccessServiceDeleteUserProcedure:  on(access.Alter, access.AccessPart),
@@ -178,7 +171,7 @@ var permissions = map[string]permission{
 		needs: access.On(access.Alter, access.AccessPart), note: "users may make tokens for themselves",
 		own: func(request any, c caller) bool {
 			user := request.(*adminv1.CreateTokenRequest).GetUser()
-			return user == "" || access.User(user) == c.principal
+			return user == "" || access.User(names.User(user)) == c.principal
 		},
 	},
 	adminv1connect.AccessServiceListTokensProcedure: {

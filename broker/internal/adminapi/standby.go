@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // Standbys tells how far the topics are that follow others.
@@ -70,16 +71,13 @@ func (p StandbyPartition) lacks() (offsets int64, isKnown bool) {
 
 // FollowTopic creates a topic that follows another one.
 func (s topicsService) FollowTopic(ctx context.Context, request *adminv1.FollowTopicRequest) (*adminv1.FollowTopicResponse, error) {
-	name, err := topicName(request.GetName())
+	name, err := s.topicName(request.GetName())
 	if err != nil {
 		return nil, err
 	}
 	from := request.GetSource()
-	source := &metadata.Source{Topic: from.GetTopic(), Cluster: from.GetCluster(), DelayMs: from.GetDelay().AsDuration().Milliseconds(), Keys: from.GetKeys()}
+	source := &metadata.Source{Topic: names.KafkaTopic(from.GetTopic()), Cluster: from.GetCluster(), DelayMs: from.GetDelay().AsDuration().Milliseconds(), Keys: from.GetKeys()}
 	if source.Cluster == "" {
-		if parsed, err := model.ParseTopicName(source.Topic); err == nil {
-			source.Topic = parsed.Kafka()
-		}
 		who := callerOf(ctx)
 		if err := s.backend.Access().CheckStandby(who.principal, who.host, name.Kafka(), source.Topic); err != nil {
 			return nil, err

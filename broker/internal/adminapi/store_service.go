@@ -158,7 +158,7 @@ func (s storeService) RestoreStoredTopic(
 	}
 	var name *model.TopicName
 	if request.GetName() != "" {
-		parsed, err := model.ParseTopicName(request.GetName())
+		parsed, err := s.backend.Image().ParseTopicName(request.GetName())
 		if err != nil {
 			return nil, refusal.New(refusal.InvalidName, request.GetName(), err.Error(), "choose another name")
 		}

@@ -14,13 +14,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 type topicsService struct{ *service }
 
 // topicName reads a name that a caller gave.
-func topicName(text string) (model.TopicName, error) {
-	name, err := model.ParseTopicName(text)
+func (s *service) topicName(text string) (model.TopicName, error) {
+	name, err := s.backend.Image().ParseTopicName(text)
 	if err != nil {
 		return name, refusal.New(refusal.InvalidName, text, err.Error(), "give a name such as /default/orders")
 	}
@@ -28,7 +29,7 @@ func topicName(text string) (model.TopicName, error) {
 }
 
 func (s *service) topic(text string) (*metadata.Topic, error) {
-	name, err := topicName(text)
+	name, err := s.topicName(text)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,7 @@ func (s *service) topic(text string) (*metadata.Topic, error) {
 
 // CreateTopic makes a topic.
 func (s topicsService) CreateTopic(ctx context.Context, request *adminv1.CreateTopicRequest) (*adminv1.CreateTopicResponse, error) {
-	name, err := topicName(request.GetName())
+	name, err := s.topicName(request.GetName())
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +283,7 @@ type namespacesService struct{ *service }
 
 // CreateNamespace makes a namespace.
 func (s namespacesService) CreateNamespace(ctx context.Context, request *adminv1.CreateNamespaceRequest) (*adminv1.CreateNamespaceResponse, error) {
-	if err := model.CheckNamespace(request.GetName()); err != nil {
+	if err := names.CheckNamespace(request.GetName()); err != nil {
 		return nil, refusal.New(refusal.InvalidName, request.GetName(), err.Error(), "give a name such as payments")
 	}
 	err := s.proposeUnless(ctx, request.GetDryRun(), &metadata.CreateNamespace{Name: request.GetName()})

@@ -14,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/gateway"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // timestampMax is the last millisecond of the year 9999. A later one is in another unit.
@@ -80,7 +81,7 @@ func (r *request) produceBatch() (response, error) {
 }
 
 func (r *request) target() (*metadata.Topic, error) {
-	name := r.http.PathValue("topic")
+	name := names.KafkaTopic(r.http.PathValue("topic"))
 	if err := r.authorizeTopic(access.Write, name); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -65,7 +64,7 @@ func (q *query) number(name string, least, most int64) *int64 {
 	if !isGiven {
 		return nil
 	}
-	n, err := strconv.ParseInt(value, 10, 64)
+	n, err := userinput.Int(value)
 	if err != nil || n < least || n > most {
 		q.fail(fmt.Sprintf("%s is %.50q", name, value), fmt.Sprintf("give a whole number from %d to %d", least, most))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/share/leader"
 	"github.com/ister-mq/ister/broker/internal/share/queue"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 const (
@@ -44,6 +45,7 @@ func parseReceive(raw string) (receiveQuery, error) {
 	if out.topic, _ = q.text("topic"); out.topic == "" {
 		q.fail("no topic is named", "add ?topic=TOPIC to the URL")
 	}
+	out.topic = names.KafkaTopic(out.topic)
 	return out, q.err
 }
 

@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 func init() {
@@ -165,11 +165,7 @@ func (l *listener) createTopicCommand(v View, t kmsg.CreateTopicsRequestTopic) (
 // "namespace.topic" where that namespace exists, else a topic of the default
 // namespace.
 func topicName(im *metadata.Image, name string) model.TopicName {
-	namespace, topic, ok := strings.Cut(name, ".")
-	if ok && namespace != model.DefaultNamespace && im.Namespaces[namespace] != nil {
-		return model.TopicName{Namespace: namespace, Topic: topic}
-	}
-	return model.TopicName{Namespace: model.DefaultNamespace, Topic: name}
+	return model.TopicName(names.OfKafka(name, im.HasNamespace))
 }
 
 // adminContext bounds a topic change by the client's timeout, and by ours.

@@ -71,7 +71,7 @@ func (c *Clients) Warning(node model.NodeID) refusal.Findings {
 		if one.ID == "" {
 			names = append(names, one.Address)
 		} else {
-			names = append(names, fmt.Sprintf("%s at %s", text.Show(text.Decode(one.ID)), one.Address))
+			names = append(names, fmt.Sprintf("%q at %s", text.Decode(one.ID), one.Address))
 		}
 	}
 	message := fmt.Sprintf("node %d still has %s: %s", node, count(c.Count, "client connection"),

@@ -309,6 +309,11 @@ func (im *Image) changeUser(c *ChangeUser, now time.Time) ([]Record, error) {
 		if err := c.Set[m].Check(m); err != nil {
 			return nil, err
 		}
+		if c.Set[m].HasShortSalt() {
+			if err := im.Needs(Level4, "a SCRAM salt of fewer than 8 bytes"); err != nil {
+				return nil, err
+			}
+		}
 		changed.Scram[m] = c.Set[m]
 	}
 	var err error

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 // Topic finds a topic by full name, or nil.
@@ -27,6 +28,19 @@ func (im *Image) TopicByKafkaName(name string) *Topic {
 	}
 	return im.Topics[id]
 }
+
+// ParseTopicName reads either name of a topic. A Kafka name stands for the topic that has it, or else for the one that
+// a Kafka client would create under it.
+func (im *Image) ParseTopicName(text string) (model.TopicName, error) {
+	if t := im.TopicByKafkaName(text); t != nil {
+		return t.Name, nil
+	}
+	n, err := names.ParseTopic(text, im.HasNamespace)
+	return model.TopicName(n), err
+}
+
+// HasNamespace reports whether there is a namespace of this name.
+func (im *Image) HasNamespace(name string) bool { return im.Namespaces[name] != nil }
 
 // Partition finds a partition, or nil.
 func (im *Image) Partition(id model.Partition) *Partition {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/names"
 )
 
 func init() {
@@ -21,7 +22,7 @@ type CreateNamespace struct {
 }
 
 func (c *CreateNamespace) decide(im *Image, env Env) (Decision, error) {
-	if err := model.CheckNamespace(c.Name); err != nil {
+	if err := names.CheckNamespace(c.Name); err != nil {
 		return Decision{}, refusal.New(refusal.InvalidName, c.Name, err.Error(), "choose another name")
 	}
 	if im.Namespaces[c.Name] != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/sleep"
-	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -118,7 +117,7 @@ func (c *carrier) carry(ctx context.Context, t *metadata.Topic) (isWhole bool, e
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				return fmt.Errorf("commit for group %s: %w", text.Show(string(g.Group)), err)
+				return fmt.Errorf("commit for group %q: %w", string(g.Group), err)
 			}
 			next[g.Group] = after
 			return nil

@@ -22,7 +22,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/group"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -394,7 +393,7 @@ func groupError(name string, err error) error {
 	if err == nil || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return nil
 	}
-	return fmt.Errorf("read the offsets of group %s at the source: %w", text.Show(name), err)
+	return fmt.Errorf("read the offsets of group %q at the source: %w", name, err)
 }
 
 // isPassing reports that a request may succeed when it is repeated.

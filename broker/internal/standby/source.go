@@ -13,7 +13,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
-	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -286,7 +285,7 @@ func (n near) groups(ctx context.Context, isFinal bool) ([]group.TopicOffsets, e
 	found, err := n.cfg.Groups.OffsetsIn(ctx, n.topic)
 	for _, g := range found {
 		if err == nil && isFinal && g.HasPending {
-			err = fmt.Errorf("a transaction has yet to commit or abort offsets of group %s", text.Show(string(g.Group)))
+			err = fmt.Errorf("a transaction has yet to commit or abort offsets of group %q", string(g.Group))
 		}
 	}
 	return found, err

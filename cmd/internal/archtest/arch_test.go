@@ -24,7 +24,7 @@ const module = "github.com/ister-mq/ister/"
 // always a decision about where it belongs.
 var layers = [][]string{
 	// words
-	{"internal/userinput", "internal/userinput/saved", "internal/xslices"},
+	{"internal/userinput", "internal/userinput/saved", "internal/xslices", "internal/names"},
 	{"github.com/ister-mq/ister", "internal/certs", "internal/recordage", "internal/flagname", "internal/platform", "internal/text"}, // skills, for the binaries
 	{"internal/atomicfile", "internal/sleep", "scenarios/internal/intern", "scenarios/internal/same", "internal/testissuer"},
 	{"internal/objectstore", "internal/s3test", "internal/runfile", "scenarios/internal/children", "internal/schema", "internal/clientauth"},

@@ -33,6 +33,9 @@ func (c *cluster) create(level int) {
 	c.admin("topics add-partitions empty --partitions 4")
 	c.admin("users create anna --no-password --role admin")
 	c.admin("acls allow anna read topic:shop.orders")
+	// A release stored these letter by letter. If an upgrade or a restore translated them, somebody would gain a right.
+	c.admin("acls allow anna write topic:/shop/orders")
+	c.admin("quotas set --user User:anna --writes 1MB")
 	c.admin("quotas set --client-id slow --writes 5MB")
 	upsert := kadm.UpsertSCRAM{User: "ben", Mechanism: kadm.ScramSha256, Iterations: 8192, Password: "correct-horse-battery"}
 	altered := must(kadm.NewClient(c.client()).AlterUserSCRAMs(c.t.Context(), nil, []kadm.UpsertSCRAM{upsert}))(c.t)

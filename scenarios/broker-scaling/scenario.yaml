@@ -7,7 +7,7 @@ title: Scale a live cluster up and down, and move a reliable topic, under load
 description: >-
   Three brokers with 12 reliable topics under steady load. A fourth broker joins and takes its share; it is drained and
   removed again, once as an ordinary broker and once while it is the controller; then a topic changes its owner, and its
-  data, while it is written and read.
+  data, while it is written and read, and keeps its 200 records at contiguous offsets.
 risk: destructive
 setups: [process, container, compose, netns, kubernetes, attach]
 deadline: 4m

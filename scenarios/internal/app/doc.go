@@ -28,6 +28,7 @@
 //	schemas.go             inputs encoded and outputs decoded by a schema registry
 //	place.go               where a record has its id
 //	sample.go              the user's sample file
+//	sample_csv.go  the columns of a sample in CSV
 //	source.go              an input, from a template or samples
 //	want.go                how many outputs an input must have
 //	tape.go                all inputs in their order, which the seed fixes

@@ -2,7 +2,6 @@ package app
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ func readSample(name string) ([][]byte, error) {
 	trimmed := bytes.TrimSpace(content)
 	switch extension := strings.ToLower(filepath.Ext(name)); {
 	case extension == ".csv" || extension == ".tsv":
-		values, err = csvSample(trimmed)
+		values, err = csvSample(content)
 	case bytes.HasPrefix(trimmed, []byte("{")) || bytes.HasPrefix(trimmed, []byte("[")) && extension != ".txt":
 		values, err = jsonSample(content)
 	default:
@@ -70,28 +69,6 @@ func jsonSample(content []byte) ([][]byte, error) {
 			values = append(values, compact.Bytes())
 		}
 	}
-}
-
-func csvSample(content []byte) ([][]byte, error) {
-	reader := csv.NewReader(bytes.NewReader(content))
-	reader.Comma = separatorOf(content)
-	rows, err := reader.ReadAll()
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	var values [][]byte
-	for _, row := range rows[1:] {
-		object := map[string]any{}
-		for i, cell := range row {
-			var value any = cell
-			if number, err := decodeJSON([]byte(cell)); err == nil && isNumber(number) {
-				value = number
-			}
-			object[strings.TrimSpace(rows[0][i])] = value
-		}
-		values = append(values, encodeJSON(object))
-	}
-	return values, nil
 }
 
 func isNumber(value any) bool {

@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -210,10 +211,10 @@ func (p *Plan) faultSteps() [][]step {
 	return all
 }
 
-// struckTopic is the full name of the topic whose leaders the broker faults hit: the input, or else the first output.
+// struckTopic is the topic whose leaders the broker faults hit: the input, or else the first output.
 func (p *Plan) struckTopic() string {
 	name, _, _ := strings.Cut(spec.Format(cmp.Or(p.Start["input"], p.Start["output"])), ",")
-	return "/default/" + name
+	return names.FullTopic(name)
 }
 
 // stepIDs are the ids of the steps that do the faults themselves.

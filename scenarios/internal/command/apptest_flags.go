@@ -119,6 +119,8 @@ func startInputs(cmd *cobra.Command, values map[string]any, command []string) (m
 	if i := slices.IndexFunc(texts, func(s string) bool { return !utf8.ValidString(s) }); i >= 0 {
 		return nil, &usageError{fmt.Errorf("the argument %q is not UTF-8", texts[i]), "put it in a script"}
 	}
+	start, _ := verb.Lookup("app.start")
+	with = start.WithKafkaNames(with)
 	var mistake *app.SettingError
 	switch err := verb.CheckApp(with); {
 	case err == nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
 
 // lintFilesMax bounds how many files one lint reads.
@@ -25,8 +26,9 @@ func (c *common) lintCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lint [SCENARIO|FILE|DIRECTORY...]", Short: "Check scenario files (default: those of this repository)",
 		Long: `Check scenario files completely, without running anything: unknown keys and verbs, references that lead
-nowhere, values of the wrong type, polls that would repeat a change. A directory stands for every
-scenario below it. Without arguments it checks those of this repository, or the shipped ones if it has none.
+nowhere, values of the wrong type, polls that would repeat a change, steps that need a cluster, a load or a
+broker that no earlier step starts. A directory stands for every scenario below it.
+Without arguments it checks those of this repository, or the shipped ones if it has none.
 
 ` + whereOwn + `
 
@@ -95,7 +97,7 @@ func (c *common) lint(files []catalog.File) spec.Problems {
 	for _, f := range files {
 		problems = append(problems, f.Problems...)
 		if f.Scenario != nil {
-			problems = append(problems, c.lintAbilities(f.Scenario)...)
+			problems = append(problems, slices.Concat(c.lintAbilities(f.Scenario), verb.CheckOrder(f.Scenario))...)
 		}
 	}
 	return problems

@@ -1,12 +1,12 @@
 package spec
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -68,6 +68,14 @@ func (r *reader) document(source []byte) *yaml.Node {
 	root, err := userinput.YAML(source)
 	if mistake, ok := errors.AsType[*userinput.YAMLError](err); ok {
 		r.problem(&yaml.Node{Line: max(mistake.Line, 1), Column: 1}, RuleYAML, mistake.Message, mistake.Hint)
+		// YAML may notice an operator without quotes only lines later.
+		if at := bareOperator.FindSubmatchIndex(source); at != nil {
+			line := 1 + bytes.Count(source[:at[2]], []byte("\n"))
+			if r.problems[0].Line >= line-1 {
+				r.problems = nil
+			}
+			r.problem(&yaml.Node{Line: line, Column: 1}, RuleYAML, "YAML does not read this operator as text", quoteOperator)
+		}
 		return nil
 	}
 	if root == nil {
@@ -78,7 +86,25 @@ func (r *reader) document(source []byte) *yaml.Node {
 		r.problem(root, RuleType, "want a mapping, got "+nodeKind(root), "")
 		return nil
 	}
+	if r.refuseTags(root); len(r.problems) > 0 {
+		return nil
+	}
 	return root
+}
+
+const quoteOperator = `put it in quotes, as in op: ">="`
+
+// bareOperator matches an operator that begins with a character of YAML's own.
+var bareOperator = regexp.MustCompile(`(?m)^[^#"'\n]*\bop: +(>=|> *[,}]|!= *[,}])`)
+
+// refuseTags finds values that begin with !. YAML takes that for a tag, which is no part of the value.
+func (r *reader) refuseTags(node *yaml.Node) {
+	if node.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(node.Tag, "!!") {
+		r.problem(node, RuleYAML, "YAML reads "+Named(node.Tag)+" as a tag, not as text", `put it in quotes, as in op: "!="`)
+	}
+	for _, child := range node.Content {
+		r.refuseTags(child)
+	}
 }
 
 func nodeKind(node *yaml.Node) string {
@@ -117,11 +143,19 @@ func (r *reader) members(node *yaml.Node, what string, known ...string) map[stri
 		switch value := out[name]; {
 		case required && value == nil:
 			r.problem(node, RuleMissing, fmt.Sprintf("%s: key %q is missing", what, name), "")
-		case required && value.Kind == yaml.ScalarNode && value.Style == 0 && strings.TrimSpace(value.Value) == "":
+		case value == nil || value.Kind != yaml.ScalarNode:
+		case name == "op" && value.Style == yaml.FoldedStyle:
+			r.problem(value, RuleYAML, "YAML reads > as the start of a text block", quoteOperator)
+		case required && (value.Tag == "!!null" || strings.TrimSpace(value.Value) == "" && mustHaveText(name, what)):
 			r.problem(value, RuleMissing, fmt.Sprintf("%s: key %q is empty", what, name), "")
 		}
 	}
 	return out
+}
+
+// mustHaveText reports the keys for which "" is no value. The scenario's id and a metric have checks of their own.
+func mustHaveText(key, of string) bool {
+	return slices.Contains([]string{"apiVersion", "risk", "type", "use", "op"}, key) || key == "id" && of != "scenario"
 }
 
 func (r *reader) text(node *yaml.Node) string {
@@ -254,7 +288,9 @@ func (r *reader) paramList(node *yaml.Node) []Field {
 		if f.Min != nil && f.Max != nil && *f.Min > *f.Max {
 			r.problem(m["max"], RuleValue, fmt.Sprintf("%d is below min, which is %d", *f.Max, *f.Min), "")
 		}
-		if m["default"] != nil {
+		if d := m["default"]; d != nil && d.Kind != yaml.ScalarNode {
+			r.problem(d, RuleType, fmt.Sprintf("want %s, got %s", f.Type, nodeKind(d)), "")
+		} else if d != nil {
 			value, err := ParseScalar(f.Type, m["default"].Value)
 			if err == nil {
 				err = f.CheckBounds(value)
@@ -273,7 +309,7 @@ func (r *reader) limit(node *yaml.Node) *int64 {
 	if node == nil {
 		return nil
 	}
-	n, err := strconv.ParseInt(node.Value, 10, 64)
+	n, err := userinput.Int(node.Value)
 	if err != nil {
 		r.problem(node, RuleValue, fmt.Sprintf("%q is not an int", node.Value), "")
 		return nil
@@ -468,7 +504,7 @@ func (r *reader) inputs(s *Step, with, stepNode *yaml.Node, scope *stepScope) {
 			}
 			continue
 		}
-		if value, constant := t.constant(); constant {
+		if value, constant := t.Constant(); constant {
 			if err := f.CheckBounds(value); err != nil {
 				hint := ""
 				if text, isText := value.(string); isText {
@@ -480,8 +516,8 @@ func (r *reader) inputs(s *Step, with, stepNode *yaml.Node, scope *stepScope) {
 	}
 }
 
-// constant returns the value of a template without expressions.
-func (t *Template) constant() (any, bool) {
+// Constant returns the value of a template without expressions.
+func (t *Template) Constant() (any, bool) {
 	if t.isList || len(t.parts) != 1 {
 		return nil, false
 	}

@@ -31,6 +31,7 @@ const (
 	RuleTimeout     Rule = "timeout"
 	RuleVacuous     Rule = "vacuous"
 	RuleAbility     Rule = "ability"
+	RuleOrder       Rule = "order"
 )
 
 // Rules describes every rule, in the order of the constants.
@@ -53,6 +54,7 @@ var Rules = []struct {
 	{RuleTimeout, "A poll may outlast its step."},
 	{RuleVacuous, "Nothing would be judged."},
 	{RuleAbility, "A setup that is listed cannot do what a step needs."},
+	{RuleOrder, "A step needs what no earlier step starts."},
 }
 
 // Problem is one mistake in a scenario file, at a place a person can jump to.

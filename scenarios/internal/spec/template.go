@@ -33,6 +33,20 @@ func (t *Template) String() string {
 	return "[" + strings.Join(xslices.Map(t.list, (*Template).String), ", ") + "]"
 }
 
+// Place is the line and the column at which the template is written.
+func (t *Template) Place() (line, column int) { return t.line, t.column }
+
+// Items are the items of a list, or else the template itself. A nil template has none.
+func (t *Template) Items() []*Template {
+	switch {
+	case t == nil:
+		return nil
+	case t.isList:
+		return t.list
+	}
+	return []*Template{t}
+}
+
 // Eval computes the value. Errors name what has no value.
 func (t *Template) Eval(values Values) (any, error) {
 	if t.isList {

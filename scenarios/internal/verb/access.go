@@ -35,7 +35,7 @@ type accessCloseOutputs struct {
 
 type accessTryInputs struct {
 	Logins []string `json:"logins" required:"true" doc:"tokens that access.close gave"`
-	Topic  string   `json:"topic" required:"true" doc:"a topic with records, as Kafka clients name it"`
+	Topic  string   `json:"topic" required:"true" doc:"a topic with records"`
 }
 
 type accessTryOutputs struct {

@@ -34,7 +34,7 @@ type accessMisuseOutputs struct {
 
 type accessPasswordInputs struct {
 	Logins []string `json:"logins" required:"true" doc:"tokens that access.close gave"`
-	Topic  string   `json:"topic" required:"true" doc:"a topic, as Kafka clients name it"`
+	Topic  string   `json:"topic" required:"true" doc:"a topic"`
 	Count  int64    `json:"count" default:"200" min:"2" max:"100000" doc:"records to write before the password changes, and as many after it"`
 }
 

@@ -25,7 +25,7 @@ type appStartInputs struct {
 	App string `json:"app" default:"app" doc:"a name for the program, where a run has several"`
 	app.Deployment
 
-	Input      string   `json:"input" doc:"the topic that it reads, as Kafka clients name it; created if it is missing"`
+	Input      string   `json:"input" doc:"the topic that it reads; created if it is missing"`
 	Topics     []string `json:"topics" doc:"more topics to create for it"`
 	Partitions int64    `json:"partitions" default:"4" min:"1" max:"1000" doc:"of each topic that is created"`
 	Existing   bool     `json:"use_existing_topics" doc:"on an attached cluster, allow writing to topics that the run did not create; they are never deleted"`

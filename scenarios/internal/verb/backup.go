@@ -58,7 +58,7 @@ type restoreOutputs struct {
 
 type positionInputs struct {
 	Group  string   `json:"group" required:"true" doc:"consumer group without members"`
-	Topics []string `json:"topics" required:"true" doc:"topics, as Kafka clients name them"`
+	Topics []string `json:"topics" required:"true" doc:"topics"`
 	Commit bool     `json:"commit" doc:"put the group in the middle of each partition first"`
 }
 

@@ -14,7 +14,7 @@ import (
 
 type killInputs struct {
 	Load    string        `json:"load" required:"true" doc:"the load that runs meanwhile"`
-	Topic   string        `json:"topic" required:"true" doc:"full name of the topic whose leader and followers are meant"`
+	Topic   string        `json:"topic" required:"true" doc:"the topic whose leader and followers are meant"`
 	Rounds  int64         `json:"rounds" default:"3" min:"1" max:"1000" doc:"how many kills"`
 	Acks    int64         `json:"acks" default:"20" min:"1" doc:"records that must be acknowledged while the broker is down"`
 	DownMax time.Duration `json:"down_max" default:"1s" doc:"longest time that a broker stays down after those acks"`

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/ister-mq/ister/internal/names"
+	"github.com/ister-mq/ister/internal/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
@@ -51,6 +53,9 @@ func (v *Verb) asWords(value func(string) (string, bool)) func(string) (string, 
 		text, given := value(name)
 		if f, _ := v.Inputs.Field(name); f.Type.Kind == spec.KindList && strings.HasPrefix(text, "[") {
 			text = strings.ReplaceAll(strings.TrimSuffix(text[1:], "]"), ", ", " ")
+		}
+		if v.takesKafkaName(name) {
+			text = strings.Join(xslices.Map(strings.Split(text, " "), names.KafkaTopic), " ")
 		}
 		return text, given
 	}

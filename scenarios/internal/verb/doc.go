@@ -29,6 +29,8 @@
 //	replicas.go      cluster.racks, replicas.*: on which racks replicas are, and whether they hold the same
 //	recovery.go      cluster.recover, cluster.roll
 //	topic.go         topic.*
+//	topic_inputs.go  the inputs that name topics
+//	order.go  which verbs need an earlier one, for lint
 //	standby.go       standby.*: a topic that follows another one, and takes its place
 //	apachekafka.go   kafka.*: a real Apache Kafka beside the cluster
 //	switchover.go    clients.*: applications that stop in Apache Kafka and go on in the cluster

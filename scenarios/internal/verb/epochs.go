@@ -20,7 +20,7 @@ import (
 )
 
 type watchInputs struct {
-	Topics []string `json:"topics" required:"true" doc:"topics, as Kafka clients name them"`
+	Topics []string `json:"topics" required:"true" doc:"topics"`
 }
 
 type watchOutputs struct {

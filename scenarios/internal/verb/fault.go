@@ -72,7 +72,7 @@ type inSyncOutputs struct {
 
 type pickInputs struct {
 	Role  string `json:"role" required:"true" enum:"leader|follower|controller|any" doc:"leader or follower of the topic's first partition; a follower is not the controller where there is another"`
-	Topic string `json:"topic" doc:"full name of the topic, for leader and follower"`
+	Topic string `json:"topic" doc:"the topic, for leader and follower"`
 	Seed  int64  `json:"seed" default:"0" doc:"chooses where several fit; 0: the run's seed"`
 }
 

@@ -23,7 +23,7 @@ type handInputs struct {
 	Command string        `json:"command" default:"" shell:"true" doc:"shell command that changes the cluster; empty: none, and the cluster is only watched"`
 	Within  time.Duration `json:"within" default:"10m" doc:"how long the command may take"`
 	Watch   time.Duration `json:"watch" default:"5s" doc:"how long to watch on after it"`
-	Topics  []string      `json:"topics" required:"true" doc:"topics whose partitions are watched, as Kafka clients name them"`
+	Topics  []string      `json:"topics" required:"true" doc:"topics whose partitions are watched"`
 	Keep    bool          `json:"keep" doc:"on an attached cluster, what the command leaves running (a restarted broker) outlives the run"`
 }
 

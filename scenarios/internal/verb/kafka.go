@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/names"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -35,22 +36,13 @@ func (e *Env) kafkaAdmin() (*kadm.Client, error) {
 }
 
 // defaultNamespace holds the topics that Kafka clients see by their bare name.
-const defaultNamespace = "default"
+const defaultNamespace = names.DefaultNamespace
 
-// kafkaName is what Kafka clients call a topic with a full name.
-func kafkaName(full string) string {
-	namespace, topic, ok := strings.Cut(strings.TrimPrefix(full, "/"), "/")
-	switch {
-	case !ok:
-		return full
-	case namespace == defaultNamespace:
-		return topic
-	}
-	return namespace + "." + topic
-}
+// kafkaName is what Kafka clients call a topic.
+func kafkaName(name string) string { return names.KafkaTopic(name) }
 
 // fullName is the full name of a topic of the default namespace.
-func fullName(kafka string) string { return "/" + defaultNamespace + "/" + kafka }
+func fullName(kafka string) string { return names.OfKafka(kafka, nil).String() }
 
 // reliableReplicas is how many replicas a reliable topic has where the cluster
 // has so many brokers; all but one have to be in sync for an acknowledgement.
@@ -111,7 +103,7 @@ func listOnKafka(ctx context.Context, env *Env, in listInputs) (listOutputs, err
 	out := listOutputs{Names: []string{}}
 	for _, t := range all.Sorted() {
 		name := fullName(t.Topic)
-		if t.Err != nil || !strings.HasPrefix(name, in.Prefix) || in.Namespace != defaultNamespace && !strings.HasPrefix(t.Topic, in.Namespace+".") {
+		if t.Err != nil || !in.chooses(name) || in.Namespace != defaultNamespace && !strings.HasPrefix(t.Topic, in.Namespace+".") {
 			continue
 		}
 		offline := int64(0)

@@ -14,7 +14,7 @@ import (
 
 type loadStartInputs struct {
 	ID       string   `json:"id" required:"true" doc:"name of the load in the history"`
-	Topics   []string `json:"topics" required:"true" doc:"topics, as Kafka clients name them"`
+	Topics   []string `json:"topics" required:"true" doc:"topics"`
 	Rate     int64    `json:"rate" default:"30" min:"1" max:"100000" doc:"records per second on each topic; a mirror gets the rate and the sizes of its topic"`
 	Messages int64    `json:"messages" default:"0" min:"0" doc:"records over all topics; 0: until stopped"`
 	Keys     int64    `json:"keys" default:"8" min:"1" doc:"keys per topic, and one more for each partition that would get none"`

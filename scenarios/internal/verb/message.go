@@ -16,7 +16,7 @@ import (
 
 type produceInputs struct {
 	Stream    string        `json:"stream" required:"true" doc:"name of the stream in the history; made by its first use"`
-	Topics    []string      `json:"topics" required:"true" doc:"topics, as Kafka clients name them; nothing else may write to them"`
+	Topics    []string      `json:"topics" required:"true" doc:"topics; nothing else may write to them"`
 	Count     int64         `json:"count" default:"100" min:"1" max:"1000000" doc:"records to each topic"`
 	Size      int64         `json:"size" default:"100" min:"1" max:"33554432" doc:"bytes of a value, at least what the record's name in the history needs"`
 	FillBatch int64         `json:"fill_batch" default:"0" min:"0" max:"33554432" doc:"when not 0, a record fills a batch of so many bytes by itself"`
@@ -99,7 +99,7 @@ type compareOutputs struct {
 }
 
 type repeatInputs struct {
-	Topic   string `json:"topic" required:"true" doc:"an empty topic, as Kafka clients name it"`
+	Topic   string `json:"topic" required:"true" doc:"an empty topic"`
 	Batches int64  `json:"batches" default:"8" min:"6" max:"1000" doc:"batches that are sent first"`
 	Records int64  `json:"records" default:"3" min:"1" max:"1000" doc:"records of a batch"`
 }

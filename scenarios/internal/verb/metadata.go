@@ -19,7 +19,7 @@ import (
 )
 
 type metadataInputs struct {
-	Topics []string `json:"topics" doc:"topics, as Kafka clients name them; default: all"`
+	Topics []string `json:"topics" doc:"topics; default: all"`
 }
 
 type metadataOutputs struct {
@@ -47,7 +47,7 @@ type namespaceDeleteInputs struct {
 }
 
 type deleteInputs struct {
-	Name      string `json:"name" required:"true" doc:"full name; with count above 1 a prefix, to which 1, 2, ... is added"`
+	Name      string `json:"name" required:"true" doc:"name of the topic; with count above 1 a prefix, to which 1, 2, ... is added"`
 	Count     int64  `json:"count" default:"1" min:"1" max:"1000" doc:"how many topics"`
 	MissingOK bool   `json:"missing_ok" default:"false" doc:"a topic that is not there is fine"`
 }

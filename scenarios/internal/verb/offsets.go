@@ -13,7 +13,7 @@ import (
 )
 
 type offsetsInputs struct {
-	Topic  string `json:"topic" required:"true" doc:"topic, as Kafka clients name it"`
+	Topic  string `json:"topic" required:"true" doc:"topic"`
 	At     string `json:"at" default:"latest" enum:"earliest|latest|max_timestamp|timestamp" doc:"which offset of each partition"`
 	TimeMS int64  `json:"time_ms" default:"0" min:"0" doc:"for timestamp: the first record at or after it, in ms since 1970"`
 	Via    string `json:"via" doc:"name of the broker that the client is told; default: all"`
@@ -29,7 +29,7 @@ type offsetsOutputs struct {
 }
 
 type epochEndInputs struct {
-	Topic     string `json:"topic" required:"true" doc:"topic, as Kafka clients name it"`
+	Topic     string `json:"topic" required:"true" doc:"topic"`
 	Partition int64  `json:"partition" default:"0" min:"0" doc:"partition"`
 	Epoch     int64  `json:"epoch" required:"true" min:"0" doc:"leader epoch that is asked about"`
 }

@@ -25,7 +25,7 @@ type racksOutputs struct {
 }
 
 type spreadInputs struct {
-	Topics  []string `json:"topics" required:"true" doc:"topics, as Kafka clients name them"`
+	Topics  []string `json:"topics" required:"true" doc:"topics"`
 	Leaving string   `json:"leaving" doc:"name of a broker: look until it holds none of their replicas; default: look once"`
 }
 
@@ -39,7 +39,7 @@ type spreadOutputs struct {
 }
 
 type replicasInputs struct {
-	Topic string `json:"topic" doc:"full name; default: every topic"`
+	Topic string `json:"topic" doc:"a topic; default: every topic"`
 }
 
 type replicasOutputs struct {

@@ -22,7 +22,7 @@ import (
 )
 
 type schemasStartInputs struct {
-	Topics  []string      `json:"topics" required:"true" doc:"topics of the default namespace, as Kafka clients name them"`
+	Topics  []string      `json:"topics" required:"true" doc:"topics of the default namespace"`
 	Writers int64         `json:"writers" default:"3" min:"1" max:"32" doc:"clients that register at the same time"`
 	Every   time.Duration `json:"every" default:"100ms" doc:"pause of each between two schemas"`
 }

@@ -34,7 +34,7 @@ type placeOutputs struct {
 
 type followInputs struct {
 	Name   string `json:"name" required:"true" doc:"name of the standby"`
-	Source string `json:"source" required:"true" doc:"topic to follow, as Kafka clients name it"`
+	Source string `json:"source" required:"true" doc:"topic to follow"`
 	Remote bool   `json:"remote" doc:"read the source by Kafka's protocol, as one in another cluster is"`
 
 	Cluster string `json:"source_cluster" doc:"brokers of another cluster that has the source, comma-separated"`
@@ -47,7 +47,7 @@ type followOutputs struct {
 }
 
 type standbyInputs struct {
-	Topic string `json:"topic" required:"true" doc:"the standby, as Kafka clients name it"`
+	Topic string `json:"topic" required:"true" doc:"the standby"`
 	Group string `json:"group" doc:"consumer group of its source"`
 }
 
@@ -72,7 +72,7 @@ type promoteOutputs struct {
 }
 
 type arrivedInputs struct {
-	Topic  string  `json:"topic" required:"true" doc:"the promoted topic, as Kafka clients name it"`
+	Topic  string  `json:"topic" required:"true" doc:"the promoted topic"`
 	Ends   []int64 `json:"ends" required:"true" doc:"where each partition ended when it was promoted"`
 	Before string  `json:"before" required:"true" doc:"load that wrote to the source"`
 	After  string  `json:"after" doc:"load that writes to the promoted topic"`

@@ -23,7 +23,7 @@ import (
 )
 
 type tiersInputs struct {
-	Topics []string `json:"topics" required:"true" doc:"tiered topics, as Kafka clients name them"`
+	Topics []string `json:"topics" required:"true" doc:"tiered topics"`
 }
 
 type tiersOutputs struct {

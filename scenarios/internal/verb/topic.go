@@ -18,7 +18,7 @@ import (
 )
 
 type createInputs struct {
-	Name       string `json:"name" required:"true" doc:"full name; with count above 1 a prefix, to which 1, 2, ... is added"`
+	Name       string `json:"name" required:"true" doc:"name of the topic; with count above 1 a prefix, to which 1, 2, ... is added"`
 	Count      int64  `json:"count" default:"1" min:"1" max:"1000" doc:"how many topics"`
 	Partitions int64  `json:"partitions" default:"1" min:"1" max:"1000" doc:"partitions of each"`
 	Replicas   int64  `json:"replication_factor" default:"0" min:"0" max:"9" doc:"0: the default of the dispatch strategy"`
@@ -61,7 +61,12 @@ type createOutputs struct {
 
 type listInputs struct {
 	Namespace string `json:"namespace" default:"default" doc:"only topics of this namespace"`
-	Prefix    string `json:"prefix" doc:"only topics whose full name begins with this"`
+	Prefix    string `json:"prefix" doc:"only topics whose full name or Kafka name begins with this"`
+}
+
+// chooses reports whether the prefix fits the topic with a full name.
+func (in listInputs) chooses(full string) bool {
+	return strings.HasPrefix(full, in.Prefix) || strings.HasPrefix(kafkaName(full), in.Prefix)
 }
 
 type listOutputs struct {
@@ -73,7 +78,7 @@ type listOutputs struct {
 }
 
 type topicInputs struct {
-	Name string `json:"name" required:"true" doc:"full name"`
+	Name string `json:"name" required:"true" doc:"name of the topic"`
 }
 
 type topicOutputs struct {
@@ -87,7 +92,7 @@ type topicOutputs struct {
 }
 
 type moveInputs struct {
-	Name     string `json:"name" required:"true" doc:"full name"`
+	Name     string `json:"name" required:"true" doc:"name of the topic"`
 	To       int64  `json:"to" default:"0" min:"0" doc:"node id; 0: any other"`
 	Replicas bool   `json:"replicas" default:"false" doc:"also relocate a copy, not only the leader"`
 }
@@ -258,7 +263,7 @@ func topicList(ctx context.Context, env *Env, in listInputs) (listOutputs, error
 	}
 	out := listOutputs{Names: []string{}}
 	for _, t := range answer.GetTopics() {
-		if !strings.HasPrefix(t.GetName(), in.Prefix) {
+		if !in.chooses(t.GetName()) {
 			continue
 		}
 		out.Count++

@@ -16,7 +16,7 @@ import (
 type transactionsStartInputs struct {
 	ID         string `json:"id" required:"true" doc:"name of the entries in the history, and of the consumer group"`
 	Load       string `json:"load" required:"true" doc:"name of the load whose records are processed; each is a transfer between two accounts"`
-	Into       string `json:"into" required:"true" doc:"topic for the entries, as Kafka clients name it, with as many partitions as that of the load"`
+	Into       string `json:"into" required:"true" doc:"topic for the entries, with as many partitions as that of the load"`
 	Processors int64  `json:"processors" default:"3" min:"1" max:"50" doc:"members of the group"`
 }
 

@@ -134,7 +134,7 @@ func (v *Verb) NewCall(env *Env, with map[string]any) (*Call, error) {
 		}
 		full[f.Name] = value
 	}
-	return &Call{verb: v, env: env, with: full}, nil
+	return &Call{verb: v, env: env, with: v.WithKafkaNames(full)}, nil
 }
 
 // Run does it, and returns the outputs. Outputs are set also with an error, as

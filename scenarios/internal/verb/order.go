@@ -1,0 +1,222 @@
+package verb
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ister-mq/ister/internal/names"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/setups"
+)
+
+// prerequisite says that some verbs work only after another one.
+type prerequisite struct {
+	starter string
+	// what is started, and nameInput is the starter's input that names it. Without one, a run has only one of them.
+	what, nameInput string
+	// users are verbs, or with a dot at the end all verbs of a family; none: every verb that has input.
+	users []string
+	input string // of the users, with the name
+	// isUnique: a name cannot be started twice.
+	isUnique bool
+}
+
+var prerequisites = []prerequisite{
+	{starter: "load.start", what: "load", nameInput: "id", input: "load", isUnique: true},
+	{starter: "load.start", what: "load", nameInput: "id", input: "after", users: []string{"standby.arrived"}},
+	{starter: "message.produce", what: "stream", nameInput: "stream", input: "stream"},
+	{
+		starter: "groups.start", what: "groups on the load", nameInput: "load", input: "load",
+		users: []string{"groups.wait", "groups.during", "groups.rebalance"},
+	},
+	{starter: "queue.start", what: "queue on the load", nameInput: "load", input: "load", users: []string{"queue.verify"}},
+	{starter: "transactions.start", what: "transactions", nameInput: "id", input: "id", users: []string{"transactions."}},
+	{starter: "app.start", what: "program", nameInput: "app", input: "app", isUnique: true},
+	{starter: "kafka.start", users: []string{"kafka."}},
+	{starter: "store.start", users: []string{"store.stop"}},
+	{starter: "schemas.start", users: []string{"schemas."}},
+	{starter: "cluster.gateways", users: []string{"schemas.start"}},
+	{starter: "build.find", users: []string{"broker.upgrade"}},
+	{starter: "epochs.watch", users: []string{"epochs.check"}},
+}
+
+const clusterStarter = "cluster.start"
+
+var (
+	// beforeCluster are the verbs that set brokers up, and so must come before they start.
+	beforeCluster = []string{"cluster.gateways", "cluster.racks"}
+	// withoutCluster are the verbs that need no broker of the run.
+	withoutCluster = append([]string{clusterStarter, "build.find", "store.start", "store.stop", "run.wait", "capture.state",
+		"kafka."}, beforeCluster...)
+	// alsoOnKafka are the verbs that may use the Apache Kafka of kafka.start instead.
+	alsoOnKafka = []string{"load.", "groups.", "transactions.", "clients."}
+
+	inputsForBrokers = []string{"broker", "brokers", "via", "only", "peer"}
+	brokerName       = regexp.MustCompile(`^b([1-9][0-9]*)$`)
+)
+
+func isAmong(verbs []string, use string) bool {
+	return slices.ContainsFunc(verbs, func(v string) bool {
+		return v == use || strings.HasSuffix(v, ".") && strings.HasPrefix(use, v)
+	})
+}
+
+// order walks the steps of a scenario in the order of a whole run.
+type order struct {
+	scenario *spec.Scenario
+	earlier  []*spec.Step
+	problems spec.Problems
+}
+
+// CheckOrder finds the steps that cannot work, whatever the cluster does: they need what no earlier step starts, or
+// name a broker or a topic that cannot exist. Values with expressions are given the benefit of the doubt.
+func CheckOrder(s *spec.Scenario) spec.Problems {
+	o := &order{scenario: s}
+	steps := slices.Clone(s.Setup)
+	for _, a := range s.Aspects {
+		steps = append(steps, a.Steps...)
+	}
+	lacksCluster := false
+	for _, step := range spec.Flatten(slices.Concat(steps, s.OnFailure, s.Always)) {
+		switch hasCluster := o.follows(clusterStarter); {
+		case hasCluster && slices.Contains(beforeCluster, step.Use):
+			o.problem(step, nil, spec.RuleOrder, step.Use+" comes after the brokers have started", "put it before "+clusterStarter)
+		case !hasCluster && !lacksCluster && !isAmong(withoutCluster, step.Use) &&
+			!(o.follows("kafka.start") && isAmong(alsoOnKafka, step.Use)):
+			lacksCluster = true // Once is enough.
+			o.problem(step, nil, spec.RuleOrder, step.Use+" needs a cluster, and no earlier step starts one",
+				"put a step with use: "+clusterStarter+" before it")
+		}
+		for _, p := range prerequisites {
+			o.checkPrerequisite(step, p)
+		}
+		o.checkNames(step)
+		o.earlier = append(o.earlier, step)
+	}
+	return o.problems
+}
+
+func (o *order) follows(use string) bool {
+	return slices.ContainsFunc(o.earlier, func(step *spec.Step) bool { return step.Use == use })
+}
+
+// problem is at a value, or without one at the step.
+func (o *order) problem(step *spec.Step, at *spec.Template, rule spec.Rule, message, hint string) {
+	p := spec.Problem{File: o.scenario.File, Line: step.Line, Column: 1, Rule: rule, Message: message, Hint: hint}
+	if at != nil {
+		p.Line, p.Column = at.Place()
+	}
+	o.problems = append(o.problems, p)
+}
+
+// constantOf is the text of an input, or of its default. It reports false for one with an expression.
+func constantOf(step *spec.Step, input string) (string, bool) {
+	f, _ := step.Verb.Inputs.Field(input)
+	value, isKnown := f.Default, true
+	if t := step.With[input]; t != nil {
+		value, isKnown = t.Constant()
+	}
+	text, _ := value.(string)
+	return text, isKnown
+}
+
+func (o *order) checkPrerequisite(step *spec.Step, p prerequisite) {
+	var started []string
+	isOpen := false // Some name is known only in a run.
+	for _, earlier := range o.earlier {
+		if earlier.Use == p.starter {
+			name, isKnown := constantOf(earlier, p.nameInput)
+			started, isOpen = append(started, name), isOpen || !isKnown || earlier.When != nil
+		}
+	}
+	if step.Use == p.starter {
+		name, isKnown := constantOf(step, p.nameInput)
+		if p.isUnique && isKnown && !isOpen && slices.Contains(started, name) && o.startsTwice(step, p, name) {
+			o.problem(step, step.With[p.nameInput], spec.RuleRepeated,
+				fmt.Sprintf("the %s %s is started twice", p.what, spec.Named(name)), "give this one another "+p.nameInput)
+		}
+		return
+	}
+	f, hasInput := step.Verb.Inputs.Field(p.input)
+	if p.users == nil && !hasInput || p.users != nil && !isAmong(p.users, step.Use) {
+		return
+	}
+	name, isKnown := constantOf(step, p.input)
+	switch {
+	case hasInput && !f.Required && step.With[p.input] == nil && p.starter != "app.start":
+	case len(started) == 0:
+		o.problem(step, nil, spec.RuleOrder, fmt.Sprintf("%s needs an earlier %s", step.Use, p.starter), "")
+	case name != "" && isKnown && !isOpen && !slices.Contains(started, name):
+		o.problem(step, step.With[p.input], spec.RuleReference,
+			fmt.Sprintf("no earlier %s starts the %s %s", p.starter, p.what, spec.Named(name)), spec.Suggest(name, started))
+	}
+}
+
+// startsTwice reports whether a name is started before a step in every run that has the step. Aspects that do not need
+// each other may be meant to run apart.
+func (o *order) startsTwice(step *spec.Step, p prerequisite, name string) bool {
+	steps := slices.Clone(o.scenario.Setup)
+	for _, a := range o.scenario.Aspects {
+		if slices.Contains(spec.Flatten(a.Steps), step) {
+			for _, stage := range o.scenario.Stages([]string{a.ID}) {
+				steps = append(steps, stage.Aspect.Steps...)
+			}
+		}
+	}
+	return slices.ContainsFunc(spec.Flatten(steps), func(other *spec.Step) bool {
+		its, _ := constantOf(other, p.nameInput)
+		return other.Use == p.starter && its == name && slices.Contains(o.earlier, other)
+	})
+}
+
+func (o *order) checkNames(step *spec.Step) {
+	for _, f := range step.Verb.Inputs.Fields {
+		for _, item := range step.With[f.Name].Items() {
+			value, _ := item.Constant()
+			text, _ := value.(string)
+			switch {
+			case text == "":
+			case slices.Contains(inputsForBrokers, f.Name):
+				o.checkBroker(step, item, text)
+			case slices.Contains(kafkaInputs, f.Name) || adminInputs[step.Use] == f.Name:
+				o.checkTopics(step, item, text, f.Type.Kind == spec.KindList && !strings.Contains(text, "=") && f.Name != "more_outputs")
+			}
+		}
+	}
+}
+
+// checkTopics judges the topics in a value. isOne: it is an item of a list, where a comma separates nothing.
+func (o *order) checkTopics(step *spec.Step, at *spec.Template, text string, isOne bool) {
+	topics, _ := cutTopics(text)
+	if isOne && step.Use != "app.start" {
+		topics = []string{text}
+	}
+	for _, topic := range topics {
+		if step.With["count"] != nil || step.With["like"] != nil { // The name is a prefix.
+			topic += "1"
+		}
+		if _, err := names.ParseTopic(strings.TrimSpace(topic), nil); err != nil {
+			o.problem(step, at, spec.RuleValue, err.Error(), "")
+		}
+	}
+}
+
+func (o *order) checkBroker(step *spec.Step, at *spec.Template, name string) {
+	match := brokerName.FindStringSubmatch(name)
+	if match == nil {
+		o.problem(step, at, spec.RuleValue, "no broker is called "+spec.Named(name), "brokers are b1, b2 and so on")
+		return
+	}
+	mayAdd := func(earlier *spec.Step) bool {
+		v, _ := Lookup(earlier.Use)
+		return earlier.Use == clusterStarter && len(earlier.With) > 0 || isAmong([]string{"pods.", "chaos.soak"}, earlier.Use) ||
+			slices.Contains(v.Needs, setups.AbilityAdd) || slices.Contains(v.Needs, setups.AbilityJoin)
+	}
+	if n, _ := strconv.Atoi(match[1]); n > o.scenario.Brokers && !slices.ContainsFunc(o.earlier, mayAdd) {
+		o.problem(step, at, spec.RuleReference,
+			fmt.Sprintf("there is no broker %s: the cluster has %d, and no earlier step adds one", name, o.scenario.Brokers), "")
+	}
+}

@@ -265,8 +265,12 @@ func (a argument) parse(raw json.RawMessage) (value any, problem string) {
 		return yes, ""
 	case kindStrings:
 		var list []string
-		if json.Unmarshal(raw, &list) != nil {
+		var items []*string // A null would become an empty string.
+		if json.Unmarshal(raw, &list) != nil || json.Unmarshal(raw, &items) != nil {
 			return nil, "is no list of strings"
+		}
+		if slices.Contains(items, nil) {
+			return nil, "has a null, which is no string"
 		}
 		if len(list) > listMax {
 			return nil, fmt.Sprintf("has more than %d elements", listMax)
@@ -279,8 +283,12 @@ func (a argument) parse(raw json.RawMessage) (value any, problem string) {
 		return list, ""
 	case kindMap:
 		var pairs map[string]string
-		if json.Unmarshal(raw, &pairs) != nil {
+		var values map[string]*string
+		if json.Unmarshal(raw, &pairs) != nil || json.Unmarshal(raw, &values) != nil {
 			return nil, "is no object with string values"
+		}
+		if slices.Contains(slices.Collect(maps.Values(values)), nil) {
+			return nil, "has a null, which is no string"
 		}
 		if len(pairs) > listMax {
 			return nil, fmt.Sprintf("has more than %d entries", listMax)

@@ -43,7 +43,9 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, o HTTPOpti
 
 // askCluster asks whose token the context carries. No answer is kept, so that a revoked token ends at once.
 func (s *Server) askCluster(ctx context.Context, w http.ResponseWriter) (context.Context, bool) {
-	who, err := s.admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
+	on, done := s.reachable(ctx)
+	defer done()
+	who, err := on.admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{})
 	// While authorization is off, a cluster does not refuse a bad token: it takes the caller for anonymous.
 	if err == nil && who.GetPrincipal() == anonymous {
 		refuseToken(w, "the cluster does not accept the token; make one with `ister admin tokens create`")

@@ -27,7 +27,7 @@ func clusterTools() []tool {
 	return []tool{
 		{
 			name: "cluster_status", title: "Cluster status", toolset: toolsetCluster, risk: ReadOnly,
-			doc:    "The node that answers, the quorum (voters, learners, controller), revisions, and counts of brokers, topics and partitions. For a judgement use diagnose_health.",
+			doc:    "The quorum, revisions, and counts of brokers, topics and partitions. To judge them: diagnose_health.",
 			result: messageSchema(&adminv1.GetStatusResponse{}), run: clusterStatus,
 		},
 		{
@@ -55,7 +55,7 @@ func clusterTools() []tool {
 		},
 		{
 			name: "cluster_remove_node", title: "Remove a node for ever", toolset: toolsetCluster, risk: Destructive, repeatable: true,
-			doc:       "Take an empty node out of the cluster and retire its id for ever. Unload it first (brokers_unload). Every blocker is named with a remedy.",
+			doc:       "Remove a node that brokers_unload has emptied, and retire its id for ever.",
 			arguments: []argument{nodeArgument("node_id", "the node"), reasonArgument},
 			result:    messageSchema(&adminv1.RemoveNodeResponse{}), run: removeNode, plan: planRemoval,
 		},

@@ -122,7 +122,9 @@ func diagnoseHealth(ctx context.Context, s *Server, in input) (*answer, error) {
 func (s *Server) health(ctx context.Context) (health.Facts, health.Report, error) {
 	bounded, cancel := context.WithTimeout(ctx, healthMax)
 	defer cancel()
-	facts, err := health.Gather(bounded, s.config.client())
+	on, done := s.reachable(ctx) // A broker may die while the call waits.
+	defer done()
+	facts, err := health.Gather(bounded, on.config.client())
 	facts.Operations = live(facts.Operations)
 	report := health.Judge(facts)
 	var down *client.Unreachable

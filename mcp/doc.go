@@ -33,10 +33,13 @@
 //	schema.go         output schemas of Go types and protobuf messages
 //	result.go         results: JSON, paging, bound on size
 //	errors.go         refusals and faults as tool errors with a fix
+//	advice.go         commands in advice as tools; names of clients in quotes
+//	foresight.go      suggested calls are tried first
 //	plans.go          plan_id
 //	reference.go      docs/reference/tools.md
 //	audit.go          one line per call
 //	scenario.go       scenario tools that read
+//	search.go         finding scenarios by words
 //	verbs.go          scenario_verbs: the format, an example, the verbs
 //	writing.go        scenario_write
 //	program.go        program_test
@@ -55,6 +58,7 @@
 //	records.go        reading and writing records
 //	records_schemas.go  records as JSON, by their schemas
 //	target.go         which cluster an admin tool talks to
+//	failover.go       other brokers of that cluster, when the given ones are gone
 //	scaling.go        brokers that join and leave by themselves, and upgrades
 //	stages.go         brokers that a person brings in and out by stages
 //	moves.go          how fast replicas are moved, and whether they agree

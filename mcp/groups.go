@@ -2,6 +2,7 @@ package mcp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -63,7 +64,10 @@ func groupTools() []tool {
 }
 
 // groupName is the group of a call in a sentence.
-func groupName(in input) string { return abridge(text.Show(text.Decode(in.text("group_id")))) }
+func groupName(in input) string { return quotedName(in.text("group_id")) }
+
+// shownGroup is the group of a call in a plan.
+func shownGroup(in input) string { return abridge(text.Show(text.Decode(in.text("group_id")))) }
 
 func listGroups(ctx context.Context, s *Server, _ input) (*answer, error) {
 	r, err := s.admin.Groups.ListGroups(ctx, &adminv1.ListGroupsRequest{})
@@ -89,8 +93,8 @@ func describeGroup(ctx context.Context, s *Server, in input) (*answer, error) {
 func (s *Server) reset(ctx context.Context, in input, dryRun bool) (*adminv1.ResetOffsetsResponse, error) {
 	request := &adminv1.ResetOffsetsRequest{GroupId: in.text("group_id"), Topics: in.texts("topics"), DryRun: dryRun}
 	to, value := in.text("to"), in.text("value")
-	n, notNumber := strconv.ParseInt(value, 10, 64)
-	at, notTime := userinput.CertainTime(value, time.Local)
+	n, notNumber := userinput.Int(value)
+	at, notTime := timeOf(value)
 	switch {
 	case to == "earliest" && value == "":
 		request.Target = &adminv1.ResetOffsetsRequest_ToEarliest{ToEarliest: true}
@@ -102,6 +106,8 @@ func (s *Server) reset(ctx context.Context, in input, dryRun bool) (*adminv1.Res
 		request.Target = &adminv1.ResetOffsetsRequest_ShiftBy{ShiftBy: n}
 	case to == "time" && notTime == nil:
 		request.Target = &adminv1.ResetOffsetsRequest_ToTime{ToTime: timestamppb.New(at)}
+	case to == "time":
+		return nil, invalid("value is no time: "+notTime.Error(), strconv.Quote(value), resetValues)
 	default:
 		return nil, &failure{
 			Code: codeInvalidArgument, Message: "value does not go with " + to,
@@ -109,6 +115,15 @@ func (s *Server) reset(ctx context.Context, in input, dryRun bool) (*adminv1.Res
 		}
 	}
 	return s.admin.Groups.ResetOffsets(ctx, request)
+}
+
+// timeOf reads a time or an age that decides what is deleted or skipped.
+func timeOf(value string) (time.Time, error) {
+	p, err := userinput.ParsePosition(value, time.Now(), time.Local)
+	if errors.Is(err, userinput.ErrNoPosition) || err == nil && p.Kind != userinput.AtTime {
+		err = userinput.ErrNoTime
+	}
+	return p.Time, err
 }
 
 // planReset is fenced on where the group is. Where it goes is only a note: latest moves on with every record.
@@ -127,7 +142,7 @@ func planReset(ctx context.Context, s *Server, in input) (*effect, error) {
 		from[at], changes = was, append(changes, fmt.Sprintf("%s: from %s to %d", at, was, p.GetTo()))
 	}
 	return &effect{
-		what: map[string]any{"resets_group": groupName(in), "to": to, "offsets_hash": hash(from)},
+		what: map[string]any{"resets_group": shownGroup(in), "to": to, "offsets_hash": hash(from)},
 		note: map[string]any{"changes": changes},
 		summary: fmt.Sprintf("group %s is reset to %s in %s",
 			groupName(in), to, plural(len(changes), "partition", "partitions")),
@@ -158,7 +173,7 @@ func planGroupDelete(ctx context.Context, s *Server, in input) (*effect, error) 
 		committed[fmt.Sprint(p.GetTopic(), " ", p.GetPartition())] = p.GetCommitted().GetValue()
 	}
 	return &effect{
-		what: map[string]any{"deletes_group": groupName(in), "offsets_hash": hash(committed)},
+		what: map[string]any{"deletes_group": shownGroup(in), "offsets_hash": hash(committed)},
 		summary: fmt.Sprintf("group %s is deleted with its offsets in %s",
 			groupName(in), plural(len(committed), "partition", "partitions")),
 	}, nil

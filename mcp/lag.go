@@ -13,7 +13,6 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/sleep"
-	"github.com/ister-mq/ister/internal/text"
 )
 
 const (
@@ -88,7 +87,7 @@ func lagOf(g *adminv1.Group) groupLag {
 }
 
 func (g groupLag) String() string {
-	name := "group " + abridge(text.Show(text.Decode(g.GroupID)))
+	name := "group " + quotedName(g.GroupID)
 	if g.Lag == nil {
 		return "the lag of " + name + " is not known"
 	}

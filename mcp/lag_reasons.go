@@ -3,6 +3,7 @@ package mcp
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -104,13 +105,14 @@ func (w *watchedGroup) standstills() []lagReason {
 			})
 		}
 		if ps := take(isHeld); len(ps) > 0 {
-			id := abridge(text.Show(text.Decode(t.GetTransactionalId())))
+			id := t.GetTransactionalId()
 			out = append(out, lagReason{
 				Code: "OPEN_TRANSACTION",
 				Message: fmt.Sprintf("the transaction of %s has been open for %s in %s; "+
 					"read_committed consumers wait for it",
-					id, w.now.Sub(t.GetStartedAt().AsTime()).Round(time.Second), partitionsIn(ps)),
-				Remedy: "let its producer end it, or a person runs: ister admin transactions abort " + text.Word(id),
+					quotedName(id), w.now.Sub(t.GetStartedAt().AsTime()).Round(time.Second), partitionsIn(ps)),
+				Remedy: "let its producer end it, or a person runs: ister admin transactions abort " +
+					text.Word(abridge(text.Decode(id))),
 			})
 		}
 	}
@@ -140,7 +142,7 @@ func (w *watchedGroup) stalled(still []position) lagReason {
 		}, "shows the record that it stands at"},
 	}
 	if reader := w.readerOf(p); reader != "" {
-		r.Message += "; the first is assigned to " + reader
+		r.Message += "; the first is assigned to " + strconv.Quote(reader)
 	}
 	if w.openErr != nil {
 		r.Remedy += "; open transactions could not be checked: " + abridge(w.openErr.Error())

@@ -45,13 +45,13 @@ func TestReasonsForLag(t *testing.T) {
 		{groupAt(1, 9), groupAt(1, 9), func(w *watchedGroup) { w.after.Positions[0].MemberId = "" },
 			"NOT_ASSIGNED", "t:0"},
 		{groupAt(-1, 9, 4, 9), groupAt(-1, 9, 4, 20), nil, "NEVER_COMMITTED STALLED", "t:1 did not move in 10s"},
-		{groupAt(4, 9, 0, 10), groupAt(4, 9, 100, 110), nil, "STALLED KEEPING_UP", "assigned to app at h"},
+		{groupAt(4, 9, 0, 10), groupAt(4, 9, 100, 110), nil, "STALLED KEEPING_UP", `assigned to "app at h"`},
 		{groupAt(4, 9), groupAt(4, 20), func(w *watchedGroup) {
 			w.open = []*adminv1.Transaction{{
 				TransactionalId: "pay", StartedAt: timestamppb.New(now.Add(-time.Minute)),
 				Partitions: []*adminv1.TransactionPartition{{Topic: "t"}},
 			}}
-		}, "OPEN_TRANSACTION", "pay has been open for 1m0s"},
+		}, "OPEN_TRANSACTION", `"pay" has been open for 1m0s`},
 		{groupAt(0, 900), groupAt(300, 1000), nil, "CATCHING_UP", "caught up in 36s"},
 		{groupAt(0, 900, 0, 900), groupAt(100, 1900, 100, 1900), nil,
 			"TOO_SLOW", "200 records/s are produced and 20/s"},

@@ -21,7 +21,7 @@ func decodeRecords(ctx context.Context, codec *records.Codec, page []*kgo.Record
 		for _, part := range []records.Part{records.Key, records.Value} {
 			decoded, err := codec.Decode(ctx, r, part)
 			if err != nil && problem == "" && (part == records.Value || !errors.Is(err, records.ErrUnknownSchema)) {
-				problem = fmt.Sprintf("; the %s at %d:%d is not decoded: %s",
+				problem = fmt.Sprintf("; the %s at %d:%d is not decoded: %q",
 					part, r.Partition, r.Offset, text.Abridge(text.Line(err.Error()), 200))
 			}
 			if decoded == nil {

@@ -66,6 +66,7 @@ func (s *Server) result(t *tool, in input, a *answer) (*protocol.CallToolResult,
 	}
 	out["summary"] = a.summary
 	if a.cluster != nil {
+		s.reword(out)
 		out["cluster"] = a.cluster
 	}
 	next := []step{}

@@ -20,7 +20,8 @@ func scalingTools() []tool {
 		},
 		{
 			name: "cluster_decommission", title: "Decommission a broker", toolset: toolsetScaling, risk: Destructive, repeatable: true,
-			doc:       "Have the controller drain a broker, take it out of the quorum and retire its id for ever, also when it is dead. Returns at once; cluster_departures tells how far it is.",
+			isDefault: true,
+			doc:       "Drain a broker, remove it and retire its id for ever, also a dead one. Returns at once.",
 			arguments: []argument{nodeArgument("node_id", "the broker"), reasonArgument},
 			result:    messageSchema(&adminv1.DecommissionResponse{}), run: decommission, plan: planDecommission,
 		},
@@ -32,8 +33,9 @@ func scalingTools() []tool {
 		},
 		{
 			name: "cluster_departures", title: "Brokers on their way out", toolset: toolsetScaling, risk: ReadOnly, list: "departures",
-			doc:    "List the brokers that are being decommissioned, with what they still hold and what keeps them from leaving.",
-			result: messageSchema(&adminv1.GetDecommissionResponse{}), run: departures,
+			isDefault: true,
+			doc:       "List brokers being decommissioned, with what they hold and what blocks them.",
+			result:    messageSchema(&adminv1.GetDecommissionResponse{}), run: departures,
 		},
 		{
 			name: "cluster_upgrade_status", title: "Format levels", toolset: toolsetScaling, risk: ReadOnly, list: "members",

@@ -138,7 +138,7 @@ func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
 	if in.text("about") == "" {
 		return &answer{body: map[string]any{"scenarios": all}, summary: plural(len(all), "scenario", "scenarios")}, nil
 	}
-	found := about(all, in.text("about"))
+	found := s.about(all, in.text("about"))
 	a := &answer{body: map[string]any{"scenarios": found}, summary: plural(len(found), "scenario", "scenarios") + " about that"}
 	if len(found) == 0 {
 		a.next = []step{{"scenario_list", map[string]any{}, "lists all"}}
@@ -148,58 +148,6 @@ func listScenarios(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	a.next = append(a.next, step{verbsName, map[string]any{"about": in.text("about")}, "if none fits: write a scenario"})
 	return a, nil
-}
-
-func wordsOf(text string) []string {
-	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r < 'a' || r > 'z' })
-}
-
-// aboutMax bounds the scenarios that are found by words.
-const aboutMax = 3
-
-// about finds scenarios by words, the best first, with those aspects that fit best. Words are compared by their
-// beginnings, so that "moving topics" finds "topic-move".
-func about(all []scenarios.Listed, text string) []scenarios.Listed {
-	const beginning = 3
-	var words []string
-	for _, word := range wordsOf(text) {
-		if len(word) > beginning {
-			words = append(words, word[:beginning])
-		}
-	}
-	score := func(text string) (n int) {
-		parts := wordsOf(text)
-		for _, word := range words {
-			if slices.ContainsFunc(parts, func(part string) bool { return strings.HasPrefix(part, word) }) {
-				n++
-			}
-		}
-		return n
-	}
-	type match struct {
-		scenario scenarios.Listed
-		score    int
-	}
-	var found []match
-	for _, l := range all {
-		m, best := match{scenario: l, score: score(l.ID + " " + l.Title)}, 0
-		for _, aspect := range l.Aspects {
-			if n := score(aspect); n > best {
-				best, m.scenario.Aspects = n, []string{aspect}
-			} else if n == best && n > 0 {
-				m.scenario.Aspects = append(m.scenario.Aspects, aspect)
-			}
-		}
-		if m.score += 2 * best; m.score > 0 { // an aspect that fits is all that has to run
-			found = append(found, m)
-		}
-	}
-	slices.SortStableFunc(found, func(a, b match) int { return b.score - a.score })
-	out := []scenarios.Listed{}
-	for _, m := range found[:min(len(found), aboutMax)] {
-		out = append(out, m.scenario)
-	}
-	return out
 }
 
 func (s *Server) shown(id string) (*scenarios.Shown, error) {

@@ -204,7 +204,7 @@ func planSchemaDelete(ctx context.Context, s *Server, in input) (*effect, error)
 	}
 	return &effect{
 		what:    map[string]any{"deletes_from": subject, "versions_hash": hash(versions), "permanent": isPermanent},
-		summary: fmt.Sprintf("%s of %s will be %s", plural(len(versions), "version", "versions"), abridge(subject), how),
+		summary: fmt.Sprintf("%s of %s will be %s", plural(len(versions), "version", "versions"), quotedName(subject), how),
 	}, nil
 }
 
@@ -240,11 +240,15 @@ func planSubjectSettings(ctx context.Context, s *Server, in input) (*effect, err
 	if err != nil {
 		return nil, err
 	}
+	of := "the registry"
+	if subject := in.text("subject"); subject != "" {
+		of = quotedName(subject)
+	}
 	to := subjectSettings{cmp.Or(in.text("compatibility"), now.Level), cmp.Or(in.text("mode"), now.Mode)}
 	return &effect{
 		what: map[string]any{"subject": in.text("subject"), "from": now, "to": to},
 		summary: fmt.Sprintf("%s goes from %s and %s to %s and %s",
-			abridge(cmp.Or(in.text("subject"), "the registry")), now.Level, now.Mode, to.Level, to.Mode),
+			of, now.Level, now.Mode, to.Level, to.Mode),
 	}, nil
 }
 

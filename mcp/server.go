@@ -78,12 +78,19 @@ type Server struct {
 	// stepTable has the steps of the shipped scenarios, by scenario and step.
 	stepTable map[string]map[string]scenarios.StepTool
 
+	// endpoints are those that it was started with. A copy for other brokers has theirs in config.
+	endpoints []string
+	isOfRun   bool // a copy for the cluster of a run
+
 	*mutable
 }
 
 // mutable is what changes in a Server. Its copies for the clusters of runs share it.
 type mutable struct {
-	lastRun atomic.Pointer[string] // the id of the run that was started last
+	lastRun atomic.Pointer[string]  // the id of the run that was started last
+	learned atomic.Pointer[learned] // of its own cluster; nil until that has answered
+
+	searchIndex sync.Map // of the shipped scenarios, by id; see search.go
 
 	// scenarioFiles is held for writing by scenario_write, and for reading from the check of a scenario until its runner
 	// has read it: what runs is what was checked.
@@ -126,7 +133,8 @@ func New(config Config) (*Server, error) {
 		return nil, fmt.Errorf("make a key for plans: %w", err)
 	}
 	s := &Server{
-		config: config, admin: admin, plans: &planner{key: key, now: config.Now}, audit: &auditLog{out: config.Audit, fault: config.Warn},
+		endpoints: config.Endpoints,
+		config:    config, admin: admin, plans: &planner{key: key, now: config.Now}, audit: &auditLog{out: config.Audit, fault: config.Warn},
 		stepTable: map[string]map[string]scenarios.StepTool{}, mutable: &mutable{tools: map[string]*tool{}, told: map[string]int64{}, wrote: map[string]string{}},
 	}
 	if s.skills, err = readSkills(); err != nil {
@@ -202,7 +210,8 @@ func (s *Server) addTools() error {
 			on = append(on, name)
 		}
 	}
-	s.enable(on...)
+	hasDefaults := len(s.config.Filter.Toolsets) == 0 || slices.Contains(s.config.Filter.Toolsets, toolsetDefault)
+	s.offer(func(t *tool) bool { return slices.Contains(on, t.toolset) || t.isDefault && hasDefaults })
 	return nil
 }
 
@@ -228,6 +237,9 @@ func (s *Server) call(ctx context.Context, t *tool, request protocol.CallToolReq
 	e := entry{At: start.UTC(), Actor: actor(ctx), Tool: t.name, Risk: t.risk, Args: redacted(in.values), Hash: hash(string(raw)), Outcome: "done"}
 	if err != nil {
 		f := failureOf(err, in)
+		if f.Fix = s.foreseenFix(ctx, f, in); t.isAdmin() {
+			s.rewordFailure(f, in)
+		}
 		result, e.Outcome, e.Code = s.errorResult(f), "error", f.Code
 	} else if t.planned() && in.text("plan_id") == "" {
 		e.Outcome = "planned"
@@ -258,6 +270,7 @@ func (s *Server) handle(ctx context.Context, in input) (result *protocol.CallToo
 	if err != nil {
 		return nil, err
 	}
+	a.next = s.foreseen(ctx, a.next)
 	return s.result(in.tool, in, a)
 }
 

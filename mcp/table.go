@@ -51,6 +51,7 @@ type tool struct {
 	name, title string
 	doc         string // what it does, when to use it
 	toolset     string
+	isDefault   bool // it is among the default tools, although the rest of its toolset is not
 	risk        Risk
 	repeatable  bool // calling it again with the same arguments changes nothing more
 	arguments   []argument

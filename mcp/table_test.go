@@ -151,7 +151,7 @@ func TestFilters(t *testing.T) {
 	} {
 		want := []string{}
 		for _, row := range table() {
-			if c.keep(&row) && (len(c.filter.Toolsets) > 0 || isDefault(row.toolset)) {
+			if c.keep(&row) && (len(c.filter.Toolsets) > 0 || isDefault(row.toolset) || row.isDefault) {
 				want = append(want, row.name)
 			}
 		}

@@ -47,20 +47,19 @@ func newAdmin(config Config) (*client.Client, error) {
 
 // handleAdmin runs an admin tool on the cluster that the call is for.
 func (s *Server) handleAdmin(ctx context.Context, in input, run handler) (*answer, error) {
-	on, at := s, &target{Admin: s.config.Endpoints}
-	if id := in.text(targetArgument.name); id != "" {
-		var err error
-		if on, at, err = s.onRun(id); err != nil {
-			return nil, err
-		}
-		defer on.Close()
-		in.values[targetArgument.name] = at.RunID // "last" may be another run by the next call.
+	on, at, done, err := s.clusterOf(ctx, in)
+	if err != nil {
+		return nil, err
 	}
+	defer done()
 	identified := make(chan string, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, identifyMax)
 		defer cancel()
 		status, _ := on.admin.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{}) // Not every user may ask.
+		if !on.isOfRun {
+			on.learn(ctx, status)
+		}
 		identified <- status.GetClusterId()
 	}()
 	a, err := run(ctx, on, in)
@@ -78,6 +77,20 @@ func (s *Server) handleAdmin(ctx context.Context, in input, run handler) (*answe
 	}
 	a.cluster, a.summary = at, a.summary+s.caveat(at)
 	return a, nil
+}
+
+// clusterOf is this server as it reaches the cluster that a call is for. The caller calls done when it is finished.
+func (s *Server) clusterOf(ctx context.Context, in input) (on *Server, at *target, done func(), err error) {
+	id := in.text(targetArgument.name)
+	if id == "" {
+		on, done = s.reachable(ctx)
+		return on, &target{Admin: on.config.Endpoints}, done, nil
+	}
+	if on, at, err = s.onRun(id); err != nil {
+		return nil, nil, nil, err
+	}
+	in.values[targetArgument.name] = at.RunID // "last" may be another run by the next call.
+	return on, at, on.Close, nil
 }
 
 // aimed keeps a suggested call on a run's cluster.
@@ -135,6 +148,7 @@ func (s *Server) onRun(id string) (*Server, *target, error) {
 		}
 	}
 	on := *s
+	on.isOfRun = true
 	on.config.Endpoints, on.config.TLS, on.config.Token = endpoints.Admin, nil, ""
 	authority := filepath.Join(dir, scenarios.CAFile)
 	if _, err := os.Stat(authority); err == nil {

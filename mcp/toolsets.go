@@ -39,7 +39,10 @@ var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, tools
 const toolsPage = 100
 
 // listedLast are the default tools that a client misses which takes only the first 40.
-var listedLast = []string{"brokers_certificate", "brokers_cordon", "brokers_uncordon", "cluster_promote_node", "cluster_transfer_leadership"}
+var listedLast = []string{
+	"brokers_certificate", "brokers_cordon", "brokers_uncordon", "cluster_departures", "cluster_moves",
+	"cluster_promote_node", "cluster_transfer_leadership",
+}
 
 // commonFirst orders a list of one page. A longer one stays sorted by name, which the library's cursor relies on.
 func commonFirst(_ context.Context, tools []protocol.Tool) []protocol.Tool {
@@ -110,7 +113,7 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 		for i := range s.known {
 			if t := &s.known[i]; t.toolset == one {
 				row.Tools++
-				row.On = row.On || s.tools[t.name] != nil
+				row.On = row.On || s.tools[t.name] != nil && !t.isDefault
 			}
 		}
 		rows = append(rows, row)
@@ -150,11 +153,16 @@ func (s *Server) toolsetNames() []string {
 // enable offers the tools of a toolset, and says which are new. Clients are told
 // that the list has changed.
 func (s *Server) enable(names ...string) []string {
+	return s.offer(func(t *tool) bool { return slices.Contains(names, t.toolset) })
+}
+
+// offer is enable for the tools that are chosen.
+func (s *Server) offer(isChosen func(*tool) bool) []string {
 	s.mu.Lock()
 	added, entries := []string{}, []server.ServerTool{}
 	for i := range s.known {
 		t := &s.known[i]
-		if s.tools[t.name] != nil || !slices.Contains(names, t.toolset) {
+		if s.tools[t.name] != nil || !isChosen(t) {
 			continue
 		}
 		s.tools[t.name] = t

@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/userinput"
 )
 
 // topicChangeTools change topics that are used.
@@ -163,7 +161,7 @@ func deletionRequest(in input, dryRun bool) (*adminv1.DeleteRecordsRequest, erro
 		r.Before, given = &adminv1.DeleteRecordsRequest_Everything{Everything: true}, given+1
 	}
 	if text := in.text("before_time"); text != "" {
-		at, err := userinput.CertainTime(text, time.Local)
+		at, err := timeOf(text)
 		if err != nil {
 			return nil, &failure{
 				Code: codeInvalidArgument, Message: "before_time is no time: " + err.Error(),

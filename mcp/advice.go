@@ -1,0 +1,172 @@
+package mcp
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ister-mq/ister/internal/text"
+)
+
+// The cluster writes its advice for a terminal, with commands in backquotes. An agent has no terminal, so each command
+// becomes the tool that does the same, or is marked as a person's.
+
+// quotedName is a name that a client chose, for a sentence of this server. In quotes it cannot pass for the server's
+// own words. The name is as the admin API gives it.
+func quotedName(name string) string { return strconv.Quote(abridge(text.Show(text.Decode(name)))) }
+
+// commandTools are the commands whose tool is not called like them, with _ between the words.
+var commandTools = map[string]string{
+	"cluster health": "diagnose_health", "brokers add": "cluster_add_node", "brokers remove": "cluster_decommission",
+	"cluster operations list": "operations_list", "cluster operations show": "operations_show",
+	"cluster operations cancel": "operations_cancel", "cluster join-tokens create": "cluster_join_token",
+	"verify": "replicas_verify",
+}
+
+// flagArguments are the flags whose argument is not called like them.
+var flagArguments = map[string]string{"with": "node_addr", "to": "to_broker_id"}
+
+// commandGroups begin the commands of `ister admin`.
+var commandGroups = strings.Fields(`access acls audit backup brokers capacity cluster config context groups log-level
+	login logout namespaces quotas roles schemas store tokens topics transactions users verify`)
+
+const byPerson = " (a person runs that)"
+
+var (
+	// quotation matches a name in quotes, which stays as it is, or a command.
+	quotation = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|\\$'(?:[^'\\\\]|\\\\.)*'|`[^`]*`")
+	bareFlag  = regexp.MustCompile(`(?:^| )--[a-z]`)
+)
+
+// inTools rewrites the commands in a sentence of the cluster.
+func (s *Server) inTools(sentence string) string {
+	return quotation.ReplaceAllStringFunc(sentence, func(marked string) string {
+		if marked[0] != '`' {
+			return marked
+		}
+		line := strings.TrimPrefix(strings.Trim(marked, "`"), "ister admin ")
+		words := strings.Fields(line)
+		switch call := s.toolFor(words); {
+		case call != "":
+			return call
+		case len(words) > 0 && slices.Contains(commandGroups, words[0]):
+			return "`ister admin " + line + "`" + byPerson
+		case len(words) > 0 && words[0] == "ister":
+			return marked + byPerson
+		}
+		return marked
+	})
+}
+
+// adviceInTools is inTools for advice, which may also name a flag without its command.
+func (s *Server) adviceInTools(advice string) string {
+	out := s.inTools(advice)
+	if bareFlag.MatchString(quotation.ReplaceAllString(out, "")) {
+		return strings.TrimSuffix(out, ".") + " (flags are for a person at a terminal)"
+	}
+	return out
+}
+
+// toolFor is a command line as a tool with its arguments, or "" where no tool that can be offered does all of it.
+func (s *Server) toolFor(words []string) string {
+	for n := min(len(words), 3); n > 0; n-- {
+		path := strings.Join(words[:n], " ")
+		name, isRenamed := commandTools[path]
+		if !isRenamed {
+			name = strings.NewReplacer(" ", "_", "-", "_").Replace(path)
+		}
+		i := slices.IndexFunc(s.known, func(t tool) bool { return t.name == name && t.isAdmin() })
+		if i < 0 {
+			continue
+		}
+		arguments, fits := argumentsFor(&s.known[i], words[n:])
+		call, isOffered := s.offered(step{Tool: name})
+		switch {
+		case !fits || !isOffered:
+			return ""
+		case call.Tool != name:
+			return fmt.Sprintf("`%s%s` (after toolsets_enable with %s)", name, arguments, s.known[i].toolset)
+		}
+		return "`" + name + arguments + "`"
+	}
+	return ""
+}
+
+// argumentsFor writes the rest of a command line as " name=value" for each argument of a tool.
+func argumentsFor(t *tool, words []string) (out string, fits bool) {
+	required := slices.DeleteFunc(slices.Clone(t.arguments), func(a argument) bool { return !a.required })
+	for len(words) > 0 {
+		word := words[0]
+		words = words[1:]
+		flag, isFlag := strings.CutPrefix(word, "--")
+		name, isRenamed := flagArguments[flag]
+		if !isRenamed {
+			name = strings.ReplaceAll(flag, "-", "_")
+		}
+		i := slices.IndexFunc(t.arguments, func(a argument) bool { return a.name == name })
+		switch {
+		case word == "--wait", word == "--dry-run" && t.planned(): // The tool says how to wait, and plans first.
+		case !isFlag && len(required) > 0:
+			out, required = out+" "+required[0].name+"="+word, required[1:]
+		case !isFlag || i < 0:
+			return "", false
+		case t.arguments[i].kind == kindBoolean:
+			out += " " + name + "=true"
+		case len(words) == 0:
+			out += " " + name
+		default:
+			out, words = out+" "+name+"="+words[0], words[1:]
+		}
+	}
+	return out, true
+}
+
+// reword applies inTools to the sentences of a result, at any depth. Settings and records are data.
+func (s *Server) reword(value any) {
+	switch v := value.(type) {
+	case []any:
+		for _, inner := range v {
+			s.reword(inner)
+		}
+	case map[string]any:
+		for name, inner := range v {
+			sentence, isText := inner.(string)
+			switch {
+			case name == "records" || name == "config" || name == "args":
+			case !isText:
+				s.reword(inner)
+			case name == "remedy" || name == "advice":
+				v[name] = s.adviceInTools(sentence)
+			case name == "message" || name == "summary":
+				v[name] = s.inTools(sentence)
+			}
+		}
+	}
+}
+
+// rewordFailure is reword for the failure of an admin tool. It also quotes what a client named and the call repeats.
+func (s *Server) rewordFailure(f *failure, in input) {
+	for _, argument := range []string{"group_id", "subject"} {
+		if name := in.text(argument); name != "" {
+			f.Message = withQuoted(f.Message, name)
+		}
+	}
+	f.Message, f.Advice = s.inTools(f.Message), s.adviceInTools(f.Advice)
+	if f.Kind != "" { // A refusal expects what it advises.
+		f.Expected = s.adviceInTools(f.Expected)
+	}
+	for i, b := range f.Blockers {
+		f.Blockers[i].Message, f.Blockers[i].Remedy = s.inTools(b.Message), s.adviceInTools(b.Remedy)
+	}
+}
+
+// withQuoted quotes a name of several words in a sentence, unless it stands in quotes there.
+func withQuoted(sentence, name string) string {
+	shown := text.Show(text.Decode(name))
+	if !strings.Contains(shown, " ") || strings.Contains(sentence, strconv.Quote(text.Decode(name))) {
+		return sentence
+	}
+	return strings.ReplaceAll(sentence, shown, quotedName(name))
+}

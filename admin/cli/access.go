@@ -135,12 +135,25 @@ func ruleResource(r *adminv1.Rule) string {
 }
 
 // changeRules is the request for the rule of a command with --literal.
-func changeRules(rule *adminv1.Rule, isLiteral bool) *adminv1.ChangeRulesRequest {
+func (c *call) changeRules(rule *adminv1.Rule, isLiteral bool) (*adminv1.ChangeRulesRequest, error) {
 	if isLiteral {
 		rule.Literal = &isLiteral
 	}
-	return &adminv1.ChangeRulesRequest{Verbatim: isLiteral}
+	if isLiteral && strings.HasSuffix(rule.GetResource(), "*") {
+		upgrade, err := c.Cluster.GetUpgrade(c.context, &adminv1.GetUpgradeRequest{})
+		if err != nil {
+			return nil, err
+		}
+		if upgrade.GetCommonLevel() < levelOfLiterals {
+			return nil, c.misuse("--literal: a broker of an earlier release would take the * for a wildcard",
+				"upgrade all brokers first, or use kafka-acls")
+		}
+	}
+	return &adminv1.ChangeRulesRequest{Verbatim: isLiteral}, nil
 }
+
+// levelOfLiterals is read by the brokers that know Rule.Literal.
+const levelOfLiterals = 4
 
 const literalHelp = "take the names letter by letter: a * at the end of one is no wildcard"
 
@@ -183,7 +196,10 @@ func (a *app) aclsAddCommand(effect, short string) *cobra.Command {
 		Args:    arguments("USER ACTION RESOURCE", "anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2]
-			request := changeRules(rule, isLiteral)
+			request, err := c.changeRules(rule, isLiteral)
+			if err != nil {
+				return err
+			}
 			request.Add = append(request.Add, rule)
 			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {
@@ -207,7 +223,10 @@ func (a *app) aclsRemoveCommand() *cobra.Command {
 		Args: arguments("allow|deny USER ACTION RESOURCE", "allow anna read topic:orders"),
 		RunE: a.run(func(c *call) error {
 			rule.Effect, rule.Principal, rule.Action, rule.Resource = c.args[0], c.args[1], c.args[2], c.args[3]
-			request := changeRules(rule, isLiteral)
+			request, err := c.changeRules(rule, isLiteral)
+			if err != nil {
+				return err
+			}
 			request.Remove = append(request.Remove, rule)
 			return show(c, c.Access.ChangeRules, request,
 				func(w io.Writer, r *adminv1.ChangeRulesResponse) {

@@ -127,6 +127,9 @@ func (c *call) keep(change func(*client.Context)) (string, error) {
 	one := c.as
 	if stored := all.Find(one.Name); stored != nil && stored.ByAddress && !c.command.Flags().Changed("context") {
 		one.Endpoints = stored.Endpoints // The command may have named only some of them.
+		if os.Getenv(client.ContextVariable) == "" {
+			all.Current = one.Name
+		}
 	}
 	if one.Name == "" {
 		one.Name = "default"

@@ -175,6 +175,8 @@ func differences(source, here client.SchemaExport) (all []schemaDifference) {
 			continue
 		case !isShared[v.Subject]:
 			d.What, isListed[v.Subject] = "the source does not have this subject", true
+		case !exists && v.ID >= source.NextID:
+			d.What = fmt.Sprintf("version %d is newer than all that the source has", v.Version)
 		default:
 			d.What = fmt.Sprintf("version %d is deleted at the source, or was never there", v.Version)
 			d.mend = func(ctx context.Context, registry client.Schemas) error {

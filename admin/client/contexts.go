@@ -148,15 +148,16 @@ type Given struct {
 func Resolve(given Given) (Context, error) {
 	var out Context
 	var err error
+	isByAddress := false
 	switch environment := os.Getenv(EndpointVariable); {
 	case given.Context != "":
 		out, err = readContext(given.Context)
 	case len(given.Endpoints) > 0:
-		out = loginAt(given.Endpoints)
+		out, isByAddress = loginAt(given.Endpoints), true
 	case os.Getenv(ContextVariable) != "":
 		out, err = readContext(os.Getenv(ContextVariable))
 	case environment != "":
-		out = loginAt(strings.Split(environment, ","))
+		out, isByAddress = loginAt(strings.Split(environment, ",")), true
 	default:
 		out, err = readContext("")
 	}
@@ -168,6 +169,9 @@ func Resolve(given Given) (Context, error) {
 	}
 	if len(out.Endpoints) == 0 {
 		out.Endpoints = []string{DefaultEndpoint}
+	}
+	if isByAddress && cmp.Or(given.CertificateFile, os.Getenv(CertificateVariable)) != "" {
+		out.User, out.Token = "", "" // The token would count in place of the certificate that was asked for.
 	}
 	out.CAFile = cmp.Or(given.CAFile, os.Getenv(CAVariable), out.CAFile)
 	out.CertificateFile = cmp.Or(given.CertificateFile, os.Getenv(CertificateVariable), out.CertificateFile)

@@ -248,6 +248,17 @@ func TestLoginCountsWhereItWasMade(t *testing.T) {
 		pipe(t, "", "admin logout"+flag, 0, "Logged out")
 		pipe(t, "", "admin access status"+flag, 0, "You are User:ANONYMOUS")
 	}
+	t.Setenv(client.EndpointVariable, "")
+	t.Setenv(client.ContextFileVariable, filepath.Join(t.TempDir(), "contexts.yaml"))
+	for _, at := range []string{address, alias, address} {
+		pipe(t, "not-a-real-password\n", "admin login anna --admin-addr "+at, 0, "Logged in")
+		if now, err := client.Resolve(client.Given{}); err != nil || !strings.HasSuffix(now.Endpoints[0], at) {
+			t.Errorf("after a login at %s, commands go to %v: %v", at, now.Endpoints, err)
+		}
+	}
+	if as, err := client.Resolve(client.Given{Endpoints: []string{address}, CertificateFile: "bob.pem"}); as.Token != "" {
+		t.Errorf("a stored login counts in place of a certificate that was given: %v", err)
+	}
 }
 
 // A time that is printed is that moment wherever a place in a log is given. As a number it is refused.

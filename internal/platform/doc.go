@@ -10,6 +10,7 @@
 //	cache*.go       the page cache, and what files cost the disk
 //	crash*.go       how a crash ends the process
 //	inspect*.go     when a process started, and whether it is stopped
+//	waits*.go       how long threads have waited for a processor
 //	descriptor*.go  locks and durable directories
 //	transfer*.go    sockets that never wait
 package platform

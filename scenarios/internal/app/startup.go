@@ -65,7 +65,7 @@ func (a *App) awaitStartup(ctx context.Context, look func() *finding) error {
 			told = last.what
 			a.host.Say("waiting: " + told)
 		}
-		if !found.certain && time.Since(began) < a.config.StartTimeout {
+		if !found.certain && !a.isOver(began, a.config.StartTimeout) {
 			return false
 		}
 		// The outputs may be there, and only the runner late.

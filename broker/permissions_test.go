@@ -138,8 +138,11 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 	return out
 }
 
+// dispensable are the functions that go on without an answer, so that no tool needs their permissions.
+var dispensable = map[string]bool{"mcp.learn": true, "mcp.foreseen": true, "mcp.foreseenFix": true}
+
 func (c *calls) follow(function string, seen, found map[string]bool) {
-	if seen[function] {
+	if seen[function] || dispensable[function] {
 		return
 	}
 	seen[function] = true

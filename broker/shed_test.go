@@ -112,7 +112,7 @@ func TestDrainedBrokerShedsItsClients(t *testing.T) {
 		pinned.brokers()
 		in := status()
 		return in.GetSafeToRemove() && find(in, "pinned") != nil && len(in.GetWarnings()) == 1 &&
-			strings.Contains(in.GetWarnings()[0].GetMessage(), "pinned at "+pinned.LocalAddr().String())
+			strings.Contains(in.GetWarnings()[0].GetMessage(), `"pinned" at `+pinned.LocalAddr().String())
 	})
 	producer, err := kgo.NewClient(kgo.SeedBrokers(address))
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/cli"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/userinput"
 	"github.com/ister-mq/ister/internal/userinput/saved"
 )
 
@@ -126,7 +127,7 @@ func TestPasswordsAndTokensAsPeopleSaveThem(t *testing.T) {
 		pipe(t, "", "admin login anna --password-file "+name, 0, "Logged in")
 	})
 	pipe(t, "caf\xE9-horse-battery", "admin users create ben --password-file -", 2, "another encoding")
-	pipe(t, strings.Repeat("x", 20_000), "admin login anna", 2, "longer than the limit")
+	pipe(t, strings.Repeat("x", userinput.SecretBytesMax+1), "admin login anna", 2, "longer than the limit")
 	saved.EachFile(t, pipe(t, "", "admin tokens create", 0, ""), func(t *testing.T, name string) {
 		pipe(t, "", "admin users list --token-file "+name, 0, "anna")
 	})

@@ -37,6 +37,7 @@ type ledger struct {
 	parts      map[part]bool
 	open       map[int]bool         // inputs that lack outputs, and were or may still be acknowledged
 	writtenOff map[int]bool         // open inputs that no wait but the last is for
+	poison     []int                // inputs that the program cannot process, oldest first
 	known      int                  // outputs that name an input
 	progressAt map[string]time.Time // when a copy last finished an input
 	// foreign reports an id that no input has and that is not the program's fault, since it is older than the run.
@@ -132,7 +133,9 @@ func (l *ledger) send(in input, outcome effect.Outcome) int {
 		Position: effect.Position{Topic: in.record.Topic, Partition: in.record.Partition, Offset: -1},
 		ID:       in.id, Key: string(in.record.Key), At: time.Now(), Outcome: outcome, Want: in.want, Value: in.text,
 	})
-	l.index[in.id] = i
+	if l.index[in.id] = i; in.isPoison {
+		l.poison = append(l.poison, i)
+	}
 	if p := l.partitions[in.partition()]; outcome != effect.Aborted && in.want.Max != 0 {
 		p.queue = append(p.queue, i)
 		if in.want.Min > 0 {
@@ -341,6 +344,21 @@ func (l *ledger) tally() tally {
 		}
 	}
 	return t
+}
+
+// awaitedPoison is the value of the oldest poison that the program has not got past, or "". Inputs before it may be
+// older, if they came in the batch at which the program fails.
+func (l *ledger) awaitedPoison() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, i := range l.poison {
+		for _, p := range l.partitions {
+			if slices.Contains(p.queue, i) {
+				return l.evidence.Inputs[i].Value
+			}
+		}
+	}
+	return ""
 }
 
 // oldestOpen is the oldest input that is waited for, or nil.

@@ -190,6 +190,9 @@ func (a *App) catchUp(ctx context.Context, n int, hint string) error {
 			if in := a.ledger.oldestOpen(); in != nil {
 				hint += fmt.Sprintf("; the oldest is %s", in.Value)
 			}
+			if poison := a.ledger.awaitedPoison(); poison != "" {
+				hint += "; it has not got past the poison " + poison
+			}
 			a.stalled(since, what+hint, a.ownerOfOldest())
 		}
 		return true

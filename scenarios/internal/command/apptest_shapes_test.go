@@ -104,7 +104,7 @@ func TestProgramsOfManyShapesAreJudged(t *testing.T) {
 		"dead letters that were not named": {"parks", relay + "--topic parked", runfile.ExitInconclusive,
 			[]string{"--dead-letters parked"}},
 		"poison": {"plain", relay + "--poison garbage --stall-timeout 2s --start-timeout 10s", runfile.ExitFail,
-			[]string{"the oldest is garbage"}},
+			[]string{"past the poison garbage"}},
 		"two inputs and a router": {"routes", "--input orders --input refunds --output invoices,large", runfile.ExitPass, nil},
 		"two outputs":             {"audits", relay + "--output audit", runfile.ExitFail, []string{"in audit, id 5 ", `{"id":"5"`}},
 		"copies without a group": {"no-group", relay + "--copies 2 --faults reject-produce", runfile.ExitFail,

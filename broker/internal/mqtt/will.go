@@ -80,7 +80,7 @@ func (c *session) writeWill() {
 	if c.isIgnored(d.topic) {
 		return
 	}
-	c.write(ctx, d, c.willWriter, func() { close(done) })
+	_ = c.write(ctx, d, c.willWriter, func() { close(done) }) // d has the failure too.
 	<-done
 	c.bury(ctx, []*delivery{d})
 	if c.count(d); d.failure != nil && c.superseded.Err() == nil {

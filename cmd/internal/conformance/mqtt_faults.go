@@ -118,9 +118,10 @@ func deliverAcrossFaults(ctx context.Context, s *site) error {
 		link.broker.Store(&s.brokers[(leader+1)%len(s.brokers)].Gateways.MQTT)
 		return errors.Join(s.cluster.kill(ctx, leader+1), link.reset())
 	}, nil} {
-		if part == 1 {
+		switch part {
+		case 1:
 			link.network.CutOff(deviceLinkEnd)
-		} else if part == 2 { // The broker gets messages, and its acknowledgements do not get back.
+		case 2: // The broker gets messages, and its acknowledgements do not get back.
 			link.network.Cut(setups.Cut{Broker: deviceLinkEnd, Direction: setups.Out})
 		}
 		values := make([]string, faultPart)

@@ -172,10 +172,10 @@ func printProblems(out io.Writer, format string, files int, problems spec.Proble
 		return printJSON(out, sarifOf(problems))
 	}
 	for _, p := range problems {
-		fmt.Fprintln(out, text.Lines(p.String()))
+		_, _ = fmt.Fprintln(out, text.Lines(p.String()))
 	}
 	if len(problems) == 0 {
-		fmt.Fprintln(out, fine(files, "scenario"))
+		_, _ = fmt.Fprintln(out, fine(files, "scenario"))
 	}
 	return nil
 }

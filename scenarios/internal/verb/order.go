@@ -85,7 +85,7 @@ func CheckOrder(s *spec.Scenario) spec.Problems {
 		case hasCluster && slices.Contains(beforeCluster, step.Use):
 			o.problem(step, nil, spec.RuleOrder, step.Use+" comes after the brokers have started", "put it before "+clusterStarter)
 		case !hasCluster && !lacksCluster && !isAmong(withoutCluster, step.Use) &&
-			!(o.follows("kafka.start") && isAmong(alsoOnKafka, step.Use)):
+			(!o.follows("kafka.start") || !isAmong(alsoOnKafka, step.Use)):
 			lacksCluster = true // Once is enough.
 			o.problem(step, nil, spec.RuleOrder, step.Use+" needs a cluster, and no earlier step starts one",
 				"put a step with use: "+clusterStarter+" before it")

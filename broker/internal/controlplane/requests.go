@@ -128,7 +128,8 @@ func (p *Plane) World() placement.World {
 }
 
 func (term *controllerTerm) world() placement.World {
-	w := placement.World{Image: term.plane.Image(), Bytes: map[model.Partition]int64{}, Disk: map[model.NodeID]placement.Disk{}, Traffic: map[model.Partition]int64{}}
+	im := term.plane.Image()
+	w := placement.World{Image: im, Bytes: make(map[model.Partition]int64, im.PartitionCount()), Disk: map[model.NodeID]placement.Disk{}, Traffic: map[model.Partition]int64{}}
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for node, c := range term.contacts {

@@ -24,6 +24,8 @@ const (
 	// interruptAfter is how long a parked fetch may keep a new partition waiting
 	// before the session is opened again with it.
 	interruptAfter = 2 * time.Millisecond
+	// interruptPerMember is added for each member, since a new session begins with the positions of all.
+	interruptPerMember = 20 * time.Microsecond
 )
 
 // fetcher copies from one leader node: one goroutine, one session, one request
@@ -122,8 +124,8 @@ func (f *fetcher) queue(m *member) {
 	f.pending = append(f.pending, m)
 	sleep.Wake(f.kicked)
 	if f.client != nil && len(f.pending) == 1 {
-		number := f.request
-		time.AfterFunc(interruptAfter, func() { f.interruptRequest(number) })
+		number, wait := f.request, interruptAfter+time.Duration(len(f.members))*interruptPerMember
+		time.AfterFunc(wait, func() { f.interruptRequest(number) })
 	}
 }
 
@@ -344,6 +346,18 @@ func (f *fetcher) syncThenQueue(m *member, log *segment.Log, end model.Offset) {
 func (f *fetcher) apply() error {
 	var syncing sync.WaitGroup
 	var again []*member
+	var anew []restarting
+	settle := func(m *member, moved bool, err error) {
+		switch {
+		case err != nil:
+			if refusal.Is(err, refusal.InternalInconsistency) {
+				f.plane.log(telemetry.ReplicaInconsistent{Partition: m.local.id, Err: err})
+			}
+			f.retryLater(m)
+		case moved:
+			again = append(again, m)
+		}
+	}
 	bytes := 0
 	for i := range f.news.Partitions {
 		news := &f.news.Partitions[i]
@@ -359,17 +373,16 @@ func (f *fetcher) apply() error {
 			f.retryLater(m)
 			continue
 		}
-		moved, err := f.append(m, news, &syncing)
 		bytes += len(news.Batches)
-		switch {
-		case err != nil:
-			if refusal.Is(err, refusal.InternalInconsistency) {
-				f.plane.log(telemetry.ReplicaInconsistent{Partition: l.id, Err: err})
-			}
-			f.retryLater(m)
-		case moved:
-			again = append(again, m)
+		if news.LogStart > m.asked.Offset {
+			anew = append(anew, restarting{member: m, news: news})
+			continue
 		}
+		moved, err := f.append(m, news, &syncing)
+		settle(m, moved, err)
+	}
+	for _, r := range f.restart(anew) {
+		settle(r.member, r.moved, r.err)
 	}
 	f.syncs = f.plane.joinRound(f, f.syncs, bytes)
 	f.plane.flusher.Help(f.syncs)
@@ -392,6 +405,23 @@ func (f *fetcher) apply() error {
 	}
 	f.mu.Unlock()
 	return f.ctx.Err()
+}
+
+// restarting is a member whose log has to begin anew, at the start that its leader names.
+type restarting struct {
+	member *member
+	news   *peer.FetchResult
+	moved  bool
+	err    error
+}
+
+// restart takes the news of several at a time: each waits for eight syncs in a row, and a new broker has hundreds. A
+// log that begins anew is durable, so it adds nothing to syncs.
+func (f *fetcher) restart(all []restarting) []restarting {
+	if len(all) > 0 {
+		forEach(openParallel, len(all), func(i int) { all[i].moved, all[i].err = f.append(all[i].member, all[i].news, nil) })
+	}
+	return all
 }
 
 // append takes one partition's news. It reports whether the position moved.

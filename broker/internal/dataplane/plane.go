@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -162,7 +163,7 @@ type Plane struct {
 
 	mu       sync.RWMutex // guards the maps below; never held with a replica's lock taken first
 	locals   map[model.Partition]*local
-	list     []*local // the same, rebuilt on change; its elements never change
+	list     []*local // the same, oldest first; its elements never change
 	fetchers map[model.NodeID]*lanes
 	retired  map[model.Partition]bool   // given up, image still lists this node as retiring
 	undone   map[model.Partition]string // to be given up, but the directory could not be renamed; why
@@ -293,7 +294,7 @@ func (p *Plane) Abandon() {
 	p.stopWorkers()
 	p.flusher.Close()
 	for _, l := range p.snapshot() {
-		l.drop()
+		p.closeDropped(l.drop())
 	}
 	if p.clean && !p.ready.Load() {
 		_ = p.leaveMarker()
@@ -337,15 +338,7 @@ func (p *Plane) local(id model.Partition) *local {
 func (p *Plane) snapshot() []*local {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.list
-}
-
-// relist rebuilds list after locals changed. Under mu.
-func (p *Plane) relist() {
-	p.list = make([]*local, 0, len(p.locals))
-	for _, l := range p.locals {
-		p.list = append(p.list, l)
-	}
+	return slices.Clip(p.list)
 }
 
 func (p *Plane) log(e telemetry.Event) { telemetry.Log(p.cfg.Logger, e) }

@@ -10,8 +10,10 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/replica"
+	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // reconcileLoop carries images out, one at a time, always the newest: states
@@ -102,20 +104,23 @@ func (p *Plane) reconcile(old, im *metadata.Image) {
 		return // the next start opens the rest
 	}
 	epochs := replica.EligibleEpochs(im)
+	var gone []withdrawn
 	for _, id := range partitions {
-		state := im.Partition(id)
-		switch {
+		switch state := im.Partition(id); {
 		case state != nil && model.HasNode(state.Replicas, self):
 			p.setRetired(id, false)
 			p.assign(im, state, epochs)
 		case state == nil:
-			p.giveUp(id, "topic deleted")
-			p.setRetired(id, false)
+			gone = append(gone, p.withdraw(id, "topic deleted"))
 		default:
-			given := p.giveUp(id, "moved away")
-			p.setRetired(id, given && model.HasNode(state.Retiring, self))
+			gone = append(gone, p.withdraw(id, "moved away"))
 		}
 	}
+	// Each waits for several syncs, which no change of a leader must wait for.
+	forEach(openParallel, len(gone), func(i int) {
+		given, state := p.discard(gone[i]), im.Partition(gone[i].id)
+		p.setRetired(gone[i].id, given && state != nil && model.HasNode(state.Retiring, self))
+	})
 	if len(change.Nodes) > 0 {
 		p.retargetFetchers(im)
 	}
@@ -193,12 +198,9 @@ func (p *Plane) openNew(im *metadata.Image, self model.NodeID, ids []model.Parti
 	p.mu.Lock()
 	for i, l := range missing {
 		if opened[i] {
-			p.locals[l.id] = l
+			p.locals[l.id], p.list = l, append(p.list, l)
 			delete(p.undone, l.id)
 		}
-	}
-	if len(missing) > 0 {
-		p.relist()
 	}
 	p.mu.Unlock()
 }
@@ -359,19 +361,39 @@ func (p *Plane) assign(im *metadata.Image, state *metadata.Partition, epochs map
 // (moved away while the node was down) is renamed too. False: the directory could
 // not be renamed, and housekeeping tries again.
 func (p *Plane) giveUp(id model.Partition, reason string) bool {
+	return p.discard(p.withdraw(id, reason))
+}
+
+// withdrawn is a copy that serves no more, and is still on disk.
+type withdrawn struct {
+	id     model.Partition
+	reason string
+	log    *segment.Log // nil: it is not open
+}
+
+// withdraw is the part of giveUp that does not wait for the disk.
+func (p *Plane) withdraw(id model.Partition, reason string) withdrawn {
 	delete(p.marks, id) // a copy that comes back later begins anew
 	p.mu.Lock()
 	l := p.locals[id]
 	delete(p.locals, id)
 	delete(p.undone, id)
 	if l != nil {
-		p.relist()
+		p.list = xslices.Filter(p.list, func(other *local) bool { return other != l })
 	}
 	p.mu.Unlock()
+	w := withdrawn{id: id, reason: reason}
 	if l != nil {
 		p.unfollow(l)
-		l.drop()
+		w.log = l.drop()
 	}
+	return w
+}
+
+// discard is the rest of giveUp. Several may run at a time.
+func (p *Plane) discard(w withdrawn) bool {
+	id, reason := w.id, w.reason
+	p.closeDropped(w.log)
 	renamed, err := p.markDeleted(id)
 	if err != nil {
 		p.log(telemetry.ReplicaNotDropped{Partition: id, Err: err})
@@ -413,8 +435,8 @@ func (p *Plane) retryUndone(im *metadata.Image, self model.NodeID) {
 	}
 }
 
-// drop ends a replica's service and closes its log.
-func (l *local) drop() {
+// drop ends a replica's service and returns its log.
+func (l *local) drop() *segment.Log {
 	l.own()
 	finished := l.failWaiters(nil, errNotLeading(l.id))
 	l.dropped = true
@@ -422,8 +444,13 @@ func (l *local) drop() {
 	log := l.log
 	l.mu.Unlock()
 	l.plane.finish(finished)
+	return log
+}
+
+// closeDropped closes what drop has returned.
+func (p *Plane) closeDropped(log *segment.Log) {
 	if log != nil {
-		l.plane.flusher.Detach(log)
+		p.flusher.Detach(log)
 		log.Close(false) // its content is no longer wanted
 	}
 }

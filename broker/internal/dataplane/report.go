@@ -11,22 +11,25 @@ import (
 
 // Report gathers the report.
 func (p *Plane) Report() membership.Report {
+	locals, tiered := p.snapshot(), p.control.Image().Tier
 	report := membership.Report{
 		Disk: membership.Disk{
 			TotalBytes: p.disk.total.Load(), FreeBytes: p.disk.free.Load(), Known: p.disk.known.Load(), Full: p.disk.full.Load(),
 		},
-		Bytes:        map[model.Partition]int64{},
+		Bytes:        make(map[model.Partition]int64, len(locals)),
 		Tails:        map[model.Partition]placement.Tail{},
 		MoveBytesMax: p.throttle.rate.Load(), MoveBytes: p.pace.given.Load(),
 		Known: p.ready.Load() && p.ctx.Err() == nil,
 	}
+	if tiered.IsUsed() {
+		report.Tails = make(map[model.Partition]placement.Tail, len(locals))
+	}
 	now := time.Now()
-	locals := p.snapshot()
 	for _, l := range locals {
 		l.mu.Lock()
 		if !l.dropped && l.log != nil {
 			report.Bytes[l.id] = l.log.Bytes()
-			if t := p.control.Image().Tier; t != nil && t.Topics[l.id.Topic] != nil {
+			if tiered != nil && tiered.Topics[l.id.Topic] != nil {
 				report.Tails[l.id] = placement.Tail{Bytes: l.pendingBytes(), LocalStart: l.log.LogStart(), CopiesAll: l.mayBeLastCopy()}
 			}
 			if l.offline == nil && l.replica.Role() == replica.RoleLeader {

@@ -15,11 +15,23 @@ func (p *Plane) tierPace(most time.Duration) time.Duration {
 	return max(min(p.cfg.RetentionInterval, most), tickInterval)
 }
 
+// replicasPerRound is how many replicas make localRetentionLoop leave out one more round.
+const replicasPerRound = 1000
+
 // localRetentionLoop closes segments for the local retention, and follows the starts of the heads.
 func (p *Plane) localRetentionLoop() {
+	rested := 0
 	for now := range sleep.Every(p.ctx, p.tierPace(2*tierInterval)) {
+		if s := p.tier.store.Load(); s != nil {
+			p.metrics.RemoteCache.Set(float64(s.Tidy(now)))
+		}
+		locals := p.snapshot()
+		if rested++; rested <= len(locals)/replicasPerRound {
+			continue
+		}
+		rested = 0
 		var pending, stored int64
-		for _, l := range p.snapshot() {
+		for _, l := range locals {
 			if l.settings.Load().tiering == nil || p.ctx.Err() != nil {
 				continue
 			}
@@ -36,9 +48,6 @@ func (p *Plane) localRetentionLoop() {
 		p.metrics.RemotePending.Set(float64(pending))
 		p.metrics.RemoteStored.Set(float64(stored))
 		p.metrics.RemoteDamaged.Set(float64(len(p.DamagedInStore())))
-		if s := p.tier.store.Load(); s != nil {
-			p.metrics.RemoteCache.Set(float64(s.Tidy(now)))
-		}
 	}
 }
 

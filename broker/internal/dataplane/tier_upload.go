@@ -125,7 +125,7 @@ func (l *local) nextTask() task {
 	if !leads {
 		return nil
 	}
-	place, s := placeOf(im, l.id), p.reachedStore()
+	place, s := tier.Place{Prefix: writer.Prefix, Head: im.Head(l.id)}, p.reachedStore()
 	head := place.Head
 	if writer != w.of || head != nil && head.Generation != w.generation {
 		if writer != w.of {

@@ -1,10 +1,9 @@
 package metadata
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -48,7 +47,10 @@ type StoredTopic struct {
 }
 
 func (s *StoredTopic) prefix(id model.TopicID) string {
-	return cmp.Or(s.Prefix, fmt.Sprintf("topics/%s-%d/", id, s.Era))
+	if s.Prefix != "" {
+		return s.Prefix
+	}
+	return "topics/" + id.String() + "-" + strconv.FormatUint(uint64(s.Era), 10) + "/"
 }
 
 // IsUsed reports whether the store holds anything, or may soon.

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -68,7 +69,7 @@ func (im *Image) Head(id model.Partition) *Head {
 // StorePrefix begins the names of a partition's objects. It is empty unless the partition is tiered.
 func (im *Image) StorePrefix(id model.Partition) string {
 	if s := im.storedTopic(id.Topic); s != nil {
-		return fmt.Sprintf("%s%d/", s.prefix(id.Topic), id.Index)
+		return s.prefix(id.Topic) + strconv.Itoa(int(id.Index)) + "/"
 	}
 	return ""
 }

@@ -98,7 +98,6 @@ func (v *mover) handOver(m *metadata.Move, p *metadata.Partition) step {
 
 // start begins to copy, if a slot is free.
 func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
-	name := v.image.PartitionName(p.ID)
 	if len(p.Target) > 0 || !sameNodes(m.From, p.Replicas) {
 		return v.advance(m, metadata.MoveFailed, refusal.StaleRevision)
 	}
@@ -119,7 +118,7 @@ func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
 		}
 	}
 	if p.Leader == model.NoNode {
-		return waiting(refusal.NotEnoughReplicas, "%s: no replica in sync is alive to copy from", name)
+		return waiting(refusal.NotEnoughReplicas, "%s: no replica in sync is alive to copy from", v.image.PartitionName(p.ID))
 	}
 	if v.endangers(m, p) && !v.waitsInCircle(p) {
 		if v.op.Kind == metadata.OpUnload && p.Leader == v.op.Node {
@@ -128,7 +127,7 @@ func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
 				return step{command: &metadata.ElectLeaders{Elections: elections}}
 			}
 		}
-		return waiting(refusal.NotEnoughReplicas, "%s: at min ISR, and out of sync on %s, so it is not moved", name, nodesOf(placement.OutOfSync(p)))
+		return waiting(refusal.NotEnoughReplicas, "%s: at min ISR, and out of sync on %s, so it is not moved", v.image.PartitionName(p.ID), nodesOf(placement.OutOfSync(p)))
 	}
 	if !v.slots.take(adding, p) {
 		return step{}

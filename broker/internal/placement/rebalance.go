@@ -241,9 +241,13 @@ func (s *state) candidate(from, to *node) *part {
 	s.looks += len(from.held)
 	var best *part
 	better := func(p *part) bool {
-		counts, bestCounts := s.perTopic[p.ID.Topic], s.perTopic[best.ID.Topic]
+		byTopic := 0
+		if p.ID.Topic != best.ID.Topic {
+			counts, bestCounts := s.perTopic[p.ID.Topic], s.perTopic[best.ID.Topic]
+			byTopic = cmp.Compare(bestCounts[from.ID]-bestCounts[to.ID], counts[from.ID]-counts[to.ID])
+		}
 		return cmp.Or(
-			cmp.Compare(bestCounts[from.ID]-bestCounts[to.ID], counts[from.ID]-counts[to.ID]),
+			byTopic,
 			cmp.Compare(leads(p, from.ID), leads(best, from.ID)),
 			cmp.Compare(p.bytes, best.bytes),
 		) < 0

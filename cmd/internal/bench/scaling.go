@@ -148,9 +148,14 @@ func (c endpoint) fill(ctx context.Context, topic string) error {
 
 // until looks at the brokers until they are as wanted, and returns when that was.
 func (c *cluster) until(ctx context.Context, wanted func([]*adminv1.Broker) bool) (time.Time, error) {
+	began := time.Now()
 	err := sleep.Poll(ctx, lookEvery, func() (bool, error) {
 		answer, err := c.Admin.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
-		return err == nil && wanted(answer.GetBrokers()), nil
+		if err == nil && wanted(answer.GetBrokers()) {
+			return true, nil
+		}
+		// With thousands of partitions each look takes from what is measured. The pause adds at most 2 % to the figure.
+		return false, sleep.For(ctx, time.Since(began)/50)
 	})
 	return time.Now(), err
 }

@@ -169,28 +169,31 @@ func (t *tiering) write(l *tieredLog) {
 	}
 }
 
-// sendNext has the idempotent producer send records. The channel is closed when the last of them has its answer.
-func (l *tieredLog) sendNext(count int) <-chan struct{} {
-	answered := make(chan struct{})
+// sendNext has the idempotent producer send records. The channel gets the answer to the last of them.
+func (l *tieredLog) sendNext(count int) <-chan error {
+	answered := make(chan error, 1)
 	for i := range count {
 		l.mu.Lock()
 		l.sent++
 		c := cell{idempotentWriter, l.sent}
 		l.mu.Unlock()
-		l.send(l.producer, c, func(int64, error) {
+		l.send(l.producer, c, func(_ int64, err error) {
 			if i == count-1 {
-				close(answered)
+				answered <- err
 			}
 		})
 	}
 	return answered
 }
 
-// takes reports whether each log answers so many more records in time.
+// takes reports whether each log acknowledges so many more records in time.
 func takes(logs []*tieredLog, count int, when string) bool {
 	for _, l := range logs {
 		select {
-		case <-l.sendNext(count):
+		case err := <-l.sendNext(count):
+			if err != nil && l.cluster.ctx.Err() == nil {
+				l.cluster.fail("available", "%v did not take %d records %s: %v", l, count, when, err)
+			}
 		case <-l.cluster.ctx.Done():
 		case <-time.After(availableBound):
 			l.cluster.fail("available", "%v did not take %d records within %v %s", l, count, availableBound, when)

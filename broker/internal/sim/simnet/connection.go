@@ -2,6 +2,7 @@ package simnet
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -44,7 +45,17 @@ func newConn(n *Network, from, to address) *conn {
 	return a
 }
 
-func ioError(op string, err error) error { return &net.OpError{Op: op, Net: "tcp", Err: err} }
+func ioError(op string, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Err: ofCall(op, err)}
+}
+
+// ofCall wraps an errno as package net does. Clients tell by that type what they may retry.
+func ofCall(call string, err error) error {
+	if errors.As(err, new(syscall.Errno)) {
+		return os.NewSyscallError(call, err)
+	}
+	return err
+}
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {

@@ -40,9 +40,9 @@ func (m *Machine) Listen(_, at string) (net.Listener, error) {
 	defer n.mu.Unlock()
 	switch {
 	case m.dead:
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.ENETDOWN}
+		return nil, ioError("listen", syscall.ENETDOWN)
 	case n.listeners[at] != nil:
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.EADDRINUSE}
+		return nil, ioError("listen", syscall.EADDRINUSE)
 	}
 	l := &listener{network: n, address: address{host, port}}
 	l.arrived.L = &n.mu
@@ -133,7 +133,7 @@ func (m *Machine) Dial(ctx context.Context, _, to string) (net.Conn, error) {
 }
 
 func dialError(host, port string, err error) error {
-	return &net.OpError{Op: "dial", Net: "tcp", Addr: address{host, port}, Err: err}
+	return &net.OpError{Op: "dial", Net: "tcp", Addr: address{host, port}, Err: ofCall("connect", err)}
 }
 
 // knock reports whether a request to connect is heard and answered, and after how

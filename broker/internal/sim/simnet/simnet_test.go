@@ -146,3 +146,36 @@ func TestWriterBlocksWhenNobodyReads(t *testing.T) {
 		}
 	})
 }
+
+// Clients retry by the type of an error, and franz-go gives records up unless it finds an *os.SyscallError.
+func TestErrorsOfTheKernelLookLikeThoseOfASocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := New(1)
+		machine := n.PowerOn(b)
+		x, y := pair(t, n, machine)
+		errs := map[string]error{}
+		l, err := machine.Listen("tcp", b+":2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		_, errs["listen at a taken port"] = machine.Listen("tcp", b+":2")
+		_, errs["dial a port that nobody has"] = machine.Dial(t.Context(), "tcp", a+":1")
+		machine.PowerOff()
+		_, errs["read without power"] = y.Read(make([]byte, 1))
+		_, errs["write without power"] = y.Write([]byte("x"))
+		_, errs["listen without power"] = machine.Listen("tcp", b+":3")
+		_, errs["dial without power"] = machine.Dial(t.Context(), "tcp", a+":1")
+		send(t, x, "hello?")
+		n.PowerOn(b)
+		_, errs["read after a reset"] = x.Read(make([]byte, 1))
+		_, errs["write after a reset"] = x.Write([]byte("x"))
+		for what, err := range errs {
+			var op *net.OpError
+			var call *os.SyscallError
+			if !errors.As(err, &op) || !errors.As(op.Err, &call) {
+				t.Errorf("%s: %#v", what, err)
+			}
+		}
+	})
+}

@@ -18,7 +18,7 @@ import (
 // realServer starts an S3 server and puts its keys into the environment, or skips the test.
 func realServer(t *testing.T) *s3test.Server {
 	t.Helper()
-	server, err := s3test.New(t.Context(), s3test.Options{Dir: t.TempDir(), Log: t.Output()})
+	server, err := s3test.New(t.Context(), s3test.Options{Dir: t.TempDir(), StagingDir: t.TempDir(), Log: t.Output()})
 	if errors.Is(err, s3test.ErrNotInstalled) {
 		t.Skip(err)
 	}

@@ -38,6 +38,9 @@ var ErrNotInstalled = errors.New("an S3 server needs rclone 1.65 or newer on the
 type Options struct {
 	// Dir holds the objects, as Dir/Bucket/NAME. It is created, and never removed.
 	Dir string
+	// StagingDir, if set, gets each upload before Dir does, which doubles the writes. Without it, rclone serves an object
+	// as empty for up to a second if it has listed the object's folder just as the upload ended.
+	StagingDir string
 	// Log gets the server's output. Nil discards it.
 	Log io.Writer
 	// StartProcess replaces cmd.Start, for a caller that keeps track of its children. The server calls cmd.Wait.
@@ -136,6 +139,9 @@ func (s *Server) spawn() error {
 	cmd := exec.Command(s.program, "serve", "s3", s.options.Dir, "--addr", s.address,
 		"--auth-key", s.key+","+s.secret, "--etag-hash", "", "--no-cleanup", "--config", "",
 		"--no-checksum", "--ignore-checksum", "--buffer-size", "0", "--dir-cache-time", "1s")
+	if dir := s.options.StagingDir; dir != "" {
+		cmd.Args = append(cmd.Args, "--vfs-cache-mode", "writes", "--vfs-write-back", "0", "--cache-dir", dir)
+	}
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "RCLONE_") })
 	cmd.Stdout, cmd.Stderr = s.options.Log, s.options.Log
 	if err := s.options.StartProcess(cmd); err != nil {

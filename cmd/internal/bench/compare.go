@@ -202,6 +202,11 @@ func (c *comparison) turn(ctx context.Context, w *work, s *system) ([]float64, e
 	if err := s.enter(ctx); err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(w.figures, func(f figure) bool { return f.label == p99.label }) {
+		if err := awaitCalmDisk(ctx, s.dir, 10*time.Second); err != nil {
+			return nil, fmt.Errorf("wait for a calm disk: %w", err)
+		}
+	}
 	before := s.diskUse()
 	values, err := w.run(ctx, turn{s, turnLength(), turnLength() / 5, c})
 	if !w.isLast {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // diskLimits is what the disk does for a program that does nothing else.
@@ -32,20 +35,45 @@ func measureDisk(dir string) (limits diskLimits, err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
 	const blocks = 300
-	block := make([]byte, 4096)
-	var took []time.Duration
-	for i := range 2 * blocks {
-		began := time.Now()
-		if _, err := f.WriteAt(block, int64(i%blocks*len(block))); err != nil {
+	took := make([]time.Duration, 2*blocks)
+	for i := range took {
+		if took[i], err = syncBlock(f, i%blocks); err != nil {
 			return limits, err
 		}
-		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return limits, err
-		}
-		took = append(took, time.Since(began))
 	}
 	limits.sync = percentile(took[blocks:], 0.5)
 	return limits, nil
+}
+
+// syncBlock writes the nth block of 4 KiB and syncs it, and returns how long that took.
+func syncBlock(f *os.File, n int) (time.Duration, error) {
+	var block [4096]byte
+	began := time.Now()
+	if _, err := f.WriteAt(block[:], int64(n*len(block))); err != nil {
+		return 0, err
+	}
+	err := unix.Fdatasync(int(f.Fd()))
+	return time.Since(began), err
+}
+
+// awaitCalmDisk returns when no sync has stalled for a while, or after most. A virtual machine that reports free pages
+// to its host stalls syncs about 2 s after memory was freed, such as the page cache of the last turn's topics.
+func awaitCalmDisk(ctx context.Context, dir string, most time.Duration) (err error) {
+	const every, stall, calm = 5 * time.Millisecond, 20 * time.Millisecond, 2500 * time.Millisecond
+	f, err := os.Create(filepath.Join(dir, "calm"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
+	began := time.Now()
+	stalled := began
+	return sleep.Poll(ctx, every, func() (bool, error) {
+		took, err := syncBlock(f, 0)
+		if took > stall {
+			stalled = time.Now()
+		}
+		return time.Since(stalled) > calm || time.Since(began) > most, err
+	})
 }
 
 // diskUse is the bytes that the files below dir take. Kafka's indexes are sparse, so their sizes would not do.

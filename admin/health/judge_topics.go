@@ -41,9 +41,13 @@ const internalReplicas = 3
 func (j *judge) topic(t *adminv1.Topic) {
 	name, total, wanted := t.GetName(), t.GetPartitionCount(), int(t.GetReplicationFactor())
 	offline := func(p *adminv1.Partition) bool { return p.GetLeader() == 0 }
-	behind := func(p *adminv1.Partition) bool { return len(p.GetIsr()) < len(p.GetReplicas()) }
+	behind := func(p *adminv1.Partition) bool {
+		return slices.ContainsFunc(p.GetReplicas(), func(id int32) bool {
+			return !slices.Contains(p.GetIsr(), id) && !slices.Contains(p.GetAdding(), id)
+		})
+	}
 	below := func(p *adminv1.Partition) bool {
-		return !offline(p) && behind(p) && len(p.GetIsr()) < int(t.GetMinInsyncReplicas())
+		return !offline(p) && len(p.GetIsr()) < min(int(t.GetMinInsyncReplicas()), len(p.GetReplicas())-len(p.GetAdding()))
 	}
 	undersized := func(p *adminv1.Partition) bool { return len(p.GetReplicas()) < wanted }
 	staying := xslices.Filter(j.facts.Brokers, func(b *adminv1.Broker) bool { return !j.leaves(b.GetBrokerId()) })

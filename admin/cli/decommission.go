@@ -136,7 +136,7 @@ func printDepartures(w io.Writer, request *adminv1.DecommissionRequest, r *admin
 	for _, d := range r.GetDepartures() {
 		printCopySize(w, d.GetNodeId(), d.GetCopy())
 		if d.GetRemoved() {
-			fmt.Fprintf(w, "Broker %d is removed: nothing is left on it, and its machine may go.\n", d.GetNodeId())
+			fmt.Fprintf(w, "Broker %d is removed: the cluster needs nothing on its disk, and its machine may go.\n", d.GetNodeId())
 		}
 	}
 	findings := r.GetObstacles()

@@ -146,6 +146,7 @@ func reportOf(err error) report {
 	case errors.As(err, &notAdmin):
 		r.Kind, r.Reason, r.Advice = "INTERNAL", "NOT_ADMIN_API", notAdmin.Advice()
 	case errors.Is(err, context.Canceled):
+		r.Message = strings.ReplaceAll(r.Message, context.Canceled.Error(), "interrupted")
 		r.Kind, r.Reason = "UNAVAILABLE", "INTERRUPTED"
 	case errors.Is(err, context.DeadlineExceeded):
 		r.Message = strings.ReplaceAll(r.Message, context.DeadlineExceeded.Error(), "the time ran out")

@@ -6,6 +6,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -38,10 +39,12 @@ func (c Cluster) Until(
 		if waitsFor != told && waitsFor != "" && c.Tell != nil {
 			c.Tell(waitsFor)
 		}
-		if told = waitsFor; isDone || err != nil {
+		// Without unfinished, a look may be a change, whose own error tells whether it was made.
+		isCutOff := unfinished != "" && ctx.Err() != nil && errors.Is(err, ctx.Err())
+		if told = waitsFor; !isCutOff && (isDone || err != nil) {
 			return err
 		}
-		if sleep.For(ctx, lookEvery) != nil {
+		if isCutOff || sleep.For(ctx, lookEvery) != nil {
 			unfinished = cmp.Or(unfinished, "still "+waitsFor)
 			return fmt.Errorf("%s: %w", unfinished, ctx.Err())
 		}

@@ -213,7 +213,11 @@ func (c *call) measure(ctx context.Context, session *perf.Session, o *perfOption
 		}
 	}
 	if o.warmUp > 0 {
-		if _, err := session.Measure(ctx, perf.Limit{Duration: o.warmUp, Progress: progress("warm-up: ")}); err != nil {
+		limit := perf.Limit{Duration: o.warmUp, Progress: progress("warm-up: ")}
+		if !c.command.Flags().Changed("warm-up") {
+			limit.Count = o.count
+		}
+		if _, err := session.Measure(ctx, limit); err != nil {
 			return err
 		}
 	}
@@ -312,7 +316,10 @@ func perfError(err error) error {
 		r.Kind, r.Reason = adminv1.Refusal_PRECONDITION, "TOPIC_EMPTY"
 		r.Advice = "leave --topic out to have a backlog written"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		r.Kind, r.Reason, r.Advice = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND", "see which topics there are"
+		r.Kind, r.Reason, r.Advice = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND", "see which topics there are: `ister admin topics list`"
+	case errors.Is(err, kerr.MessageTooLarge):
+		r.Kind, r.Reason = adminv1.Refusal_INVALID, kerr.MessageTooLarge.Message
+		r.Advice = "lower --record-size, or raise the topic's limit with --config max.message.bytes=N"
 	case isCode && !code.Retriable:
 		r.Kind, r.Reason = adminv1.Refusal_INVALID, code.Message
 		r.Advice = "change the workload's flags, or the topic's settings with --config"

@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+var twoCodes = regexp.MustCompile(`[A-Z_]{8,}: [A-Z_]{8,}: `)
 
 func TestPerfFromAShell(t *testing.T) {
 	t.Setenv("ISTER_ADMIN_ENDPOINT", startBroker(t))
@@ -37,8 +42,11 @@ func TestPerfFromAShell(t *testing.T) {
 		{"perf consume --backlog 30", 0, "30 records in"},
 		{"perf requests --broker-addr " + other.ListenAddrs()[0] + login + brief, 0, "20 records in"},
 		{"perf consume --topic absent", 3, "topic absent"},
+		{"perf consume --topic absent", 3, "topics list"},
+		{"perf produce --config retention.byte=1", 2, `: setting "retention.byte"`},
 		{"perf produce --replication-factor 9", 2, "INVALID_REPLICATION_FACTOR"},
 		{"perf produce --record-size 2MiB", 2, "MESSAGE_TOO_LARGE"},
+		{"perf produce --record-size 2MiB", 2, "--config max.message.bytes="},
 		{"perf latency --record-size 4", 2, "--record-size: got 4, expected 8 to"},
 		{"perf produce --topic orders", 2, "--topic"},
 		{"perf latenzy", 2, `did you mean "ister perf latency"`},
@@ -48,7 +56,7 @@ func TestPerfFromAShell(t *testing.T) {
 		if status != 0 {
 			got = &stderr
 		}
-		if status != c.status || !strings.Contains(got.String(), c.want) {
+		if status != c.status || !strings.Contains(got.String(), c.want) || twoCodes.MatchString(got.String()) {
 			t.Errorf("%s: got %d, expected %d and %q:\n%s%s", c.command, status, c.status, c.want, &stdout, &stderr)
 		}
 	}
@@ -57,6 +65,35 @@ func TestPerfFromAShell(t *testing.T) {
 		status := run(t.Context(), []string{"admin", what, "list"}, &out, &out)
 		if status != 0 || strings.Contains(out.String(), "ister-perf") {
 			t.Errorf("%s are left, or cannot be listed:\n%s", what, &out)
+		}
+	}
+}
+
+func TestACountBoundsTheWarmUpToo(t *testing.T) {
+	for _, kind := range []string{"produce", "latency", "requests"} {
+		cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cluster.Close)
+		var records atomic.Int32
+		cluster.ControlKey(int16(kmsg.Produce), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			for _, topic := range request.(*kmsg.ProduceRequest).Topics {
+				for _, partition := range topic.Partitions {
+					var batch kmsg.RecordBatch
+					if err := batch.ReadFrom(partition.Records); err != nil {
+						t.Error(err)
+					}
+					records.Add(batch.NumRecords)
+				}
+			}
+			return nil, nil, false
+		})
+		var out bytes.Buffer
+		command := "perf " + kind + " --count 10 --clients 1 --partitions 1 --broker-addr " + cluster.ListenAddrs()[0]
+		// One record opens the connection.
+		if status := run(t.Context(), strings.Fields(command), &out, &out); status != 0 || records.Load() != 21 {
+			t.Errorf("%s: got status %d and %d records, expected 0 and 21:\n%s", command, status, records.Load(), &out)
 		}
 	}
 }

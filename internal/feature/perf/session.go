@@ -151,7 +151,7 @@ func (r *refused) Unwrap() error { return r.code }
 // explained puts the broker's words in place of the error code's general ones.
 func explained(err error, message string) error {
 	if code, ok := errors.AsType[*kerr.Error](err); ok && message != "" {
-		return &refused{code, message}
+		return &refused{code, strings.TrimPrefix(message, code.Message+": ")}
 	}
 	return err
 }

@@ -315,6 +315,9 @@ func perfError(err error) error {
 	case errors.Is(err, perf.ErrEmpty):
 		r.Kind, r.Reason = adminv1.Refusal_PRECONDITION, "TOPIC_EMPTY"
 		r.Advice = "leave --topic out to have a backlog written"
+	case errors.Is(err, perf.ErrOvertaken):
+		r.Kind, r.Reason = adminv1.Refusal_UNAVAILABLE, "CONSUMER_OVERTAKEN"
+		r.Advice = "lower --rate, or keep records longer with --config retention.ms=N and without compaction"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		r.Kind, r.Reason, r.Advice = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND", "see which topics there are: `ister admin topics list`"
 	case errors.Is(err, kerr.MessageTooLarge):

@@ -256,3 +256,23 @@ func TestWorstMinuteIsFoundWhereverItLies(t *testing.T) {
 		}
 	}
 }
+
+func TestAConsumerThatRetentionOvertakesSaysSo(t *testing.T) {
+	r := newRig(t)
+	w := Default(Latency)
+	w.Partitions = 1
+	s := r.open(w)
+	s.consumer.PauseFetchTopics(s.Topic())
+	for range 50 { // A fetch that is under way still gets the first.
+		r.must(r.client.ProduceSync(t.Context(), &kgo.Record{Topic: s.Topic(), Value: make([]byte, stampBytes)}).FirstErr())
+	}
+	ends, err := r.admin.ListEndOffsets(t.Context(), s.Topic())
+	r.must(err)
+	deleted, err := r.admin.DeleteRecords(t.Context(), ends.Offsets())
+	r.must(errors.Join(err, deleted.Error()))
+	s.consumer.ResumeFetchTopics(s.Topic())
+	_, err = s.Measure(t.Context(), Limit{Count: 5})
+	if !errors.Is(err, ErrOvertaken) || !strings.Contains(err.Error(), " to 50 of partition 0") {
+		t.Errorf("got %v, expected that the offsets up to 50 were deleted unread", err)
+	}
+}

@@ -31,6 +31,9 @@ const (
 // ErrStalled is the cause of an error after nothing has succeeded for the cluster's Timeout.
 var ErrStalled = errors.New("the cluster has stopped answering")
 
+// ErrOvertaken is the cause of an error when the consumer of Latency can no longer get all records.
+var ErrOvertaken = errors.New("records were deleted before the consumer had read them")
+
 // Cluster is where load goes.
 type Cluster struct {
 	// Connect makes a client with the cluster's addresses and credentials, and these options.
@@ -54,8 +57,9 @@ type Session struct {
 
 	payload   payload
 	producers []*producer
-	consumer  *kgo.Client // of Latency
-	hangUp    func()      // closes producers and consumer, which fails what is in flight
+	consumer  *kgo.Client     // of Latency
+	next      map[int32]int64 // for each partition, the offset that consumer is to get next
+	hangUp    func()          // closes producers and consumer, which fails what is in flight
 }
 
 // Open creates the topic, connects the clients, and has each do its work once, so that no measurement waits for a
@@ -199,6 +203,7 @@ func (s *Session) connect() (err error) {
 		s.producers = append(s.producers, p)
 	}
 	if w.Kind == Latency {
+		s.next = map[int32]int64{}
 		s.consumer, err = s.cluster.Connect(slices.Concat(promptRetries, []kgo.Opt{kgo.ConsumeTopics(s.topic)})...)
 	}
 	return err

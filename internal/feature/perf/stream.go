@@ -208,6 +208,11 @@ func (s *Session) receive(ctx, flushed context.Context, r *run, sent *atomic.Int
 			if len(record.Value) < stampBytes {
 				return fmt.Errorf("consume %s: somebody else has written to it", s.topic)
 			}
+			if next := s.next[record.Partition]; record.Offset > next {
+				return fmt.Errorf("consume %s: %w: offsets %d to %d of partition %d",
+					s.topic, ErrOvertaken, next, record.Offset-1, record.Partition)
+			}
+			s.next[record.Partition] = record.Offset + 1
 			r.done(time.Duration(binary.BigEndian.Uint64(record.Value)), recordBytes(record))
 			received++
 		}

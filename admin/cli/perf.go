@@ -304,14 +304,12 @@ func percentilesOf(p *perf.Percentiles) map[string]float64 {
 
 // perfError gives an error its exit status and advice.
 func perfError(err error) error {
-	if err == nil || isDenied(err) {
+	if err == nil || isDenied(err) || errors.Is(err, context.Canceled) {
 		return err
 	}
 	r := &client.Refusal{Message: strings.ReplaceAll(err.Error(), context.DeadlineExceeded.Error(), "the time ran out")}
 	code, isCode := errors.AsType[*kerr.Error](err)
 	switch {
-	case errors.Is(err, context.Canceled):
-		return interrupted{err}
 	case errors.Is(err, perf.ErrEmpty):
 		r.Kind, r.Reason = adminv1.Refusal_PRECONDITION, "TOPIC_EMPTY"
 		r.Advice = "leave --topic out to have a backlog written"
@@ -319,7 +317,8 @@ func perfError(err error) error {
 		r.Kind, r.Reason = adminv1.Refusal_UNAVAILABLE, "CONSUMER_OVERTAKEN"
 		r.Advice = "lower --rate, or keep records longer with --config retention.ms=N and without compaction"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		r.Kind, r.Reason, r.Advice = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND", "see which topics there are: `ister admin topics list`"
+		r.Kind, r.Reason = adminv1.Refusal_NOT_FOUND, "TOPIC_NOT_FOUND"
+		r.Advice = "see which topics there are: `ister admin topics list`"
 	case errors.Is(err, kerr.MessageTooLarge):
 		r.Kind, r.Reason = adminv1.Refusal_INVALID, kerr.MessageTooLarge.Message
 		r.Advice = "lower --record-size, or raise the topic's limit with --config max.message.bytes=N"
@@ -331,12 +330,4 @@ func perfError(err error) error {
 		r.Advice = "check that the brokers run, and whether their Kafka port needs --ca-file or a login (--command-config)"
 	}
 	return r
-}
-
-// interrupted is an error that has context.Canceled among its causes, in a user's words.
-type interrupted struct{ error }
-
-func (e interrupted) Unwrap() error { return e.error }
-func (e interrupted) Error() string {
-	return strings.ReplaceAll(e.error.Error(), context.Canceled.Error(), "interrupted")
 }

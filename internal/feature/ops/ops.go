@@ -44,7 +44,7 @@ func (c Cluster) Until(
 		if told = waitsFor; !isCutOff && (isDone || err != nil) {
 			return err
 		}
-		if isCutOff || sleep.For(ctx, lookEvery) != nil {
+		if sleep.For(ctx, lookEvery) != nil {
 			unfinished = cmp.Or(unfinished, "still "+waitsFor)
 			return fmt.Errorf("%s: %w", unfinished, ctx.Err())
 		}

@@ -31,6 +31,8 @@ type Remains struct {
 	newest model.LeaderEpoch // no sound batch has a later one
 	files  []remnant         // the segment files that hold offsets from Start on, ascending
 	strays []string          // files that contradict them
+
+	aborts map[model.Offset]record.Marker // what Salvage writes into the holes
 }
 
 // remnant is what can be read of one segment file.
@@ -187,12 +189,7 @@ func (r *recoverer) proveByOrphans() {
 		if n := len(r.bases); n > 0 && base <= r.bases[n-1] {
 			continue
 		}
-		name := indexName(base)
-		b, err := vfs.ReadFile(r.fs, r.log.path(name), maxFrameBytes)
-		if err != nil {
-			continue
-		}
-		if x, err := decodeIndex(name, base, b); err == nil {
+		if x, ok := r.log.soundIndex(base); ok {
 			r.proven = max(r.proven, x.Next)
 		}
 	}

@@ -36,6 +36,10 @@ func (m *Remains) Salvage(floor model.Offset) error {
 			start = min(hole.To, floor)
 		}
 	}
+	var err error
+	if m.aborts, err = m.lostAborts(start); err != nil { // while the indexes of lost segments are still there
+		return err
+	}
 	if err := l.removeOrphans(); err != nil { // first, since new segments may get their names
 		return err
 	}
@@ -97,8 +101,8 @@ func (m *Remains) fill(hole Hole, before, after model.LeaderEpoch) error {
 		epoch = max(m.newest-1, 0) // The newest epoch is the one that this log is about to lead.
 	}
 	for from := hole.From; from < hole.To; from += record.GapMax {
-		gap := record.NewGap(from, min(hole.To, from+record.GapMax)-1, epoch)
-		err := m.replace(from, func(put func([]byte) error) error { return put(gap) })
+		part := Hole{from, min(hole.To, from+record.GapMax)}
+		err := m.replace(from, func(put func([]byte) error) error { return m.putHole(part, epoch, put) })
 		if err != nil {
 			return err
 		}
@@ -108,6 +112,20 @@ func (m *Remains) fill(hole Hole, before, after model.LeaderEpoch) error {
 
 // rewrite replaces a segment file by a file that has only its sound batches, with empty batches in the gaps.
 func (m *Remains) rewrite(file remnant) error {
+	return m.replace(file.base, func(put func([]byte) error) error {
+		next := file.base
+		return m.readSound(file, func(h record.Header, batch []byte) error {
+			if err := m.putHole(Hole{next, h.BaseOffset}, h.LeaderEpoch, put); err != nil {
+				return err
+			}
+			next = h.NextOffset()
+			return put(batch)
+		})
+	})
+}
+
+// readSound calls do with each trustworthy batch of a segment file.
+func (m *Remains) readSound(file remnant, do func(record.Header, []byte) error) error {
 	f, err := m.log.cfg.FS.Open(m.log.path(segmentName(file.base)))
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
@@ -117,19 +135,33 @@ func (m *Remains) rewrite(file remnant) error {
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
-	return m.replace(file.base, func(put func([]byte) error) error {
-		next := file.base
-		_, err := m.eachSound(file, f, size, func(h record.Header, batch []byte) error {
-			if h.BaseOffset > next {
-				if err := put(record.NewGap(next, h.BaseOffset-1, h.LeaderEpoch)); err != nil {
-					return err
+	_, err = m.eachSound(file, f, size, do)
+	return err
+}
+
+// putHole puts the batches that stand for a hole: its abort markers, and empty batches around them.
+func (m *Remains) putHole(hole Hole, epoch model.LeaderEpoch, put func([]byte) error) error {
+	for next := hole.From; next < hole.To; {
+		var batch []byte
+		end := hole.To
+		if abort, ok := m.aborts[next]; ok {
+			// Like the empty batches it has no timestamp, so that it changes neither retention nor a search by time.
+			batch, end = record.BuildMarker(abort, -1).Bytes(), next+1
+			record.Stamp(batch, next, epoch)
+		} else {
+			for at := range m.aborts {
+				if at > next {
+					end = min(end, at)
 				}
 			}
-			next = h.NextOffset()
-			return put(batch)
-		})
-		return err
-	})
+			batch = record.NewGap(next, end-1, epoch)
+		}
+		if err := put(batch); err != nil {
+			return err
+		}
+		next = end
+	}
+	return nil
 }
 
 // replace writes a segment of the batches that write puts. The segment replaces an existing file in the same way as a

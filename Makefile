@@ -85,7 +85,7 @@ mutants: ## change 150 operators of the code that deletes, copies and deduplicat
 	$(STATIC) GOFLAGS='$(GOFLAGS) -trimpath' go -C cmd/internal/mutants run . $(FLAGS)
 
 # The seeds of operators' histories, and of tiered clusters, in which the search has found a bug.
-FOUND_HISTORIES := 5011 5030 5056
+FOUND_HISTORIES := 5011 5030 5056 310053 310070
 FOUND_TIERED := 299783570056
 
 .PHONY: sim

@@ -25,6 +25,11 @@ func (t *transport) awaitMember(id raft.ServerID, term uint64) {
 	for time.Since(t.answered.get(id)) > heartbeatTimeout && t.leads(id, term) {
 		time.Sleep(absentPoll)
 	}
+	// Raft leaves out its back-off once it shuts down. A leadership transfer would then repeat the request in a tight
+	// loop, for as long as the main loop is busy.
+	if state, _ := t.role(); state == raft.Shutdown {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // leads reports whether this node leads in a term, and has a member.

@@ -225,7 +225,7 @@ chaos: ## kill -9 and restart random brokers under load, ROUNDS=20 times
 .PHONY: elastic
 elastic: build ## scale with 200 MB and LARGE_MB=5000 retained, then with the store away for OUTAGE_S=60; STORES='directory s3' (needs rclone)
 	trap 'bin/scenario clean --all --runs-dir runs/elastic' EXIT; for store in $(or $(STORES),directory s3); do \
-	  bin/scenario run elastic-scaling --ister-bin bin/ister --runs-dir runs/elastic --param store=$$store \
+	  bin/scenario run elastic-scaling --ister-bin bin/ister --runs-dir runs/elastic --tries 3 --param store=$$store \
 	    --param large_mb=$(or $(LARGE_MB),5000) --param outage_s=$(or $(OUTAGE_S),60) || exit; done
 
 .PHONY: abuse

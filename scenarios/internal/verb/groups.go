@@ -145,17 +145,17 @@ func (e *Env) groupsOf(loadID string) ([]*load.Group, error) {
 	return out, nil
 }
 
-// groupsCatchUp bounds how long load.verify waits for the groups of a load that has stopped.
-const groupsCatchUp = 20 * time.Second
+// groupStall is how long a verdict waits for a group that makes no progress.
+const groupStall = 20 * time.Second
 
-// awaitGroups lets the groups of a load read it to its end. One that is late is judged as it is.
+// awaitGroups lets the groups of a load read it to its end. One that has stalled is judged as it is.
 func (e *Env) awaitGroups(ctx context.Context, l *load.Load) {
 	groups, _ := e.groupsOf(l.ID()) // A load need not have any.
-	ctx, cancel := context.WithTimeout(ctx, groupsCatchUp)
-	defer cancel()
+	var waiting sync.WaitGroup
 	for _, g := range xslices.Filter(groups, (*load.Group).IsReading) {
-		_ = g.Drained(ctx, e.bootstrapFor(l.ID()))
+		waiting.Go(func() { _ = g.DrainedSteadily(ctx, e.bootstrapFor(l.ID()), groupStall) })
 	}
+	waiting.Wait()
 }
 
 // quietFor is how long no partition must have moved for a group to have settled.

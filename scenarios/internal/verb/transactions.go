@@ -170,10 +170,8 @@ func transactionsVerify(ctx context.Context, env *Env, in transactionsInputs) (t
 		return transactionsVerifyOutputs{}, err
 	}
 	if t.Source().IsStopped() && t.Running() {
-		// The processors may be a moment behind the load. If they are later than that, they are judged as they are.
-		catchingUp, cancel := context.WithTimeout(ctx, groupsCatchUp)
-		defer cancel()
-		_ = t.WaitProcessed(catchingUp, env.bootstrapFor(t.Source().ID()))
+		// The processors may be behind the load. If they have stalled, they are judged as they are.
+		_ = t.ProcessedSteadily(ctx, env.bootstrapFor(t.Source().ID()), groupStall)
 	}
 	t.Stop()
 	read, err := t.Read(ctx, env.bootstrapFor(t.Source().ID()))

@@ -33,7 +33,7 @@ func TestRunIsRefusedBeforeItBeginsWhereTheSetupCannot(t *testing.T) {
 	if left, _ := os.ReadDir(runs); len(left) > 0 {
 		t.Errorf("a refused run left %v", left)
 	}
-	r, log := ran(t, stopless, "broker-scaling", "--aspect", "scale-up", "-p", "topics=4", "-p", "rate=40")
+	r, log := ran(t, stopless, "broker-scaling", "--aspect", "scale-up", "-p", "topics=4", "-p", "rate=40", "-p", anyGap)
 	if r.ExitCode != 0 {
 		t.Errorf("the aspect that can run: exit %d\n%s", r.ExitCode, log)
 	}

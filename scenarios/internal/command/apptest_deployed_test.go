@@ -164,7 +164,7 @@ func closedPort(t *testing.T) string {
 
 func TestAProgramThatIsWrongAtTheStartIsToldTheCause(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	const one, protocol = "--copies 1 ", " --env KAFKA_SECURITY_PROTOCOL="
 	port := closedPort(t)
@@ -202,7 +202,7 @@ func TestCopiesAreToldApartAtAFixedSecuredAddress(t *testing.T) {
 
 func TestAFaultReachesEachService(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	const services = `
 topics: [charges]

@@ -36,7 +36,7 @@ func (i *interrupter) Write(p []byte) (int, error) {
 
 func TestAnInterruptedTestReportsWhatItHadFound(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	// The outage is far longer than a test, so each run is interrupted before its verdict.
 	for behaviour, c := range map[string]struct{ flags, at, says string }{

@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -108,15 +107,9 @@ func (r *programRig) expect(code int, out string, want int, says ...string) {
 	}
 }
 
-// unbounded returns a t.Run that does not wait. Its subtests mostly wait for a clock, so -parallel need not bound them.
-func unbounded(t *testing.T) (start func(string, func(*testing.T)), wait func()) {
-	var running sync.WaitGroup
-	return func(name string, test func(*testing.T)) { running.Go(func() { t.Run(name, test) }) }, running.Wait
-}
-
 func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	for behaviour, c := range map[string]struct{ flags, says string }{
 		"crash":         {"", "exited 3 times in a row without doing any work (exit status 7)"},
@@ -149,7 +142,7 @@ func TestAProgramThatDoesNotWorkGetsAClearMessage(t *testing.T) {
 
 func TestCorrectProgramsPass(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	for behaviour, flags := range map[string][]string{
 		"slow":  {"--faults kill-before-commit,restart --ordered --settle 10ms"},
@@ -197,7 +190,7 @@ func (r *programRig) replay(file string, more ...string) (code int, out string) 
 
 func TestAMendedProgramPassesAReplayOnlyIfTheFaultFired(t *testing.T) {
 	t.Parallel()
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	for fault, c := range map[string]struct {
 		code int

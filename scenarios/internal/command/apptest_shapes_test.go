@@ -120,7 +120,7 @@ func TestProgramsOfManyShapesAreJudged(t *testing.T) {
 	const relay, web = "--input orders --output invoices ", "--input-url http://127.0.0.1:{{port}}/ --env PORT={{port}} "
 	// An input that is sent again counts as filtered out if its output has not come within the settle time.
 	const filter = relay + "--fan-out 0..1 --faults reject-produce --settle 4s"
-	start, wait := unbounded(t)
+	start, wait := sideBySide(t)
 	defer wait()
 	for name, c := range map[string]struct {
 		shape, flags string

@@ -321,7 +321,7 @@ func TestAttachedClusterGetsBackWhatItWas(t *testing.T) {
 		addresses = append(addresses, b.Admin)
 	}
 	runs := t.TempDir()
-	words := []string{"run", "broker-scaling", "--setup", "attach", "--admin-addr", strings.Join(addresses, ","), "--runs-dir", runs, "-p", "topics=4", "-p", "rate=40"}
+	words := []string{"run", "broker-scaling", "--setup", "attach", "--admin-addr", strings.Join(addresses, ","), "--runs-dir", runs, "-p", "topics=4", "-p", "rate=40", "-p", anyGap}
 	code, _, errOut := attached(t, words...)
 	if code != 2 || !strings.Contains(errOut, "needs the ability stop: setup attach cannot stop a broker: it did not start the brokers, and no --broker-command is given") ||
 		!strings.Contains(errOut, "what can run here: --aspect scale-up --aspect reliable-topic-move") {

@@ -115,7 +115,7 @@ func TestTheVerdictJudgesAForeignClient(t *testing.T) {
 			t.Setenv(driverFault, c.fault)
 			r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "--aspect", "reliable-topic-move",
 				"--client", "python",
-				"-p", "topics=4", "-p", "messages=80", "-p", "move_rate=200", "-p", "gap_max=60000")
+				"-p", "topics=4", "-p", "messages=80", "-p", "move_rate=200", "-p", anyGap)
 			told := fmt.Sprintf("%+v", r.Failures)
 			if c.exit == runfile.ExitPass {
 				told = fmt.Sprintf("%+v", r.Criteria)

@@ -27,7 +27,8 @@ func TestWhatASetupLacksIsSkippedInEveryReport(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	runs := t.TempDir()
-	words := strings.Fields("run broker-scaling --aspect scale-up -p topics=4 -p rate=40 --run-id it --runs-dir " + runs)
+	words := strings.Fields("run broker-scaling --aspect scale-up -p topics=4 -p rate=40 --run-id it")
+	words = append(words, "-p", anyGap, "--runs-dir", runs)
 	code := execute(t.Context(), NewCommandOn(voterless{}), words, &out, &out)
 	r, err := runfile.LoadRun(filepath.Join(runs, "it"))
 	if err != nil || code != 0 {

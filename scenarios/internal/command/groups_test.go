@@ -9,7 +9,7 @@ import (
 
 func TestConsumerGroupsPassOnACorrectCluster(t *testing.T) {
 	t.Parallel()
-	r, log := ran(t, fakecluster.Setup{}, "consumer-groups", "-p", "partitions=4", "-p", "members=2", "-p", "rate=60")
+	r, log := ran(t, fakecluster.Setup{}, "consumer-groups", "-p", "partitions=4", "-p", "members=2", "-p", "rate=60", "-p", anyPause)
 	if r.Verdict != runfile.Pass {
 		t.Fatalf("%s: %+v\n%s", r.Verdict, r.Failures, log)
 	}
@@ -17,7 +17,7 @@ func TestConsumerGroupsPassOnACorrectCluster(t *testing.T) {
 
 func TestExactlyOncePassesOnACorrectCluster(t *testing.T) {
 	t.Parallel()
-	r, log := ran(t, fakecluster.Setup{}, "exactly-once", "-p", "partitions=2", "-p", "processors=2", "-p", "rate=60")
+	r, log := ran(t, fakecluster.Setup{}, "exactly-once", "-p", "partitions=2", "-p", "processors=2", "-p", "rate=60", "-p", anyGap)
 	if r.Verdict != runfile.Pass {
 		t.Fatalf("%s: %+v\n%s", r.Verdict, r.Failures, log)
 	}

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -201,9 +200,8 @@ func drawScenario(seed uint64) (string, loss) {
 
 func TestADrawnScenarioFailsIfAndOnlyIfSomethingIsLost(t *testing.T) {
 	t.Parallel()
-	// They mostly wait, so more of them run at a time than t.Parallel would allow.
-	var runs sync.WaitGroup
-	turns := make(chan struct{}, 8)
+	start, wait := sideBySide(t)
+	defer wait()
 	for seed := range uint64(18) {
 		text, lost := drawScenario(seed)
 		clusters := map[runfile.Verdict]losing{runfile.Pass: {}, runfile.Fail: {loss: lost}}
@@ -215,16 +213,11 @@ func TestADrawnScenarioFailsIfAndOnlyIfSomethingIsLost(t *testing.T) {
 			if want == runfile.Inconclusive {
 				text += "    - " + hollow[seed/2%uint64(len(hollow))]
 			}
-			turns <- struct{}{}
-			runs.Go(func() {
-				defer func() { <-turns }()
-				t.Run(fmt.Sprint(seed, " ", want), func(t *testing.T) {
-					if r := ranUnlinted(t, setup, text); r.Verdict != want {
-						t.Errorf("%s, with the loss %+v: %+v\n%s", r.Verdict, setup.loss, r.Failures, text)
-					}
-				})
+			start(fmt.Sprint(seed, " ", want), func(t *testing.T) {
+				if r := ranUnlinted(t, setup, text); r.Verdict != want {
+					t.Errorf("%s, with the loss %+v: %+v\n%s", r.Verdict, setup.loss, r.Failures, text)
+				}
 			})
 		}
 	}
-	runs.Wait()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -67,23 +66,17 @@ type verdictCase struct {
 	says  string
 }
 
-// expectVerdicts runs more cases at a time than t.Parallel would allow, since they mostly wait.
 func expectVerdicts(t *testing.T, cases ...verdictCase) {
-	var runs sync.WaitGroup
-	turns := make(chan struct{}, 8)
+	start, wait := sideBySide(t)
+	defer wait()
 	for i, c := range cases {
-		turns <- struct{}{}
-		runs.Go(func() {
-			defer func() { <-turns }()
-			t.Run(fmt.Sprint(i), func(t *testing.T) {
-				r := ranUnlinted(t, c.setup, c.text)
-				if told := fmt.Sprint(r.Failures, r.Notes); r.Verdict != c.want || !strings.Contains(told, c.says) {
-					t.Errorf("%s, want %s with %q: %s\n%s", r.Verdict, c.want, c.says, told, c.text)
-				}
-			})
+		start(fmt.Sprint(i), func(t *testing.T) {
+			r := ranUnlinted(t, c.setup, c.text)
+			if told := fmt.Sprint(r.Failures, r.Notes); r.Verdict != c.want || !strings.Contains(told, c.says) {
+				t.Errorf("%s, want %s with %q: %s\n%s", r.Verdict, c.want, c.says, told, c.text)
+			}
 		})
 	}
-	runs.Wait()
 }
 
 func TestAResetExcusesOnlyWhatItHasMoved(t *testing.T) {

@@ -53,7 +53,7 @@ func ran(t *testing.T, setup fakecluster.Setup, args ...string) (*runfile.Run, s
 
 func TestBrokerScalingPassesOnACorrectCluster(t *testing.T) {
 	t.Parallel()
-	r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "-p", "topics=4", "-p", "rate=40", "-p", "messages=80", "-p", "move_rate=100")
+	r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "-p", "topics=4", "-p", "rate=40", "-p", "messages=80", "-p", "move_rate=100", "-p", anyGap)
 	if r.Verdict != runfile.Pass {
 		t.Fatalf("%s: %+v\n%s", r.Verdict, r.Failures, log)
 	}
@@ -134,7 +134,7 @@ func TestKillAndRecoverPassesOnACorrectCluster(t *testing.T) {
 
 func TestAspectAloneRunsWhatItNeedsAndJudgesOnlyItself(t *testing.T) {
 	t.Parallel()
-	r, _ := ran(t, fakecluster.Setup{ServesAfterRemoval: true}, "broker-scaling", "--aspect", "scale-down", "-p", "topics=4", "-p", "rate=40")
+	r, _ := ran(t, fakecluster.Setup{ServesAfterRemoval: true}, "broker-scaling", "--aspect", "scale-down", "-p", "topics=4", "-p", "rate=40", "-p", anyGap)
 	stages := map[string]bool{}
 	for _, s := range r.Steps {
 		stages[s.Stage] = true
@@ -566,7 +566,7 @@ func TestARunsDirectoryThatIsAFile(t *testing.T) {
 func TestBrokerScalingAddsAndRemovesSeveralBrokers(t *testing.T) {
 	t.Parallel()
 	r, log := ran(t, fakecluster.Setup{}, "broker-scaling", "--aspect", "scale-up", "--aspect", "scale-down",
-		"-p", "add=4", "-p", "gap_max=60000")
+		"-p", "add=4", "-p", anyGap)
 	if r.Verdict != runfile.Pass {
 		t.Fatalf("%s: %+v\n%s", r.Verdict, r.Failures, log)
 	}

@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/admin/client"
 )
 
 func TestABrokerWithAFullDiskDoesNotHaveItsShare(t *testing.T) {
@@ -15,6 +20,38 @@ func TestABrokerWithAFullDiskDoesNotHaveItsShare(t *testing.T) {
 		printOnboarding(&out, &adminv1.Onboarding{NodeId: broker, Balanced: true, Plan: plan}, 1)
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("broker %d: want %q in\n%s", broker, want, &out)
+		}
+	}
+}
+
+// skipping is a cluster whose plan for a new broker has skipped a partition.
+type skipping struct {
+	adminv1connect.ClusterServiceClient
+	adminv1connect.ScalingServiceClient
+	behind *wrapperspb.Int32Value
+	err    error
+}
+
+func (o skipping) GetStatus(context.Context, *adminv1.GetStatusRequest) (*adminv1.GetStatusResponse, error) {
+	return &adminv1.GetStatusResponse{UnderReplicatedPartitions: o.behind, OfflinePartitions: wrapperspb.Int32(0)}, o.err
+}
+
+func (o skipping) GetOnboarding(context.Context, *adminv1.GetOnboardingRequest) (*adminv1.Onboarding, error) {
+	return &adminv1.Onboarding{Plan: &adminv1.Plan{Findings: []*adminv1.Finding{{Code: "NOT_IN_SYNC"}}}}, o.err
+}
+
+func TestOnlyAClusterKnownToBeWholeGivesNoWarningOfAMissingShare(t *testing.T) {
+	for cluster, want := range map[skipping]string{
+		{behind: wrapperspb.Int32(0)}:   "",
+		{behind: wrapperspb.Int32(1)}:   "may lack its share",
+		{}:                              "may lack its share",
+		{err: context.DeadlineExceeded}: "it is unknown",
+	} {
+		var out strings.Builder
+		c := call{Client: &client.Client{Cluster: cluster, Scaling: cluster}, context: t.Context(), stderr: &out}
+		c.warnOfMissingShare(4)
+		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%+v: got %q, want %q", cluster, got, want)
 		}
 	}
 }

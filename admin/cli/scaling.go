@@ -135,11 +135,16 @@ func (c *call) warnOfMissingShare(id int32) {
 	ctx, cancel := context.WithTimeout(c.context, 3*time.Second)
 	defer cancel()
 	status, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-	if err != nil || status.GetUnderReplicatedPartitions().GetValue()+status.GetOfflinePartitions().GetValue() == 0 {
+	behind, offline := status.GetUnderReplicatedPartitions(), status.GetOfflinePartitions()
+	isKnown := err == nil && behind != nil && offline != nil
+	if isKnown && behind.GetValue()+offline.GetValue() == 0 {
 		return // The plan below reads every partition.
 	}
 	r, err := c.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: 1})
-	if skipped := ops.SkippedByOutage(r); err == nil && len(skipped) > 0 {
+	if err != nil {
+		fmt.Fprintf(c.stderr, "Warning: it is unknown whether broker %d has its share: %v.\n", id, err)
+		fmt.Fprintf(c.stderr, "What to do: run `ister admin cluster onboarding plan --node-id %d`.\n", id)
+	} else if skipped := ops.SkippedByOutage(r); len(skipped) > 0 {
 		fmt.Fprintf(c.stderr, "Warning: broker %d may lack its share: in %s, %s.\n",
 			id, skipped[0].GetObject(), skipped[0].GetMessage())
 		fmt.Fprintln(c.stderr, "What to do: run `ister admin brokers rebalance --wait` once all replicas are in sync.")

@@ -44,7 +44,7 @@
 //	survey.go        the scan of Open: what is there, what was durable, what is torn
 //	remains.go       Inspect: what can be read of a log that Open refuses
 //	salvage.go       making a log of that
-//	lost_markers.go  the abort markers that its holes have swallowed
+//	lost_markers.go  the transaction markers that its holes have swallowed
 //	due.go           what an owner needs to know to leave an idle log alone
 //	presence.go      CheckFiles: segment files that are lost while the log is open
 //	doubt.go         the note that a cut may have taken durable records

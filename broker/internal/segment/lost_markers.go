@@ -14,63 +14,103 @@ import (
 // A consumer takes the records of a transaction for committed unless an abort marker names them. So a hole that has
 // swallowed such a marker would show aborted records, and Salvage writes the markers into the hole again:
 //
-//   - An index lists the abort markers of its segment. Where it is left, exactly those are restored.
+//   - An index lists the abort markers of its segment. Where it is left, exactly those are restored. Any other
+//     transaction that ended there was committed, and gets a marker so that no replica takes it for open.
 //   - Any other hole is blind. A transaction that may have ended in one is aborted there, since its outcome is unknown.
 //     Later markers and the producer snapshot tell which transactions went on beyond the hole, and those are spared.
+//   - If the blind holes have too few offsets for the markers, the remaining transactions lose their batches instead.
 
-// stretch is a producer's transactional batches, with neither a hole nor a marker of its own between them.
+// stretch is a producer's transactional batches in [first, next), between which it cannot have had a marker.
 type stretch struct {
-	producer model.ProducerID
-	epoch    model.ProducerEpoch
-	first    model.Offset
+	producer    model.ProducerID
+	epoch       model.ProducerEpoch
+	first, next model.Offset
 	// Its marker has an offset in [earliest, latest].
 	earliest, latest model.Offset
 }
 
+// noLatest is the latest of a stretch that may still be open.
+const noLatest model.Offset = math.MaxInt64
+
+func (o stretch) mayEndIn(holes ...Hole) bool {
+	return slices.ContainsFunc(holes, func(h Hole) bool { return max(o.earliest, h.From) <= min(o.latest, h.To-1) })
+}
+
+// outcomes is what Salvage does for the transactions whose markers are lost.
+type outcomes struct {
+	markers map[model.Offset]record.Marker
+	dropped []stretch
+}
+
+// drops reports that a batch is to be replaced by an empty one.
+func (x outcomes) drops(h record.Header) bool {
+	return h.IsTransactional() && slices.ContainsFunc(x.dropped, func(o stretch) bool {
+		return o.producer == h.ProducerID && o.first <= h.BaseOffset && h.BaseOffset < o.next
+	})
+}
+
+func (x outcomes) dropsFrom(file remnant) bool {
+	return slices.ContainsFunc(x.dropped, func(o stretch) bool { return o.first < file.next && file.base < o.next })
+}
+
 // markerSearch finds the stretches whose marker is not in the log.
 type markerSearch struct {
+	outcomes
 	holes []Hole
 	// listed are the abort markers that indexes have in holes, ascending, as far as the search has not passed them.
 	listed []Aborted
 	open   []stretch // their marker may still follow
 	lost   []stretch // their marker has not come
-	aborts map[model.Offset]record.Marker
+	// The batches from wholeFrom to next follow each other without a hole, be it one that was filled earlier.
+	wholeFrom, next model.Offset
 }
 
-// lostAborts returns the abort markers for the holes from start on, by their offsets.
-func (m *Remains) lostAborts(start model.Offset) (map[model.Offset]record.Marker, error) {
+// lostOutcomes finds the outcomes for the holes from start on.
+func (m *Remains) lostOutcomes(start model.Offset) (outcomes, error) {
 	r := recoverer{log: m.log, fs: m.log.cfg.FS}
 	if err := r.list(); err != nil {
-		return nil, err
+		return outcomes{}, err
 	}
-	s := markerSearch{holes: without(m.Holes, Hole{0, start}), aborts: map[model.Offset]record.Marker{}}
+	s := markerSearch{holes: without(m.Holes, Hole{0, start})}
+	if len(s.holes) == 0 {
+		return outcomes{}, nil
+	}
+	s.markers = map[model.Offset]record.Marker{}
 	blind := s.readIndexes(m.log, slices.Sorted(maps.Keys(r.indexes)))
-	if len(blind) == 0 && len(s.listed) == 0 {
-		return s.aborts, nil
-	}
 	lastHole := s.holes[len(s.holes)-1]
+	at, snapshot, err := m.log.newestSnapshot(r.snapshotsAscending, m.End)
+	if err != nil {
+		return outcomes{}, err
+	}
+	isNothingAborted := len(blind) == 0 && len(s.listed) == 0
+	if isNothingAborted && snapshot != nil && at >= lastHole.To && !snapshot.hasTransactions() {
+		return outcomes{}, nil // The log need not be read.
+	}
 	for _, file := range m.files {
 		isUndecided := slices.ContainsFunc(s.open, func(o stretch) bool { return o.first < lastHole.From })
 		if file.next <= start || file.base >= lastHole.To && !isUndecided {
 			continue
 		}
 		if err := m.readSound(file, s.take); err != nil {
-			return nil, err
+			return outcomes{}, err
 		}
 	}
 	s.restoreBefore(m.End)
-	at, snapshot, err := m.log.newestSnapshot(r.snapshotsAscending, m.End)
-	if err != nil {
-		return nil, err
-	}
 	s.lost = append(s.lost, s.open...)
 	if snapshot != nil {
 		s.narrowBy(snapshot, at)
 	}
-	for _, hole := range blind {
-		s.abortIn(hole)
+	s.decide(blind)
+	return s.outcomes, nil
+}
+
+func (p *producers) hasTransactions() bool {
+	for _, one := range p.byID {
+		if one.isOpen() || one.Marker != record.NoOffset {
+			return true
+		}
 	}
-	return s.aborts, nil
+	return false
 }
 
 // readIndexes fills s.listed, and returns the blind holes.
@@ -108,6 +148,10 @@ func (l *Log) soundIndex(base model.Offset) (index, bool) {
 // take is called with each sound batch, in order.
 func (s *markerSearch) take(h record.Header, batch []byte) error {
 	s.restoreBefore(h.BaseOffset)
+	if h.BaseOffset != s.next || h.Gap() {
+		s.wholeFrom = h.BaseOffset
+	}
+	s.next = h.NextOffset()
 	if m := markerOf(h, batch); m != nil {
 		s.end(*m)
 		return nil
@@ -116,13 +160,16 @@ func (s *markerSearch) take(h record.Header, batch []byte) error {
 		return nil
 	}
 	for i, o := range s.open {
-		isBetween := func(hole Hole) bool { return o.first < hole.From && hole.To <= h.BaseOffset }
-		if o.producer == h.ProducerID && !slices.ContainsFunc(s.holes, isBetween) {
-			s.open[i].epoch, s.open[i].earliest = max(o.epoch, h.ProducerEpoch), h.NextOffset()
+		if o.producer == h.ProducerID && o.first >= s.wholeFrom && o.latest == noLatest {
+			s.open[i].epoch = max(o.epoch, h.ProducerEpoch)
+			s.open[i].next, s.open[i].earliest = s.next, s.next
 			return nil
 		}
 	}
-	s.open = append(s.open, stretch{h.ProducerID, h.ProducerEpoch, h.BaseOffset, h.NextOffset(), math.MaxInt64})
+	s.open = append(s.open, stretch{
+		producer: h.ProducerID, epoch: h.ProducerEpoch, first: h.BaseOffset, next: s.next,
+		earliest: s.next, latest: noLatest,
+	})
 	return nil
 }
 
@@ -134,7 +181,7 @@ func (s *markerSearch) restoreBefore(end model.Offset) {
 		for _, o := range s.open {
 			if o.producer == a.Producer {
 				m.Epoch = max(m.Epoch, o.epoch)
-				s.aborts[a.Marker] = m
+				s.markers[a.Marker] = m
 			}
 		}
 		s.end(marker{m, a.Marker})
@@ -178,37 +225,66 @@ func (s *markerSearch) narrowBy(snapshot *producers, at model.Offset) {
 	}
 }
 
-// abortIn aborts the stretches that may have ended in a blind hole. A marker takes an offset, and a hole may have few,
-// so the stretch that must end soonest goes first.
-func (s *markerSearch) abortIn(hole Hole) {
-	slices.SortStableFunc(s.lost, func(a, b stretch) int { return cmp.Compare(a.latest, b.latest) })
-	for at := hole.From; at < hole.To; {
-		mayEndHere := func(o stretch) bool { return o.earliest <= at && at <= o.latest }
-		i := slices.IndexFunc(s.lost, mayEndHere)
-		if i < 0 {
-			at = s.nextEarliest(at)
-			continue
+// decide gives the lost stretches their markers.
+func (s *markerSearch) decide(blind []Hole) {
+	var unknown, committed []stretch
+	for _, o := range s.lost {
+		if o.mayEndIn(blind...) {
+			unknown = append(unknown, o)
+		} else if o.latest != noLatest {
+			committed = append(committed, o)
 		}
-		// A Stable of 0 says nothing of other transactions.
-		m := record.Marker{Producer: s.lost[i].producer, Decision: record.NoDecision, First: at}
-		isEnded := func(o stretch) bool { return o.producer == m.Producer && mayEndHere(o) }
-		for _, o := range s.lost {
-			if isEnded(o) {
-				m.Epoch, m.First = max(m.Epoch, o.epoch), min(m.First, o.first)
+	}
+	for i, o := range committed {
+		for _, later := range unknown {
+			if later.producer == o.producer && later.first > o.first { // The commit must not cover that one.
+				committed[i].latest = min(committed[i].latest, later.first-1)
 			}
 		}
-		s.lost = slices.DeleteFunc(s.lost, isEnded)
-		s.aborts[at] = m
-		at++
 	}
+	s.dropped = s.place(unknown, blind, false)
+	s.place(committed, s.holes, true) // Consumers get a stretch that is left without a marker.
 }
 
-// nextEarliest is the least offset after the given one from which a lost stretch may end.
-func (s *markerSearch) nextEarliest(after model.Offset) model.Offset {
-	next := model.Offset(math.MaxInt64)
-	for _, o := range s.lost {
-		if o.earliest > after {
-			next = min(next, o.earliest)
+// place puts markers for stretches on free offsets of holes, and returns the stretches for which there is none.
+func (s *markerSearch) place(left []stretch, holes []Hole, commit bool) []stretch {
+	// A hole may have few offsets. So the stretch that must end soonest goes first, and among equals the producer that
+	// will not need a later marker anyway.
+	last := map[model.ProducerID]model.Offset{}
+	for _, o := range left {
+		last[o.producer] = max(last[o.producer], o.first)
+	}
+	slices.SortStableFunc(left, func(a, b stretch) int {
+		return cmp.Or(cmp.Compare(a.latest, b.latest), cmp.Compare(last[a.producer], last[b.producer]))
+	})
+	for _, hole := range holes {
+		for at := nextDue(left, hole.From); at < hole.To; at = nextDue(left, at+1) {
+			if _, isTaken := s.markers[at]; isTaken {
+				continue
+			}
+			mayEndHere := func(o stretch) bool { return o.mayEndIn(Hole{at, at + 1}) }
+			producer := left[slices.IndexFunc(left, mayEndHere)].producer
+			isEnded := func(o stretch) bool { return o.producer == producer && mayEndHere(o) }
+			// Its Stable of 0 says nothing of other transactions.
+			m := record.Marker{Producer: producer, Commit: commit, Decision: record.NoDecision, First: at}
+			for _, o := range left {
+				if isEnded(o) {
+					m.Epoch, m.First = max(m.Epoch, o.epoch), min(m.First, o.first)
+				}
+			}
+			s.markers[at] = m
+			left = slices.DeleteFunc(left, isEnded)
+		}
+	}
+	return left
+}
+
+// nextDue is the least offset from the given one on at which one of the stretches may end.
+func nextDue(all []stretch, from model.Offset) model.Offset {
+	next := noLatest
+	for _, o := range all {
+		if at := max(from, o.earliest); at <= o.latest {
+			next = min(next, at)
 		}
 	}
 	return next

@@ -32,21 +32,52 @@ func drawTransactions(t *testing.T, l *Log, random *rand.Rand) (history ledger) 
 }
 
 // drawHoles damages up to three segments, but not the last two.
-func drawHoles(t *testing.T, disk vfs.FS, bases []model.Offset, random *rand.Rand) {
-	files := filesOf(t, disk)
-	for _, i := range random.Perm(len(bases) - 2)[:1+random.IntN(3)] {
-		name := segmentName(bases[i])
+func drawHoles(t *testing.T, disk vfs.FS, segments []model.Offset, random *rand.Rand, hasIndexes bool) {
+	files, onlyMarkers := filesOf(t, disk), !hasIndexes && random.IntN(2) == 0
+	for _, i := range random.Perm(len(segments) - 2)[:1+random.IntN(3)] {
+		name := segmentName(segments[i])
 		file, content := path.Join(testConfig(disk).Dir, name), []byte(files[name])
-		switch random.IntN(3) {
-		case 0:
+		switch damage := random.IntN(3); {
+		case onlyMarkers: // Each hole has a single offset.
+			for rest := content[segmentHeader:]; len(rest) > 0; {
+				batch, after, h, err := record.Next(rest)
+				must(t, err)
+				if h.IsControl() && random.IntN(4) > 0 {
+					batch[len(batch)-1] ^= 1
+				}
+				rest = after
+			}
+		case damage == 0:
 			must(t, disk.Remove(file))
-		case 1:
-			must(t, vfs.WriteFile(disk, file, content[:random.IntN(len(content))], true))
+			continue
+		case damage == 1:
+			content = content[:random.IntN(len(content))]
 		default: // The first batch and the last are lost.
-			content[segmentHeader+record.HeaderSize] ^= 1
-			must(t, vfs.WriteFile(disk, file, content[:len(content)-1], true))
+			content[segmentHeader+record.HeaderSize-1] ^= 1
+			content = content[:len(content)-1]
+		}
+		must(t, vfs.WriteFile(disk, file, content, true))
+	}
+}
+
+// closeAndDamage closes a log, makes holes in it, and removes the evidence that it is not to have.
+func closeAndDamage(t *testing.T, l *Log, disk vfs.FS, random *rand.Rand, hasIndexes, hasSnapshots bool) {
+	var segments []model.Offset
+	for _, s := range l.Segments() {
+		segments = append(segments, s.Base)
+	}
+	must(t, l.Close(true))
+	drawHoles(t, disk, segments, random, hasIndexes)
+	for name, content := range filesOf(t, disk) {
+		file := path.Join(testConfig(disk).Dir, name)
+		isIndex, isSnapshot := strings.HasSuffix(name, indexSuffix), strings.HasSuffix(name, producersSuffix)
+		if isIndex && !hasIndexes || isSnapshot && !hasSnapshots {
+			must(t, disk.Remove(file))
+		} else if isIndex || isSnapshot {
+			must(t, vfs.WriteFile(disk, file, []byte(content), true)) // It is to outlast a crash.
 		}
 	}
+	must(t, disk.SyncDir(testConfig(disk).Dir))
 }
 
 // salvaged opens a log after any salvage that it needs, and returns the holes that it had.
@@ -60,20 +91,22 @@ func salvaged(t *testing.T, disk vfs.FS) (*Log, []Hole) {
 	return mustOpen(t, testConfig(disk)), remains.Holes
 }
 
-// visibleAfterCommits commits what is open, and lists the records outside the holes that a consumer then gets.
-func visibleAfterCommits(t *testing.T, l *Log, holes []Hole, fetchBytes int) []model.Offset {
+// visibleAfterCommits commits what is open, and lists the records that a consumer then gets.
+func visibleAfterCommits(t *testing.T, l *Log, fetchBytes int) []model.Offset {
 	for id := range model.ProducerID(drawnProducers) {
 		mustEnd(t, l, record.Marker{Producer: id, Commit: true, Decision: int64(l.LogEnd())})
 	}
+	values := valuesOf(t, l)
 	return slices.DeleteFunc(readCommitted(t, l, 0, l.LogEnd(), fetchBytes), func(at model.Offset) bool {
-		return isInHole(holes, at)
+		_, isRecord := values[at]
+		return !isRecord
 	})
 }
 
 // A hole shows no aborted record. It hides a committed one only if nothing is left that tells of the commit.
 func TestSalvageKeepsTheOutcomeOfTransactions(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(300) {
+	for seed := range uint64(200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random, disk := rand.New(rand.NewPCG(seed, 0)), newMemory(t)
 			l := mustOpen(t, testConfig(disk))
@@ -81,30 +114,19 @@ func TestSalvageKeepsTheOutcomeOfTransactions(t *testing.T) {
 			for id := range model.ProducerID(drawnProducers) {
 				history = append(history, written{first: end, next: end, producer: id, marker: true, commit: true})
 			}
-			var bases []model.Offset
-			for _, s := range l.Segments() {
-				bases = append(bases, s.Base)
-			}
-			must(t, l.Close(true))
-			drawHoles(t, disk, bases, random)
 			hasIndexes, hasSnapshots := seed%3 == 0, seed%2 == 0
-			for name := range filesOf(t, disk) {
-				isIndex, isSnapshot := strings.HasSuffix(name, indexSuffix), strings.HasSuffix(name, producersSuffix)
-				if isIndex && !hasIndexes || isSnapshot && !hasSnapshots {
-					must(t, disk.Remove(path.Join(testConfig(disk).Dir, name)))
-				}
-			}
-			must(t, disk.SyncDir(testConfig(disk).Dir))
+			closeAndDamage(t, l, disk, random, hasIndexes, hasSnapshots)
+			open := history[:len(history)-drawnProducers].firstOpen(0)
 
 			var holes []Hole
 			var crashes []*vfs.Memory
-			if faulty := vfs.NewFaulty(disk); seed < 6 {
+			if faulty := vfs.NewFaulty(disk); seed < 7 {
 				crashes = crashesDuring(faulty, disk, func() { l, holes = salvaged(t, faulty) })
 			} else {
 				l, holes = salvaged(t, disk)
 			}
 			judge := func(l *Log) {
-				got, committed := visibleAfterCommits(t, l, holes, 1<<random.IntN(16)), history.counting(0, end)
+				got, committed := visibleAfterCommits(t, l, 1<<random.IntN(16)), history.counting(0, end)
 				for _, at := range got {
 					if !slices.Contains(committed, at) {
 						t.Fatalf("with the holes %v, the aborted record %d is visible", holes, at)
@@ -118,13 +140,23 @@ func TestSalvageKeepsTheOutcomeOfTransactions(t *testing.T) {
 					}
 				}
 			}
+			if hasIndexes && hasSnapshots {
+				if first, isOpen := copyOf(t, l, testConfig(newMemory(t))).FirstOpen(); isOpen && first < open {
+					t.Fatalf("with the holes %v, a follower takes the transaction from %d on for open", holes, first)
+				}
+			}
 			judge(l)
-			// Salvage removes the indexes of damaged segments, and snapshots are not synced.
-			hasIndexes, hasSnapshots = false, false
 			for _, crashed := range crashes {
 				again, _ := salvaged(t, crashed)
 				judge(again)
 			}
+
+			// A second loss meets what the first salvage has written.
+			hasIndexes, hasSnapshots = false, false
+			closeAndDamage(t, l, disk, random, hasIndexes, hasSnapshots)
+			l, more := salvaged(t, disk)
+			holes = append(holes, more...)
+			judge(l)
 		})
 	}
 }

@@ -32,7 +32,7 @@ type Remains struct {
 	files  []remnant         // the segment files that hold offsets from Start on, ascending
 	strays []string          // files that contradict them
 
-	aborts map[model.Offset]record.Marker // what Salvage writes into the holes
+	outcomes outcomes // set by Salvage
 }
 
 // remnant is what can be read of one segment file.

@@ -37,10 +37,7 @@ func (m *Remains) Salvage(floor model.Offset) error {
 		}
 	}
 	var err error
-	if m.aborts, err = m.lostAborts(start); err != nil { // while the indexes of lost segments are still there
-		return err
-	}
-	if err := l.removeOrphans(); err != nil { // first, since new segments may get their names
+	if m.outcomes, err = m.lostOutcomes(start); err != nil {
 		return err
 	}
 	if err := m.mendFiles(start); err != nil {
@@ -56,13 +53,17 @@ func (m *Remains) Salvage(floor model.Offset) error {
 }
 
 // mendFiles leaves sound segment files for all offsets from start to End.
+//
+// A salvage that is repeated after a crash must come to the same outcomes. So batches are dropped before the hole that
+// is the reason for it is filled, and the index of a damaged segment goes only once its holes have their markers.
 func (m *Remains) mendFiles(start model.Offset) error {
 	l := m.log
+	var unsound []remnant
 	next, isEnded := start, false
 	for _, file := range m.files {
 		isNeeded := file.next > max(file.base, start) || file.isSound && file.base == m.End
 		if !isNeeded {
-			if err := l.keepAside(segmentName(file.base)); err != nil {
+			if _, err := setAside(l.cfg.FS, l.path(segmentName(file.base)), keptMark); err != nil {
 				return err
 			}
 			continue
@@ -70,17 +71,25 @@ func (m *Remains) mendFiles(start model.Offset) error {
 		if err := m.fill(Hole{next, file.base}, file.before, file.first); err != nil {
 			return err
 		}
-		if !file.isSound {
+		dropsBatches := m.outcomes.dropsFrom(file)
+		if dropsBatches {
 			if err := m.rewrite(file); err != nil {
 				return err
 			}
+		} else if !file.isSound {
+			unsound = append(unsound, file)
 		}
-		next, isEnded = file.next, file.isSound && file.next == m.End
-	}
-	if isEnded {
-		return nil
+		next, isEnded = file.next, file.isSound && !dropsBatches && file.next == m.End
 	}
 	if err := m.fill(Hole{next, m.End}, m.LastEpoch, model.NoEpoch); err != nil {
+		return err
+	}
+	for _, file := range unsound {
+		if err := m.rewrite(file); err != nil {
+			return err
+		}
+	}
+	if err := l.removeOrphans(); err != nil || isEnded { // first, since the new segment may get the name of one
 		return err
 	}
 	s, err := l.createSegment(m.End)
@@ -119,6 +128,9 @@ func (m *Remains) rewrite(file remnant) error {
 				return err
 			}
 			next = h.NextOffset()
+			if m.outcomes.drops(h) {
+				batch = record.NewGap(h.BaseOffset, h.LastOffset(), h.LeaderEpoch)
+			}
 			return put(batch)
 		})
 	})
@@ -139,17 +151,17 @@ func (m *Remains) readSound(file remnant, do func(record.Header, []byte) error) 
 	return err
 }
 
-// putHole puts the batches that stand for a hole: its abort markers, and empty batches around them.
+// putHole puts the batches that stand for a hole: its markers, and empty batches around them.
 func (m *Remains) putHole(hole Hole, epoch model.LeaderEpoch, put func([]byte) error) error {
 	for next := hole.From; next < hole.To; {
 		var batch []byte
 		end := hole.To
-		if abort, ok := m.aborts[next]; ok {
+		if lost, ok := m.outcomes.markers[next]; ok {
 			// Like the empty batches it has no timestamp, so that it changes neither retention nor a search by time.
-			batch, end = record.BuildMarker(abort, -1).Bytes(), next+1
+			batch, end = record.BuildMarker(lost, -1).Bytes(), next+1
 			record.Stamp(batch, next, epoch)
 		} else {
-			for at := range m.aborts {
+			for at := range m.outcomes.markers {
 				if at > next {
 					end = min(end, at)
 				}

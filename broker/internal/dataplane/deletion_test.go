@@ -221,3 +221,19 @@ func TestNewReplicaLeadsWithoutTheDeletedPartOfABatch(t *testing.T) {
 		t.Errorf("the metadata has the start %d, although no replica had missed the deletion", got)
 	}
 }
+
+// Nothing but time tells the leader that it has waited long enough for a silent follower.
+func TestDeletionOutlastsASilentFollower(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, func(cfg *Config) { cfg.LagMax = time.Hour })
+	id := c.topic("orders", nil, 1, 2)
+	c.send(id, "a", "b", "c")
+	c.stop(c.nodes[1])
+	leader := c.nodes[0].plane.local(id)
+	leader.own()
+	leader.beginDeletion(2, false)
+	leader.deletion.since = time.Now().Add(3*deletionRetry - time.Hour)
+	leader.mu.Unlock()
+	leader.pursueDeletion()
+	eventually(t, "the leader has deleted", func() bool { return leader.log.LogStart() == 2 })
+}

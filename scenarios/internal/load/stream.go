@@ -132,18 +132,20 @@ func (s *Stream) Send(ctx context.Context, b Batch) (Sent, error) {
 	if err != nil {
 		return out, fmt.Errorf("make a producer: %w", err)
 	}
-	defer producer.Close()
-	s.give(ctx, producer, b, &out)
-	if err := producer.Flush(ctx); err != nil {
-		producer.Close() // ends what is left as unknown
-		return out, fmt.Errorf("stream %s: %d of %d records had no answer: %w", s.id, out.Sent-out.Acked-out.Refused-out.Unknown, out.Sent, err)
+	promises := s.give(ctx, producer, b, &out)
+	err = producer.Flush(ctx)
+	producer.Close() // ends what is left as unknown, but does not wait for those promises
+	promises.Wait()
+	if err != nil {
+		return out, fmt.Errorf("stream %s: %d of %d records had no answer: %w", s.id, out.Unknown, out.Sent, err)
 	}
 	return out, nil
 }
 
 // give hands every record to the producer. The promises run on the producer's
-// goroutines, hence the lock; Flush or Close waits for them.
-func (s *Stream) give(ctx context.Context, producer *kgo.Client, b Batch, out *Sent) {
+// goroutines, hence the lock; out may be read once they are done.
+func (s *Stream) give(ctx context.Context, producer *kgo.Client, b Batch, out *Sent) (promises *sync.WaitGroup) {
+	promises = new(sync.WaitGroup)
 	var mu sync.Mutex
 	partitions := map[history.Slot]bool{}
 	at := b.First
@@ -159,7 +161,9 @@ func (s *Stream) give(ctx context.Context, producer *kgo.Client, b Batch, out *S
 			out.Sent++
 			out.Bytes += int64(len(record.Key) + len(record.Value))
 			mu.Unlock()
+			promises.Add(1)
 			producer.Produce(ctx, record, func(r *kgo.Record, err error) {
+				defer promises.Done()
 				outcome := classifyOnce(err, b.Once)
 				partition := r.Partition
 				if outcome != history.OK {
@@ -176,6 +180,7 @@ func (s *Stream) give(ctx context.Context, producer *kgo.Client, b Batch, out *S
 			})
 		}
 	}
+	return promises
 }
 
 func (out *Sent) count(outcome history.Outcome, r *kgo.Record, err error) {

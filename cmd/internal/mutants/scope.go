@@ -32,6 +32,7 @@ var mutatedFiles = []string{
 	"admin/backup/copy.go",
 	"admin/backup/write.go",
 	// Deduplicating, and hiding what was aborted.
+	"broker/internal/segment/lost_markers.go",
 	"broker/internal/segment/producers.go",
 	"broker/internal/segment/transactions.go",
 }

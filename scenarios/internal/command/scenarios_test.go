@@ -155,7 +155,7 @@ func TestAspectAloneRunsWhatItNeedsAndJudgesOnlyItself(t *testing.T) {
 		t.Fatalf("%s, exit %d, failed %v", r.Verdict, r.ExitCode, failed)
 	}
 	f := r.Failures[0]
-	if f.Expected != "returned.serves == false" || !strings.HasPrefix(f.Observed, "true") || f.Repro != "ister scenario run broker-scaling --seed 7 --aspect scale-down --param rate=40 --param topics=4" {
+	if f.Expected != "returned.serves == false" || !strings.HasPrefix(f.Observed, "true") || f.Repro != "ister scenario run broker-scaling --seed 7 --aspect scale-down --param "+anyGap+" --param rate=40 --param topics=4" {
 		t.Fatalf("failure %+v", f)
 	}
 	for _, file := range f.Evidence {

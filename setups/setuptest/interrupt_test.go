@@ -435,7 +435,8 @@ func TestAReaderThatWentAwayDoesNotEndTheRun(t *testing.T) {
 
 func TestADirectoryThatIsRemovedUnderARun(t *testing.T) {
 	t.Parallel()
-	s := begin(t, "process", nil)
+	// Brokers that notice the loss in time go offline, and the last read would wait for them as long as patience is.
+	s := begin(t, "process", nil, "--param", "stall=2s")
 	s.at(stepping)
 	ledger, err := process.LoadLedger(s.dir)
 	if err != nil {

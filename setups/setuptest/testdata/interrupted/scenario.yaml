@@ -10,6 +10,7 @@ deadline: 5m
 cluster: {brokers: 3}
 params:
   linger: {type: duration, default: 1ms, doc: "how long the run stays in always after its last read"}
+  stall: {type: duration, default: 0s, doc: "how long the last read waits for a record; 0s: as long as always may take"}
 setup:
   - {id: cluster, use: cluster.start}
   - {id: topic, use: topic.create, with: {name: /default/interrupted, dispatch: reliable}}
@@ -24,5 +25,5 @@ aspects:
     criteria:
       - {id: acked, title: records acknowledged, metric: forever.acked, op: ">=", value: 10000000}
 always:
-  - {id: last, use: load.verify, with: {load: "${load.id}"}}
+  - {id: last, use: load.verify, with: {load: "${load.id}", stall: "${params.stall}"}}
   - {id: linger, use: run.wait, with: {for: "${params.linger}"}}

@@ -240,6 +240,7 @@ func (c tierCluster) otherReaders() {
 		},
 		"a share group": func(c tierCluster) {
 			sharers := c.startSharers("sharers", p.name, 1)
+			defer func() { c.t.Logf("it got %d of %d records", sharers.seen(), len(p.want)) }()
 			eventually(c.t, "it gets every record", func() bool { return sharers.seen() == len(p.want) })
 		},
 		"HTTP": func(c tierCluster) {

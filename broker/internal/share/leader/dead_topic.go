@@ -140,8 +140,7 @@ func (s *Sharing) send(b burial) error {
 	call := func(question string, request any) error {
 		ctx, cancel := context.WithTimeout(s.ctx, letterTimeout)
 		defer cancel()
-		to := peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
-		return s.cfg.Peers.Call(ctx, to, question, request, nil)
+		return s.cfg.Peers.Call(ctx, targetOf(n), question, request, nil)
 	}
 	if isWhole, err := goesWhole(n, len(b.Batch)); err != nil {
 		return err

@@ -149,6 +149,10 @@ func (w *letterWorld) Image() (im *metadata.Image) {
 
 func (n letterNode) Self() (model.NodeID, model.NodeEpoch) { return n.id, 1 }
 
+func (letterNode) LeaseValid() bool { return true }
+
+func (letterNode) Voters() []model.NodeID { return nil }
+
 // Write takes the log of node 1.
 func (w *letterWorld) Write(line []byte) (int, error) {
 	w.set(func() { w.log.Write(line) })

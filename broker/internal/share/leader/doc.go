@@ -19,6 +19,7 @@
 //
 //	sharing.go    Sharing: kafka.Shares
 //	partition.go  partition: one that a group reads here, and how its state is kept
+//	settings.go   whether a leader without a lease has the latest settings of a group
 //	fetch.go      reading and locking
 //	keys.go       reading the keys of records, for order per key
 //	receiver.go   consumers without a session, which package queue speaks for

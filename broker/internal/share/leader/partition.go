@@ -101,6 +101,10 @@ func (p *partition) request() *group.ShareRequest {
 // load reads what the leaders before have kept. A group that begins here keeps at once where.
 func (p *partition) load() {
 	defer close(p.loaded)
+	p.err = p.owner.checkSettings(p.group)
+	if p.err != nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(p.owner.ctx, keepTimeout)
 	defer cancel()
 	began := time.Now()

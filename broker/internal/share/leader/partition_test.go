@@ -51,6 +51,8 @@ type control struct {
 
 func (*control) Self() (model.NodeID, model.NodeEpoch) { return 1, 1 }
 
+func (*control) LeaseValid() bool { return true }
+
 func (c *control) Image() *metadata.Image {
 	im := *metadata.Empty()
 	im.Topics = trie.From(map[model.TopicID]*metadata.Topic{

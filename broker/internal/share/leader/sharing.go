@@ -25,6 +25,8 @@ import (
 type Control interface {
 	Image() *metadata.Image // never nil
 	Self() (model.NodeID, model.NodeEpoch)
+	LeaseValid() bool
+	Voters() []model.NodeID
 	Propose(ctx context.Context, cmd metadata.Command) (any, error)
 }
 
@@ -32,6 +34,10 @@ type Control interface {
 type Peers interface {
 	Handle(name string, access peer.Access, handler peer.Handler)
 	Call(ctx context.Context, to peer.Target, name string, request, response any) error
+}
+
+func targetOf(n *metadata.Node) peer.Target {
+	return peer.Target{Address: n.Endpoints.Raft, Node: n.ID, Incarnation: n.Incarnation}
 }
 
 // Log is the data plane as share groups use it.
@@ -103,6 +109,7 @@ func Start(cfg Config) *Sharing {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.transfers.turn = make(chan struct{}, 1)
 	s.answerPeers()
+	cfg.Peers.Handle(settingsQuestion, peer.MembersOnly, peer.Decoded(s.answerSettings))
 	cfg.Metrics.WatchDeadLetters(s.deadLetterTroubles)
 	cfg.States.OnShareReset(s.drop)
 	return s

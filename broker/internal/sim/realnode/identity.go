@@ -63,8 +63,10 @@ func changeAddresses(c *cluster, f fault) func() {
 			}
 		}
 	}
-	for _, m := range all {
-		m.off(f.seed>>16&1 == 1)
+	// A stop takes time. A machine that is added meanwhile has the old seed nodes, so it is stopped too.
+	for stopped := 0; stopped < len(all); stopped++ {
+		all[stopped].off(f.seed>>16&1 == 1)
+		all = c.all()
 	}
 	var seeds []string
 	for _, m := range all {

@@ -86,7 +86,7 @@ mutants: ## change 150 operators of the code that deletes, copies and deduplicat
 
 # The seeds of operators' histories, and of tiered clusters, in which the search has found a bug.
 FOUND_HISTORIES := 5011 5030 5056 310053 310070
-FOUND_TIERED := 299783570056
+FOUND_TIERED := 299783570056 299786270494 299786270731
 
 .PHONY: sim
 sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes, a twentieth as operators' histories), SEED=7 for one with its trace

@@ -307,6 +307,7 @@ func (c *cluster) newMachine(number int) *machine {
 	m := &machine{cluster: c, number: number, host: host, disk: vfs.NewMemory(), config: node.Config{
 		Insecure: true, DataDir: dataDir, BrokerAddr: host + ":6650", AdminAddr: host + ":50051", RaftAddr: host + ":7650", RetiredGrace: c.plan.retiredGrace,
 	}}
+	m.image = metadata.Empty()
 	if number <= c.plan.nodes {
 		if c.store != nil {
 			m.config.RemoteStore = remoteLocation // Later ones learn it from the metadata.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/controlplane"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/sim/seeded"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
@@ -45,6 +46,10 @@ type machine struct {
 	failed  bool     // its disk has returned I/O errors
 	behind  bool     // its disk was restored from a snapshot, and has not caught up
 	trouble trouble
+	// processes are all that were ever started. One that is stopping is no longer m.process.
+	processes []*process
+	// image is the newest metadata that noteImage has seen.
+	image *metadata.Image
 	// clockAhead is how wrong the wall clock of its next process is.
 	clockAhead time.Duration
 	// syncTime is how long a sync takes on its disk when nothing is wrong with it.
@@ -80,6 +85,7 @@ type process struct {
 	// writesLeft, when positive, is after how many writes the power goes.
 	writesLeft int
 	cutSeed    uint64
+	isDark     bool // its machine has lost its power
 	crashed    bool // cut off from disk and network until it is started again
 }
 
@@ -101,6 +107,7 @@ func (m *machine) on() {
 	p.drive.Delay(p.beforeIO)
 	p.drive.Fail(p.failIO)
 	m.process = p
+	m.processes = append(m.processes, p)
 	m.cluster.processes.Go(p.run)
 }
 
@@ -185,6 +192,7 @@ func (p *process) runOnce() error {
 func (p *process) crash() {
 	p.machine.mu.Lock()
 	defer p.machine.mu.Unlock()
+	p.noteImage()
 	p.crashed = true
 	p.net.PowerOff()
 }
@@ -212,7 +220,29 @@ func (p *process) revive() bool {
 func (p *process) setNode(n *node.Node) {
 	p.machine.mu.Lock()
 	defer p.machine.mu.Unlock()
+	p.noteImage()
 	p.node = n
+}
+
+// noteImage keeps the node's metadata, with machine.mu held. What a process applies after a crash or a power cut does
+// not count: a sole voter still commits then, to a disk that nobody reads again.
+func (p *process) noteImage() {
+	if p.node == nil || p.crashed || p.isDark {
+		return
+	}
+	if im := p.node.Image(); im.Revision > p.machine.image.Revision {
+		p.machine.image = im
+	}
+}
+
+// newestImage is the newest committed metadata that any process of the machine has had.
+func (m *machine) newestImage() *metadata.Image {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.processes {
+		p.noteImage()
+	}
+	return m.image
 }
 
 // off ends the process, in order or as kill -9 does, and returns when it is gone.
@@ -246,6 +276,8 @@ func (m *machine) cut(seed uint64) {
 	if p == nil {
 		return
 	}
+	p.noteImage()
+	p.isDark = true
 	m.process = nil
 	m.disk = m.disk.CrashClone(seed)
 	m.applyTrouble()

@@ -6,18 +6,14 @@ import (
 	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/node"
 )
 
 // headWatcher follows the committed heads of the tiered logs, and holds the replicas to them. The watcher calls it.
 type headWatcher struct {
 	cluster *cluster
 	logs    []*tieredLog
-	// nodes are all that ever ran: one that lost its power may be the only one that knows of a committed head.
-	nodes []*node.Node
-	seen  map[*node.Node]bool
-	heads map[*tieredLog]metadata.Head
-	ends  map[replicaKey]model.Offset // the log end of each replica when it was last seen
+	heads   map[*tieredLog]metadata.Head
+	ends    map[replicaKey]model.Offset // the log end of each replica when it was last seen
 
 	mu     sync.Mutex // guards newest
 	newest model.Revision
@@ -30,7 +26,7 @@ type replicaKey struct {
 
 func newHeadWatcher(c *cluster, logs []*tieredLog) *headWatcher {
 	return &headWatcher{
-		cluster: c, logs: logs, seen: map[*node.Node]bool{},
+		cluster: c, logs: logs,
 		heads: map[*tieredLog]metadata.Head{}, ends: map[replicaKey]model.Offset{},
 	}
 }
@@ -49,13 +45,11 @@ func (l *tieredLog) uploadedEnd() int64 {
 }
 
 // check looks at a node that runs, whose replicas were read before the call.
-func (w *headWatcher) check(m *machine, n *node.Node, replicas []dataplane.ReplicaState) {
-	if !w.seen[n] {
-		w.seen[n], w.nodes = true, append(w.nodes, n)
-	}
-	newest := n.Image() // What an older head names may be swept already.
-	for _, one := range w.nodes {
-		if im := one.Image(); im.Revision > newest.Revision {
+func (w *headWatcher) check(m *machine, replicas []dataplane.ReplicaState) {
+	// What an older head names may be swept already. A machine that is off may be the only one that knows the newest.
+	newest := m.newestImage()
+	for _, other := range w.cluster.all() {
+		if im := other.newestImage(); im.Revision > newest.Revision {
 			newest = im
 		}
 	}

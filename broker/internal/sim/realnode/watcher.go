@@ -99,7 +99,7 @@ func (w *watcher) run() {
 					w.checkReplica(p, r)
 				}
 				if t := w.cluster.tiering; t != nil {
-					t.heads.check(m, n, replicas)
+					t.heads.check(m, replicas)
 				}
 			}
 		}

@@ -54,8 +54,10 @@ func (m *Remains) Salvage(floor model.Offset) error {
 
 // mendFiles leaves sound segment files for all offsets from start to End.
 //
-// A salvage that is repeated after a crash must come to the same outcomes. So batches are dropped before the hole that
-// is the reason for it is filled, and the index of a damaged segment goes only once its holes have their markers.
+// A salvage that is repeated after a crash must come to the same outcomes, so the evidence for each is removed last:
+//
+//   - A hole is filled only after the batches that it condemns are dropped.
+//   - A damaged segment loses its index only after its holes have their markers.
 func (m *Remains) mendFiles(start model.Offset) error {
 	l := m.log
 	var unsound []remnant

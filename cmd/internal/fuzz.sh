@@ -15,7 +15,7 @@ while IFS=: read -r file target; do
   package=./$(dirname "$file")
   echo "== $package $target, $lasting"
   go test -run '^$' -fuzz "^$target\$" -fuzztime "$lasting" -fuzzminimizetime 100x "$package" || failed+=("$package $target")
-done < <(git grep -o 'func Fuzz[A-Za-z0-9]*' -- '*_test.go' | sed 's/func //')
+done < <(git grep -o '^func Fuzz[A-Za-z0-9]*' -- '*_test.go' | sed 's/func //')
 if [ "${#failed[@]}" -gt 0 ]; then
   printf 'FAILED: %s\n' "${failed[@]}" >&2
   exit 1

@@ -73,6 +73,9 @@ type Backend interface {
 	// Recover finds the copy that reaches farthest of each partition without a leader, and has it lead
 	// unless on a dry run. It fills the answers in.
 	Recover(ctx context.Context, recoveries []Recovery, dryRun bool)
+	// AwaitRecovered waits until the new leaders have opened their logs, and gives a Refusal to each recovery whose
+	// leader fails or takes too long. The error is the context's.
+	AwaitRecovered(ctx context.Context, recoveries []Recovery) error
 	// HeldImage is the metadata on this node's disk, committed or not. It is read anew each time.
 	HeldImage() *metadata.Image
 	// PlanRecovery tells what is left when the majority of the voters is lost for ever. It and

@@ -570,6 +570,8 @@ func (n *fakeNode) Verify(_ context.Context, comparisons []adminapi.Comparison) 
 	}
 }
 
+func (*fakeNode) AwaitRecovered(context.Context, []adminapi.Recovery) error { return nil }
+
 // Recover finds a copy on the first replica, which lacks two records.
 func (n *fakeNode) Recover(_ context.Context, recoveries []adminapi.Recovery, _ bool) {
 	for i := range recoveries {

@@ -152,6 +152,11 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 		return nil, err
 	}
 	adviseToBeginAgain(s.backend.Image(), t, recoveries)
+	if !request.GetDryRun() {
+		if err := s.backend.AwaitRecovered(ctx, recoveries); err != nil {
+			return nil, err
+		}
+	}
 	out := &adminv1.RecoverTopicResponse{DryRun: request.GetDryRun()}
 	for _, r := range recoveries {
 		one := &adminv1.RecoveredPartition{Partition: r.Partition.Index, Leader: int32(r.Leader), KnownEndOffset: offset(r.KnownEnd)}

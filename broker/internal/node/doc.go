@@ -38,6 +38,7 @@
 //	mqtt.go            the MQTT port and its settings
 //	http.go            the port for records over HTTP
 //	recover.go         partitions that lost their leader for ever
+//	recovered.go       waiting until their new leaders have opened the logs
 //	begin_again.go     partitions that lost all their replicas
 //	backlog_unix.go    whether connections wait at a port
 //	backlog_other.go   not known elsewhere

@@ -15,7 +15,8 @@ import (
 // swallowed such a marker would show aborted records, and Salvage writes the markers into the hole again:
 //
 //   - An index lists the abort markers of its segment. Where it is left, exactly those are restored. Any other
-//     transaction that ended there was committed, and gets a marker so that no replica takes it for open.
+//     transaction that ended there was committed, and gets a marker so that no replica takes it for open. It takes a
+//     later marker or producer snapshot to tell that it has ended; otherwise it stays open, and is aborted as hanging.
 //   - Any other hole is blind. A transaction that may have ended in one is aborted there, since its outcome is unknown.
 //     Later markers and the producer snapshot tell which transactions went on beyond the hole, and those are spared.
 //   - If the blind holes have too few offsets for the markers, the remaining transactions lose their batches instead.

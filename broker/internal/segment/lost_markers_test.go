@@ -31,6 +31,18 @@ func drawTransactions(t *testing.T, l *Log, random *rand.Rand) (history ledger) 
 	return history
 }
 
+// damageMarkers breaks the checksum of most markers in a segment file.
+func damageMarkers(t *testing.T, content []byte, random *rand.Rand) {
+	for rest := content[segmentHeader:]; len(rest) > 0; {
+		batch, after, h, err := record.Next(rest)
+		must(t, err)
+		if h.IsControl() && random.IntN(4) > 0 {
+			batch[len(batch)-1] ^= 1
+		}
+		rest = after
+	}
+}
+
 // drawHoles damages up to three segments, but not the last two.
 func drawHoles(t *testing.T, disk vfs.FS, segments []model.Offset, random *rand.Rand, hasIndexes bool) {
 	files, onlyMarkers := filesOf(t, disk), !hasIndexes && random.IntN(2) == 0
@@ -39,14 +51,7 @@ func drawHoles(t *testing.T, disk vfs.FS, segments []model.Offset, random *rand.
 		file, content := path.Join(testConfig(disk).Dir, name), []byte(files[name])
 		switch damage := random.IntN(3); {
 		case onlyMarkers: // Each hole has a single offset.
-			for rest := content[segmentHeader:]; len(rest) > 0; {
-				batch, after, h, err := record.Next(rest)
-				must(t, err)
-				if h.IsControl() && random.IntN(4) > 0 {
-					batch[len(batch)-1] ^= 1
-				}
-				rest = after
-			}
+			damageMarkers(t, content, random)
 		case damage == 0:
 			must(t, disk.Remove(file))
 			continue
@@ -158,6 +163,43 @@ func TestSalvageKeepsTheOutcomeOfTransactions(t *testing.T) {
 			holes = append(holes, more...)
 			judge(l)
 		})
+	}
+}
+
+// Open reads no segment that has an index, so a marker in one may be damaged without being in a hole.
+func TestSalvageShowsNoAbortedRecordBesideHiddenDamage(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		random, disk := rand.New(rand.NewPCG(seed, 1)), newMemory(t)
+		l := mustOpen(t, testConfig(disk))
+		history, end, segments := drawTransactions(t, l, random), l.LogEnd(), l.Segments()
+		for id := range model.ProducerID(drawnProducers) {
+			history = append(history, written{first: end, next: end, producer: id, marker: true, commit: true})
+		}
+		must(t, l.Close(true))
+		order := random.Perm(len(segments) - 2)
+		must(t, disk.Remove(l.path(segmentName(segments[order[0]].Base))))
+		for _, i := range order[1:3] {
+			name := segmentName(segments[i].Base)
+			content := []byte(filesOf(t, disk)[name])
+			damageMarkers(t, content, random)
+			must(t, vfs.WriteFile(disk, l.path(name), content, true))
+		}
+		l, _ = salvaged(t, disk)
+
+		// The operator gives up any damaged batch that is left, as `ister admin verify` advises.
+		must(t, l.Close(true))
+		for _, i := range order[1:3] {
+			must(t, l.removeIndex(segments[i].Base))
+		}
+		l, _ = salvaged(t, disk)
+		committed := history.counting(0, end)
+		for _, at := range visibleAfterCommits(t, l, 1<<random.IntN(16)) {
+			if !slices.Contains(committed, at) {
+				t.Errorf("seed %d: the aborted record %d is visible", seed, at)
+				break
+			}
+		}
 	}
 }
 

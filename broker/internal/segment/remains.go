@@ -27,10 +27,11 @@ type Remains struct {
 	// IsEndLost reports that the log may have had more records after End.
 	IsEndLost bool
 
-	log    *Log              // not open; it has the configuration and the identity
-	newest model.LeaderEpoch // no sound batch has a later one
-	files  []remnant         // the segment files that hold offsets from Start on, ascending
-	strays []string          // files that contradict them
+	log     *Log              // not open; it has the configuration and the identity
+	refused Recovery          // the report of Open
+	newest  model.LeaderEpoch // no sound batch has a later one
+	files   []remnant         // the segment files that hold offsets from Start on, ascending
+	strays  []string          // files that contradict them
 
 	outcomes outcomes // set by Salvage
 }
@@ -52,6 +53,10 @@ func (m *Remains) IsWholeFrom(floor model.Offset) bool {
 // Inspect reads a log that Open has refused with the given report, and changes nothing. Like Open it trusts what an
 // index covers, except in the segment that the report names. A batch of a leader epoch above newest counts as damaged.
 func Inspect(cfg Config, refused Recovery, newest model.LeaderEpoch) (*Remains, error) {
+	return inspect(cfg, refused, newest, true)
+}
+
+func inspect(cfg Config, refused Recovery, newest model.LeaderEpoch, trustsIndexes bool) (*Remains, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
@@ -66,7 +71,8 @@ func Inspect(cfg Config, refused Recovery, newest model.LeaderEpoch) (*Remains, 
 	}
 	m.Start, m.End = r.check.Start, r.check.Start
 	for _, base := range r.bases[r.firstKept():] {
-		if err := m.inspectFile(&r, base, segmentName(base) == refused.Segment); err != nil {
+		isSuspect := !trustsIndexes || segmentName(base) == refused.Segment
+		if err := m.inspectFile(&r, base, isSuspect); err != nil {
 			return nil, err
 		}
 	}
@@ -75,6 +81,7 @@ func Inspect(cfg Config, refused Recovery, newest model.LeaderEpoch) (*Remains, 
 	for _, base := range r.exchanges {
 		m.strays = append(m.strays, exchangeName(base))
 	}
+	m.refused = refused
 	r.proveByOrphans()
 	n := len(m.files)
 	isCut := n == 0 || !m.files[n-1].isSound || m.files[n-1].next < m.End || r.proven > m.End

@@ -16,6 +16,23 @@ import (
 // Holes above floor become empty batches, as after compaction, so they do not move the log start. No segment file is
 // deleted: a file that cannot stay gets the suffix ".kept-<n>". After a crash, call Inspect and Salvage again.
 func (m *Remains) Salvage(floor model.Offset) error {
+	err := m.salvage(floor)
+	if !errors.Is(err, errHiddenDamage) {
+		return err
+	}
+	// The damaged batch may be a marker, and the outcomes of transactions are right only if every hole is known.
+	thorough, err := inspect(m.log.cfg, m.refused, m.newest, false)
+	if err != nil {
+		return err
+	}
+	*m = *thorough
+	return m.salvage(floor)
+}
+
+// errHiddenDamage is for a damaged batch in a segment that Inspect took for sound.
+var errHiddenDamage = errors.New("a segment that seemed sound is damaged")
+
+func (m *Remains) salvage(floor model.Offset) error {
 	l := m.log
 	if err := (&recoverer{log: l, fs: l.cfg.FS}).directory(); err != nil {
 		return err
@@ -149,7 +166,10 @@ func (m *Remains) readSound(file remnant, do func(record.Header, []byte) error) 
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
-	_, err = m.eachSound(file, f, size, do)
+	isSound, err := m.eachSound(file, f, size, do)
+	if err == nil && file.isSound && !isSound {
+		return fmt.Errorf("%s: %w", segmentName(file.base), errHiddenDamage)
+	}
 	return err
 }
 

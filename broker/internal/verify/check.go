@@ -132,7 +132,8 @@ func (c *Check) incomplete(id model.NodeID, fault string) {
 // remedy has the damaged copy made anew from a sound one, which needs a broker without a replica.
 func (c *Check) remedy(id model.NodeID) string {
 	if len(c.partition.Replicas) == 1 {
-		return fmt.Sprintf("it is the only replica: put the file back from a copy and restart broker %d, "+
+		return fmt.Sprintf("it is the only replica: after an error of the file system, remove its cause and restart broker %d; "+
+			"if a file is damaged, put it back from a copy and restart the broker, "+
 			"or give up the damaged records: stop the broker, remove the segment's .index file, start it, "+
 			"and run `topics recover`", id)
 	}

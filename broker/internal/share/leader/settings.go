@@ -33,7 +33,7 @@ func (s *Sharing) answerSettings(_ context.Context, _ peer.Identity, id group.ID
 	return groupSettings{Revision: im.Revision, Values: im.Groups[string(id)]}, nil
 }
 
-// checkSettings refuses to take a group on whose settings have changed without this node. With the old ones, the group
+// checkSettings refuses a group whose latest settings have not reached this node. With the old ones, the group
 // could begin at the end of its topic, read aborted records, or give records up without dead letters.
 //
 // A change is answered once it is on every node that has a lease. A node without a lease asks the voters. One that

@@ -153,7 +153,8 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 	}
 	adviseToBeginAgain(s.backend.Image(), t, recoveries)
 	if !request.GetDryRun() {
-		if err := s.backend.AwaitRecovered(ctx, recoveries); err != nil {
+		recoveries, err = s.awaitRecovered(ctx, t, request.GetPartitions(), recoveries)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -171,6 +172,32 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 		out.Partitions = append(out.Partitions, one)
 	}
 	return out, nil
+}
+
+// awaitRecovered waits for the new leaders, and for those of earlier recoveries, whose salvage may still be running.
+// Such a partition is added to the result only if its leader does not open the log. No names stand for all partitions.
+func (s topicsService) awaitRecovered(
+	ctx context.Context, t *metadata.Topic, named []int32, recoveries []Recovery,
+) ([]Recovery, error) {
+	all := slices.Clone(recoveries)
+	for _, p := range t.Partitions {
+		wasRecovered := p.LossEpoch > 0 && p.Leader != model.NoNode
+		isAsked := len(named) == 0 || slices.Contains(named, p.ID.Index)
+		isSame := func(r Recovery) bool { return r.Partition == p.ID }
+		if wasRecovered && isAsked && !slices.ContainsFunc(recoveries, isSame) {
+			all = append(all, Recovery{Partition: p.ID, Leader: p.Leader})
+		}
+	}
+	if err := s.backend.AwaitRecovered(ctx, all); err != nil {
+		return nil, err
+	}
+	own := copy(recoveries, all)
+	for _, earlier := range all[own:] {
+		if earlier.Refusal != nil {
+			recoveries = append(recoveries, Recovery{Partition: earlier.Partition, Refusal: earlier.Refusal})
+		}
+	}
+	return recoveries, nil
 }
 
 func aimDeletion(d *Deletion, request *adminv1.DeleteRecordsRequest) error {

@@ -60,6 +60,28 @@ func TestRecoverySucceedsOnlyIfTheNewLeaderServes(t *testing.T) {
 	}
 }
 
+func TestRepeatedRecoveryWaitsForTheSalvageToo(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newAdminRig(t, nil)
+		lostSegments(r)
+		id := r.controller().Image().TopicByKafkaName("orders").Partitions[0].ID
+		salvaged := time.Now().Add(2*openWait + openWait/2)
+		r.nodes[0].disk.Delay(func(op vfs.Op, name string) {
+			if op == vfs.OpCreate && strings.Contains(name, id.String()) {
+				time.Sleep(time.Until(salvaged)) // virtual
+			}
+		})
+		for call, wantsError := range []bool{true, true, false} {
+			answer := r.do("RecoverTopic", `{"name":"orders","accept_data_loss":true}`)
+			hasError, isOpen := field(answer, "error") != "", r.nodes[0].data.LogOf(id) != nil
+			if hasError != wantsError || hasError == isOpen {
+				t.Errorf("call %d got %s; the log is open: %v", call+1, answer, isOpen)
+			}
+		}
+	})
+}
+
 // recoverOnDisks recovers partition 0 while the creation of its files is slow, or fails.
 func recoverOnDisks(r *adminRig, topic string, delay time.Duration, failure error) {
 	id := r.controller().Image().TopicByKafkaName(topic).Partitions[0].ID

@@ -67,5 +67,5 @@ func errNotOpen(r *adminapi.Recovery, leader model.NodeID, extents map[model.Nod
 	why := cmp.Or(e.Fault, "it does not answer")
 	return refusal.New(refusal.UncleanRefused, r.Partition.String(),
 		fmt.Sprintf("node %v was elected, but has not opened the log within %v: %s", leader, openWait, why),
-		"it goes on by itself, and `ister admin verify` passes once it is done")
+		"leave that node running, and repeat to wait for it")
 }

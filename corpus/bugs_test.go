@@ -17,8 +17,6 @@ type bug struct {
 	// hasOtherBug: the default plan rightly fails the fixed version too, so that version gets only the bug's own
 	// faults.
 	hasOtherBug bool
-	// isRace: the bug also needs a race inside the client, which no fault can force.
-	isRace bool
 }
 
 var (
@@ -64,9 +62,11 @@ var bugs = []bug{{
 }, {
 	name: "librdkafka-large-retry",
 	pkg:  "confluent-kafka", buggy: "2.4.0", fixed: "2.5.0",
-	program: []string{"python/confluent_pipeline.py", "500"}, promise: largeInvoices,
-	// The client must wake within the microseconds between the backoffs of a batch's first and last record.
-	faults: times(24, "fail-produce"), effect: "stall", hasOtherBug: true, isRace: true,
+	// The client must wake within the microseconds between the backoffs of a batch's first and last record. With a
+	// short backoff, a lasting error gives it thousands of chances.
+	program: []string{"python/confluent_pipeline.py", "500", "retry.backoff.ms=1", "retry.backoff.max.ms=2"},
+	promise: largeInvoices,
+	faults:  times(3, "produce-not-enough-replicas-lasting"), effect: "stall", hasOtherBug: true,
 }, {
 	name: "librdkafka-missing-topic",
 	pkg:  "confluent-kafka", buggy: "1.8.2", fixed: "1.9.0", python: "3.9",

@@ -89,7 +89,7 @@ func TestCorpus(t *testing.T) {
 	for i := range *seeds {
 		for _, v := range versions {
 			group.Go(func() (err error) {
-				if v.runs[i], err = v.search(t.Context(), ister, root, i+1); err != nil {
+				if v.runs[i], err = v.run(t.Context(), ister, root, i+1); err != nil {
 					t.Errorf("%s %s, seed %d: %v", v.name, v.number, i+1, err)
 				}
 				t.Logf("%s %s, seed %d: %s", v.name, v.number, i+1, v.runs[i])
@@ -131,20 +131,6 @@ func installed(t *testing.T) (versions []*version) {
 		t.Fatalf("no bug that matches -names %q is installed", *names)
 	}
 	return versions
-}
-
-// raceTries is how many runs the named faults get to meet a race inside a client.
-const raceTries = 8
-
-// search is run, repeated while a race has not happened. The outcome has the time of the last run.
-func (v *version) search(ctx context.Context, ister, root string, seed int) (outcome, error) {
-	needsRace := v.isRace && !v.isFixed && *plan == "named"
-	for tries := 1; ; tries++ {
-		o, err := v.run(ctx, ister, root, seed)
-		if err != nil || o.code != 0 || !needsRace || tries == raceTries {
-			return o, err
-		}
-	}
 }
 
 // run tests the version in a new working directory.

@@ -1,6 +1,7 @@
 """At-least-once, with several produce requests in flight. It sends a batch again until all of it is delivered.
 
-The argument is the number of lines that an invoice has, each of which is a record.
+The first argument is the number of lines that an invoice has, each of which is a record. Any others are settings of
+the producer, as NAME=VALUE.
 """
 
 import os
@@ -31,7 +32,8 @@ consumer = Consumer({
     "auto.offset.reset": "earliest",
     "enable.auto.commit": False,
 })
-producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "linger.ms": 1})
+settings = dict(word.split("=") for word in sys.argv[2:])
+producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "linger.ms": 1, **settings})
 consumer.subscribe(["orders"])
 while True:
     batch = [order for order in consumer.consume(50, 0.2) if not order.error()]

@@ -442,6 +442,7 @@ func TestADirectoryThatIsRemovedUnderARun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { ledger.EndAll(0) }) // Without the directory, `scenario stop` cannot find them.
 	// The brokers make directories below it at any time, which would bring it back. A link to nowhere in its place keeps
 	// them from that, and every path through it is as missing as before.
 	for {

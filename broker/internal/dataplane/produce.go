@@ -181,6 +181,14 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 		l.mu.Unlock()
 		return call.refuse(index, err)
 	}
+	if part.Marker != nil && l.isStrayMarker(*part.Marker) {
+		l.mu.Unlock()
+		// It is not written, so no commit shows that this node still leads.
+		if !l.isConfirmed(standing{since: now, hadLease: lease}) {
+			return call.refuse(index, errOutOfDate(part.ID))
+		}
+		return true
+	}
 	before, end := l.replica.HighWatermark(), l.replica.LogEnd()
 	isPatient := request.Fence == nil && part.Batch.Size() > 0 && !part.Batch.Header().Idempotent()
 	mayAct := lease || l.followed(now) || isPatient && l.mayOutlastStall(now)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/broker/internal/segment"
 )
@@ -42,6 +43,15 @@ func (l *local) mayLackMarker(t segment.Transaction, epoch model.ProducerEpoch) 
 	isOvertaken := epoch > t.Epoch
 	isOlderThanLoss := l.assigned != nil && l.assigned.LossEpoch > 0 && t.LeaderEpoch < l.assigned.LossEpoch
 	return t.Open && (isOvertaken || isOlderThanLoss)
+}
+
+// isStrayMarker reports a marker that ends nothing here, and would take the offset of a record that a restore or a
+// standby has yet to copy. Transactions name their topics, so it may be meant for an earlier topic of this name.
+// Under mu.
+func (l *local) isStrayMarker(m record.Marker) bool {
+	t := l.plane.control.Image().Topics.Get(l.id.Topic)
+	isCopy := t != nil && (t.Rules().Restoring || t.Follows != nil)
+	return isCopy && l.log.Transaction(m.Producer).Epoch < 0
 }
 
 // errNotJoined has the client send the batch again, which asks the coordinator again.

@@ -146,3 +146,30 @@ func TestLogOfGroupsIsNotCompacted(t *testing.T) {
 		t.Error("compaction would keep a snapshot's older offset instead of the one that a transaction committed")
 	}
 }
+
+// Transactions name their topics, so a marker may reach a later topic of that name. If that one gets its records from
+// elsewhere, the marker would take the offset of a record.
+func TestMarkerTakesNoOffsetOfACopiedRecord(t *testing.T) {
+	for name, create := range map[string]metadata.CreateTopic{
+		"restored": {Config: map[string]string{metadata.KeyRestoring: "true"}},
+		"standby":  {Follows: &metadata.Source{Topic: "t", Cluster: "source.invalid:1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 2, nil)
+			create.Name = model.TopicName{Namespace: model.DefaultNamespace, Topic: name}
+			create.Assignment = [][]model.NodeID{{1, 2}}
+			c.must(&create)
+			id, leader := c.image().Topic(create.Name).Partitions[0].ID, c.nodes[0]
+			eventually(t, "it leads", func() bool { return leader.plane.Leads(id) })
+			for producer, commit := range []bool{true, false} {
+				got := leader.end(id, record.Marker{Producer: model.ProducerID(producer), Commit: commit, Decision: 1})
+				if end := leader.logEnd(id); got.Err != nil || end != 0 {
+					t.Errorf("after a marker the log ends at %d, error %v", end, got.Err)
+				}
+			}
+			// The topic may have been opened under another leader, which needs the marker.
+			leader.lease.Store(false)
+			wantRefusal(t, leader.end(id, record.Marker{Producer: 7, Decision: 1}).Err, refusal.LeaseExpired)
+		})
+	}
+}

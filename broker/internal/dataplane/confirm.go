@@ -19,9 +19,10 @@ import (
 
 // standing is what was known when a read arrived.
 type standing struct {
-	since    time.Time
-	hadLease bool
-	hasWoken bool // the process has stood still a moment ago; set for fetches only
+	since     time.Time
+	hadLease  bool
+	hasWoken  bool // the process has stood still a moment ago; set for fetches only
+	asksStart bool // the answer depends on the log start
 }
 
 // confirmations are the reads that wait for followers.
@@ -51,13 +52,35 @@ func (l *local) mayBeDropped() bool {
 	state := l.assigned
 	isMoved := model.HasNode(state.Removing, state.Leader) &&
 		!slices.ContainsFunc(state.Adding, func(id model.NodeID) bool { return !l.replica.MayBeInSync(id) })
-	return isMoved || l.condition.state == metadata.CopyStalled || l.plane.confirmations.isLeaving.Load()
+	until := l.yieldsUntil.Load()
+	isStalled := l.condition.state == metadata.CopyStalled || until != nil && time.Now().Before(*until)
+	return isMoved || isStalled || l.plane.confirmations.isLeaving.Load()
+}
+
+// noteYielding is called before a stall is reported. The stall may be over before the controller's decision has come
+// here, so the lease is not trusted for as long as the report may take, and then until every older lease has ended.
+func (l *local) noteYielding() {
+	p := l.plane
+	self, _ := p.control.Self()
+	lease := p.followedFor() // no shorter than the usual lease
+	if n := p.control.Image().Nodes[self]; n != nil {
+		lease = max(lease, n.Lease)
+	}
+	l.yieldsUntil.Store(new(time.Now().Add(proposeTimeout + lease)))
+}
+
+// isDeleting reports that followers may have a later log start than this leader, which deletes last. Under mu.
+func (l *local) isDeleting() bool {
+	before, isPending := l.replica.Deletion()
+	return isPending && before > l.replica.LogStart()
 }
 
 // unconfirmed lists the followers that have to confirm this leader for a read, and have not. Under mu, on the leader.
 func (l *local) unconfirmed(s standing) (nodes []model.NodeID) {
 	hasLease := s.hadLease || l.plane.control.LeaseValid()
-	if hasLease && !l.mayBeDropped() {
+	// A successor can commit nothing while this replica is in the ISR, but it shows its own log start at once.
+	isStartInDoubt := s.asksStart && l.isDeleting()
+	if hasLease && !l.mayBeDropped() && !isStartInDoubt {
 		return nil
 	}
 	for _, id := range l.assigned.Replicas {
@@ -105,7 +128,12 @@ func (l *local) askFollowers(s standing) (waits bool) {
 // confirm begins a read of n partitions. It returns at once while the lease is enough, and otherwise when the followers
 // have confirmed this leader or are silent. isConfirmed then tells which.
 func (p *Plane) confirm(ctx context.Context, n int, partition func(i int) model.Partition) standing {
-	s := standing{since: time.Now(), hadLease: p.control.LeaseValid()}
+	return p.confirmFor(ctx, standing{}, n, partition)
+}
+
+// confirmFor is confirm for a read that s describes.
+func (p *Plane) confirmFor(ctx context.Context, s standing, n int, partition func(i int) model.Partition) standing {
+	s.since, s.hadLease = time.Now(), p.control.LeaseValid()
 	ask := func() (waits bool) {
 		for i := range n {
 			if l := p.local(partition(i)); l != nil && l.askFollowers(s) {

@@ -40,6 +40,34 @@ func TestReplacedLeaderAnswersNothingFromThePast(t *testing.T) {
 	}
 }
 
+// The controller takes a stalled leader out of the ISR without waiting for its lease.
+func TestLeaderWhoseStallHasEndedAnswersNothingFromThePast(t *testing.T) {
+	c := newCluster(t, 3, longPolls)
+	id, old := c.topic("orders", nil, 1, 2, 3), c.nodes[0]
+	c.send(id, "a", "b")
+	old.frozen.Store(c.image())
+	old.plane.reportStuck([]*local{old.plane.local(id)})
+	eventually(t, "node 2 leads", func() bool { return c.nodes[1].plane.Leads(id) })
+	c.send(id, "c")
+	wantRefusal(t, old.offset(t, id, dataapi.TimestampLatest).Err, refusal.LeaseExpired)
+}
+
+// Followers delete first, so a successor shows the new log start without any word from the old leader.
+func TestReplacedLeaderTellsNoStartThatItsFollowersHaveDeleted(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, old, next := c.topic("orders", nil, 1, 2), c.nodes[0], c.nodes[1]
+	c.send(id, "a", "b", "c")
+	old.frozen.Store(c.image())
+	c.must(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: 2}}})
+	eventually(t, "node 2 leads", func() bool { return next.plane.Leads(id) })
+	// The old leader cannot tell this from a deletion that has reached the follower just before the election.
+	leader := old.plane.local(id)
+	leader.own()
+	leader.beginDeletion(2, false)
+	leader.mu.Unlock()
+	wantRefusal(t, old.offset(t, id, dataapi.TimestampEarliest).Err, refusal.LeaseExpired)
+}
+
 func TestLeaderThatHasJustWokenServesNoRecordsUnconfirmed(t *testing.T) {
 	c := newCluster(t, 2, longPolls)
 	id, old := c.topic("orders", nil, 1, 2), c.nodes[0]

@@ -136,6 +136,11 @@ func (p *Plane) reportCopies(candidates []*local) {
 }
 
 func (p *Plane) proposeReport(command metadata.ReportCopies, owners []*local) {
+	for i, l := range owners {
+		if command.Copies[i].State == metadata.CopyStalled {
+			l.noteYielding()
+		}
+	}
 	ctx, cancel := context.WithTimeout(p.ctx, proposeTimeout)
 	answer, err := p.control.Propose(ctx, &command)
 	cancel()
@@ -239,6 +244,7 @@ func (p *Plane) reportStuck(stuck []*local) {
 	for _, l := range stuck {
 		state := im.Partition(l.id)
 		if state != nil && state.Leader == self && state.Impairment(self) == nil && len(command.Copies) < reportsMax {
+			l.noteYielding()
 			command.Copies = append(command.Copies, metadata.CopyReport{Partition: l.id, State: metadata.CopyStalled, Epoch: model.NoEpoch})
 		}
 	}

@@ -39,6 +39,8 @@ type local struct {
 	// copy is whole.
 	marked atomic.Bool
 	damage atomic.Pointer[knownDamage] // nil: reads have met none
+	// yieldsUntil is how long a report of a stall may cost this leader its place unnoticed; nil: there was none.
+	yieldsUntil atomic.Pointer[time.Time]
 	// cleanFurthest is the greatest offset up to which any replica is compacted, as far as this node knows.
 	cleanFurthest atomic.Int64
 	agesAsked     agesAsked

@@ -404,7 +404,9 @@ func (p *Plane) leaderEnds(id model.Partition) (high, end model.Offset) {
 func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].LeaderEpoch })
 	p.awaitWrites(ctx, len(queries), func(i int) (model.Partition, bool) { return queries[i].ID, queries[i].AfterWrites })
-	standing := p.confirm(ctx, len(queries), func(i int) model.Partition { return queries[i].ID })
+	asksStart := func(q dataapi.OffsetQuery) bool { return q.Timestamp != dataapi.TimestampLatest }
+	read := standing{asksStart: slices.ContainsFunc(queries, asksStart)}
+	standing := p.confirmFor(ctx, read, len(queries), func(i int) model.Partition { return queries[i].ID })
 	answers := make([]dataapi.OffsetAnswer, len(queries))
 	began := time.Now()
 	p.eachQuery(len(queries), func(i int) model.Partition { return queries[i].ID }, func(i int) {

@@ -84,9 +84,10 @@ mutants: ## change 150 operators of the code that deletes, copies and deduplicat
 	go -C cmd/internal/mutants test .
 	$(STATIC) GOFLAGS='$(GOFLAGS) -trimpath' go -C cmd/internal/mutants run . $(FLAGS)
 
-# The seeds of operators' histories, and of tiered clusters, in which the search has found a bug.
+# The seeds of operators' histories, of tiered clusters and of those with backups, in which the search has found a bug.
 FOUND_HISTORIES := 5011 5030 5056 310053 310070
 FOUND_TIERED := 299783570056 299786270494 299786270731
+FOUND_BACKUPS := 299787150032 299787150140 299787150203 299787150364 299787150538 299787150609
 
 .PHONY: sim
 sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes, a twentieth as operators' histories), SEED=7 for one with its trace
@@ -95,6 +96,7 @@ sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes,
 	$(if $(SEED),,$(SIMULATE) -histories -seeds $(shell expr $(SEEDS) / 20 + 1))
 	$(if $(SEED),,for seed in $(FOUND_HISTORIES); do $(SIMULATE) -histories -first $$seed -seeds 1 || exit; done)
 	$(if $(SEED),,for seed in $(FOUND_TIERED); do $(SIMULATE) -parts tier -first $$seed -seeds 1 || exit; done)
+	$(if $(SEED),,for seed in $(FOUND_BACKUPS); do $(SIMULATE) -parts backup,standby -first $$seed -seeds 1 || exit; done)
 
 .PHONY: bench-partitions
 bench-partitions: ## times of a cluster's life with 100,000 partitions (PARTITIONS=n): create, restart, fence, failover; metadata only

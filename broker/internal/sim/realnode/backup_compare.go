@@ -161,9 +161,9 @@ func expiresSoon(t *metadata.Topic) bool {
 // compare judges the restored cluster.
 func (b *backups) compare(target *cluster, m *backup.Manifest, apps *applications) {
 	c, seen := b.load.cluster, b.made[m.ID]
-	// The standby is the only topic that the load deletes while a backup may run.
 	lacking := slices.DeleteFunc(slices.Clone(m.LeftOut), func(what string) bool {
-		return strings.HasPrefix(what, "topic /default/"+standbyTopic+", which was deleted")
+		name, _, isDeleted := strings.Cut(strings.TrimPrefix(what, "topic /default/"), ", which was deleted")
+		return isDeleted && c.operator.hasDeleted(name)
 	})
 	if !m.Consistent || len(lacking) > len(seen.created.Expired) {
 		c.fail(restoreEqual, "backup %s is consistent: %v, and lacks %q", m.ID, m.Consistent, m.LeftOut)

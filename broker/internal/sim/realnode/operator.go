@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +38,7 @@ type operator struct {
 	// members counts the machines that are in the cluster or on their way into it,
 	// without those on their way out.
 	members int
+	deleted []string // the topics whose deletion was begun
 }
 
 func newOperator(c *cluster) *operator {
@@ -119,7 +121,16 @@ func (o *operator) createReplicated(name string, partitions, copies int32, confi
 	})
 }
 
+func (o *operator) hasDeleted(topic string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Contains(o.deleted, topic)
+}
+
 func (o *operator) deleteTopic(name string) bool {
+	o.mu.Lock()
+	o.deleted = append(o.deleted, name)
+	o.mu.Unlock()
 	return o.do("delete "+name, func(ctx context.Context, url string) error {
 		_, err := o.topics(url).DeleteTopic(ctx, &adminv1.DeleteTopicRequest{Name: "/default/" + name})
 		return unless(err, connect.CodeNotFound)

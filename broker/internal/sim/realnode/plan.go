@@ -77,9 +77,9 @@ func (p plan) hasFault(kind string) bool {
 	return slices.ContainsFunc(p.faults, func(f fault) bool { return f.kind.name == kind })
 }
 
-// losesMachine reports that a node is lost for ever in this run.
+// losesMachine reports that a node is lost for ever in this run, or its vote until the others have elected a controller.
 func (p plan) losesMachine() bool {
-	return p.hasFault("replace") || p.hasFault("disk-lost")
+	return p.hasFault("replace") || p.hasFault("disk-lost") || p.hasFault("snapshot")
 }
 
 const (

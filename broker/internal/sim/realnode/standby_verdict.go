@@ -73,6 +73,10 @@ func (s *standby) judgePromoted() bool {
 	}) {
 		return false
 	}
+	// A consumer keeps the first topic id that it is told, even that of an earlier standby from a node that lags.
+	if !c.until("have all nodes know the standby", healBound, s.unknownTo) {
+		return false
+	}
 	records, isRead := s.readPromoted(ends)
 	if !isRead {
 		return false
@@ -91,6 +95,21 @@ func (s *standby) judgePromoted() bool {
 		s.ledger.judgePositions(group, found, ends)
 	}
 	return c.ctx.Err() == nil
+}
+
+// unknownTo names a node whose metadata has another topic under the name of the standby.
+func (s *standby) unknownTo() string {
+	newest := s.to.image().TopicByKafkaName(standbyTopic)
+	for _, m := range s.to.all() {
+		n := m.running()
+		if n == nil || m.isRemoved() {
+			continue
+		}
+		if t := n.Image().TopicByKafkaName(standbyTopic); t != nil && newest != nil && t.ID != newest.ID {
+			return fmt.Sprintf("%v has the topic id %v", m, t.ID)
+		}
+	}
+	return ""
 }
 
 // sealKey is the key of the records that are written after the promotion.

@@ -87,7 +87,7 @@ mutants: ## change 150 operators of the code that deletes, copies and deduplicat
 # The seeds of operators' histories, of tiered clusters and of those with backups, in which the search has found a bug.
 FOUND_HISTORIES := 5011 5030 5056 310053 310070
 FOUND_TIERED := 299783570056 299786270494 299786270731
-FOUND_BACKUPS := 299787150032 299787150140 299787150203 299787150364 299787150538 299787150609
+FOUND_BACKUPS := 299787150032 299787150140 299787150203 299787150364 299787150538 299787150609 299787150669
 
 .PHONY: sim
 sim: ## simulate clusters: SEEDS=200 for seeds 1..200 (a tenth with whole nodes, a twentieth as operators' histories), SEED=7 for one with its trace

@@ -75,30 +75,51 @@ func (l *load) compareTable(s *stream, records []*kgo.Record) {
 	c.mu.Unlock()
 }
 
-// tableCRC is the checksum of the last record of each key before an offset. Deleted keys do not count.
-func tableCRC(log *segment.Log, _, to model.Offset) (uint32, error) {
-	table := map[string]string{}
+// countingRecords are the records before an offset, without markers and without those that a marker aborts.
+func countingRecords(log *segment.Log, to model.Offset) ([]record.Rec, error) {
+	var all []record.Rec
+	open, aborted := map[model.ProducerID][]record.Rec{}, map[model.Offset]bool{}
 	for at := log.LogStart(); at < min(to, log.LogEnd()); {
-		b, err := log.Read(at, 1<<20, to, true)
+		b, err := log.Read(at, 1, to, true)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		for len(b) > 0 {
-			records, err := record.Decode(b, 64<<20)
-			if err != nil {
-				return 0, err
+		h, _, err := record.Parse(b)
+		if err != nil {
+			return nil, err
+		}
+		at = h.NextOffset()
+		if marker, isMarker := record.ReadMarker(h, b); isMarker {
+			for _, r := range open[h.ProducerID] {
+				aborted[r.Offset] = !marker.Commit
 			}
-			for _, r := range records {
-				table[string(r.Key)] = fmt.Sprint(r.Offset, string(r.Value))
-				if r.Value == nil {
-					delete(table, string(r.Key))
-				}
-			}
-			h, size, err := record.Parse(b)
-			if err != nil {
-				return 0, err
-			}
-			at, b = h.NextOffset(), b[size:]
+			delete(open, h.ProducerID)
+			continue
+		}
+		records, err := record.Decode(b, 64<<20)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, records...)
+		if h.IsTransactional() {
+			open[h.ProducerID] = append(open[h.ProducerID], records...)
+		}
+	}
+	return slices.DeleteFunc(all, func(r record.Rec) bool { return aborted[r.Offset] }), nil
+}
+
+// tableCRC is the checksum of the last record of each key before an offset. Deleted keys and aborted records do not
+// count, since only some replicas may have compacted them away.
+func tableCRC(log *segment.Log, _, to model.Offset) (uint32, error) {
+	records, err := countingRecords(log, to)
+	if err != nil {
+		return 0, err
+	}
+	table := map[string]string{}
+	for _, r := range records {
+		table[string(r.Key)] = fmt.Sprint(r.Offset, string(r.Value))
+		if r.Value == nil {
+			delete(table, string(r.Key))
 		}
 	}
 	sum := uint32(0)

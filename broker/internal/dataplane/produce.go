@@ -183,10 +183,7 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 	}
 	if part.Marker != nil && l.isStrayMarker(*part.Marker) {
 		l.mu.Unlock()
-		// It is not written, so no commit shows that this node still leads.
-		if !l.isConfirmed(standing{since: now, hadLease: lease}) {
-			return call.refuse(index, errOutOfDate(part.ID))
-		}
+		result.Err = l.dropMarker(patient)
 		return true
 	}
 	before, end := l.replica.HighWatermark(), l.replica.LogEnd()
@@ -198,6 +195,8 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 		out, err = l.replica.EndTransaction(*part.Marker, mayAct, now)
 	case part.Restored != nil:
 		out, err = l.replica.Restore(part.Restored, mayAct, now)
+	case l.isClosed(): // It was open when the listener checked the batch, and a restore would not keep this one.
+		err = errNotLeading(part.ID)
 	case request.Fence == nil && part.Batch.IsTransactional() && !l.mayJoin(part):
 		err = errNotJoined(part.ID)
 	default:
@@ -251,6 +250,11 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 	}
 	p.finish(finished)
 	return answered
+}
+
+func (l *local) isClosed() bool {
+	t := l.plane.control.Image().Topics.Get(l.id.Topic)
+	return t != nil && t.IsClosed()
 }
 
 // storedTimestamp is the largest timestamp of the batch at an offset, of which a duplicate has come. It differs from

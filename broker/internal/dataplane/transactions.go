@@ -50,8 +50,17 @@ func (l *local) mayLackMarker(t segment.Transaction, epoch model.ProducerEpoch) 
 // Under mu.
 func (l *local) isStrayMarker(m record.Marker) bool {
 	t := l.plane.control.Image().Topics.Get(l.id.Topic)
-	isCopy := t != nil && (t.Rules().Restoring || t.Follows != nil)
-	return isCopy && l.log.Transaction(m.Producer).Epoch < 0
+	isFromCoordinator := m.Silence == 0 // The log refuses any other for a producer that it does not know.
+	return t != nil && t.IsBeingCopied() && isFromCoordinator && l.log.Transaction(m.Producer).Epoch < 0
+}
+
+// dropMarker answers a stray marker. No commit shows that this node still leads, so that is confirmed as for a read.
+func (l *local) dropMarker(mayWait bool) error {
+	p := l.plane
+	if mayWait && p.Leads(l.id) || !mayWait && l.isConfirmed(standing{since: time.Now()}) {
+		return nil
+	}
+	return errOutOfDate(l.id)
 }
 
 // errNotJoined has the client send the batch again, which asks the coordinator again.

@@ -167,9 +167,32 @@ func TestMarkerTakesNoOffsetOfACopiedRecord(t *testing.T) {
 					t.Errorf("after a marker the log ends at %d, error %v", end, got.Err)
 				}
 			}
-			// The topic may have been opened under another leader, which needs the marker.
 			leader.lease.Store(false)
+			eventually(t, "its follower confirms it", func() bool {
+				return leader.end(id, record.Marker{Producer: 7, Decision: 1}).Err == nil
+			})
+			// The topic may have been opened under another leader, which needs the marker.
+			c.stop(c.nodes[1])
 			wantRefusal(t, leader.end(id, record.Marker{Producer: 7, Decision: 1}).Err, refusal.LeaseExpired)
 		})
 	}
+}
+
+// The listener checks a batch before it waits for admission. A restore may close the topic meanwhile, and keeps only
+// the records that it has then. It may also open the topic again.
+func TestTopicThatARestoreReplacesTakesNoLateBatch(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	id, leader := c.topic("orders", nil, 1), c.nodes[0]
+	c.must(&metadata.AlterTopic{ID: id.Topic, Set: map[string]string{
+		metadata.KeyRestoring: "true", metadata.KeyRestoreBackup: "20260101T000000.000Z replaces this topic",
+	}})
+	if got := leader.produce(id, dataapi.AcksAll, batch("late")); !refusal.Is(got.Err, refusal.NotLeader) {
+		t.Errorf("a batch for the closed topic got %+v", got)
+	}
+	if got := leader.end(id, record.Marker{Producer: 7, Decision: 40}); got.Err != nil {
+		t.Fatal(got.Err)
+	}
+	c.must(&metadata.AlterTopic{ID: id.Topic, Delete: []string{metadata.KeyRestoring, metadata.KeyRestoreBackup}})
+	overtaken := record.Build(record.BuildOptions{Transactional: true, Producer: &record.Producer{ID: 7}}, record.Rec{})
+	wantRefusal(t, leader.join(id, checked(overtaken), 40).Err, refusal.NodeNotReady)
 }

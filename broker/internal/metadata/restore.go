@@ -35,7 +35,16 @@ func (t *Topic) IsClosed() bool {
 
 // IsBeingFilled reports a closed topic that gets the records of a backup, as opposed to one that is in their way.
 func (t *Topic) IsBeingFilled() bool {
-	return t.IsClosed() && !strings.HasSuffix(t.Config[KeyRestoreBackup], replacedSuffix)
+	return t.IsClosed() && !t.isBeingReplaced()
+}
+
+func (t *Topic) isBeingReplaced() bool {
+	return strings.HasSuffix(t.Config[KeyRestoreBackup], replacedSuffix)
+}
+
+// IsBeingCopied reports a topic that gets its records, at their own offsets, from a backup or from another topic.
+func (t *Topic) IsBeingCopied() bool {
+	return t.Follows != nil || t.Rules().Restoring && !t.isBeingReplaced()
 }
 
 // RestoredFrom names the origin of a topic whose restore has ended. It is empty for every other topic.

@@ -52,9 +52,15 @@ func (l *local) mayBeDropped() bool {
 	state := l.assigned
 	isMoved := model.HasNode(state.Removing, state.Leader) &&
 		!slices.ContainsFunc(state.Adding, func(id model.NodeID) bool { return !l.replica.MayBeInSync(id) })
-	until := l.yieldsUntil.Load()
-	isStalled := l.condition.state == metadata.CopyStalled || until != nil && time.Now().Before(*until)
-	return isMoved || isStalled || l.plane.confirmations.isLeaving.Load()
+	return isMoved || l.mayCountAsStalled() || l.plane.confirmations.isLeaving.Load()
+}
+
+// mayCountAsStalled reports that the controller has a report of this leader's stall, or may get one. Under mu.
+func (l *local) mayCountAsStalled() bool {
+	listed, until := l.assigned.Impairment(l.assigned.Leader), l.yieldsUntil.Load()
+	isListed := listed != nil && listed.State == metadata.CopyStalled
+	isOnItsWay := until != nil && time.Now().Before(*until)
+	return l.condition.state == metadata.CopyStalled || isListed || isOnItsWay
 }
 
 // noteYielding is called before a stall is reported. The stall may be over before the controller's decision has come
@@ -69,17 +75,17 @@ func (l *local) noteYielding() {
 	l.yieldsUntil.Store(new(time.Now().Add(proposeTimeout + lease)))
 }
 
-// isDeleting reports that followers may have a later log start than this leader, which deletes last. Under mu.
-func (l *local) isDeleting() bool {
+// wasDeleting reports that followers may have had a later log start at a time than this leader has now. Under mu.
+func (l *local) wasDeleting(at time.Time) bool {
 	before, isPending := l.replica.Deletion()
-	return isPending && before > l.replica.LogStart()
+	return isPending && before > l.replica.LogStart() && !l.deletion.since.After(at)
 }
 
 // unconfirmed lists the followers that have to confirm this leader for a read, and have not. Under mu, on the leader.
 func (l *local) unconfirmed(s standing) (nodes []model.NodeID) {
 	hasLease := s.hadLease || l.plane.control.LeaseValid()
 	// A successor can commit nothing while this replica is in the ISR, but it shows its own log start at once.
-	isStartInDoubt := s.asksStart && l.isDeleting()
+	isStartInDoubt := s.asksStart && l.wasDeleting(s.since)
 	if hasLease && !l.mayBeDropped() && !isStartInDoubt {
 		return nil
 	}

@@ -52,6 +52,25 @@ func TestLeaderWhoseStallHasEndedAnswersNothingFromThePast(t *testing.T) {
 	wantRefusal(t, old.offset(t, id, dataapi.TimestampLatest).Err, refusal.LeaseExpired)
 }
 
+// While all replicas are stalled the leader stays, until the first of them reports that it has recovered.
+func TestLeaderThatIsListedAsStalledAnswersNothingFromThePast(t *testing.T) {
+	c := newCluster(t, 2, longPolls)
+	id, old, next := c.topic("orders", map[string]string{metadata.KeyMinISR: "2"}, 1, 2), c.nodes[0], c.nodes[1]
+	c.send(id, "a")
+	report := func(m *testNode, state metadata.CopyState) {
+		m.unheard.Store(true) // It would take the report back.
+		copies := []metadata.CopyReport{{Partition: id, State: state, Epoch: model.NoEpoch}}
+		c.must(&metadata.ReportCopies{Node: m.id, Epoch: m.epoch, Copies: copies})
+	}
+	report(next, metadata.CopyStalled)
+	report(old, metadata.CopyStalled)
+	c.awaitCarriedOut(old)
+	old.frozen.Store(c.image())
+	report(next, metadata.CopyWhole)
+	eventually(t, "node 2 leads", func() bool { return next.plane.Leads(id) })
+	wantRefusal(t, old.offset(t, id, dataapi.TimestampLatest).Err, refusal.LeaseExpired)
+}
+
 // Followers delete first, so a successor shows the new log start without any word from the old leader.
 func TestReplacedLeaderTellsNoStartThatItsFollowersHaveDeleted(t *testing.T) {
 	c := newCluster(t, 2, longPolls)

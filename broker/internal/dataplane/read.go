@@ -404,7 +404,6 @@ func (p *Plane) leaderEnds(id model.Partition) (high, end model.Offset) {
 func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) []dataapi.OffsetAnswer {
 	p.awaitEpochs(ctx, len(queries), func(i int) (model.Partition, model.LeaderEpoch) { return queries[i].ID, queries[i].LeaderEpoch })
 	p.awaitWrites(ctx, len(queries), func(i int) (model.Partition, bool) { return queries[i].ID, queries[i].AfterWrites })
-	asksStart := func(q dataapi.OffsetQuery) bool { return q.Timestamp != dataapi.TimestampLatest }
 	read := standing{asksStart: slices.ContainsFunc(queries, asksStart)}
 	standing := p.confirmFor(ctx, read, len(queries), func(i int) model.Partition { return queries[i].ID })
 	answers := make([]dataapi.OffsetAnswer, len(queries))
@@ -432,6 +431,8 @@ func (p *Plane) ListOffsets(ctx context.Context, queries []dataapi.OffsetQuery) 
 	return answers
 }
 
+func asksStart(q dataapi.OffsetQuery) bool { return q.Timestamp != dataapi.TimestampLatest }
+
 func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standing) dataapi.OffsetAnswer {
 	none := dataapi.OffsetAnswer{Offset: -1, Timestamp: -1, LeaderEpoch: model.NoEpoch}
 	l := p.local(q.ID)
@@ -450,6 +451,7 @@ func (p *Plane) listOffset(ctx context.Context, q dataapi.OffsetQuery, s standin
 		latest = min(latest, l.replica.LastStable())
 	}
 	l.mu.Unlock()
+	s.asksStart = asksStart(q)
 	if !l.isConfirmed(s) {
 		none.Err = errOutOfDate(q.ID)
 		return none

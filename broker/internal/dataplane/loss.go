@@ -140,7 +140,9 @@ func (p *Plane) openWhole(id model.Partition, cfg segment.Config, o opening) (*s
 		if err := remains.Salvage(o.floor); err != nil {
 			return nil, recovery, fmt.Errorf("salvage log %s: %w", id, err)
 		}
-		p.log(telemetry.ReplicaSalvaged{Partition: id, Reason: reason, IsLossAccepted: o.isLossAccepted})
+		// The salvage may have found more damage than was known before.
+		lost := loss{reason: reason, holes: remains.Holes, end: remains.End, isEndLost: remains.IsEndLost}
+		p.log(telemetry.ReplicaSalvaged{Partition: id, Reason: lost.Error(), IsLossAccepted: o.isLossAccepted})
 	}
 }
 

@@ -151,6 +151,10 @@ func (a *ageing) tolerance() (older, younger time.Duration) {
 			older, younger = older+clockError, younger+f.length+ageSlack
 		case "power", "power-at-write", "power-all", "kill", "disk-full", "disk-hung", "disk-fails":
 			younger += f.length + ageSlack
+		case "new-addresses":
+			if !stopsInOrder(f) {
+				younger += f.length + ageSlack
+			}
 		}
 	}
 	return older, younger

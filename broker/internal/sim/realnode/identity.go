@@ -65,7 +65,7 @@ func changeAddresses(c *cluster, f fault) func() {
 	}
 	// A stop takes time. A machine that is added meanwhile has the old seed nodes, so it is stopped too.
 	for stopped := 0; stopped < len(all); stopped++ {
-		all[stopped].off(f.seed>>16&1 == 1)
+		all[stopped].off(stopsInOrder(f))
 		all = c.all()
 	}
 	var seeds []string
@@ -88,6 +88,9 @@ func changeAddresses(c *cluster, f fault) func() {
 		}
 	}
 }
+
+// stopsInOrder reports that changeAddresses stops the nodes, as opposed to killing them.
+func stopsInOrder(f fault) bool { return f.seed>>16&1 == 1 }
 
 // raftAddress is where the machine's next process listens for other nodes.
 func (m *machine) raftAddress() string {

@@ -53,7 +53,8 @@ var bugs = []bug{{
 	name: "librdkafka-possibly-persisted",
 	pkg:  "confluent-kafka", buggy: "2.2.0", fixed: "2.3.0",
 	program: []string{"python/confluent_pipeline.py", "1"}, promise: atLeastOnce,
-	faults: "produce-request-timed-out,produce-request-timed-out", effect: "stall",
+	// Another batch of the partition must be in flight behind the one that fails.
+	faults: times(20, "produce-request-timed-out"), effect: "stall",
 }, {
 	name: "librdkafka-resume",
 	pkg:  "confluent-kafka", buggy: "2.3.0", fixed: "2.4.0",

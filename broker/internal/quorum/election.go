@@ -121,6 +121,7 @@ func (t *transport) deliver(stop <-chan struct{}) {
 			rpc.Respond(response, nil)
 			continue
 		}
+		t.admit(rpc.Command)
 		select {
 		case t.delivered <- rpc:
 		case <-stop:

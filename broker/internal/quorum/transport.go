@@ -106,6 +106,7 @@ type transport struct {
 	leads   func(id raft.ServerID, term uint64) bool
 	role    func() (state raft.RaftState, term uint64)
 	pause   func(raft.ServerID) // after a heartbeat that was accepted
+	admit   func(request any)   // before raft gets a request
 
 	ballots    *ballotStore
 	votes      *voteRequests

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -399,6 +400,13 @@ func (m *machine) unclaim() {
 // loseDisk puts an empty disk into a machine that is off, for a node that joins anew
 // under the same addresses.
 func (m *machine) loseDisk() {
+	// A process that another fault is still stopping would answer the operator as the old node.
+	m.mu.Lock()
+	stopping := xslices.Filter(m.processes, func(p *process) bool { return p != m.process && !p.isDark })
+	m.mu.Unlock()
+	for _, p := range stopping {
+		<-p.ended
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.disk = vfs.NewMemory()

@@ -92,6 +92,8 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 	if why != "" {
 		return "its data directory is an older copy, and " + why
 	}
+	// The controller may fail before this node has caught up, and be the only other one with a committed entry.
+	q.ElectOnlyFrom(controllerReach(answers))
 	q.Abstain(!stands)
 	if !stands {
 		p.beside(func() {
@@ -104,6 +106,18 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 	return ""
 }
 
+func (i introduction) isFromController() bool { return i.Controller == i.From.Node && i.InQuorum }
+
+// controllerReach is how far the log of the controller goes; zero if none has answered.
+func controllerReach(answers map[model.NodeID]introduction) (reach quorum.Reach) {
+	for _, other := range answers {
+		if other.isFromController() && other.Reach.Compare(reach) > 0 {
+			reach = other.Reach
+		}
+	}
+	return reach
+}
+
 // judgeWitnesses decides whether a restored node may vote, and whether it may stand for election. It may vote once a
 // controller was elected without it. Where the other voters are too few for that, all of them must be there, and a
 // restored node stands only when none of them has a longer log.
@@ -111,7 +125,7 @@ func judgeWitnesses(
 	self introduction, m quorum.Members, answers map[model.NodeID]introduction,
 ) (why string, stands bool) {
 	for _, other := range answers {
-		if other.Controller == other.From.Node && other.InQuorum {
+		if other.isFromController() {
 			return "", false
 		}
 	}

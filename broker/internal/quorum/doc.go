@@ -29,7 +29,7 @@
 //	watchdog.go       ends those waits, by the time in which the process has run
 //	timers.go         raft's own timers, which are left to the watchdog
 //	election.go       an election that waits for disks is not timed or disturbed
-//	promoted.go       votes for a candidate whose promotion this member has missed
+//	candidates.go     whom a member votes for that has missed a promotion, or forgotten entries
 //	ballot.go         a term and a vote are stored with one sync
 //	patience.go       longer timeouts where no leader lasts
 //	latency.go        longer timeouts where links are slow

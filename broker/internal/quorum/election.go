@@ -72,6 +72,9 @@ func (t *transport) RequestPreVote(
 	if t.abstaining.Load() {
 		return errAbstains
 	}
+	if t.isTooShort(req) {
+		return errLogTooShort
+	}
 	err := t.NetworkTransport.RequestPreVote(id, target, req, resp)
 	if err == nil {
 		t.votes.notePreVote(id, req.Term)
@@ -85,6 +88,9 @@ func (t *transport) RequestVote(
 ) error {
 	if t.abstaining.Load() {
 		return errAbstains
+	}
+	if t.isTooShort(req) {
+		return errLogTooShort
 	}
 	defer t.votes.begin(id, req.Term)()
 	if err := t.ballots.awaitVote(req.Term); err != nil {
@@ -130,15 +136,20 @@ func (t *transport) deliver(stop <-chan struct{}) {
 	}
 }
 
-// shield gives the response to a request that would undo this member's election, and nil for any other.
+// shield gives the response to a request that would undo this member's election or elect too short a log, and nil for
+// any other.
 func (t *transport) shield(request any) (response any) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	state, term := t.role()
 	isBeingElected := func() bool { return state == raft.Candidate && t.isElectionUnderWay(term) }
 	switch request.(type) {
 	case *raft.RequestPreVoteRequest:
-		if isBeingElected() {
+		if isBeingElected() || t.isTooShort(request) {
 			return &raft.RequestPreVoteResponse{RPCHeader: header, Term: term}
+		}
+	case *raft.RequestVoteRequest:
+		if t.isTooShort(request) {
+			return &raft.RequestVoteResponse{RPCHeader: header, Term: term}
 		}
 	case *raft.TimeoutNowRequest: // The leader asks again, since this member's vote takes long to store.
 		if isBeingElected() || state == raft.Leader {

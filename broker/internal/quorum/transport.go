@@ -116,8 +116,11 @@ type transport struct {
 
 	// abstaining: this member asks nobody for a vote; see Quorum.Abstain.
 	abstaining atomic.Bool
-	answered   answers
-	accepted   acceptances
+	// leastElectable is set by Quorum.ElectOnlyFrom; nil: it was not called.
+	leastElectable atomic.Pointer[Reach]
+
+	answered answers
+	accepted acceptances
 	// refusing has the ids of the members whose port refused the latest AppendEntries.
 	refusing sync.Map
 

@@ -10,7 +10,8 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 )
 
-// steadyOperation has 5,000 moves, of which one ends in each millisecond. Its few bytes were copied first.
+// steadyOperation has 50,000 moves, of which ten end in each millisecond. Its few bytes were copied first. With fewer
+// moves, the rounding to whole ones would spoil the estimate of an early poll.
 type steadyOperation struct {
 	adminv1connect.OperationsServiceClient
 	endsAt    time.Time
@@ -18,10 +19,10 @@ type steadyOperation struct {
 }
 
 func (s *steadyOperation) now() *adminv1.Operation {
-	left := int32(max(0, time.Until(s.endsAt).Milliseconds()))
+	left := int32(max(0, time.Until(s.endsAt).Microseconds()/100))
 	op := &adminv1.Operation{
 		OperationId: 1, State: adminv1.Operation_RUNNING,
-		MovesTotal: 5000, MovesDone: 5000 - left, BytesTotal: 100, BytesDone: 100,
+		MovesTotal: 50_000, MovesDone: 50_000 - left, BytesTotal: 100, BytesDone: 100,
 	}
 	if left == 0 {
 		op.State = adminv1.Operation_SUCCEEDED

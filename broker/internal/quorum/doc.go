@@ -46,5 +46,6 @@
 //	lost.go           lost and damaged snapshots, and what a start refuses
 //	room_linux.go     blocks on the disk for what badger writes by way of memory
 //	room_other.go     none elsewhere
+//	witness.go        what a test is told of stored and applied entries
 //	log.go            raft's and badger's log lines
 package quorum

@@ -43,7 +43,7 @@ var layers = [][]string{
 	// storage
 	{"broker/internal/vfs", "broker/internal/budget", "broker/internal/claim"},
 	{"broker/internal/vfs/vfstest", "broker/internal/sim/simnet", "broker/internal/sim/seeded", "broker/internal/keyring"},
-	{"broker/internal/oidc"},
+	{"broker/internal/oidc", "broker/internal/quorum/quorumtest"},
 	{"broker/internal/segment"},
 	{"broker/internal/replica", "broker/internal/dataapi", "broker/internal/tier"},
 	// adapters

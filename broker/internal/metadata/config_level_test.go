@@ -102,7 +102,7 @@ func TestDerivedSettingsHaveTheLevelOfTheirOrigin(t *testing.T) {
 // A released build refuses every change beside a setting that it does not know. So a new setting has to name a level
 // that no such build writes, and the settings that a released level allows never change.
 func TestNewSettingsNameANewLevel(t *testing.T) {
-	const released, want = Level5, "177 settings, 778e0a14"
+	const released, want = Level6, "177 settings, 778e0a14"
 	var names []string
 	for _, setting := range everySetting(model.TopicID{}) {
 		if setting.key.Since <= released {

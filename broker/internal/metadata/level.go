@@ -38,8 +38,10 @@ const (
 	Level5 Level = 5
 	// Level6 adds to Level5 in the same three ways.
 	Level6 Level = 6
+	// Level7 adds to Level6 in the same three ways.
+	Level7 Level = 7
 
-	LevelNewest = Level6
+	LevelNewest = Level7
 )
 
 // fieldLevels lists values in older records that a build without the level would ignore or

@@ -30,6 +30,7 @@ func TestEveryRecordHasALevel(t *testing.T) {
 		Level3: `head_changed store_reached tier_clock_advanced purge_ended brokers_configured source_identified`,
 		Level4: `objects_adopted purge_begun log_start_raised source_marked`,
 		Level5: `lease_changed`,
+		Level6: `receipt_kept`,
 	}
 	want := map[string]Level{}
 	for name := range records.byName {

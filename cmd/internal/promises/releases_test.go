@@ -29,6 +29,7 @@ var releases = []*release{
 	{commit: "f797d7f2", level: 3},
 	{commit: "89b3a671", level: 4},
 	{commit: "a0d82120", level: 5},
+	{commit: "1e2fd05d", level: 6},
 }
 
 // current is the binary of this source.

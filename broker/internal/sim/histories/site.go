@@ -82,7 +82,10 @@ func (h *history) newSite(brokers int, hasStore bool) *site {
 	h.drawLimits(s)
 	h.sites = append(h.sites, s)
 	isOldFormat := h.has(upgrades) && len(h.sites) == 1
-	oldLevel := pick(h, []metadata.Level{metadata.Level3, metadata.Level4, metadata.Level3, metadata.Level5})
+	oldLevel := pick(h, []metadata.Level{
+		metadata.Level3, metadata.Level4, metadata.Level3, metadata.Level5,
+		metadata.Level3, metadata.Level4, metadata.Level3, metadata.Level6,
+	})
 	for i := range brokers {
 		config := h.newMachine(s).Config()
 		if s.racks != nil && i < len(s.racks) {

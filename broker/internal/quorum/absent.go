@@ -25,8 +25,12 @@ func (t *transport) awaitMember(id raft.ServerID, term uint64) {
 	for time.Since(t.answered.get(id)) > heartbeatTimeout && t.leads(id, term) {
 		time.Sleep(absentPoll)
 	}
-	// Raft leaves out its back-off once it shuts down. A leadership transfer would then repeat the request in a tight
-	// loop, for as long as the main loop is busy.
+	t.pauseInShutdown()
+}
+
+// pauseInShutdown follows a failed request. Raft leaves out its back-off once it shuts down. A leadership transfer would
+// then repeat the request in a tight loop, for as long as the main loop is busy.
+func (t *transport) pauseInShutdown() {
 	if state, _ := t.role(); state == raft.Shutdown {
 		time.Sleep(time.Millisecond)
 	}
@@ -34,28 +38,14 @@ func (t *transport) awaitMember(id raft.ServerID, term uint64) {
 
 // leads reports whether this node leads in a term, and has a member.
 func (q *Quorum) leads(id raft.ServerID, term uint64) bool {
-	r := q.started.Load()
-	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {
-		return false
-	}
 	_, known := q.configuredAddress(id)
-	return known
+	return known && q.transport.leadsIn(term)
 }
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	// A slow disk takes longer to store a snapshot than the request waits, and raft would send it again for ever. So
-	// the member is asked first whether it has the snapshot's last entry, and thereby all before it.
-	question := &raft.AppendEntriesRequest{
-		RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader,
-		PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm,
-	}
-	var answer raft.AppendEntriesResponse
-	err := t.NetworkTransport.AppendEntries(id, target, question, &answer)
-	switch {
-	case err == nil && answer.Success:
-		*resp = raft.InstallSnapshotResponse{RPCHeader: answer.RPCHeader, Term: answer.Term, Success: true}
-	case err == nil:
+	err := t.maySend(req.Term)
+	if err == nil {
 		err = t.NetworkTransport.InstallSnapshot(id, target, req, resp, data)
 	}
 	if err != nil {

@@ -3,8 +3,11 @@ package quorum
 import (
 	"context"
 	"reflect"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // await waits for a future within the context, and no longer than raft runs.
@@ -32,4 +35,20 @@ func endWith(future raft.Future, stop chan struct{}) {
 	if field := v.Elem().FieldByName("ShutdownCh"); field.IsValid() && field.CanSet() && field.IsNil() {
 		field.Set(reflect.ValueOf(stop))
 	}
+}
+
+// responsePoll is how often a leader looks whether the responses that it waits for have come.
+const responsePoll = 2 * time.Millisecond
+
+// awaitAsLeader waits for a condition, as long as this member leads in a term.
+func (q *Quorum) awaitAsLeader(ctx context.Context, term uint64, holds func() bool) error {
+	for q.transport.leadsIn(term) {
+		if holds() {
+			return nil
+		}
+		if err := sleep.For(ctx, responsePoll); err != nil {
+			return err
+		}
+	}
+	return errDeposed
 }

@@ -17,7 +17,8 @@ import (
 // It is a message raft itself may send at any time: term and previous entry are
 // those of the last request on this pipeline, which the follower has processed
 // before it, since a pipeline is in order; and the commit index never exceeds
-// that previous entry. Raft's own decoder handles the answer.
+// that previous entry. Raft's own decoder handles the answer. A notice passes
+// maySend like any request, since a former leader applies its successor's entries.
 //
 // Raft's decoder stops reading answers at the first bad one, after which a
 // sender would block for ever in the pipeline's hand-over. So this wrapper reads
@@ -40,11 +41,14 @@ func (n *notifier) committed(index uint64) {
 	}
 }
 
-func (n *notifier) wrap(p raft.AppendPipeline, hangs func() bool) *notifyingPipeline {
+func (n *notifier) wrap(
+	p raft.AppendPipeline, maySend func(term uint64) error, accepted func(*raft.AppendEntriesRequest),
+) *notifyingPipeline {
 	np := &notifyingPipeline{
 		AppendPipeline: p,
 		notifier:       n,
-		hangs:          hangs,
+		maySend:        maySend,
+		accepted:       accepted,
 		wake:           make(chan struct{}, 1),
 		done:           make(chan struct{}),
 		answers:        make(chan raft.AppendFuture),
@@ -62,7 +66,8 @@ func (n *notifier) wrap(p raft.AppendPipeline, hangs func() bool) *notifyingPipe
 type notifyingPipeline struct {
 	raft.AppendPipeline
 	notifier *notifier
-	hangs    func() bool // the leader's disk does not finish a write
+	maySend  func(term uint64) error
+	accepted func(*raft.AppendEntriesRequest) // is told of each request that the follower accepts
 	wake     chan struct{}
 	done     chan struct{}
 	answers  chan raft.AppendFuture // to raft's decoder
@@ -85,7 +90,7 @@ type notifyingPipeline struct {
 func (p *notifyingPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
-	if p.broken.Load() || p.hangs() {
+	if p.broken.Load() || p.maySend(req.Term) != nil {
 		return nil, raft.ErrPipelineShutdown
 	}
 	f, err := p.AppendPipeline.AppendEntries(req, resp)
@@ -132,6 +137,8 @@ func (p *notifyingPipeline) forward() {
 		}
 		if f.Error() != nil || !f.Response().Success || f.Response().Term > f.Request().Term {
 			p.broken.Store(true)
+		} else {
+			p.accepted(f.Request())
 		}
 		select {
 		case p.answers <- f:
@@ -178,7 +185,7 @@ func (p *notifyingPipeline) tell(index uint64) bool {
 	// Never beyond what this pipeline has sent: an entry after it may differ.
 	req := *p.last
 	req.LeaderCommitIndex = min(index, req.PrevLogEntry)
-	if req.LeaderCommitIndex <= p.told {
+	if req.LeaderCommitIndex <= p.told || p.maySend(req.Term) != nil {
 		return true
 	}
 	if _, err := p.AppendPipeline.AppendEntries(&req, new(raft.AppendEntriesResponse)); err != nil {

@@ -24,7 +24,7 @@ func TestSendsOfAPipelineWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := &slowPipeline{}
 		notices := newNotifier()
-		p := notices.wrap(slow, func() bool { return false })
+		p := notices.wrap(slow, func(uint64) error { return nil }, func(*raft.AppendEntriesRequest) {})
 		started := time.Now()
 		request := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Index: 7, Term: 1}}}
 		done := make(chan struct{}, 2)

@@ -3,6 +3,8 @@
 //
 // What holds:
 //   - An entry whose Propose returned is on the disks of a majority.
+//   - Only the leader of a term writes or replicates in it, and only committed
+//     entries are applied.
 //   - A failed Propose says whether the entry can still be committed
 //     (ErrOutcomeUnknown) or certainly is not (ErrNotController, ErrBusy).
 //   - Membership changes are single steps, each fenced on the configuration the
@@ -10,6 +12,8 @@
 //   - A member is named by node id and incarnation, so that a wiped disk is a new
 //     member and never votes as the old one.
 //   - Followers learn of a commit at once, not at raft's next timer: see commit_notice.go.
+//
+// Decision 108 lists where it works around the library.
 //
 // What it does not do: it does not read the entries, decide who may be a member,
 // or open sockets (Streams does).
@@ -30,7 +34,12 @@
 //	timers.go         raft's own timers, which are left to the watchdog
 //	election.go       an election that waits for disks is not timed or disturbed
 //	candidates.go     whom a member votes for that has missed a promotion, or forgotten entries
-//	ballot.go         a term and a vote are stored with one sync
+//	demoted.go        a member stands while its demotion is uncommitted
+//	vote.go           raft's term and vote; a vote is stored whole
+//	configurations.go the stored configurations, with their indexes
+//	progress.go       which members store entries
+//	inbox.go          how requests reach raft's main loop; heartbeats
+//	snapshot_edge.go  requests that meet a follower's snapshot
 //	patience.go       longer timeouts where no leader lasts
 //	latency.go        longer timeouts where links are slow
 //	succeed.go        a new quorum out of one that lost its majority for ever

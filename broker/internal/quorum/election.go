@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/ister-mq/ister/internal/leaf/awake"
 )
 
-// A vote takes a sync on the candidate and then one on the voter, and neither knows how long the other's disk takes.
+// A vote takes two syncs on the candidate and two on the voter, and neither knows how long the other's disk takes.
 // So an election is not timed while it is under way: while the candidate stores its own vote, or waits for a voter that
 // has just answered its pre-vote. Meanwhile the candidate helps nobody to start another.
 
@@ -59,7 +57,7 @@ func (v *voteRequests) awaitsLiveVoter(term uint64) bool {
 
 // isElectionUnderWay reports that this member, a candidate in a term, waits for a disk.
 func (t *transport) isElectionUnderWay(term uint64) bool {
-	return t.ballots.isVoting.Load() || t.votes.awaitsLiveVoter(term)
+	return t.isVoting() || t.votes.awaitsLiveVoter(term)
 }
 
 // errAbstains is raft's answer when it wants votes for a member that does not stand.
@@ -93,10 +91,7 @@ func (t *transport) RequestVote(
 		return errLogTooShort
 	}
 	defer t.votes.begin(id, req.Term)()
-	if err := t.ballots.awaitVote(req.Term); err != nil {
-		return err
-	}
-	// A voter's sync may outlast the request. It grants the same request again without another one.
+	// A voter's syncs may outlast the request. It grants the same request again without another one.
 	for began := time.Now(); ; {
 		sent := time.Now()
 		err := t.NetworkTransport.RequestVote(id, target, req, resp)
@@ -104,34 +99,8 @@ func (t *transport) RequestVote(
 		if state, term := t.role(); !hasTimedOut || state != raft.Candidate || term != req.Term {
 			return err
 		}
-		if time.Since(began) >= syncMax {
+		if time.Since(began) >= 2*syncMax {
 			return err
-		}
-	}
-}
-
-// Consumer implements raft.Transport. Its requests are those that deliver lets through.
-func (t *transport) Consumer() <-chan raft.RPC { return t.delivered }
-
-// deliver passes requests on to raft's main loop until stop is closed. Heartbeats do not come this way.
-func (t *transport) deliver(stop <-chan struct{}) {
-	for {
-		var rpc raft.RPC
-		select {
-		case rpc = <-t.NetworkTransport.Consumer():
-		case rpc = <-t.stepDowns:
-		case <-stop:
-			return
-		}
-		if response := t.shield(rpc.Command); response != nil {
-			rpc.Respond(response, nil)
-			continue
-		}
-		t.admit(rpc.Command)
-		select {
-		case t.delivered <- rpc:
-		case <-stop:
-			return
 		}
 	}
 }
@@ -139,45 +108,23 @@ func (t *transport) deliver(stop <-chan struct{}) {
 // shield gives the response to a request that would undo this member's election or elect too short a log, and nil for
 // any other.
 func (t *transport) shield(request any) (response any) {
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	state, term := t.role()
 	isBeingElected := func() bool { return state == raft.Candidate && t.isElectionUnderWay(term) }
 	switch request.(type) {
 	case *raft.RequestPreVoteRequest:
 		if isBeingElected() || t.isTooShort(request) {
-			return &raft.RequestPreVoteResponse{RPCHeader: header, Term: term}
+			return &raft.RequestPreVoteResponse{RPCHeader: anonymous, Term: term}
 		}
 	case *raft.RequestVoteRequest:
 		if t.isTooShort(request) {
-			return &raft.RequestVoteResponse{RPCHeader: header, Term: term}
+			return &raft.RequestVoteResponse{RPCHeader: anonymous, Term: term}
 		}
 	case *raft.TimeoutNowRequest: // The leader asks again, since this member's vote takes long to store.
 		if isBeingElected() || state == raft.Leader {
-			return &raft.TimeoutNowResponse{RPCHeader: header}
+			return &raft.TimeoutNowResponse{RPCHeader: anonymous}
 		}
 	}
 	return nil
-}
-
-// stepDown makes this member a follower without a leader. Raft has no call for that, but does so for an AppendEntries of
-// its term from nobody. It is false if the term is over, or if raft's main loop is busy and may do it later.
-func (t *transport) stepDown(term uint64) bool {
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-	responses := make(chan raft.RPCResponse, 1)
-	limit := time.NewTimer(awake.Interval)
-	defer limit.Stop()
-	select {
-	case t.stepDowns <- raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, RespChan: responses}:
-	case <-limit.C:
-		return false
-	}
-	select {
-	case got := <-responses:
-		response, ok := got.Response.(*raft.AppendEntriesResponse)
-		return ok && response.Success
-	case <-limit.C:
-		return false
-	}
 }
 
 // role is this member's state and term.

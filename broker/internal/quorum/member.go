@@ -61,12 +61,9 @@ func (m Members) Voters() int {
 
 // Members is the latest configuration this member has, committed or not.
 func (q *Quorum) Members() (Members, error) {
-	f := q.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return Members{}, fmt.Errorf("read raft configuration: %w", err)
-	}
-	out := Members{Index: model.Index(f.Index()), Pending: f.Index() > q.raft.CommitIndex()}
-	for _, s := range f.Configuration().Servers {
+	_, latest := q.configurations.lastTwo()
+	out := Members{Index: model.Index(latest.index), Pending: q.isPending(latest)}
+	for _, s := range latest.Servers {
 		m, err := parseServerID(s.ID)
 		if err != nil {
 			return Members{}, err
@@ -184,10 +181,7 @@ func (q *Quorum) Transfer(ctx context.Context, to model.NodeID) error {
 // askToLead has a voter begin an election at once, and waits until this member leads no
 // longer. The voter wins when its log is as long as those of a majority.
 func (q *Quorum) askToLead(ctx context.Context, m Member) error {
-	self := serverID(q.cfg.Self)
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: q.transport.EncodePeer(self, q.transport.LocalAddr()),
-	}}
+	request := &raft.TimeoutNowRequest{RPCHeader: q.header()}
 	if err := q.transport.TimeoutNow(serverID(m), raft.ServerAddress(m.Address), request, new(raft.TimeoutNowResponse)); err != nil {
 		return err
 	}
@@ -203,6 +197,14 @@ func (q *Quorum) askToLead(ctx context.Context, m Member) error {
 		}
 	}
 	return nil
+}
+
+// header names this member in a request, as raft does.
+func (q *Quorum) header() raft.RPCHeader {
+	self := serverID(q.cfg.Self)
+	return raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: q.transport.EncodePeer(self, q.transport.LocalAddr()),
+	}
 }
 
 // Answered is when a member last answered a message of this leader, on the

@@ -102,34 +102,6 @@ type testNode struct {
 	dir     string
 }
 
-// A heartbeat is handled on its connection's goroutine, and may write a new term.
-func TestStoreStaysOpenForTheHeartbeatUnderWay(t *testing.T) {
-	n := startNode(t, 1, t.TempDir(), porttest.Address(t))
-	leader := startNode(t, 2, t.TempDir(), porttest.Address(t))
-	handling, handled := make(chan struct{}), make(chan struct{})
-	n.transport.SetHeartbeatHandler(func(raft.RPC) {
-		defer close(handled)
-		close(handling)
-		<-n.stop // the close goes on meanwhile
-		for term := range uint64(200) {
-			if err := n.store.SetUint64([]byte("CurrentTerm"), term); err != nil {
-				t.Errorf("the term of a heartbeat: %v", err)
-				return
-			}
-		}
-	})
-	go func() {
-		id := serverID(n.member)
-		beat := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte("leader")}, Term: 7, Leader: []byte("leader")}
-		_ = leader.transport.AppendEntries(id, raft.ServerAddress(string(id)+"@"+n.member.Address), &beat, &raft.AppendEntriesResponse{})
-	}()
-	<-handling
-	if err := n.Close(); err != nil {
-		t.Error(err)
-	}
-	<-handled
-}
-
 type testCluster struct {
 	t     testing.TB
 	nodes []*testNode
@@ -355,7 +327,7 @@ func TestLearnerBecomesVoterAndLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := leader.AddLearner(t.Context(), joiner.member, m.Index-1); !errors.Is(err, ErrConfigurationChanged) && m.Index > 1 {
+	if err := leader.AddLearner(t.Context(), joiner.member, m.Index+1); !errors.Is(err, ErrConfigurationChanged) {
 		t.Errorf("stale fence: %v, want ErrConfigurationChanged", err)
 	}
 	m = must(leader.Members())(t)

@@ -48,4 +48,4 @@ func (t timeouts) election() time.Duration {
 }
 
 // transfer is how long a leader waits for its successor to catch up, and then to ask for votes.
-func (t timeouts) transfer() time.Duration { return t.election() + t.sync }
+func (t timeouts) transfer() time.Duration { return t.election() + 2*t.sync }

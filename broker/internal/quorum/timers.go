@@ -28,9 +28,8 @@ type timers struct {
 	wakeMainLoop   *chan struct{}
 	isTransferring *atomic.Bool // this member is a candidate because the leader asked it to be
 
-	mu       sync.Mutex // guards the fields below, and orders the changes of config
+	mu       sync.Mutex // guards timeouts, and orders the changes of config
 	timeouts timeouts
-	isLeader bool
 }
 
 func newTimers(r *raft.Raft, first timeouts) (*timers, error) {
@@ -73,19 +72,13 @@ func (t *timers) set(next timeouts) {
 func (t *timers) fitRole() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	wasLeader := t.isLeader
-	t.isLeader = t.raft.State() == raft.Leader
 	c := t.config.Load().(raft.Config)
 	c.HeartbeatTimeout, c.ElectionTimeout = never, never
-	if t.isLeader {
+	if t.raft.State() == raft.Leader {
 		c.HeartbeatTimeout = t.timeouts.heartbeats()
 		c.ElectionTimeout = t.timeouts.transfer()
 	}
 	t.config.Store(c)
-	if wasLeader && !t.isLeader {
-		// A successor's heartbeat changes the state beside the main loop, which would sleep on as a leader.
-		t.checkContact()
-	}
 }
 
 // checkContact has a follower that never heard from a leader start an election.
@@ -93,8 +86,15 @@ func (t *timers) checkContact() { sleep.Wake(*t.wakeMainLoop) }
 
 // expireContact has a follower give its leader up. A heartbeat that comes before raft has looked undoes it.
 func (t *timers) expireContact() {
-	t.contactLock.Lock()
-	*t.contact = time.Time{}
-	t.contactLock.Unlock()
+	t.setContact(time.Time{})
 	t.checkContact()
+}
+
+// renewContact notes that the leader was heard.
+func (t *timers) renewContact() { t.setContact(time.Now()) }
+
+func (t *timers) setContact(at time.Time) {
+	t.contactLock.Lock()
+	defer t.contactLock.Unlock()
+	*t.contact = at
 }

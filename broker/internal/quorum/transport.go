@@ -106,13 +106,12 @@ type transport struct {
 	leads   func(id raft.ServerID, term uint64) bool
 	role    func() (state raft.RaftState, term uint64)
 	pause   func(raft.ServerID) // after a heartbeat that was accepted
-	admit   func(request any)   // before raft gets a request
 
-	ballots    *ballotStore
-	votes      *voteRequests
-	heartbeats *heartbeats
-	delivered  chan raft.RPC // to raft's main loop
-	stepDowns  chan raft.RPC // see stepDown
+	isVoting    func() bool // a term or a vote is being written
+	votes       *voteRequests
+	delivered   chan raft.RPC // to raft's main loop
+	ownRequests chan raft.RPC // see askSelf
+	leaderNews  chan raft.RPC // has room for one heartbeat of a leader that raft does not follow yet
 
 	// abstaining: this member asks nobody for a vote; see Quorum.Abstain.
 	abstaining atomic.Bool
@@ -121,49 +120,39 @@ type transport struct {
 
 	answered answers
 	accepted acceptances
+	progress progresses
 	// refusing has the ids of the members whose port refused the latest AppendEntries.
 	refusing sync.Map
-
-	// beats counts the heartbeats being handled. Raft does that on the connection's
-	// goroutine, which its Shutdown does not wait for, and a new term is written to
-	// the store: a store closed meanwhile makes raft panic.
-	beats sync.WaitGroup
-	mu    sync.Mutex // guards muted, and that beats grows only before it is set
-	muted bool       // heartbeats are no longer handled
 }
 
-// SetHeartbeatHandler implements raft.Transport.
-func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.mu.Lock()
-		if t.muted {
-			t.mu.Unlock()
-			return
-		}
-		t.beats.Add(1)
-		t.mu.Unlock()
-		defer t.beats.Done()
-		if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-			t.heartbeats.note(request.Term)
-		}
-		handle(rpc)
-	})
+// errDeposed is raft's answer when it wants to replicate in a term in which this member leads no longer.
+var errDeposed = errors.New("this member no longer leads in that term")
+
+// leadsIn reports whether this member leads in a term.
+func (t *transport) leadsIn(term uint64) bool {
+	state, present := t.role()
+	return state == raft.Leader && present == term
 }
 
-// mute waits for the heartbeats under way and has no other handled. The transport
-// is closed, which answers those who sent them.
-func (t *transport) mute() {
-	t.mu.Lock()
-	t.muted = true
-	t.mu.Unlock()
-	t.beats.Wait()
+// maySend judges a leader's request once it is built. The goroutines that replicate outlive the leadership. They keep
+// their term, but read the log and the commit index that a successor has changed since. If this member still leads
+// after the request was built, all that is in it belongs to its term.
+func (t *transport) maySend(term uint64) error {
+	if !t.leadsIn(term) {
+		return errDeposed
+	}
+	if t.hangs() {
+		return errDiskHangs
+	}
+	return nil
 }
 
 // AppendEntries implements raft.Transport. A leader's heartbeats go this way, ten
 // in each heartbeat timeout, so that it knows who answers.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.hangs() {
-		return errDiskHangs
+	if err := t.maySend(req.Term); err != nil {
+		t.pauseInShutdown()
+		return err
 	}
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
@@ -179,6 +168,8 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 			t.accepted.note(id, acceptance{term: req.Term, sent: sent})
 			if isHeartbeat(req) {
 				t.pause(id)
+			} else if resp.Success {
+				t.progress.note(id, req)
 			}
 		}
 	case !isHeartbeat(req):
@@ -214,7 +205,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	return t.notices.wrap(p, t.hangs), nil
+	return t.notices.wrap(p, t.maySend, func(req *raft.AppendEntriesRequest) { t.progress.note(id, req) }), nil
 }
 
 // The optional halves of raft's transport that must not get lost in the wrapping.

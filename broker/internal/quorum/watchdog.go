@@ -82,6 +82,7 @@ func (w *watchdog) expire() {
 	if w.state == raft.Follower {
 		q.timers.expireContact()
 		if _, hasLeader := q.Leader(); !hasLeader {
+			q.standIfDemoted()
 			w.restart()
 		}
 		return
@@ -130,6 +131,9 @@ func (w *watchdog) leftToStand(limits timeouts) time.Duration {
 // leftForMajority is how much longer a leader waits.
 func (w *watchdog) leftForMajority() time.Duration {
 	q := w.q
+	if q.isSettledLearner() {
+		return 0
+	}
 	proven := q.LedAt(model.Term(w.term))
 	if proven.After(w.proven) {
 		if !w.proven.IsZero() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/leaf/changenote"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -210,6 +211,9 @@ func (f *flags) config(c *cobra.Command) (Config, func(), error) {
 	as, err := client.Resolve(f.given)
 	if err != nil {
 		return Config{}, nothing, err
+	}
+	if as.Name != "" && !f.given.NamesEndpoints() {
+		warn(changenote.Line(as.Name, as.Endpoints))
 	}
 	login, err := as.Options()
 	if err != nil {

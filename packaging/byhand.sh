@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Types the pages and the skills as a user who has the wheel, and neither root, Go nor a checkout. Then it types the
-# files that have blocks with needs=source or needs=root again, here and as whoever runs this.
+# files that have blocks with needs=source or needs=root again, here and as whoever runs this. Each is typed beside a
+# decoy cluster, which must stay unchanged.
 #
 #   packaging/byhand.sh WHEEL-DIRECTORY [FLAG of `skills try`...]
 set -euo pipefail
 wheels=$(cd "${1:?usage: packaging/byhand.sh WHEEL-DIRECTORY [FLAG...]}" && pwd)
 shift
+set -- --decoy "$@"
 cd "$(dirname "$0")/.."
 source=$PWD
 # shellcheck source=packaging/user.sh

@@ -151,22 +151,31 @@ func (a *app) once(usual time.Duration, do func(*call) error) func(*cobra.Comman
 		defer admin.Close()
 		ctx, cancel := context.WithTimeout(command.Context(), timeout)
 		defer cancel()
-		return do(&call{
+		c := &call{
 			Client: admin, as: as, options: options, context: ctx, command: command, args: args, output: a.output,
 			stdout: command.OutOrStdout(), stderr: command.ErrOrStderr(), started: time.Now(),
-		})
+		}
+		if as.Name != "" && !a.givenCluster().NamesEndpoints() {
+			return c.namingContext(do)
+		}
+		return do(c)
 	}
 }
 
-// options are those of a client for the cluster that was given.
-func (a *app) options() (client.Context, client.Options, error) {
+// givenCluster is what the flags say of the cluster.
+func (a *app) givenCluster() client.Given {
 	given := a.given
 	for _, text := range strings.Split(a.adminAddr, ",") {
 		if text = strings.TrimSpace(text); text != "" {
 			given.Endpoints = append(given.Endpoints, text)
 		}
 	}
-	as, err := client.Resolve(given)
+	return given
+}
+
+// options are those of a client for the cluster that was given.
+func (a *app) options() (client.Context, client.Options, error) {
+	as, err := client.Resolve(a.givenCluster())
 	if err != nil {
 		return as, client.Options{}, err
 	}

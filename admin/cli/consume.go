@@ -108,6 +108,9 @@ func (c *call) consume(o consumeOptions) error {
 	if err := c.checkStart(t, o, from); err != nil {
 		return err
 	}
+	if o.group != "" {
+		c.announceKafkaChange() // It commits offsets.
+	}
 	heard := &fetchAnswers{}
 	refusals := &records.Refusals{}
 	polling, stop := context.WithCancelCause(c.command.Context())

@@ -26,6 +26,7 @@
 //	progress.go       waiting with progress
 //	plan.go           plans, operations and moves as text
 //	context.go        context ...: stored clusters and logins
+//	context_note.go   naming the context whose cluster a command changes
 //	login.go          login, logout
 //	access.go         access ..., acls ..., audit
 //	users.go          users ..., roles ..., tokens ...

@@ -91,6 +91,7 @@ type report struct {
 	Next     json.RawMessage `json:"next,omitempty"`
 	Command  string          `json:"command,omitempty"` // Next as a command line
 	Blockers []reportBlocker `json:"blockers,omitempty"`
+	Context  string          `json:"context,omitempty"` // the stored context whose cluster was to be changed
 	Exit     int             `json:"exit_status"`
 }
 
@@ -185,6 +186,9 @@ func printError(w io.Writer, err error, format string) int { return writeError(w
 // writeError is printError with advice that reaches the cluster as command did.
 func writeError(w io.Writer, err error, format string, command *cobra.Command) int {
 	r := reportOf(err)
+	if named, ok := errors.AsType[*contextError](err); ok {
+		r.Context = named.name
+	}
 	r.Message = text.Lines(r.Message)
 	if refusal := client.AsRefusal(err); refusal != nil {
 		r.Command = nextCommand(refusal.Next, command)

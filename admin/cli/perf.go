@@ -186,6 +186,7 @@ func (c *call) perf(o *perfOptions, timeout time.Duration) error {
 		return c.misuse(err.Error(), "give --"+flagname.Kafka+" as HOST:PORT")
 	}
 	probe.Close()
+	c.announceKafkaChange()
 	say := c.stderr
 	if c.output != formatTable {
 		say = io.Discard

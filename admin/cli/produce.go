@@ -123,6 +123,7 @@ func (c *call) produce(o produceOptions) error {
 	if err != nil {
 		return err
 	}
+	c.announceKafkaChange()
 	encoders, err := c.recordEncoders(t, o)
 	if err != nil {
 		return err

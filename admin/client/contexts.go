@@ -142,6 +142,12 @@ type Given struct {
 	TokenFile       string
 }
 
+// NamesEndpoints reports whether a flag or a variable gives the cluster's addresses, so that no stored context does.
+func (g Given) NamesEndpoints() bool {
+	namesContext := g.Context != "" || os.Getenv(ContextVariable) != ""
+	return len(g.Endpoints) > 0 || !namesContext && os.Getenv(EndpointVariable) != ""
+}
+
 // Resolve finds the cluster and the login. What was given wins over the environment, and that over the context
 // in use. Whoever names endpoints and no context gets only the login that was made with those endpoints: a token is
 // for its own cluster, and must not be sent to another.

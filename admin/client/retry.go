@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/ister-mq/ister/admin/adminv1"
+	"github.com/ister-mq/ister/internal/leaf/changenote"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -126,6 +127,11 @@ const (
 func (r *retrier) wrap(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
 		request.Header().Set(ActorHeader, r.options.Actor)
+		plan, _ := request.Any().(interface{ GetDryRun() bool })
+		isDryRun := plan != nil && plan.GetDryRun()
+		if request.Spec().IdempotencyLevel != connect.IdempotencyNoSideEffects && !isDryRun {
+			changenote.Announce(ctx)
+		}
 		started := time.Now()
 		var refused failure // the latest attempt that was refused, and may be repeated
 		var best failure

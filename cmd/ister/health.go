@@ -92,6 +92,9 @@ It ends after --timeout at the latest, or after --wait and --timeout.`,
 				return err
 			}
 			if !answer.Healthy {
+				if p.output == "text" {
+					explainPractice(c.ErrOrStderr())
+				}
 				return errUnhealthy
 			}
 			return nil

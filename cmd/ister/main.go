@@ -99,7 +99,7 @@ Test your own Kafka program under faults with "ister test".`,
 	root.AddCommand(newBrokerCommand(), newHealthCommand(), newCertsCommand(), cli.NewCommand(), scenarios.NewCommand(), scenarios.NewProveCommand(), mcp.NewCommand(), operate.NewCommand(), newVersionCommand())
 	root.AddCommand(cli.NewRecordCommands()...)
 	root.AddCommand(scenarios.NewTestCommand())
-	root.AddCommand(newDevCommand(), cli.NewPerfCommand(), cli.NewKafkaCommand())
+	root.AddCommand(newDevCommand(), newPracticeCommand(), cli.NewPerfCommand(), cli.NewKafkaCommand())
 	userinput.AdoptFlags(root)
 	return root
 }

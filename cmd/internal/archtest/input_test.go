@@ -27,6 +27,7 @@ var notFromUsers = map[string]string{
 	"internal/testkit/":        "files that tests have made",
 	"setups/":                  "ledgers, logs and files of the system",
 
+	"cmd/ister/practice.go":                  "the logs of brokers",
 	"admin/backup/":                          "objects of a backup",
 	"internal/feature/objectstore/":          "objects, and the files of the AWS tools",
 	"admin/cli/health.go":                    "its own JSON, on the way to YAML",

@@ -115,12 +115,14 @@ func runBroker(c *cobra.Command, file, version string) error {
 	var level slog.LevelVar
 	logger, flush := newLogger(c.ErrOrStderr(), config, &level)
 	defer flush()
-	ended := stopWithin(c.Context(), func() {
+	ctx, release := untilPracticeEnds(c.Context(), logger)
+	defer release()
+	ended := stopWithin(ctx, func() {
 		logger.Error("the broker did not end in order, its next start looks through the logs", "took", stopMax)
 		os.Exit(broker.ExitFault)
 	})
 	defer ended()
-	return broker.Run(c.Context(), config, broker.Options{Version: version, Logger: logger, LogLevel: &level, Console: NewConsole})
+	return broker.Run(ctx, config, broker.Options{Version: version, Logger: logger, LogLevel: &level, Console: NewConsole})
 }
 
 // NewConsole is the web console of a broker.

@@ -13,5 +13,6 @@
 //	expect.go  comparing that with what was printed
 //	shell.go   one shell that runs line after line
 //	apart.go   a shell with a network and processes of its own (apart_linux.go, apart_other.go, apart_windows.go)
+//	decoy.go   another cluster, which the lines must leave unchanged
 //	try.go     one skill, from its first line to the end of what it started
 package byhand

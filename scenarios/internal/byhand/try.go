@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ister-mq/ister/internal/leaf/practice"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -56,6 +57,8 @@ type Options struct {
 	Docker bool
 	// Zsh: the lines are typed into zsh instead of bash.
 	Zsh bool
+	// Decoy: the lines are typed beside another cluster, which must stay unchanged.
+	Decoy bool
 	// LineLimit and SkillLimit bound a line and a skill. Zero takes the default.
 	LineLimit, SkillLimit time.Duration
 	// Keep leaves the directory of a skill that did not pass.
@@ -218,10 +221,17 @@ func (t *Tryer) try(ctx context.Context, r *Result, name string, blocks []Block,
 	ctx, cancel := context.WithTimeout(ctx, t.options.SkillLimit)
 	defer cancel()
 	a := &attempt{t, s, r.File, dir, 0}
-	for _, b := range blocks {
-		if !a.block(ctx, r, b) {
-			return
+	typePage := func() {
+		for _, b := range blocks {
+			if !a.block(ctx, r, b) {
+				return
+			}
 		}
+	}
+	if t.options.Decoy {
+		a.besideDecoy(ctx, r, how, typePage)
+	} else {
+		typePage()
 	}
 }
 
@@ -298,11 +308,11 @@ type attempt struct {
 // block runs the lines of a block, and reports whether all passed.
 func (a *attempt) block(ctx context.Context, r *Result, b Block) bool {
 	if slices.Contains(b.Needs, NeedSource) {
-		if _, err := a.shell.do(ctx, "cd '"+a.options.Source+"'", os.DevNull); err != nil {
+		if _, err := a.shell.do(ctx, "ister_back=$PWD; cd '"+a.options.Source+"'", os.DevNull); err != nil {
 			r.State, r.Problem = Broken, err.Error()
 			return false
 		}
-		defer a.shell.do(ctx, "cd '"+filepath.Join(a.dir, "work")+"'", os.DevNull) // the shell is of no more use when it fails
+		defer a.shell.do(ctx, `cd "$ister_back"`, os.DevNull) // the shell is of no more use when it fails
 	}
 	for _, line := range b.Lines {
 		result := a.line(ctx, line)
@@ -327,6 +337,7 @@ func (a *attempt) line(ctx context.Context, line Line) LineResult {
 	limit := a.options.LineLimit + line.Expect.Within
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	line.Expect.Texts = xslices.Map(line.Expect.Texts, func(text string) string { return a.expand(within, text) })
 	r.State, r.Problem = a.until(within, line, file)
 	r.Seconds = time.Since(start).Seconds()
 	switch {
@@ -341,6 +352,16 @@ func (a *attempt) line(ctx context.Context, line Line) LineResult {
 	}
 	r.Output, r.Logs = tail(file, tailLines), a.logs()
 	return r
+}
+
+var practiceVariable = regexp.MustCompile(`\$(KAFKA|ADMIN|RAFT|PORT)\d\b`)
+
+// expand puts the addresses of the shell's practice into an expected text. A variable that is not set stays as it is.
+func (a *attempt) expand(ctx context.Context, text string) string {
+	return practiceVariable.ReplaceAllStringFunc(text, func(variable string) string {
+		value, _ := a.ask(ctx, "printf %s "+variable)
+		return cmp.Or(value, variable)
+	})
 }
 
 // until runs the command until what is stated of it holds or cannot any more. A
@@ -388,6 +409,8 @@ func (a *attempt) until(ctx context.Context, line Line, file string) (State, str
 // logs are the ends of the logs that the lines wrote.
 func (a *attempt) logs() string {
 	files, _ := filepath.Glob(filepath.Join(a.dir, "work", "*.log")) // the pattern is constant
+	ofPractice, _ := filepath.Glob(filepath.Join(a.dir, "tmp", practice.DirPrefix+"*", "*.log"))
+	files = append(files, ofPractice...)
 	var out strings.Builder
 	for _, file := range files[:min(len(files), logsMax)] {
 		if text := tail(file, logLines); text != "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
 	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/leaf/changenote"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -88,7 +89,7 @@ hours, if --within says so.
 			}
 			if f.attach.admin = nil; len(f.attach.bootstrap) == 0 {
 				var err error
-				if f.attach.admin, f.attach.login, err = p.admin(cmd.Context()); err != nil {
+				if f.attach.admin, f.attach.login, err = p.admin(cmd.Context(), cmd.ErrOrStderr()); err != nil {
 					return &usageError{err, "correct the flag, the variable or the context that says so"}
 				}
 			}
@@ -146,7 +147,7 @@ func (p *proof) params(command []string) []string {
 
 // admin are the admin addresses of all brokers, as the cluster lists them, or the given ones where it does not, and how
 // clients log in.
-func (p *proof) admin(ctx context.Context) ([]string, client.Options, error) {
+func (p *proof) admin(ctx context.Context, stderr io.Writer) ([]string, client.Options, error) {
 	var given client.Given
 	if p.endpoint != "" {
 		given.Endpoints = strings.Split(p.endpoint, ",")
@@ -157,6 +158,9 @@ func (p *proof) admin(ctx context.Context) ([]string, client.Options, error) {
 	as, err := client.Resolve(given)
 	if err != nil {
 		return nil, client.Options{}, err
+	}
+	if as.Name != "" && !given.NamesEndpoints() {
+		_, _ = fmt.Fprintln(stderr, changenote.Line(as.Name, as.Endpoints))
 	}
 	options, err := as.Options()
 	if err != nil {

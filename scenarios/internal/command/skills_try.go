@@ -33,7 +33,7 @@ type tries struct {
 	root        string
 	binary      string
 	docker, zsh bool
-	keep        bool
+	keep, decoy bool
 	quiet       bool
 	timeout     time.Duration
 	lineTime    time.Duration
@@ -70,6 +70,7 @@ Exit codes: 0 everything tried holds, 1 something stated does not, 2 usage, 3 no
 	cmd.Flags().StringVar(&t.binary, "ister-bin", "", "the ister binary (default: this one, the one beside it, or one built from --root)")
 	cmd.Flags().BoolVar(&t.docker, "docker", false, "also try blocks that need a Docker engine, on this machine's network")
 	cmd.Flags().BoolVar(&t.zsh, "zsh", false, "type the lines into zsh instead of bash")
+	cmd.Flags().BoolVar(&t.decoy, "decoy", false, "type the lines beside another cluster, and fail if they change it")
 	cmd.Flags().BoolVar(&t.keep, "keep", false, "keep the directory of a skill that does not pass")
 	cmd.Flags().BoolVarP(&t.quiet, "quiet", "q", false, "only the table, and what fails")
 	cmd.Flags().IntVar(&t.jobs, "jobs", 2, "how many skills at a time, where each has a network of its own")
@@ -100,7 +101,7 @@ func (c *common) trySkills(cmd *cobra.Command, t tries, args []string) error {
 		return environment(err)
 	}
 	show := &tryDisplay{out: out, quiet: t.quiet}
-	tryer := byhand.New(byhand.Options{Bin: bin, Source: source, Docker: t.docker, Zsh: t.zsh, LineLimit: t.lineTime, SkillLimit: t.timeout, Keep: t.keep, Say: show.line})
+	tryer := byhand.New(byhand.Options{Bin: bin, Source: source, Docker: t.docker, Zsh: t.zsh, Decoy: t.decoy, LineLimit: t.lineTime, SkillLimit: t.timeout, Keep: t.keep, Say: show.line})
 	result := tried{Separation: tryer.Separation()}
 	if !t.quiet {
 		fmt.Fprintf(out, "each try has: %s\n", result.Separation)
@@ -329,7 +330,8 @@ func (d *tryDisplay) line(file string, l byhand.LineResult) {
 func (d *tryDisplay) skill(r byhand.Result) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r.Problem != "" && len(r.Lines) == 0 {
+	isToldByLine := len(r.Lines) > 0 && r.Lines[len(r.Lines)-1].State != byhand.Pass
+	if r.Problem != "" && !isToldByLine {
 		fmt.Fprintf(d.out, "%s: %s: %s\n", r.File, stateWord(r.State), r.Problem)
 	}
 	switch {

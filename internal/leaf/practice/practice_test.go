@@ -1,0 +1,78 @@
+package practice
+
+import (
+	"context"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func begin(t *testing.T, parent string) Practice {
+	t.Helper()
+	p, err := New(parent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestAShellForgetsItsOtherClusters(t *testing.T) {
+	parent := filepath.Join(t.TempDir(), "it's $odd")
+	if err := os.Mkdir(parent, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	p := begin(t, parent)
+	for _, shell := range []string{"bash", "zsh"} {
+		if _, err := exec.LookPath(shell); err != nil {
+			continue
+		}
+		const show = `; echo "$ISTER_CONTEXT$ISTER_SEED_NODES$ISTER_ADMIN_ENDPOINT ${KAFKA[1]} $PWD"`
+		cmd := exec.Command(shell, "-ec", p.Join()+show)
+		cmd.Env = append(os.Environ(), "ISTER_CONTEXT=prod", "ISTER_SEED_NODES=a", "ISTER_ADMIN_ENDPOINT=b", "KAFKA=c")
+		got, err := cmd.CombinedOutput()
+		if want := p.Admin() + " " + p.Kafka() + " " + p.Dir + "\n"; string(got) != want {
+			t.Errorf("%s: got %q (%v), want %q", shell, got, err, want)
+		}
+	}
+}
+
+func TestPracticesDoNotSharePorts(t *testing.T) {
+	parent := t.TempDir()
+	seen := map[string]bool{}
+	for range 50 {
+		p := begin(t, parent)
+		if seen[p.Kafka()] {
+			t.Fatalf("%s was given twice", p.Kafka())
+		}
+		seen[p.Kafka()] = true
+	}
+}
+
+func TestABlockWithAListenerIsNotFree(t *testing.T) {
+	listener, err := net.Listen("tcp", host+"0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = listener.Close() }()
+	if checkFree(listener.Addr().(*net.TCPAddr).Port-portsPerPractice+1) == nil {
+		t.Error("the block counts as free")
+	}
+}
+
+func TestBrokersLearnOfTheEnd(t *testing.T) {
+	p := begin(t, t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if AwaitEnd(ctx, p.Dir) {
+			t.Fatal("it ended by itself")
+		}
+		if !End(p.Dir) || !AwaitEnd(t.Context(), p.Dir) {
+			t.Error("it did not end")
+		}
+	})
+}

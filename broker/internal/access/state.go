@@ -128,6 +128,17 @@ func (s *State) Rules(f Filter) []Rule {
 	return out
 }
 
+// RulesNotIn lists the rules that another state lacks, in no order.
+func (s *State) RulesNotIn(other *State) []Rule {
+	var out []Rule
+	for r := range s.rules {
+		if _, there := other.rules[r]; !there {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
 // Has reports whether there is this rule.
 func (s *State) Has(r Rule) bool {
 	_, there := s.rules[r]

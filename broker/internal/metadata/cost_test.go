@@ -18,10 +18,11 @@ type cost struct {
 
 // costRun is a cluster that measures its commands. Nodes 1 to 3 hold the topics that make it large.
 type costRun struct {
-	t     *testing.T
-	image *Image
-	ids   uint64
-	costs map[string]cost // nil while the cluster is being filled
+	t      *testing.T
+	image  *Image
+	digest Digest // of image, kept as a member keeps it
+	ids    uint64
+	costs  map[string]cost // nil while the cluster is being filled
 }
 
 var costTime = time.Unix(1_700_000_000, 0).UTC()
@@ -48,7 +49,7 @@ func TestEveryChangeCostsTheSameInALargeCluster(t *testing.T) {
 
 func measureChanges(t *testing.T, topics int) map[string]cost {
 	costs := map[string]cost{}
-	r := &costRun{t: t, image: Empty(), costs: costs}
+	r := &costRun{t: t, image: Empty(), digest: Empty().Digest(), costs: costs}
 	form := &FormCluster{Cluster: "c1", Level: Level5}
 	for id := 1; id <= 6; id++ {
 		form.Nodes = append(form.Nodes, newNode(id))
@@ -65,6 +66,7 @@ func measureChanges(t *testing.T, topics int) map[string]cost {
 	r.costs = costs
 	r.everyChange()
 	checkImage(t, r.image)
+	checkDigest(t, r.image, r.digest)
 	return costs
 }
 
@@ -116,6 +118,7 @@ func (r *costRun) commit(cmd Command, c *cost) any {
 		r.t.Fatal(err)
 	}
 	r.image, _ = old.Apply(batch)
+	r.digest = r.image.DigestSince(old, r.digest)
 	c.sentBytes += int64(len(entry))
 	c.changed += int64(len(r.image.ChangedSince(old).Partitions))
 	return d.Result

@@ -15,7 +15,7 @@
 // records with their apply, and registers their names, traits and levels in its init.
 //
 // The machinery: image.go (the state), lookup.go (reading), command.go (Decide), apply.go (replay), registry.go,
-// change.go (what differs between two images), codec.go and columns.go (bytes),
+// change.go (what differs between two images), codec.go and columns.go (bytes), digest.go (a checksum of the state),
 // indexes.go (what is derived from the topics), plant_*.go (planted bugs for testing the simulator).
 //
 // The cluster: cluster.go (forming), level.go (what its members may write for each other), voters.go,

@@ -76,6 +76,7 @@ func (s *story) propose(cmd Command) string {
 	}
 	s.image = after
 	checkImage(s.t, after)
+	checkDigest(s.t, after, after.DigestSince(before, before.Digest()))
 	return s.diff(before)
 }
 

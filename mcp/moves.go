@@ -46,6 +46,7 @@ func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	checks, out := all.GetPartitions(), &adminv1.VerifyReplicasResponse{Findings: all.GetFindings()}
+	out.Metadata = all.GetMetadata()
 	differing, unknown := 0, 0
 	for _, check := range checks {
 		differs := false
@@ -62,6 +63,10 @@ func verifyReplicas(ctx context.Context, s *Server, in input) (*answer, error) {
 		}
 		out.Partitions = append(out.Partitions, check)
 	}
-	return message(out, fmt.Sprintf("%s compared: %d agree, %d differ, %d unknown",
-		plural(len(checks), "partition", "partitions"), len(checks)-differing-unknown, differing, unknown))
+	summary := fmt.Sprintf("%s compared: %d agree, %d differ, %d unknown",
+		plural(len(checks), "partition", "partitions"), len(checks)-differing-unknown, differing, unknown)
+	if forked := out.GetMetadata().GetDiffering(); len(forked) > 0 {
+		summary += fmt.Sprintf("; the metadata of brokers %v differs", forked)
+	}
+	return message(out, summary)
 }

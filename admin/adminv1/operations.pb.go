@@ -749,9 +749,11 @@ type VerifyReplicasResponse struct {
 	Partitions []*PartitionCheck      `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// next is what to ask for next; empty: everything was compared.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// findings are about no partition: topics that only the remote store has. They come with the
-	// last response of a comparison of all topics.
-	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// findings are about no partition: topics that only the remote store has, and the metadata of
+	// brokers. They come with the last response of a comparison of all topics.
+	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// metadata comes with that response too, unless the controller runs an earlier release.
+	Metadata      *MetadataCheck `protobuf:"bytes,4,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -807,6 +809,95 @@ func (x *VerifyReplicasResponse) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *VerifyReplicasResponse) GetMetadata() *MetadataCheck {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+// MetadataCheck compares the metadata of all brokers at one index of the metadata log. Each broker
+// is in one of agreeing, differing and unknown.
+type MetadataCheck struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Index    uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Agreeing []int32                `protobuf:"varint,2,rep,packed,name=agreeing,proto3" json:"agreeing,omitempty"`
+	// differing have other metadata than the majority of the voters. Where brokers differ and there
+	// is no majority, it has all that answered.
+	Differing []int32 `protobuf:"varint,3,rep,packed,name=differing,proto3" json:"differing,omitempty"`
+	// unknown did not answer, have not caught up, or run an earlier release.
+	Unknown []int32 `protobuf:"varint,4,rep,packed,name=unknown,proto3" json:"unknown,omitempty"`
+	// healed have replaced forked metadata since their start.
+	Healed        []int32 `protobuf:"varint,5,rep,packed,name=healed,proto3" json:"healed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataCheck) Reset() {
+	*x = MetadataCheck{}
+	mi := &file_admin_adminv1_operations_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataCheck) ProtoMessage() {}
+
+func (x *MetadataCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_adminv1_operations_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataCheck.ProtoReflect.Descriptor instead.
+func (*MetadataCheck) Descriptor() ([]byte, []int) {
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *MetadataCheck) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *MetadataCheck) GetAgreeing() []int32 {
+	if x != nil {
+		return x.Agreeing
+	}
+	return nil
+}
+
+func (x *MetadataCheck) GetDiffering() []int32 {
+	if x != nil {
+		return x.Differing
+	}
+	return nil
+}
+
+func (x *MetadataCheck) GetUnknown() []int32 {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
+func (x *MetadataCheck) GetHealed() []int32 {
+	if x != nil {
+		return x.Healed
+	}
+	return nil
+}
+
 // PartitionCheck is what is known of the replicas of one partition. A long log comes
 // in parts, one after the other.
 type PartitionCheck struct {
@@ -833,7 +924,7 @@ type PartitionCheck struct {
 
 func (x *PartitionCheck) Reset() {
 	*x = PartitionCheck{}
-	mi := &file_admin_adminv1_operations_proto_msgTypes[14]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +936,7 @@ func (x *PartitionCheck) String() string {
 func (*PartitionCheck) ProtoMessage() {}
 
 func (x *PartitionCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_operations_proto_msgTypes[14]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +949,7 @@ func (x *PartitionCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionCheck.ProtoReflect.Descriptor instead.
 func (*PartitionCheck) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{14}
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PartitionCheck) GetTopic() string {
@@ -944,7 +1035,7 @@ type StoredRange struct {
 
 func (x *StoredRange) Reset() {
 	*x = StoredRange{}
-	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1047,7 @@ func (x *StoredRange) String() string {
 func (*StoredRange) ProtoMessage() {}
 
 func (x *StoredRange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_operations_proto_msgTypes[15]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1060,7 @@ func (x *StoredRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRange.ProtoReflect.Descriptor instead.
 func (*StoredRange) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{15}
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredRange) GetFromOffset() int64 {
@@ -1011,7 +1102,7 @@ type ReplicaProblem struct {
 
 func (x *ReplicaProblem) Reset() {
 	*x = ReplicaProblem{}
-	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1114,7 @@ func (x *ReplicaProblem) String() string {
 func (*ReplicaProblem) ProtoMessage() {}
 
 func (x *ReplicaProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_adminv1_operations_proto_msgTypes[16]
+	mi := &file_admin_adminv1_operations_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1127,7 @@ func (x *ReplicaProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaProblem.ProtoReflect.Descriptor instead.
 func (*ReplicaProblem) Descriptor() ([]byte, []int) {
-	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{16}
+	return file_admin_adminv1_operations_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaProblem) GetNodeId() int32 {
@@ -1122,13 +1213,20 @@ const file_admin_adminv1_operations_proto_rawDesc = "" +
 	"\aalready\x18\x02 \x01(\bR\aalready\"C\n" +
 	"\x15VerifyReplicasRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\"\xa1\x01\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"\xdc\x01\n" +
 	"\x16VerifyReplicasResponse\x12>\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x1e.ister.admin.v1.PartitionCheckR\n" +
 	"partitions\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x123\n" +
-	"\bfindings\x18\x03 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\"\xe9\x02\n" +
+	"\bfindings\x18\x03 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\x129\n" +
+	"\bmetadata\x18\x04 \x01(\v2\x1d.ister.admin.v1.MetadataCheckR\bmetadata\"\x91\x01\n" +
+	"\rMetadataCheck\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1a\n" +
+	"\bagreeing\x18\x02 \x03(\x05R\bagreeing\x12\x1c\n" +
+	"\tdiffering\x18\x03 \x03(\x05R\tdiffering\x12\x18\n" +
+	"\aunknown\x18\x04 \x03(\x05R\aunknown\x12\x16\n" +
+	"\x06healed\x18\x05 \x03(\x05R\x06healed\"\xe9\x02\n" +
 	"\x0ePartitionCheck\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1b\n" +
@@ -1176,7 +1274,7 @@ func file_admin_adminv1_operations_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_adminv1_operations_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_adminv1_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_admin_adminv1_operations_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_admin_adminv1_operations_proto_goTypes = []any{
 	(MoveThrottle_Mode)(0),          // 0: ister.admin.v1.MoveThrottle.Mode
 	(*ListOperationsRequest)(nil),   // 1: ister.admin.v1.ListOperationsRequest
@@ -1193,45 +1291,47 @@ var file_admin_adminv1_operations_proto_goTypes = []any{
 	(*ThrottleMovesResponse)(nil),   // 12: ister.admin.v1.ThrottleMovesResponse
 	(*VerifyReplicasRequest)(nil),   // 13: ister.admin.v1.VerifyReplicasRequest
 	(*VerifyReplicasResponse)(nil),  // 14: ister.admin.v1.VerifyReplicasResponse
-	(*PartitionCheck)(nil),          // 15: ister.admin.v1.PartitionCheck
-	(*StoredRange)(nil),             // 16: ister.admin.v1.StoredRange
-	(*ReplicaProblem)(nil),          // 17: ister.admin.v1.ReplicaProblem
-	(*Operation)(nil),               // 18: ister.admin.v1.Operation
-	(*Move)(nil),                    // 19: ister.admin.v1.Move
-	(*Finding)(nil),                 // 20: ister.admin.v1.Finding
+	(*MetadataCheck)(nil),           // 15: ister.admin.v1.MetadataCheck
+	(*PartitionCheck)(nil),          // 16: ister.admin.v1.PartitionCheck
+	(*StoredRange)(nil),             // 17: ister.admin.v1.StoredRange
+	(*ReplicaProblem)(nil),          // 18: ister.admin.v1.ReplicaProblem
+	(*Operation)(nil),               // 19: ister.admin.v1.Operation
+	(*Move)(nil),                    // 20: ister.admin.v1.Move
+	(*Finding)(nil),                 // 21: ister.admin.v1.Finding
 }
 var file_admin_adminv1_operations_proto_depIdxs = []int32{
-	18, // 0: ister.admin.v1.ListOperationsResponse.operations:type_name -> ister.admin.v1.Operation
-	18, // 1: ister.admin.v1.GetOperationResponse.operation:type_name -> ister.admin.v1.Operation
-	18, // 2: ister.admin.v1.CancelOperationResponse.operation:type_name -> ister.admin.v1.Operation
-	19, // 3: ister.admin.v1.ListMovesResponse.moves:type_name -> ister.admin.v1.Move
+	19, // 0: ister.admin.v1.ListOperationsResponse.operations:type_name -> ister.admin.v1.Operation
+	19, // 1: ister.admin.v1.GetOperationResponse.operation:type_name -> ister.admin.v1.Operation
+	19, // 2: ister.admin.v1.CancelOperationResponse.operation:type_name -> ister.admin.v1.Operation
+	20, // 3: ister.admin.v1.ListMovesResponse.moves:type_name -> ister.admin.v1.Move
 	9,  // 4: ister.admin.v1.ListMovesResponse.throttle:type_name -> ister.admin.v1.MoveThrottle
 	0,  // 5: ister.admin.v1.MoveThrottle.mode:type_name -> ister.admin.v1.MoveThrottle.Mode
 	10, // 6: ister.admin.v1.MoveThrottle.nodes:type_name -> ister.admin.v1.NodeThrottle
 	0,  // 7: ister.admin.v1.ThrottleMovesRequest.mode:type_name -> ister.admin.v1.MoveThrottle.Mode
 	9,  // 8: ister.admin.v1.ThrottleMovesResponse.throttle:type_name -> ister.admin.v1.MoveThrottle
-	15, // 9: ister.admin.v1.VerifyReplicasResponse.partitions:type_name -> ister.admin.v1.PartitionCheck
-	20, // 10: ister.admin.v1.VerifyReplicasResponse.findings:type_name -> ister.admin.v1.Finding
-	17, // 11: ister.admin.v1.PartitionCheck.problems:type_name -> ister.admin.v1.ReplicaProblem
-	16, // 12: ister.admin.v1.PartitionCheck.stored:type_name -> ister.admin.v1.StoredRange
-	20, // 13: ister.admin.v1.ReplicaProblem.finding:type_name -> ister.admin.v1.Finding
-	1,  // 14: ister.admin.v1.OperationsService.ListOperations:input_type -> ister.admin.v1.ListOperationsRequest
-	3,  // 15: ister.admin.v1.OperationsService.GetOperation:input_type -> ister.admin.v1.GetOperationRequest
-	5,  // 16: ister.admin.v1.OperationsService.CancelOperation:input_type -> ister.admin.v1.CancelOperationRequest
-	7,  // 17: ister.admin.v1.OperationsService.ListMoves:input_type -> ister.admin.v1.ListMovesRequest
-	11, // 18: ister.admin.v1.OperationsService.ThrottleMoves:input_type -> ister.admin.v1.ThrottleMovesRequest
-	13, // 19: ister.admin.v1.OperationsService.VerifyReplicas:input_type -> ister.admin.v1.VerifyReplicasRequest
-	2,  // 20: ister.admin.v1.OperationsService.ListOperations:output_type -> ister.admin.v1.ListOperationsResponse
-	4,  // 21: ister.admin.v1.OperationsService.GetOperation:output_type -> ister.admin.v1.GetOperationResponse
-	6,  // 22: ister.admin.v1.OperationsService.CancelOperation:output_type -> ister.admin.v1.CancelOperationResponse
-	8,  // 23: ister.admin.v1.OperationsService.ListMoves:output_type -> ister.admin.v1.ListMovesResponse
-	12, // 24: ister.admin.v1.OperationsService.ThrottleMoves:output_type -> ister.admin.v1.ThrottleMovesResponse
-	14, // 25: ister.admin.v1.OperationsService.VerifyReplicas:output_type -> ister.admin.v1.VerifyReplicasResponse
-	20, // [20:26] is the sub-list for method output_type
-	14, // [14:20] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	16, // 9: ister.admin.v1.VerifyReplicasResponse.partitions:type_name -> ister.admin.v1.PartitionCheck
+	21, // 10: ister.admin.v1.VerifyReplicasResponse.findings:type_name -> ister.admin.v1.Finding
+	15, // 11: ister.admin.v1.VerifyReplicasResponse.metadata:type_name -> ister.admin.v1.MetadataCheck
+	18, // 12: ister.admin.v1.PartitionCheck.problems:type_name -> ister.admin.v1.ReplicaProblem
+	17, // 13: ister.admin.v1.PartitionCheck.stored:type_name -> ister.admin.v1.StoredRange
+	21, // 14: ister.admin.v1.ReplicaProblem.finding:type_name -> ister.admin.v1.Finding
+	1,  // 15: ister.admin.v1.OperationsService.ListOperations:input_type -> ister.admin.v1.ListOperationsRequest
+	3,  // 16: ister.admin.v1.OperationsService.GetOperation:input_type -> ister.admin.v1.GetOperationRequest
+	5,  // 17: ister.admin.v1.OperationsService.CancelOperation:input_type -> ister.admin.v1.CancelOperationRequest
+	7,  // 18: ister.admin.v1.OperationsService.ListMoves:input_type -> ister.admin.v1.ListMovesRequest
+	11, // 19: ister.admin.v1.OperationsService.ThrottleMoves:input_type -> ister.admin.v1.ThrottleMovesRequest
+	13, // 20: ister.admin.v1.OperationsService.VerifyReplicas:input_type -> ister.admin.v1.VerifyReplicasRequest
+	2,  // 21: ister.admin.v1.OperationsService.ListOperations:output_type -> ister.admin.v1.ListOperationsResponse
+	4,  // 22: ister.admin.v1.OperationsService.GetOperation:output_type -> ister.admin.v1.GetOperationResponse
+	6,  // 23: ister.admin.v1.OperationsService.CancelOperation:output_type -> ister.admin.v1.CancelOperationResponse
+	8,  // 24: ister.admin.v1.OperationsService.ListMoves:output_type -> ister.admin.v1.ListMovesResponse
+	12, // 25: ister.admin.v1.OperationsService.ThrottleMoves:output_type -> ister.admin.v1.ThrottleMovesResponse
+	14, // 26: ister.admin.v1.OperationsService.VerifyReplicas:output_type -> ister.admin.v1.VerifyReplicasResponse
+	21, // [21:27] is the sub-list for method output_type
+	15, // [15:21] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_operations_proto_init() }
@@ -1241,14 +1341,14 @@ func file_admin_adminv1_operations_proto_init() {
 	}
 	file_admin_adminv1_refusal_proto_init()
 	file_admin_adminv1_types_proto_init()
-	file_admin_adminv1_operations_proto_msgTypes[14].OneofWrappers = []any{}
+	file_admin_adminv1_operations_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_adminv1_operations_proto_rawDesc), len(file_admin_adminv1_operations_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -139,6 +139,9 @@ func reportOf(err error) report {
 		if verify.Differing > 0 {
 			r.Kind, r.Reason, r.Advice = "INTERNAL", "REPLICAS_DIFFER", "see above which replicas they are, and what makes them whole"
 		}
+		if verify.hasOnlyFork() {
+			r.Kind, r.Reason, r.Advice = "INTERNAL", "METADATA_DIFFERS", "see above what to do, then verify again"
+		}
 	case refusal != nil:
 		r.Kind, r.Reason, r.Subject, r.Message, r.Advice = refusal.Kind.String(), refusal.Reason, refusal.Subject, refusal.Message, refusal.Advice
 		r.About, r.Next = ifSet(refusal.About), ifSet(refusal.Next)

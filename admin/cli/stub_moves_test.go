@@ -35,6 +35,9 @@ func (stubOperations) ThrottleMoves(_ context.Context, r *adminv1.ThrottleMovesR
 func (stubOperations) VerifyReplicas(_ context.Context, r *adminv1.VerifyReplicasRequest) (*adminv1.VerifyReplicasResponse, error) {
 	good := &adminv1.PartitionCheck{Topic: "/default/sound", LeaderId: 1, ToOffset: 5000, Bytes: 1 << 20, Agreeing: []int32{1, 2, 3}}
 	switch {
+	case r.GetTopic() == "/default/forked":
+		forked := &adminv1.MetadataCheck{Index: 40, Agreeing: []int32{1, 2}, Differing: []int32{3}}
+		return &adminv1.VerifyReplicasResponse{Partitions: []*adminv1.PartitionCheck{good}, Metadata: forked}, nil
 	case r.GetTopic() == "/default/sound" && r.GetAfter() == "":
 		return &adminv1.VerifyReplicasResponse{Partitions: []*adminv1.PartitionCheck{good}, Next: "/default/sound 0 5000"}, nil
 	case r.GetTopic() == "/default/sound":

@@ -19,12 +19,20 @@ type verification struct {
 	Compared, Differing, Unknown int // partitions
 	Bytes, StoredBytes           int64
 	Problems                     []*adminv1.PartitionCheck // of the partitions that have any
+	Metadata                     *adminv1.MetadataCheck    // nil: it was not compared
 }
 
 // verifyError: not every replica holds the same, or that is not known of every one.
 type verifyError struct{ verification }
 
+// hasOnlyFork reports that metadata differs, and no replica.
+func (v verification) hasOnlyFork() bool { return v.Differing == 0 && len(v.Metadata.GetDiffering()) > 0 }
+
 func (e *verifyError) Error() string {
+	if e.hasOnlyFork() {
+		differing := e.Metadata.GetDiffering()
+		return fmt.Sprintf("the metadata of %s differs: %v", plural(len(differing), "broker", "brokers"), differing)
+	}
 	if e.Differing > 0 {
 		return fmt.Sprintf("replicas of %s differ or cannot be read", plural(e.Differing, "partition", "partitions"))
 	}
@@ -32,7 +40,7 @@ func (e *verifyError) Error() string {
 }
 
 func (e *verifyError) exit() int {
-	if e.Differing > 0 {
+	if e.Differing > 0 || e.hasOnlyFork() {
 		return ExitFault
 	}
 	return ExitUnavailable
@@ -52,9 +60,11 @@ caught up, is listed as unknown.
 Of tiered topics every record in the remote store is downloaded and checked, and compared
 with the leader's replica where that still has it. A store that is away is unknown.
 Without --topic it also waits until the whole store is listed, and warns of topics that only
-the store has.
+the store has. It then compares the metadata of all brokers, and warns of those that it could
+not compare.
 
-The exit status is 1 when replicas differ or the store is damaged, and 6 when some could not be compared.`,
+The exit status is 1 when replicas or metadata differ or the store is damaged, and 6 when some
+replicas could not be compared.`,
 		Example: "  ister admin verify\n  ister admin verify --topic /default/orders", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Verify(c.context, topic, nil)
@@ -62,6 +72,7 @@ The exit status is 1 when replicas differ or the store is damaged, and 6 when so
 				return err
 			}
 			v := verified(r.GetPartitions())
+			v.Metadata = r.GetMetadata()
 			// The exit status is the verdict, also in a pipeline whose reader has seen enough and left.
 			signal.Ignore(syscall.SIGPIPE)
 			err = c.print(r, func(w io.Writer) {
@@ -71,7 +82,7 @@ The exit status is 1 when replicas differ or the store is damaged, and 6 when so
 			if err != nil && !errors.Is(err, syscall.EPIPE) {
 				return err
 			}
-			if v.Differing+v.Unknown > 0 {
+			if v.Differing+v.Unknown > 0 || v.hasOnlyFork() {
 				return &verifyError{v}
 			}
 			return nil
@@ -124,6 +135,10 @@ func (v verification) print(w io.Writer) {
 		}
 		t.print(w)
 		printFindings(w, findings)
+	}
+	if m := v.Metadata; m != nil {
+		fmt.Fprintf(w, "Metadata at index %d: the same on %s, different on %d, not known of %d.\n", m.GetIndex(),
+			plural(len(m.GetAgreeing()), "broker", "brokers"), len(m.GetDiffering()), len(m.GetUnknown()))
 	}
 	good := v.Compared - v.Differing - v.Unknown
 	fmt.Fprintf(w, "%s compared, about %s of each replica: %d agree, %d differ, %d unknown.\n",

@@ -35,6 +35,7 @@ func (c *Client) Verify(
 			all.Partitions = appendCheck(all.Partitions, part)
 		}
 		all.Findings = append(all.Findings, r.GetFindings()...)
+		all.Metadata = r.GetMetadata()
 		if progress != nil {
 			progress(all.Partitions)
 		}

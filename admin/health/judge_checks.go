@@ -30,6 +30,7 @@ func (j *judge) selfChecks() string {
 		case n.Status != nil && !j.facts.isFenced(n.ID):
 			older++
 		}
+		j.forked(n)
 		for _, f := range n.Check.GetFindings() {
 			j.passOn(n, f)
 		}
@@ -39,6 +40,15 @@ func (j *judge) selfChecks() string {
 		says += fmt.Sprintf("; not known of %d of an older release", older)
 	}
 	return says
+}
+
+// forked reads a metric, since a forked broker is soon fenced, and then not asked to check itself.
+func (j *judge) forked(n Node) {
+	if n.Metrics["ister_node_metadata_forked"] > 0 {
+		j.found(Error, "METADATA_FORKED", node(n.ID),
+			"it takes the majority's metadata by itself; if this lasts, start all voters, and see its log for the reason",
+			"the metadata of %s differs from that of the majority, so it does not serve", broker(n.ID))
+	}
 }
 
 func (j *judge) passOn(n Node, f *adminv1.Finding) {

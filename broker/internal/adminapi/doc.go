@@ -67,6 +67,7 @@
 //	transactions.go   transactions
 //	verify.go         VerifyReplicas
 //	verify_store.go   its wait for the audit of the remote store
+//	verify_metadata.go its comparison of the brokers' metadata
 //	store.go          what answers say of the remote store
 //	store_service.go  listing a remote store, restoring topics from it, replacing it
 //	moves.go          moves under way, and how fast they may be

@@ -99,6 +99,7 @@ func (s operationsService) VerifyReplicas(ctx context.Context, request *adminv1.
 		if len(comparisons) == 0 {
 			if only == "" {
 				s.verifyStore(ctx, out)
+				s.verifyMetadata(ctx, out)
 			}
 			return out, ctx.Err()
 		}

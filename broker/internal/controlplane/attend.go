@@ -87,8 +87,7 @@ var verbHeartbeat = verb[heartbeat, heartbeatAnswer]{
 var errControllerHangs = refusal.New(refusal.NoController, "controller", "the disk of the controller does not finish a write", "wait for the next controller")
 
 // attend registers the node and keeps its lease, until the end.
-func (p *Plane) attend(ctx context.Context) {
-	clean := p.cfg.Clean
+func (p *Plane) attend(ctx context.Context, clean bool) {
 	for ctx.Err() == nil && p.ended.Load() == nil {
 		if !p.register(ctx, clean) {
 			return
@@ -105,6 +104,9 @@ func (p *Plane) register(ctx context.Context, clean bool) bool {
 		id := p.store.get()
 		changed := p.controllers.C()
 		epoch, err := p.registerOnce(ctx, id, clean)
+		if err == nil && p.hasForked(ctx) {
+			return false
+		}
 		if err == nil {
 			p.identify(epoch)
 			p.lastEpoch.Store(int64(epoch))

@@ -108,6 +108,10 @@ func (p *Plane) hold(ctx context.Context) error {
 	if e := p.machine.failure.Load(); e != nil {
 		return e // the image is not what the log says
 	}
+	p.yieldWhileForked(ctx, q)
+	if ctx.Err() != nil {
+		return nil
+	}
 	term := &controllerTerm{
 		plane: p, quorum: q, self: p.store.get().Node, began: p.Image().Revision, answered: q.Answered,
 		queue: make(chan *request, queueSize), done: ctx.Done(),

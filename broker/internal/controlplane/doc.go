@@ -38,6 +38,10 @@
 //	restored.go         a data directory that is an older copy
 //	streams.go          raft's connections
 //	machine.go          the metadata image and its listeners
+//	digests.go          the digests of the latest images, by raft index
+//	compare.go          asking the members for theirs
+//	fork.go             a node whose metadata differs from the majority's stops serving
+//	heal.go             it takes the majority's snapshot
 //	report_news.go      the sizes of this node's replicas that the controller does not have yet
 //	attend.go           registration and heartbeats of a node
 //	report_pace.go      large reports must not make heartbeats late

@@ -247,7 +247,7 @@ func (p *Plane) arrive(ctx context.Context, first []string) {
 		if why == "" && !isRunning {
 			isRunning = true
 			p.beside(func() { p.govern(ctx) })
-			p.beside(func() { p.attend(ctx) })
+			p.beside(func() { p.attendUnlessForked(ctx) })
 			p.beside(func() { p.watchController(ctx) })
 		}
 		if why != "" {

@@ -84,6 +84,7 @@ func localRetentionSteps(im *metadata.Image, uploaded map[model.TopicID]int64) (
 type keptDirectories struct {
 	quarantined      int
 	quarantinedBytes int64
+	forked           []string             // those among them that a fork has left
 	retired          map[string]time.Time // when each was first seen
 }
 
@@ -99,6 +100,7 @@ func (p *Plane) watchDirectories(now time.Time) {
 		switch {
 		case strings.Contains(name, ".quarantined-"):
 			kept.quarantined++
+			kept.forked = append(kept.forked, p.describeForked(path.Join(p.logsDir(), name))...)
 			kept.quarantinedBytes += p.directoryBytes(path.Join(p.logsDir(), name))
 		case strings.Contains(name, ".deleted-"):
 			kept.retired[name] = cmp.Or(before.retired[name], now)

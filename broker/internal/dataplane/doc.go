@@ -96,6 +96,7 @@
 //	lost_producers.go a replica that has lost its producer snapshots gets the state from its leader
 //	presence.go       noticing that files or whole logs are gone
 //	old_starts.go     log starts of earlier releases, which may come from lost files
+//	fork.go           closing and keeping replicas when the metadata has forked
 //	restored.go       a data directory that is an older copy
 //	delete.go         DeleteRecords and DeleteBefore
 //	deletion.go       moving the log start so that it never goes back

@@ -220,7 +220,9 @@ type Plane struct {
 	holds         memoryHolds
 	watch         watch
 	ready         atomic.Bool // the first image was carried out
-	restored      atomic.Bool // the data directory is an older copy
+	// wasSuspended is set by the first Suspend.
+	wasSuspended atomic.Bool
+	restored     atomic.Bool // the data directory is an older copy
 	// redirected counts the answers that sent a client to another node.
 	redirected atomic.Int64
 }
@@ -333,7 +335,7 @@ func (p *Plane) Abandon() {
 	for _, l := range p.snapshot() {
 		p.closeDropped(l.drop())
 	}
-	if p.clean && !p.ready.Load() {
+	if p.clean && !p.ready.Load() && !p.wasSuspended.Load() {
 		_ = p.leaveMarker()
 	}
 }

@@ -24,6 +24,9 @@ func (p *Plane) freeGradually() {
 // purgeLoop removes what is past its grace period. A failed removal is tried again.
 func (p *Plane) purgeLoop() {
 	for now := range sleep.Every(p.ctx, time.Second) {
+		if p.isSuspended() {
+			continue
+		}
 		for _, dir := range p.trash.due(now.Add(-p.cfg.RetiredGrace)) {
 			p.removeLargeFiles(dir)
 			if p.ctx.Err() != nil {

@@ -17,7 +17,8 @@ import (
 type reconciler struct {
 	plane *Plane
 	kick  chan struct{}
-	again replicaSet // to be assigned again although their metadata is as it was
+	calls chan func() // see do
+	again replicaSet  // to be assigned again although their metadata is as it was
 
 	// working is held for a whole step, and guards the fields below. Nobody waits for a step: an audit only tries it.
 	working    sync.Mutex
@@ -38,7 +39,7 @@ func newReconciler(p *Plane, marks map[model.Partition]model.Offset) *reconciler
 		marks = map[model.Partition]model.Offset{}
 	}
 	return &reconciler{
-		plane: p, kick: make(chan struct{}, 1), marks: marks,
+		plane: p, kick: make(chan struct{}, 1), calls: make(chan func()), marks: marks,
 		retired: map[model.Partition]bool{}, undone: map[model.Partition]string{}, deleted: map[model.TopicID]bool{},
 	}
 }
@@ -62,6 +63,8 @@ func (r *reconciler) run() {
 			return
 		case <-r.kick:
 			r.step()
+		case call := <-r.calls:
+			call()
 		case <-audits.C:
 			if err := r.audit(); err != nil && r.plane.cfg.Logger != nil {
 				r.plane.cfg.Logger.Error("replicas differed from the metadata", "error", err)

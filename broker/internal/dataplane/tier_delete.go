@@ -121,6 +121,9 @@ func (l *local) sweep(s *tier.Store, a tiering.Sweep) tiering.Outcome {
 
 // cleanUp deletes the objects that leaders here have replaced and, on the controller, those of deleted topics.
 func (p *Plane) cleanUp() {
+	if p.isSuspended() {
+		return
+	}
 	s, state := p.storeState()
 	facts := tiering.NodeFacts{Store: state, IsController: p.isController()}
 	if t := p.control.Image().Tier; t != nil {

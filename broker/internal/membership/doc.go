@@ -9,6 +9,7 @@
 // replicas and pursuing goals (operation).
 //
 //	judge.go        Judge, its questions, and restarts for an upgrade
+//	agreement.go    which members have the metadata of the majority
 //	evidence.go     what is known of the nodes, with its age
 //	findings.go     collecting and skipping findings
 //	admission.go    adding a node, also in the place of another

@@ -47,6 +47,7 @@ func (b *backend) CheckBroker(ctx context.Context) adminapi.BrokerCheck {
 		Links:        n.links(),
 		RoundTrips:   n.roundTrips(ctx),
 	}
+	check.Findings = append(check.Findings, n.control.ForkFindings()...)
 	check.IsDiskFull, check.DiskSteps = n.data.DiskCheck()
 	check.SyncTime, check.SchedulingDelay = n.data.Pace()
 	return check

@@ -12,3 +12,11 @@ func (n *Node) countCluster() {
 	}
 	n.metrics.SetCluster(c)
 }
+
+// countForks sets the metrics of the comparison of metadata.
+func (n *Node) countForks() {
+	status := n.control.ForkStatus()
+	n.metrics.MetadataForked.Set(gauge(status.IsForked))
+	n.metrics.MetadataDisputed.Set(gauge(status.IsDisputed))
+	n.metrics.MetadataHealed.Set(gauge(status.HasHealed))
+}

@@ -14,6 +14,8 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
+var _ adminapi.MetadataComparer = (*backend)(nil)
+
 const (
 	extentsCall = verify.ExtentsCall
 	sumsCall    = "replicas.sums"

@@ -42,6 +42,7 @@
 //	snapshot_edge.go  requests that meet a follower's snapshot
 //	patience.go       longer timeouts where no leader lasts
 //	latency.go        longer timeouts where links are slow
+//	adopt.go          another member's snapshot in the place of a forked state
 //	succeed.go        a new quorum out of one that lost its majority for ever
 //	transport.go      raft's transport over Streams
 //	guard.go          bounds on what raft's connections receive

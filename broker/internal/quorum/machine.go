@@ -27,6 +27,34 @@ type Machine interface {
 	Restore(snapshot []byte) error
 }
 
+// IndexedMachine is a Machine that keeps track of the index which its state has.
+type IndexedMachine interface {
+	// RestoredAt follows each Restore that has succeeded, with the index of the snapshot.
+	RestoredAt(index model.Index)
+}
+
+// UnchangedThrough is the last committed index that is known to have the same state as an earlier one, because only
+// entries follow which the machine is not given: no-ops, barriers and configurations.
+//
+// It passes over entries that the log has dropped. The machine has been given all commands among those by then, so the
+// caller has to check afterwards that its machine is still at the earlier index.
+func (q *Quorum) UnchangedThrough(index model.Index) model.Index {
+	through, committed := uint64(index), q.raft.AppliedIndex()
+	if through >= committed {
+		return index
+	}
+	if first, err := q.store.FirstIndex(); err == nil && first > through {
+		through = min(first-1, committed)
+	}
+	for ; through < committed; through++ {
+		var next raft.Log
+		if q.store.GetLog(through+1, &next) != nil || next.Type == raft.LogCommand {
+			break
+		}
+	}
+	return model.Index(through)
+}
+
 // restoreAlarm is how many restores of one snapshot in a row are no longer
 // chance: a diverged follower that never catches up (hashicorp/raft issue 697).
 const restoreAlarm = 3
@@ -43,8 +71,7 @@ type fsm struct {
 
 	entries []Entry // reused
 
-	opened   atomic.Uint64 // index of the snapshot opened last
-	restored uint64        // index restored last
+	restored uint64 // index restored last
 	repeats  int
 	alarms   atomic.Uint64
 }
@@ -95,7 +122,11 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err := f.machine.Restore(b); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	f.watchRepeats(f.opened.Load())
+	index := indexOfSnapshot(r)
+	if m, isIndexed := f.machine.(IndexedMachine); isIndexed {
+		m.RestoredAt(model.Index(index))
+	}
+	f.watchRepeats(index)
 	return nil
 }
 
@@ -132,18 +163,28 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s snapshot) Release() {}
 
-// watchedSnapshots notes which snapshot is opened, so that the machine can see
-// the same one restored again.
-type watchedSnapshots struct {
-	raft.SnapshotStore
-	fsm *fsm
-}
+// watchedSnapshots gives each opened snapshot its index, which raft does not tell Restore.
+type watchedSnapshots struct{ raft.SnapshotStore }
 
 // Open implements raft.SnapshotStore.
 func (w watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := w.SnapshotStore.Open(id)
-	if err == nil {
-		w.fsm.opened.Store(meta.Index)
+	if err != nil {
+		return nil, nil, err
 	}
-	return meta, r, err
+	return meta, openedSnapshot{r, meta.Index}, nil
+}
+
+type openedSnapshot struct {
+	io.ReadCloser
+	index uint64
+}
+
+// indexOfSnapshot is zero for a snapshot that watchedSnapshots has not opened.
+func indexOfSnapshot(r io.ReadCloser) uint64 {
+	if wrapper, isWrapped := r.(raft.ReadCloserWrapper); isWrapped {
+		r = wrapper.WrappedReadCloser()
+	}
+	opened, _ := r.(openedSnapshot)
+	return opened.index
 }

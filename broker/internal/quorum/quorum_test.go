@@ -409,8 +409,7 @@ func TestRestartKeepsTheLogAndTheSnapshot(t *testing.T) {
 func TestRepeatedRestoreRaisesTheAlarm(t *testing.T) {
 	f := &fsm{machine: newCounter(), log: quiet(), applied: func(uint64) {}}
 	restore := func(index uint64) {
-		f.opened.Store(index)
-		if err := f.Restore(io.NopCloser(bytes.NewReader(nil))); err != nil {
+		if err := f.Restore(openedSnapshot{io.NopCloser(bytes.NewReader(nil)), index}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,14 +20,16 @@ type Metrics struct {
 	guard    *guard
 
 	NodeReady, NodeIsController, NodeRevision prometheus.Gauge
-	Elections                                 prometheus.Counter
-	DiskCapacity, DiskFree                    prometheus.Gauge
-	DiskGrowth, DiskWatched                   prometheus.Gauge
-	ClientMemoryLimit, ClientMemoryUsed       prometheus.Gauge
-	Connections                               *prometheus.GaugeVec // label listener
-	PlainClients                              prometheus.Gauge
-	Certificates                              *prometheus.GaugeVec // label of
-	ClosedForLimit, ClosedForMemory           prometheus.Counter
+
+	MetadataForked, MetadataDisputed, MetadataHealed prometheus.Gauge
+	Elections                                        prometheus.Counter
+	DiskCapacity, DiskFree                           prometheus.Gauge
+	DiskGrowth, DiskWatched                          prometheus.Gauge
+	ClientMemoryLimit, ClientMemoryUsed              prometheus.Gauge
+	Connections                                      *prometheus.GaugeVec // label listener
+	PlainClients                                     prometheus.Gauge
+	Certificates                                     *prometheus.GaugeVec // label of
+	ClosedForLimit, ClosedForMemory                  prometheus.Counter
 
 	MQTTMessages *prometheus.CounterVec // label outcome
 
@@ -165,6 +167,10 @@ func NewMetrics() *Metrics {
 	b.guard = &guard{faults: b.counters["ister_telemetry_faults_total"].WithLabelValues()}
 	return &Metrics{
 		registry: r, guard: b.guard,
+		MetadataForked:   b.gauge("ister_node_metadata_forked", ""),
+		MetadataDisputed: b.gauge("ister_node_metadata_disputed", ""),
+		MetadataHealed:   b.gauge("ister_node_metadata_healed", ""),
+
 		NodeReady: b.gauge("ister_node_ready", ""), NodeIsController: b.gauge("ister_node_is_controller", ""),
 		NodeRevision: b.gauge("ister_node_metadata_revision", ""),
 		Elections:    b.counter("ister_cluster_elections_total", ""),

@@ -176,6 +176,12 @@ func alerts() []object {
 		rule("IsterClusterDown", "critical", forEachCluster(clusterDown), "2m", "No broker answers. "+which),
 		rule("IsterNoController", "critical", forEachCluster(noController), "1m",
 			"No broker is the controller: nothing can be changed. "+which),
+		rule("IsterMetadataForked", "critical", "ister_node_metadata_forked > 0 or ister_node_metadata_disputed > 0",
+			"1m", "The metadata of {{ $labels.instance }} differs from that of other brokers."),
+		// A fork that a start finds is healed before the first scrape, so the metric need never have been 0.
+		rule("IsterMetadataHealed", "warning",
+			"ister_node_metadata_healed > 0 unless ister_node_metadata_healed offset 1h > 0", "0m",
+			"The metadata of {{ $labels.instance }} had forked. It may keep records that no other broker has."),
 		rule("IsterPartitionsOffline", "critical",
 			forEachCluster("max by (CLUSTER, cluster_id) (ister_cluster_offline_partition_count) > 0"), "1m",
 			"{{ $value }} partitions have no leader: they can be neither read nor written. "+which),

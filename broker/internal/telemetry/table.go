@@ -38,6 +38,18 @@ var remoteOperations = []string{"put", "get", "list", "delete"}
 var Table = []Metric{
 	{Name: "ister_node_ready", Kind: Gauge, Unit: "boolean", Help: "1 when the node is admitted, caught up, registered and unfenced"},
 	{Name: "ister_node_is_controller", Kind: Gauge, Unit: "boolean", Help: "1 on the active controller"},
+	{
+		Name: "ister_node_metadata_forked", Kind: Gauge, Unit: "boolean",
+		Help: "1 while the node does not serve because its metadata differs from that of the majority",
+	},
+	{
+		Name: "ister_node_metadata_disputed", Kind: Gauge, Unit: "boolean",
+		Help: "1 while the node sees different metadata among the voters or itself, and none has a majority",
+	},
+	{
+		Name: "ister_node_metadata_healed", Kind: Gauge, Unit: "boolean",
+		Help: "1 if the node has replaced forked metadata since its start",
+	},
 	{Name: "ister_node_metadata_revision", Kind: Gauge, Unit: "revision", Help: "revision of the metadata image this node acts on"},
 	{
 		Name: "ister_telemetry_faults_total", Kind: Counter, Unit: "faults",

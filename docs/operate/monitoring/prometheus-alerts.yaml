@@ -34,6 +34,22 @@ groups:
           for: 1m
           labels:
             severity: critical
+        - alert: IsterMetadataForked
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: The metadata of {{ $labels.instance }} differs from that of other brokers.
+          expr: ister_node_metadata_forked > 0 or ister_node_metadata_disputed > 0
+          for: 1m
+          labels:
+            severity: critical
+        - alert: IsterMetadataHealed
+          annotations:
+            description: 'Run `ister admin cluster health`: it names the cause and what to do.'
+            summary: The metadata of {{ $labels.instance }} had forked. It may keep records that no other broker has.
+          expr: ister_node_metadata_healed > 0 unless ister_node_metadata_healed offset 1h > 0
+          for: 0m
+          labels:
+            severity: warning
         - alert: IsterPartitionsOffline
           annotations:
             description: 'Run `ister admin cluster health`: it names the cause and what to do.'

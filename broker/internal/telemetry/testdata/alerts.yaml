@@ -139,3 +139,20 @@ tests:
           - {labels: '{alertname="IsterRemoteStoreDown",job="down"}', value: 1}
           - {labels: '{alertname="IsterRemoteUploadsBehind",job="slow"}', value: 1}
           - {labels: '{alertname="IsterRemoteObjectsDamaged",job="damaged"}', value: 1}
+
+  - name: metadata stays forked, is disputed, was healed at a start, and was healed long ago
+    interval: 1m
+    input_series:
+      - {series: 'ister_node_ready{job="sound"}', values: 1+0x80}
+      - {series: 'ister_node_metadata_forked{job="forked"}', values: 0+0x70 1+0x9}
+      - {series: 'ister_node_metadata_forked{job="disputed"}', values: 0+0x80}
+      - {series: 'ister_node_metadata_disputed{job="disputed"}', values: 1+0x80}
+      - {series: 'ister_node_metadata_healed{job="upgraded"}', values: _x70 1+0x10}
+      - {series: 'ister_node_metadata_healed{job="sound"}', values: 1+0x80}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="IsterMetadataForked",job="forked"}', value: 1}
+          - {labels: '{alertname="IsterMetadataForked",job="disputed"}', value: 1}
+          - {labels: '{alertname="IsterMetadataHealed",job="upgraded"}', value: 1}

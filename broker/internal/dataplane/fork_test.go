@@ -1,0 +1,71 @@
+package dataplane
+
+import (
+	"bytes"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/vfs"
+)
+
+// Node 1 misses the deletion of one topic, and is the only one to see the ISR of another shrink to itself. It
+// acknowledges a record in both.
+func TestRecordsThatOnlyAForkedNodeHasAreKept(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	m := c.nodes[0]
+	alone := map[string]string{"min.insync.replicas": "1"}
+	deleted, shrunk, sound := c.topic("deleted", nil, 1), c.topic("shrunk", alone, 1, 2), c.topic("sound", nil, 2, 1)
+	c.send(shrunk, "common")
+	c.send(sound, "common")
+	c.send(deleted, "only here")
+
+	c.stop(c.nodes[1])
+	apart := *c.image().Partition(shrunk)
+	apart.ISR = []model.NodeID{1}
+	apart.PartitionEpoch++
+	fenced := *c.image().Nodes[2]
+	fenced.Fenced = true
+	change := []metadata.Record{&metadata.NodeChanged{Node: &fenced}, &metadata.PartitionChanged{Partition: &apart}}
+	forked, _ := c.image().Apply(metadata.Batch{Base: c.image().Revision, Records: change})
+	m.unheard.Store(true)
+	m.frozen.Store(forked)
+	m.plane.reconciler.wake()
+	c.send(shrunk, "only here")
+	c.must(&metadata.DeleteTopic{Name: c.image().Topics.Get(deleted.Topic).Name})
+
+	unregistered := *forked
+	unregistered.Nodes = nil
+	m.frozen.Store(&unregistered)
+	if err := m.plane.Suspend(t.Context()); err != nil || m.plane.Ready() || len(m.plane.Replicas()) > 0 {
+		t.Fatalf("suspend: %v; the plane still has %v", err, m.plane.Replicas())
+	}
+	c.must(&metadata.FenceNode{ID: m.id, Epoch: m.epoch})
+	c.start(c.nodes[1], true)
+	for range 2 {
+		if err := m.plane.KeepForked(t.Context(), c.image()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.frozen.Store(nil)
+	m.unheard.Store(false)
+	c.must(&metadata.UnfenceNode{ID: m.id, Epoch: m.epoch})
+	for _, id := range []model.Partition{shrunk, sound} {
+		c.isr(id, 1, 2)
+		c.holds(t, id, 1)
+	}
+
+	for _, id := range []model.Partition{deleted, shrunk} {
+		name := path.Join(m.plane.logDir(id)+".quarantined-1", "00000000000000000000.log")
+		kept, err := vfs.ReadFile(m.memory.CrashClone(1), name, 1<<30)
+		if !bytes.Contains(kept, []byte("only here")) {
+			t.Errorf("%s lacks the record: %v", name, err)
+		}
+	}
+	found := m.plane.checkForked()
+	if len(found) != 1 || !strings.Contains(found[0].Message, "(2)") || !strings.Contains(found[0].Message, "deleted-0") {
+		t.Errorf("the findings are %+v, want one that names both replicas", found)
+	}
+}

@@ -156,6 +156,7 @@ type guarded struct {
 	messages messages
 	turns    chan struct{} // of all connections; a long message holds one
 	turn     int           // the message that the connection has a turn for; 0: none
+	failure  error         // of a read inside a snapshot
 }
 
 // Read implements net.Conn. Only raft's goroutine of the connection calls it and Close,
@@ -164,11 +165,29 @@ func (g *guarded) Read(b []byte) (int, error) {
 	if err := g.settle(); err != nil {
 		return 0, err
 	}
-	n, err := g.Conn.Read(b)
+	n, err := g.read(b)
 	if bad := g.messages.take(b[:n]); bad != nil {
 		return 0, bad
 	}
 	return n, err
+}
+
+// read gives a snapshot up when its bytes pause. Raft's main loop reads a snapshot, and grants no vote meanwhile. If
+// the sender has died, its successor may need that vote. The deadline stays, since a connection ends with its snapshot.
+func (g *guarded) read(b []byte) (n int, err error) {
+	// A long message keeps the deadline of its turn.
+	isInSnapshot := g.messages.begun && g.messages.kind == installSnapshot && g.turn == 0
+	if !isInSnapshot {
+		return g.Conn.Read(b)
+	}
+	// Raft reads on after a failure, and would take the rest of the snapshot for a message.
+	if g.failure == nil {
+		g.failure = g.SetReadDeadline(time.Now().Add(ioTimeout))
+	}
+	if g.failure == nil {
+		n, g.failure = g.Conn.Read(b)
+	}
+	return n, g.failure
 }
 
 // settle takes a turn for a long message, or gives back that of the one before.

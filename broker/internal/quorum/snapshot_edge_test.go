@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,27 @@ func TestLateSnapshotDropsNoAcknowledgedEntry(t *testing.T) {
 		if last := must(follower.disk.LastIndex())(t); !response.Success || last != leader.raft.LastIndex() {
 			t.Errorf("after %+v the log ends at %d, want %d", response, last, leader.raft.LastIndex())
 		}
+	})
+}
+
+func TestSnapshotThatStopsHalfWayKeepsNobodyFromVoting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, 3, SnapshotPolicy{})
+		old := l.nodes[0]
+		request := &raft.InstallSnapshotRequest{
+			RPCHeader:       old.header(),
+			SnapshotVersion: 1,
+			Term:            old.raft.CurrentTerm(),
+			LastLogIndex:    99,
+			Configuration:   raft.EncodeConfiguration(raft.Configuration{}),
+			Size:            8,
+		}
+		time.AfterFunc(time.Second, old.kill)
+		to := serverID(l.nodes[1].member)
+		if old.transport.InstallSnapshot(to, "", request, new(raft.InstallSnapshotResponse), strings.NewReader("half")) == nil {
+			t.Fatal("half of a snapshot was accepted")
+		}
+		l.commit(l.others(old)...)
 	})
 }
 

@@ -49,6 +49,10 @@ check-long: ## the rest: the tests of cmd/internal/long-tests.txt, and simulated
 stress: ## repeat the quick tests of PACKAGES=./... COUNT=3 times beside HOGS=2 busy programs, and stop them for 0.4 s every 6 s
 	HOGS=$(or $(HOGS),2) ./.ci/busy ./cmd/internal/test.sh quick -count=$(or $(COUNT),3) -timeout 0 -exec "'$(CURDIR)/.ci/stall'"
 
+.PHONY: stress-quorum
+stress-quorum: ## raft's rules under drawn faults, on real threads, FOR=10m; FIRST=1 is the first seed
+	go test ./broker/internal/quorum -run '^TestStress$$' -count=1 -v -timeout 0 -stress-for $(or $(FOR),10m) -stress-first $(or $(FIRST),1)
+
 .PHONY: fmt
 fmt: ## fail on files that gofmt would change
 	@out=$$(find . \( -name '.?*' -o -name node_modules -o -path ./runs \) -prune -o -name '*.go' -exec "$$(go env GOROOT)/bin/gofmt" -l {} +) || exit; \

@@ -2,41 +2,13 @@ package quorum
 
 import (
 	"errors"
-	"io"
-	"sync"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
-
-// A successor's heartbeat races with a proposal, in real time. The member was never elected in the heartbeat's term.
-func TestOnlyTheLeaderOfATermWritesInIt(t *testing.T) {
-	n := startCluster(t, 1).leader()
-	successor := must(raft.NewTCPTransport("127.0.0.1:0", nil, 1, time.Minute, io.Discard))(t)
-	defer func() { _ = successor.Close() }()
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("2:inc"), Addr: []byte("successor")}
-	for run := range 100 {
-		eventually(t, "it leads", func() bool {
-			n.timers.expireContact()
-			return n.Leading() && n.Barrier(t.Context()) == nil
-		})
-		heartbeat := &raft.AppendEntriesRequest{RPCHeader: header, Term: n.raft.CurrentTerm() + 1}
-		var proposal sync.WaitGroup
-		proposal.Go(func() {
-			for began := time.Now(); time.Since(began) < time.Duration(run)*time.Microsecond; {
-			}
-			_, _, _ = n.Propose(t.Context(), []byte("x")) // Any outcome will do.
-		})
-		mustDo(t, successor.AppendEntries("", raft.ServerAddress(n.member.Address), heartbeat, new(raft.AppendEntriesResponse)))
-		proposal.Wait()
-		eventually(t, "it has the successor's term", func() bool { return n.raft.CurrentTerm() >= heartbeat.Term })
-		if uint64(n.Reach().Term) == heartbeat.Term {
-			t.Fatalf("run %d: the former leader wrote an entry with its successor's term", run)
-		}
-	}
-}
 
 // send gives a node a request in the name of another.
 func (n *labNode) send(t *testing.T, to *labNode, request raft.AppendEntriesRequest) (response raft.AppendEntriesResponse) {
@@ -118,8 +90,26 @@ func TestFormerLeaderSendsNothingInItsTerm(t *testing.T) {
 		if err := old.transport.AppendEntries(to, "", request, new(raft.AppendEntriesResponse)); !errors.Is(err, errDeposed) {
 			t.Errorf("a request ends with %v", err)
 		}
-		if err := old.transport.InstallSnapshot(to, "", &raft.InstallSnapshotRequest{Term: term}, nil, nil); !errors.Is(err, errDeposed) {
+		snapshot := &raft.InstallSnapshotRequest{RPCHeader: old.header(), Term: term}
+		err := old.transport.InstallSnapshot(to, "", snapshot, new(raft.InstallSnapshotResponse), strings.NewReader(""))
+		if !errors.Is(err, errDeposed) {
 			t.Errorf("a snapshot ends with %v", err)
 		}
+	})
+}
+
+// Only the candidate can be elected, and its first requests are lost.
+func TestCandidateOfAFailedHandOverStandsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, 3, SnapshotPolicy{})
+		old, candidate, behind := l.nodes[0], l.nodes[1], l.nodes[2]
+		l.cut(old, behind)
+		l.commit(old)
+		old.kill()
+		time.AfterFunc(5*time.Second, candidate.mute(behind))
+		if candidate.transport.askSelf(&raft.TimeoutNowRequest{RPCHeader: anonymous}) == nil {
+			t.Fatal("it did not take the hand-over")
+		}
+		l.commit(candidate)
 	})
 }

@@ -20,7 +20,7 @@ var (
 )
 
 const (
-	stressSeeds  = 12
+	stressSeeds  = 30
 	stressRounds = 25
 )
 

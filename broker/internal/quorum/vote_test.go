@@ -3,6 +3,7 @@ package quorum
 import (
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -65,4 +66,20 @@ func TestTermIsDurableAtOnceAndAVoteWithItsCandidate(t *testing.T) {
 	if term != 7 || string(candidate) != "next" {
 		t.Errorf("the vote of term %d is for %s", term, candidate)
 	}
+}
+
+// If raft gave the candidate first, the stored vote would have the term of the vote before it.
+func TestRaftStoresItsTermAndVoteUnderTheKnownKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, 2, SnapshotPolicy{})
+		leader, voter := l.nodes[0], l.nodes[1]
+		for _, key := range []string{termKey, voteTermKey} {
+			if got := must(voter.disk.GetUint64([]byte(key)))(t); got != leader.raft.CurrentTerm() {
+				t.Errorf("%s is %d in term %d", key, got, leader.raft.CurrentTerm())
+			}
+		}
+		if got := must(voter.disk.Get([]byte(candidateKey)))(t); string(got) != string(leader.header().Addr) {
+			t.Errorf("the vote is for %s, want %s", got, leader.header().Addr)
+		}
+	})
 }

@@ -154,9 +154,10 @@ func (m *messages) long() bool { return m.begun && m.size > shortMessage }
 type guarded struct {
 	net.Conn
 	messages messages
-	turns    chan struct{} // of all connections; a long message holds one
-	turn     int           // the message that the connection has a turn for; 0: none
-	failure  error         // of a read inside a snapshot
+	turns    chan struct{}        // of all connections; a long message holds one
+	turn     int                  // the message that the connection has a turn for; 0: none
+	pauseMax func() time.Duration // between the bytes of a snapshot
+	failure  error                // of a read inside a snapshot
 }
 
 // Read implements net.Conn. Only raft's goroutine of the connection calls it and Close,
@@ -182,7 +183,7 @@ func (g *guarded) read(b []byte) (n int, err error) {
 	}
 	// Raft reads on after a failure, and would take the rest of the snapshot for a message.
 	if g.failure == nil {
-		g.failure = g.SetReadDeadline(time.Now().Add(ioTimeout))
+		g.failure = g.SetReadDeadline(time.Now().Add(g.pauseMax()))
 	}
 	if g.failure == nil {
 		n, g.failure = g.Conn.Read(b)

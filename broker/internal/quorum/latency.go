@@ -20,6 +20,14 @@ func (q *Quorum) RoundTrip() time.Duration { return q.timers.get().links.roundTr
 // SyncTime is how long this member's disk takes to store an entry. It is zero for a fast disk.
 func (q *Quorum) SyncTime() time.Duration { return q.store.syncTime() }
 
+// snapshotPauseMax is how long the bytes of a snapshot may pause. TCP waits a round trip whenever its window is full.
+func (q *Quorum) snapshotPauseMax() time.Duration {
+	if _, latest := q.configurations.lastTwo(); q.started.Load() == nil || latest.index == 0 {
+		return messageTimeout // A new member has measured no round trip.
+	}
+	return ioTimeout + 2*q.RoundTrip()
+}
+
 // neededRoundTrip is the round trip within which a majority of the voters and the leader answer this member. If no
 // majority answers, it is the longest that is known of any voter.
 func neededRoundTrip(members []Member, self, leader model.NodeID, measured RoundTrips) time.Duration {

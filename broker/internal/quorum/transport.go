@@ -72,7 +72,8 @@ func (r resolver) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // layer is raft's StreamLayer over Streams.
 type layer struct {
 	Streams
-	turns chan struct{} // see guarded
+	turns    chan struct{} // see guarded
+	pauseMax func() time.Duration
 }
 
 // Accept implements net.Listener.
@@ -81,7 +82,7 @@ func (l layer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &guarded{Conn: c, turns: l.turns}, nil
+	return &guarded{Conn: c, turns: l.turns, pauseMax: l.pauseMax}, nil
 }
 
 // Dial implements raft.StreamLayer.

@@ -36,6 +36,7 @@
 //	addresses.go        where the other nodes listen
 //	duplicate.go        two processes on copies of one data directory
 //	restored.go         a data directory that is an older copy
+//	witnesses.go        when such a node may vote without a controller
 //	streams.go          raft's connections
 //	machine.go          the metadata image and its listeners
 //	digests.go          the digests of the latest images, by raft index

@@ -48,6 +48,9 @@ type introduction struct {
 	Controller model.NodeID   `json:"controller,omitempty"`
 	// Nodes are the members as the sender knows them.
 	Nodes map[model.NodeID]knownNode `json:"nodes"`
+	// Voters and Learners are the latest configuration in the sender's raft log, committed or not.
+	Voters   []model.NodeID `json:"voters,omitempty"`
+	Learners []model.NodeID `json:"learners,omitempty"`
 }
 
 // knownNode is what one node knows of another.
@@ -64,6 +67,10 @@ func (p *Plane) introduction() (introduction, bool) {
 	if q == nil || disk == nil {
 		return introduction{}, false
 	}
+	members, err := q.Members()
+	if err != nil {
+		return introduction{}, false
+	}
 	im := p.Image()
 	out := introduction{
 		From: p.peer.Identity(), Address: p.cfg.Endpoints.Raft, InQuorum: !p.outOfQuorum.Load(),
@@ -71,6 +78,13 @@ func (p *Plane) introduction() (introduction, bool) {
 	}
 	out.Restored = p.restored.Load() && out.From.Epoch == 0
 	out.Controller, _ = q.Leader()
+	for _, m := range members.All {
+		if m.Voter {
+			out.Voters = append(out.Voters, m.Node)
+		} else {
+			out.Learners = append(out.Learners, m.Node)
+		}
+	}
 	for id, n := range disk.nodes {
 		out.Nodes[id] = knownNode{Logged: n.Epoch}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -83,17 +82,21 @@ func (p *Plane) compareWithOwnStart(other introduction) {
 // awaitWitnesses says what a restored node waits for before it takes part in raft; "" when it may.
 func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 	q := p.quorum.Load()
-	members, err := q.Members()
-	if err != nil {
-		return err.Error()
-	}
-	self, _ := p.introduction()
-	why, stands := judgeWitnesses(self, members, answers)
-	if why != "" {
-		return "its data directory is an older copy, and " + why
+	self, isKnown := p.introduction()
+	if !isKnown {
+		return "the members of its quorum cannot be read"
 	}
 	// The controller may fail before this node has caught up, and be the only other one with a committed entry.
-	q.ElectOnlyFrom(controllerReach(answers))
+	least := controllerReach(answers)
+	stands := false
+	if least == (quorum.Reach{}) {
+		var why string
+		if least, why = judgeWitnesses(self, answers); why != "" {
+			return "its data directory is an older copy, and " + why
+		}
+		stands = self.Reach.Compare(least) >= 0
+	}
+	q.ElectOnlyFrom(least)
 	q.Abstain(!stands)
 	if !stands {
 		p.beside(func() {
@@ -116,51 +119,6 @@ func controllerReach(answers map[model.NodeID]introduction) (reach quorum.Reach)
 		}
 	}
 	return reach
-}
-
-// judgeWitnesses decides whether a restored node may vote, and whether it may stand for election. It may vote once a
-// controller was elected without it. Where the other voters are too few for that, all of them must be there, and a
-// restored node stands only when none of them has a longer log.
-func judgeWitnesses(
-	self introduction, m quorum.Members, answers map[model.NodeID]introduction,
-) (why string, stands bool) {
-	for _, other := range answers {
-		if other.isFromController() {
-			return "", false
-		}
-	}
-	var missing []string
-	sound, newest := 0, self.Revision
-	stands = true
-	for _, voter := range m.All {
-		other, answered := answers[voter.Node]
-		switch {
-		case !voter.Voter || voter.Node == self.From.Node:
-		case !answered:
-			missing = append(missing, voter.Node.String())
-		default:
-			if !other.Restored {
-				sound++
-			}
-			newest = max(newest, other.Revision)
-			stands = stands && other.Reach.Compare(self.Reach) <= 0
-		}
-	}
-	switch {
-	case 2*sound > m.Voters():
-		return "it waits for the other voters to elect a controller", false
-	case len(missing) > 0:
-		return fmt.Sprintf("it waits for a controller, or for node %s, which may hold what it has forgotten; "+
-			"if that is lost for ever, see `ister admin cluster recover --unsafe --dry-run`",
-			strings.Join(missing, " and ")), false
-	}
-	for _, other := range answers {
-		if other.Revision > newest {
-			return fmt.Sprintf("node %v has newer metadata than every voter: restore that node from the same "+
-				"moment too, or see `ister admin cluster recover --unsafe --dry-run`", other.From.Node), false
-		}
-	}
-	return "", stands
 }
 
 // askController has the controller confirm the last registration of this node, before a new one hides it. A controller

@@ -1,0 +1,88 @@
+package controlplane
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/broker/internal/quorum"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
+)
+
+func TestVoterThatIsRestoredToBeforeADemotionHelpsToElect(t *testing.T) {
+	for _, size := range []int{3, 4, 5} {
+		t.Run(fmt.Sprint(size, " voters become 2"), func(t *testing.T) {
+			inVirtualTime(t, size, func(t *testing.T, _ *wires, nodes []*node) {
+				restored := nodes[0].snapshot(t)
+				restored.cfg.Restored = true
+				for voters := size; voters > 2; voters-- {
+					demoteLast(t, nodes[:voters])
+				}
+				topic(t, nodes[1], "after")
+				nodes[0].kill()
+				_ = sleep.For(t.Context(), 10*time.Second) // The controller steps down.
+				allReady(t, must(t, restored, restored.run()), nodes[1])
+				if restored.Image().TopicByKafkaName("after") == nil {
+					t.Error("a committed topic is gone")
+				}
+			})
+		})
+	}
+}
+
+// Node 1 is restored. Each node is written as its id, the end of its log, and the members that it knows: v is a voter
+// and l a learner, in the order of their ids.
+func TestRestoredVoterJudgesByTheNewestMembers(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes, waitsFor string
+		least           model.Index
+	}{
+		"the others suffice":            {nodes: "1 5 vvv, 2 9 vvv, 3 8 vvv", waitsFor: "to elect"},
+		"they run an older release":     {nodes: "1 5 vvv, 2 9 -, 3 8 -", waitsFor: "to elect"},
+		"a voter is away":               {nodes: "1 5 vvv, 2 9 vvv", waitsFor: "node 3,"},
+		"a demotion":                    {nodes: "1 5 vvv, 2 9 vvl, 3 9 vvl", least: 9},
+		"a removal":                     {nodes: "1 5 vvv, 2 9 vv", least: 9},
+		"the demoted one has missed it": {nodes: "1 5 vvv, 2 9 vvl, 3 8 vvv", least: 9},
+		"only the demoted one has it":   {nodes: "1 5 vvv, 2 6 vvv, 3 9 vvl", least: 9},
+		"a promoted voter is away":      {nodes: "1 5 vv, 2 9 vvv", waitsFor: "node 3,"},
+		"a learner may have a vote":     {nodes: "1 5 vvl, 2 9 vvl", waitsFor: "node 3,"},
+		"an entry without a majority":   {nodes: "1 5 vvl, 2 8 vvl, 3 9 vvl", least: 8},
+		"it became the only voter":      {nodes: "1 5 vv, 2 9 vl", waitsFor: "newer metadata"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			answers := map[model.NodeID]introduction{}
+			for text := range strings.SplitSeq(c.nodes, ", ") {
+				one := parseWitness(t, text)
+				answers[one.From.Node] = one
+			}
+			self := answers[1]
+			self.Restored = true
+			delete(answers, 1)
+			least, why := judgeWitnesses(self, answers)
+			if least.Index != c.least || !strings.Contains(why, c.waitsFor) {
+				t.Errorf("got entry %d and %q, expected %d and %q", least.Index, why, c.least, c.waitsFor)
+			}
+		})
+	}
+}
+
+func parseWitness(t *testing.T, text string) introduction {
+	var node model.NodeID
+	var end model.Index
+	var members string
+	_, err := fmt.Sscan(text, &node, &end, &members)
+	check(t, err)
+	out := introduction{From: peer.Identity{Node: node}, Reach: quorum.Reach{Index: end}, Revision: model.Revision(end)}
+	for i, role := range members {
+		switch role {
+		case 'v':
+			out.Voters = append(out.Voters, model.NodeID(i+1))
+		case 'l':
+			out.Learners = append(out.Learners, model.NodeID(i+1))
+		}
+	}
+	return out
+}

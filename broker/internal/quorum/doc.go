@@ -52,6 +52,8 @@
 //	parts.go          large entries, in parts
 //	space.go          badger gets no work that the disk has no room for
 //	repair.go         what a kill or a full disk leaves of badger's files
+//	wal.go            a damaged write-ahead log is told from a torn one
+//	write_count.go    a start notices that the latest writes are gone
 //	rewrite.go        a store whose files are lost while it is open is written again
 //	lost.go           lost and damaged snapshots, and what a start refuses
 //	room_linux.go     blocks on the disk for what badger writes by way of memory

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -44,6 +43,9 @@ func (s *store) repair(opts badger.Options) error {
 		least[badger.ManifestFilename] = manifestHeaderSize
 	} else if err := s.checkTables(opts, tables); err != nil {
 		return fmt.Errorf("%w; this broker's metadata is damaged: replace it, or restore its data directory", err)
+	}
+	if err := s.checkWALs(); err != nil {
+		return err
 	}
 	for name, size := range least {
 		path := filepath.Join(s.dir, name)
@@ -142,24 +144,31 @@ func (s *store) needRoomToOpen() error {
 	return s.needRoom(used)
 }
 
-// trim cuts the zeros off the end of a write-ahead log, and returns its size. One block of them stays, since the last
-// entry may end with some.
+// trim cuts the zeros off the end of a write-ahead log, and returns its size.
 func trim(f storeFile) (size int64, err error) {
-	const block = 64 << 10
 	file, err := os.OpenFile(f.path, os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	buffer, zeros := make([]byte, block), make([]byte, block)
-	for size = f.size; size > block; size -= block {
+	if size, err = usedSize(file, f.size); err != nil {
+		return 0, err
+	}
+	return size, file.Truncate(size)
+}
+
+// usedSize is the size of a write-ahead log without the zeros at its end. One block of them counts, since the last
+// entry may end with some.
+func usedSize(file *os.File, fileSize int64) (size int64, err error) {
+	const block = 64 << 10
+	buffer := make([]byte, block)
+	for size = fileSize; size > block; size -= block {
 		if _, err := file.ReadAt(buffer, size-block); err != nil {
 			return 0, err
 		}
-		if !bytes.Equal(buffer, zeros) {
+		if !isZero(buffer) {
 			break
 		}
 	}
-	size = min(size+block, f.size)
-	return size, file.Truncate(size)
+	return min(size+block, fileSize), nil
 }

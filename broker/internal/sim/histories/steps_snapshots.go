@@ -73,6 +73,7 @@ func restoreAll(h *history, s *site) bool {
 					h.failf(s, "runs", "restore a snapshot: %v", err)
 				}
 			}
+			s.ForgetMetadataLog()
 			rollBack := func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) }
 			s.topics = xslices.Map(s.snapshot.topics, rollBack)
 		})

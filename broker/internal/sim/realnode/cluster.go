@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/node"
+	"github.com/ister-mq/ister/broker/internal/quorum/quorumtest"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
@@ -182,6 +184,10 @@ type cluster struct {
 	last      []func() // called when the run is over
 	// neighbours are the other clusters of the run.
 	neighbours []*cluster
+	judges     map[string]*quorumtest.Judge // see judgeOf
+
+	// atChange is called once, with the controller, just before that stores a configuration of the quorum.
+	atChange atomic.Pointer[func(*machine)]
 
 	operator *operator
 	load     *load

@@ -33,6 +33,13 @@
 //	retention-not-early   no record counts as older than it is, or goes before retention.ms
 //	retention-on-time     nor does one count as much younger, and an idle topic becomes empty
 //	one-leader-per-epoch  in the metadata of all nodes, and by how they behave
+//	one-content           raft entries with the same index and term are equal on all members
+//	one-writer            the entries of a term are made by one member
+//	one-applied           all members apply the same entry at an index
+//	same-voters           members whose logs end at the same entry count the same voters
+//	same-image            members that have applied the same index have the same metadata
+//	log-contiguous        raft never asks its store for a gap
+//	majority-elects       a majority of voters that can talk to each other gets a controller within a bound
 //	one-process           a clone ends by itself and never registers while its original runs
 //	no-change-missed      a data plane is where a full pass over the metadata would bring it
 //	image-sane            the ISR is within the replicas
@@ -96,6 +103,8 @@
 //	faults.go         the kinds of faults
 //	identity.go       new addresses, clones, and snapshots of a disk
 //	pause.go          a whole process that stands still
+//	quorum_faults.go  failed writes of raft, rejected connections, faults in a snapshot or a membership change
+//	quorum_judge.go   raft's rules, and how often it takes snapshots
 //	machine.go        one machine: its disk, its power, the process that it keeps running
 //	operator.go       adding, draining, replacing and removing nodes, topics
 //	lifecycle.go      any command for a node in any order, join tokens, changes of topics

@@ -293,7 +293,7 @@ func aim(content []byte, random *rand.Rand) int {
 }
 
 func allKinds() []*kind {
-	return slices.Concat(kinds, identityKinds, storeKinds, tierKinds, []*kind{pauseKind})
+	return slices.Concat(kinds, identityKinds, storeKinds, tierKinds, quorumKinds, []*kind{pauseKind})
 }
 
 func kindNamed(name string) *kind {
@@ -314,7 +314,7 @@ func DescribeKinds() string {
 		if k.off != "" {
 			state = "off: " + k.off
 		}
-		fmt.Fprintf(&b, "%-16s %s\n", k.name, state)
+		fmt.Fprintf(&b, "%-18s %s\n", k.name, state)
 	}
 	return b.String()
 }

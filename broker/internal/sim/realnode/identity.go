@@ -128,7 +128,7 @@ func startClone(c *cluster, f fault) func() {
 			}
 			return network.Dial(ctx, kind, address)
 		},
-		OpenStore: openRaftStores(disk, func(error) {}), Timing: c.plan.timing, InternalPartitions: c.plan.internal,
+		OpenStore: openRaftStores(disk), Timing: c.plan.timing, InternalPartitions: c.plan.internal,
 		OpenRemote: c.opener(m.number, func() bool { return m.running() != original }),
 	})
 	if err != nil {

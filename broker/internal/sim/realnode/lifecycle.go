@@ -118,8 +118,7 @@ func wander(c *cluster, f fault) func() {
 		return nil
 	}
 	mayLeave := o.leave()
-	// Two voters do not outlive the loss of one of them, and no broker helps then.
-	mayDemote := mayLeave || !c.plan.losesMachine()
+	mayDemote := o.mayDemote(mayLeave)
 	for range 2 + random.IntN(lifecycleSteps-1) {
 		next := lifecycle[random.IntN(len(lifecycle))]
 		if (mayLeave || next.name != decommission.name) && (mayDemote || next.name != demote.name) {
@@ -130,6 +129,9 @@ func wander(c *cluster, f fault) func() {
 	o.restore(m, id, mayLeave)
 	return nil
 }
+
+// mayDemote is false where two voters would be left and one of them may be lost for ever. No broker helps then.
+func (o *operator) mayDemote(mayLeave bool) bool { return mayLeave || !o.cluster.plan.losesMachine() }
 
 // restore takes a node back to work, or notes that it has left. Whatever it was told before must not be in the way.
 func (o *operator) restore(m *machine, id model.NodeID, mayLeave bool) {

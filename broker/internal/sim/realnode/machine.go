@@ -55,6 +55,8 @@ type machine struct {
 	clockAhead time.Duration
 	// syncTime is how long a sync takes on its disk when nothing is wrong with it.
 	syncTime time.Duration
+	// raftCallsLeft, when positive, counts the writes and syncs of raft's files up to the one that fails.
+	raftCallsLeft int
 }
 
 // trouble is what is wrong with a disk now. The zero value is a sound disk.
@@ -87,7 +89,8 @@ type process struct {
 	writesLeft int
 	cutSeed    uint64
 	isDark     bool // its machine has lost its power
-	crashed    bool // cut off from disk and network until it is started again
+	// writesAfterSnapshot becomes writesLeft when raft next stores a snapshot.
+	writesAfterSnapshot int
 }
 
 // on takes back one off, and starts the machine when nothing else keeps it off.
@@ -99,6 +102,7 @@ func (m *machine) on() {
 	}
 	if m.process != nil { // it was to lose its power at a write that never came
 		m.process.writesLeft = 0
+		m.process.writesAfterSnapshot = 0
 		return
 	}
 	m.refusal = nil
@@ -143,21 +147,13 @@ func (p *process) run() {
 
 // runOnce returns why the node ended by itself, or nil when the process had to.
 func (p *process) runOnce() error {
-	if !p.revive() {
+	if !p.isCurrent() {
 		return nil
-	}
-	crashed := make(chan error, 1)
-	broken := func(err error) {
-		p.crash()
-		select {
-		case crashed <- err:
-		default:
-		}
 	}
 	options := node.Options{
 		Version: "sim", Logger: slog.New(p.machine.cluster.trace.handler(p.machine.String())),
 		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
-		OpenStore: openRaftStores(p.drive, broken), CompactionInterval: retentionInterval,
+		OpenStore: openRaftStores(p.drive), AdjustQuorum: p.adjustQuorum, CompactionInterval: retentionInterval,
 		RetentionInterval: p.machine.cluster.plan.retentionInterval, ChunkBytes: p.machine.cluster.plan.chunkBytes,
 		// In every other run, the few partitions of a simulation have their tails uploaded early.
 		TailBytes:  p.machine.cluster.plan.chunkBytes / 4 * int(p.machine.cluster.setup.Seed%2),
@@ -170,14 +166,7 @@ func (p *process) runOnce() error {
 	}
 	p.setNode(n)
 	defer p.setNode(nil)
-	ctx, cancel := context.WithCancel(p.ctx)
-	defer cancel()
-	waited := make(chan error, 1)
-	go func() { waited <- n.Wait(ctx) }()
-	select {
-	case err = <-waited:
-	case err = <-crashed:
-	}
+	err = n.Wait(p.ctx)
 	if err == nil && p.orderly {
 		if stopped := n.Stop(); stopped != nil {
 			p.machine.cluster.sayf("%v stopped: %v", p.machine, stopped)
@@ -188,34 +177,18 @@ func (p *process) runOnce() error {
 	return err
 }
 
-// crash cuts the process off at once, as its end would: nothing that it still does
-// reaches anybody.
-func (p *process) crash() {
-	p.machine.mu.Lock()
-	defer p.machine.mu.Unlock()
-	p.noteImage()
-	p.crashed = true
-	p.net.PowerOff()
-}
-
 // isCutOff reports that nothing which the process does reaches anybody.
 func (p *process) isCutOff() bool {
 	p.machine.mu.Lock()
 	defer p.machine.mu.Unlock()
-	return p.crashed || p.machine.process != p && !p.orderly
+	return p.machine.process != p && !p.orderly
 }
 
-// revive takes back a crash. False: the process must end.
-func (p *process) revive() bool {
+// isCurrent is false once the process must end.
+func (p *process) isCurrent() bool {
 	p.machine.mu.Lock()
 	defer p.machine.mu.Unlock()
-	if p.machine.process != p {
-		return false
-	}
-	if p.crashed {
-		p.crashed, p.net = false, p.machine.cluster.net.PowerOn(p.machine.host)
-	}
-	return true
+	return p.machine.process == p
 }
 
 func (p *process) setNode(n *node.Node) {
@@ -225,10 +198,10 @@ func (p *process) setNode(n *node.Node) {
 	p.node = n
 }
 
-// noteImage keeps the node's metadata, with machine.mu held. What a process applies after a crash or a power cut does
+// noteImage keeps the node's metadata, with machine.mu held. What a process applies after a power cut does
 // not count: a sole voter still commits then, to a disk that nobody reads again.
 func (p *process) noteImage() {
-	if p.node == nil || p.crashed || p.isDark {
+	if p.node == nil || p.isDark {
 		return
 	}
 	if im := p.node.Image(); im.Revision > p.machine.image.Revision {
@@ -298,12 +271,13 @@ func (m *machine) powerOffAtWrite(n int, seed uint64) {
 }
 
 // beforeIO is what a call waits for on this disk.
-func (p *process) beforeIO(op vfs.Op, _ string) {
+func (p *process) beforeIO(op vfs.Op, name string) {
 	if op != vfs.OpWrite && op != vfs.OpSync && op != vfs.OpSyncDir && op != vfs.OpRename {
 		return
 	}
 	m := p.machine
 	m.mu.Lock()
+	p.noticeSnapshot(op, name)
 	if p.writesLeft > 0 {
 		if p.writesLeft--; p.writesLeft == 0 && m.process == p {
 			m.cluster.sayf("%v loses power at a %s", m, op)
@@ -327,10 +301,12 @@ func (p *process) beforeIO(op vfs.Op, _ string) {
 	}
 }
 
-func (p *process) failIO(op vfs.Op, _ string) error {
-	p.machine.mu.Lock()
-	defer p.machine.mu.Unlock()
-	if (p.crashed || p.machine.process == p && p.machine.trouble.failing > 0) && (op == vfs.OpWrite || op == vfs.OpSync) {
+func (p *process) failIO(op vfs.Op, name string) error {
+	m := p.machine
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	isWrite := op == vfs.OpWrite || op == vfs.OpSync
+	if isWrite && m.process == p && (m.trouble.failing > 0 || m.isFailingRaftCall(name)) {
 		return syscall.EIO
 	}
 	return nil

@@ -36,13 +36,7 @@ func (p *plan) drawPause(s Setup, from, to time.Duration) {
 
 // pauseProcess pauses its target, or every second time the controller.
 func pauseProcess(c *cluster, f fault) func() {
-	m := c.machine(f.target)
-	for _, other := range c.all() {
-		if n := other.running(); n != nil && n.Governs() && f.seed%2 == 0 {
-			m = other
-		}
-	}
-	m.pauseFor(f.length)
+	c.targetOrController(f).pauseFor(f.length)
 	return nil
 }
 

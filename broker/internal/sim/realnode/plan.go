@@ -77,9 +77,9 @@ func (p plan) hasFault(kind string) bool {
 	return slices.ContainsFunc(p.faults, func(f fault) bool { return f.kind.name == kind })
 }
 
-// losesMachine reports that a node is lost for ever in this run, or its vote until the others have elected a controller.
+// losesMachine reports that a node is lost for ever in this run.
 func (p plan) losesMachine() bool {
-	return p.hasFault("replace") || p.hasFault("disk-lost") || p.hasFault("snapshot")
+	return p.hasFault("replace") || p.hasFault("disk-lost")
 }
 
 const (
@@ -135,6 +135,7 @@ func draw(s Setup) plan {
 	}
 	p.drawIdentityFault(s, count+1, at, harmed)
 	p.drawPause(s, first, at)
+	p.drawQuorumFault(s, first, at)
 	return p
 }
 

@@ -91,9 +91,9 @@ func (s *snapshotStore) Create(
 // snapshotSink gathers a snapshot and stores it whole at Close.
 type snapshotSink struct {
 	bytes.Buffer
-	store     *snapshotStore
-	meta      raft.SnapshotMeta
-	cancelled bool
+	store  *snapshotStore
+	meta   raft.SnapshotMeta
+	isOver bool
 }
 
 // ID implements raft.SnapshotSink.
@@ -101,15 +101,16 @@ func (s *snapshotSink) ID() string { return s.meta.ID }
 
 // Cancel implements raft.SnapshotSink.
 func (s *snapshotSink) Cancel() error {
-	s.cancelled = true
+	s.isOver = true
 	return nil
 }
 
 // Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
-	if s.cancelled {
+	if s.isOver { // Raft closes a sink twice.
 		return nil
 	}
+	s.isOver = true
 	s.meta.Size = int64(s.Len())
 	b, err := json.Marshal(snapshot{s.meta, s.Bytes()})
 	if err != nil {

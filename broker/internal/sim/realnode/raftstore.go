@@ -21,7 +21,7 @@ import (
 // The real store of raft is badger, which reaches the operating system by itself.
 // This one keeps the same promises on vfs.FS, so that the power cuts and broken disks
 // of a simulation hit it too: what a call stored is durable when it returns, and a
-// full disk does not stop it, since its room is reserved ahead.
+// full disk does not stop it, since its room is reserved ahead. quorumtest.TestStores holds both to them.
 //
 // The file is a sequence of frames, each a change: length, CRC32C, JSON. The first
 // frame that does not fit its sum is the torn end of the last write.
@@ -46,10 +46,6 @@ type change struct {
 type raftStore struct {
 	fs   vfs.FS
 	name string
-	// broken is called when the disk fails. Raft panics then, which ends a real
-	// process. Here broken cuts the process off, so that it does no harm to go on as if
-	// the change had been stored, until it is ended.
-	broken func(error)
 
 	turn chan struct{} // of one: taken for a write, across its I/O
 
@@ -64,10 +60,10 @@ type raftStore struct {
 }
 
 // openRaftStores is a quorum.OpenStore on fsys.
-func openRaftStores(fsys vfs.FS, broken func(error)) quorum.OpenStore {
+func openRaftStores(fsys vfs.FS) quorum.OpenStore {
 	return func(dir string, _ *slog.Logger) (quorum.Store, raft.SnapshotStore, error) {
 		s := &raftStore{
-			fs: fsys, name: path.Join(dir, storeName), broken: broken, turn: make(chan struct{}, 1),
+			fs: fsys, name: path.Join(dir, storeName), turn: make(chan struct{}, 1),
 			logs: map[uint64]*raft.Log{}, keys: map[string][]byte{},
 		}
 		if err := fsys.MkdirAll(dir); err != nil {
@@ -148,6 +144,7 @@ func (s *raftStore) apply(c change) {
 		delete(s.logs, i)
 	}
 	switch {
+	case from > to:
 	case len(s.logs) == 0:
 		s.first, s.last = 0, 0
 	case from == s.first:
@@ -161,11 +158,28 @@ func (s *raftStore) apply(c change) {
 func (s *raftStore) store(c change) error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
+	if s.leavesGap(c) {
+		return fmt.Errorf("%w, which has the entries %d to %d", errGap, s.first, s.last)
+	}
 	if err := s.write(c); err != nil {
-		s.broken(fmt.Errorf("raft store: %w", err))
+		return fmt.Errorf("raft store: %w", err)
 	}
 	s.apply(c)
 	return nil
+}
+
+var errGap = errors.New("the change would leave a gap in raft's log")
+
+// leavesGap is called by whoever has the turn.
+func (s *raftStore) leavesGap(c change) bool {
+	last := s.last
+	for _, l := range c.Logs {
+		if last != 0 && l.Index != last+1 {
+			return true
+		}
+		last = l.Index
+	}
+	return c.Cut != nil && c.Cut[0] > s.first && c.Cut[1] < s.last
 }
 
 func (s *raftStore) write(c change) error {
@@ -177,10 +191,10 @@ func (s *raftStore) write(c change) error {
 	frame = binary.BigEndian.AppendUint32(frame, crc32.Checksum(payload, castagnoli))
 	frame = append(frame, payload...)
 	if need := s.end + int64(len(frame)); need > s.room {
-		s.room = need + storeGrowth
-		if err := s.file.Truncate(s.room); err != nil {
+		if err := s.file.Truncate(need + storeGrowth); err != nil {
 			return err
 		}
+		s.room = need + storeGrowth
 	}
 	if _, err := s.file.WriteAt(frame, s.end); err != nil {
 		return err

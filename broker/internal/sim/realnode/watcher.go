@@ -37,6 +37,8 @@ type watcher struct {
 	pace    map[model.Partition]pace
 	looked  map[*process]*metadata.Image // the latest image that was checked of each
 	able    map[*stream]able
+	// electing is the core, and since when it has had no controller.
+	electing able
 	// isOutdated says that the nodes which knew the latest leader epochs are lost, so that these are given out again.
 	isOutdated atomic.Bool
 }
@@ -182,6 +184,7 @@ func (w *watcher) checkAvailable() {
 	}
 	machines := c.all()
 	core := w.core(machines)
+	w.checkElects(core)
 	im := c.image()
 	bound := cmp.Or(c.setup.WritesWithin, availableBound)
 	for _, s := range slices.Concat(c.load.streams, c.tiering.streams()) {

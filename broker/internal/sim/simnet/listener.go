@@ -161,7 +161,7 @@ func (m *Machine) connect(to string) net.Conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[to]
-	if l == nil || m.dead || n.blocked[to] > 0 {
+	if l == nil || m.dead || n.blocked[to] > 0 || n.link(m.host, l.address.host).rejects > 0 {
 		return nil
 	}
 	n.port++

@@ -73,6 +73,8 @@ type link struct {
 	cuts int
 	// since is when the oldest of them began.
 	since time.Time
+	// rejects counts the firewalls that reject the connections which are opened in this direction.
+	rejects int
 	// slow is added to every delay.
 	slow time.Duration
 	// bytesPerSecond is the bandwidth, or 0 for no bound. busyUntil is when all that was sent so far has left.
@@ -184,11 +186,31 @@ func (n *Network) Block(address string) (unblock func()) {
 	}
 }
 
-// Connected reports that bytes get from one machine to the other now.
+// Reject resets the connections that one machine has opened to another, and refuses new ones, until end is called. It
+// is a firewall that rejects, where Cut is one that drops.
+func (n *Network) Reject(from, to string) (end func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).rejects++
+	for _, c := range n.sorted() {
+		hasDialed := c.order < c.peer.order
+		if hasDialed && c.local.host == from && c.remote.host == to {
+			c.fail(syscall.ECONNRESET)
+			c.peer.fail(syscall.ECONNRESET)
+		}
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.link(from, to).rejects--
+	}
+}
+
+// Connected reports that bytes get from one machine to the other now, also on a new connection.
 func (n *Network) Connected(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.silent(from, to)
+	return !n.silent(from, to) && n.link(from, to).rejects == 0
 }
 
 // Reset ends every connection between two machines, as a firewall that restarts does.

@@ -86,3 +86,23 @@ func parseWitness(t *testing.T, text string) introduction {
 	}
 	return out
 }
+
+// The restored disk says that its node is the only voter, which needs nobody's vote.
+func TestVoterThatIsRestoredToBeforeAPromotionDoesNotElectItself(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, _ *wires, nodes []*node) {
+		demoteLast(t, nodes)
+		restored := nodes[0].snapshot(t)
+		restored.cfg.Restored = true
+		q := nodes[0].quorum.Load()
+		members, err := q.Members()
+		check(t, err)
+		check(t, q.AddVoter(t.Context(), members.All[1], members.Index))
+		topic(t, nodes[1], "after")
+		nodes[0].kill()
+		_ = sleep.For(t.Context(), 10*time.Second)
+		allReady(t, must(t, restored, restored.run()), nodes[1])
+		if restored.Image().TopicByKafkaName("after") == nil {
+			t.Error("a committed topic is gone")
+		}
+	})
+}

@@ -48,9 +48,12 @@ func judgeWitnesses(self introduction, answers map[model.NodeID]introduction) (l
 
 	// What only a learner has was never committed, unless a whole majority has forgotten it.
 	mayHaveForgotten := all.areMostRestored(newest.Voters) || all.areMostRestored(earlierVoters)
-	if mayHaveForgotten && newest.Revision > all.longest(newest.Voters).Revision {
-		return least, fmt.Sprintf("node %v has newer metadata than every voter: restore that node from the same "+
-			"moment too, or see `ister admin cluster recover --unsafe --dry-run`", newest.From.Node)
+	held := all.longest(newest.Voters).Revision
+	for _, node := range nodes {
+		if mayHaveForgotten && !slices.Contains(newest.Voters, node) && all[node].Revision > held {
+			return least, fmt.Sprintf("node %v has newer metadata than every voter: restore that node from the same "+
+				"moment too, or see `ister admin cluster recover --unsafe --dry-run`", node)
+		}
 	}
 	return all.longest(voters).Reach, ""
 }

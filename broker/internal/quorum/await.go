@@ -18,6 +18,8 @@ func (q *Quorum) await(ctx context.Context, future raft.Future) error {
 	select {
 	case err := <-done:
 		return err
+	case <-q.store.failed.Done():
+		return q.store.failure()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

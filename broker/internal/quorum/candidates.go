@@ -55,3 +55,18 @@ func (t *transport) isTooShort(request any) bool {
 	least := t.leastElectable.Load()
 	return header != nil && least != nil && log.Compare(*least) < 0
 }
+
+// wouldElectItselfWrongly reports a member that must not stand, and is the only voter that it knows. It sends no
+// request that could be held back, and the quorum may have grown in entries that it has forgotten.
+func (q *Quorum) wouldElectItselfWrongly() bool {
+	members, _ := q.Members() // Without members nobody stands.
+	if self, _ := members.Get(q.cfg.Self.Node); !self.Voter || members.Voters() > 1 {
+		return false
+	}
+	// This comes first, since ElectOnlyFrom is called before the member is let in.
+	if q.cfg.KeepsOut != nil && q.cfg.KeepsOut() {
+		return true
+	}
+	least := q.transport.leastElectable.Load()
+	return least != nil && q.Reach().Compare(*least) < 0
+}

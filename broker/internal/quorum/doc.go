@@ -48,7 +48,8 @@
 //	guard.go          bounds on what raft's connections receive
 //	commit_notice.go  early commit notices to followers
 //	store.go          raft's log and stable store on badger
-//	stall.go          a member whose disk hangs or takes no writes is silent
+//	stall.go          a member whose disk hangs is silent
+//	crash.go          a failed write ends the member, and a start finishes what was interrupted
 //	parts.go          large entries, in parts
 //	space.go          badger gets no work that the disk has no room for
 //	repair.go         what a kill or a full disk leaves of badger's files

@@ -24,6 +24,10 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.delivered }
 // answerHeartbeat responds on the connection's goroutine, since the main loop may be waiting for the disk. Success says
 // only that this member has not gone beyond the sender's term. Raft raises its term before it votes in the new one.
 func (q *Quorum) answerHeartbeat(rpc raft.RPC) {
+	if err := q.store.failure(); err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
 	request := rpc.Command.(*raft.AppendEntriesRequest)
 	q.heartbeats.note(request.Term)
 	state, term := q.role()

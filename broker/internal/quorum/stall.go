@@ -1,10 +1,10 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,11 +29,12 @@ var errDiskHangs = errors.New("this member is silent, since its disk does not fi
 // watchedStore knows how long the oldest write under way has taken.
 type watchedStore struct {
 	Store
-	// broken is told that the store takes no writes. It must be quick.
+	// broken is told of a failed write, and of each later one, which is not tried. It need not return.
 	broken func(error)
-	// closing is closed once raft has been told to shut down.
-	closing chan struct{}
-	clock   *awake.Clock
+	// failed ends at the first failed write, which is its cause.
+	failed context.Context
+	fail   context.CancelCauseFunc
+	clock  *awake.Clock
 
 	mu    sync.Mutex // guards the fields below
 	next  int
@@ -44,10 +45,13 @@ type watchedStore struct {
 }
 
 func watchStore(s Store, clock *awake.Clock, broken func(error)) *watchedStore {
-	return &watchedStore{
-		Store: s, clock: clock, broken: broken, closing: make(chan struct{}), begun: map[int]time.Time{},
-	}
+	w := &watchedStore{Store: s, clock: clock, broken: broken, begun: map[int]time.Time{}}
+	w.failed, w.fail = context.WithCancelCause(context.Background())
+	return w
 }
+
+// failure is the error of the first failed write, or nil.
+func (s *watchedStore) failure() error { return context.Cause(s.failed) }
 
 // hangs reports that a write has been under way for too long.
 func (s *watchedStore) hangs() bool {
@@ -74,8 +78,16 @@ func (s *watchedStore) watch(write func() error) error {
 		s.allowed = min(s.allowed, slices.Max(s.took[:]))
 		delete(s.begun, id)
 	}()
-	err := write()
-	if errors.Is(err, syscall.EROFS) { // Raft would try again for ever, while this node's metadata grows old.
+	return s.writeOrBreak(write)
+}
+
+func (s *watchedStore) writeOrBreak(write func() error) error {
+	err := s.failure()
+	if err == nil {
+		err = write()
+	}
+	if err != nil && !errors.Is(err, errClosing) {
+		s.fail(err)
 		s.broken(err)
 	}
 	return err
@@ -95,6 +107,11 @@ func (s *watchedStore) StoreLog(l *raft.Log) error {
 // StoreLogs implements raft.LogStore.
 func (s *watchedStore) StoreLogs(logs []*raft.Log) error {
 	return s.watch(func() error { return s.Store.StoreLogs(logs) })
+}
+
+// DeleteRange implements raft.LogStore. It is not timed, since a compaction takes long on a sound disk too.
+func (s *watchedStore) DeleteRange(from, to uint64) error {
+	return s.writeOrBreak(func() error { return s.Store.DeleteRange(from, to) })
 }
 
 // SetUint64 implements raft.StableStore.

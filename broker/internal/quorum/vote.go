@@ -3,7 +3,6 @@ package quorum
 import (
 	"encoding/binary"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 )
@@ -68,10 +67,6 @@ func (s *voteStore) setTerm(term uint64) error {
 		return nil // Raft gives the same term again whenever it steps down.
 	}
 	err := s.write(func() error { return s.Store.SetUint64([]byte(termKey), term) })
-	if err != nil && term > bootstrapTerm {
-		// Raft would panic at the error, and must not go on without the term. So its main loop ends here.
-		runtime.Goexit()
-	}
 	if err != nil {
 		return err
 	}
@@ -97,11 +92,7 @@ func (s *voteStore) Set(key, value []byte) error {
 func (s *voteStore) write(change func() error) error {
 	s.isWriting.Store(true)
 	defer s.isWriting.Store(false)
-	err := s.watch(change)
-	if err != nil {
-		s.broken(err)
-	}
-	return err
+	return s.watch(change)
 }
 
 // storeVote stores a vote of the present term, which is durable already.

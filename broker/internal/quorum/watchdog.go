@@ -80,6 +80,9 @@ func (w *watchdog) check() time.Duration {
 func (w *watchdog) expire() {
 	q := w.q
 	if w.state == raft.Follower {
+		if q.wouldElectItselfWrongly() {
+			return
+		}
 		q.timers.expireContact()
 		if _, hasLeader := q.Leader(); !hasLeader {
 			q.standIfDemoted()

@@ -84,6 +84,7 @@ func (m *machine) isFailingRaftCall(name string) bool {
 func losePowerInSnapshot(c *cluster, f fault) func() {
 	m := c.machine(f.target)
 	m.off(false)
+	c.work.Go(func() { passingTopic(c, f)() }) // It may have to wait for this node's vote.
 	_ = sleep.For(c.ctx, f.length)
 	m.on()
 	m.mu.Lock()

@@ -59,7 +59,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	var out []*raft.SnapshotMeta
-	for _, name := range names {
+	for _, name := range names[:min(len(names), snapshotsKept)] { // A power cut may bring a removed one back.
 		one, err := s.read(name)
 		if err != nil {
 			return nil, fmt.Errorf("read snapshot %s: %w", name, err)

@@ -89,6 +89,7 @@ func TestWriteThatNeedsANewFileWaitsForRoom(t *testing.T) {
 	dir := t.TempDir()
 	var f fillable
 	s := must(openStoreOn(f.disk(), dir, quiet()))(t)
+	succeed(t, s.SetUint64([]byte(termKey), 1)) // The first write asks for room for the file of its count.
 	f.isFull.Store(true)
 	before, entry := namesIn(t, dir), bytes.Repeat([]byte("x"), 3<<20)
 	written := make(chan error)

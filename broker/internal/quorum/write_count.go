@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func decodeWriteCount(b []byte) uint64 {
 		return 0
 	}
 	count := binary.BigEndian.Uint64(b[len(writeCountHeader):])
-	if string(b) != string(encodeWriteCount(count)) {
+	if !bytes.HasPrefix(b, encodeWriteCount(count)) {
 		return 0
 	}
 	return count
@@ -78,7 +79,11 @@ func (w *writes) commitCounted() error {
 
 // saveWriteCount overwrites the file in place, which takes no new block.
 func (s *store) saveWriteCount() error {
-	file, err := os.OpenFile(filepath.Join(s.dir, writeCountFile), os.O_WRONLY|os.O_CREATE, 0o600)
+	path := filepath.Join(s.dir, writeCountFile)
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) && s.needRoom(0) == nil {
+		file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	}
 	if err != nil {
 		return err
 	}

@@ -153,13 +153,14 @@ func (p *process) runOnce() error {
 	options := node.Options{
 		Version: "sim", Logger: slog.New(p.machine.cluster.trace.handler(p.machine.String())),
 		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
-		OpenStore: openRaftStores(p.drive), AdjustQuorum: p.adjustQuorum, CompactionInterval: retentionInterval,
+		OpenStore: openRaftStores(p.drive), CompactionInterval: retentionInterval,
 		RetentionInterval: p.machine.cluster.plan.retentionInterval, ChunkBytes: p.machine.cluster.plan.chunkBytes,
 		// In every other run, the few partitions of a simulation have their tails uploaded early.
 		TailBytes:  p.machine.cluster.plan.chunkBytes / 4 * int(p.machine.cluster.setup.Seed%2),
 		OpenRemote: p.openRemote,
 		Timing:     p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
 	}
+	options = node.WithAdjustedQuorum(p.adjustQuorum, options)
 	n, err := node.Start(p.machine.config, node.WithMoveLimits(p.machine.cluster.plan.moveLimits, options))
 	if err != nil {
 		return fmt.Errorf("start: %w", err)

@@ -174,6 +174,7 @@ func (p *Plane) ForkFindings() (found refusal.Findings) {
 	self := p.store.get().Node
 	if a := p.fork.dispute.Load(); a != nil {
 		found = a.Dispute(refusal.OfNode(self))
+		found[0].Message = fmt.Sprintf("broker %d finds that %s", self, found[0].Message)
 	}
 	if p.fork.hasHealed.Load() {
 		found.Advise(refusal.SeverityInfo, "METADATA_HEALED", refusal.OfNode(self),

@@ -197,6 +197,8 @@ type cluster struct {
 	tiering *tiering
 	// stage is set in the first cluster of a script's run.
 	stage *Stage
+	// hasPlantedFork is set before any machine starts. The members are then not held to having the same metadata.
+	hasPlantedFork bool
 }
 
 // Run simulates one seed. It takes a test because bubbles of virtual time need one.

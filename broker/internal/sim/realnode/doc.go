@@ -40,6 +40,7 @@
 //	same-image            members that have applied the same index have the same metadata
 //	log-contiguous        raft never asks its store for a gap
 //	majority-elects       a majority of voters that can talk to each other gets a controller within a bound
+//	no-fork-alarm         no node finds that its metadata differs from that of others
 //	one-process           a clone ends by itself and never registers while its original runs
 //	no-change-missed      a data plane is where a full pass over the metadata would bring it
 //	image-sane            the ISR is within the replicas
@@ -101,6 +102,7 @@
 //	stage_limits.go   small limits for its clusters
 //	plan.go           what a seed draws
 //	faults.go         the kinds of faults
+//	fork.go           the nodes' own comparison of their metadata
 //	identity.go       new addresses, clones, and snapshots of a disk
 //	pause.go          a whole process that stands still
 //	quorum_faults.go  failed writes of raft, rejected connections, faults in a snapshot or a membership change

@@ -151,7 +151,7 @@ func (p *process) runOnce() error {
 		return nil
 	}
 	options := node.Options{
-		Version: "sim", Logger: slog.New(p.machine.cluster.trace.handler(p.machine.String())),
+		Version: "sim", Logger: slog.New(forkAlarms{p.machine.cluster.trace.handler(p.machine.String()), p}),
 		FS: p.drive, Listen: p.net.Listen, Dial: p.net.Dial, ClockAhead: p.ahead,
 		OpenStore: openRaftStores(p.drive), CompactionInterval: retentionInterval,
 		RetentionInterval: p.machine.cluster.plan.retentionInterval, ChunkBytes: p.machine.cluster.plan.chunkBytes,

@@ -27,6 +27,9 @@ func drawSnapshots(seed uint64) quorum.SnapshotPolicy {
 // adjustQuorum puts a member before the judge of its cluster.
 func (p *process) adjustQuorum(cfg *quorum.Config) {
 	c := p.machine.cluster
+	if c.hasPlantedFork {
+		return
+	}
 	cfg.Snapshots = drawSnapshots(c.setup.Seed)
 	cfg.Witness = witness{c.judgeOf(cfg.Dir).Witness("node " + cfg.Self.Node.String()), p}
 	endNode := cfg.OnBroken

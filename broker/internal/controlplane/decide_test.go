@@ -137,6 +137,7 @@ func TestLookFencesByLeaseAndByDeath(t *testing.T) {
 		"heard lately":                       {false, contact{heard: now, epoch: 5, revision: 5}, ""},
 		"silent":                             {false, contact{heard: now.Add(-2 * time.Second), epoch: 5, revision: 5}, "fence"},
 		"process gone":                       {false, contact{heard: now, epoch: 5, revision: 5, gone: true}, "fence"},
+		"port refused":                       {false, contact{heard: now, epoch: 5, revision: 5, gone: true}, ""},
 		"never heard, looked for a minute":   {false, contact{since: now.Add(-time.Minute)}, "fence"},
 		"never heard, just added":            {false, contact{since: now}, ""},
 		"fenced and back":                    {true, contact{heard: now, followed: now, epoch: 5, revision: 5}, "unfence"},
@@ -154,6 +155,9 @@ func TestLookFencesByLeaseAndByDeath(t *testing.T) {
 		node.Fenced = c.fenced
 		held := c.contact
 		term.contacts[2] = &held
+		if name == "process gone" {
+			term.plane.closedLifelines.Store(registration{n.ID, n.Epoch}, nothing{})
+		}
 		term.look(t.Context(), &node)
 		got := ""
 		if held.changed && !c.contact.changed {

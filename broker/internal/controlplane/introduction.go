@@ -263,6 +263,7 @@ func (p *Plane) arrive(ctx context.Context, first []string) {
 			p.beside(func() { p.govern(ctx) })
 			p.beside(func() { p.attendUnlessForked(ctx) })
 			p.beside(func() { p.watchController(ctx) })
+			p.beside(func() { p.holdLifelines(ctx) })
 		}
 		if why != "" {
 			p.waits.Store(&why)

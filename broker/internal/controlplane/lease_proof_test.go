@@ -1,7 +1,9 @@
 package controlplane
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,31 +70,10 @@ func TestControllerWithoutAQuorumMakesNobodyRegisterAgain(t *testing.T) {
 func TestNodeWithALeaseKnowsOfItsFence(t *testing.T) {
 	fences := 0
 	for seed := range uint64(6) {
+		t.Log("seed", seed)
 		random := rand.New(rand.NewPCG(seed, 37))
 		inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
-			look := func() {
-				newest := nodes[0].Image()
-				for _, n := range nodes {
-					if im := n.Image(); im.Revision > newest.Revision {
-						newest = im
-					}
-				}
-				for _, n := range nodes {
-					if !newest.Nodes[id(n)].Fenced {
-						continue
-					}
-					fences++
-					if n.LeaseValid() && !n.Image().Nodes[id(n)].Fenced {
-						t.Fatalf("seed %d: node %v has a lease at revision %d, and was fenced by revision %d",
-							seed, id(n), n.Image().Revision, newest.Revision)
-					}
-				}
-			}
-			watch := func(d time.Duration) {
-				for end := time.Now().Add(d); time.Now().Before(end); _ = sleep.For(t.Context(), 5*time.Millisecond) {
-					look()
-				}
-			}
+			watch := func(d time.Duration) { fences += watchLeases(t, nodes, d) }
 			for range 4 {
 				n := nodes[random.IntN(len(nodes))]
 				defer n.diskHangs.Store(false)
@@ -109,4 +90,80 @@ func TestNodeWithALeaseKnowsOfItsFence(t *testing.T) {
 	if fences == 0 {
 		t.Error("no node was fenced")
 	}
+}
+
+// watchLeases fails if a node has a lease and does not know of its fence. It returns how often it saw a fenced node.
+func watchLeases(t *testing.T, nodes []*node, d time.Duration) (fences int) {
+	t.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); _ = sleep.For(t.Context(), 5*time.Millisecond) {
+		newest := nodes[0].Image()
+		for _, n := range nodes {
+			if im := n.Image(); im.Revision > newest.Revision {
+				newest = im
+			}
+		}
+		for _, n := range nodes {
+			if !newest.Nodes[id(n)].Fenced {
+				continue
+			}
+			fences++
+			if n.LeaseValid() && !n.Image().Nodes[id(n)].Fenced {
+				t.Fatalf("node %v has a lease at revision %d, and was fenced by revision %d",
+					id(n), n.Image().Revision, newest.Revision)
+			}
+		}
+	}
+	return fences
+}
+
+// A firewall refuses the port of a running node. Each kind of node meets each fate of its own connections, and of those
+// that are open.
+func TestLeaseDoesNotOutliveAFenceBehindAFirewall(t *testing.T) {
+	host := func(n *node) string { return strings.Split(n.raft, ":")[0] }
+	for i := range 12 {
+		outgoing, isController, resets := []string{"rejected", "dropped", "passed"}[i%3], i/3%2 == 1, i/6 == 1
+		t.Run(fmt.Sprintf("outgoing %s, controller %t, resets %t", outgoing, isController, resets), func(t *testing.T) {
+			inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+				victim := controllerOf(t, nodes...)
+				if !isController {
+					victim = others(nodes, victim)[0]
+				}
+				for _, other := range others(nodes, victim) {
+					w.set(w.rejected, other, victim, true)
+					w.set(w.rejected, victim, other, outgoing == "rejected")
+					w.set(w.closed, victim, other, outgoing == "dropped")
+					if resets {
+						w.network.Reset(host(victim), host(other))
+					}
+				}
+				if watchLeases(t, nodes, 8*time.Second) == 0 {
+					t.Error("no node was fenced")
+				}
+				w.heal()
+				allReady(t, nodes...)
+			})
+		})
+	}
+}
+
+// The end of one process says nothing of the next, and a lifeline is renewed before its other end finds it idle.
+func TestOnlyTheEndOfThePresentProcessShortensALease(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, w *wires, nodes []*node) {
+		c := controllerOf(t, nodes...)
+		victim := others(nodes, c)[0]
+		victim.kill()
+		fencedAt(t, c, id(victim))
+		must(t, victim, victim.run())
+		allReady(t, nodes...)
+		w.set(w.rejected, c, victim, true)
+		w.isolate(victim, nodes)
+		watchLeases(t, nodes, 3*time.Second)
+		w.heal()
+		_ = sleep.For(t.Context(), 6*time.Minute)
+		killed := time.Now()
+		victim.kill()
+		if took := fencedAt(t, c, id(victim)).Sub(killed); took > 500*time.Millisecond {
+			t.Errorf("a killed node was fenced after %v, expected at most 500ms", took)
+		}
+	})
 }

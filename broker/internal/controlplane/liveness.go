@@ -42,7 +42,7 @@ type contact struct {
 	report   membership.Report
 	reported bool            // there is a report
 	traffic  traffic         // of what it leads
-	gone     bool            // its process was found dead after the latest heartbeat
+	gone     bool            // its process was not found at its address after the latest heartbeat
 	stopping model.NodeEpoch // the epoch whose process said that it stops
 	levelled time.Time       // when its levels were last corrected
 	// clockAhead is how far its clock is ahead of this one's; nil: it does not say.
@@ -229,10 +229,12 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	switch {
 	case c.changed || n.ID == term.self && !n.Fenced:
 		// Being decided; or this node itself, whose word is its being here.
-	case !n.Fenced && c.gone:
+	case !n.Fenced && term.hasExited(n):
 		if to.silent > 2*lease || !term.othersOverdue(n.ID, now) {
 			cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "its process is gone"}
 		}
+	case !n.Fenced && c.gone && to.silent > lease: // It may answer raft from a new address, and need another node's.
+		cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "it is not at its address, and its lease is over"}
 	case !n.Fenced:
 		if fault := term.links.faultOf(to, lease); fault != "" {
 			cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: fault}
@@ -259,7 +261,7 @@ func (term *controllerTerm) othersOverdue(node model.NodeID, now time.Time) bool
 		if n.ID == node || n.ID == term.self || n.Fenced {
 			continue
 		}
-		if c := term.contact(n.ID); !c.gone && now.Sub(c.heard) > probeAfter*term.plane.timing.Heartbeat {
+		if c := term.contact(n.ID); !term.hasExited(n) && now.Sub(c.heard) > probeAfter*term.plane.timing.Heartbeat {
 			return true
 		}
 	}
@@ -334,9 +336,8 @@ func (term *controllerTerm) lacks(r model.Revision) bool {
 	return false
 }
 
-// probe looks for a node's process, beside the watch and once at a time. Only a
-// refused connection, or an answer by somebody else at its address, proves that
-// the process is gone; silence proves nothing, and is left to the lease.
+// probe looks for a node's process, beside the watch and once at a time. A refused connection, or an answer by somebody
+// else at its address, is half of the proof that hasExited needs. Silence proves nothing, and is left to the lease.
 func (term *controllerTerm) probe(ctx context.Context, n *metadata.Node) {
 	if n.ID == term.self {
 		return

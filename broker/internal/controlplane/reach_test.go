@@ -26,12 +26,16 @@ type wires struct {
 	mu     sync.Mutex
 	lost   map[pair]bool // packets of this direction, on every connection
 	closed map[pair]bool // connections that from opens to to, in both directions
+	// rejected is like closed, but new connections are refused, as by a firewall.
+	rejected map[pair]bool
 
 	network *simnet.Network // under virtual time; else nil
 	joiners int             // how many machines joiner has taken
 }
 
-func newWires() *wires { return &wires{lost: map[pair]bool{}, closed: map[pair]bool{}} }
+func newWires() *wires {
+	return &wires{lost: map[pair]bool{}, closed: map[pair]bool{}, rejected: map[pair]bool{}}
+}
 
 func (w *wires) set(m map[pair]bool, from, to *node, cut bool) {
 	w.mu.Lock()
@@ -44,19 +48,29 @@ func (w *wires) heal() {
 	defer w.mu.Unlock()
 	clear(w.lost)
 	clear(w.closed)
+	clear(w.rejected)
 }
 
 // loses reports whether packets of this direction are lost on connections that opener opened.
 func (w *wires) loses(d, opened pair) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.lost[d] || w.closed[opened]
+	return w.lost[d] || w.closed[opened] || w.rejected[opened]
+}
+
+func (w *wires) rejects(opened pair) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rejected[opened]
 }
 
 // dial opens a connection from one node's address over a network.
 func (w *wires) dial(from string, connect peer.Dial) peer.Dial {
 	return func(ctx context.Context, network, to string) (net.Conn, error) {
 		out, back := pair{from, to}, pair{to, from}
+		if w.rejects(out) {
+			return nil, syscall.ECONNREFUSED
+		}
 		if w.loses(out, out) || w.loses(back, out) {
 			select {
 			case <-ctx.Done():

@@ -33,6 +33,7 @@
 //	queue_linux.go   the length of a socket's send queue, and its TCP statistics
 //	queue_other.go   the same where it is not known
 //	dial.go          outgoing connections, back-off, Probe, Unsent
+//	lifeline.go      an idle connection that tells when a process exits
 //	roundtrip.go     pings, and the round trips by which timeouts grow on slow links
 //	quality.go       packet loss and queues on a link, for health
 //	control.go       control calls: frames, connection reuse, dispatch

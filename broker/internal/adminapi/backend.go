@@ -134,6 +134,8 @@ type Recovery struct {
 	// MayBeginAgain allows an empty replica in the place of replicas that are all down. Only a person who names the
 	// partition asks for that. IsEmpty says that Leader gets such a replica.
 	MayBeginAgain, IsEmpty bool
+	// LeaderEpoch is that of the partition when the request began. It is nil in the plan of an earlier release.
+	LeaderEpoch *model.LeaderEpoch
 	// HasWaited says that a dry run has just waited for the replicas to return.
 	HasWaited bool
 	// Leader holds the copy that reaches farthest of those that are alive, and End is how far.

@@ -204,14 +204,9 @@ func (s clusterService) AddNode(ctx context.Context, request *adminv1.AddNodeReq
 	if err != nil {
 		return nil, err
 	}
-	// A node with a lower id was a member before the request.
-	plan := struct{ NextNode model.NodeID }{s.backend.Image().NextNode}
-	resumed(ctx, &plan)
-	if err := begin(ctx, plan); err != nil {
-		return nil, err
-	}
 	before := s.backend.Image()
-	info, err := s.add(ctx, address, request)
+	plan := addition{NextNode: before.NextNode}
+	info, err := s.addOnce(ctx, address, request, &plan)
 	if err != nil {
 		return nil, err
 	}
@@ -265,39 +260,14 @@ func (s clusterService) PromoteNode(ctx context.Context, request *adminv1.Promot
 	}, err
 }
 
-// setRole makes a member a voter or a learner, unless it is that already.
-func (s *service) setRole(ctx context.Context, given int32, isVoter, dryRun bool) (already bool, err error) {
-	id, err := s.member("node_id", given)
-	if err != nil {
-		return false, err
-	}
-	if s.backend.Status(ctx).Has(id, isVoter) {
-		return !resumed(ctx, new(model.NodeID)), nil // An earlier attempt of this request may have made it so.
-	}
-	if err := begin(ctx, id); err != nil {
-		return false, err
-	}
-	change, verb, carryOut := membership.ChangeDemote, "demote", s.backend.DemoteNode
-	if isVoter {
-		change, verb, carryOut = membership.ChangeJoin, "promote", s.backend.PromoteNode
-	}
-	if !dryRun {
-		err := carryOut(ctx, id)
-		if r := refusal.As(err); r != nil && !isPassing(r) && s.backend.Status(ctx).Has(id, isVoter) {
-			err = nil // The next controller has refused to do again what its predecessor had done.
-		}
-		return false, err
-	}
-	check, err := s.backend.Check(ctx, change.Of(id))
-	if blockers := check.Blockers(); len(blockers) > 0 {
-		err = refusal.Blocked(refusal.OfNode(id), fmt.Sprintf("%s node %d", verb, id), blockers)
-	}
-	return false, err
-}
-
 // DemoteNode makes a voter a learner.
 func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
 	id := model.NodeID(request.GetNodeId())
+	if !request.GetDryRun() {
+		if err := s.passVoteOn(ctx, id); err != nil {
+			return nil, err
+		}
+	}
 	warnings := membership.QuorumWarnings(s.backend.Standing(), membership.ChangeDemote, id)
 	already, err := s.setRole(ctx, request.GetNodeId(), false, request.GetDryRun())
 	return &adminv1.DemoteNodeResponse{
@@ -360,9 +330,19 @@ func (s clusterService) TransferLeadership(ctx context.Context, request *adminv1
 	if hasMoved := from != self && (to == model.NoNode || to == self); hasMoved {
 		return &adminv1.TransferLeadershipResponse{FromNodeId: int32(from), ControllerId: int32(self)}, nil
 	}
+	// This node leads its term. So only a term between that of the plan and this one can have had another controller.
+	term := known(s.backend.Status(ctx).Term)
+	mayHaveMoved := hasMovedOn(ctx, basisOf(term)) && hasMovedOn(ctx, basisOf(term-1))
+	isStale := request.GetFromNodeId() != 0 && request.GetFromNodeId() != int32(self)
+	switch {
+	case !mayHaveMoved:
+		setBasis(ctx, basisOf(term))
+	case to != self && !isStale: // The others have no effect here.
+		return nil, errReceiptLost("there have been several elections since the request began")
+	}
 	if err := begin(ctx, from); err != nil {
 		return nil, err
 	}
-	controller, err := s.backend.TransferLeadership(ctx, membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
+	controller, err := s.backend.TransferLeadership(withFence(ctx), membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
 	return &adminv1.TransferLeadershipResponse{FromNodeId: int32(from), ControllerId: int32(controller)}, err
 }

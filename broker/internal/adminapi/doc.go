@@ -32,6 +32,7 @@
 //	audit.go          who asked for which change
 //	request_id.go     a change with a request id happens once
 //	receipts.go       how a handler leaves a receipt with its effect
+//	resumption.go     when an attempt may go on with the plan of an earlier one
 //	receipt_box.go    what a receipt holds, and its encryption
 //	access.go         AccessService
 //	access_rules.go   its ACLs: what was meant, and what never matches
@@ -63,6 +64,7 @@
 //	topics_change.go  SetReplication, DeleteRecords, RecoverTopic
 //	topics_plans.go   the last two for a request that may be repeated
 //	groups.go         GroupsService, which needs no controller
+//	groups_plans.go   whether a repeated reset or deletion may still act
 //	groups_reset.go   the topics and partitions of a reset
 //	transactions.go   transactions
 //	verify.go         VerifyReplicas

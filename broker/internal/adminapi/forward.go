@@ -133,8 +133,9 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			if governs && f.serve(w, r, p, second || isLate) {
 				return
 			}
-			if look(r.Context()) != nil {
-				return // the caller is gone
+			if err := look(r.Context()); err != nil {
+				f.refuse(w, r, err) // A caller that has closed only its own direction would read 200 otherwise.
+				return
 			}
 		case second:
 			controller, _ := f.backend.Controller()

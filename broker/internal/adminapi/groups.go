@@ -127,11 +127,20 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 }
 
 func (s groupsService) resetAsPlanned(ctx context.Context, r group.Reset) (*adminv1.ResetOffsetsResponse, error) {
+	r.IsResumed = resumed(ctx, new([]group.Changed))
+	mayAct, err := s.mayActOnGroup(ctx, r.Group, r.Planned)
+	switch {
+	case r.IsResumed && refusal.Is(err, refusal.GroupNotFound):
+		return nil, errGroupMovedOn()
+	case err != nil:
+		return nil, err
+	case !mayAct:
+		return s.resetResponse(r.Planned, false), s.confirmReset(ctx, r)
+	}
 	if err := s.beginAnywhere(ctx, r.Planned); err != nil {
 		return nil, err
 	}
-	r.IsResumed = resumed(ctx, new([]group.Changed))
-	_, err := s.backend.ResetOffsets(ctx, r)
+	_, err = s.backend.ResetOffsets(ctx, r)
 	if r.IsResumed && refusal.Is(err, refusal.StaleRevision) {
 		return nil, errReceiptLost(refusal.As(err).Message)
 	}
@@ -247,10 +256,19 @@ func (s groupsService) DeleteGroup(ctx context.Context,
 		return out, s.backend.Remove(ctx, id, request.GetDryRun())
 	}
 	// The receipt says that the group was there, so that a later attempt takes its absence for success.
-	if !resumed(ctx, new(bool)) {
+	isResumed := resumed(ctx, new(bool))
+	if !isResumed {
 		if err := s.backend.Remove(ctx, id, true); err != nil {
 			return nil, err
 		}
+	}
+	switch mayAct, err := s.mayActOnGroup(ctx, id, nil); {
+	case isResumed && refusal.Is(err, refusal.GroupNotFound):
+		return out, nil
+	case err != nil:
+		return nil, err
+	case !mayAct:
+		return nil, errGroupMovedOn()
 	}
 	if err := s.beginAnywhere(ctx, true); err != nil {
 		return nil, err

@@ -255,6 +255,9 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 			response, err = next(ctx, request)
 		}
 		s.note(ctx, request, attempt, response, err)
+		if err == nil {
+			err = errCutShort(ctx, request)
+		}
 		if err != nil {
 			controller, _ := s.backend.Controller()
 			passageOf(ctx).redirected = refusal.Is(err, refusal.NotController)
@@ -264,6 +267,19 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		text.EncodeMessage(response.Any().(proto.Message))
 		return response, nil
 	}
+}
+
+// errCutShort is nil unless an answer comes after its deadline, which may have ended its waits and checks early.
+func errCutShort(ctx context.Context, request connect.AnyRequest) error {
+	ended := ctx.Err()
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		ended = context.DeadlineExceeded // A connection may notice that before the context does.
+	}
+	if ended == nil || !isChange(request) {
+		return ended
+	}
+	return refusal.New(refusal.OutcomeUnknown, "", "the time was over before the request was known to be complete",
+		"repeat it with the same request id and a longer timeout, or look at the present state")
 }
 
 type forwardedKey struct{}

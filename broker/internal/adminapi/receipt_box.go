@@ -41,6 +41,7 @@ func (b binding) covers(later binding) bool {
 type receiptContent struct {
 	binding
 	Refusal *refusal.Refusal `json:"refusal,omitempty"`
+	Basis   basis            `json:"basis,omitempty"` // of a plan
 	body    []byte
 	isPlan  bool
 }

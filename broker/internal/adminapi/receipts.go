@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,8 +20,8 @@ import (
 //
 //	withAnswer, withAnswerOf  The effect is one command, and its batch holds the answer. The handler never runs again.
 //	withPlan                  The batch holds a plan, since the answer takes a look afterwards. See resumed.
-//	begin                     The effect is outside the metadata, or has several steps. The plan is written first, and
-//	                          carrying it out twice must be the same as once.
+//	begin                     The effect is outside the metadata, or has several steps. The plan is written first.
+//	                          See resumption.go for when a later attempt may carry it out.
 //
 // What the handler returns in the end takes the place of that receipt.
 
@@ -68,7 +69,7 @@ func withPlan(ctx context.Context, plan any) context.Context {
 	if a == nil {
 		return ctx
 	}
-	return claim.With(ctx, a.claim(false, a.planContent(plan)))
+	return claim.With(ctx, a.claim(false, a.planContent(plan, a.basis)))
 }
 
 // begin writes a plan before its effect. After an error the handler must not go on.
@@ -81,7 +82,7 @@ func begin(ctx context.Context, plan any) error {
 		return err
 	}
 	// An attempt that resumes writes the plan again, and so takes the receipt over from the earlier one.
-	return a.keep(ctx, a.claim(false, a.planContent(plan)))
+	return a.keep(ctx, a.claim(false, a.planContent(plan, a.basis)))
 }
 
 // beginAnywhere is begin for a method that needs no controller. If there is none, it tells the caller so soon.
@@ -89,6 +90,10 @@ func (s *service) beginAnywhere(ctx context.Context, plan any) error {
 	waiting, cancel := context.WithTimeout(ctx, s.wait)
 	defer cancel()
 	err := begin(waiting, plan)
+	if end, _ := waiting.Deadline(); err == nil && time.Now().After(end) {
+		// This process may have stood still while a repetition carried the plan out.
+		return unfinished(ctx, errors.New("its plan was written too late"))
+	}
 	if r := refusal.As(err); r == nil || r == metadata.ErrRivalAttempt || !isPassing(r) {
 		return err
 	}
@@ -128,10 +133,10 @@ func (a *attempt) answerContent(answer proto.Message) receiptContent {
 	return receiptContent{binding: a.binding, body: body}
 }
 
-func (a *attempt) planContent(plan any) receiptContent {
+func (a *attempt) planContent(plan any, on basis) receiptContent {
 	body, err := json.Marshal(plan)
 	if err != nil {
 		panic(fmt.Sprintf("adminapi: the plan %T cannot be written as JSON: %v", plan, err))
 	}
-	return receiptContent{binding: a.binding, body: body, isPlan: true}
+	return receiptContent{binding: a.binding, Basis: on, body: body, isPlan: true}
 }

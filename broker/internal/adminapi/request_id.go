@@ -108,6 +108,8 @@ type attempt struct {
 	// earlier is the receipt of an earlier attempt, and found its content; nil: there is none.
 	earlier *metadata.Receipt
 	found   *receiptContent
+	// basis is written with the plan; see setBasis.
+	basis basis
 }
 
 type attemptKey struct{}
@@ -179,7 +181,8 @@ func (a *attempt) run(
 		}
 	}
 	isOwn := a.found != nil && a.found.covers(a.binding)
-	isIdempotent := request.Spec().IdempotencyLevel == connect.IdempotencyIdempotent
+	// Receipts begin with a raised level, which nobody can undo. Other idempotent methods would overwrite later changes.
+	mayRunAgain := request.Spec().Procedure == adminv1connect.ClusterServiceFinalizeUpgradeProcedure
 	mayBeDropped := !a.firstSent.IsZero() && a.firstSent.Before(receipts.CompleteSince)
 	switch {
 	// The result comes before the permission, since the request itself may have ended the caller's login or rights.
@@ -191,7 +194,7 @@ func (a *attempt) run(
 		return nil, denied
 	case a.found != nil && !isOwn:
 		return nil, invalid(requestIDHeader, "the id of another request or caller", "a new id for each request")
-	case a.found == nil && mayBeDropped && !isIdempotent:
+	case a.found == nil && mayBeDropped && !mayRunAgain:
 		return nil, errReceiptLost("the cluster does not have the results of requests of that time")
 	}
 	response, err := handler(context.WithValue(ctx, attemptKey{}, a), request)
@@ -201,10 +204,9 @@ func (a *attempt) run(
 // replay gives the result that an earlier attempt has kept.
 func (a *attempt) replay(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
 	if a.earlier.IsEverywhere {
-		// The controller may have died before every node had the change. The result stands whatever comes of this.
-		waiting, cancel := context.WithTimeout(ctx, a.service.wait)
-		_, _ = a.service.backend.Propose(waiting, &metadata.AwaitAllNodes{})
-		cancel()
+		if err := a.service.awaitAllNodes(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if a.found.Refusal != nil {
 		return nil, receiptError{a.found.Refusal, receiptKept}
@@ -212,11 +214,20 @@ func (a *attempt) replay(ctx context.Context, request connect.AnyRequest) (conne
 	return a.found.response(request.Spec())
 }
 
+// awaitAllNodes waits until every node has the change of an earlier attempt, whose own wait may have been cut short.
+func (s *service) awaitAllNodes(ctx context.Context) error {
+	if _, err := s.backend.Propose(ctx, &metadata.AwaitAllNodes{}); err != nil {
+		return refusal.New(refusal.OutcomeUnknown, "", "the change is committed, but a broker may not have it yet",
+			"repeat the request with the same request id")
+	}
+	return nil
+}
+
 // finish keeps the result of the handler before the caller hears it.
 func (a *attempt) finish(ctx context.Context, response connect.AnyResponse, err error) (connect.AnyResponse, error) {
 	content := receiptContent{binding: a.binding, Refusal: refusal.As(err)}
 	switch {
-	case ctx.Err() != nil: // Nobody hears this result, and it may only tell of calls that were cut short.
+	case ctx.Err() != nil: // This result may only tell of calls that were cut short.
 		return response, err
 	case err == nil:
 		content = a.answerContent(response.Any().(proto.Message))

@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/membership"
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/text"
@@ -194,12 +195,31 @@ func (s scalingService) TakeScaleInStep(ctx context.Context, request *adminv1.Ta
 		})
 		return out, err
 	case membership.StepCancel:
-		if err := begin(ctx, step.Step); err != nil {
-			return nil, err
-		}
-		return s.scaleIn(ctx, step)
+		return s.takeBackOnce(ctx, step)
 	}
 	return s.scaleIn(stepOnce(ctx, step))
+}
+
+// takeBackOnce cancels a scale-in. Its plan is the step that is left: the cancellation while only the running batch
+// was stopped, and then a look.
+func (s scalingService) takeBackOnce(ctx context.Context, step membership.StageRequest) (*adminv1.ScaleIn, error) {
+	node := step.Node
+	basisIn := func(im *metadata.Image) basis { return basisOf(nodeBasis(im, node), im.NextOperation) }
+	resumed(ctx, &step.Step)
+	if step.Step == membership.StepLook {
+		return s.scaleIn(stepOnce(ctx, step))
+	}
+	if hasMovedOn(ctx, basisIn(s.backend.Image())) {
+		return nil, errReceiptLost("the scale-in may have gone on since the request began")
+	}
+	return s.scaleIn(withProgress(ctx, func(d metadata.Decided) (any, basis) {
+		c, isCancel := d.Command.(*metadata.CancelOperation)
+		unload := d.After.LiveUnload(node)
+		if isCancel && (unload == nil || unload.ID != c.Operation) {
+			return membership.StepCancel, basisIn(d.After)
+		}
+		return membership.StepLook, ""
+	}), step)
 }
 
 // stepOnce prepares a step that is one command. If an earlier attempt has taken it, only the look afterwards is left.

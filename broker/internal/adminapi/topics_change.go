@@ -126,6 +126,9 @@ func adviseToBeginAgain(im *metadata.Image, t *metadata.Topic, recoveries []Reco
 // RecoverTopic is for partitions whose leader is lost for ever.
 func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.RecoverTopicRequest) (*adminv1.RecoverTopicResponse, error) {
 	t, err := s.topic(request.GetName())
+	if err != nil && resumed(ctx, new([]Recovery)) {
+		return nil, errReceiptLost("the topic was deleted since the request began")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +146,7 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 	for _, p := range t.Partitions {
 		isNamed := slices.Contains(request.GetPartitions(), p.ID.Index)
 		if p.Leader == model.NoNode && (isNamed || len(request.GetPartitions()) == 0) {
-			recoveries = append(recoveries, Recovery{Partition: p.ID, MayBeginAgain: isNamed})
+			recoveries = append(recoveries, Recovery{Partition: p.ID, MayBeginAgain: isNamed, LeaderEpoch: new(p.LeaderEpoch)})
 		}
 	}
 	if !hasReceipt(ctx) {

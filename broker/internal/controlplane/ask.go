@@ -427,7 +427,9 @@ var verbPropose = verb[proposal, proposed]{
 		if out.err != nil {
 			return proposed{}, out.err
 		}
-		term.settle(ctx, cmd, out.revision)
+		if err := term.settle(ctx, cmd, out.revision); err != nil {
+			return proposed{}, err
+		}
 		p := proposed{Revision: out.revision}
 		if out.result != nil {
 			p.Result, err = metadata.EncodeResult(out.result)
@@ -437,10 +439,11 @@ var verbPropose = verb[proposal, proposed]{
 }
 
 // settle waits until an Everywhere command counts on every node: whoever was told that it is made relies on it.
-func (term *controllerTerm) settle(ctx context.Context, cmd metadata.Command, r model.Revision) {
+func (term *controllerTerm) settle(ctx context.Context, cmd metadata.Command, r model.Revision) error {
 	if metadata.Has(cmd, metadata.Everywhere) {
-		term.everywhere(ctx, r)
+		return term.everywhere(ctx, r)
 	}
+	return nil
 }
 
 // Propose has the controller decide a command, from any node. The result is the
@@ -458,11 +461,14 @@ func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) 
 	isRepeatable := claimed == nil && metadata.Has(cmd, metadata.Repeatable)
 	if term := p.term.Load(); term != nil {
 		out := term.submit(ctx, cmd)
+		if out.err == nil && !out.isWritten {
+			out.err = term.awaitProof(ctx) // "Nothing to do" was read from an image that a successor may have left behind.
+		}
 		// Not written for certain, or harmless to repeat: ask the next controller.
 		again := refusal.Is(out.err, refusal.NotController) || refusal.Is(out.err, refusal.OutcomeUnknown) && isRepeatable
 		if !again {
 			if out.err == nil {
-				term.settle(ctx, cmd, out.revision)
+				out.err = term.settle(ctx, cmd, out.revision)
 			}
 			return out.result, out.err
 		}
@@ -470,7 +476,7 @@ func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) 
 			own.doubt = out.err
 		}
 	}
-	if claimed != nil && claimed.Seal != nil { // A function cannot travel.
+	if claimed != nil && !claimed.CanTravel() {
 		return nil, p.notController()
 	}
 	body, err := metadata.EncodeCommand(cmd)

@@ -36,6 +36,8 @@ type outcome struct {
 	result   any
 	revision model.Revision
 	err      error
+	// isWritten is false for a command that had nothing to do.
+	isWritten bool
 }
 
 // submit queues a command and waits for its outcome.
@@ -58,6 +60,9 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 		return outcome{err: term.plane.notController()}
 	default:
 	}
+	if ctx.Err() != nil { // The checks that led to the command may have been cut short.
+		return outcome{err: errNotInTime()}
+	}
 	select {
 	case term.queue <- r:
 	default:
@@ -67,7 +72,7 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 	case out := <-r.reply:
 		return term.awaitStore(ctx, cmd, out)
 	case <-ctx.Done():
-		return outcome{err: refusal.New(refusal.OutcomeUnknown, "", "the command was not decided in time", "look at the present state before you repeat it")}
+		return outcome{err: errNotInTime()}
 	case <-term.done:
 	}
 	// The term is over: the decider or drain answers soon, unless the request
@@ -81,6 +86,11 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 	case <-t.C:
 	}
 	return outcome{err: refusal.New(refusal.OutcomeUnknown, "", "this node stopped being the controller meanwhile", "look at the present state before you repeat it")}
+}
+
+func errNotInTime() error {
+	return refusal.New(refusal.OutcomeUnknown, "", "the command was not decided in time",
+		"look at the present state before you repeat it")
 }
 
 // decide is the controller's only writer: it decides commands in order, each on
@@ -164,6 +174,7 @@ func (term *controllerTerm) judge(requests []*request) ([]verdict, []byte, error
 			v.isrs = isrChanges(im, d.Records)
 			draft.Apply(b)
 			v.outcome.result, v.batch = d.Result, len(batches)
+			v.outcome.isWritten = true
 			batches = append(batches, b)
 		}
 		v.outcome.revision = draft.Image().Revision

@@ -57,7 +57,8 @@ func (term *controllerTerm) gather(ctx context.Context, hasActed bool) (membersh
 			return membership.Evidence{}, term.plane.notController()
 		}
 		e, err := term.evidence(began)
-		if err != nil || e.Complete() || time.Since(began) > evidenceWait || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
+		isSettled := err == nil && e.Complete() && !e.Quorum.Pending
+		if err != nil || isSettled || time.Since(began) > evidenceWait || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
 			if err == nil {
 				term.addSizes(&e.World)
 			}

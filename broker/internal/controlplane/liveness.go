@@ -307,21 +307,25 @@ func (term *controllerTerm) propagate(ctx context.Context) {
 	}
 }
 
-// propagated waits until a node's partitions know of its latest change.
-func (term *controllerTerm) propagated(ctx context.Context, node model.NodeID) {
-	term.plane.until(ctx, func(im *metadata.Image) bool {
+// propagated waits until a node's partitions know of its latest change. It is false if ctx ends first.
+func (term *controllerTerm) propagated(ctx context.Context, node model.NodeID) bool {
+	return term.plane.until(ctx, func(im *metadata.Image) bool {
 		n := im.Nodes[node]
 		return n == nil || n.Propagation == metadata.Propagated
 	})
 }
 
 // everywhere waits until each node that is not fenced has told that it has a revision. One that does not get there has lost
-// its lease by the end of the wait.
-func (term *controllerTerm) everywhere(ctx context.Context, r model.Revision) {
-	ctx, cancel := context.WithTimeout(ctx, term.plane.longestLease())
-	defer cancel()
-	for term.lacks(r) && sleep.For(ctx, term.plane.timing.Heartbeat/5) == nil {
+// its lease by the end of the wait. The error says that ctx has ended before either.
+func (term *controllerTerm) everywhere(ctx context.Context, r model.Revision) error {
+	for end := time.Now().Add(term.plane.longestLease()); term.lacks(r) && time.Now().Before(end); {
+		if sleep.For(ctx, term.plane.timing.Heartbeat/5) != nil {
+			return refusal.New(refusal.OutcomeUnknown, "",
+				"the change is committed, but the time was over before every broker had it",
+				"repeat the request with a longer timeout")
+		}
 	}
+	return nil
 }
 
 // lacks reports whether a node that is not fenced may not have a revision yet.

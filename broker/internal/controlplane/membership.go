@@ -109,6 +109,7 @@ func (p *Plane) RemoveNode(ctx context.Context, node model.NodeID, opts membersh
 
 // TransferLeadership makes a voter the controller and returns it.
 func (p *Plane) TransferLeadership(ctx context.Context, t membership.Transfer) (model.NodeID, error) {
+	before, _ := p.Controller()
 	r, err := ask(p, ctx, verbTransfer, t)
 	if err != nil {
 		return model.NoNode, err
@@ -117,13 +118,16 @@ func (p *Plane) TransferLeadership(ctx context.Context, t membership.Transfer) (
 	// The old controller has stepped down, but the election may have gone to another voter.
 	elected, isKnown := p.Controller()
 	switch {
-	case !isKnown || elected == r.Node:
+	case isKnown && elected == r.Node:
 		return r.Node, nil
-	case t.To == model.NoNode:
+	case !isKnown || ctx.Err() != nil:
+		return model.NoNode, refusal.New(refusal.OutcomeUnknown, r.Node,
+			"the controller has stepped down, and its successor is not known yet", "see `cluster status`")
+	case t.To == model.NoNode && elected != before:
 		return elected, nil
 	}
-	return model.NoNode, refusal.New(refusal.NodeNotReady, t.To,
-		fmt.Sprintf("node %v did not become the controller: node %v was elected", t.To, elected), "retry")
+	return model.NoNode, refusal.New(refusal.NodeNotReady, r.Node,
+		fmt.Sprintf("node %v did not become the controller: node %v was elected", r.Node, elected), "retry")
 }
 
 // awaitController waits until a fitting controller is seen, or a moment.
@@ -139,10 +143,10 @@ func (p *Plane) awaitController(ctx context.Context, fits func(model.NodeID) boo
 }
 
 // awaitLiveness waits until this term can say of every member whether it is alive,
-// which takes one heartbeat, or for a silent one a lease.
+// which takes one heartbeat, or for a silent one a lease. It also waits for the commit of a membership change.
 func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 	for {
-		m, err := term.members()
+		m, err := term.committedMembers(ctx)
 		if err != nil {
 			return
 		}
@@ -158,6 +162,22 @@ func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 		}
 		if known || sleep.For(ctx, term.plane.timing.Heartbeat/lookEvery) != nil {
 			return
+		}
+	}
+}
+
+// committedMembers waits until the latest membership change is committed. Until then a successor may drop it.
+func (term *controllerTerm) committedMembers(ctx context.Context) (quorum.Members, error) {
+	ctx, cancel := term.plane.withCommitTimeout(ctx, commitTimeout)
+	defer cancel()
+	for {
+		m, err := term.members()
+		if err != nil || !m.Pending {
+			return m, err
+		}
+		if sleep.For(ctx, askPause) != nil || term.plane.term.Load() != term {
+			return m, refusal.New(refusal.OutcomeUnknown, "quorum", "a membership change is not committed yet",
+				"check that a majority of the voters is up, and repeat the request")
 		}
 	}
 }
@@ -196,13 +216,16 @@ func (term *controllerTerm) view() (membership.QuorumView, error) {
 // looks again when they changed meanwhile. A nil act is: nothing to do.
 func (term *controllerTerm) change(ctx context.Context, decide func(quorum.Members) (act func() error, err error)) error {
 	for range changeAttempts {
-		m, err := term.members()
+		m, err := term.committedMembers(ctx)
 		if err != nil {
 			return err
 		}
 		act, err := decide(m)
 		if err != nil || act == nil {
 			return err
+		}
+		if ctx.Err() != nil { // The checks may have been cut short.
+			return errNotInTime()
 		}
 		if err = act(); !errors.Is(err, quorum.ErrConfigurationChanged) {
 			return term.changeError(err)
@@ -231,7 +254,7 @@ func (term *controllerTerm) promote(ctx context.Context, node model.NodeID) erro
 	}
 	defer term.release()
 	term.awaitLiveness(ctx)
-	m, err := term.members()
+	m, err := term.committedMembers(ctx)
 	if err != nil {
 		return err
 	}
@@ -262,7 +285,7 @@ func (term *controllerTerm) demote(ctx context.Context, node model.NodeID) error
 	}
 	defer term.release()
 	term.awaitLiveness(ctx)
-	m, err := term.members()
+	m, err := term.committedMembers(ctx)
 	if err != nil {
 		return err
 	}

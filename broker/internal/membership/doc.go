@@ -16,6 +16,7 @@
 //	gates.go        what a node must show before it is active, or votes
 //	quorum.go       promotion, and what the voters that stay must be able to do
 //	voters.go       who is to vote: how many, and in which racks
+//	demotion.go     whether a demotion lasts, and who takes the vote
 //	removal.go      drain, remove and decommission
 //	certificate.go  what a node still has
 //	store.go        whether the remote store has the records of its partitions

@@ -69,6 +69,8 @@ type QuorumStatus struct {
 	Revision   model.Revision  `json:"revision"`
 	Members    []Member        `json:"members"` // sorted by node
 	Pending    bool            `json:"pending"` // a membership change is not yet committed
+	// MembersIndex is the raft index of the latest membership change.
+	MembersIndex model.Index `json:"-"`
 	// Waiting are the nodes that wait to be added; known on the controller only.
 	Waiting []NodeInfo `json:"waiting,omitempty"`
 	// RestoreAlarms counts repeated restores of the same snapshot. Any value above 0 needs a person's attention (see

@@ -118,21 +118,29 @@ func NextVoter(im *metadata.Image, q QuorumView) (model.NodeID, bool) {
 		return model.NoNode, false
 	}
 	staying := voterSet(nodesOf(im, q.Voters, (*metadata.Node).Stays))
-	fit := nodesOf(im, q.Learners, func(n *metadata.Node) bool {
-		return mayVote(n) && Allow(Standing(im, q), ChangePromote.Of(n.ID)) == nil
-	})
-	if after := staying.filled(fit, im.Voters); len(after) > len(staying) {
+	if after := staying.filled(fitLearners(im, q), im.Voters); len(after) > len(staying) {
 		return after[len(staying)].ID, true
 	}
 	return model.NoNode, false
+}
+
+// fitLearners are those that the controller could promote now.
+func fitLearners(im *metadata.Image, q QuorumView) []*metadata.Node {
+	return nodesOf(im, q.Learners, func(n *metadata.Node) bool {
+		return mayVote(n) && Allow(Standing(im, q), ChangePromote.Of(n.ID)) == nil
+	})
 }
 
 // QuorumWarnings says what the quorum no longer survives after a change that takes votes away: the loss of a voter, or
 // of a rack. The warnings block nothing, since a small cluster may be what is wanted.
 func QuorumWarnings(e Evidence, change Change, nodes ...model.NodeID) refusal.Findings {
 	im, q := e.Image, e.Quorum
+	var out refusal.Findings
+	if change == ChangeDemote {
+		out = demotionWarnings(e, nodes[0])
+	}
 	if !slices.ContainsFunc(nodes, q.IsVoter) {
-		return nil
+		return out
 	}
 	remains := func(n *metadata.Node) bool { return n.Stays() && !model.HasNode(nodes, n.ID) }
 	before, after := voterSet(nodesOf(im, q.Voters, anyNode)), voterSet(nodesOf(im, q.Voters, remains))
@@ -144,8 +152,9 @@ func QuorumWarnings(e Evidence, change Change, nodes ...model.NodeID) refusal.Fi
 		after = after.filled(spare, wanted)
 	case ChangeDemote:
 		brokers += len(nodes)
+		successors, _ := succession(e, nodes[0])
+		after = append(after, successors...)
 	}
-	var out refusal.Findings
 	switch {
 	case len(after) == 0: // It is refused.
 	case len(after) < votersSafe:

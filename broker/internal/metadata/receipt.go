@@ -70,7 +70,12 @@ type Claim struct {
 	// Seal, if set, gives Receipt.Sealed for a command that has been decided. It runs on the controller's only writer,
 	// possibly after the attempt has given up, so it must be quick and share nothing that changes.
 	Seal func(Decided) []byte `json:"-"`
+	// IsFence has the claim only refuse the commands of an attempt that has a rival. It writes no receipt.
+	IsFence bool `json:"-"`
 }
+
+// CanTravel reports that the claim may be sent to another node.
+func (c *Claim) CanTravel() bool { return c.Seal == nil && !c.IsFence }
 
 // Decided is a command with its result, and the image that it leads to.
 type Decided struct {
@@ -107,7 +112,7 @@ func (c *Claim) Decide(im *Image, cmd Command, env Env) (Decision, error) {
 		return Decision{}, ErrRivalAttempt
 	}
 	d, err := Decide(im, cmd, env)
-	if err != nil || len(d.Records) == 0 {
+	if err != nil || len(d.Records) == 0 || c.IsFence {
 		return d, err
 	}
 	receipt := c.Receipt

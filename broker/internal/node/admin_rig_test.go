@@ -270,6 +270,13 @@ func (r *adminRig) call(first *virtualNode, method, request string, timeout time
 
 // send makes one attempt with the given headers, as names and values in turn.
 func (r *adminRig) send(to *virtualNode, method, request string, headers ...string) (string, error) {
+	return r.sendUntil(r.t.Context(), to, method, request, headers...)
+}
+
+// sendUntil is send for a caller that hangs up when ctx ends.
+func (r *adminRig) sendUntil(
+	ctx context.Context, to *virtualNode, method, request string, headers ...string,
+) (string, error) {
 	header := http.Header{}
 	if r.token != "" {
 		header.Set("Authorization", "Bearer "+r.token)
@@ -278,7 +285,7 @@ func (r *adminRig) send(to *virtualNode, method, request string, headers ...stri
 		header.Set(pair[0], pair[1])
 	}
 	over := &http.Client{Transport: &http.Transport{DialContext: r.client.Dial, DisableKeepAlives: true}}
-	return invoke(r.t.Context(), over, "http://"+to.host+adminPort, method, request, header)
+	return invoke(ctx, over, "http://"+to.host+adminPort, method, request, header)
 }
 
 // do makes a call that prepares a test. It waits for what the cluster has to get ready first.

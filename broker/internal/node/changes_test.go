@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,25 @@ type change struct {
 	isNotRepeated      bool
 	hasNoEffectToCount bool
 }
+
+// prepared makes the request possible, and returns it.
+func (c change) prepared(r *adminRig) string {
+	if c.prepare != nil {
+		if arguments := c.prepare(r); arguments != nil {
+			return fmt.Sprintf(c.request, arguments...)
+		}
+	}
+	return c.request
+}
+
+func (c change) countEffects(r *adminRig) int {
+	if c.effects != nil {
+		return c.effects(r)
+	}
+	return effectsInLog(r)
+}
+
+func (c change) name() string { return strings.TrimSpace(c.method + " " + c.variant) }
 
 // doing is a prepare of calls, as methods and requests in turn.
 func doing(calls ...string) func(*adminRig) []any {
@@ -91,6 +111,7 @@ func waitingNode(r *adminRig) []any {
 }
 
 var (
+	candidate  = then(waitingNode, doing("AddNode", withField(addFourth, "dry_run", true)))
 	learner    = then(waitingNode, doing("AddNode", addFourth), awaitFourth)
 	activeNode = then(learner, doing("Activate", `{"broker_id":4}`))
 )
@@ -219,12 +240,75 @@ func lostReplica(r *adminRig) []any {
 		Name:       model.TopicName{Namespace: model.DefaultNamespace, Topic: "single"},
 		Assignment: [][]model.NodeID{{4}},
 	})
-	r.nodes[3].kill()
-	eventually(r.t, "the partition has no leader", func() bool {
-		return r.controller().Image().TopicByKafkaName("single").Partitions[0].Leader == model.NoNode
-	})
+	loseSingle(r)
 	return nil
 }
+
+func single(r *adminRig) *metadata.Partition {
+	return r.controller().Image().TopicByKafkaName("single").Partitions[0]
+}
+
+// loseSingle kills the node with the only replica of "single".
+func loseSingle(r *adminRig) {
+	r.nodeOf(single(r).Replicas[0]).kill()
+	eventually(r.t, "the partition has no leader", func() bool { return single(r).Leader == model.NoNode })
+}
+
+func (r *adminRig) nodeOf(id model.NodeID) *virtualNode {
+	address := r.controller().Image().Nodes[id].Endpoints.Raft
+	return r.nodes[slices.IndexFunc(r.nodes, func(n *virtualNode) bool { return n.host+raftPort == address })]
+}
+
+// lossesOfSingle counts the recoveries with a loss.
+func lossesOfSingle(r *adminRig) int {
+	epochs := map[model.LeaderEpoch]bool{}
+	r.countBatches(func(records []metadata.Record) bool {
+		for _, record := range records {
+			if changed, ok := record.(*metadata.PartitionChanged); ok && changed.Partition.LossEpoch > 0 {
+				epochs[changed.Partition.LossEpoch] = true
+			}
+		}
+		return false
+	})
+	return len(epochs)
+}
+
+// ordersOnFourth leaves "orders" with one replica, on node 4.
+func ordersOnFourth(r *adminRig) []any {
+	activeNode(r)
+	r.do("DeleteTopic", `{"name":"orders"}`)
+	r.must(&metadata.CreateTopic{
+		Name:       model.TopicName{Namespace: model.DefaultNamespace, Topic: "orders"},
+		Assignment: [][]model.NodeID{{4}, {4}, {4}},
+	})
+	return records(r)
+}
+
+// reuseOffsets loses the replicas of ordersOnFourth, and writes other records at the same offsets.
+func reuseOffsets(r *adminRig) {
+	r.nodes[3].kill()
+	eventually(r.t, "node 4 is fenced", func() bool { return !r.controller().Image().Unfenced(4) })
+	r.do("RecoverTopic", `{"name":"orders","partitions":[0,1,2],"accept_data_loss":true}`)
+	records(r)
+}
+
+// isServing is 1 while node 4 is active, or on its way there.
+func isServing(r *adminRig) int {
+	n := r.controller().Image().Nodes[4]
+	return oneIf(n != nil && (n.State == metadata.NodeActive || n.Goal == metadata.GoalServe || n.Goal == metadata.GoalStay))
+}
+
+// anotherAtTheAddress removes node 4, and starts a node with an empty disk in its place.
+func anotherAtTheAddress(r *adminRig) {
+	r.do("RemoveNode", `{"node_id":4}`)
+	r.nodes[3].kill()
+	r.nodes = r.nodes[:3]
+	candidate(r)
+}
+
+func nodesAdded(r *adminRig) int { return int(r.controller().Image().NextNode) }
+
+func raftTerm(r *adminRig) int { return r.number("term", "GetStatus", `{}`) }
 
 // orphanedStore replaces the cluster with a new one. It gives the store of the old one, which describes a topic.
 func orphanedStore(r *adminRig) []any {
@@ -285,11 +369,13 @@ var changes = []change{
 		undo: func(r *adminRig) { records(r) },
 	},
 	{
+		method: "DeleteRecords", variant: "before a recovery", prepare: ordersOnFourth,
+		request: `{"name":"orders","everything":true}`, effects: deletedOfFour, undo: reuseOffsets,
+	},
+	{
 		method: "RecoverTopic", prepare: lostReplica, request: `{"name":"single","partitions":[0],"accept_data_loss":true}`,
 		answerHas: `"empty":true`,
-		effects: func(r *adminRig) int {
-			return oneIf(r.controller().Image().TopicByKafkaName("single").Partitions[0].LossEpoch > 0)
-		},
+		effects:   lossesOfSingle, undo: loseSingle,
 	},
 	{
 		method: "FollowTopic", request: followOrders, answerHas: `"follows"`,
@@ -329,6 +415,7 @@ var changes = []change{
 		method: "ResetOffsets", prepare: then(records, groupAtZero), request: `{"group_id":"billing","shift_by":1}`,
 		answerHas: `"to":"1"`,
 		effects:   func(r *adminRig) int { return r.number("committed", "DescribeGroup", `{"group_id":"billing"}`) },
+		undo:      func(r *adminRig) { groupAtZero(r) },
 	},
 	{
 		method: "AlterGroup", request: `{"group_id":"billing","config":{"share.auto.offset.reset":"earliest"}}`,
@@ -354,9 +441,21 @@ var changes = []change{
 	},
 
 	{
-		method: "AddNode", prepare: then(waitingNode, doing("AddNode", withField(addFourth, "dry_run", true))),
+		method: "AddNode", prepare: candidate,
 		request: withField(addFourth, "serve", true), answerHas: `"node_id":4`,
-		effects: func(r *adminRig) int { return int(r.controller().Image().NextNode) },
+		effects: nodesAdded,
+	},
+	{
+		method: "AddNode", variant: "as a learner", prepare: candidate, request: addFourth, answerHas: `"node_id":4`,
+		effects: nodesAdded, undo: anotherAtTheAddress,
+	},
+	{
+		method: "AddNode", variant: "into service", prepare: candidate, request: withField(addFourth, "serve", true),
+		effects: isServing,
+		undo: func(r *adminRig) {
+			eventually(r.t, "node 4 has its share", func() bool { return r.controller().Image().Nodes[4].Goal == "" })
+			r.do("Cordon", `{"broker_id":4}`)
+		},
 	},
 	{
 		method: "PromoteNode", prepare: learner, request: `{"node_id":4}`, effects: voterCount,
@@ -373,12 +472,18 @@ var changes = []change{
 	},
 	{
 		method: "TransferLeadership", request: `{}`, answerHas: `"controller_id"`, hasNoEffectToCount: true,
-		effects: func(r *adminRig) int { return r.number("term", "GetStatus", `{}`) },
+		effects: raftTerm,
+	},
+	{
+		method: "TransferLeadership", variant: "to", prepare: doing("TransferLeadership", `{"to_node_id":1}`),
+		request: `{"to_node_id":2}`, answerHas: `"controller_id":2`, hasNoEffectToCount: true,
+		effects: func(r *adminRig) int { return oneIf(r.controller() == r.nodeOf(2)) },
+		undo:    undoing("TransferLeadership", `{"to_node_id":1}`),
 	},
 	{
 		method: "TransferLeadership", variant: "from and to", prepare: then(controllerID, follower),
 		request: `{"from_node_id":%d,"to_node_id":%d}`, answerHas: `"controller_id"`, hasNoEffectToCount: true,
-		effects:      func(r *adminRig) int { return r.number("term", "GetStatus", `{}`) },
+		effects:      raftTerm,
 		mayBeRefused: true,
 	},
 	{method: "CreateJoinToken", request: `{}`, answerHas: `"token"`},
@@ -440,6 +545,11 @@ var changes = []change{
 	{
 		method: "TakeScaleInStep", prepare: activeNode, request: `{"node_id":4,"step":"START"}`, answerHas: `"node_id":4`,
 		undo: undoing("Uncordon", `{"broker_id":4}`), mayBeRefused: true,
+	},
+	{
+		method: "TakeScaleInStep", variant: "cancel", request: `{"node_id":4,"step":"CANCEL"}`, answerHas: "ACTIVE",
+		prepare: then(activeNode, doing("TakeScaleInStep", `{"node_id":4,"step":"START"}`)),
+		effects: isServing, undo: undoing("Cordon", `{"broker_id":4}`),
 	},
 	{
 		method: "TakeScaleInStep", variant: "remove", request: `{"node_id":4,"step":"REMOVE","revision":%s}`,

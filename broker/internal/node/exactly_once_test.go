@@ -48,6 +48,8 @@ type loss struct {
 	entry int
 	// isReplicated says that a follower has that entry, which is then committed under the next controller.
 	isReplicated bool
+	// hangUp, if set, is called when the controller is lost.
+	hangUp func()
 }
 
 func (l loss) String() string {
@@ -83,7 +85,7 @@ func TestEveryChangeHappensOnce(t *testing.T) {
 			if g.field != "" && (c.variant != "" || adminMethods()[c.method].Input().Fields().ByName(g.field) == nil) {
 				continue
 			}
-			t.Run(strings.TrimSpace(c.method+" "+c.variant)+"/"+g.name, func(t *testing.T) {
+			t.Run(c.name()+"/"+g.name, func(t *testing.T) {
 				t.Parallel()
 				// The trials take turns in whom they ask first, and in how the controller is lost.
 				turn := i
@@ -120,23 +122,14 @@ type trial struct {
 func (tr trial) run(t *testing.T) (wasHit bool) {
 	c := tr.change
 	r := newAdminRig(t, c.flags)
-	request := c.request
-	if c.prepare != nil {
-		if arguments := c.prepare(r); arguments != nil {
-			request = fmt.Sprintf(request, arguments...)
-		}
-	}
+	request := c.prepared(r)
 	if tr.guard.field != "" {
 		request = withField(request, tr.guard.field, tr.guard.value(r))
 	}
 	if tr.guard.field == "placement_revision" && c.beforeFence != nil {
 		c.beforeFence(r)
 	}
-	countEffects := effectsInLog
-	if c.effects != nil {
-		countEffects = c.effects
-	}
-	before, first := countEffects(r), r.controller()
+	before, first := c.countEffects(r), r.controller()
 	if tr.turn%2 == 0 {
 		first = r.others(first)[0]
 	}
@@ -146,7 +139,7 @@ func (tr trial) run(t *testing.T) (wasHit bool) {
 	wasHit = end()
 
 	want := tr.judge(t, answer, err, wasHit)
-	if got := countEffects(r) - before; got != want && !c.hasNoEffectToCount {
+	if got := c.countEffects(r) - before; got != want && !c.hasNoEffectToCount {
 		t.Fatalf("the effect happened %d times, expected %d; the call gave %s, %v", got, want, answer, err)
 	}
 	if c.keepsNoReceipt || tr.guard.field == "dry_run" {
@@ -157,14 +150,14 @@ func (tr trial) run(t *testing.T) (wasHit bool) {
 	if c.undo != nil && want == 1 {
 		c.undo(r)
 	}
-	before = countEffects(r)
+	before = c.countEffects(r)
 	again, againErr := r.send(r.controller(), c.method, request, "Ister-Request-Id", id)
 	if refused := client.AsRefusal(err); refused != nil && !strings.Contains(fmt.Sprint(againErr), refused.Reason) {
 		t.Errorf("the call was refused with %v, and a late attempt got %s, %v", err, again, againErr)
 	} else if refused == nil && (againErr != nil || again != answer) {
 		t.Errorf("the call got\n%s\nand a late attempt\n%s, %v", answer, again, againErr)
 	}
-	if got := countEffects(r) - before; got != 0 {
+	if got := c.countEffects(r) - before; got != 0 {
 		t.Errorf("a late attempt had %d effects", got)
 	}
 	return wasHit
@@ -235,6 +228,9 @@ func (r *adminRig) arm(l loss, kills bool) (end func() (wasHit bool)) {
 		}
 		isHit = true
 		r.cut(controller)
+		if l.hangUp != nil {
+			l.hangUp()
+		}
 		outage.Go(func() { r.replace(controller, kills) })
 	}
 	return func() bool {

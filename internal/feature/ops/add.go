@@ -112,7 +112,8 @@ func (c Cluster) WaitInService(ctx context.Context, id int32) error {
 		s, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
 		// An even number is no goal: it survives no more losses than the odd one below.
 		reachable := min(int(s.GetWantedVoters()), len(s.GetVoters())+len(s.GetLearners()))
-		return len(s.GetVoters()) >= reachable-(reachable+1)%2, "", err
+		areEnough := len(s.GetVoters()) >= reachable-(reachable+1)%2
+		return areEnough && !s.GetMembershipChangePending(), "", err
 	})
 }
 

@@ -318,7 +318,7 @@ func (j *judge) voters() string {
 		switch m.GetRole() {
 		case adminv1.Member_VOTER:
 			total++
-			if !m.GetFenced() {
+			if !m.GetFenced() && !j.storesNothing(m.GetNodeId()) {
 				alive++
 			}
 			if j.leaves(m.GetNodeId()) {

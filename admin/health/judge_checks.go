@@ -51,8 +51,23 @@ func (j *judge) forked(n Node) {
 	}
 }
 
+// voterNotStoring is a finding of the controller about another broker.
+const voterNotStoring = "VOTER_NOT_STORING"
+
+// storesNothing reports a voter that runs, and does not help to commit.
+func (j *judge) storesNothing(id int32) bool {
+	return slices.ContainsFunc(j.facts.Nodes, func(n Node) bool {
+		return slices.ContainsFunc(n.Check.GetFindings(), func(f *adminv1.Finding) bool {
+			return f.GetCode() == voterNotStoring && f.GetAbout().GetBrokerId() == id
+		})
+	})
+}
+
 func (j *judge) passOn(n Node, f *adminv1.Finding) {
 	about := node(n.ID)
+	if f.GetCode() == voterNotStoring {
+		about = node(f.GetAbout().GetBrokerId())
+	}
 	if topic := f.GetAbout().GetTopic(); topic != "" {
 		about = object{topic, Subject{Topic: topic}}
 	}

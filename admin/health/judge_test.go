@@ -114,6 +114,12 @@ func TestEachIllnessIsFound(t *testing.T) {
 		{"a learner", func(f *Facts) {
 			f.Members.Members = append(f.Members.Members, &adminv1.Member{NodeId: 4, Role: adminv1.Member_VOTER}, &adminv1.Member{NodeId: 5, Role: adminv1.Member_LEARNER})
 		}, "LEARNER", "node 5", Healthy},
+		{"a voter stores nothing", func(f *Facts) {
+			f.Nodes[0].Check = &adminv1.CheckBrokerResponse{Findings: []*adminv1.Finding{{
+				Code: voterNotStoring, Severity: adminv1.Finding_WARNING, About: &adminv1.Subject{BrokerId: 2},
+				Message: "broker 2 stores nothing", Remedy: "check its disk",
+			}}}
+		}, "QUORUM_WITHOUT_SPARE", "voters", Degraded},
 		{"two of three vote", func(f *Facts) { f.Members.Members[0].Role = adminv1.Member_LEARNER }, "QUORUM_SMALL", "voters", Degraded},
 		{"the cluster names one that waits", func(f *Facts) {
 			f.Members.Waiting = []*adminv1.WaitingBroker{{Endpoints: &adminv1.Endpoints{Admin: "h4:50051"}}}

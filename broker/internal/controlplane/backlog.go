@@ -12,8 +12,8 @@ import (
 // backlogMax is far more than a burst of changes adds between two of raft's looks for a snapshot.
 const backlogMax = 16 * quorum.BacklogUsual
 
-// Findings reports a metadata log that snapshots no longer keep short.
-func (p *Plane) Findings() refusal.Findings {
+// backlogFindings reports a metadata log that snapshots no longer keep short.
+func (p *Plane) backlogFindings() refusal.Findings {
 	q := p.quorum.Load()
 	if q == nil {
 		return nil

@@ -77,6 +77,7 @@
 //	backlog.go          a metadata log that grows, for health
 //	pursue.go           bringing nodes to their goals: joining and leaving without a hand
 //	membership.go       promoting, demoting, removing, transferring
+//	storing.go          a member counts for the quorum only while it stores entries
 //	requests.go         plans and operations on request
 //	observations.go     sizes and progress, from the reports of the nodes
 //	evidence.go         what is known of the nodes, and the gates before activation and promotion

@@ -100,6 +100,9 @@ func (term *controllerTerm) reachedFrom(ctx context.Context, node model.NodeID) 
 
 // check answers what stands in the way of a change.
 func (term *controllerTerm) check(ctx context.Context, q membership.Question) (membership.Check, error) {
+	if err := term.probeStoring(ctx, q); err != nil {
+		return membership.Check{}, err
+	}
 	e, err := term.gather(ctx, false)
 	if err != nil {
 		return membership.Check{}, err
@@ -132,7 +135,9 @@ func (p *Plane) Check(ctx context.Context, q membership.Question) (membership.Ch
 	if term == nil {
 		return membership.Check{}, p.notController()
 	}
-	term.awaitLiveness(ctx)
+	if err := term.probeStoring(ctx, q); err != nil {
+		return membership.Check{}, err
+	}
 	v, err := term.view()
 	if err != nil {
 		return membership.Check{}, err

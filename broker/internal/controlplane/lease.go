@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // A lease tells a node that it has not been fenced without knowing it. Three rules make that true, however long any
@@ -82,14 +81,9 @@ func (term *controllerTerm) awaitProof(ctx context.Context) error {
 	}
 	ctx, cancel := term.plane.withCommitTimeout(ctx, lease)
 	defer cancel()
-	// Verify has heartbeats sent at once. It is no proof by itself, since it also counts answers to earlier ones.
-	for term.quorum.Verify(ctx) == nil {
-		if isProven() {
-			return nil
-		}
-		if sleep.For(ctx, askPause) != nil {
-			break
-		}
+	// Verify proves the present term, which may be a later one than this.
+	if term.quorum.Verify(ctx) != nil || !isProven() {
+		return term.plane.notController()
 	}
-	return term.plane.notController()
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
@@ -14,7 +15,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // How a node is removed. The mark "leaving" is the point of no return: from
@@ -146,15 +146,15 @@ func (p *Plane) awaitController(ctx context.Context, fits func(model.NodeID) boo
 // which takes one heartbeat, or for a silent one a lease. It also waits for the commit of a membership change.
 func (term *controllerTerm) awaitLiveness(ctx context.Context) {
 	for {
-		m, err := term.committedMembers(ctx)
+		if _, err := term.committedMembers(ctx); err != nil {
+			return
+		}
+		v, err := term.view()
 		if err != nil {
 			return
 		}
-		at, now, known := term.quorum.Status(), time.Now(), true
-		for _, one := range m.All {
-			ok, _, _, _ := term.judgeMember(one.Node, at, now)
-			known = known && ok
-		}
+		isUnknown := func(m membership.MemberView) bool { return !m.Known }
+		known := !slices.ContainsFunc(slices.Concat(v.Voters, v.Learners), isUnknown)
 		select {
 		case <-term.done:
 			return
@@ -199,10 +199,14 @@ func (term *controllerTerm) view() (membership.QuorumView, error) {
 	}
 	v := membership.QuorumView{Controller: term.self, Pending: m.Pending}
 	at, now := term.quorum.Status(), time.Now()
+	storing := term.quorum.Storing()
 	for _, one := range m.All {
 		var e membership.MemberView
 		e.Node = one.Node
 		e.Known, e.Alive, e.LastContact, e.AppliedLag = term.judgeMember(one.Node, at, now)
+		if e.Alive && storing != nil { // A controller that has just stepped down cannot tell.
+			term.judgeStoring(&e, storing[one.Node])
+		}
 		if one.Voter {
 			v.Voters = append(v.Voters, e)
 		} else {
@@ -262,6 +266,9 @@ func (term *controllerTerm) promote(ctx context.Context, node model.NodeID) erro
 		if err := term.passGates(ctx, node); err != nil {
 			return err
 		}
+		if err := term.probeStoring(ctx, membership.ChangePromote.Of(node)); err != nil {
+			return err
+		}
 	}
 	err = term.change(ctx, func(m quorum.Members) (func() error, error) {
 		if err := term.allow(term.plane.Image(), membership.ChangePromote.Of(node)); err != nil {
@@ -307,8 +314,12 @@ func (term *controllerTerm) demoteVoter(ctx context.Context, node model.NodeID) 
 		if !ok || !member.Voter {
 			return nil, nil
 		}
-		if left := xslices.Count(m.All, func(one quorum.Member) bool { return one.Voter }) - 1; left < 3 {
-			term.plane.log.Warn("quorum is reduced to fewer than three voters", "node", node, "voters", left)
+		left := votersBeside(m, node)
+		if err := term.confirmMajority(ctx, left); err != nil {
+			return nil, err
+		}
+		if len(left) < 3 {
+			term.plane.log.Warn("quorum is reduced to fewer than three voters", "node", node, "voters", len(left))
 		}
 		return func() error { return term.quorum.DemoteVoter(ctx, member, m.Index) }, nil
 	})
@@ -374,6 +385,13 @@ func (term *controllerTerm) beginRemoval(ctx context.Context, r removeRequest) (
 	}
 	if resumed {
 		return n, nil
+	}
+	m, err := term.members()
+	if member, _ := m.Get(r.Node); member.Voter { // The mark cannot be taken back.
+		err = term.confirmMajority(ctx, votersBeside(m, r.Node))
+	}
+	if err != nil {
+		return nil, err
 	}
 	return n, term.submit(ctx, &metadata.SetNodeState{
 		ID: r.Node, State: metadata.NodeLeaving, PlacementRevision: im.PlacementRevision, Reason: r.Options.Reason,
@@ -469,8 +487,9 @@ func (term *controllerTerm) transfer(ctx context.Context, to model.NodeID) (mode
 func (term *controllerTerm) successor(m quorum.Members) model.NodeID {
 	best, bestLag := model.NoNode, uint64(0)
 	at, im := term.quorum.Status(), term.plane.Image()
+	storing := term.quorum.Storing()
 	for _, one := range m.All {
-		if !one.Voter || one.Node == term.self {
+		if !one.Voter || one.Node == term.self || !storing[one.Node] {
 			continue
 		}
 		if n := im.Nodes[one.Node]; n == nil || n.State == metadata.NodeLeaving {

@@ -134,7 +134,14 @@ type Findings struct {
 var verbDecommission = verb[membership.DecommissionRequest, Findings]{
 	name:       "decommission",
 	repeatable: always[membership.DecommissionRequest],
-	run:        (*controllerTerm).decommission,
+	run: func(term *controllerTerm, ctx context.Context, r membership.DecommissionRequest) (Findings, error) {
+		if !r.Cancel {
+			if err := term.probeStoring(ctx, membership.ChangeDecommission.Of(r.Nodes...)); err != nil {
+				return Findings{}, err
+			}
+		}
+		return term.decommission(ctx, r)
+	},
 }
 
 // Decommission has the controller drain nodes and remove them, which it does by itself from then on. With

@@ -30,8 +30,10 @@ func (p *Plane) ReplaceNode(
 	if err != nil {
 		return info, err
 	}
-	term.awaitLiveness(ctx)
 	question := membership.Question{Change: membership.ChangeReplace, Nodes: []model.NodeID{old}, Candidate: info}
+	if err := term.probeStoring(ctx, question); err != nil {
+		return info, err
+	}
 	if err := term.allow(p.Image(), question); err != nil {
 		return info, err
 	}

@@ -88,7 +88,7 @@ func Judge(e Evidence, q Question) (Check, error) {
 		}
 	case ChangeJoin:
 		node := q.Nodes[0]
-		if _, learner := find(e.Quorum.Learners, node); learner {
+		if _, learner := find(e.Quorum.Learners, node); learner || e.Quorum.Pending {
 			l.promote(e.Image, node, e.Quorum)
 		}
 		out.Gates = Gates(e, node)

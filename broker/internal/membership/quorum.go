@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -28,6 +29,8 @@ type MemberView struct {
 	Alive       bool          // answered within its lease, seen from the controller
 	LastContact time.Duration // since the latest answer
 	AppliedLag  uint64        // metadata entries it is behind the commit index
+	// IsStalled says that it sends heartbeats, but does not store the controller's entries.
+	IsStalled bool
 }
 
 const (
@@ -41,7 +44,9 @@ const (
 // quorum is the number of voters that a set of n needs to commit.
 func quorum(n int) int { return n/2 + 1 }
 
-func (m MemberView) alive() bool { return m.Known && m.Alive && m.LastContact <= contactAgeMax }
+func (m MemberView) alive() bool {
+	return m.Known && m.Alive && !m.IsStalled && m.LastContact <= contactAgeMax
+}
 
 func find(members []MemberView, node model.NodeID) (MemberView, bool) {
 	return xslices.Find(members, func(m MemberView) bool { return m.Node == node })
@@ -51,6 +56,26 @@ func find(members []MemberView, node model.NodeID) (MemberView, bool) {
 func (q QuorumView) IsVoter(node model.NodeID) bool {
 	_, voter := find(q.Voters, node)
 	return voter
+}
+
+// ReliedOn lists the live members that have to store entries if a change is to be as safe as it looks.
+func (q QuorumView) ReliedOn(question Question) (nodes []model.NodeID) {
+	isNamed := func(m MemberView) bool { return model.HasNode(question.Nodes, m.Node) }
+	var members []MemberView
+	switch {
+	case question.Change == ChangeUpgrade:
+		members = q.Voters
+	case question.Change == ChangeJoin, question.Change == ChangePromote:
+		members = slices.Concat(q.Voters, xslices.Filter(q.Learners, isNamed))
+	case slices.ContainsFunc(q.Voters, isNamed):
+		members = slices.DeleteFunc(slices.Clone(q.Voters), isNamed)
+	}
+	for _, m := range members {
+		if m.alive() && m.Node != q.Controller {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
 }
 
 // knowQuorum adds a blocker for each unknown fact about the quorum. It reports whether there is a view to judge by.
@@ -113,6 +138,9 @@ func (l *list) learner(node model.NodeID, q QuorumView) {
 		l.block(refusal.NodeStateConflict, object, fmt.Sprintf("node %d is not a learner of the quorum", node), "run `cluster add-node` first")
 	case !m.Known:
 		l.block(refusal.UnknownHealth, object, fmt.Sprintf("whether node %d answers is unknown", node), "wait for its report")
+	case m.IsStalled:
+		l.block(refusal.NodeNotCaughtUp, object, fmt.Sprintf("node %d has not stored the latest metadata entries", node),
+			"wait; if it lasts, check its disk and that its --raft-addr can be reached from the controller")
 	case !m.alive():
 		l.block(refusal.NodeUnreachable, object, fmt.Sprintf("node %d does not answer the controller", node), "check that it runs and that its --raft-addr can be reached from the controller")
 	case m.AppliedLag > promoteLagMax:

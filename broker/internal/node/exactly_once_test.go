@@ -48,6 +48,8 @@ type loss struct {
 	entry int
 	// isReplicated says that a follower has that entry, which is then committed under the next controller.
 	isReplicated bool
+	// isResult has only the entry with the result of the request count.
+	isResult bool
 	// hangUp, if set, is called when the controller is lost.
 	hangUp func()
 }
@@ -57,6 +59,8 @@ func (l loss) String() string {
 	case l.entry == 0:
 		names := [...]string{requestLost: "request lost", answerLost: "answer lost", answerWithheld: "answer withheld"}
 		return names[l.connection]
+	case l.isResult:
+		return "controller lost before the result"
 	case l.isReplicated:
 		return fmt.Sprint("controller lost after entry ", l.entry)
 	}
@@ -217,7 +221,8 @@ func (r *adminRig) arm(l loss, kills bool) (end func() (wasHit bool)) {
 	r.nextChange = l.connection
 	last := slices.Max(slices.Collect(maps.Keys(r.entries[controller])))
 	r.onEntry = func(n *virtualNode, entry *raft.Log) {
-		if n == controller && entry.Index > last && !isBackground(entry) {
+		counts := !isBackground(entry) && (!l.isResult || bytes.Contains(entry.Data, []byte(`"final":true`)))
+		if n == controller && entry.Index > last && counts {
 			indexes = append(indexes, entry.Index)
 		}
 		// A learner's copy of an entry does not count for an election.
@@ -244,6 +249,9 @@ func (r *adminRig) arm(l loss, kills bool) (end func() (wasHit bool)) {
 
 // isBackground reports an entry of the kinds that a cluster writes by itself, unless it has a receipt.
 func isBackground(entry *raft.Log) bool {
+	if entry.Type == raft.LogBarrier {
+		return true
+	}
 	return backgroundRecord.Match(entry.Data) && !bytes.Contains(entry.Data, []byte(`"receipt_kept"`))
 }
 

@@ -44,6 +44,9 @@ func TestNoChangeActsAgainAfterOthersHaveActed(t *testing.T) {
 		// Before the first entry the request has left no trace.
 		wasHit := try(loss{entry: 1, isReplicated: true})
 		for entry := 2; wasHit && entry <= entriesMax && try(loss{entry: entry}); entry++ {
+			if entry == 2 { // Entries of others shift the numbers, and this point must not be missed.
+				try(loss{entry: 1, isResult: true})
+			}
 			wasHit = try(loss{entry: entry, isReplicated: true})
 		}
 	})
@@ -117,7 +120,7 @@ func TestNoDeadlineEndsAWaitWithSuccess(t *testing.T) {
 					continue
 				}
 				if time.Since(began) >= deadline {
-					t.Errorf("attempt %d succeeded at its deadline", attempt)
+					t.Errorf("attempt %d succeeded after %v, beyond its deadline", attempt, time.Since(began))
 				}
 				if isEverywhere(controller.Image()) && followers[0].control.LeaseValid() {
 					t.Errorf("attempt %d succeeded while a broker with a lease lacks the change", attempt)

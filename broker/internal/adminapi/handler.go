@@ -224,6 +224,7 @@ func writeJSON(w http.ResponseWriter, status int, value any) {
 // use, and outside they are text.
 func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		began := time.Now()
 		client, err := clientOf(request.Header().Get(clientHeader))
 		if err != nil {
 			return nil, connectError(err, model.NoNode)
@@ -256,7 +257,7 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		s.note(ctx, request, attempt, response, err)
 		if err == nil {
-			err = errCutShort(ctx, request)
+			err = errCutShort(ctx, request, began)
 		}
 		if err != nil {
 			controller, _ := s.backend.Controller()
@@ -269,11 +270,14 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// errCutShort is nil unless an answer comes after its deadline, which may have ended its waits and checks early.
-func errCutShort(ctx context.Context, request connect.AnyRequest) error {
+// deadlineMargin is how long before a deadline the other nodes end their part of a request.
+const deadlineMargin = 50 * time.Millisecond
+
+// errCutShort is nil unless an answer comes at its deadline, which may have ended its waits and checks early.
+func errCutShort(ctx context.Context, request connect.AnyRequest, began time.Time) error {
 	ended := ctx.Err()
-	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		ended = context.DeadlineExceeded // A connection may notice that before the context does.
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= min(deadlineMargin, deadline.Sub(began)/10) {
+		ended = context.DeadlineExceeded
 	}
 	if ended == nil || !isChange(request) {
 		return ended

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,6 +91,9 @@ func (t *transport) RequestVote(
 	if t.isTooShort(req) {
 		return errLogTooShort
 	}
+	if t.hasStaleTally() {
+		return errStaleTally
+	}
 	defer t.votes.begin(id, req.Term)()
 	// A voter's syncs may outlast the request. It grants the same request again without another one.
 	for began := time.Now(); ; {
@@ -134,4 +138,20 @@ func (q *Quorum) role() (raft.RaftState, uint64) {
 		return raft.Follower, 0
 	}
 	return r.State(), r.CurrentTerm()
+}
+
+var errStaleTally = errors.New("this member asks for no votes, since the voters changed after it began to stand")
+
+// noteCandidacy runs on raft's main loop, just before raft works out how many votes this member needs.
+func (q *Quorum) noteCandidacy() {
+	_, latest := q.configurations.lastTwo()
+	q.stoodUnder.Store(&latest)
+}
+
+// hasStaleTally reports that raft would count this candidate's votes against an earlier number of voters. During its
+// pre-vote a candidate can still take a snapshot from its leader, and entries too once it has had a TimeoutNow.
+func (q *Quorum) hasStaleTally() bool {
+	_, latest := q.configurations.lastTwo()
+	began := q.stoodUnder.Load() // nil if raft stands just as the quorum is closed
+	return began == nil || !slices.Equal(began.Servers, latest.Servers)
 }

@@ -172,3 +172,34 @@ func TestMemberCountsOnlyIfItStoresEntries(t *testing.T) {
 		})
 	}
 }
+
+// A candidate in its pre-vote gets a TimeoutNow, and then entries of its leader.
+func TestCandidateThatTakesAConfigurationNeedsItsMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, 3, SnapshotPolicy{})
+		learner := l.addLearner()
+		leader, c, b := l.nodes[0], l.nodes[1], l.nodes[2]
+		header, term := leader.header(), leader.raft.CurrentTerm()
+		l.cut(leader, l.others(leader)...)
+		l.cut(learner, b, c)
+		b.Abstain(true)
+		before := leader.Reach()
+		_ = leader.AddVoter(l.within(10*time.Millisecond), learner.member, 0)
+		var entry raft.Log
+		mustDo(t, leader.disk.GetLog(uint64(before.Index)+1, &entry))
+		l.distance(c, 5*time.Millisecond)
+		b.timers.expireContact()
+		c.timers.expireContact()
+		synctest.Wait()
+		if state, _ := c.role(); state != raft.Candidate {
+			t.Fatalf("it is a %v", state)
+		}
+		c.transport.askSelf(&raft.TimeoutNowRequest{RPCHeader: header})
+		c.transport.askSelf(&raft.AppendEntriesRequest{RPCHeader: header, Term: term,
+			PrevLogEntry: uint64(before.Index), PrevLogTerm: uint64(before.Term), Entries: []*raft.Log{&entry}})
+		time.Sleep(100 * time.Millisecond)
+		if c.Leading() {
+			t.Errorf("elected with 2 votes of %d", must(c.Members())(t).Voters())
+		}
+	})
+}

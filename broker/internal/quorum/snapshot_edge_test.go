@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -98,4 +99,32 @@ func TestDivergedLogOfAnyLengthGoesOnAfterASnapshot(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A member is killed between storing a snapshot and dropping its diverged log. Later it leads a new learner.
+func TestDivergedEntriesBelowASnapshotDoNotSpread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, 3, SnapshotPolicy{})
+		old, rest := l.nodes[0], l.nodes[1:]
+		heal := l.cut(old, rest...)
+		for range 8 {
+			old.raft.Apply([]byte("never committed"), 0)
+		}
+		leader := l.commit(rest...)
+		old.kill()
+		mustDo(t, leader.Snapshot())
+		m, content, err := leader.files.Open(must(leader.files.List())(t)[0].ID)
+		mustDo(t, err)
+		sink := must(old.files.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, leader.transport))(t)
+		must(io.Copy(sink, content))(t)
+		mustDo(t, sink.Close())
+		l.commit(rest...)
+		time.Sleep(2 * ioTimeout)
+		heal()
+		l.start(old)
+		l.converge()
+		mustDo(t, leader.Transfer(t.Context(), old.member.Node))
+		l.commit(old)
+		l.addLearner()
+	})
 }

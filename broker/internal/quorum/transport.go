@@ -108,11 +108,12 @@ type transport struct {
 	role    func() (state raft.RaftState, term uint64)
 	pause   func(raft.ServerID) // after a heartbeat that was accepted
 
-	isVoting    func() bool // a term or a vote is being written
-	votes       *voteRequests
-	delivered   chan raft.RPC // to raft's main loop
-	ownRequests chan raft.RPC // see askSelf
-	leaderNews  chan raft.RPC // has room for one heartbeat of a leader that raft does not follow yet
+	isVoting      func() bool // a term or a vote is being written
+	hasStaleTally func() bool
+	votes         *voteRequests
+	delivered     chan raft.RPC // to raft's main loop
+	ownRequests   chan raft.RPC // see askSelf
+	leaderNews    chan raft.RPC // has room for one heartbeat of a leader that raft does not follow yet
 
 	// abstaining: this member asks nobody for a vote; see Quorum.Abstain.
 	abstaining atomic.Bool

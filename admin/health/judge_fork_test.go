@@ -11,7 +11,7 @@ func TestForkedBrokerIsNamedAlthoughItIsFenced(t *testing.T) {
 	report := Judge(Facts{
 		Brokers: []*adminv1.Broker{{BrokerId: 1}, {BrokerId: 2, Fenced: true}},
 		Nodes: []Node{
-			{ID: 1, Check: &adminv1.CheckBrokerResponse{}, Metrics: map[string]float64{"ister_node_metadata_forked": 0}},
+			{ID: 1, Check: &adminv1.CheckBrokerResponse{}},
 			{ID: 2, Metrics: map[string]float64{"ister_node_metadata_forked": 1}},
 		},
 	})

@@ -154,7 +154,8 @@ func (p *Plane) compareAt(
 // compareWithVoters returns as soon as the digests of this node and of the majority are known.
 func (p *Plane) compareWithVoters(ctx context.Context, index model.Index) membership.Agreement {
 	self := p.store.get().Node
-	return p.compareAt(ctx, index, append(model.WithoutNode(p.Voters(), self), self), func(a membership.Agreement) bool {
+	asked := append(model.WithoutNode(p.Voters(), self), self)
+	return p.compareAt(ctx, index, asked, func(a membership.Agreement) bool {
 		_, hasOwn := a.Digests[self]
 		_, hasMajority := a.Majority()
 		return hasOwn && hasMajority

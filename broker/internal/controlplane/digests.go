@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// spansKept is the least number of digests that are remembered. It covers seconds of the busiest controller.
+	// spansKept is the number of digests that stay when old ones go. It covers seconds of the busiest controller.
 	spansKept = 4096
 	// entriesDigested is the number of entries at the end of a batch that each get a digest. Longer batches occur only
 	// while a node catches up, where an image for each entry would cost too much.

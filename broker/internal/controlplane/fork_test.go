@@ -227,6 +227,42 @@ func TestWithoutAMajorityAnOperatorChooses(t *testing.T) {
 	})
 }
 
+func TestVoterThatIsBehindTakesTheSideOfTheChosenController(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
+		sound := controllerOf(t, nodes...)
+		forked, behind := others(nodes, sound)[0], others(nodes, sound)[1]
+		behind.kill()
+		restartForked(t, forked, "other command")
+		allReady(t, sound, forked)
+		eventually(t, "there is a dispute", func() bool { return sound.ForkStatus().IsDisputed })
+		if first := sound.ForkFindings()[0].Steps[0]; !slices.Contains(first.Command, "transfer-leadership") {
+			t.Errorf("the first step is %+v, want the choice of the controller", first)
+		}
+		_, err := sound.TransferLeadership(t.Context(), membership.Transfer{To: id(sound)})
+		check(t, err)
+		must(t, behind, behind.run())
+		checkHealed(t, nodes, forked)
+	})
+}
+
+func TestRecoveryPrefersASurvivorThatHasNotForked(t *testing.T) {
+	inVirtualTime(t, 5, func(t *testing.T, _ *wires, nodes []*node) {
+		forked, sound, replicas := nodes[0], nodes[1], &stuckReplicas{}
+		forked.cfg.Replicas = replicas
+		restartForked(t, forked, "other command")
+		eventually(t, "it has found the fork", replicas.isSuspended.Load)
+		_ = sleep.For(t.Context(), time.Second) // All logs become equally long.
+		for _, n := range nodes[2:] {
+			n.kill()
+		}
+		_ = sleep.For(t.Context(), 10*time.Second) // The controller steps down.
+		survey, err := forked.Survey(t.Context())
+		if err != nil || survey.Survivors[0].Node != id(sound) || !survey.Survivors[1].IsForked {
+			t.Errorf("the survivors are %+v (%v), want node %v first", survey.Survivors, err, id(sound))
+		}
+	})
+}
+
 // The fork is the last thing that happens, so the other machines have never been given its index.
 func TestCommandInThePlaceOfABarrierIsFoundInAnIdleCluster(t *testing.T) {
 	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {

@@ -75,7 +75,8 @@ func (p *Plane) heal(ctx context.Context) {
 			p.fork.hasHealed.Store(true)
 			p.fork.obstacle.Store(nil)
 			p.fork.isForked.Store(false)
-			p.log.Warn("forked metadata was replaced by that of the majority", "node", self, "revision", p.Image().Revision)
+			p.log.Warn("forked metadata was replaced by that of the majority", "node", self,
+				"revision", p.Image().Revision)
 			return
 		}
 		why := err.Error()
@@ -145,7 +146,9 @@ func (p *Plane) fetchMajority(ctx context.Context) (quorum.Adoption, *metadata.I
 	return quorum.Adoption{}, nil, failures
 }
 
-func (p *Plane) fetchSnapshot(ctx context.Context, from model.NodeID, least model.Index) (a quorum.Adoption, err error) {
+func (p *Plane) fetchSnapshot(
+	ctx context.Context, from model.NodeID, least model.Index,
+) (a quorum.Adoption, err error) {
 	if from == p.store.get().Node {
 		q := p.quorum.Load()
 		if a.Offer, err = q.OfferSnapshot(ctx, least); err == nil {
@@ -172,7 +175,7 @@ func (p *Plane) fetchSnapshot(ctx context.Context, from model.NodeID, least mode
 	return a, nil
 }
 
-// confirmSnapshot holds what has arrived against the majority's digest, so that no single node has to be believed.
+// confirmSnapshot holds what has arrived against the majority's digest.
 func (p *Plane) confirmSnapshot(ctx context.Context, a quorum.Adoption) (*metadata.Image, error) {
 	index := a.Offer.Index()
 	majority, hasMajority := p.compareWithVoters(ctx, index).Majority()
@@ -204,6 +207,8 @@ func (p *Plane) adoptSnapshot(a quorum.Adoption, majority *metadata.Image) error
 	}
 	// What was read from the disk at the start is forked too, and may have a later revision than the majority.
 	reach := p.atStart.Load().reach
-	p.atStart.Store(&diskState{nodes: majority.Nodes, revision: majority.Revision, access: majority.Access, reach: reach})
+	p.atStart.Store(&diskState{
+		nodes: majority.Nodes, revision: majority.Revision, access: majority.Access, reach: reach,
+	})
 	return nil
 }

@@ -37,11 +37,13 @@ type Survivor struct {
 	Controller model.NodeID `json:"controller,omitempty"` // that it sees
 	// OutOfQuorum is true of a node that does not vote, since its data directory is an older copy.
 	OutOfQuorum bool `json:"out_of_quorum,omitempty"`
+	// IsForked is true of a node whose metadata is known to differ from what the majority had.
+	IsForked bool `json:"forked,omitempty"`
 }
 
 // Survey is who is left of a cluster.
 type Survey struct {
-	Survivors []Survivor // the one whose metadata reaches farthest first
+	Survivors []Survivor // the one whose metadata reaches farthest first, but forked ones last
 	Lost      []model.NodeID
 	// Image is the metadata that this node holds, committed or not.
 	Image *metadata.Image
@@ -58,6 +60,7 @@ func (p *Plane) survivor() (Survivor, error) {
 		return Survivor{}, refusal.New(refusal.NodeNotReady, p.store.get().Node.String(), "this node has no metadata yet", "ask another one")
 	}
 	s := Survivor{Node: p.store.get().Node, Reach: q.Reach(), OutOfQuorum: p.outOfQuorum.Load()}
+	s.IsForked = p.fork.isForked.Load()
 	if !s.OutOfQuorum {
 		s.Controller, _ = q.Leader()
 	} else if slices.Equal(p.Voters(), []model.NodeID{s.Node}) {
@@ -123,11 +126,20 @@ func (p *Plane) Survey(ctx context.Context) (Survey, error) {
 	}
 	slices.Sort(out.Lost)
 	slices.SortFunc(out.Survivors, func(a, b Survivor) int {
+		switch {
+		case a.IsForked && !b.IsForked:
+			return 1
+		case b.IsForked && !a.IsForked:
+			return -1
+		}
 		if by := b.Reach.Compare(a.Reach); by != 0 {
 			return by
 		}
 		return int(a.Node - b.Node)
 	})
+	if len(out.Survivors) > 0 && out.Survivors[0].IsForked {
+		p.log.Warn("only nodes with forked metadata were left for a recovery", "node", out.Survivors[0].Node)
+	}
 	return out, p.judgeLoss(out)
 }
 

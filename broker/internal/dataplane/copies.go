@@ -273,4 +273,5 @@ func (p *Plane) clearMarks() {
 		}
 	}
 	p.clearRestored()
+	p.clearForkNotes()
 }

@@ -431,6 +431,9 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 	l := m.local
 	batches, producers, start := news.Batches, []byte(nil), news.LogStart
 	if news.Diverging || start > m.asked.Offset {
+		if f.plane.hasForkNote(l.id) {
+			return false, l.appendError(errForkedApart)
+		}
 		batches, producers = nil, news.Batches
 	} else if l.head() != nil {
 		start = 0 // The replicas of a tiered partition each keep their own.

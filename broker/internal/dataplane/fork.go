@@ -1,7 +1,9 @@
 package dataplane
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -20,12 +22,15 @@ import (
 // deleted. So the reconciler never steps from one to the other. It closes all replicas, and begins as after a start.
 
 const (
-	// forkNote is a file in a directory that was quarantined because of a fork. It has the name of the partition, which
-	// the majority may not know.
+	// forkNote is a file in the directory of each log that a node had when it healed. It has the name of the partition,
+	// which the majority may not know. A log with a note is quarantined where another would be truncated or deleted.
 	forkNote         = "forked"
 	forkNoteBytesMax = 1 << 10
 	forkReason       = "the metadata of this node had forked, and other nodes may lack its records"
 )
+
+// errForkedApart takes a replica with a forkNote offline, to be set aside and copied anew.
+var errForkedApart = errors.New(forkReason)
 
 func init() { checks = append(checks, (*Plane).checkForked) }
 
@@ -40,19 +45,40 @@ func (p *Plane) Suspend(ctx context.Context) error {
 
 func (p *Plane) isSuspended() bool { return p.wasSuspended.Load() && !p.ready.Load() }
 
-// KeepForked quarantines the logs of a suspended plane that the majority's metadata would delete or truncate. That
-// includes replicas which the majority has moved away or deleted, since this node may have gone on writing to them.
+// holdsPurge reports that what was given up may have been given up by forked metadata.
+func (p *Plane) holdsPurge() bool {
+	return p.isSuspended() || p.cfg.IsDisputed != nil && p.cfg.IsDisputed()
+}
+
+// KeepForked gives each log of a suspended plane its note, and quarantines those that the majority does not place here.
+// That includes replicas which it has moved away or deleted, since this node may have gone on writing to them.
 func (p *Plane) KeepForked(ctx context.Context, majority *metadata.Image) error {
 	return p.reconciler.do(ctx, func() error {
 		names, err := p.cfg.FS.List(p.logsDir())
 		if err != nil {
 			return fmt.Errorf("list logs: %w", err)
 		}
+		var logs []model.Partition
 		for _, name := range names {
-			id, err := model.ParsePartition(name)
-			if err != nil {
-				continue // It is set aside already, or no log.
+			base, _, isRetired := strings.Cut(name, ".deleted-")
+			switch id, err := model.ParsePartition(base); {
+			case err != nil: // It is quarantined already, or no log.
+			case !isRetired:
+				logs = append(logs, id)
+			case p.isPlacedBy(majority, id):
+				if err := p.keepRetired(id, name, majority); err != nil {
+					return fmt.Errorf("quarantine %s: %w", name, err)
+				}
 			}
+		}
+		failures := make([]error, len(logs))
+		forEach(openParallel, len(logs), func(i int) {
+			failures[i] = p.writeForkNote(p.logDir(logs[i]), p.control.Image().PartitionName(logs[i]))
+		})
+		if err := cmp.Or(failures...); err != nil {
+			return fmt.Errorf("note the fork in a log: %w", err)
+		}
+		for _, id := range logs {
 			if err := p.reconciler.keepIfForked(id, majority); err != nil {
 				return fmt.Errorf("quarantine log %s: %w", id, err)
 			}
@@ -60,6 +86,71 @@ func (p *Plane) KeepForked(ctx context.Context, majority *metadata.Image) error 
 		p.watchDirectories(time.Now())
 		return nil
 	})
+}
+
+func (p *Plane) isPlacedBy(im *metadata.Image, id model.Partition) bool {
+	self, _ := p.control.Self()
+	state := im.Partition(id)
+	return state != nil && model.HasNode(state.Replicas, self)
+}
+
+func (p *Plane) writeForkNote(dir, partition string) error {
+	return vfs.WriteFile(p.cfg.FS, path.Join(dir, forkNote), []byte(partition+"\n"), true)
+}
+
+func (p *Plane) hasForkNote(id model.Partition) bool {
+	_, err := p.cfg.FS.Stat(path.Join(p.logDir(id), forkNote))
+	return err == nil
+}
+
+// keepRetired takes a replica that only the forked metadata has given up out of the purge's way.
+func (p *Plane) keepRetired(id model.Partition, name string, majority *metadata.Image) error {
+	if _, err := p.cfg.FS.Stat(p.logDir(id)); vfs.IsNotExist(err) {
+		// The empty log that takes its place must not pass for a whole one.
+		if err := p.markRebuilding(id, forkReason); err != nil {
+			return err
+		}
+	}
+	dir := path.Join(p.logsDir(), name)
+	if err := p.writeForkNote(dir, majority.PartitionName(id)); err != nil {
+		return err
+	}
+	for n := 1; ; n++ {
+		to := fmt.Sprint(p.logDir(id), ".quarantined-", n)
+		if _, err := p.cfg.FS.Stat(to); err == nil {
+			continue
+		}
+		if err := p.cfg.FS.Rename(dir, to); err != nil {
+			return err
+		}
+		p.log(telemetry.ReplicaQuarantined{Name: name, To: to, Reason: forkReason})
+		return p.cfg.FS.SyncDir(p.logsDir())
+	}
+}
+
+// clearForkNotes removes the notes of logs that have proved to match the others. The node left every shared ISR when it
+// registered, so it is in one again only after its log was compared with another member's.
+func (p *Plane) clearForkNotes() {
+	if !p.ready.Load() {
+		return
+	}
+	self, _ := p.control.Self()
+	im := p.image.Load()
+	if !p.current(im) || !im.Unfenced(self) || im.Nodes[self].Propagation != metadata.Propagated {
+		return
+	}
+	for _, l := range p.forkNoted.take() {
+		if _, isHeld := l.mark(); !isHeld {
+			continue
+		}
+		state := im.Partition(l.id)
+		isMatched := state != nil && model.HasNode(state.ISR, self) && len(state.ISR) >= min(2, len(state.Replicas))
+		if !isMatched {
+			p.forkNoted.add(l)
+			continue
+		}
+		_ = p.cfg.FS.Remove(path.Join(p.logDir(l.id), forkNote)) // A note that stays can only keep too much.
+	}
 }
 
 // do runs f between two steps of the reconciler, and waits for it.
@@ -109,7 +200,7 @@ func (r *reconciler) keepIfForked(id model.Partition, majority *metadata.Image) 
 	p := r.plane
 	self, _ := p.control.Self()
 	theirs := majority.Partition(id)
-	isPlaced := theirs != nil && model.HasNode(theirs.Replicas, self)
+	isPlaced := p.isPlacedBy(majority, id)
 	if isPlaced && !hasLedApart(self, p.image.Load().Partition(id), theirs) {
 		return nil
 	}
@@ -119,16 +210,13 @@ func (r *reconciler) keepIfForked(id model.Partition, majority *metadata.Image) 
 			return err
 		}
 	}
-	name := p.control.Image().PartitionName(id)
-	if err := vfs.WriteFile(p.cfg.FS, path.Join(p.logDir(id), forkNote), []byte(name+"\n"), true); err != nil {
-		return err
-	}
 	p.forgetOpened(id)
 	to, err := segment.Quarantine(p.cfg.FS, p.logDir(id))
 	if err != nil {
 		return err
 	}
 	delete(r.marks, id)
+	name := p.control.Image().PartitionName(id)
 	p.log(telemetry.ReplicaQuarantined{Name: name, To: to, Reason: forkReason})
 	return nil
 }
@@ -161,7 +249,7 @@ func (p *Plane) checkForked() (found refusal.Findings) {
 	found.Advise(refusal.SeverityWarning, "FORKED_RECORDS_KEPT", refusal.OfNode(self),
 		fmt.Sprintf("broker %d keeps replicas from a fork of its metadata (%d), with records that only it may have: %s",
 			self, len(kept.forked), strings.Join(kept.forked[:min(len(kept.forked), topicsNamed)], ", ")),
-		advice.Say("move the directories out of "+p.logsDir()+" and read them, as docs/operate/metadata-forks.md shows"),
+		advice.Say("move them out of "+p.logsDir()+" and read them, as docs/operate/metadata-forks.md shows"),
 		advice.Say(", or remove them").If("nobody needs their records").Losing())
 	return found
 }

@@ -2,9 +2,11 @@ package dataplane
 
 import (
 	"bytes"
+	"fmt"
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -12,15 +14,24 @@ import (
 )
 
 // Node 1 misses the deletion of one topic, and is the only one to see the ISR of another shrink to itself. It
-// acknowledges a record in both.
+// acknowledges a record in both. It also deletes a topic that the majority keeps.
 func TestRecordsThatOnlyAForkedNodeHasAreKept(t *testing.T) {
-	c := newCluster(t, 2, nil)
+	for _, flush := range []string{"sync", "interval"} {
+		t.Run(flush+"/fenced first", func(t *testing.T) { testForkedRecords(t, flush, true) })
+		t.Run(flush+"/healed first", func(t *testing.T) { testForkedRecords(t, flush, false) })
+	}
+}
+
+func testForkedRecords(t *testing.T, flush string, isFencedFirst bool) {
+	c := newCluster(t, 2, func(cfg *Config) { cfg.IsDisputed = func() bool { return true } })
 	m := c.nodes[0]
-	alone := map[string]string{"min.insync.replicas": "1"}
+	alone := map[string]string{"min.insync.replicas": "1", "flush.policy": flush}
 	deleted, shrunk, sound := c.topic("deleted", nil, 1), c.topic("shrunk", alone, 1, 2), c.topic("sound", nil, 2, 1)
 	c.send(shrunk, "common")
 	c.send(sound, "common")
 	c.send(deleted, "only here")
+	retired := c.topic("retired", nil, 1)
+	c.send(retired, "only here")
 
 	c.stop(c.nodes[1])
 	apart := *c.image().Partition(shrunk)
@@ -29,6 +40,7 @@ func TestRecordsThatOnlyAForkedNodeHasAreKept(t *testing.T) {
 	fenced := *c.image().Nodes[2]
 	fenced.Fenced = true
 	change := []metadata.Record{&metadata.NodeChanged{Node: &fenced}, &metadata.PartitionChanged{Partition: &apart}}
+	change = append(change, &metadata.TopicDeleted{ID: retired.Topic})
 	forked, _ := c.image().Apply(metadata.Batch{Base: c.image().Revision, Records: change})
 	m.unheard.Store(true)
 	m.frozen.Store(forked)
@@ -42,10 +54,14 @@ func TestRecordsThatOnlyAForkedNodeHasAreKept(t *testing.T) {
 	if err := m.plane.Suspend(t.Context()); err != nil || m.plane.Ready() || len(m.plane.Replicas()) > 0 {
 		t.Fatalf("suspend: %v; the plane still has %v", err, m.plane.Replicas())
 	}
+	majority := c.image()
 	c.must(&metadata.FenceNode{ID: m.id, Epoch: m.epoch})
 	c.start(c.nodes[1], true)
+	if isFencedFirst {
+		majority = c.image()
+	}
 	for range 2 {
-		if err := m.plane.KeepForked(t.Context(), c.image()); err != nil {
+		if err := m.plane.KeepForked(t.Context(), majority); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,15 +73,20 @@ func TestRecordsThatOnlyAForkedNodeHasAreKept(t *testing.T) {
 		c.holds(t, id, 1)
 	}
 
-	for _, id := range []model.Partition{deleted, shrunk} {
+	for _, id := range []model.Partition{deleted, shrunk, retired} {
 		name := path.Join(m.plane.logDir(id)+".quarantined-1", "00000000000000000000.log")
 		kept, err := vfs.ReadFile(m.memory.CrashClone(1), name, 1<<30)
 		if !bytes.Contains(kept, []byte("only here")) {
 			t.Errorf("%s lacks the record: %v", name, err)
 		}
 	}
-	found := m.plane.checkForked()
-	if len(found) != 1 || !strings.Contains(found[0].Message, "(2)") || !strings.Contains(found[0].Message, "deleted-0") {
-		t.Errorf("the findings are %+v, want one that names both replicas", found)
+	m.plane.watchDirectories(time.Now())
+	found := fmt.Sprint(m.plane.checkForked())
+	if !strings.Contains(found, "(3)") || !strings.Contains(found, "deleted-0") {
+		t.Errorf("the findings are %s, want one that names the three replicas", found)
 	}
+	eventually(t, "the note of the sound replica is removed", func() bool {
+		m.plane.clearForkNotes()
+		return !m.plane.hasForkNote(sound)
+	})
 }

@@ -414,7 +414,9 @@ func (l *local) fault(what string, err error) {
 	l.mu.Unlock()
 
 	l.plane.finish(finished)
-	l.plane.metrics.Faults.WithLabelValues(what).Inc()
+	if !errors.Is(err, errForkedApart) { // That is no fault of the disk.
+		l.plane.metrics.Faults.WithLabelValues(what).Inc()
+	}
 	l.plane.log(telemetry.ReplicaOffline{Partition: l.id, Reason: what, Err: err})
 	l.plane.isr.add(l) // the controller has to know, so that it elects others
 }
@@ -437,6 +439,9 @@ func isFileLost(err error) bool { return errors.Is(err, segment.ErrFileLost) || 
 // isUnreadable reports damage that opening the log again would not find or not get past. A format version that this
 // build does not know is damage too, since no build writes one before every member can read it.
 func isUnreadable(err error) bool {
+	if errors.Is(err, errForkedApart) {
+		return true // It is handled like damage.
+	}
 	return isDamage(err) && !isFileLost(err) || refusal.Is(err, refusal.UnsupportedFormat)
 }
 

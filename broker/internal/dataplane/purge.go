@@ -24,7 +24,7 @@ func (p *Plane) freeGradually() {
 // purgeLoop removes what is past its grace period. A failed removal is tried again.
 func (p *Plane) purgeLoop() {
 	for now := range sleep.Every(p.ctx, time.Second) {
-		if p.isSuspended() {
+		if p.holdsPurge() {
 			continue
 		}
 		for _, dir := range p.trash.due(now.Add(-p.cfg.RetiredGrace)) {

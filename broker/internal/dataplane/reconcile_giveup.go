@@ -86,7 +86,8 @@ type discarded struct {
 // discard closes a replica and renames its directory. Several calls may run at a time.
 func (p *Plane) discard(w withdrawn) discarded {
 	p.closeDropped(w.log)
-	if w.isKept && !p.quarantineGivenUp(w.id) {
+	isKept := w.isKept || p.hasForkNote(w.id)
+	if isKept && !p.quarantineGivenUp(w.id) {
 		return discarded{isLeft: true}
 	}
 	renamed, err := p.markDeleted(w.id)

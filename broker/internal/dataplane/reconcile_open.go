@@ -50,6 +50,9 @@ func (r *reconciler) open(l *local, self model.NodeID, o opening) {
 	p := r.plane
 	s := l.settings.Load()
 	log, found, err := p.openLog(l.id, s, o)
+	if !p.ready.Load() && p.hasForkNote(l.id) {
+		p.forkNoted.add(l)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checkpointed = r.marks[l.id]

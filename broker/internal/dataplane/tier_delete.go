@@ -121,7 +121,7 @@ func (l *local) sweep(s *tier.Store, a tiering.Sweep) tiering.Outcome {
 
 // cleanUp deletes the objects that leaders here have replaced and, on the controller, those of deleted topics.
 func (p *Plane) cleanUp() {
-	if p.isSuspended() {
+	if p.holdsPurge() {
 		return
 	}
 	s, state := p.storeState()

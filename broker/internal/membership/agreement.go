@@ -96,15 +96,19 @@ func (a Agreement) Findings() (found refusal.Findings) {
 // Dispute is the finding for IsDisputed.
 func (a Agreement) Dispute(about refusal.Object) (found refusal.Findings) {
 	groups := xslices.Map(a.groups(), func(g []model.NodeID) string { return fmt.Sprint(g) })
-	step := steps.Run("choose the broker whose metadata is to stay, and %s for each voter that differs from it",
-		"cluster", "demote-node", "--node-id", "ID").If("the changes that only those voters have may be given up")
+	// A voter that catches up copies the controller, so the choice has to come before anything else.
+	choose := steps.Run("choose the broker whose metadata is to stay, and make it the controller with %s",
+		"cluster", "transfer-leadership", "--to", "ID")
+	step := steps.Run("then %s for each voter that differs from it", "cluster", "demote-node", "--node-id", "ID").
+		If("the changes that only those voters have may be given up")
 	silent := xslices.Filter(a.Voters, func(voter model.NodeID) bool { return a.Unknown[voter] != "" })
 	if len(silent) > 0 {
-		step = steps.Say(fmt.Sprintf("start or upgrade the voters %v, which could not be compared", silent))
+		step = steps.Say(fmt.Sprintf(
+			"then start or upgrade the voters %v: one that is behind takes the controller's side", silent))
 	}
 	found.Advise(refusal.SeverityError, "METADATA_DISPUTED", about,
 		fmt.Sprintf("at index %d, brokers %s have different metadata, and none has a majority of the voters %v",
 			a.Index, strings.Join(groups, " and "), a.Voters),
-		step)
+		choose, step)
 	return found
 }

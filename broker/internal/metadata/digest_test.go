@@ -24,7 +24,7 @@ func checkDigest(t testing.TB, im *Image, kept Digest) {
 		t.Fatal(err)
 	}
 	if kept != im.Digest() || kept != restored.Digest() {
-		t.Fatalf("the digest was kept as %v; the image has %v, and its snapshot %v", kept, im.Digest(), restored.Digest())
+		t.Fatalf("kept the digest %v; the image has %v, its snapshot %v", kept, im.Digest(), restored.Digest())
 	}
 }
 
@@ -166,7 +166,8 @@ func BenchmarkDigest(b *testing.B) {
 		topic := &Topic{ID: model.TopicID{byte(i + 1)}}
 		for index := range int32(partitions) {
 			nodes := []model.NodeID{1, 2, 3}
-			last = &Partition{ID: model.Partition{Topic: topic.ID, Index: index}, Replicas: nodes, ISR: nodes, Leader: 1}
+			id := model.Partition{Topic: topic.ID, Index: index}
+			last = &Partition{ID: id, Replicas: nodes, ISR: nodes, Leader: 1}
 			topic.Partitions = append(topic.Partitions, last)
 		}
 		im.Topics = im.Topics.With(topic.ID, topic)

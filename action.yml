@@ -17,10 +17,12 @@ inputs:
     description: "true: run nothing; lint the repository's scenarios and set the output `matrix`."
     default: "false"
   scenario:
-    description: Id or path of the scenario to run. Default is every scenario of the repository, on each of its setups.
+    description: >-
+      Ids, files or directories of the scenarios to run, one on each line.
+      Default is every scenario of the repository, on each of its setups.
     default: ""
   setup:
-    description: Where the brokers run, such as process or container. Default is the scenario's first.
+    description: Where the brokers run, such as process, or process,container. Default is the scenario's first.
     default: ""
   aspects:
     description: Aspects of the scenario to run, separated by spaces. Default is all.
@@ -28,6 +30,12 @@ inputs:
   params:
     description: Parameters of the scenario, one name=value on each line.
     default: ""
+  shard:
+    description: The part of the suite to run, such as 2/4.
+    default: ""
+  fail-fast:
+    description: "true: stop at the first run that does not pass."
+    default: "false"
   seed:
     description: Seed of random choices; 0 picks one.
     default: "0"
@@ -91,6 +99,8 @@ runs:
         INPUT_SETUP: ${{ inputs.setup }}
         INPUT_ASPECTS: ${{ inputs.aspects }}
         INPUT_PARAMS: ${{ inputs.params }}
+        INPUT_SHARD: ${{ inputs.shard }}
+        INPUT_FAIL_FAST: ${{ inputs.fail-fast }}
         INPUT_SEED: ${{ inputs.seed }}
         INPUT_TRIES: ${{ inputs.tries }}
         INPUT_SUDO: ${{ inputs.sudo }}

@@ -56,6 +56,7 @@
 //	explore.go        scenario_explore, and following it
 //	program.go        program_test
 //	starting.go       scenario_start
+//	suite.go          several scenarios or setups under one run_id
 //	running.go        scenario tools about runs: wait, status, report, logs, stop
 //	commands.go       runs in which a shell runs what a client says
 //	attach.go         runs on the server's own cluster

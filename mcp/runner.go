@@ -108,7 +108,7 @@ func (s *Server) findRun(id string) (string, *runfile.Run, error) {
 
 // reportsIn lists the reports that a run has written.
 func reportsIn(dir string) []string {
-	return slices.DeleteFunc([]string{"junit.xml", "report.html", "summary.md"}, func(name string) bool {
+	return slices.DeleteFunc([]string{"junit.xml", "report.html", runfile.IndexFile, "summary.md"}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err != nil
 	})
@@ -142,6 +142,7 @@ func (s *Server) runIDs() ([]string, error) {
 		return nil, fmt.Errorf("list runs: %w", err)
 	}
 	ids, begun := []string{}, map[string]time.Time{}
+	cells := map[string][]runfile.Cell{}
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), ".") || !entry.IsDir() {
 			continue
@@ -152,6 +153,14 @@ func (s *Server) runIDs() ([]string, error) {
 		}
 		if ids = append(ids, entry.Name()); err == nil { // else it is told to who asks for it
 			begun[entry.Name()] = r.StartedAt
+			cells[entry.Name()] = r.Cells
+		}
+	}
+	for suite, its := range cells { // A suite is newer than its runs, so that last is the result of the whole command.
+		for _, cell := range its {
+			if at := begun[cell.Latest]; !at.Before(begun[suite]) {
+				begun[suite] = at.Add(time.Nanosecond)
+			}
 		}
 	}
 	slices.SortStableFunc(ids, func(a, b string) int { return begun[b].Compare(begun[a]) })

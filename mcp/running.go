@@ -133,12 +133,12 @@ func runTools() []tool {
 		startTool(),
 		{
 			name: "scenario_wait", title: "Wait for a run", toolset: toolsetScenario, risk: ReadOnly,
-			doc: "Wait for news of a run and return the events since the last call. Returns early when the run ends or pauses, when a step or criterion fails, and when until says so. Call it again until ended or paused is true.",
+			doc: "Wait for a run's events since the last call. Returns early when it ends or pauses, a step or criterion fails, or until says so. Repeat until ended or paused is true.",
 			arguments: []argument{
 				runArgument,
-				{name: "after_seq", kind: kindInteger, doc: "return events after this one; left out: after the last one returned"},
+				{name: "after_seq", kind: kindInteger, doc: "events after this one; left out: the last one returned"},
 				{name: "max_wait_s", kind: kindInteger, doc: "seconds to wait at most", max: waitMax, fallback: waitMax},
-				{name: "until", kind: kindString, doc: "what to wait for: any event, the next stage, or the end, which leaves out steps that did not fail", oneOf: []string{"event", "stage", "end"}, fallback: "stage"},
+				{name: "until", kind: kindString, doc: "any event, the next stage, or the end, which leaves out steps that did not fail", oneOf: []string{"event", "stage", "end"}, fallback: "stage"},
 			},
 			result: typeSchema[waited](), run: waitScenario,
 		},
@@ -366,6 +366,9 @@ func statusScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if suite, err := s.runInfoOf(only); err == nil && suite.Run.IsSuite() { // The list has only its runs.
+		infos = append(infos, suite)
+	}
 	rows, live := []runSummary{}, 0
 	for _, info := range infos {
 		if only == "" || info.Run.ID == only {
@@ -425,6 +428,9 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		checks = append(checks, checkOf(c))
 	}
 	slices.SortStableFunc(checks, func(a, b runCheck) int { return order(a) - order(b) })
+	if r.IsSuite() {
+		return reportSuite(r, out), nil
+	}
 	out.Rows = checks
 	if in.text("section") == "steps" {
 		steps := []runStep{}

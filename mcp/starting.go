@@ -30,14 +30,17 @@ func startTool() tool {
 		doc: "Start a run on brokers of its own, and return its run_id at once. It goes on without the client. With pause each it waits before every step, for scenario_step.",
 		arguments: []argument{
 			scenarioArgument, aspectsArgument,
-			{name: "params", kind: kindMap, doc: "parameters by name, from scenario_show"},
+			{name: "params", kind: kindMap, doc: "by name, from scenario_show"},
 			{name: "seed", kind: kindInteger, doc: "seed of random choices; 0 picks one", fallback: int64(0)},
-			{name: "setup", kind: kindString, doc: "how the cluster is stood up; left out: the scenario's first", pattern: patternScenario},
+			{name: "setup", kind: kindString, doc: "where brokers run; left out: its first", pattern: patternScenario},
+			{name: "more_scenarios", kind: kindStrings, doc: "run these too, as one suite", pattern: patternScenario},
+			{name: "setups", kind: kindStrings, doc: "a suite on these", pattern: patternScenario},
+			{name: "count", kind: kindInteger, doc: "runs of each, as a suite", max: suiteCountMax},
 			{name: "keep", kind: kindString, doc: "leave the cluster running at the end", oneOf: []string{"never", "failure", "always"}, fallback: "never"},
-			{name: "pause", kind: kindString, doc: "stop and wait: before every step, or when something fails", oneOf: []string{"never", "on-failure", "each"}, fallback: "never"},
-			{name: "from", kind: kindString, doc: "pause before this step and each after it; go on to there without pauses", pattern: patternStep},
-			{name: "until", kind: kindString, doc: "end the run after this step; what was not judged is inconclusive", pattern: patternStep},
-			{name: "run_id", kind: kindString, doc: "name of the run; left out: one is made. The same call with the same name starts nothing more", pattern: patternNewRun},
+			{name: "pause", kind: kindString, doc: "when to stop and wait", oneOf: []string{"never", "on-failure", "each"}, fallback: "never"},
+			{name: "from", kind: kindString, doc: "pause before each step from this one on", pattern: patternStep},
+			{name: "until", kind: kindString, doc: "end after this step; the rest is inconclusive", pattern: patternStep},
+			{name: "run_id", kind: kindString, doc: "a name for the run, which makes the call safe to repeat", pattern: patternNewRun},
 		},
 		result: typeSchema[startedRun](), run: startScenario,
 	}
@@ -51,6 +54,9 @@ func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	words, err := s.runWords(found, in)
+	if err == nil {
+		words, err = s.suiteWords(words, in)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +205,8 @@ func (s *Server) firstPause(found *scenarios.Listed, in input) *nextStep {
 // repeated since its answer was lost.
 func (s *Server) startedBefore(found *scenarios.Listed, r *runfile.Run) (*answer, error) {
 	isOtherPart := found.PartOf != "" && !slices.Equal(r.Aspects, found.Aspects)
-	if r.Scenario != recordedAs(found) || isOtherPart {
+	isItsSuite := r.IsSuite() && r.Cells[0].Scenario == found.ID
+	if !isItsSuite && (r.Scenario != recordedAs(found) || isOtherPart) {
 		return nil, &failure{Code: codeRunExists, Message: fmt.Sprintf("run %s is of the scenario %s", r.ID, r.Scenario), Got: r.ID, Expected: "a run_id that is free", Fix: &fix{Tool: "scenario_status", Args: map[string]any{}, Why: "lists the runs"}}
 	}
 	return &answer{

@@ -79,25 +79,37 @@ prepare() {
   printf '%s\n' "ister=$ister" "evidence=$work/runs" "artifact=${work##*/}" >>"$GITHUB_OUTPUT"
 }
 
-# run_one SCENARIO SETUP ASPECTS
+# run_one SCENARIOS SETUP ASPECTS [FLAG...] is one `scenario run`, with a scenario on each line of SCENARIOS.
 run_one() {
-  local flags=(--seed="${INPUT_SEED:-0}" --tries="${INPUT_TRIES:-1}") aspects word
+  local flags=(--seed="${INPUT_SEED:-0}" --tries="${INPUT_TRIES:-1}" "${@:4}") aspects word
+  [[ -z ${INPUT_SHARD:-} ]] || flags+=(--shard="$INPUT_SHARD")
+  if is_true fail-fast "${INPUT_FAIL_FAST:-}"; then flags+=(--fail-fast); fi
   [[ -z $2 ]] || flags+=(--setup="$2")
   read -r -d '' -a aspects <<<"$3" || true # It fails at the end of its input.
   for word in ${aspects[@]+"${aspects[@]}"}; do flags+=(--aspect="$word"); done
   while read -r word; do
     [[ -z $word ]] || flags+=(--param="$word")
   done <<<"${INPUT_PARAMS:-}"
-  runner run "${flags[@]}" -- "$1" </dev/null
+  flags+=(--)
+  while read -r word; do
+    [[ -z $word ]] || flags+=("$word")
+  done <<<"$1"
+  runner run "${flags[@]}" </dev/null
 }
 
-# run_all runs every job of the matrix, also after one has failed, and returns the first exit code that is not 0.
+# run_all runs the repository's matrix as one suite.
 run_all() {
   local jobs job status=0 code
   [[ -z ${INPUT_ASPECTS:-}${INPUT_PARAMS:-} ]] || refuse "the inputs aspects and params need the input scenario"
   jobs=$(runner matrix --own --format github |
-    jq -c --arg setup "${INPUT_SETUP:-}" '.include[] | select($setup == "" or .setup == $setup)')
+    jq -c --arg setup "${INPUT_SETUP:-}" '.include[] | select($setup == "" or IN(.setup; $setup | splits(", *")))')
   [[ -n $jobs ]] || refuse "no scenario of this repository runs on the setup '${INPUT_SETUP:-}'"
+  if [[ $(runner run --help) == *--matrix* ]]; then
+    jq -s . <<<"$jobs" >"$ACTION_EVIDENCE/matrix.json"
+    run_one '' '' '' --matrix="$ACTION_EVIDENCE/matrix.json"
+    return
+  fi
+  # The input version can name a release without suites. The result is then the first exit code that is not 0.
   while read -r job; do
     code=0
     run_one "$(jq -r .file <<<"$job")" "$(jq -r .setup <<<"$job")" "$(jq -r '.aspects[]?' <<<"$job")" || code=$?
@@ -122,9 +134,9 @@ test_one() {
 # run_tests replays each recorded failure and then runs the test, and returns the first exit code that is not 0.
 run_tests() {
   local pattern matches file files=() word words=() status=0 code
-  if [[ -n ${INPUT_SCENARIO:-}${INPUT_SETUP:-}${INPUT_ASPECTS:-}${INPUT_PARAMS:-} ]] ||
-    is_true matrix "${INPUT_MATRIX:-}"; then
-    refuse "the inputs test and replay do not go with scenario, setup, aspects, params or matrix: use a step for each"
+  if [[ -n ${INPUT_SCENARIO:-}${INPUT_SETUP:-}${INPUT_ASPECTS:-}${INPUT_PARAMS:-}${INPUT_SHARD:-} ]] ||
+    is_true fail-fast "${INPUT_FAIL_FAST:-}" || is_true matrix "${INPUT_MATRIX:-}"; then
+    refuse "the inputs test and replay do not go with scenario, setup, aspects, params, shard, fail-fast or matrix: use a step for each"
   fi
   [[ ${INPUT_TRIES:=1} =~ ^[1-9][0-9]*$ ]] || refuse "the input tries is '$INPUT_TRIES', expected a number above 0"
   while read -r pattern; do
@@ -169,12 +181,14 @@ run() {
   fi
 }
 
-# finish ends what a cancelled run has left, and puts each run's summary on the job's page.
+# finish ends what a cancelled run has left, and puts the summary of the suite, or else of each run, on the job's page.
 finish() {
   local summary recording known status=0
   runner clean --all || status=$?
   if is_true sudo "${INPUT_SUDO:-}"; then sudo chown -R "$(id -u)" "$ACTION_EVIDENCE"; fi
-  for summary in "$ACTION_EVIDENCE"/*/summary.md; do
+  local summaries=("$ACTION_EVIDENCE"/*/summary.md) suites=("$ACTION_EVIDENCE"/*/suite.json)
+  [[ ! -f ${suites[0]} ]] || summaries=("${suites[0]%/*}/summary.md")
+  for summary in "${summaries[@]}"; do
     [[ ! -f $summary ]] || cat "$summary" >>"$GITHUB_STEP_SUMMARY"
   done
   for recording in "$ACTION_EVIDENCE"/*/replay.yaml; do

@@ -1,5 +1,5 @@
-# Every scenario but large-cluster on every setup, on real processes and containers. The evidence of
-# each run is kept as an artifact; the summary page shows what was judged.
+# Every scenario but large-cluster on every setup, on real processes and containers. One job builds the binary, and each
+# scenario is a suite in a job of its own. Its artifact has the index page, the JUnit file and the evidence of its runs.
 name: scenarios
 on:
   push:
@@ -14,9 +14,9 @@ on:
 permissions:
   contents: read
 jobs:
-  matrix:
+  build:
     runs-on: ubuntu-latest
-    timeout-minutes: 10
+    timeout-minutes: 20
     outputs:
       matrix: ${{ steps.list.outputs.matrix }}
     steps:
@@ -24,76 +24,63 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - run: make build
       - id: list
+        # large-cluster is too heavy for every push. .ci/deep runs it. Deadlines allow for the largest parameters, so an
+        # hour bounds a job with the defaults.
         run: |
-          go run ./cmd/scenario matrix --format github > all.json
-          # large-cluster is too heavy for every push. .ci/deep runs it.
-          jq -c 'del(.include[] | select(.scenario == "large-cluster"))' all.json > matrix.json
+          bin/ister scenario matrix --format github > all.json
+          jq -c '.include |= (map(select(.scenario != "large-cluster")) | group_by(.scenario) | map({
+            scenario: .[0].scenario, cells: map({scenario, setup, aspects, file}), needs: (map(.needs[]) | unique),
+            timeout_minutes: ([(map(.timeout_minutes) | add), 60] | min)}))' all.json > matrix.json
           echo "matrix=$(cat matrix.json)" >> "$GITHUB_OUTPUT"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: dist
+          path: bin/ister
   run:
-    needs: matrix
-    name: ${{ matrix.scenario }} on ${{ matrix.setup }}
+    needs: build
+    name: ${{ matrix.scenario }}
     runs-on: ubuntu-latest
     timeout-minutes: ${{ matrix.timeout_minutes }}
     strategy:
       fail-fast: false
-      matrix: ${{ fromJSON(needs.matrix.outputs.matrix) }}
+      matrix: ${{ fromJSON(needs.build.outputs.matrix) }}
     env:
       SEED: ${{ inputs.seed || '0' }}
-      COMMAND: ${{ matrix.command }}
+      CELLS: ${{ toJSON(matrix.cells) }}
       SUDO: ${{ contains(matrix.needs, 'root') && 'sudo' || '' }}
     steps:
       - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-      - run: make build
-      - name: Run
-        run: |
-          read -r -a words <<< "$COMMAND"
-          # sudo has a PATH of its own, and an upgrade builds a second version.
-          $SUDO ${SUDO:+env "PATH=$PATH"} "bin/${words[0]}" "${words[@]:1}" --ister-bin bin/ister --seed "$SEED" --report json,junit,md,html
-      - name: Leave nothing
-        if: always()
-        run: |
-          $SUDO bin/scenario clean --all
-          if [ -n "$SUDO" ]; then sudo chown -R "$(id -u)" runs; fi
-      - name: Summary
-        if: always()
-        run: |
-          for summary in runs/*/summary.md; do
-            if [ -f "$summary" ]; then cat "$summary" >> "$GITHUB_STEP_SUMMARY"; fi
-          done
-      - name: Evidence
-        if: always()
-        uses: actions/upload-artifact@v6
-        with:
-          name: evidence-${{ matrix.scenario }}-${{ matrix.setup }}
-          path: runs/
-          if-no-files-found: warn
-      - name: JUnit
-        if: always()
-        uses: actions/upload-artifact@v6
-        with:
-          name: junit-${{ matrix.scenario }}-${{ matrix.setup }}
-          path: runs/*/junit.xml
-          if-no-files-found: warn
-  table:
-    needs: run
-    if: always()
-    name: criteria by setup
-    runs-on: ubuntu-latest
-    timeout-minutes: 10
-    steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
+      # An upgrade builds a second version.
+      - if: matrix.scenario == 'upgrade-rolling'
+        uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
       - uses: actions/download-artifact@v6
         with:
-          pattern: evidence-*
-          path: evidence
-      - name: Table
+          name: dist
+          path: bin
+      - run: chmod +x bin/ister
+      - name: Run
         run: |
-          mapfile -t runs < <(find evidence -name run.json -printf '%h\n' | sort)
-          go run ./cmd/scenario table --format md "${runs[@]}" >> "$GITHUB_STEP_SUMMARY"
+          echo "$CELLS" > cells.json
+          # sudo has a PATH of its own.
+          $SUDO env "PATH=$PATH" bin/ister scenario run --matrix cells.json --ister-bin bin/ister --seed "$SEED" --tries 3 --run-id suite
+      - name: Leave nothing
+        if: always()
+        run: |
+          $SUDO bin/ister scenario clean --all
+          if [ -n "$SUDO" ]; then sudo chown -R "$(id -u)" runs; fi
+      - name: Summary
+        if: always()
+        run: |
+          bin/ister scenario report suite --format md >> "$GITHUB_STEP_SUMMARY"
+          bin/ister scenario table suite --format md >> "$GITHUB_STEP_SUMMARY"
+      - name: Evidence
+        if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: evidence-${{ matrix.scenario }}
+          path: runs/
+          if-no-files-found: warn

@@ -127,6 +127,10 @@ func TestTheActionRunsTheScenariosOfARepository(t *testing.T) {
 	if !all.failed || !strings.Contains(all.summary, "-bad`") || !strings.Contains(all.summary, "-good`") {
 		t.Errorf("all scenarios: failed %t\n%s\n%s", all.failed, all.summary, all.log)
 	}
+	both := act(t, dir, map[string]string{"scenario": "my qa/bad.yaml\ngood\n", "fail-fast": "true"})
+	if !both.failed || !strings.HasPrefix(both.summary, "# FAIL: 1 fail, 1 not run") {
+		t.Errorf("two scenarios: failed %t\n%s\n%s", both.failed, both.summary, both.log)
+	}
 	if none := act(t, dir, map[string]string{"setup": "netns"}); !none.failed {
 		t.Errorf("the action passes without having run anything:\n%s", none.log)
 	}

@@ -19,11 +19,12 @@ var banned = map[string]string{
 // they are.
 var foreign = regexp.MustCompile(`AddNonvoter|raft\.Nonvoter|NonVoter|Nonvoter|RegisterObserver|NewObserver|raft\.Observer|DeregisterObserver|prometheus\.Observer|attrs\.MasterIndex|kadm\.ShardErrors|(?i)sharded lock`)
 
-// A shard is one part of the faults of `ister test`, as in other test runners, and never a part of a topic. The word may
-// stand in the files of that command, and elsewhere as its flag or its input.
+// A shard is one part of a suite or of the faults of `ister test`, as in other test runners, and never a part of a
+// topic. The word may stand in the files of those commands, and elsewhere as their flag or input.
 var (
-	shardFiles = regexp.MustCompile(`^scenarios/internal/(app/|apptest/|command/apptest|verb/app)|^docs/operate/test`)
-	shardFlag  = regexp.MustCompile("--shard\\b|`shard`")
+	shardFiles = regexp.MustCompile(
+		`^scenarios/internal/(app/|apptest/|command/(apptest|running|suite_plan)|verb/app)|^docs/operate/test`)
+	shardFlag = regexp.MustCompile("--shard\\b|`shard`")
 )
 
 func TestVocabulary(t *testing.T) {

@@ -117,6 +117,8 @@ type Step struct {
 	Undoes string `json:"undoes,omitempty"`
 	// Implicit: the runner added the step, and the scenario's file does not have it.
 	Implicit bool `json:"implicit,omitempty"`
+	// OffByDefault: it was skipped because parameters have their defaults.
+	OffByDefault bool `json:"off_by_default,omitempty"`
 }
 
 // Process identifies the runner itself: a process id means nothing without its
@@ -177,6 +179,10 @@ type Run struct {
 	TimelineOmitted   int         `json:"timeline_omitted,omitempty"`
 	Violations        []Violation `json:"violations,omitempty"`
 	ViolationsOmitted int         `json:"violations_omitted,omitempty"`
+	// ViolationCounts are of the runner's own clients, the gravest kind first.
+	ViolationCounts []ViolationCount `json:"violation_counts,omitempty"`
+	// Cells are set only for a suite, whose checks and failures are those of its runs.
+	Cells []Cell `json:"cells,omitempty"`
 }
 
 // exitOf maps a verdict to its exit code.
@@ -235,7 +241,7 @@ const RunFile = "run.json"
 // Save writes the record in one step.
 func (r *Run) Save(dir string) error {
 	data, err := r.JSON()
-	path := filepath.Join(dir, RunFile)
+	path := filepath.Join(dir, r.fileName())
 	if err == nil {
 		err = atomicfile.Write(path, data, 0o600)
 	}
@@ -254,9 +260,14 @@ func (r *Run) JSON() ([]byte, error) {
 // ErrNoRun says that a directory has no record.
 var ErrNoRun = errors.New("is no run: it has no " + RunFile)
 
-// LoadRun reads the record in a run's directory.
+// LoadRun reads the record in the directory of a run or a suite.
 func LoadRun(dir string) (*Run, error) {
-	data, err := os.ReadFile(filepath.Join(dir, RunFile))
+	path := filepath.Join(dir, RunFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		path = filepath.Join(dir, SuiteFile)
+		data, err = os.ReadFile(path)
+	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s %w", dir, ErrNoRun)
 	}
@@ -265,10 +276,10 @@ func LoadRun(dir string) (*Run, error) {
 	}
 	var r Run
 	if err := json.Unmarshal(data, &r); err != nil {
-		return nil, fmt.Errorf("read %s: %w", filepath.Join(dir, RunFile), err)
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if r.SchemaVersion > SchemaVersion || r.SchemaVersion < 1 {
-		return nil, fmt.Errorf("%s has schema version %d: this build reads %d", filepath.Join(dir, RunFile), r.SchemaVersion, SchemaVersion)
+		return nil, fmt.Errorf("%s has schema version %d: this build reads %d", path, r.SchemaVersion, SchemaVersion)
 	}
 	r.linkFailures()
 	return &r, nil

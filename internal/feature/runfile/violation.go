@@ -39,6 +39,14 @@ type Incident struct {
 	Failed bool   `json:"failed,omitempty"`
 	// Violations counts those that are blamed on it.
 	Violations int `json:"violations,omitempty"`
+	// Sampled says that only examples were traced to their cause, so Violations is no total.
+	Sampled bool `json:"sampled,omitempty"`
+}
+
+// ViolationCount is the number of violations of one kind.
+type ViolationCount struct {
+	Kind  string `json:"kind"`
+	Count int    `json:"count"`
 }
 
 // Violation is one record whose fate breaks a guarantee.

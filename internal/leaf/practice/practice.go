@@ -1,7 +1,7 @@
 // Package practice binds a shell to a throwaway cluster, so that a runbook which is pasted there reaches no other.
 //
-// A practice has its own directory, ports and file of contexts. Runbooks name addresses only by its variables. So a line
-// that is pasted after a broker has failed finds a closed port, whichever client it runs.
+// A practice has its own directory, ports and file of contexts. Runbooks name addresses only by its variables. So a
+// line that is pasted after a broker has failed finds a closed port, whichever client it runs.
 package practice
 
 import (

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// The decoy stands for a reader's own cluster. Everything that can choose a cluster points to it: the default ports, the
-// context in use, and the variables of clients and brokers. It has the topic that most pages use.
+// The decoy stands for a reader's own cluster. Everything that can choose a cluster points to it: the default ports,
+// the context in use, and the variables of clients and brokers. It has the topic that most pages use.
 const (
 	// decoyPorts are the defaults. decoyFreePorts replace them on the machine's network, where a real cluster may run.
 	decoyPorts     = `decoy_kafka=127.0.0.1:6650 decoy_admin=127.0.0.1:50051 decoy_raft=127.0.0.1:7650`
@@ -57,16 +57,18 @@ func (a *attempt) besideDecoy(ctx context.Context, r *Result, how separation, ty
 	}
 }
 
-// ask runs a command that is not the page's in the page's shell, and returns what it printed.
+// ask runs a command that is not the page's in the page's shell, and returns its standard output. On standard
+// error, the shell also reports the page's jobs.
 func (a *attempt) ask(ctx context.Context, command string) (string, error) {
 	file := filepath.Join(a.dir, "out", "asked")
-	status, err := a.shell.do(ctx, command, file)
+	answer := filepath.Join(a.dir, "out", "answer")
+	status, err := a.shell.do(ctx, "{ "+command+"; } >'"+answer+"'", file)
 	if err != nil {
 		return "", err
 	}
 	if status != 0 {
-		return "", fmt.Errorf("exit status %d: %s", status, tail(file, tailLines))
+		return "", fmt.Errorf("exit status %d: %s\n%s", status, tail(answer, tailLines), tail(file, tailLines))
 	}
-	printed, err := os.ReadFile(file)
+	printed, err := os.ReadFile(answer)
 	return string(printed), err
 }

@@ -271,7 +271,19 @@ func count(n int, thing string) string {
 
 // find is the directory of a run that was named.
 func (c *common) find(name string) (string, error) {
-	dir, err := run.Find(c.runsDir, name)
+	dir, err := foundDir(run.Find(c.runsDir, name))
+	if r, unread := runfile.LoadRun(dir); err == nil && unread == nil && r.IsSuite() {
+		return "", &usageError{fmt.Errorf("%s is a suite, expected one run", name), "see: " + invocation.Scenario("runs")}
+	}
+	return dir, err
+}
+
+// findResult is find for the commands that also take a suite.
+func (c *common) findResult(name string) (string, error) {
+	return foundDir(run.FindResult(c.runsDir, name))
+}
+
+func foundDir(dir string, err error) (string, error) {
 	var disk *fs.PathError
 	switch {
 	case errors.As(err, &disk):

@@ -196,7 +196,7 @@ func list(of ...string) completer {
 // flags: those of one command, or of all that have the flag.
 func (c *common) complete(root *cobra.Command) {
 	known := map[string]completer{
-		"run": completeScenario, "show": completeScenario, "plan": completeScenario, "lint": completeScenarios,
+		"run": completeScenarios, "show": completeScenario, "plan": completeScenario, "lint": completeScenarios,
 		"watch": c.completeRuns(1, readableRun), "report": c.completeRuns(1, readableRun), "verify": c.completeRuns(1, readableRun),
 		"table": c.completeRuns(0, endedRun), "clean": c.completeRuns(1, endedRun), "stop": c.completeRuns(1, stoppableRun),
 		"resume": c.completeRuns(1, pausedRun), "step": c.completeStep,

@@ -36,7 +36,8 @@ func TestAShellCompletesWhatThereIs(t *testing.T) {
 	}{
 		{in("run", "broker"), "broker-scaling"},
 		{in("show", "cl"), "cluster-health"},
-		{in("run", "broker-scaling", ""), ""},
+		{in("show", "broker-scaling", ""), ""},
+		{in("run", "scale-up", "broker"), "broker-scaling"},
 		{in("run", "broker-scaling", "--aspect", ""), "scale-up scale-down reliable-topic-move"},
 		{in("plan", "broker-scaling", "--aspect", "scale-up", "--aspect", "scale-"), "scale-down"},
 		{in("run", "broker-scaling", "--aspect", "scale-up", "--from", "ad"), "added"},
@@ -73,7 +74,7 @@ func TestAShellCompletesWhatThereIs(t *testing.T) {
 		if text := strings.Join(got, " "); text != c.want {
 			t.Errorf("%v: %q, want %q", c.args, text, c.want)
 		}
-		if files != (c.args[len(c.args)-2] == "run" || c.args[len(c.args)-2] == "show") {
+		if files != slices.Contains([]string{"run", "show", "scale-up"}, c.args[len(c.args)-2]) {
 			t.Errorf("%v: files %v", c.args, files)
 		}
 	}

@@ -160,7 +160,7 @@ func (c *common) watchCommand() *cobra.Command {
 		Use: "watch RUN", Short: "Follow a run to its end, and exit as it does", Args: exactly("RUN"),
 		Long: "Show a run from its first event to its end, whoever started it, and exit with its exit code. Ending this\ncommand does not end the run. RUN is an id, a unique part of one, a directory, or last.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := c.find(args[0])
+			dir, err := c.findResult(args[0])
 			if err != nil {
 				return err
 			}
@@ -205,14 +205,23 @@ func (c *common) followed(cmd *cobra.Command, show report.Display, record *runfi
 
 // shown prints the result of a run, and is the error of its exit code.
 func (c *common) shown(cmd *cobra.Command, show report.Display, record *runfile.Run) error {
+	if err := c.printResult(cmd, show, record); err != nil {
+		return err
+	}
+	return exitOf(record)
+}
+
+func (c *common) printResult(cmd *cobra.Command, show report.Display, record *runfile.Run) error {
 	if c.json() {
 		show.Close() // What is printed on the live view's screen goes away with it.
-		if err := printJSON(cmd.OutOrStdout(), record); err != nil {
-			return err
-		}
-	} else {
-		show.Summary(record)
+		return printJSON(cmd.OutOrStdout(), record)
 	}
+	show.Summary(record)
+	return nil
+}
+
+// exitOf is the error for the exit code of a result that has been printed.
+func exitOf(record *runfile.Run) error {
 	if record.ExitCode != runfile.ExitPass {
 		return &exitError{code: record.ExitCode, silent: true}
 	}

@@ -11,7 +11,8 @@
 //	attaching.go        the flags of a cluster that runs already
 //	kubernetes.go       the flags of the setup kubernetes, and its command for pods
 //	running.go          run
-//	rows.go             the runs of a scenario's table of parameters
+//	suite_plan.go       the cells of a command with several runs
+//	suite.go            running them
 //	explore.go          explore: its flags, and what it prints
 //	explore_host.go     its runs and files
 //	client.go           run --client

@@ -19,11 +19,11 @@ func (c *common) stopCommand() *cobra.Command {
 		Use: "stop RUN", Short: "End a run, or the cluster that it kept", Args: exactly("RUN"),
 		Long: "End a run: its runner is asked to, cleans up and writes the evidence. Where the runner is gone, the\nprocesses that it recorded are ended. RUN is an id, a unique part of one, a directory, or last.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := c.find(args[0])
+			dir, err := c.findResult(args[0])
 			if err != nil {
 				return err
 			}
-			left, err := run.Stop(cmd.Context(), dir, c.cleanerOf(dir), func(text string) { fmt.Fprintln(cmd.OutOrStdout(), text) })
+			left, err := c.stop(cmd.Context(), dir, func(text string) { fmt.Fprintln(cmd.OutOrStdout(), text) })
 			return ended(cmd, "stopped "+dir, left, err)
 		},
 	}
@@ -54,7 +54,7 @@ func endError(left []string, err error) error {
 // cleanerOf is the cleaner of the setup that a run used; nil where there is none.
 func (c *common) cleanerOf(dir string) setups.Cleaner {
 	r, err := runfile.LoadRun(dir)
-	if err != nil {
+	if err != nil || r.IsSuite() {
 		return nil // told by who looks at the run
 	}
 	for _, setup := range c.setups {
@@ -67,7 +67,12 @@ func (c *common) cleanerOf(dir string) setups.Cleaner {
 
 // clean ends and removes what a run left.
 func (c *common) clean(ctx context.Context, dir string, purge bool, say func(string)) ([]string, error) {
-	return run.Clean(ctx, dir, c.cleanerOf(dir), purge, say)
+	return withRuns(dir, func(dir string) ([]string, error) { return run.Clean(ctx, dir, c.cleanerOf(dir), purge, say) })
+}
+
+// stop ends a run, or the cluster that it kept.
+func (c *common) stop(ctx context.Context, dir string, say func(string)) ([]string, error) {
+	return withRuns(dir, func(dir string) ([]string, error) { return run.Stop(ctx, dir, c.cleanerOf(dir), say) })
 }
 
 func (c *common) cleanCommand() *cobra.Command {
@@ -84,7 +89,7 @@ func (c *common) cleanCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			say := func(text string) { fmt.Fprintln(cmd.OutOrStdout(), text) }
 			if !all {
-				dir, err := c.find(args[0])
+				dir, err := c.findResult(args[0])
 				if err != nil {
 					return err
 				}
@@ -109,7 +114,11 @@ func (c *common) cleanCommand() *cobra.Command {
 				left = append(left, more...)
 				cleaned++
 			}
-			if cleaned == len(infos) {
+			hasLiveSuite, err := c.cleanSuites(cmd.Context(), purge, say)
+			if err != nil {
+				return environment(err)
+			}
+			if cleaned == len(infos) && !hasLiveSuite {
 				if err := run.RemoveCache(c.runsDir); err != nil {
 					return &exitError{code: runfile.ExitEnvironment, err: err}
 				}

@@ -36,7 +36,7 @@ func (c *common) reportCommand() *cobra.Command {
 			if cmd.Flags().Changed("format") && cmd.Flags().Changed("report") {
 				return &usageError{errors.New("--format does not go with --report"), "--format prints one report, --report makes files"}
 			}
-			dir, err := c.find(args[0])
+			dir, err := c.findResult(args[0])
 			if err != nil {
 				return err
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ister-mq/ister/internal/leaf/xslices"
-	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -36,7 +35,7 @@ func Plan(name string, aspects []string) ([]PlannedStep, error) {
 // Stop ends the run in dir, or the cluster that it kept.
 func Stop(ctx context.Context, dir string) error {
 	c := &common{setups: knownSetups}
-	return endError(run.Stop(ctx, dir, c.cleanerOf(dir), func(string) {}))
+	return endError(c.stop(ctx, dir, func(string) {}))
 }
 
 // Doctor looks at what runs need of this machine.

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
-	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
@@ -44,6 +43,10 @@ type runFlags struct {
 	tries       int
 	reports     []string
 	setupFlags
+
+	matrix, shard string
+	count         int // 0: not given
+	failFast      bool
 }
 
 // The words of flags.
@@ -55,18 +58,29 @@ var (
 func (c *common) runCommand() *cobra.Command {
 	f := &runFlags{}
 	cmd := &cobra.Command{
-		Use: "run SCENARIO", Short: "Run a scenario and judge it", Args: exactly("SCENARIO"),
+		Use: "run SCENARIO...", Short: "Run scenarios and judge them",
 		Long: `Run a scenario and judge it: a name that "ister scenario list" shows, a file, or a directory with a scenario.yaml.
 The evidence is in runs/<id>/; "ister scenario report last" shows the result again.
+
+Several scenarios, a directory of them, several setups or --count make a suite. It runs each scenario on each setup,
+and has one exit code, and one junit.xml, summary.md and index.html in a directory of its own.
 
 ` + exitCodes,
 		Example: `  ister scenario run broker-scaling
   ister scenario run scale-up --seed 7
   ister scenario run broker-scaling --aspect scale-up --aspect reliable-topic-move
   ister scenario run kill-and-recover --param rounds=20
+  ister scenario run broker-scaling --setup process,container,compose
+  ister scenario run scale-up rolling-restart --count 5
   ister scenario watch $(ister scenario run broker-scaling --detach)`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			noteShadowed(cmd.ErrOrStderr(), args[0])
+			if len(args) == 0 && f.matrix == "" {
+				return exactly("SCENARIO")(cmd, args)
+			}
+			for _, name := range args {
+				noteShadowed(cmd.ErrOrStderr(), name)
+			}
+			isSuite := f.asksForSuite(args)
 			pauses := f.pause != string(run.PauseNever) || f.from != ""
 			if err := errors.Join(above(cmd, "timeout", f.timeout), above(cmd, "pause-max", f.pauseMax)); err != nil {
 				return err
@@ -76,7 +90,14 @@ The evidence is in runs/<id>/; "ister scenario report last" shows the result aga
 				return &usageError{fmt.Errorf("--repeat %d is not a number of runs", f.repeat), "1 or more"}
 			case f.tries < 1:
 				return &usageError{fmt.Errorf("--tries %d is not a number of runs", f.tries), "1 or more"}
-			case (f.repeat > 1 || f.tries > 1) && (f.detach || pauses || f.runID != ""):
+			case cmd.Flags().Changed("count") && (f.count < 1 || f.count > countMax):
+				return &usageError{fmt.Errorf("--count %d is not a number of runs", f.count), fmt.Sprint("1 to ", countMax)}
+			case f.count > 0 && f.repeat > 1:
+				return &usageError{errors.New("--count does not go with --repeat"),
+					"--count does all runs, --repeat stops at a failure"}
+			case isSuite && pauses:
+				return &usageError{errors.New("--pause and --from do not go with a suite"), "name one scenario and one setup"}
+			case !isSuite && (f.repeat > 1 || f.tries > 1) && (f.detach || pauses || f.runID != ""):
 				return &usageError{errors.New("--repeat and --tries do not go with --detach, --pause, --from and --run-id"), ""}
 			case f.tries > 1 && f.until != "":
 				return &usageError{errors.New("--tries does not go with --until, which leaves every run inconclusive"), ""}
@@ -84,6 +105,8 @@ The evidence is in runs/<id>/; "ister scenario report last" shows the result aga
 				return &usageError{errors.New("--run-id is empty"), "leave it out, and one is made"}
 			case f.detach:
 				return c.detach(cmd, args)
+			case isSuite:
+				return c.runSuite(cmd, args, f)
 			case pauses && !f.supervisor:
 				return c.conduct(cmd, args, f)
 			}
@@ -95,7 +118,7 @@ The evidence is in runs/<id>/; "ister scenario report last" shows the result aga
 	cmd.Flags().StringVar(&f.client, "client", "",
 		"produce and consume with the library of go, python, java or rust: sets the scenario's parameter client")
 	cmd.Flags().Int64Var(&f.seed, "seed", 0, "seed of random choices; 0 picks one")
-	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose, pods, kubernetes, attach or kafka (default: the scenario's first)")
+	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose, pods, kubernetes, attach or kafka, or several with commas (default: the scenario's first)")
 	cmd.Flags().StringVar(&f.runID, "run-id", "", "name of the run, which must be free (default: one of the time and the scenario)")
 	f.setupFlags.add(cmd)
 	cmd.Flags().StringVar(&f.binary, "ister-bin", "", "ister binary to run (default: this one, or built from the source tree)")
@@ -113,66 +136,102 @@ The evidence is in runs/<id>/; "ister scenario report last" shows the result aga
 	cmd.Flags().StringVar(&f.until, "until", "", "end the run after this step; what was not judged is inconclusive")
 	cmd.Flags().StringSliceVar(&f.reports, "report", run.Formats, "which reports are written: json, junit, md, html")
 	cmd.Flags().IntVar(&f.repeat, "repeat", 1, "so many runs, each with the next seed, until one does not pass")
+	cmd.Flags().IntVar(&f.count, "count", 0, "so many runs of each, each with the next seed; counts passes and failures")
+	cmd.Flags().BoolVar(&f.failFast, "fail-fast", false, "stop a suite at the first run that does not pass")
+	cmd.Flags().StringVar(&f.shard, "shard", "", "run one part of a suite, such as 2/4")
+	cmd.Flags().StringVar(&f.matrix, "matrix", "", "run what this file lists, which has the output of the command matrix")
 	cmd.Flags().IntVar(&f.tries, "tries", 1, "run again with the next seed while a run is inconclusive, so many times at most; a failure counts at once")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "show failures and the result only")
 	return cmd
 }
 
-func (c *common) run(cmd *cobra.Command, name string, f *runFlags) (err error) {
-	if name, f.aspects, err = expandPart(name, f.aspects); err != nil {
+// run runs one scenario on one setup.
+func (c *common) run(cmd *cobra.Command, name string, f *runFlags) error {
+	f.pickSeed()
+	options, rows, err := c.runOptions(cmd, name, f)
+	if err = cmp.Or(err, f.checkWords()); err != nil {
 		return err
 	}
-	s, err := load(name)
-	if err != nil {
-		return err
-	}
-	setup, err := c.configured(cmd.Context(), s, f.setup, &f.setupFlags)
-	if err == nil {
-		err = cmp.Or(addressed(setup), checkImage(setup, f.binary))
-	}
-	if err != nil {
-		return err
-	}
-	params, err := paramsOf(f.params)
-	if err == nil && cmd.Flags().Changed("client") {
-		err = setClient(s, f.aspects, f.client, params)
-	}
-	if err != nil {
-		return err
-	}
-	rows := s.Rows(params)
+	s := options.Scenario
 	if len(rows) > 1 && (f.supervisor || f.runID != "") {
 		return &usageError{fmt.Errorf("%s has a table of %d runs, and only one can be detached, paused or named", s.ID, len(rows)),
-			"choose a row by its parameters, such as " + rowFlags(rows[0])}
+			"choose a row by its parameters, such as " + rowFlags(rows[0]) + ", or take all as a suite with --count 1"}
 	}
-	keep := run.Keep(f.keep)
-	if err := oneOf("keep", f.keep, keepWords...); err != nil {
-		return err
-	}
-	pause := run.Pause(f.pause)
-	if err := oneOf("pause", f.pause, pauseWords...); err != nil {
-		return err
-	}
-	if err := knownFormats(f.reports); err != nil {
-		return err
-	}
-	if f.upgrade != "" && !upgrades(s) {
-		return &usageError{fmt.Errorf("--upgrade-bin does not go with %s, which upgrades no broker", s.ID), "upgrade-rolling does"}
-	}
-	if secured := []string{"process", "netns", "container"}; (f.secure || s.TLS) && !slices.Contains(secured, setup.Name()) {
-		return &usageError{fmt.Errorf("TLS does not go with --setup %s", setup.Name()), "these do: " + strings.Join(secured, ", ")}
-	}
-	if f.seed == 0 {
-		f.seed = 1 + rand.Int64N(1_000_000)
+	if len(rows) > 1 {
+		table := &suiteRunner{common: c, cmd: cmd, flags: f, isTable: true}
+		return table.run(f.rowCells(s.ID, options.Setup.Name(), options, rows))
 	}
 	show, err := c.view(c.progressOut(cmd), f.progress, f.quiet)
 	if err != nil {
 		return err
 	}
 	defer show.Close() // before an error is printed
-	begun := func(string, string) {}
 	if f.supervisor {
-		begun = announce
+		options.Begun = announce
+	}
+	ctx, hurry, stop := interruptible(cmd.Context(), cmd.ErrOrStderr())
+	defer stop()
+	if err := prepareClients(ctx, s, f.aspects, rows[0], cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	options.Params = rows[0]
+	options.Show = show
+	options.Hurry = hurry
+	var result error
+	passed := 0
+	err = f.repeated(ctx, options, func(r *runfile.Run, _ bool) error {
+		if result = exitOf(r); result == nil {
+			passed++
+		}
+		return c.printResult(cmd, show, r)
+	})
+	if err == nil && f.repeat > 1 {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d runs passed; --repeat stops at a failure, --count goes on\n",
+			passed, f.repeat)
+	}
+	return cmp.Or(err, result)
+}
+
+func (f *runFlags) pickSeed() {
+	if f.seed == 0 {
+		f.seed = 1 + rand.Int64N(1_000_000)
+	}
+}
+
+func (f *runFlags) checkWords() error {
+	return cmp.Or(oneOf("keep", f.keep, keepWords...), oneOf("pause", f.pause, pauseWords...), knownFormats(f.reports))
+}
+
+// runOptions checks the flags against a scenario. rows are the parameters of each run that its table asks for.
+func (c *common) runOptions(
+	cmd *cobra.Command, name string, f *runFlags,
+) (options run.Options, rows []map[string]string, err error) {
+	if name, f.aspects, err = expandPart(name, f.aspects); err != nil {
+		return options, nil, err
+	}
+	s, err := load(name)
+	if err != nil {
+		return options, nil, err
+	}
+	setup, err := c.configured(cmd.Context(), s, f.setup, &f.setupFlags)
+	if err == nil {
+		err = cmp.Or(addressed(setup), checkImage(setup, f.binary))
+	}
+	if err != nil {
+		return options, nil, err
+	}
+	params, err := paramsOf(f.params)
+	if err == nil && cmd.Flags().Changed("client") {
+		err = setClient(s, f.aspects, f.client, params)
+	}
+	if err != nil {
+		return options, nil, err
+	}
+	if f.upgrade != "" && !upgrades(s) {
+		return options, nil, &usageError{fmt.Errorf("--upgrade-bin does not go with %s, which upgrades no broker", s.ID), "upgrade-rolling does"}
+	}
+	if secured := []string{"process", "netns", "container"}; (f.secure || s.TLS) && !slices.Contains(secured, setup.Name()) {
+		return options, nil, &usageError{fmt.Errorf("TLS does not go with --setup %s", setup.Name()), "these do: " + strings.Join(secured, ", ")}
 	}
 	named := ""
 	if !isShipped(name) {
@@ -181,40 +240,42 @@ func (c *common) run(cmd *cobra.Command, name string, f *runFlags) (err error) {
 			file = name // the directory, as it was typed
 		}
 		if named, err = filepath.Abs(file); err != nil {
-			return environment(err)
+			return options, nil, environment(err)
 		}
 	}
-	ctx, hurry, stop := interruptible(cmd.Context(), cmd.ErrOrStderr())
-	defer stop()
-	for _, row := range rows {
-		if err := prepareClients(ctx, s, f.aspects, row, cmd.ErrOrStderr()); err != nil {
-			return err
-		}
-	}
-	options := run.Options{
-		Hurry:    hurry,
-		Scenario: s, Named: named, Aspects: f.aspects, Seed: f.seed, Setup: setup, Binary: f.binary, Secure: f.secure, UpgradeBinary: f.upgrade, RunsDir: c.runsDir, RunID: f.runID, Keep: keep, Deadline: f.timeout, Show: show, Begun: begun,
-		Pause: pause, PauseMax: f.pauseMax, From: f.from, Until: f.until, Reports: f.reports,
-	}
-	return eachRow(rows, cmd.ErrOrStderr(), func(row map[string]string) error {
-		options.Params = row
-		return c.repeated(ctx, cmd, options, show, f)
-	})
+	return run.Options{
+		Scenario: s, Named: named, Aspects: f.aspects, Seed: f.seed, Setup: setup, Secure: f.secure,
+		Binary: f.binary, UpgradeBinary: f.upgrade, RunsDir: c.runsDir, RunID: f.runID, Reports: f.reports,
+		Keep: run.Keep(f.keep), Deadline: f.timeout, Pause: run.Pause(f.pause), PauseMax: f.pauseMax,
+		From: f.from, Until: f.until,
+	}, s.Rows(params), nil
 }
 
-// repeated does the runs that --repeat and --tries ask for.
-func (c *common) repeated(ctx context.Context, cmd *cobra.Command, options run.Options, show report.Display, f *runFlags) error {
-	for n, try := 1, 1; ; options.Seed++ {
-		err := c.execute(ctx, cmd, options, show)
-		if exit := (*exitError)(nil); errors.As(err, &exit) && exit.code == runfile.ExitInconclusive && try < f.tries {
-			try++
-			continue
+// repeated does the runs that --repeat, --count and --tries ask for, and passes each on when it has ended. A run that is
+// tried again does not count.
+func (f *runFlags) repeated(
+	ctx context.Context, options run.Options, ended func(r *runfile.Run, counts bool) error,
+) error {
+	stopsAtFailure := f.count == 0 || f.failFast
+	for n, try := 1, 1; n <= max(f.count, f.repeat); options.Seed++ {
+		record, err := run.Execute(ctx, options)
+		if record == nil {
+			return beginError(err)
 		}
-		if err != nil || n == f.repeat {
+		triesAgain := record.ExitCode == runfile.ExitInconclusive && try < f.tries
+		if err := ended(record, !triesAgain); err != nil {
 			return err
 		}
-		n, try = n+1, 1
+		switch {
+		case triesAgain:
+			try++
+		case record.ExitCode == runfile.ExitInterrupted, record.ExitCode != runfile.ExitPass && stopsAtFailure:
+			return nil
+		default:
+			n, try = n+1, 1
+		}
 	}
+	return nil
 }
 
 // upgrades reports whether a scenario looks for a second build.
@@ -222,18 +283,12 @@ func upgrades(s *spec.Scenario) bool {
 	return slices.ContainsFunc(s.AllSteps(), func(step *spec.Step) bool { return step.Use == "build.find" })
 }
 
-// execute does one run, and is the error of its exit code.
-func (c *common) execute(ctx context.Context, cmd *cobra.Command, options run.Options, show report.Display) error {
-	record, err := run.Execute(ctx, options)
-	if record == nil {
-		var problems spec.Problems
-		var unable *run.UnableError
-		if errors.As(err, &problems) || errors.As(err, &unable) {
-			return &usageError{err: err}
-		}
-		return &exitError{code: runfile.ExitEnvironment, err: err}
+// beginError is notBegun for a run whose setup the user has chosen.
+func beginError(err error) error {
+	if _, isUnable := errors.AsType[*run.UnableError](err); isUnable {
+		return &usageError{err: err}
 	}
-	return c.shown(cmd, show, record)
+	return notBegun(err)
 }
 
 func paramsOf(given []string) (map[string]string, error) {

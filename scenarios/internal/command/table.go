@@ -398,11 +398,11 @@ func printTables(out io.Writer, format string, tables []table) error {
 
 // tabled are the runs that a table is asked of.
 func (c *common) tabled(names []string, scenario string) (runs []*runfile.Run, err error) {
-	for _, name := range names {
-		dir, err := c.find(name)
-		if err != nil {
-			return nil, err
-		}
+	dirs, err := c.runsNamed(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range dirs {
 		r, err := runfile.LoadRun(dir)
 		if err != nil {
 			return nil, environment(err)
@@ -443,6 +443,23 @@ func (c *common) tabled(names []string, scenario string) (runs []*runfile.Run, e
 	order := func(r *runfile.Run) int { return slices.Index(spec.Setups, r.Setup) }
 	slices.SortStableFunc(runs, func(a, b *runfile.Run) int { return order(a) - order(b) })
 	return runs, nil
+}
+
+// runsNamed are the directories of some runs. A suite stands for those of its runs that are not named themselves.
+func (c *common) runsNamed(names []string) (dirs []string, err error) {
+	var ofSuites []string
+	for _, name := range names {
+		dir, err := foundDir(run.Find(c.runsDir, name))
+		if err != nil {
+			return nil, err
+		}
+		if its := runsOfSuite(dir); len(its) > 0 {
+			ofSuites = append(ofSuites, its...)
+		} else {
+			dirs = append(dirs, dir)
+		}
+	}
+	return append(dirs, xslices.Filter(ofSuites, func(dir string) bool { return !slices.Contains(dirs, dir) })...), nil
 }
 
 // orWord is text, or a word where there is none.

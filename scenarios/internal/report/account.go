@@ -69,10 +69,10 @@ type account struct {
 	Timeline   []runfile.Incident // by time
 	Violations []unfolded
 	Omitted    int // violations
+	OfBrokers  []runfile.ViolationCount
 
-	run       *runfile.Run
-	judged    []Judged
-	ofBrokers int // violations, omitted ones included
+	run    *runfile.Run
+	judged []Judged
 }
 
 // unfolded is a violation with its history. One by a broker has an Excerpt.
@@ -91,6 +91,7 @@ func Explain(r *runfile.Run, h *history.History, dir fs.FS) error {
 		return err
 	}
 	r.Programs, r.Violations = a.Programs, nil
+	r.ViolationCounts = a.OfBrokers
 	r.Timeline, r.TimelineOmitted = mostTelling(a.Timeline, recordIncidentsMax)
 	seen := map[group]bool{}
 	for _, v := range a.Violations[:min(len(a.Violations), recordViolationsMax)] {
@@ -137,11 +138,8 @@ func accountOf(r *runfile.Run, h *history.History, dir fs.FS, judgeHistory bool)
 
 // Headlines say what was found, in a line for each program, one for the brokers, and one for each bug.
 func (a *account) Headlines() []string {
-	var all []runfile.Violation
-	for _, v := range a.Violations {
-		all = append(all, v.Violation)
-	}
-	return append(headlines(a.Programs, all, a.Omitted), bugLines(a.Programs)...)
+	found := &runfile.Run{Programs: a.Programs, ViolationCounts: a.OfBrokers}
+	return append(headlines(found), bugLines(a.Programs)...)
 }
 
 // movers are the verbs that move partitions without being a disturbance in the history.
@@ -259,11 +257,16 @@ func violationOf(x effect.Violation) runfile.Violation {
 
 // addBrokerViolations adds what the runner's own clients saw. The history's clock starts with the first step.
 func (a *account) addBrokerViolations(h *history.History, dir fs.FS) error {
-	excerpts, omitted, err := violations(h)
+	excerpts, kinds, err := violations(h)
 	if err != nil {
 		return err
 	}
-	a.ofBrokers, a.Omitted = len(excerpts)+omitted, a.Omitted+omitted
+	a.OfBrokers = kinds
+	omitted := -len(excerpts)
+	for _, kind := range kinds {
+		omitted += kind.Count
+	}
+	a.Omitted += max(0, omitted)
 	onRunsClock := func(ns int64) time.Time {
 		return a.run.StartedAt.Add(time.Duration(a.run.PreparedMS)*time.Millisecond + time.Duration(ns))
 	}
@@ -283,6 +286,7 @@ func (a *account) addBrokerViolations(h *history.History, dir fs.FS) error {
 				v.Fault, v.FaultStep, at = "step "+oneLine(d.Step), d.Step, max(at, d.Start)
 				if k := slices.IndexFunc(a.Timeline, func(x runfile.Incident) bool { return x.Step == d.Step }); k >= 0 {
 					a.Timeline[k].Violations++
+					a.Timeline[k].Sampled = omitted != 0 || len(kinds) > 1
 				}
 			}
 			moments[i], atNS = onRunsClock(at), &at

@@ -25,5 +25,7 @@
 //	balance.go   leaders, replicas and moves: before, after and over time
 //	excerpt.go   the history around violations, and sends of unknown outcome
 //	ndjson.go    progress as lines of JSON
+//	figures.go   the figures at the top of a report
+//	suite.go     the reports of a suite, with suite.tmpl
 //	files.go     junit.xml and summary.md
 package report

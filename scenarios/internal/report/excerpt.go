@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sort"
 
+	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
@@ -40,26 +41,28 @@ type Entry struct {
 }
 
 // violations judges every complete read again, and excerpts what it found.
-func violations(h *history.History) (excerpts []Excerpt, left int, err error) {
+func violations(h *history.History) (excerpts []Excerpt, kinds []runfile.ViolationCount, err error) {
+	counts := violationCounts{}
+	isShown := map[verdict.Finding]bool{}
 	for i := range h.Reads {
 		read := &h.Reads[i]
 		v, err := verdict.Judge(h, read.Load, read.ID)
 		if err != nil {
-			return nil, 0, fmt.Errorf("judge for the report: %w", err)
+			return nil, nil, fmt.Errorf("judge for the report: %w", err)
 		}
-		left += v.Violations() - len(v.Findings)
+		counts.add(v)
 		for _, f := range v.Findings {
-			if len(excerpts) == excerptsMax {
-				left++
+			if len(excerpts) == excerptsMax || isShown[f] {
 				continue
 			}
+			isShown[f] = true
 			e := Excerpt{Message: fmt.Sprintf("%s: %s", f.Check, f.Message), Where: fmt.Sprintf("%s/%d, offsets %d to %d, as of %s", f.Slot.Topic, f.Slot.Partition, max(0, f.Offset-aroundOffsets), f.Offset+aroundOffsets, read.ID)}
 			e.Entries, e.Left = around(h, read, f)
 			e.finding = f
 			excerpts = append(excerpts, e)
 		}
 	}
-	return excerpts, left, nil
+	return excerpts, counts.byKind(), nil
 }
 
 // around lists what the history has near a violation.

@@ -56,7 +56,9 @@ type junitProblem struct {
 // JUnit renders a run: the suite is scenario and setup, a test case is a
 // criterion. What is inconclusive is an error, never skipped, since many
 // readers show a skipped case as good.
-func JUnit(r *runfile.Run) ([]byte, error) {
+func JUnit(r *runfile.Run) ([]byte, error) { return junitFile(r.TookMS, junitSuiteOf(r)) }
+
+func junitSuiteOf(r *runfile.Run) junitSuite {
 	suite := junitSuite{
 		Name: r.Scenario + "/" + r.Setup, Time: seconds(r.TookMS), Timestamp: r.StartedAt.UTC().Format(time.RFC3339),
 		Properties: []junitProperty{{"run_id", r.ID}, {"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"repro", r.Repro}},
@@ -64,7 +66,7 @@ func JUnit(r *runfile.Run) ([]byte, error) {
 	suite.Out = junitOpening(r)
 	if len(r.Violations) > 0 && r.Verdict == runfile.Fail {
 		// Most readers show only a failure's own text, so the violations are a case, and the first.
-		summary := strings.Join(headlines(r.Programs, r.Violations, r.ViolationsOmitted), "; ")
+		summary := strings.Join(headlines(r), "; ")
 		problem := &junitProblem{"violations", summary, suite.Out + "\nrepro: " + r.Repro}
 		suite.Cases = append(suite.Cases, junitCase{Class: r.Scenario + ".run", Name: "violations", Time: "0", Failure: problem})
 		suite.Failures, suite.Out = 1, ""
@@ -114,7 +116,16 @@ func JUnit(r *runfile.Run) ([]byte, error) {
 		suite.broken(r, "run", "run", r.TookMS, problem)
 	}
 	suite.Tests = len(suite.Cases)
-	all := junitSuites{Tests: suite.Tests, Failures: suite.Failures, Errors: suite.Errors, Time: suite.Time, Suites: []junitSuite{suite}}
+	return suite
+}
+
+func junitFile(tookMS int64, suites ...junitSuite) ([]byte, error) {
+	all := junitSuites{Time: seconds(tookMS), Suites: suites}
+	for _, suite := range suites {
+		all.Tests += suite.Tests
+		all.Failures += suite.Failures
+		all.Errors += suite.Errors
+	}
 	data, err := xml.MarshalIndent(all, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("render junit: %w", err)
@@ -150,8 +161,11 @@ func Markdown(r *runfile.Run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s: %s\n\n", r.Scenario, strings.ToUpper(string(r.Verdict)))
 	fmt.Fprintf(&b, "%s\n\n", text.Markdown(r.Title))
-	for _, headline := range append(headlines(r.Programs, r.Violations, r.ViolationsOmitted), r.Notes...) {
+	for _, headline := range append(headlines(r), r.Notes...) {
 		fmt.Fprintf(&b, "**%s**\n\n", text.Markdown(headline))
+	}
+	for _, cv := range balanceTiles(r) {
+		fmt.Fprintf(&b, "%s: **%s** (%s)\n\n", cv.Label, text.Markdown(cv.Value), text.Markdown(cv.Note))
 	}
 	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, runTook(r),
 		r.StartedAt.UTC().Format(time.RFC3339))
@@ -179,6 +193,9 @@ func Markdown(r *runfile.Run) string {
 	b.WriteString("\n## Steps\n\n| stage | step | took | result |\n|---|---|---|---|\n")
 	for i := range r.Steps {
 		s := &r.Steps[i]
+		if s.OffByDefault {
+			continue
+		}
 		result := string(s.Status)
 		if s.Note != "" {
 			result += ": " + s.Note

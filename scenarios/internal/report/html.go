@@ -246,9 +246,12 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 				unknown++
 			}
 		}
-		violated := p.ofBrokers
+		violated, where := 0, "in "+plural(len(h.Reads), "complete read")
+		if len(p.OfBrokers) > 0 {
+			violated, where = p.OfBrokers[0].Count, p.OfBrokers[0].Kind
+		}
 		all = append(all, tile{"records acknowledged", count(acked), fmt.Sprintf("%s sent, %s of unknown outcome", count(len(h.Sends)+folded), count(unknown)), ""},
-			tile{"violations found", count(violated), "in " + plural(len(h.Reads), "complete read"), classOf(violated == 0)})
+			tile{"violations found", count(violated), where, classOf(violated == 0)})
 		if violated > 0 && p.Good {
 			all[2].Class, all[2].Note = "", "which the scenario allows"
 		}
@@ -259,14 +262,9 @@ func tiles(r *runfile.Run, h *history.History, p *page) []tile {
 	for _, program := range p.Programs {
 		all = append(all, programTiles(program)...)
 	}
-	var worst *disturbed
-	for _, d := range p.Disturbed {
-		if worst == nil || d.gapMS > worst.gapMS {
-			worst = d
-		}
-	}
-	if worst != nil && worst.Sent {
-		all = append(all, tile{"longest produce gap", worst.Produce, fmt.Sprintf("at %s, one of %d disturbances", worst.Step, len(h.Disturbances)), ""})
+	all = slices.Insert(all, 1, balanceTiles(r)...)
+	if longest := p.Moments.Whole.Gap; longest != nil {
+		all = append(all, tile{"longest produce gap", longest.Length(), "at " + longest.At(), ""})
 	}
 	if len(r.Leftovers) > 0 {
 		all = append(all, tile{"left behind", count(len(r.Leftovers)), "by the cleanup", "bad"})

@@ -58,6 +58,7 @@ type moment struct {
 	IsFault    bool
 	IsProblem  bool // it failed, is a violation, or a violation or a failed check points to it
 	Violations int  // that are blamed on it
+	IsSampled  bool // as in runfile.Incident
 
 	Gap     *gap // the longest; nil if no send waited
 	Leaders leadersAt
@@ -160,6 +161,9 @@ func (all *moments) addSteps(h *history.History) {
 	}
 	for i := range r.Steps {
 		s := &r.Steps[i]
+		if s.OffByDefault {
+			continue
+		}
 		from := max(0, s.StartMS-r.PreparedMS)
 		m := &moment{
 			period: period{from, from + max(0, s.TookMS)}, Anchor: all.anchor("step-" + s.ID), Step: s,
@@ -242,6 +246,7 @@ func (all *moments) addIncidents(incidents []runfile.Incident) {
 			all.Incidents = append(all.Incidents, m)
 		}
 		m.To, m.Violations = max(m.To, from+x.TookMS), m.Violations+x.Violations
+		m.IsSampled = m.IsSampled || x.Sampled
 		m.IsFault, m.IsProblem = m.IsFault || !x.Failed, m.IsProblem || m.Violations > 0
 	}
 }

@@ -19,20 +19,24 @@ const (
 )
 
 // headlines say what was found: a line for each program, and one for the brokers' violations.
-func headlines(programs []runfile.Program, violations []runfile.Violation, omitted int) []string {
+func headlines(r *runfile.Run) []string {
 	var lines []string
-	ofBrokers := len(violations) + omitted
-	for _, p := range programs {
+	ofBrokers := len(r.Violations) + r.ViolationsOmitted
+	for _, p := range r.Programs {
 		lines = append(lines, fmt.Sprintf("%s, expected %s: %s", p.Name, p.Expect, p.Summary))
 		for _, n := range p.Counts {
 			ofBrokers -= n
 		}
 	}
+	if len(r.ViolationCounts) > 0 {
+		return append(lines, violationsHeadline(r.ViolationCounts))
+	}
+	// The record of an earlier release has only a total.
 	if ofBrokers <= 0 {
 		return lines
 	}
 	var kinds []string
-	for _, v := range violations {
+	for _, v := range r.Violations {
 		if !slices.Contains(effect.Kinds, effect.Kind(v.Kind)) && !slices.Contains(kinds, v.Kind) {
 			kinds = append(kinds, v.Kind)
 		}
@@ -89,7 +93,9 @@ func detailOf(x runfile.Incident) string {
 	if x.Failed {
 		line = "FAILED " + line
 	}
-	if x.Violations > 0 {
+	if x.Sampled {
+		line = "[violations] " + line
+	} else if x.Violations > 0 {
 		line = "[" + plural(x.Violations, "violation") + "] " + line
 	}
 	return line
@@ -115,13 +121,16 @@ func unfold(r *runfile.Run, v runfile.Violation, logMax int) []string {
 }
 
 func moreViolations(r *runfile.Run, n int) string {
+	if len(r.ViolationCounts) > 1 { // A sum over kinds would count a record several times.
+		return "and more: " + invocation.Scenario("verify", r.Name())
+	}
 	return fmt.Sprintf("and %d more: %s", n, invocation.Scenario("verify", r.Name()))
 }
 
 // opening writes the verdict, the timeline and the first violations. Of a run without any of them, the steps above
 // have said everything.
 func (t *Terminal) opening(r *runfile.Run) {
-	found := headlines(r.Programs, r.Violations, r.ViolationsOmitted)
+	found := headlines(r)
 	if len(found) == 0 && (len(r.Timeline) == 0 || t.quiet) {
 		return
 	}
@@ -189,7 +198,7 @@ func colorOf(v runfile.Verdict) string {
 
 // junitOpening is the verdict, the timeline and the violations as plain text; "" for a run without any.
 func junitOpening(r *runfile.Run) string {
-	lines := slices.Concat(headlines(r.Programs, r.Violations, r.ViolationsOmitted), bugLines(r.Programs), r.Notes)
+	lines := slices.Concat(headlines(r), bugLines(r.Programs), r.Notes)
 	for _, x := range r.Timeline {
 		lines = append(lines, fmt.Sprintf("%10s   %s", sinceFirstStep(r, &x.AtMS), detailOf(x)))
 	}

@@ -190,7 +190,7 @@ func (s *screen) addReasons() {
 			s.addSentence(problem, colorOf(r.Verdict), "WHY", f.Message)
 		}
 	}
-	for _, found := range append(headlines(r.Programs, r.Violations, r.ViolationsOmitted), bugLines(r.Programs)...) {
+	for _, found := range append(headlines(r), bugLines(r.Programs)...) {
 		s.addSentence(problem, colorOf(r.Verdict), "FOUND", found)
 	}
 	if len(r.Violations) > 0 {

@@ -174,7 +174,7 @@ func (t *Terminal) Close() {}
 
 // Summary writes the result of a run: one screen on a terminal, and the Listing elsewhere.
 func (t *Terminal) Summary(r *runfile.Run) {
-	if t.live {
+	if t.live && !r.IsSuite() {
 		t.screen(r)
 		return
 	}
@@ -183,6 +183,10 @@ func (t *Terminal) Summary(r *runfile.Run) {
 
 // Listing writes the timeline of a run, every criterion and failure, and its last lines.
 func (t *Terminal) Listing(r *runfile.Run) {
+	if r.IsSuite() {
+		t.suite(r)
+		return
+	}
 	t.line("")
 	t.opening(r)
 	for _, aspect := range aspectsOf(r) {

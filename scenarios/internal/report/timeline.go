@@ -68,7 +68,9 @@ func (t *timeline) addSteps(all *moments) {
 		if m.IsProblem {
 			b.Class = "problem"
 		}
-		if m.Violations > 0 {
+		if m.IsSampled {
+			b.Label += ": violations"
+		} else if m.Violations > 0 {
 			b.Label += ": " + plural(m.Violations, "violation")
 		}
 		switch {

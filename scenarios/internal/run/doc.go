@@ -42,5 +42,6 @@
 //	follow.go     following a run of any process
 //	files.go      the reports, with excerpts of the history
 //	limit.go      what the cluster needs for the faults of a run
+//	suite.go      the record of a command with several runs
 //	manage.go     listing, stopping and cleaning runs
 package run

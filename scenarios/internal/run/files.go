@@ -66,6 +66,9 @@ func Render(format, dir string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.IsSuite() {
+		return renderSuite(format, r, dir)
+	}
 	var h *history.History
 	if format == "html" {
 		h, err = history.Load(filepath.Join(dir, HistoryFile))
@@ -79,6 +82,9 @@ func Render(format, dir string) ([]byte, error) {
 // Rewrite makes reports of the run in dir again and puts them there, with new
 // checksums. It returns the files.
 func Rewrite(formats []string, dir string) ([]string, error) {
+	if r, err := runfile.LoadRun(dir); err == nil && r.IsSuite() {
+		return writeSuiteReports(dir, r, formats)
+	}
 	var files []string
 	for _, format := range formats {
 		if format == "json" {

@@ -60,6 +60,10 @@ func List(runsDir string) ([]Info, error) {
 // ListAll is List with the folders that hold no record of a run, or one that
 // cannot be read.
 func ListAll(runsDir string) ([]Info, error) {
+	return listDirs(runsDir, func(dir string) bool { return !isSuite(dir) })
+}
+
+func listDirs(runsDir string, isWanted func(dir string) bool) ([]Info, error) {
 	entries, err := os.ReadDir(runsDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -73,6 +77,9 @@ func ListAll(runsDir string) ([]Info, error) {
 			continue
 		}
 		dir := filepath.Join(runsDir, entry.Name())
+		if !isWanted(dir) {
+			continue
+		}
 		info, err := Inspect(dir)
 		if err != nil {
 			info = Info{Run: &runfile.Run{ID: entry.Name(), Directory: dir}, State: stateUnreadable, Problem: err.Error()}
@@ -125,8 +132,11 @@ func Find(runsDir, name string) (string, error) {
 	if name == "" {
 		return "", fmt.Errorf("the name of the run is empty; `%s` lists them, last is the newest", invocation.Scenario("runs"))
 	}
-	if _, err := os.Stat(filepath.Join(name, runfile.RunFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(name, runfile.RunFile)); err == nil || isSuite(name) {
 		return filepath.Clean(name), nil
+	}
+	if dir := filepath.Join(runsDir, name); isSuite(dir) {
+		return dir, nil
 	}
 	infos, err := ListAll(runsDir)
 	if err != nil {
@@ -254,6 +264,9 @@ func settle(dir string) error {
 		})
 	}
 	r.ExitCode = r.Exit()
+	if r.IsSuite() {
+		return endSuite(dir, r, Formats, r.EndedAt)
+	}
 	if abandoned {
 		seen, err := history.Load(filepath.Join(dir, HistoryFile))
 		if err != nil {

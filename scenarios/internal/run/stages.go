@@ -108,8 +108,10 @@ func (e *engine) endsAfter(step *spec.Step) bool {
 // skips reports whether a step is left out, and then records it so, with those inside it. why, unless it is "", is a
 // reason for that which the caller has.
 func (e *engine) skips(ctx context.Context, stage string, step *spec.Step, why string) bool {
+	isByDefault := false
 	if why = cmp.Or(why, e.skippedWith(step)); why == "" {
 		why = e.unmetWhen(step)
+		isByDefault = e.dependsOnlyOnDefaults(step)
 	}
 	e.mu.Lock()
 	e.skipped[step] = why
@@ -126,6 +128,7 @@ func (e *engine) skips(ctx context.Context, stage string, step *spec.Step, why s
 		e.mu.Lock()
 		record := e.recordOf(stage, s)
 		record.Status, record.Attempts, record.Note = runfile.StepSkipped, 0, "skipped: "+why
+		record.OffByDefault = isByDefault
 		e.record.Steps = append(e.record.Steps, record)
 		e.mu.Unlock()
 		if s == step || step.Loop == nil { // One line tells of a whole loop.
@@ -138,6 +141,20 @@ func (e *engine) skips(ctx context.Context, stage string, step *spec.Step, why s
 		}
 	}
 	return true
+}
+
+// dependsOnlyOnDefaults reports a step whose `when` reads nothing but parameters that were not given.
+func (e *engine) dependsOnlyOnDefaults(step *spec.Step) bool {
+	if step.When == nil || e.lacks(step.Feature) != "" {
+		return false
+	}
+	reads := append(step.When.Metric.Reads(), step.When.Value.Reads()...)
+	for _, ref := range reads {
+		if _, isGiven := e.options.Params[ref.Output]; ref.Step != "params" || isGiven {
+			return false
+		}
+	}
+	return len(reads) > 0
 }
 
 // attempt does a step. Where it fails the run may pause, and be told to do it

@@ -151,6 +151,12 @@ func (a *ageing) tolerance() (older, younger time.Duration) {
 			older, younger = older+clockError, younger+f.length+ageSlack
 		case "power", "power-at-write", "power-all", "kill", "disk-full", "disk-hung", "disk-fails":
 			younger += f.length + ageSlack
+		case "raft-write-fails":
+			younger += restartPause + ageSlack
+		case "power-in-snapshot": // a kill, and then a power cut
+			younger += 2 * (f.length + ageSlack)
+		case "in-change":
+			younger += successorWait + ageSlack
 		case "new-addresses":
 			if !stopsInOrder(f) {
 				younger += f.length + ageSlack

@@ -27,6 +27,8 @@ const (
 	quorumFaultNumber = pauseNumber + 1
 	// entrySpread is the time in which an entry reaches the members that the controller still reaches.
 	entrySpread = 100 * time.Millisecond
+	// successorWait is the longest that a controller stays down. The watcher misses a successor before that.
+	successorWait = electionBound + 2*shortLength
 )
 
 // drawQuorumFault adds one fault to a plan, if any.
@@ -192,9 +194,9 @@ func (c *cluster) strikeAtChange(subject *machine, random *rand.Rand) (wait func
 	}
 }
 
-// awaitSuccessor waits for a controller, or long enough for the watcher to miss one.
+// awaitSuccessor waits for a controller, within successorWait.
 func (c *cluster) awaitSuccessor() {
-	end := time.Now().Add(electionBound + 2*shortLength)
+	end := time.Now().Add(successorWait)
 	for c.controller() == nil && time.Now().Before(end) && c.ctx.Err() == nil {
 		_ = sleep.For(c.ctx, callPause)
 	}

@@ -343,6 +343,7 @@ func (s clusterService) TransferLeadership(ctx context.Context, request *adminv1
 	if err := begin(ctx, from); err != nil {
 		return nil, err
 	}
-	controller, err := s.backend.TransferLeadership(withFence(ctx), membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())})
+	transfer := membership.Transfer{To: to, From: model.NodeID(request.GetFromNodeId())}
+	controller, err := s.backend.TransferLeadership(withFence(ctx), transfer)
 	return &adminv1.TransferLeadershipResponse{FromNodeId: int32(from), ControllerId: int32(controller)}, err
 }

@@ -66,7 +66,7 @@ func (s clusterService) addOnce(
 		return there, err
 	}
 	if there.Incarnation != plan.Added.Incarnation {
-		return there, errReceiptLost(fmt.Sprintf("broker %d was added, and another one has its address", plan.Added.Node))
+		return there, errReceiptLost(fmt.Sprintf("broker %d was added, and another has its address", plan.Added.Node))
 	}
 	return s.add(withProgress(ctx, plan.after), address, request)
 }

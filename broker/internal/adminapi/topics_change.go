@@ -146,7 +146,9 @@ func (s topicsService) RecoverTopic(ctx context.Context, request *adminv1.Recove
 	for _, p := range t.Partitions {
 		isNamed := slices.Contains(request.GetPartitions(), p.ID.Index)
 		if p.Leader == model.NoNode && (isNamed || len(request.GetPartitions()) == 0) {
-			recoveries = append(recoveries, Recovery{Partition: p.ID, MayBeginAgain: isNamed, LeaderEpoch: new(p.LeaderEpoch)})
+			recoveries = append(recoveries, Recovery{
+				Partition: p.ID, MayBeginAgain: isNamed, LeaderEpoch: new(p.LeaderEpoch),
+			})
 		}
 	}
 	if !hasReceipt(ctx) {

@@ -462,7 +462,8 @@ func (p *Plane) Propose(ctx context.Context, cmd metadata.Command) (any, error) 
 	if term := p.term.Load(); term != nil {
 		out := term.submit(ctx, cmd)
 		if out.err == nil && !out.isWritten {
-			out.err = term.awaitProof(ctx) // "Nothing to do" was read from an image that a successor may have left behind.
+			// "Nothing to do" was read from an image that a successor may have left behind.
+			out.err = term.awaitProof(ctx)
 		}
 		// Not written for certain, or harmless to repeat: ask the next controller.
 		again := refusal.Is(out.err, refusal.NotController) || refusal.Is(out.err, refusal.OutcomeUnknown) && isRepeatable

@@ -434,7 +434,7 @@ var verbStepDown = verb[stepDown, nothing]{
 		term.mu.Unlock()
 		err := term.submit(ctx, &metadata.FenceNode{ID: r.Node, Epoch: r.Epoch, Reason: "the node stops"}).err
 		if err == nil && !term.propagated(ctx, r.Node) { // or it would stop while it leads
-			err = refusal.New(refusal.OutcomeUnknown, r.Node, "the node is fenced, and may still lead partitions", "retry")
+			err = refusal.New(refusal.OutcomeUnknown, r.Node, "the node is fenced, and may still lead", "retry")
 		}
 		return nothing{}, err
 	},

@@ -16,7 +16,7 @@ import (
 )
 
 // A member's heartbeats show neither that the controller reaches it, nor that its disk works. So it counts for the
-// quorum only while it stores entries. An idle log shows no hung disk, so a change and its dry run write an entry first.
+// quorum only while it stores entries. An idle log shows no hung disk, so a change and its dry run write one first.
 
 // judgeStoring completes the view of a member that sends heartbeats.
 func (term *controllerTerm) judgeStoring(m *membership.MemberView, isStoring bool) {
@@ -97,7 +97,7 @@ func stalledVoters(e membership.Evidence) (found refusal.Findings) {
 	for _, m := range e.Quorum.Voters {
 		if m.IsStalled && e.Image.Unfenced(m.Node) {
 			found.Advise(refusal.SeverityWarning, "VOTER_NOT_STORING", refusal.OfNode(m.Node),
-				fmt.Sprintf("broker %d runs but stores no metadata entries, so its vote does not help to commit", m.Node),
+				fmt.Sprintf("broker %d runs but stores no metadata entries, so it does not help to commit", m.Node),
 				advice.Say("check its disk, and that the controller reaches its --raft-addr"))
 		}
 	}

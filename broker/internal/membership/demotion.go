@@ -12,7 +12,7 @@ import (
 // DemotionTemporary is the code of the warning that the controller will promote a demoted node again.
 const DemotionTemporary refusal.Reason = "DEMOTION_TEMPORARY"
 
-// Successors are the learners to promote before a voter is demoted, so that the controller has the voters that it keeps.
+// Successors are the learners to promote before a voter is demoted, so that the controller has enough voters.
 func Successors(e Evidence, node model.NodeID) []model.NodeID {
 	successors, _ := succession(e, node)
 	return xslices.Map(successors, func(n *metadata.Node) model.NodeID { return n.ID })
@@ -39,7 +39,7 @@ func succession(e Evidence, node model.NodeID) (successors []*metadata.Node, las
 func demotionWarnings(e Evidence, node model.NodeID) (out refusal.Findings) {
 	if _, lasts := succession(e, node); !lasts {
 		out.Add(refusal.SeverityWarning, DemotionTemporary, refusal.OfNode(node),
-			fmt.Sprintf("the controller keeps %s and no other broker can take the vote, so it will promote node %d again",
+			fmt.Sprintf("the controller keeps %s and no other broker can vote, so it will promote node %d again",
 				count(e.Image.Voters, "voter"), node),
 			"add a broker, or run `cluster voters set 0` to choose the voters yourself; then repeat the demotion")
 	}

@@ -295,7 +295,10 @@ func reuseOffsets(r *adminRig) {
 // isServing is 1 while node 4 is active, or on its way there.
 func isServing(r *adminRig) int {
 	n := r.controller().Image().Nodes[4]
-	return oneIf(n != nil && (n.State == metadata.NodeActive || n.Goal == metadata.GoalServe || n.Goal == metadata.GoalStay))
+	if n == nil {
+		return 0
+	}
+	return oneIf(n.State == metadata.NodeActive || n.Goal == metadata.GoalServe || n.Goal == metadata.GoalStay)
 }
 
 // anotherAtTheAddress removes node 4, and starts a node with an empty disk in its place.

@@ -273,5 +273,4 @@ func (p *Plane) clearMarks() {
 		}
 	}
 	p.clearRestored()
-	p.clearForkNotes()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 // The majority's metadata is no successor of forked metadata: epochs may go back, and topics vanish without having been
@@ -24,9 +25,10 @@ import (
 const (
 	// forkNote is a file in the directory of each log that a node had when it healed. It has the name of the partition,
 	// which the majority may not know. A log with a note is quarantined where another would be truncated or deleted.
-	forkNote         = "forked"
-	forkNoteBytesMax = 1 << 10
-	forkReason       = "the metadata of this node had forked, and other nodes may lack its records"
+	forkNote          = "forked"
+	forkNotesInterval = time.Second
+	forkNoteBytesMax  = 1 << 10
+	forkReason        = "the metadata of this node had forked, and other nodes may lack its records"
 )
 
 // errForkedApart takes a replica with a forkNote offline, to be set aside and copied anew.
@@ -128,29 +130,40 @@ func (p *Plane) keepRetired(id model.Partition, name string, majority *metadata.
 	}
 }
 
-// clearForkNotes removes the notes of logs that have proved to match the others. The node left every shared ISR when it
-// registered, so it is in one again only after its log was compared with another member's.
-func (p *Plane) clearForkNotes() {
-	if !p.ready.Load() {
-		return
+// forkNotesLoop runs until each log that was opened with a note has been compared with the other replicas. Fetching
+// does not suffice: it cannot tell the records of two leaders apart that had the same leader epoch.
+func (p *Plane) forkNotesLoop() {
+	for p.forkNoted.len() > 0 && sleep.For(p.ctx, forkNotesInterval) == nil {
+		for _, l := range p.forkNoted.take() {
+			if !p.settleForkNote(l) {
+				p.forkNoted.add(l)
+			}
+		}
 	}
+}
+
+// settleForkNote removes the note of a log that matches the others, and has one that differs set aside.
+func (p *Plane) settleForkNote(l *local) (isSettled bool) {
 	self, _ := p.control.Self()
-	im := p.image.Load()
-	if !p.current(im) || !im.Unfenced(self) || im.Nodes[self].Propagation != metadata.Propagated {
-		return
+	state := p.image.Load().Partition(l.id)
+	if state == nil || p.local(l.id) != l || !p.hasForkNote(l.id) {
+		return true
 	}
-	for _, l := range p.forkNoted.take() {
-		if _, isHeld := l.mark(); !isHeld {
-			continue
+	if len(state.Replicas) > 1 {
+		// The node left every shared ISR when it registered. Once it is back, its log has no end that the others lack.
+		isBack := p.image.Load().Unfenced(self) && model.HasNode(state.ISR, self) && len(state.ISR) > 1
+		if !isBack || p.cfg.CompareReplica == nil {
+			return false
 		}
-		state := im.Partition(l.id)
-		isMatched := state != nil && model.HasNode(state.ISR, self) && len(state.ISR) >= min(2, len(state.Replicas))
-		if !isMatched {
-			p.forkNoted.add(l)
-			continue
+		isSame, isKnown := p.cfg.CompareReplica(p.ctx, l.id)
+		if isKnown && !isSame {
+			l.fault("fork", errForkedApart)
 		}
-		_ = p.cfg.FS.Remove(path.Join(p.logDir(l.id), forkNote)) // A note that stays can only keep too much.
+		if !isKnown || !isSame {
+			return false
+		}
 	}
+	return p.cfg.FS.Remove(path.Join(p.logDir(l.id), forkNote)) == nil
 }
 
 // do runs f between two steps of the reconciler, and waits for it.

@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path"
 	"strings"
@@ -85,8 +86,30 @@ func testForkedRecords(t *testing.T, flush string, isFencedFirst bool) {
 	if !strings.Contains(found, "(3)") || !strings.Contains(found, "deleted-0") {
 		t.Errorf("the findings are %s, want one that names the three replicas", found)
 	}
-	eventually(t, "the note of the sound replica is removed", func() bool {
-		m.plane.clearForkNotes()
-		return !m.plane.hasForkNote(sound)
+}
+
+func TestNotedLogIsComparedAlthoughItsFetchesMatch(t *testing.T) {
+	var same, differing model.Partition
+	c := newCluster(t, 2, func(cfg *Config) {
+		cfg.CompareReplica = func(_ context.Context, id model.Partition) (bool, bool) { return id == same, true }
 	})
+	m := c.nodes[0]
+	same = c.topic("same", nil, 2, 1)
+	differing = c.topic("differing", nil, 2, 1)
+	c.send(same, "record")
+	c.send(differing, "record")
+	if err := m.plane.KeepForked(t.Context(), c.image()); err != nil {
+		t.Fatal(err)
+	}
+	c.stop(m)
+	c.start(m, true)
+	eventually(t, "no log has a note", func() bool {
+		return !m.plane.hasForkNote(same) && !m.plane.hasForkNote(differing)
+	})
+	c.isr(differing, 1, 2)
+	for id, isKept := range map[model.Partition]bool{same: false, differing: true} {
+		if _, err := m.memory.Stat(m.plane.logDir(id) + ".quarantined-1"); (err == nil) != isKept {
+			t.Errorf("the quarantined directory of %s: %v; want one: %v", c.image().PartitionName(id), err, isKept)
+		}
+	}
 }

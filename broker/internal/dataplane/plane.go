@@ -56,6 +56,8 @@ type Config struct {
 	Dir string // the node's data directory; the plane owns logs/, quarantine/, journal/ and the files in it that directory.go lists
 	// IsDisputed reports that nodes have different metadata, and none a majority. May be nil.
 	IsDisputed func() bool
+	// CompareReplica holds the committed records here against those of the other replicas. May be nil.
+	CompareReplica func(context.Context, model.Partition) (isSame, isKnown bool)
 
 	// MoveBytesPerSecond bounds what is sent to replicas outside the ISR, over
 	// all partitions; 0 is no bound.
@@ -224,7 +226,7 @@ type Plane struct {
 	ready         atomic.Bool // the first image was carried out
 	// wasSuspended is set by the first Suspend.
 	wasSuspended atomic.Bool
-	forkNoted    replicaSet  // see clearForkNotes
+	forkNoted    replicaSet  // see forkNotesLoop
 	restored     atomic.Bool // the data directory is an older copy
 	// redirected counts the answers that sent a client to another node.
 	redirected atomic.Int64

@@ -213,6 +213,9 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	p.news.Fire()
 	p.metrics.NodeRevision.Set(float64(im.Revision))
 	p.ready.Store(true)
+	if old == nil && p.forkNoted.len() > 0 {
+		p.start(p.forkNotesLoop)
+	}
 }
 
 // configure gives the replicas of topics whose settings changed the new ones.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,6 +59,28 @@ func (b *backend) Verify(ctx context.Context, comparisons []adminapi.Comparison)
 		left = b.compare(ctx, left)
 	}
 	b.verifyStored(ctx, comparisons)
+}
+
+// compareReplica is dataplane.Config.CompareReplica. It is enough that one other replica has the same records.
+func (n *Node) compareReplica(ctx context.Context, id model.Partition) (isSame, isKnown bool) {
+	b := &backend{Plane: n.control, n: n}
+	self, _ := n.control.Self()
+	for c := (&adminapi.Comparison{Partition: id}); ctx.Err() == nil; c.From = c.Result.To {
+		left := []*adminapi.Comparison{c}
+		for look := 1; len(left) > 0 && look <= looksMax; look++ {
+			left = b.compare(ctx, left)
+		}
+		switch {
+		case c.Gone || c.Stale:
+			return false, false
+		case !slices.Contains(c.Result.Agree, self) || len(c.Result.Agree) < 2:
+			differs := func(p verify.Problem) bool { return p.Code == verify.ReplicasDiffer }
+			return false, slices.ContainsFunc(c.Result.Problems, differs)
+		case !c.Result.More:
+			return true, true
+		}
+	}
+	return false, false
 }
 
 // compare compares once, and returns what has to be looked at again.

@@ -192,6 +192,15 @@ func (r *forkRun) judge() error {
 	}
 	r.retry("name the kept records", healBound, func() error { return r.expectFinding("FORKED_RECORDS_KEPT") })
 	r.retry("verify", healBound, r.verify)
+	r.until("compare the logs that stay", healBound, func() string {
+		for _, p := range r.image().SortedPartitions() {
+			note := path.Join(dataDir, "logs", p.ID.String(), "forked")
+			if _, err := (Machine{r.forked}).Disk().Stat(note); err == nil {
+				return p.ID.String() + " still has its note"
+			}
+		}
+		return ""
+	})
 	if r.image().Partition(phantomPartition) != nil {
 		return errors.New("the minority's metadata has won")
 	}

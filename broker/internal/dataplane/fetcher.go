@@ -431,7 +431,7 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 	l := m.local
 	batches, producers, start := news.Batches, []byte(nil), news.LogStart
 	if news.Diverging || start > m.asked.Offset {
-		if f.plane.hasForkNote(l.id) {
+		if f.plane.hasForkNote(l.id) && l.wouldDropRecords(news) {
 			return false, l.appendError(errForkedApart)
 		}
 		batches, producers = nil, news.Batches

@@ -11,7 +11,9 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/replication"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/telemetry"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -103,6 +105,25 @@ func (p *Plane) writeForkNote(dir, partition string) error {
 func (p *Plane) hasForkNote(id model.Partition) bool {
 	_, err := p.cfg.FS.Stat(path.Join(p.logDir(id), forkNote))
 	return err == nil
+}
+
+// wouldDropRecords judges a response that truncates or restarts the log. One that has led without a write diverges
+// too, but only by an empty leader epoch.
+func (l *local) wouldDropRecords(news *peer.FetchResult) bool {
+	l.own()
+	defer l.mu.Unlock()
+	if l.dropped || l.log == nil {
+		return false
+	}
+	if news.LogStart > l.log.LogEnd() {
+		return l.log.LogStart() < l.log.LogEnd()
+	}
+	divergence := replication.Divergence{Epoch: news.DivergingEpoch, End: news.DivergingEnd}
+	to, restarts := replication.Repair(l.log, news.LogStart, divergence)
+	if restarts {
+		to = l.log.LogStart()
+	}
+	return to < l.log.LogEnd()
 }
 
 // keepRetired takes a replica that only the forked metadata has given up out of the purge's way.

@@ -30,6 +30,8 @@ func testForkedRecords(t *testing.T, flush string, isFencedFirst bool) {
 	deleted, shrunk, sound := c.topic("deleted", nil, 1), c.topic("shrunk", alone, 1, 2), c.topic("sound", nil, 2, 1)
 	c.send(shrunk, "common")
 	c.send(sound, "common")
+	c.elect(sound, 1) // An empty leader epoch is no reason to keep a log.
+	c.awaitCarriedOut(m)
 	c.send(deleted, "only here")
 	retired := c.topic("retired", nil, 1)
 	c.send(retired, "only here")

@@ -47,6 +47,7 @@ var (
 	severalSet   = regexp.MustCompile(`(?:^|[; ])(\w+)=(?:'[^']* [^']*'|"[^"]* [^"]*")`)
 	shellFence   = regexp.MustCompile("^```(bash|sh|shell|zsh)\\b")
 	endsInZsh    = regexp.MustCompile(`; *(exit|exec|kill|rm)\b`)
+	hereDocument = regexp.MustCompile(` <<'(\w+)'$`)
 	removesLast  = regexp.MustCompile(`\brm [^;&|]*$`)
 )
 
@@ -63,13 +64,21 @@ func sprung(traps []trap, command string) (found []string) {
 // unportable lists the lines in the shell blocks of a page that would not do the same on a Mac.
 func unportable(page string) (problems []string) {
 	inShell, several := false, []string{}
+	documentEnd := "" // of a here-document, whose lines are no shell text
 	for i, line := range strings.Split(page, "\n") {
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, fenceMarker) {
 			inShell = shellFence.MatchString(line)
+			documentEnd = ""
 			continue
 		}
-		if !inShell {
+		if line == documentEnd {
+			documentEnd = ""
+		}
+		if !inShell || documentEnd != "" {
 			continue
+		}
+		if begun := hereDocument.FindStringSubmatch(line); begun != nil {
+			documentEnd = begun[1]
 		}
 		command, remark := splitRemark(line)
 		found := append(sprung(zshTraps, command), sprung(gnuTraps, command)...)
@@ -150,6 +159,7 @@ func TestUnportableLinesAreFound(t *testing.T) {
 		"A='--x 1'\nrun $A":            "does not split",
 		"false # expect: gone; exit 1": "does harm",
 		"rm -r b1 # the disk is lost":  "does harm",
+		"a <<'E'\nb[0]\nE\njq .c[0]":   "5: ",
 		"mapfile -t lines":             "bash 3.2",
 		"a | timeout 5 b":              "this tool",
 	} {

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // Badger takes the first bad record of a write-ahead log for a torn write, and cuts the file there. If it is damage,
@@ -32,18 +33,19 @@ func (s *store) checkWALs() error {
 	if err != nil {
 		return err
 	}
-	for i, f := range files {
+	// Badger makes the next file at a start, so a second crash can leave an empty one behind a torn one.
+	hasLaterWrites := false
+	for _, f := range slices.Backward(files) {
 		content, err := readUsed(f)
 		if err != nil {
 			return err
 		}
 		committed, sound := scanWAL(content)
-		if isZero(content[committed:]) {
-			continue
-		}
-		if isNewest := i == len(files)-1; !isNewest || !isTorn(content, committed, sound) {
+		isWhole := isZero(content[committed:])
+		if !isWhole && (hasLaterWrites || !isTorn(content, committed, sound)) {
 			return fmt.Errorf("the write-ahead log %s is damaged or cut short at byte %d", filepath.Base(f.path), sound)
 		}
+		hasLaterWrites = hasLaterWrites || !isWhole || committed > logHeaderSize
 	}
 	return nil
 }

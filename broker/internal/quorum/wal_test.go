@@ -135,3 +135,18 @@ func TestStoreOpensAfterATornWrite(t *testing.T) {
 		mustDo(t, s.Close())
 	}
 }
+
+func TestTornLogIsDamageOnlyIfALaterOneHasWrites(t *testing.T) {
+	t.Parallel()
+	k := newKilledStore(t, true)
+	for _, later := range [][]byte{{}, k.files[k.wal]} {
+		k.files["00002"+walSuffix] = later
+		s, err := openStore(k.with(t, func(wal []byte) []byte { clear(wal[k.lastBegin+100:]); return wal }), quiet())
+		if (err == nil) != (len(later) == 0) {
+			t.Errorf("beside a later log of %d bytes: %v", len(later), err)
+		}
+		if err == nil {
+			mustDo(t, s.Close())
+		}
+	}
+}

@@ -251,6 +251,7 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		switch {
 		case attempt != nil:
+			attempt.began = began
 			response, err = attempt.run(ctx, request, loginErr, err, next)
 		case err == nil:
 			response, err = next(ctx, request)
@@ -273,12 +274,17 @@ func (s *service) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 // deadlineMargin is how long before a deadline the other nodes end their part of a request.
 const deadlineMargin = 50 * time.Millisecond
 
-// errCutShort is nil unless an answer comes at its deadline, which may have ended its waits and checks early.
-func errCutShort(ctx context.Context, request connect.AnyRequest, began time.Time) error {
-	ended := ctx.Err()
+// errAtDeadline is nil unless a request has come to its deadline, which may have ended its waits and checks early.
+func errAtDeadline(ctx context.Context, began time.Time) error {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= min(deadlineMargin, deadline.Sub(began)/10) {
-		ended = context.DeadlineExceeded
+		return context.DeadlineExceeded
 	}
+	return ctx.Err()
+}
+
+// errCutShort is the error that replaces an answer which comes at its deadline.
+func errCutShort(ctx context.Context, request connect.AnyRequest, began time.Time) error {
+	ended := errAtDeadline(ctx, began)
 	if ended == nil || !isChange(request) {
 		return ended
 	}

@@ -101,6 +101,7 @@ type attempt struct {
 	service *service
 	box     receiptBox
 	name    string
+	began   time.Time
 	// binding says whose request this is, and which.
 	binding binding
 	// firstSent is zero unless the caller says that it repeats the request.
@@ -227,7 +228,7 @@ func (s *service) awaitAllNodes(ctx context.Context) error {
 func (a *attempt) finish(ctx context.Context, response connect.AnyResponse, err error) (connect.AnyResponse, error) {
 	content := receiptContent{binding: a.binding, Refusal: refusal.As(err)}
 	switch {
-	case ctx.Err() != nil: // This result may only tell of calls that were cut short.
+	case errAtDeadline(ctx, a.began) != nil: // This result may only tell of calls that were cut short.
 		return response, err
 	case err == nil:
 		content = a.answerContent(response.Any().(proto.Message))

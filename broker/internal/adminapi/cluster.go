@@ -263,12 +263,14 @@ func (s clusterService) PromoteNode(ctx context.Context, request *adminv1.Promot
 // DemoteNode makes a voter a learner.
 func (s clusterService) DemoteNode(ctx context.Context, request *adminv1.DemoteNodeRequest) (*adminv1.DemoteNodeResponse, error) {
 	id := model.NodeID(request.GetNodeId())
+	var unfit []model.NodeID
 	if !request.GetDryRun() {
-		if err := s.passVoteOn(ctx, id); err != nil {
+		var err error
+		if unfit, err = s.passVoteOn(ctx, id); err != nil {
 			return nil, err
 		}
 	}
-	warnings := membership.QuorumWarnings(s.backend.Standing(), membership.ChangeDemote, id)
+	warnings := membership.QuorumWarnings(s.standingWithout(unfit), membership.ChangeDemote, id)
 	already, err := s.setRole(ctx, request.GetNodeId(), false, request.GetDryRun())
 	return &adminv1.DemoteNodeResponse{
 		NodeId: request.GetNodeId(), DryRun: request.GetDryRun(), Already: already, Voters: s.voters(ctx),

@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // setRole makes a member a voter or a learner, unless it is that already.
@@ -50,19 +51,36 @@ func (s *service) checkRole(ctx context.Context, id model.NodeID, isVoter bool) 
 	return err
 }
 
-// passVoteOn promotes the learners that the controller needs if it is not to undo the demotion of a voter.
-func (s *service) passVoteOn(ctx context.Context, id model.NodeID) error {
+// passVoteOn promotes the learners that the controller needs if it is not to undo the demotion of a voter. It returns
+// those that a gate has refused, which must not keep the voter from being demoted.
+func (s *service) passVoteOn(ctx context.Context, id model.NodeID) (refused []model.NodeID, _ error) {
 	isManaged := s.backend.Image().Voters > 0 && s.backend.Status(ctx).Has(id, true)
 	if !isManaged || resumed(ctx, new(model.NodeID)) { // The plan of a demotion is written after this step.
-		return nil
+		return nil, nil
 	}
 	if err := s.checkRole(ctx, id, false); err != nil {
-		return err
+		return nil, err
 	}
-	for _, successor := range membership.Successors(s.backend.Standing(), id) {
-		if err := s.backend.PromoteNode(withFence(ctx), successor); err != nil {
-			return err
+	for successors := membership.Successors(s.backend.Standing(), id); len(successors) > 0; {
+		err := s.backend.PromoteNode(withFence(ctx), successors[0])
+		switch no := refusal.As(err); {
+		case err == nil:
+			successors = successors[1:]
+		case no != nil && len(no.Blockers) > 0:
+			refused = append(refused, successors[0])
+			successors = membership.Successors(s.standingWithout(refused), id)
+		default:
+			return nil, err
 		}
 	}
-	return nil
+	return refused, nil
+}
+
+// standingWithout is the standing of the quorum as if some learners were not there.
+func (s *service) standingWithout(learners []model.NodeID) membership.Evidence {
+	e := s.backend.Standing()
+	e.Quorum.Learners = xslices.Filter(e.Quorum.Learners, func(m membership.MemberView) bool {
+		return !model.HasNode(learners, m.Node)
+	})
+	return e
 }

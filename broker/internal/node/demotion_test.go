@@ -46,3 +46,19 @@ func TestDemotionLastsOrSaysThatItWillNot(t *testing.T) {
 		})
 	}
 }
+
+// Only the controller reaches the spare broker, which therefore does not pass the gates of a promotion.
+func TestUnfitLearnerDoesNotBlockADemotion(t *testing.T) {
+	withAdminRig(t, nil, func(t *testing.T, r *adminRig) {
+		id, followers := follower(r)[0], r.others(r.controller())
+		activeNode(r)
+		r.do("SetVoters", `{"voters":3}`)
+		for _, n := range followers {
+			r.network.Cut(n.host, fourthHost)
+		}
+		answer, err := r.call(r.controller(), "DemoteNode", fmt.Sprintf(`{"node_id":%d}`, id), time.Minute)
+		if err != nil || !strings.Contains(answer, "DEMOTION_TEMPORARY") {
+			t.Errorf("got %s, %v", answer, err)
+		}
+	})
+}

@@ -17,6 +17,8 @@ func init() {
 // Result: BeginAgainResult.
 type BeginAgain struct {
 	Partitions []model.Partition `json:"partitions"`
+	// Outages is empty, or has one for each partition.
+	Outages []Outage `json:"outages,omitempty"`
 }
 
 // BeginAgainResult has the new leader of each partition, in order. It is NoNode for one that stays as it was.
@@ -37,7 +39,8 @@ func (c *BeginAgain) decide(im *Image, env Env) (Decision, error) {
 	for i, id := range c.Partitions {
 		now := draft.Image()
 		p := now.Partition(id)
-		if !now.AreReplicasDown(p) || len(now.staying()) == 0 {
+		isLaterOutage := i < len(c.Outages) && !p.IsInOutage(c.Outages[i])
+		if isLaterOutage || !now.AreReplicasDown(p) || len(now.staying()) == 0 {
 			continue
 		}
 		empty := now.beginAgain(p)

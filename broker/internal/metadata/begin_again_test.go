@@ -28,6 +28,17 @@ func TestOnlyPartitionsWithoutAReplicaBeginAgain(t *testing.T) {
 	im.Topics = im.Topics.With(topic.ID, topic)
 	im.Operations[1] = &Operation{ID: 1, State: OpBlocked, Moves: NewMoveList(&Move{Partition: ids[1], State: MoveAdding})}
 
+	for _, accepted := range []model.LeaderEpoch{3, 4} {
+		for _, c := range []Command{
+			&BeginAgain{Partitions: ids[:1], Outages: []Outage{&accepted}},
+			&ElectLeaders{Elections: []Election{{Partition: ids[2], Leader: 3, Outage: &accepted}}, AcceptLoss: true},
+		} {
+			if d, err := Decide(im, c, Env{}); err != nil || (len(d.Records) > 0) != (accepted == 4) {
+				t.Errorf("%T for the outage of epoch %d writes %d records in epoch 4: %v", c, accepted, len(d.Records), err)
+			}
+		}
+	}
+
 	d, err := Decide(im, &BeginAgain{Partitions: append(ids, ids[0])}, Env{})
 	if err != nil {
 		t.Fatal(err)

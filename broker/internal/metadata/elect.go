@@ -264,6 +264,16 @@ func (im *Image) WhyOffline(p *Partition) string {
 type Election struct {
 	Partition model.Partition `json:"partition"`
 	Leader    model.NodeID    `json:"leader"`
+	Outage    Outage          `json:"outage,omitempty"` // for AcceptLoss
+}
+
+// Outage is the leader epoch in which a person has accepted a partition's loss. If the partition has had a leader
+// since, other records are at stake. It is nil in the commands of releases before format level 7.
+type Outage = *model.LeaderEpoch
+
+// IsInOutage reports that a partition still has no leader, and has had none since the loss was accepted.
+func (p *Partition) IsInOutage(accepted Outage) bool {
+	return p != nil && p.Leader == model.NoNode && (accepted == nil || *accepted == p.LeaderEpoch)
 }
 
 // ElectResult has one reason per election, in order; "" is success.
@@ -294,7 +304,7 @@ func (c *ElectLeaders) decide(im *Image, _ Env) (Decision, error) {
 			reason = refusal.StalePartitionEpoch
 		case c.AcceptLoss:
 			np := im.recovered(p, e.Leader)
-			if np == nil {
+			if np == nil || !p.IsInOutage(e.Outage) {
 				reason = refusal.UncleanRefused
 				break
 			}

@@ -219,6 +219,7 @@ func (r *PurgeBegun) apply(d *draft) {
 // ends. A person asks for it, since the records that were not uploaded are lost.
 type RecoverFromStore struct {
 	Partition model.Partition `json:"partition"`
+	Outage    Outage          `json:"outage,omitempty"`
 }
 
 // HomeFromStore is the node on which RecoverFromStore would make the replica; NoNode if it would be refused.
@@ -231,7 +232,7 @@ func (im *Image) HomeFromStore(p *Partition) model.NodeID {
 
 func (c *RecoverFromStore) decide(im *Image, _ Env) (Decision, error) {
 	p := im.Partition(c.Partition)
-	if im.HomeFromStore(p) == model.NoNode {
+	if !p.IsInOutage(c.Outage) || im.HomeFromStore(p) == model.NoNode {
 		return Decision{}, refusal.New(refusal.UncleanRefused, c.Partition.String(),
 			"the partition has changed meanwhile", "look again")
 	}

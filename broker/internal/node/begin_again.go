@@ -71,6 +71,7 @@ func (b *backend) decideBeginAgain(
 	}
 	command := &metadata.BeginAgain{
 		Partitions: xslices.Map(lost, func(r *adminapi.Recovery) model.Partition { return r.Partition }),
+		Outages:    xslices.Map(lost, func(r *adminapi.Recovery) metadata.Outage { return r.LeaderEpoch }),
 	}
 	var decision metadata.Decision
 	var err error

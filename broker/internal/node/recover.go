@@ -44,8 +44,8 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 	for i := range recoveries {
 		r := &recoveries[i]
 		p := im.Partition(r.Partition)
-		if p == nil || p.Leader != model.NoNode {
-			r.Refusal = refusal.New(refusal.StaleRevision, r.Partition.String(), "the partition has a leader, or is gone", "nothing has to be recovered")
+		if !p.IsInOutage(r.LeaderEpoch) {
+			r.Refusal = refusal.New(refusal.StaleRevision, r.Partition.String(), "the partition has had a leader meanwhile, or is gone", "look at a dry run again")
 			continue
 		}
 		for _, one := range progress[r.Partition] {
@@ -58,7 +58,7 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 		if home := im.HomeFromStore(p); best == model.NoNode && home != model.NoNode {
 			r.IsEmpty = true
 			if r.Leader, r.End = home, im.Head(p.ID).End; !dryRun {
-				if _, err := b.Propose(ctx, &metadata.RecoverFromStore{Partition: p.ID}); err != nil {
+				if _, err := b.Propose(ctx, &metadata.RecoverFromStore{Partition: p.ID, Outage: r.LeaderEpoch}); err != nil {
 					r.Refusal = refusalOf(err)
 				}
 			}
@@ -76,7 +76,8 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 		if copies[r.Partition][best].Lacks > 0 {
 			r.KnownEnd = nil // The two ends would suggest that nothing is lost.
 		}
-		elections, at = append(elections, metadata.Election{Partition: r.Partition, Leader: best}), append(at, i)
+		elections = append(elections, metadata.Election{Partition: r.Partition, Leader: best, Outage: r.LeaderEpoch})
+		at = append(at, i)
 	}
 	b.beginAgain(ctx, im, down, dryRun)
 	if dryRun || len(at) == 0 {

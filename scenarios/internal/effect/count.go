@@ -68,6 +68,8 @@ func (j *judge) count() {
 	case indistinct > 0 && j.Expect != AtLeastOnce:
 		j.doubt("duplicates cannot be told from the several outputs of %s: name what tells one input's outputs apart, "+
 			"or their number", plural(indistinct, "input"))
+	case j.Settled:
+		j.doubtShortfalls()
 	}
 }
 
@@ -93,6 +95,9 @@ func (j *judge) duplicated(i int32, extra int) {
 	var mishap *Fault
 	if j.Expect == MinimalDuplicates {
 		isExcused, mishap = j.excuse(i)
+	}
+	if j.Expect == AtLeastOnce && j.Settled && !j.mayBeRepeated(i) {
+		j.v.unexplained += extra
 	}
 	if j.Expect == AtLeastOnce || isExcused {
 		j.v.Excused += extra

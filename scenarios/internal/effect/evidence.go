@@ -7,7 +7,7 @@ type Expectation string
 
 // The expectations. None allows a loss.
 const (
-	// AtLeastOnce allows any duplicate, and counts it.
+	// AtLeastOnce allows any duplicate, and counts it. One that no fault explains must hide no loss: see usual.go.
 	AtLeastOnce Expectation = "at-least-once"
 	// MinimalDuplicates allows a duplicate only where the program could not have avoided it: see Class.
 	MinimalDuplicates Expectation = "minimal-duplicates"
@@ -75,6 +75,8 @@ type Evidence struct {
 
 	// Log is what the copies printed. It is shown, never judged.
 	Log []LogLine `json:"-"`
+
+	parked map[string]bool // the ids that have a dead letter; set only in the copies that judgeTargets makes
 }
 
 // Position is an offset in a partition.

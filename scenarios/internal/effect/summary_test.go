@@ -11,7 +11,8 @@ func TestAPassAccountsForInputsWithoutOutputs(t *testing.T) {
 		steps, want string
 	}{
 		{ExactlyOnce, "in 2; out a 0 1; commit a 2", "2 inputs and 2 outputs, with no duplicates"},
-		{AtLeastOnce, "in 1; out a 0 0; commit a 1", "1 input and 2 outputs, with 1 duplicate that at-least-once allows"},
+		{AtLeastOnce, "in 1; out a 0 0; commit a 1", "1 input and 2 outputs, with 1 duplicate that at-least-once allows; " +
+			"no fault explains 1 of them, so if an input has several outputs, " + nameTheOutputs},
 		{ExactlyOnce, "in 1; in 2 aborted; out a 0; commit a 3", "3 inputs (2 aborted) and 1 output, with no duplicates"},
 		{
 			ExactlyOnce, "in 1 aborted; in 2 none; in 1; out a 3; commit a 4",

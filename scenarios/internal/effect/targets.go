@@ -33,7 +33,7 @@ func judgeTargets(e *Evidence) (*Verdict, error) {
 	var sum *Verdict
 	for target := range max(1, len(e.Targets)) {
 		one := *e
-		one.Inputs = inputs
+		one.Inputs, one.parked = inputs, parked
 		one.Outputs = slices.DeleteFunc(slices.Clone(e.Outputs), func(out Output) bool { return out.Target != target })
 		v, err := judgeOne(&one)
 		if err != nil {
@@ -99,6 +99,7 @@ func judgeDeadLetters(e *Evidence) (*Verdict, error) {
 func (v *Verdict) add(other *Verdict) {
 	v.Outputs, v.Truncated = v.Outputs+other.Outputs, v.Truncated+other.Truncated
 	v.Duplicates, v.Excused = v.Duplicates+other.Duplicates, v.Excused+other.Excused
+	v.unexplained += other.unexplained
 	v.Complete = min(v.Complete, other.Complete)
 	v.Missing, v.Overdue = max(v.Missing, other.Missing), max(v.Overdue, other.Overdue)
 	v.Doubt = cmp.Or(v.Doubt, other.Doubt)

@@ -105,8 +105,9 @@ type Verdict struct {
 	Exceeded []Accepted `json:"exceeded,omitempty"`
 	Absent   []Known    `json:"absent,omitempty"`
 
-	judge    *judge
-	evidence *Evidence
+	judge       *judge
+	evidence    *Evidence
+	unexplained int // those of Excused that no fault can have caused
 }
 
 // judge holds the indexes of one judgement.
@@ -333,6 +334,10 @@ func (v *Verdict) passSummary() string {
 		duplicates = fmt.Sprintf("%s that %s allows", plural(v.Excused, "duplicate"), v.Expect)
 	}
 	summary := fmt.Sprintf("%s and %s, with %s", inputs, plural(v.Outputs, "output"), duplicates)
+	if v.unexplained > 0 {
+		summary += fmt.Sprintf("; no fault explains %d of them, so if an input has several outputs, %s",
+			v.unexplained, nameTheOutputs)
+	}
 	if v.judge != nil && v.judge.FilterVaries {
 		summary += "; the filter does not depend on the input alone, so a loss cannot be told from it"
 	}

@@ -40,7 +40,7 @@ aspects:
       - {id: status, title: Wait for full replication, cluster.status: {}, until: {that: under_replicated == 0, within: 30s}}
       - {id: during, title: Look at the load meanwhile, load.during: {step: joined, settle: 3s}}
       - {id: after, title: Let the load go on, load.wait: "${params.topics * 5}"}
-      - {id: verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: verify, title: Read everything and judge the history, load.verify: {gaps_from: joined}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, that: verify.baseline_records >= params.topics * params.rate}
       - {id: in_flight, title: sends were in flight, that: during.in_flight >= 1}
@@ -50,7 +50,7 @@ aspects:
       - {id: share, title: leaders of the broker with the fewest, that: balance.min_leaders >= 1, detail: "${balance.vector}"}
       - {id: lost, title: acknowledged records lost, that: verify.acked_missing == 0, detail: "${verify.acked} acknowledged, ${verify.offsets}"}
       - {id: all, title: violations of any kind, that: verify.violations == 0, detail: "${verify.first_violation}"}
-      - {id: gap, title: "longest produce gap, ms", that: during.produce_gap_ms < params.gap_max, detail: "the brokers served after ${joined.took_ms} ms"}
+      - {id: gap, title: "longest produce gap, ms", that: verify.produce_gap_ms < params.gap_max, detail: "the brokers served after ${joined.took_ms} ms"}
 
   - id: shrink
     title: The two leave again, by one request

@@ -107,7 +107,7 @@ aspects:
       - load.wait: ${params.topics * 5}
         id: after_up
         title: Let the load go on
-      - load.verify:
+      - load.verify: {gaps_from: fourth}
         id: verify_up
         title: Read everything and judge the history
         otherwise: "keep the data directories: a loss is a fault of the broker"
@@ -138,7 +138,7 @@ aspects:
         detail: ${verify_up.first_violation}
       - id: gap
         title: longest produce gap, ms
-        that: during_up.produce_gap_ms < params.gap_max
+        that: verify_up.produce_gap_ms < params.gap_max
         detail: baseline p99 ${verify_up.baseline_p99_ms} ms
 
   - id: scale-down

@@ -40,7 +40,7 @@ aspects:
       - {id: promoted, title: Promote it, cluster.promote: {node_id: "${added.node_id}"}}
       - {id: activated, title: Activate it, broker.activate: {node_id: "${added.node_id}", reason: more readers}}
       - {id: rebalanced, title: "Have it take its share, of groups too", brokers.rebalance: {}, timeout: 90s}
-      - {id: during_join, title: Look at the groups meanwhile, groups.during: {step: rebalanced, settle: 2s}}
+      - {id: during_join, title: Look at the groups meanwhile, groups.during: {gaps_from: fourth, step: rebalanced, settle: 2s}}
       - {id: coordinator, title: Find the coordinator of a group, groups.coordinator: {group: "${groups.ids[0]}"}}
       - {id: drained, title: Drain it, broker.unload: {node_id: "${coordinator.node_id}"}, until: {that: empty == true, within: 60s}, timeout: 90s}
       - {id: successor, title: See who coordinates now, groups.coordinator: {group: "${groups.ids[0]}"}}

@@ -65,7 +65,7 @@ aspects:
       - {id: during_gone, title: Look at the load meanwhile, load.during: {step: killed, settle: 2s}}
       - {id: after_gone, title: Let the load go on, load.wait: "${params.topics * 5}"}
       - {id: same, title: Compare the replicas again, replicas.verify: {}, until: {that: unknown == 0, every: 1s, within: 30s}, otherwise: "`ister admin verify` names the offsets that differ"}
-      - {id: verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: verify, title: Read everything and judge the history, load.verify: {gaps_from: killed}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, that: verify.baseline_records >= params.topics * params.rate}
     criteria:
@@ -75,7 +75,7 @@ aspects:
       - {id: lost, title: acknowledged records lost, that: verify.acked_missing == 0, detail: "${verify.acked} acknowledged, ${verify.offsets}"}
       - {id: same, title: "partitions whose replicas differ, before and after", that: same_before.differing + same.differing == 0, detail: "${same.compared} compared"}
       - {id: all, title: violations of any kind, that: verify.violations == 0, detail: "${verify.first_violation}"}
-      - {id: gap, title: "longest produce gap, ms", that: during_gone.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest produce gap, ms", that: verify.produce_gap_ms < params.gap_max}
 
 on_failure:
   - {id: captured, title: Keep the state of the cluster, capture.state: {}}

@@ -46,7 +46,7 @@ aspects:
     steps:
       - id: changed
         title: Change the cluster while records flow
-        hand.run: {command: "${params.during}", within: "${params.within}", watch: "${params.watch}", topics: "${topics.kafka_names}", keep: true, fold: "${load.id}", fold_every: "${params.fold_every}"}
+        hand.run: {command: "${params.during}", within: "${params.within}", watch: "${params.watch}", topics: "${topics.kafka_names}", keep: true, await: true, fold: "${load.id}", fold_every: "${params.fold_every}"}
         timeout: 721h
         otherwise: "its output is in hand/changed.log of the run's directory"
       - {id: during, title: Look at the load meanwhile, load.during: {step: changed, settle: 2s}}

@@ -45,7 +45,7 @@ aspects:
       - {id: follower_after, title: Let the load go on, load.wait: {load: "${load.id}", more: "${params.topics * params.rate}"}}
       - {id: follower_during, title: Look at the load meanwhile, load.during: {load: "${load.id}", step: follower_fill, settle: 5s}}
       - {id: follower_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: follower_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: follower_verify, title: Read everything and judge the history, load.verify: {gaps_from: follower_pick, load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: follower_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: follower_during.in_flight >= 1}
@@ -53,7 +53,7 @@ aspects:
       - {id: shrank, title: the topic did without it, that: follower_out.in_sync == 2}
     criteria:
       - {id: goes_on, title: records that the topic took without it, that: follower_seen.log_end - follower_out.log_end >= params.rate}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: follower_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: follower_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: follower_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: follower_epochs.conflicts == 0, detail: "${follower_epochs.leaders} seen in ${follower_epochs.views} answers; ${follower_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: follower_epochs.regressed == 0, detail: "${follower_epochs.first_fault}"}
@@ -82,7 +82,7 @@ aspects:
       - {id: leader_after, title: Let the load go on, load.wait: {load: "${load.id}", more: "${params.topics * params.rate}"}}
       - {id: leader_during, title: Look at the load meanwhile, load.during: {load: "${load.id}", step: leader_fill, settle: 5s}}
       - {id: leader_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: leader_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: leader_verify, title: Read everything and judge the history, load.verify: {gaps_from: leader_pick, load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: leader_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: leader_during.in_flight >= 1}
@@ -90,7 +90,7 @@ aspects:
       - {id: epoch, title: "the leader epoch grew, so another led", that: leader_taken.epoch - leader_pick.epoch >= 1}
     criteria:
       - {id: goes_on, title: records that the topic took meanwhile, that: leader_seen.log_end - leader_taken.log_end >= params.rate}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: leader_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: leader_verify.produce_gap_ms < params.gap_max}
       - {id: answer, title: "until the status was answered meanwhile, ms", that: leader_status.took_ms < params.answer_max}
       - {id: alive, title: brokers that are active meanwhile, that: leader_status.active_count == 3, timed: true}
       - {id: whole, title: "until everything is in sync again, ms", that: leader_whole.took_ms < params.heal_max}
@@ -122,16 +122,16 @@ aspects:
       - {id: kept_beside, title: Look at the other load meanwhile, load.during: {load: "${load.id}", step: kept_fill, settle: 5s}}
       - {id: kept_stop, title: Stop the load, load.stop: {load: "${kept_load.id}"}}
       - {id: kept_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: kept_own, title: Read its topics and judge the history, load.verify: {load: "${kept_load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
-      - {id: kept_verify, title: Read the others and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: kept_own, title: Read its topics and judge the history, load.verify: {gaps_from: kept_topics, load: "${kept_load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: kept_verify, title: Read the others and judge the history, load.verify: {gaps_from: kept_topics, load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: kept_during.acked_before >= 50}
       - {id: in_flight, title: sends overlapped the fault, that: kept_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: kept_during.acked_after >= 1}
       - {id: deleted, title: retention had deleted records, that: "kept_start.offsets[0] > 0"}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: kept_during.produce_gap_ms < params.gap_max}
-      - {id: gap_beside, title: "the same for the topics under steady load, ms", that: kept_beside.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: kept_own.produce_gap_ms < params.gap_max}
+      - {id: gap_beside, title: "the same for the topics under steady load, ms", that: kept_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: kept_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: kept_epochs.conflicts == 0, detail: "${kept_epochs.leaders} seen in ${kept_epochs.views} answers; ${kept_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: kept_epochs.regressed == 0, detail: "${kept_epochs.first_fault}"}
@@ -166,16 +166,16 @@ aspects:
       - {id: heavy_beside, title: Look at the other load meanwhile, load.during: {load: "${load.id}", step: heavy_fill, settle: 5s}}
       - {id: heavy_stop, title: Stop the load, load.stop: {load: "${heavy_load.id}"}}
       - {id: heavy_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: heavy_own, title: Read its topics and judge the history, load.verify: {load: "${heavy_load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
-      - {id: heavy_verify, title: Read the others and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: heavy_own, title: Read its topics and judge the history, load.verify: {gaps_from: heavy_topics, load: "${heavy_load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
+      - {id: heavy_verify, title: Read the others and judge the history, load.verify: {gaps_from: heavy_topics, load: "${load.id}"}, otherwise: "keep the run directory: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: heavy_during.acked_before >= 50}
       - {id: in_flight, title: sends overlapped the fault, that: heavy_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: heavy_during.acked_after >= 1}
       - {id: epoch, title: "the leader epoch grew, so another led", that: heavy_taken.epoch - heavy_pick.epoch >= 1}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: heavy_during.produce_gap_ms < params.gap_max}
-      - {id: gap_beside, title: "the same for the topics under steady load, ms", that: heavy_beside.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: heavy_own.produce_gap_ms < params.gap_max}
+      - {id: gap_beside, title: "the same for the topics under steady load, ms", that: heavy_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: heavy_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: heavy_epochs.conflicts == 0, detail: "${heavy_epochs.leaders} seen in ${heavy_epochs.views} answers; ${heavy_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: heavy_epochs.regressed == 0, detail: "${heavy_epochs.first_fault}"}

@@ -136,8 +136,8 @@ aspects:
       - {id: add, title: "from the start of its process until it carries its share, ms", that: add_away.share_ms < params.time_max}
       - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", that: remove_away.took_ms < params.time_max}
       - {id: errors, title: writes that failed, that: writes.errors == 0, detail: "${writes.acked} acknowledged"}
-      - {id: gap, title: "longest produce gap, ms", that: writes.produce_gap_ms < params.gap_max}
-      - {id: gap_commit, title: "longest time without a commit, ms", that: commits.produce_gap_ms < params.time_max}
+      - {id: gap, title: "longest produce gap while the store was away, ms", that: writes.produce_gap_ms < params.gap_max}
+      - {id: gap_commit, title: "longest time without a commit meanwhile, ms", that: commits.produce_gap_ms < params.time_max}
       - {id: wrong, title: cold reads with a gap or an error that is not retriable, that: refused.wrong + served.wrong == 0, detail: "${refused.first_wrong}${served.first_wrong}"}
       - {id: reader, title: violations that the waiting consumer saw, that: reader.violations == 0, detail: "${reader.offsets} ${reader.first_violation}"}
       - {id: caught_up, title: "until the uploads had caught up, ms", that: caught_up.took_ms < params.time_max * 2, detail: "${caught_up.pending} records"}

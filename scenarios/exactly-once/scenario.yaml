@@ -37,7 +37,7 @@ aspects:
       - {id: promoted, title: Promote it, cluster.promote: {node_id: "${added.node_id}"}}
       - {id: activated, title: Activate it, broker.activate: {node_id: "${added.node_id}", reason: more transfers}}
       - {id: rebalanced, title: "Have it take its share, of transactions too", brokers.rebalance: {}, timeout: 90s}
-      - {id: during_join, title: Look at the transactions meanwhile, load.during: {load: "${bank.id}", step: rebalanced, settle: 2s}}
+      - {id: during_join, title: Look at the transactions meanwhile, load.during: {gaps_from: fourth, load: "${bank.id}", step: rebalanced, settle: 2s}}
       - {id: coordinator, title: Find a coordinator of transactions, transactions.coordinator: {id: "${bank.id}"}}
       - {id: drained, title: Drain it, broker.unload: {node_id: "${coordinator.node_id}"}, until: {that: empty == true, within: 60s}, timeout: 90s}
       - {id: successor, title: See who coordinates now, transactions.coordinator: {id: "${bank.id}"}}

@@ -53,14 +53,14 @@ aspects:
     steps:
       - {id: rolled, title: Restart all pods, pods.restart: {}, timeout: 150s, otherwise: "before-stop.log of a pod says what it waits for"}
       - {id: during_rolled, title: Look at the load meanwhile, load.during: {step: rolled, settle: 2s}}
-      - {id: verify_rolled, title: Read everything and judge the history, load.verify: {}}
+      - {id: verify_rolled, title: Read everything and judge the history, load.verify: {gaps_from: rolled}}
     guards:
       - {id: in_flight, title: sends were in flight, that: during_rolled.in_flight >= 1}
     criteria:
       - {id: ready, title: brokers that run, that: rolled.ready == 3}
       - {id: lost, title: acknowledged records lost, that: verify_rolled.acked_missing == 0, detail: "${verify_rolled.acked} acknowledged, ${verify_rolled.offsets}"}
       - {id: all, title: violations of any kind, that: verify_rolled.violations == 0, detail: "${verify_rolled.first_violation}"}
-      - {id: gap, title: "longest produce gap, ms", that: during_rolled.produce_gap_ms < params.gap_max, detail: "all restarted after ${rolled.took_ms} ms"}
+      - {id: gap, title: "longest produce gap, ms", that: verify_rolled.produce_gap_ms < params.gap_max, detail: "all restarted after ${rolled.took_ms} ms"}
 
   - id: repair
     title: A machine is lost, and a disk

@@ -41,14 +41,14 @@ aspects:
       - {id: control_after, title: Let the load go on, load.wait: "${params.topics * params.rate}"}
       - {id: control_during, title: Look at the load meanwhile, load.during: {step: control_cut, settle: 5s}}
       - {id: control_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: control_verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: control_verify, title: Read everything and judge the history, load.verify: {gaps_from: control_pick}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: control_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: control_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: control_during.acked_after >= 1}
       - {id: known, title: a controller was cut, that: control_pick.node_id >= 1}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: control_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: control_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: control_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: control_epochs.conflicts == 0, detail: "${control_epochs.leaders} seen in ${control_epochs.views} answers; ${control_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: control_epochs.regressed == 0, detail: "${control_epochs.first_fault}"}
@@ -69,14 +69,14 @@ aspects:
       - {id: port_after, title: Let the load go on, load.wait: "${params.topics * params.rate}"}
       - {id: port_during, title: Look at the load meanwhile, load.during: {step: port_cut, settle: 5s}}
       - {id: port_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: port_verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: port_verify, title: Read everything and judge the history, load.verify: {gaps_from: port_pick}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: port_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: port_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: port_during.acked_after >= 1}
       - {id: known, title: a controller was cut, that: port_pick.node_id >= 1}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: port_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: port_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: port_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: port_epochs.conflicts == 0, detail: "${port_epochs.leaders} seen in ${port_epochs.views} answers; ${port_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: port_epochs.regressed == 0, detail: "${port_epochs.first_fault}"}
@@ -97,14 +97,14 @@ aspects:
       - {id: lead_after, title: Let the load go on, load.wait: "${params.topics * params.rate}"}
       - {id: lead_during, title: Look at the load meanwhile, load.during: {step: lead_cut, settle: 5s}}
       - {id: lead_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: lead_verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: lead_verify, title: Read everything and judge the history, load.verify: {gaps_from: lead_pick}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: lead_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: lead_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: lead_during.acked_after >= 1}
       - {id: led, title: it led when it was cut, that: lead_moved.to - lead_pick.node_id == 0}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: lead_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: lead_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: lead_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: lead_epochs.conflicts == 0, detail: "${lead_epochs.leaders} seen in ${lead_epochs.views} answers; ${lead_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: lead_epochs.regressed == 0, detail: "${lead_epochs.first_fault}"}
@@ -125,14 +125,14 @@ aspects:
       - {id: pair_after, title: Let the load go on, load.wait: "${params.topics * params.rate}"}
       - {id: pair_during, title: Look at the load meanwhile, load.during: {step: pair_cut, settle: 5s}}
       - {id: pair_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: pair_verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: pair_verify, title: Read everything and judge the history, load.verify: {gaps_from: pair_first}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: pair_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: pair_during.in_flight >= 1}
       - {id: went_on, title: sends went on after it, that: pair_during.acked_after >= 1}
       - {id: led, title: the third broker led when they were cut, that: pair_moved.to - pair_first.node_id == 0}
     criteria:
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: pair_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: pair_verify.produce_gap_ms < params.gap_max}
       - {id: whole, title: "until everything is in sync again, ms", that: pair_whole.took_ms < params.heal_max}
       - {id: leaders, title: leader epochs with two leaders, that: pair_epochs.conflicts == 0, detail: "${pair_epochs.leaders} seen in ${pair_epochs.views} answers; ${pair_epochs.first_fault}"}
       - {id: epochs_back, title: leader epochs that went back, that: pair_epochs.regressed == 0, detail: "${pair_epochs.first_fault}"}

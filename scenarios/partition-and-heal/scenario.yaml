@@ -61,7 +61,7 @@ aspects:
       - {id: leader_side_stop, title: Stop their load, load.stop: {load: "${leader_side.id}"}}
       - {id: leader_side_verify, title: Judge what they were told, load.verify: {load: "${leader_side.id}"}, otherwise: "a record that was acknowledged on the wrong side is lost: keep the data directories"}
       - {id: leader_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: leader_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: leader_verify, title: Read everything and judge the history, load.verify: {gaps_from: leader_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: leader_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: leader_during.in_flight >= 1}
@@ -81,7 +81,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: leader_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: leader_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: leader_verify.violations == 0, detail: "${leader_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: leader_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: leader_verify.produce_gap_ms < params.gap_max}
 
   - id: controller-cut-off
     title: "The controller is cut off: another takes over, and metadata moves on"
@@ -99,7 +99,7 @@ aspects:
       - {id: control_after, title: Let the load go on, load.wait: {load: "${load.id}", more: "${params.topics * params.rate}"}}
       - {id: control_during, title: Look at the load meanwhile, load.during: {load: "${load.id}", step: control_cut, settle: 5s}}
       - {id: control_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: control_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: control_verify, title: Read everything and judge the history, load.verify: {gaps_from: control_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
       - {id: control_there, title: Look for what was changed, topic.describe: "${control_made.name}"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: control_during.acked_before >= params.rate}
@@ -116,7 +116,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: control_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: control_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: control_verify.violations == 0, detail: "${control_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: control_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: control_verify.produce_gap_ms < params.gap_max}
 
   - id: follower-cut-off
     title: "A follower is cut off and comes back: the ISR shrinks and grows, without a restart"
@@ -133,7 +133,7 @@ aspects:
       - {id: follower_after, title: Let the load go on, load.wait: {load: "${load.id}", more: "${params.topics * params.rate}"}}
       - {id: follower_during, title: Look at the load meanwhile, load.during: {load: "${load.id}", step: follower_cut, settle: 5s}}
       - {id: follower_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: follower_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: follower_verify, title: Read everything and judge the history, load.verify: {gaps_from: follower_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
       - {id: follower_back, title: Look at the topic's replicas, topic.describe: "${topics.names[0]}"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: follower_during.acked_before >= params.rate}
@@ -149,7 +149,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: follower_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: follower_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: follower_verify.violations == 0, detail: "${follower_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: follower_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: follower_verify.produce_gap_ms < params.gap_max}
 
   - id: one-way-cut
     title: "A leader hears the others and they do not hear it; then the other way round"
@@ -188,7 +188,7 @@ aspects:
       - {id: mute_side_stop, title: Stop their load, load.stop: {load: "${mute_side.id}"}}
       - {id: mute_side_verify, title: Judge what they were told, load.verify: {load: "${mute_side.id}"}, otherwise: "a record that was acknowledged on the wrong side is lost: keep the data directories"}
       - {id: mute_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: mute_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: mute_verify, title: Read everything and judge the history, load.verify: {gaps_from: mute_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: mute_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: mute_during.in_flight >= 1}
@@ -208,7 +208,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: mute_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: mute_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: mute_verify.violations == 0, detail: "${mute_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: mute_during.produce_gap_ms < params.one_way_gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: mute_verify.produce_gap_ms < params.one_way_gap_max}
 
   - id: bridge
     title: A leader and the controller do not reach each other, and the third broker reaches both
@@ -236,7 +236,7 @@ aspects:
       - {id: bridge_side_stop, title: Stop their load, load.stop: {load: "${bridge_side.id}"}}
       - {id: bridge_side_verify, title: Judge what they were told, load.verify: {load: "${bridge_side.id}"}, otherwise: "a record that was acknowledged on the wrong side is lost: keep the data directories"}
       - {id: bridge_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: bridge_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: bridge_verify, title: Read everything and judge the history, load.verify: {gaps_from: bridge_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: bridge_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: bridge_during.in_flight >= 1}
@@ -253,7 +253,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: bridge_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: bridge_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: bridge_verify.violations == 0, detail: "${bridge_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: bridge_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: bridge_verify.produce_gap_ms < params.gap_max}
 
   - id: no-majority
     title: "No broker reaches another: nothing is acknowledged, and all goes on afterwards"
@@ -295,7 +295,7 @@ aspects:
       - {id: slow_after, title: Let the load go on, load.wait: {load: "${load.id}", more: "${params.topics * params.rate}"}}
       - {id: slow_during, title: Look at the load meanwhile, load.during: {load: "${load.id}", step: slow_link, settle: 5s}}
       - {id: slow_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: slow_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: slow_verify, title: Read everything and judge the history, load.verify: {gaps_from: slow_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: slow_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: slow_during.in_flight >= 1}
@@ -311,7 +311,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: slow_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: slow_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: slow_verify.violations == 0, detail: "${slow_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: slow_during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: slow_verify.produce_gap_ms < params.gap_max}
 
   - id: frozen-leader
     title: A leader is frozen longer than its lease; thawed, it acknowledges nothing as the leader that it was
@@ -339,7 +339,7 @@ aspects:
       - {id: frozen_side_stop, title: Stop the load on its side, load.stop: {load: "${frozen_side.id}"}}
       - {id: frozen_side_verify, title: Judge what those clients were told, load.verify: {load: "${frozen_side.id}"}}
       - {id: frozen_epochs, title: Compare what the brokers said of leaders, epochs.check: {}}
-      - {id: frozen_verify, title: Read everything and judge the history, load.verify: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: frozen_verify, title: Read everything and judge the history, load.verify: {gaps_from: frozen_pick, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the fault, that: frozen_during.acked_before >= params.rate}
       - {id: in_flight, title: sends overlapped the fault, that: frozen_during.in_flight >= 1}
@@ -356,7 +356,7 @@ aspects:
       - {id: duplicates, title: records twice in a log by the broker's fault, that: frozen_verify.duplicates == 0}
       - {id: order, title: "breaks of order, acknowledgements of an old epoch included", that: frozen_verify.order_breaks == 0}
       - {id: all, title: violations of any kind, that: frozen_verify.violations == 0, detail: "${frozen_verify.first_violation}"}
-      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: frozen_during.produce_gap_ms < params.frozen_gap_max}
+      - {id: gap, title: "longest time that a partition acknowledged nothing while a send waited, ms", that: frozen_verify.produce_gap_ms < params.frozen_gap_max}
 
 on_failure:
   - {id: captured, title: Keep the state of the cluster, capture.state: {}}

@@ -79,12 +79,12 @@ aspects:
       - {id: returned, title: See where the replicas are, replicas.spread: {topics: "${topics.kafka_names}"}}
       - {id: after, title: Let the load go on, load.wait: "${params.topics * 5}"}
       - {id: same, title: Compare the replicas again, replicas.verify: {}, until: {that: unknown == 0, every: 1s, within: 30s}, otherwise: "`ister admin verify` names the offsets that differ"}
-      - {id: verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: verify, title: Read everything and judge the history, load.verify: {gaps_from: first}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, that: verify.baseline_records >= params.topics * params.rate}
       - {id: served, title: records acknowledged after the rack had failed, that: during.acked_after >= 1}
     criteria:
-      - {id: gap, title: "longest produce gap, ms", that: during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest produce gap, ms", that: verify.produce_gap_ms < params.gap_max}
       - {id: kept, title: fewest racks of a partition while a rack had failed, that: without.least == 3, detail: "${without.where}"}
       - {id: spread, title: fewest racks of a partition afterwards, that: returned.least == 3, detail: "${returned.where}"}
       - {id: brokers, title: active brokers, that: status.active_count == 4, timed: true}

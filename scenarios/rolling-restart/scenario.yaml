@@ -33,7 +33,7 @@ aspects:
       - {id: status, title: Wait for full replication, cluster.status: {}, until: {that: under_replicated == 0, within: 30s}}
       - {id: after, title: Let the load go on, load.wait: "${params.topics * 5}"}
       - {id: same, title: Compare the replicas again, replicas.verify: {}, until: {that: unknown == 0, every: 1s, within: 30s}, otherwise: "`ister admin verify` names the offsets that differ"}
-      - {id: verify, title: Read everything and judge the history, load.verify: {}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: verify, title: Read everything and judge the history, load.verify: {gaps_from: rolled}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, that: verify.baseline_records >= params.topics * params.rate}
       - {id: in_flight, title: sends were in flight, that: during.in_flight >= 1}
@@ -41,7 +41,7 @@ aspects:
       - {id: restarted, title: brokers restarted, that: rolled.count == 3, detail: "${rolled.names}, in ${rolled.took_ms} ms"}
       - {id: clean, title: brokers that did not end in order, that: rolled.unclean == 0}
       - {id: voters, title: voters, that: status.voter_count == 3}
-      - {id: gap, title: "longest produce gap, ms", that: during.produce_gap_ms < params.gap_max}
+      - {id: gap, title: "longest produce gap, ms", that: verify.produce_gap_ms < params.gap_max}
       - {id: p99, title: "99th percentile of acknowledgement times, ms", that: during.p99_ms < params.p99_max}
       - {id: lost, title: acknowledged records lost, that: verify.acked_missing == 0, detail: "${verify.acked} acknowledged, ${verify.offsets}"}
       - {id: same, title: "partitions whose replicas differ, before and after", that: same_before.differing + same.differing == 0, detail: "${same.compared} compared"}

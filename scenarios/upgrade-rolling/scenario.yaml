@@ -63,7 +63,7 @@ aspects:
       - {id: acked, title: records acknowledged, that: verify_mixed.acked == params.messages}
       - {id: received, title: records received by the reader that follows, that: verify_mixed.received >= params.messages}
       - {id: all, title: violations of any kind, that: verify_mixed.violations == 0, detail: "${verify_mixed.first_violation}"}
-      - {id: gap, title: "longest produce gap, ms", that: during_one.produce_gap_ms < params.gap_max, detail: "the broker was down ${one.down_ms} ms"}
+      - {id: gap, title: "produce gap during the first upgrade, ms", that: during_one.produce_gap_ms < params.gap_max, detail: "the broker was down ${one.down_ms} ms"}
 
   - id: rolling
     title: Every broker is upgraded, the controller last

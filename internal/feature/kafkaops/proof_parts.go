@@ -30,6 +30,8 @@ func ProofOf(record *runfile.Run) Proof {
 		return Proof{Verdict: runfile.Running, Directory: record.Directory}
 	}
 	whole, part := slices.Clone(record.Obligations), slices.Clone(record.Obligations)
+	// A part that is stopped leaves its moves to the next one.
+	part = slices.DeleteFunc(part, func(o obligation.Obligation) bool { return o.Kind == obligation.Change })
 	for _, check := range slices.Concat(record.Criteria, record.Guards) {
 		noteCheck(&whole, check, record.Verdict)
 		if !check.Guard || !slices.Contains(activityGuards, check.ID) {

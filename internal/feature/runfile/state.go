@@ -23,6 +23,8 @@ type State struct {
 	Since         time.Time `json:"since"`
 	Pause         *Pause    `json:"pause,omitempty"` // the present one
 	StepsLeft     []string  `json:"steps_left"`      // in their order
+	// WillPause says that it is on its way to a pause that was asked for.
+	WillPause bool `json:"will_pause,omitempty"`
 }
 
 // The states of a run.
@@ -52,8 +54,8 @@ func LoadState(dir string) (*State, error) {
 }
 
 // SaveState writes the state of a run in one step.
-func SaveState(dir, id, state string, pause *Pause, left []string) error {
-	s := State{1, id, state, time.Now().UTC(), pause, append([]string{}, left...)}
+func SaveState(dir, id, state string, pause *Pause, left []string, willPause bool) error {
+	s := State{1, id, state, time.Now().UTC(), pause, append([]string{}, left...), willPause}
 	data, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {
 		err = atomicfile.Write(filepath.Join(dir, StateFile), append(data, '\n'), 0o600)

@@ -20,11 +20,14 @@ type Kind string
 
 // The kinds.
 const (
-	Records Kind = "records" // acknowledged records are read back after the last disturbance
-	Offsets Kind = "offsets" // committed offsets are read back after the last disturbance
-	Fault   Kind = "fault"   // a fault takes effect, and lasts
-	Check   Kind = "check"   // a check is judged, and could have failed
-	Step    Kind = "step"    // a step of the plan is done
+	Records  Kind = "records"  // acknowledged records are read back after the last disturbance
+	Offsets  Kind = "offsets"  // committed offsets are read back after the last disturbance
+	Fault    Kind = "fault"    // a fault takes effect, and lasts
+	Check    Kind = "check"    // a check is judged, and could have failed
+	Step     Kind = "step"     // a step of the plan is done
+	Brokers  Kind = "brokers"  // no broker ends, crashes or restarts unless a step asks for it
+	Change   Kind = "change"   // the changes that the run has begun have ended
+	Metadata Kind = "metadata" // the brokers agree on the metadata
 )
 
 // State is how far an obligation has been met.

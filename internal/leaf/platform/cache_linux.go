@@ -1,8 +1,10 @@
 package platform
 
 import (
+	"fmt"
 	"os"
 	"runtime"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -53,4 +55,25 @@ func IsLastHandle(f *os.File) bool {
 	}
 	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
 	return err == nil
+}
+
+// UnwrittenBytes is how much of the page cache has yet to be written to disks. It is 0 if that is not known.
+func UnwrittenBytes() (total int64) {
+	info, _ := os.ReadFile("/proc/meminfo")
+	for line := range strings.Lines(string(info)) {
+		var name string
+		var kibibytes int64
+		if _, err := fmt.Sscan(line, &name, &kibibytes); err == nil && (name == "Dirty:" || name == "Writeback:") {
+			total += kibibytes << 10
+		}
+	}
+	return total
+}
+
+// WriteBackAll writes out the cache of the file system that has dir, and waits for that. It promises no durability.
+func WriteBackAll(dir string) {
+	if f, err := os.Open(dir); err == nil {
+		_ = unix.Syncfs(int(f.Fd()))
+		_ = f.Close()
+	}
 }

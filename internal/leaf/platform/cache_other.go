@@ -18,3 +18,9 @@ func WriteBack(*os.File, int64, int64) {}
 
 // IsLastHandle is false, since this system does not tell.
 func IsLastHandle(*os.File) bool { return false }
+
+// UnwrittenBytes is 0, since this system does not tell.
+func UnwrittenBytes() int64 { return 0 }
+
+// WriteBackAll does nothing, like WriteBack.
+func WriteBackAll(string) {}

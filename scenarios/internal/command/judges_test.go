@@ -21,8 +21,9 @@ import (
 
 // The method: a scenario is drawn in which topics, groups, loads and streams come and go, and in which b3 is killed at
 // a drawn place. It runs twice. On a sound cluster it has to pass. On one that loses a record or a group's offsets at
-// that kill, it has to fail, whatever the file has read or mentioned before and after. Every other scenario runs a
-// third time with a last step that tests nothing, and then has to be inconclusive.
+// that kill, it has to fail, whatever the file has read or mentioned before and after. It runs a third time on a cluster
+// that keeps every record, but has one of the ailments of cluster_test.go from that kill on. Every other scenario ends
+// with a step that tests nothing, which must be told and must not change the verdict.
 
 // loss is what a cluster loses when b3 is killed.
 type loss struct {
@@ -74,13 +75,17 @@ func (c *losingCluster) Kill(ctx context.Context, name string) error {
 	if c.topic == "" {
 		return nil
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka.ListenAddrs()...))
+	return loseFirstRecord(ctx, c.kafka, c.topic)
+}
+
+func loseFirstRecord(ctx context.Context, kafka *kfake.Cluster, topic string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	var before kadm.Offsets
-	before.AddOffset(c.topic, 0, 1, -1)
+	before.AddOffset(topic, 0, 1, -1)
 	deleted, err := kadm.NewClient(client).DeleteRecords(ctx, before)
 	if err != nil {
 		return err
@@ -179,7 +184,7 @@ func drawScenario(seed uint64) (string, loss) {
 	if d.group != "" && d.IntN(2) == 0 {
 		lost = loss{offsets: true}
 	}
-	d.add("{broker.kill: b3, for: 1ms}")
+	d.add("broker.activate: {broker: b1}", "{broker.kill: b3, for: 1ms}")
 	for range d.IntN(6) {
 		d.step()
 	}
@@ -204,20 +209,21 @@ func TestADrawnScenarioFailsIfAndOnlyIfSomethingIsLost(t *testing.T) {
 	defer wait()
 	for seed := range uint64(18) {
 		text, lost := drawScenario(seed)
-		clusters := map[runfile.Verdict]losing{runfile.Pass: {}, runfile.Fail: {loss: lost}}
-		if seed%2 == 0 {
-			clusters[runfile.Inconclusive] = losing{}
+		isHollow := seed%2 == 0
+		if isHollow {
+			text += "    - " + hollow[seed/2%uint64(len(hollow))]
 		}
-		for want, setup := range clusters {
-			text := text
-			if want == runfile.Inconclusive {
-				text += "    - " + hollow[seed/2%uint64(len(hollow))]
-			}
-			start(fmt.Sprint(seed, " ", want), func(t *testing.T) {
-				if r := ranUnlinted(t, setup, text); r.Verdict != want {
-					t.Errorf("%s, with the loss %+v: %+v\n%s", r.Verdict, setup.loss, r.Failures, text)
+		try := func(name string, setup setups.Setup, want runfile.Verdict) {
+			start(fmt.Sprint(seed, " ", name), func(t *testing.T) {
+				r := ranUnlinted(t, setup, text)
+				if r.Verdict != want || isHollow && !strings.Contains(fmt.Sprint(r.Notes), "Not judged") {
+					t.Errorf("%s, want %s: %+v %q\n%s", r.Verdict, want, r.Failures, r.Notes, text)
 				}
 			})
 		}
+		try("sound", losing{}, runfile.Pass)
+		try(fmt.Sprintf("%+v", lost), losing{loss: lost}, runfile.Fail)
+		a := ailments[seed%uint64(len(ailments))]
+		try(a.name, ailing{ailment: a}, a.want)
 	}
 }

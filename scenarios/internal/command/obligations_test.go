@@ -43,16 +43,16 @@ func TestWhatWasNotTestedDoesNotPass(t *testing.T) {
 		"{network.cut_off: b2}, network.heal":              {open, "no step ran while it lasted"},
 		"{load.rate: 500}":                                 {open, "the fault load_rate (load.rate)"},
 		"{broker.pause: b2, for: 1ms}":                     {open, "it lasted only 1ms"},
-		"{broker.kill: b2}, {broker.pause: b2, for: 20ms}": {open, "b2 did not run"},
+		"{broker.kill: b2}, {broker.pause: b2, for: 20ms}": {runfile.Pass, "b2 did not run"},
 		"{broker.pause: b2, for: 20ms}":                    {runfile.Pass, ""},
 		"{broker.pause: b2, while: [{load.wait: 1}]}":      {runfile.Pass, ""},
 		"{network.cut_off: b2}, {run.wait: 100ms}":         {runfile.Pass, ""},
 		"{broker.kill: b2}":                                {runfile.Pass, ""},
 
 		"{load.rate: 500}, {load.wait: 5}, {load.rate: 20}": {runfile.Pass, ""},
-		"{load.rate: 50}, {load.wait: 5}, {load.rate: 500}": {open, "no step ran while it lasted"},
+		"{load.rate: 50}, {load.wait: 5}, {load.rate: 500}": {runfile.Pass, "no step ran while it lasted"},
 
-		"{broker.kill: 'b2,b3'}, {network.slow: b1, for: 20ms}":                                {open, "no link"},
+		"{broker.kill: 'b2,b3'}, {network.slow: b1, for: 20ms}":                                {runfile.Pass, "no link"},
 		"{broker.kill: b3}, {network.slow: all, for: 20ms}":                                    {runfile.Pass, ""},
 		"{disk.fill: {broker: b1, leave_bytes: 1000000000}, for: 20ms}":                        {open, "leave_bytes"},
 		"{network.slow: all, for: 20ms, while: [network.heal]}":                                {open, "no step ran while"},
@@ -64,12 +64,17 @@ func TestWhatWasNotTestedDoesNotPass(t *testing.T) {
 		"{" + noItem + ", steps: [cluster.status]}":                              {runfile.Pass, "had no round"},
 		"{" + noItem + ", steps: [{broker.kill: b1}], when: 1 > 2}":              {runfile.Pass, ""},
 		"{broker.kill: b1, when: 'cluster.names[7] == \"b1\"'}":                  {open, "its when has no value"},
-		"{cluster.status: , expect: 'all(filter(voters, # > 9), # < 0)'}":        {open, "has no entry"},
+		"{cluster.status: , expect: 'all(filter(voters, # > 9), # < 0)'}":        {runfile.Pass, "has no entry"},
 		"{cluster.status: , expect: 'all(voters, all(take(voters, 0), false))'}": {runfile.Pass, ""},
 		"{cluster.status: , expect: voter_count / 4 < 0.5}":                      {open, "is cut to 0"},
 		"{cluster.status: , expect: voter_count / 2 == 1}":                       {runfile.Pass, ""},
 		"{cluster.status: , expect: offline / voter_count < 0.001}":              {runfile.Pass, ""},
-		"{load.wait: 1, expect: '\"NOT_ENOUGH_REPLICA\" not in refusals'}":       {open, "is no Kafka error"},
+		"{load.wait: 1, expect: '\"NOT_ENOUGH_REPLICA\" not in refusals'}":       {runfile.Pass, "is no Kafka error"},
+
+		"{broker.kill: b2}, {" + noItem + ", steps: [{broker.kill: b1}]}":              {runfile.Pass, "had no round"},
+		"{cluster.status: , expect: voter_count == 3}, {network.cut_off: b2}":          {open, "no step ran while it lasted"},
+		"{broker.activate: {broker: b1}, expect: 'state != \"Active\"'}":               {open, "is no state of a broker"},
+		"{broker.activate: {broker: b1}, expect: 'state in [\"active\", \"Active\"]'}": {runfile.Pass, "is no state"},
 
 		"{topic.delete: orders}, {topic.create: orders}": {runfile.Pass, "deleted its topic"},
 	} {
@@ -130,11 +135,13 @@ func TestLintRefusesAConditionThatCannotMeanWhatItSays(t *testing.T) {
 func TestARoleMeansTheSameBrokerInTheBlockOfAFault(t *testing.T) {
 	t.Parallel()
 	for steps, isSame := range map[string]bool{
-		"{network.cut_off: other, while: [{id: inner, broker.kill: other}]}":                                     true,
-		"{broker.pause: follower, while: [{repeat: 1, steps: [{id: inner, broker.kill: 'follower:orders/0'}]}]}": true,
-		"{network.cut_off: other, while: [{id: inner, broker.kill: 'current:other'}]}":                           false,
-		"{broker.pause: other, while: [{id: inner, broker.pause: other}]}":                                       false,
-		"{broker.kill: leader, while: [{id: inner, broker.pause: leader}]}":                                      false,
+		"{network.cut_off: controller, while: [{id: inner, broker.kill: controller}]}":                       true,
+		"{broker.pause: leader, while: [{repeat: 1, steps: [{id: inner, broker.kill: 'leader:orders/0'}]}]}": true,
+		"{broker.pause: follower, while: [{id: inner, broker.kill: follower}]}":                              false,
+		"{network.cut_off: other, while: [{id: inner, broker.kill: other}]}":                                 false,
+		"{network.cut_off: other, while: [{id: inner, broker.kill: 'current:other'}]}":                       false,
+		"{broker.pause: other, while: [{id: inner, broker.pause: other}]}":                                   false,
+		"{broker.kill: leader, while: [{id: inner, broker.pause: leader}]}":                                  false,
 	} {
 		t.Run(steps, func(t *testing.T) {
 			t.Parallel()

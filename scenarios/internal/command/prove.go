@@ -64,8 +64,8 @@ The cluster is the one of --admin-addr, or of the context in use, with its login
 cluster that speaks the Kafka protocol, such as Apache Kafka or Redpanda, changed by its own tools. --command-config
 logs in to it with the properties file that Kafka's tools take.
 
-The command has to wait for its change (--wait): the traffic ends a few seconds after the command does. It may take
-hours, if --within says so.
+The traffic goes on until the moves that the command has started have ended. The command has to wait for any other
+change itself. Both together may take hours, if --within says so.
 
 ` + exitCodes,
 		Example: `  ister prove -- ister admin brokers rebalance --wait

@@ -175,6 +175,23 @@ func (a *api) GetBalance(context.Context, *adminv1.GetBalanceRequest) (*adminv1.
 	return &adminv1.GetBalanceResponse{Balance: a.balance()}, nil
 }
 
+// ListMembers lists none, since no member has a goal here.
+func (a *api) ListMembers(context.Context, *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
+	return &adminv1.ListMembersResponse{}, nil
+}
+
+func (a *api) ListOperations(context.Context, *adminv1.ListOperationsRequest) (*adminv1.ListOperationsResponse, error) {
+	if a.c.setup.LiveOperations == nil {
+		return &adminv1.ListOperationsResponse{}, nil
+	}
+	return &adminv1.ListOperationsResponse{Operations: a.c.setup.LiveOperations()}, nil
+}
+
+// VerifyReplicas compares only the metadata.
+func (a *api) VerifyReplicas(context.Context, *adminv1.VerifyReplicasRequest) (*adminv1.VerifyReplicasResponse, error) {
+	return &adminv1.VerifyReplicasResponse{Metadata: cmp.Or(a.c.setup.Digests, &adminv1.MetadataCheck{})}, nil
+}
+
 // ListMoves lists none: placements change at once here.
 func (a *api) ListMoves(context.Context, *adminv1.ListMovesRequest) (*adminv1.ListMovesResponse, error) {
 	return &adminv1.ListMovesResponse{}, nil

@@ -55,6 +55,10 @@ type Setup struct {
 	// Without are abilities that it lacks; Flag is what would lift the refusals.
 	Without []setups.Ability
 	Flag    string
+	// LiveOperations, when set, lists the operations that have not ended.
+	LiveOperations func() []*adminv1.Operation
+	// Digests, when set, is how the metadata of the brokers compare.
+	Digests *adminv1.MetadataCheck
 	// OnForm, when set, is given the Kafka cluster, to make it wrong as well.
 	OnForm func(*kfake.Cluster)
 }

@@ -39,6 +39,7 @@ type line struct {
 	ReadSpan    *Span        `json:"read_span,omitempty"`   // likewise
 	Span        *Span        `json:"span,omitempty"`
 	Period      *Period      `json:"period,omitempty"`
+	Stop        *Stop        `json:"stop,omitempty"`
 }
 
 // Save writes the history as gzipped lines of JSON, in one step: a file that was
@@ -72,6 +73,9 @@ func write(w io.Writer, h *History, format int) error {
 func (h *History) lines(put func(line)) {
 	for i := range h.Disturbances {
 		put(line{Disturbance: &h.Disturbances[i]})
+	}
+	for i := range h.Stops {
+		put(line{Stop: &h.Stops[i]})
 	}
 	for i := range h.Spans {
 		put(line{Span: &h.Spans[i]})
@@ -181,6 +185,8 @@ func (h *History) add(l line) error {
 		h.Disturbances = append(h.Disturbances, *l.Disturbance)
 	case l.Read != nil:
 		h.Reads = append(h.Reads, *l.Read)
+	case l.Stop != nil:
+		h.Stops = append(h.Stops, *l.Stop)
 	case l.Span != nil:
 		h.Spans = append(h.Spans, *l.Span)
 	case l.Period != nil:

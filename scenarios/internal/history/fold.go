@@ -51,6 +51,9 @@ type Period struct {
 	Acked        int     `json:"acked"`
 	ProduceGapMS float64 `json:"produce_gap_ms"`
 	ConsumeGapMS float64 `json:"consume_gap_ms"`
+	// GapFrom and GapTo say when the longest produce gap was.
+	GapFrom int64 `json:"gap_from,omitempty"`
+	GapTo   int64 `json:"gap_to,omitempty"`
 	// Latencies counts the sends by their time to the acknowledgement, in microseconds, rounded up to two digits.
 	Latencies map[int64]int `json:"latencies"`
 }

@@ -188,6 +188,7 @@ type History struct {
 	Acks         []Ack
 	Disturbances []Disturbance
 	Reads        []Read
+	Stops        Stops
 	// Spans and Periods stand for the sends and receives that were folded. Neither list is changed in place.
 	Spans   []Span
 	Periods []Period
@@ -213,7 +214,7 @@ func (h *History) End() int64 {
 
 // Of returns the part that belongs to one load; disturbances belong to all.
 func (h *History) Of(load string) *History {
-	out := &History{Partial: h.Partial, Until: h.Until, Disturbances: h.Disturbances}
+	out := &History{Partial: h.Partial, Until: h.Until, Disturbances: h.Disturbances, Stops: h.Stops}
 	out.Spans = slices.DeleteFunc(slices.Clone(h.Spans), func(s Span) bool { return s.Load != load })
 	out.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return p.Load != load })
 	for _, s := range h.Sends {

@@ -16,6 +16,9 @@ type Recorder struct {
 
 	removals Removals
 
+	isWatched bool  // guarded by mu: see WatchStops
+	heartbeat int64 // guarded by mu: when the process was last seen to run
+
 	// For a journal: which entries ended since it looked last.
 	journaled bool  // guarded by mu
 	ended     ended // guarded by mu
@@ -83,7 +86,7 @@ func (r *Recorder) EndSend(handle int, outcome Outcome, partition int32, offset 
 		s.Offset = offset
 		r.acked[s.Load]++
 		r.progress.Acked++
-		r.progress.AckNS += s.Return - s.Call
+		r.progress.AckNS += s.Return - s.Call - r.stops().Within(s.Call, s.Return)
 		r.wake(s)
 	}
 	if err != nil {
@@ -163,7 +166,8 @@ func (r *Recorder) Progress() Progress {
 	p := r.progress
 	p.At = now
 	if r.oldest < len(r.h.Sends) {
-		p.GapNS = max(0, now-r.h.Sends[r.oldest].Call)
+		call := r.h.Sends[r.oldest].Call
+		p.GapNS = max(0, now-call-r.stops().Within(call, now))
 	}
 	return p
 }
@@ -206,6 +210,7 @@ func (r *Recorder) Snapshot() *History {
 		Acks:         append([]Ack(nil), r.h.Acks...),
 		Disturbances: append([]Disturbance(nil), r.h.Disturbances...),
 		Reads:        append([]Read(nil), r.h.Reads...),
+		Stops:        r.stops(),
 		Spans:        r.h.Spans,
 		Periods:      r.h.Periods,
 	}
@@ -248,6 +253,7 @@ func (r *Recorder) since(from extent) (news History, next extent, old endings) {
 		Acks:         append([]Ack(nil), h.Acks[from.acks:]...),
 		Disturbances: append([]Disturbance(nil), h.Disturbances[from.disturbances:]...),
 		Reads:        append([]Read(nil), h.Reads[from.reads:]...),
+		Stops:        h.Stops[from.stops:],
 	}
 	for _, at := range r.ended.sends {
 		if at < from.sends {
@@ -266,5 +272,5 @@ func (r *Recorder) since(from extent) (news History, next extent, old endings) {
 		}
 	}
 	r.ended = ended{}
-	return news, extent{len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), r.folds}, old
+	return news, extent{len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), len(h.Stops), r.folds}, old
 }

@@ -31,8 +31,7 @@ func gapsOf(h *history.History, loads []*verdict.Waits) (blocks []gapBlock) {
 	var gaps []gap
 	for _, load := range loads {
 		for _, g := range load.ProduceGaps() {
-			ms := float64(g.To-g.From) / 1e6
-			gaps = append(gaps, gap{period: period{g.From / 1e6, g.To / 1e6}, ms: ms, slot: g.Slot, isOpen: g.Open})
+			gaps = append(gaps, gap{period: period{g.From / 1e6, g.To / 1e6}, ms: g.MS, slot: g.Slot, isOpen: g.Open})
 		}
 	}
 	for _, p := range h.Periods {

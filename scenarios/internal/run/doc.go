@@ -11,6 +11,7 @@
 //	doc.go        this page
 //	engine.go     Options, Execute, the order of things
 //	prepare.go    the cluster, its certificates and the history, before the first step
+//	writeback.go  emptying the page cache of what a build has left unwritten
 //	stages.go     setup and aspects: their steps in order, skipping, pausing and retrying
 //	progress.go   what the steps have done so far: rounds, skips and outcomes
 //	until.go      repeating a step's read
@@ -22,6 +23,9 @@
 //	effect.go     whether a fault has hit anything
 //	outputs.go    topics that transactions write to, which loads leave alone
 //	obligations.go what a run owes by its steps, and its verdict
+//	cluster.go    what it owes for the cluster: no crash, no fork, and changes that have ended
+//	doubts.go     parts of a file that tested nothing: a note, or an open obligation
+//	stopped.go    time in which the runner itself did not run
 //	waiver.go     the findings that a file allows
 //	ending.go     the end of a run: faults are undone, loads stopped and judged
 //	aftermath.go  on_failure, always, the cleanup and the evidence

@@ -55,6 +55,10 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 		running := xslices.Count(brokers, func(b setups.Broker) bool { return b.Running })
 		e.undoLasting(ctx, isShort || running <= len(brokers)/2)
 	}
+	if isComplete {
+		e.awaitChanges(ctx)
+		open = xslices.Filter(e.workloads.all, (*workload).isOpen)
+	}
 	if isShort && isComplete {
 		e.judgeResumption(ctx)
 	}
@@ -75,6 +79,9 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 	}
 	if isComplete && ctx.Err() == nil {
 		e.sayWhatWasNotJudged()
+		e.settleDoubts()
+		e.judgeForks(ctx)
+		e.judgeExits(ctx, true)
 		e.pauseOnFailures(ctx, stageEnding, failures)
 	}
 }

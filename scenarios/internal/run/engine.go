@@ -114,6 +114,8 @@ type engine struct {
 	cut     bool     // ended after options.Until
 	ended   error    // why a pause ended the run
 
+	hasReachedFrom bool // the step of options.From has had its turn
+
 	unwritten error  // why the history is not whole
 	untie     func() // nil unless the brokers are tied to this process
 }
@@ -127,11 +129,8 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 	}
 	defer closeLog()
 	if e.prepare(ctx) { // may build the broker, which is no part of the run
-		deadline := options.Deadline
-		if deadline == 0 {
-			deadline = options.Scenario.Deadline
-		}
-		bounded, clock, cancel := startClock(ctx, deadline)
+		endWatch := e.env.Recorder.WatchStops()
+		bounded, clock, cancel := startClock(ctx, e.deadline())
 		e.clock = clock
 		e.machine.ends(clock.end)
 		isComplete := e.steps(bounded)
@@ -139,6 +138,11 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 		e.expired = errors.As(context.Cause(bounded), &late)
 		cancel()
 		e.end(ctx, isComplete) // It has bounds of its own: a file's deadline is for the steps that it has.
+		if !isComplete && !e.envErr && ctx.Err() == nil {
+			e.judgeExits(ctx, false)
+		}
+		endWatch()
+		e.tellStops()
 		e.tellObligations(isComplete)
 	}
 	judged := e.verdict()
@@ -151,6 +155,11 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 	}
 	e.finish(ctx, judged)
 	return e.record, nil
+}
+
+// deadline is how long the steps may take.
+func (e *engine) deadline() time.Duration {
+	return cmp.Or(e.options.Deadline, e.options.Scenario.Deadline)
 }
 
 // begin makes the directory and the record.

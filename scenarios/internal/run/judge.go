@@ -17,12 +17,11 @@ import (
 	"github.com/ister-mq/ister/setups"
 )
 
-// judge evaluates the guards and criteria of an aspect with what is known now. hindered says
-// why bounds on time prove nothing, "" when they do.
-func (e *engine) judge(a *spec.Aspect, hindered string) {
+// judge evaluates the guards and criteria of an aspect with what is known now.
+func (e *engine) judge(a *spec.Aspect, began time.Time) {
 	for _, c := range slices.Concat(a.Guards, a.Criteria) {
 		if !c.AtStep {
-			e.judgeCheck(e.checkOf(a.ID, c), c, hindered)
+			e.judgeCheck(e.checkOf(a.ID, c), c, e.hinderedCheck(c, began))
 		}
 	}
 }
@@ -32,7 +31,7 @@ func (e *engine) judgeStep(stage string, s *spec.Step, began time.Time) {
 	aspect, isJudged := e.aspectOf(stage)
 	for _, c := range s.Checks {
 		if isJudged {
-			e.judgeCheck(e.stepCheckOf(aspect, s, c), c, e.hindered(began))
+			e.judgeCheck(e.stepCheckOf(aspect, s, c), c, e.hinderedCheck(c, began))
 		} else {
 			e.readIfHolds(c)
 		}
@@ -150,13 +149,13 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 			out.Status, err = compare(c.Op, observed, expected)
 		}
 	}
-	doubt := ""
+	doubt, hidesMiss := "", false
 	if out.Status == runfile.CheckPass {
-		doubt = c.Doubt(values)
+		doubt, hidesMiss = c.Doubt(values)
 	}
 	if err != nil {
 		out.Detail = err.Error()
-	} else if doubt != "" {
+	} else if hidesMiss {
 		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+doubt
 	} else if metric := onlyLowerBound(c, out.Status, values); metric != "" {
 		out.Status = runfile.NotEvaluated
@@ -170,6 +169,11 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 		}
 	} else if out.Status == runfile.CheckFail && strings.HasPrefix(out.Metric, "(") {
 		out.Detail = valuesRead(c.Reads(), values)
+	}
+	if out.Status == runfile.CheckPass {
+		e.mu.Lock()
+		e.noteHeld(c, out, doubt)
+		e.mu.Unlock()
 	}
 	if d, ok := out.Value.(time.Duration); ok {
 		out.Value = d.String()
@@ -196,6 +200,12 @@ func holdsIn(c *spec.Check, values spec.Values) bool {
 	observed, observedErr := c.Metric.Eval(values)
 	holds, err := spec.Compare(c.Op, observed, expected)
 	return holds && cmp.Or(expectedErr, observedErr, err) == nil
+}
+
+// holdsAsMeant is holdsIn, unless a slip in the check hides a miss.
+func holdsAsMeant(c *spec.Check, values spec.Values) bool {
+	_, hidesMiss := c.Doubt(values)
+	return holdsIn(c, values) && !hidesMiss
 }
 
 // valuesFor are the proven values, unless the check fails by the last look of a step whose until did not come to hold.

@@ -89,7 +89,9 @@ aspects:
 	for hindered, want := range map[string]runfile.CheckStatus{"": runfile.CheckFail, "the machine was busy": runfile.NotEvaluated} {
 		e := &engine{record: &runfile.Run{}, log: runfile.NewEventLog(&strings.Builder{}, time.Now(), nil), values: spec.Values{"status": map[string]any{"took_ms": 9.0, "active_count": int64(0)}}}
 		e.progress = newProgress()
-		e.judge(scenario.Aspects[0], hindered)
+		for _, c := range scenario.Aspects[0].Criteria {
+			e.judgeCheck(e.checkOf("only", c), c, hindered)
+		}
 		c := e.record.Criteria
 		if c[0].Status != want || !strings.Contains(c[0].Detail, hindered) || c[1].Status != runfile.CheckFail {
 			t.Errorf("hindered %q: %+v", hindered, c)

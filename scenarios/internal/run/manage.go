@@ -278,7 +278,7 @@ func settle(dir string) error {
 		if err := writeReports(dir, r, seen, nil); err != nil {
 			return err
 		}
-		if err := runfile.SaveState(dir, r.ID, runfile.StateEnded, nil, nil); err != nil {
+		if err := runfile.SaveState(dir, r.ID, runfile.StateEnded, nil, nil, false); err != nil {
 			return err
 		}
 	}

@@ -77,13 +77,15 @@ func (e *engine) tellObligations(isComplete bool) {
 }
 
 var expectedOf = map[obligation.Kind]string{
-	obligation.Fault: "a fault that takes effect, and lasts",
-	obligation.Step:  "a step that runs, or is skipped by its when",
+	obligation.Fault:  "a fault that takes effect, and lasts",
+	obligation.Step:   "a step that runs, or is skipped by its when",
+	obligation.Check:  "a check that could have failed",
+	obligation.Change: "every change at its end: wait for it in a step, allow more time, or cancel it",
 }
 
 // settle notes how an obligation has come out in one round. It is met if it was in any. why is "" if it is met. The
 // caller holds mu.
-func (e *engine) settle(kind obligation.Kind, subject, why string) {
+func (e *engine) settle(kind obligation.Kind, subject string, w weight, why string) {
 	wasMet := slices.ContainsFunc(e.owed.In(obligation.Discharged), func(o obligation.Obligation) bool {
 		return o.Kind == kind && o.Subject == subject
 	})
@@ -93,6 +95,7 @@ func (e *engine) settle(kind obligation.Kind, subject, why string) {
 		e.owed.Discharge(kind, subject)
 	default:
 		e.owed.Incur(kind, subject, why)
+		e.doubts[subject] = w
 	}
 }
 
@@ -115,7 +118,7 @@ func (e *engine) settleLoop(loop *spec.Step, rounds int) {
 		why = fmt.Sprintf("it had no round, since %s gave no item; if that may be so, give it a when", loop.Loop.Over)
 	}
 	if isTest(loop) {
-		e.settle(obligation.Step, "the loop "+loop.ID, why)
+		e.settle(obligation.Step, "the loop "+loop.ID, weightOf(loop), why)
 	} else if rounds == 0 {
 		e.record.Notes = append(e.record.Notes, fmt.Sprintf("The loop %s had no round.", e.recordID(loop.ID)))
 	}
@@ -130,7 +133,8 @@ func (e *engine) settleWhen(s *spec.Step, values spec.Values, err error) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.settle(obligation.Step, "step "+s.ID, fmt.Sprintf("its when has no value: %v; to allow for that, use ??", err))
+	why := fmt.Sprintf("its when has no value: %v; to allow for that, use ??", err)
+	e.settle(obligation.Step, "step "+s.ID, weightOf(s), why)
 }
 
 // waitForRecords are the verbs that change nothing, and end only when records have gone through the cluster.
@@ -177,7 +181,8 @@ func (e *engine) settleFault(l *lasting) {
 		why = fmt.Sprintf("it lasted only %s; give it for, or put load.wait under it",
 			lasted.Round(100*time.Microsecond))
 	}
-	e.settle(obligation.Fault, fmt.Sprintf("the fault %s (%s)", l.step.ID, l.step.Use), why)
+	e.hasDisturbed = e.hasDisturbed || why == "" && !l.endsSpike()
+	e.settle(obligation.Fault, fmt.Sprintf("the fault %s (%s)", l.step.ID, l.step.Use), weightDisturbance, why)
 }
 
 // isMeasured reports a fault whose step sees its own effect, as connections.fill does, if a check reads what it saw.
@@ -201,7 +206,7 @@ func (e *engine) settleLasting() {
 // excuse is hindered for a wait that has run out. A busy machine is no excuse while a partition of a workload is
 // stranded, since no machine would have made it serve. certain then says why.
 func (e *engine) excuse(ctx context.Context, began time.Time) (why, certain string) {
-	if why = e.hindered(began); why == "" {
+	if why = e.hinderedWait(began); why == "" {
 		return "", ""
 	}
 	if stranded, is := e.env.Stranded(context.WithoutCancel(ctx), e.workloads.liveTopics()); is {

@@ -64,7 +64,7 @@ func (e *engine) noteShortfalls(stage string, s *spec.Step, record *runfile.Step
 	for _, outcome := range s.Verb.Unmet(outputs) {
 		no := shortfall{step: s, id: record.ID, outcome: outcome, observed: outcome.Observed(outputs)}
 		if outcome.Timed && outputs[outcome.Certain] != true {
-			no.hindered = e.hindered(e.start.Add(time.Duration(record.StartMS) * time.Millisecond))
+			no.hindered = e.hinderedWait(e.start.Add(time.Duration(record.StartMS) * time.Millisecond))
 		}
 		reads := func(ref spec.Ref) bool { return no.isReadBy(ref, scenario) }
 		switch {
@@ -114,7 +114,7 @@ func (e *engine) noteRead(refs []spec.Ref) {
 // readIfHolds counts a check that is not judged in this run as having read its outcomes, if it holds. The file then
 // expects them.
 func (e *engine) readIfHolds(c *spec.Check) {
-	if values := e.proven(); e.lacks(c.Feature) == "" && holdsIn(c, values) && c.Doubt(values) == "" {
+	if values := e.proven(); e.lacks(c.Feature) == "" && holdsAsMeant(c, values) {
 		e.noteRead(c.Reads())
 	}
 }

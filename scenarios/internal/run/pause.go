@@ -28,7 +28,9 @@ const (
 const PauseMax = time.Hour
 
 func (e *engine) saveState(state string, pause *runfile.Pause) error {
-	return runfile.SaveState(e.dir, e.record.ID, state, pause, e.left)
+	isBeforeFrom := e.options.From != "" && !e.hasReachedFrom
+	willPause := state == runfile.StateRunning && (e.mode == PauseEach || isBeforeFrom)
+	return runfile.SaveState(e.dir, e.record.ID, state, pause, e.left, willPause)
 }
 
 // errExpired: nobody gave an order in time.
@@ -98,16 +100,16 @@ func (e *engine) pause(ctx context.Context, p runfile.Pause) (runfile.Order, err
 	if err != nil {
 		return runfile.Order{}, err
 	}
-	if err := e.saveState(runfile.StateRunning, nil); err != nil {
-		return runfile.Order{}, err
-	}
-	e.log.Add(runfile.Event{Kind: runfile.RunResumed, Text: "going on: " + order.Do})
 	switch order.Do {
 	case runfile.DoStep:
 		e.mode, e.goTo = PauseEach, order.Until
 	default:
 		e.mode, e.goTo = PauseOnFailure, ""
 	}
+	if err := e.saveState(runfile.StateRunning, nil); err != nil {
+		return runfile.Order{}, err
+	}
+	e.log.Add(runfile.Event{Kind: runfile.RunResumed, Text: "going on: " + order.Do})
 	return order, nil
 }
 
@@ -140,6 +142,7 @@ func (e *engine) awaitOrder(ctx context.Context, pause int) (runfile.Order, erro
 func (e *engine) pausesBefore(step *spec.Step) bool {
 	if e.options.From == step.ID {
 		e.mode, e.goTo = PauseEach, ""
+		e.hasReachedFrom = true
 	}
 	return e.mode == PauseEach && e.goTo == ""
 }

@@ -67,6 +67,7 @@ func (e *engine) prepare(ctx context.Context) bool {
 		return e.unfit(err)
 	}
 	e.record.Versions["broker"], e.record.Versions["broker_sha256"] = cluster.Binary()
+	e.writeBack(ctx, cluster)
 	recorder := history.NewRecorder()
 	if e.journal, err = recorder.Journal(filepath.Join(e.dir, HistoryFile)); err != nil {
 		return e.unfit(err)

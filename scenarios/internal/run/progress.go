@@ -19,12 +19,20 @@ type progress struct {
 	lasting  []*lasting            // in the order of their start
 	unread   []shortfall           // the file may yet read them
 	failing  []shortfall           // the file does not read them
+
+	doubts       map[string]weight // by the subject of an obligation
+	tested       weight            // the most that the run has judged
+	hasDisturbed bool              // a fault has taken effect, or a step has disturbed the cluster
+
+	hasChanged bool   // a step may have left the cluster with work to do
+	hasGivenUp bool   // the last such step was to wait for that work itself, but its command failed
+	unfinished string // what was left after its wait
 }
 
 func newProgress() progress {
 	return progress{
 		rounds: map[string]int{}, skipped: map[*spec.Step]string{}, unproven: map[string]bool{},
-		read: map[spec.Ref]bool{}, missed: map[spec.Ref]bool{},
+		read: map[spec.Ref]bool{}, missed: map[spec.Ref]bool{}, doubts: map[string]weight{},
 	}
 }
 
@@ -43,6 +51,7 @@ func (e *engine) beginRound(s *spec.Step) string {
 	if s.Repeats() {
 		e.rounds[s.ID]++
 	}
+	e.env.NoteBeginning(e.recordID(s.ID))
 	return e.recordID(s.ID)
 }
 

@@ -34,7 +34,7 @@ func (e *engine) steps(ctx context.Context) bool {
 		ok := e.stepList(ctx, stage.Aspect.ID, stage.Aspect.Steps)
 		failures := len(e.record.Failures)
 		if stage.Judged {
-			e.judge(stage.Aspect, e.hindered(began))
+			e.judge(stage.Aspect, began)
 		}
 		if !ok || !e.pauseOnFailures(ctx, stage.Aspect.ID, failures) {
 			return false

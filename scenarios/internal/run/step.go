@@ -92,6 +92,7 @@ func (e *engine) do(
 		out, err = e.perform(verb.WithParts(ctx, parts), s, v, with, &record.Attempts)
 	}
 	e.sampler.see(e.env.Cluster.Brokers())
+	e.env.LookForExits()
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -112,6 +113,8 @@ func (e *engine) do(
 	if wasDone {
 		e.noteWorkloads(s, with, out)
 		e.noteFault(s, with, out)
+		e.noteChange(s, with, out)
+		e.hasDisturbed = e.hasDisturbed || isDisturbance(s)
 	}
 	e.unproven[s.ID] = err != nil
 	if out != nil {

@@ -38,7 +38,7 @@ func (e *engine) expects(w *workload, f finding) bool {
 			couldFail := slices.ContainsFunc([]any{int64(0), w.last["acked"], countMax}, func(count any) bool {
 				return !holdsIn(c, valuesWith(count))
 			})
-			if holdsIn(c, asRead) && c.Doubt(asRead) == "" && couldFail {
+			if holdsAsMeant(c, asRead) && couldFail {
 				return true
 			}
 		}

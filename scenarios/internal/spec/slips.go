@@ -10,8 +10,8 @@ import (
 )
 
 // A condition can be well typed and still not say what its author meant, in such a way that it always holds. Such a
-// file still runs, as it did with earlier releases. Lint refuses what the text shows, and a run takes a check for
-// undecided if it has held only for such a reason.
+// file still runs, as it did with earlier releases. Lint refuses what the text shows, and a run has a doubt
+// about a check that has held only for such a reason.
 
 // Domain is the values that some text can have.
 type Domain struct {
@@ -28,6 +28,7 @@ type slip struct {
 	message, hint string
 	// isVacuous says that a part of the condition has the same value in every run.
 	isVacuous bool
+	meant     string // the value that a misspelt one is close to, or ""
 }
 
 // slipIn finds a text that no value of the domain can equal, or with isPiece contain.
@@ -46,11 +47,16 @@ func (d *Domain) slipIn(of, text string, isPiece bool) []slip {
 	fits := func(value string) bool { return value == word || isPiece && strings.Contains(value, word) }
 	switch isKnown := slices.ContainsFunc(d.Values, fits); {
 	case isKnown && d.IsFirstWord && !hasRest:
-		return []slip{{fmt.Sprintf("%s never has %q without an object after it", of, text), "read codes instead", true}}
+		message := fmt.Sprintf("%s never has %q without an object after it", of, text)
+		return []slip{{message, "read codes instead", true, word + " "}}
 	case isKnown, isPiece && isLowerCase && d.MayBeSentence:
 		return nil
 	}
-	return []slip{{fmt.Sprintf("%q is no %s, so %s never has it", word, d.What, of), d.suggest(word), true}}
+	s := slip{fmt.Sprintf("%q is no %s, so %s never has it", word, d.What, of), d.suggest(word), true, ""}
+	if near, isNear := strings.CutPrefix(s.hint, didYouMean); isNear {
+		s.meant, _, _ = strings.Cut(near, "?")
+	}
+	return []slip{s}
 }
 
 func (d *Domain) suggest(word string) string {
@@ -204,12 +210,14 @@ func (c *checker) quotient(n *ast.BinaryNode, text string) ast.Node {
 	}, envNode(), n.Left, n.Right)
 }
 
-// Doubt says why it proves nothing that the check holds with these values. It is "" if it could have failed, as far as
-// that can be told.
-func (c *Check) Doubt(values Values) string {
+// Doubt says why it may prove nothing that the check holds with these values. It is "" if it could have failed, as far
+// as that can be told. hidesMiss says that it would not hold if it said what its author seems to have meant.
+func (c *Check) Doubt(values Values) (why string, hidesMiss bool) {
 	for _, s := range c.Metric.slips {
-		if s.isVacuous {
-			return s.message
+		if s.isVacuous && c.overlooks(s.meant, values) {
+			return s.message, true
+		} else if s.isVacuous {
+			why = s.message
 		}
 	}
 	p := &probe{}
@@ -219,10 +227,22 @@ func (c *Check) Doubt(values Values) string {
 	expected, expectedErr := c.Value.Eval(values)
 	holds, err := Compare(c.Op, observed, expected)
 	switch {
-	case p.empty != "":
-		return p.empty + " has no entry, so all holds for any condition"
 	case p.cut != "" && !holds && observedErr == nil && expectedErr == nil && err == nil:
-		return p.cut + " is cut to 0, since whole numbers divide without a remainder: write float(a) / b for a / b"
+		return p.cut + " is cut to 0, since whole numbers divide without a remainder: write float(a) / b for a / b", true
+	case p.empty != "":
+		return p.empty + " has no entry, so all holds for any condition", false
 	}
-	return ""
+	return why, false
+}
+
+// overlooks reports that an output which the check reads has a value that the check never spells rightly.
+func (c *Check) overlooks(value string, values Values) bool {
+	text := strings.ReplaceAll(c.Metric.String()+c.Value.String(), "'", `"`)
+	if value == "" || strings.Contains(text, `"`+value+`"`) {
+		return false
+	}
+	return slices.ContainsFunc(c.Reads(), func(ref Ref) bool {
+		outputs, _ := values[ref.Step].(map[string]any)
+		return slices.Contains(strings.Fields(Format(outputs[ref.Output])), strings.TrimSpace(value))
+	})
 }

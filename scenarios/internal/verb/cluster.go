@@ -212,6 +212,10 @@ func clusterStart(ctx context.Context, env *Env, in startInputs) (startOutputs, 
 	if n := len(out.Names); n > 0 {
 		out.First, out.Middle, out.Last = out.Names[0], out.Names[n/2], out.Names[n-1]
 	}
+	env.noteRemoteBrokers(ctx)
+	env.noteOwnersChanges(ctx)
+	env.noteOwnersForks(ctx)
+	env.hasStarted = true
 	return out, nil
 }
 

@@ -20,6 +20,11 @@
 //	cluster.go       cluster.*: forming, membership, status
 //	broker.go        broker.*, brokers.*: draining, balance
 //	processes.go     broker.start, broker.stop, broker.kill, broker.restart
+//	exits.go         brokers that end, crash or restart although no verb asked for it
+//	exits_log.go     what a broker's log says of its end
+//	exits_remote.go  the same for brokers whose processes cannot be watched
+//	forks.go         whether the brokers agree on the metadata
+//	changes.go       waiting until the cluster has finished what the run began
 //	roles.go         roles in place of the names of brokers, and Resolve
 //	roles_lookup.go  which broker has a role now
 //	roles_block.go   the broker that a role means in the block of a fault
@@ -61,6 +66,7 @@
 //	load.go          load.*: traffic, and its verdict
 //	coverage.go      whether clients ran during a disturbance
 //	load_wait.go     load.wait, and the errors that a producer has met
+//	load_refused.go  waits that refused sends explain
 //	load_rate.go     load.rate: a spike
 //	load_names.go    which load a step means
 //	load_topics.go   the topics of a load, and steps that change them

@@ -48,7 +48,14 @@ type Env struct {
 
 	turn   sync.Mutex // held for each call to the setup; see inTurn
 	faults faults
+	exits  exits
 	epochs *epochWatch // nil: not watched
+
+	// cluster.start, which runs alone, sets these.
+	hasStarted    bool
+	mayHaveHealed func(node int32) bool   // a fork before the run; nil: none has
+	remote        map[string]remoteBroker // by name
+	ownersChanges map[string]bool         // by name
 
 	apache  *apachekafka.Cluster      // nil until kafka.start
 	inKafka map[string]load.Bootstrap // guarded by mu: of the loads whose clients use apache, by id
@@ -68,6 +75,7 @@ type Env struct {
 	held      map[string][]heldRole   // guarded by mu: the same by the id of the fault's record
 	wiped     []int64                 // guarded by mu: the node ids of the brokers that have lost their data
 	layouts   map[string]topicLayout  // guarded by mu: as last seen, by Kafka name
+	began     map[string]int64        // guarded by mu: the instant of the history at which each step began
 	deletions int                     // guarded by mu: the steps that have deleted topics
 	captures  int                     // guarded by mu
 	streams   map[string]*load.Stream // guarded by mu, by id

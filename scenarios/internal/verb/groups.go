@@ -46,6 +46,8 @@ type groupsDuringInputs struct {
 	Step   spec.StepID   `json:"step" doc:"the step that disturbed the cluster; default: from the start of the last disturbance, which may be a rebalance or an admin change, until now"`
 	Settle time.Duration `json:"settle" default:"3s" doc:"how long after the step rebalances and pauses still count"`
 	Within time.Duration `json:"within" default:"30s" doc:"how long to wait after that for open gaps to end"`
+
+	GapsFrom spec.StepID `json:"gaps_from" doc:"for a change of several steps: pauses count from the start of this earlier one"`
 }
 
 type groupsDuringOutputs struct {
@@ -206,12 +208,13 @@ func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsD
 	if err != nil {
 		return out, err
 	}
+	w.gapsFrom = env.beginningOf(in.GapsFrom)
 	sending, _, _ := env.clientsOf(in.Load)
 	to, exact := w.end+int64(w.settle), true
 	whole, err := env.measure(ctx, w, sending, func(h *history.History) (waits bool) {
 		out, exact = groupsDuringOutputs{AtLeast: []string{}}, true
 		var lines []string
-		pauses := verdict.Pauses(h, in.Load, w.start, to)
+		pauses := verdict.Pauses(h, in.Load, w.gapsStart(), to)
 		for _, g := range groups {
 			pause, measured := pauses[g.ID()]
 			overdue, open := verdict.Overdue(h, in.Load, g.ID(), to)

@@ -28,6 +28,7 @@ type handInputs struct {
 	Watch   time.Duration `json:"watch" default:"5s" doc:"how long to keep watching after the command"`
 	Topics  []string      `json:"topics" required:"true" doc:"topics whose partitions are watched"`
 	Keep    bool          `json:"keep" doc:"on an attached cluster, what the command leaves running (a restarted broker) outlives the run"`
+	Await   bool          `json:"await" doc:"after a command that succeeds, wait for the rest of within until the cluster has finished what it began"`
 
 	Fold      string `json:"fold" doc:"a load whose correctly delivered records are replaced by checksums in the history, so that the command may take hours; only its own consumer may read it"`
 	FoldEvery int64  `json:"fold_every" default:"20000" min:"100" doc:"the number of sends between two such replacements"`
@@ -43,6 +44,8 @@ type handOutputs struct {
 	Change   string  `json:"change" doc:"the first change that was seen"`
 	Looks    int64   `json:"looks" doc:"how often the partitions were polled"`
 	TookMS   float64 `json:"took_ms" doc:"how long the command took"`
+
+	Unfinished string `json:"unfinished" doc:"with await: what the cluster had not finished in time"`
 }
 
 func init() {
@@ -76,11 +79,15 @@ func handRun(ctx context.Context, env *Env, in handInputs) (handOutputs, error) 
 		return out, err
 	}
 	start := time.Now()
+	env.noteCommand(ctx, in.Command)
 	runErr := runByHand(ctx, env, in, &out)
 	out.TookMS = since(start)
 	if runErr == nil {
 		if out.Ran {
 			env.Say(fmt.Sprintf("the command ended with %d; watching on for %s", out.ExitCode, in.Watch))
+		}
+		if in.Await && out.Ran && out.ExitCode == 0 {
+			out.Unfinished = env.AwaitChanges(ctx, in.Within-time.Since(start)).Left
 		}
 		runErr = sleep.For(ctx, in.Watch)
 	}

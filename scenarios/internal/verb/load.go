@@ -75,6 +75,8 @@ type loadVerifyInputs struct {
 	Moment int64 `json:"restored_to_ns" min:"0" doc:"moment_ns of a restored backup: logs may end anywhere after it"`
 
 	Stall time.Duration `json:"stall" default:"0s" doc:"give up when no record has come for so long; 0: only at the step's timeout"`
+
+	GapsFrom spec.StepID `json:"gaps_from" doc:"produce_gap_ms counts from the start of this step; default: from the start of the load"`
 }
 
 type verifyOutputs struct {
@@ -109,6 +111,8 @@ type verifyOutputs struct {
 	sendErrors
 
 	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, as a gap was still open or none was seen; upper bounds on them fail"`
+
+	Unhindered []string `json:"unhindered" doc:"outputs that a busy machine does not excuse, since brokers went on refusing sends"`
 }
 
 type duringInputs struct {
@@ -119,6 +123,8 @@ type duringInputs struct {
 	Skip   time.Duration `json:"skip" default:"0s" doc:"how much time at the start of the step is left out"`
 
 	WholeRun bool `json:"whole_run" default:"false" doc:"measure from the start of the run until now, in place of a step"`
+
+	GapsFrom spec.StepID `json:"gaps_from" doc:"for a change of several steps: the two gaps count from the start of this earlier one"`
 }
 
 type duringOutputs struct {
@@ -136,6 +142,8 @@ type duringOutputs struct {
 	sendErrors
 
 	AtLeast []string `json:"at_least" doc:"outputs that are only lower bounds, as a gap was still open or none was seen; upper bounds on them fail"`
+
+	Unhindered []string `json:"unhindered" doc:"outputs that a busy machine does not excuse, since brokers went on refusing sends"`
 }
 
 func init() {
@@ -325,10 +333,11 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	}
 	baseline := verdict.Baseline(h, in.Load)
 	out.BaselineRecords, out.BaselineP99MS = int64(baseline.Acked), tenth(baseline.P99MS)
-	whole, err := env.observe(ctx, in.Load, window{end: h.Until, within: verifyWithin})
+	whole, err := env.observe(ctx, in.Load, window{end: h.Until, within: verifyWithin, gapsFrom: env.beginningOf(in.GapsFrom)})
 	if err != nil {
 		return out, err
 	}
+	out.Unhindered = refusedOutputs(l, whole)
 	var partial lowerBounds
 	out.sendErrors, partial = sendErrorsOf(l, 0, math.MaxInt64)
 	out.AtLeast = partial.with(baseline.Latency, "baseline_p99_ms").
@@ -374,6 +383,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 	}
 	lasted := float64(during.end-during.start) / 1e6
 	during.start += int64(in.Skip)
+	during.gapsFrom = env.beginningOf(in.GapsFrom)
 	w, err := env.observe(ctx, in.Load, during)
 	atLeast := lowerBounds{}.with(w.Produce, "produce_gap_ms").with(w.Consume, "consume_gap_ms").with(w.Latency, "p99_ms")
 	if during.lasts {
@@ -400,7 +410,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 	return duringOutputs{
 		InFlight: int64(w.InFlight), Acked: int64(w.Acked), AckedBefore: int64(w.AckedBefore), AckedAfter: int64(w.AckedAfter), Errors: int64(w.Errors),
 		ProduceGapMS: tenth(w.ProduceGapMS), ConsumeGapMS: tenth(w.ConsumeGapMS), P99MS: tenth(w.P99MS), LastedMS: tenth(lasted),
-		SlowestShare: slowest, sendErrors: met, AtLeast: atLeast,
+		SlowestShare: slowest, sendErrors: met, AtLeast: atLeast, Unhindered: refusedOutputs(l, w),
 	}, err
 }
 

@@ -37,6 +37,8 @@ func init() {
 		command: "kubectl scale statefulset/ister --replicas={brokers} && kubectl rollout status statefulset/ister",
 		note:    "{ready} brokers",
 	}, func(ctx context.Context, env *Env, in podScaleInputs) (podOutputs, error) {
+		names := namesOf(env.Cluster.Brokers())
+		defer env.takeProcesses(names[min(len(names), int(in.Brokers)):]...)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Scale(ctx, int(in.Brokers)) })
 	}, nil)
 	define(meta{
@@ -44,6 +46,7 @@ func init() {
 		command: "kubectl rollout restart statefulset/ister && kubectl rollout status statefulset/ister",
 		note:    "{ready} brokers",
 	}, func(ctx context.Context, env *Env, in podRestartInputs) (podOutputs, error) {
+		defer env.takeProcesses(namesOf(env.Cluster.Brokers())...)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Restart(ctx) })
 	}, nil)
 	define(meta{
@@ -51,6 +54,7 @@ func init() {
 		command: "kubectl delete pod <pod of {broker}> --grace-period=0 --force; with a lost disk before that: kubectl delete pvc data-<pod> --wait=false",
 		note:    "{ready} brokers",
 	}, func(ctx context.Context, env *Env, in podLoseInputs) (podOutputs, error) {
+		defer env.takeProcesses(in.Broker)(false)
 		return orchestrate(ctx, env, in.Within, func(c setups.Orchestrated) error { return c.Lose(ctx, in.Broker, in.Disk) })
 	}, nil)
 }

@@ -202,6 +202,7 @@ func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutp
 
 // thawAndStop ends a broker in order, which one that is frozen could not do.
 func (e *Env) thawAndStop(ctx context.Context, name string, grace time.Duration) (setups.Exit, error) {
+	defer e.takeProcesses(name)(false)
 	return valueInTurn(ctx, e, func() (setups.Exit, error) {
 		if e.faults.has(name, faultPause) {
 			if err := e.Cluster.Resume(name); err != nil {
@@ -234,7 +235,11 @@ func (e *Env) bringBack(
 	out = restartOutputs{Back: true, Serves: true}
 	start := time.Now()
 	deadline := start.Add(within)
-	for i, name := range xslices.Filter(names, func(name string) bool { return !e.runs(name) }) {
+	down := xslices.Filter(names, func(name string) bool { return !e.runs(name) })
+	// A broker that refuses to start is told of by the outputs, which the file may expect.
+	release := e.takeProcesses(down...)
+	defer func() { release(out.Back) }()
+	for i, name := range down {
 		// A broker that never began must not count as one that refuses to serve.
 		if scheduled, ok := setups.As[setups.Scheduled](e.Cluster); ok {
 			if err := e.inTurn(ctx, func() error { return scheduled.Schedule(ctx, name) }); err != nil {

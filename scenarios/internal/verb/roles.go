@@ -126,14 +126,14 @@ func namesBrokers(f spec.Field) bool {
 	return isText && slices.Contains(inputsForBrokers, f.Name)
 }
 
-// isUndo reports whether the verb ends another verb's fault.
-func (v *Verb) isUndo() bool {
+// IsUndo reports whether the verb ends another verb's fault.
+func (v *Verb) IsUndo() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(registry)), func(other *Verb) bool { return other.Undo == v.Name })
 }
 
 // allowsSeveral reports whether an input may name more than one broker.
 func (v *Verb) allowsSeveral(f spec.Field) bool {
-	isFault := v.Undo != "" || v.isUndo() || slices.Contains(takeSeveral, v.Name)
+	isFault := v.Undo != "" || v.IsUndo() || slices.Contains(takeSeveral, v.Name)
 	return f.Type.Kind == spec.KindList || isFault && (f.Name == "broker" || f.Name == "peer")
 }
 
@@ -191,7 +191,7 @@ func (v *Verb) resolveInput(
 		return nil, err
 	}
 	// Once a fault has hit the controller, another broker has that role. What mends the fault still means the first.
-	meansVictim := v.isUndo() || v.Name == "broker.wipe" || f.Name == "replaces"
+	meansVictim := v.IsUndo() || v.Name == "broker.wipe" || f.Name == "replaces"
 	for _, written := range roles {
 		var found []string
 		if meansVictim {

@@ -53,6 +53,11 @@ func (e *Env) heldFor(ctx context.Context, use string, r role) []string {
 	if r.kind == "" || r.isSeveral() || r.isCurrent {
 		return nil
 	}
+	// Nobody takes over from a follower. Several brokers have such a role, and a step prefers one without a fault.
+	isShared := r.kind == roleFollower || r.kind == roleOther
+	if isShared && !slices.Contains(removeBrokers, use) {
+		return nil
+	}
 	faults, _ := ctx.Value(blocksKey{}).([]string)
 	r = e.spelledOut(r)
 	for _, fault := range faults {

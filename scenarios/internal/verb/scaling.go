@@ -104,6 +104,8 @@ func join(ctx context.Context, env *Env, in joinInputs) (joinOutputs, error) {
 			if live, err = env.configure(cmp.Or(in.Replaces, env.nextBroker()), in.ownSettings); err != nil {
 				return setups.Broker{}, err
 			}
+			env.LookForExits() // The new process may take the name of one that has crashed.
+			defer env.LookForExits()
 			return joiner.Join(ctx, how)
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
+	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
 
@@ -32,6 +33,34 @@ type window struct {
 	settle     time.Duration // how long after the end a wait may begin and still count
 	within     time.Duration // how long after that the waits are given to end
 	lasts      bool          // the disturbance is not over, and end is now
+	gapsFrom   *int64        // where gaps count from, in place of start; may be nil
+}
+
+func (w window) gapsStart() int64 {
+	if w.gapsFrom != nil {
+		return *w.gapsFrom
+	}
+	return w.start
+}
+
+// NoteBeginning remembers that it is the turn of a step now, also if it is skipped.
+func (e *Env) NoteBeginning(step string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.began == nil {
+		e.began = map[string]int64{}
+	}
+	e.began[step] = e.Recorder.Now()
+}
+
+// beginningOf is nil for no step. One that has not had its turn counts from the start of the run.
+func (e *Env) beginningOf(step spec.StepID) *int64 {
+	if step == "" {
+		return nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return new(e.began[string(step)])
 }
 
 // windowOf spans all disturbances of a step. Without a step it goes from the start of the last fault until now.
@@ -123,7 +152,13 @@ func (e *Env) measure(
 func (e *Env) observe(ctx context.Context, id string, w window) (seen verdict.Window, err error) {
 	sending, retries, reads := e.clientsOf(id)
 	whole, err := e.measure(ctx, w, sending, func(h *history.History) bool {
-		seen = verdict.Observe(h, id, w.start, w.end, int64(w.settle))
+		waits := verdict.WaitsOf(h, id)
+		seen = waits.Window(w.start, w.end, int64(w.settle))
+		if w.gapsFrom != nil {
+			gaps := waits.Window(*w.gapsFrom, w.end, int64(w.settle))
+			seen.ProduceGapMS, seen.Produce, seen.LongestGap = gaps.ProduceGapMS, gaps.Produce, gaps.LongestGap
+			seen.ConsumeGapMS, seen.Consume = gaps.ConsumeGapMS, gaps.Consume
+		}
 		return retries && (seen.Produce == verdict.Open || seen.Latency == verdict.Open) ||
 			reads && seen.Consume == verdict.Open
 	})

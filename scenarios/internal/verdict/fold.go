@@ -96,7 +96,8 @@ func (f *folder) count(waits *Waits, since int64) {
 		}
 		p := at(old.From, old.To)
 		p.Acked += old.Acked
-		p.ProduceGapMS, p.ConsumeGapMS = max(p.ProduceGapMS, old.ProduceGapMS), max(p.ConsumeGapMS, old.ConsumeGapMS)
+		p.ConsumeGapMS = max(p.ConsumeGapMS, old.ConsumeGapMS)
+		keepLonger(p, gapOf(&old))
 		for latency, n := range old.Latencies {
 			p.Latencies[latency] += n
 		}
@@ -104,20 +105,26 @@ func (f *folder) count(waits *Waits, since int64) {
 	for _, w := range waits.consume {
 		if s := w.of; !w.open && s.Call > since {
 			p := at(s.Return, s.Return)
-			f.Counted[f.sends[s.UID]], p.ConsumeGapMS = true, max(p.ConsumeGapMS, w.ms())
+			f.Counted[f.sends[s.UID]], p.ConsumeGapMS = true, max(p.ConsumeGapMS, w.ms(f.h.Stops))
 			p.Acked++
-			p.Latencies[roundUp((s.Return-s.Call)/1000)]++
+			p.Latencies[roundUp((s.Return-s.Call-f.h.Stops.Within(s.Call, s.Return))/1000)]++
 		}
 	}
 	for _, w := range waits.produce {
 		if w.of != nil && f.Counted[f.sends[w.of.UID]] {
-			p := at(w.to, w.to)
-			p.ProduceGapMS = max(p.ProduceGapMS, w.ms())
+			keepLonger(at(w.to, w.to), Gap{From: w.from, To: w.to, MS: w.ms(f.h.Stops)})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(periods)) {
 		f.Periods = append(f.Periods, *periods[key])
 	}
+}
+
+func gapOf(p *history.Period) Gap { return Gap{From: p.GapFrom, To: p.GapTo, MS: p.ProduceGapMS} }
+
+func keepLonger(p *history.Period, g Gap) {
+	g = longer(gapOf(p), g)
+	p.GapFrom, p.GapTo, p.ProduceGapMS = g.From, g.To, g.MS
 }
 
 // roundUp keeps two digits.
@@ -236,7 +243,8 @@ func (j *judge) stretches(slot history.Slot) iter.Seq2[int64, int64] {
 // counts whole, and so may make its gaps look longer but never shorter.
 func (w *Window) addPeriod(p *history.Period, settle int64, latencies *Latencies) {
 	if p.To >= w.StartNS && p.From <= w.EndNS+settle {
-		w.ProduceGapMS, w.Produce = max(w.ProduceGapMS, p.ProduceGapMS), max(w.Produce, Exact)
+		w.LongestGap = longer(w.LongestGap, gapOf(p))
+		w.ProduceGapMS, w.Produce = w.LongestGap.MS, max(w.Produce, Exact)
 		w.ConsumeGapMS, w.Consume = max(w.ConsumeGapMS, p.ConsumeGapMS), max(w.Consume, Exact)
 	}
 	switch {

@@ -11,7 +11,8 @@ import (
 // Window tells how a load fared between two instants. Times are in ms.
 //
 // A wait that overlaps the window counts with its whole length, also where it began before the window or ended after
-// it. One that has not ended counts with the length that it has so far, and is flagged as open.
+// it. One that has not ended counts with the length that it has so far, and is flagged as open. Time in which
+// the runner itself was stopped is no part of any wait.
 type Window struct {
 	StartNS, EndNS int64
 
@@ -35,6 +36,8 @@ type Window struct {
 
 	// Produce, Consume and Latency say how far the two gaps and the quantiles can be trusted.
 	Produce, Consume, Latency Certainty `json:"-"`
+	// LongestGap says when ProduceGapMS was.
+	LongestGap Gap `json:"-"`
 }
 
 // Certainty says whether a measured time is the whole truth. All but Exact are lower bounds.
@@ -56,7 +59,9 @@ type wait struct {
 	of       *history.Send // whose ack or delivery ends it; may be nil
 }
 
-func (w wait) ms() float64 { return float64(max(w.to-w.from, 0)) / millisecond }
+func (w wait) ms(stops history.Stops) float64 {
+	return float64(max(w.to-w.from-stops.Within(w.from, w.to), 0)) / millisecond
+}
 
 func (w wait) certainty() Certainty {
 	if w.open {
@@ -66,13 +71,14 @@ func (w wait) certainty() Certainty {
 }
 
 // longest measures the waits that overlap [from, to].
-func longest(waits []wait, from, to int64) (ms float64, c Certainty) {
+func (all *Waits) longest(waits []wait, from, to int64) (found Gap, c Certainty) {
 	for _, w := range waits {
 		if w.to >= from && w.from <= to {
-			ms, c = max(ms, w.ms()), max(c, w.certainty())
+			c = max(c, w.certainty())
+			found = longer(found, Gap{From: w.from, To: w.to, MS: w.ms(all.stops)})
 		}
 	}
-	return ms, c
+	return found, c
 }
 
 // Waits are all that the clients of one load waited for. Any number of windows can be measured on them.
@@ -81,11 +87,12 @@ type Waits struct {
 	partitions       [][]attempt // each by the end of its attempts
 	produce, consume []wait
 	periods          []history.Period
+	stops            history.Stops
 }
 
 // WaitsOf finds the waits of one load.
 func WaitsOf(h *history.History, load string) *Waits {
-	own, all := h.Of(load), &Waits{end: h.End()}
+	own, all := h.Of(load), &Waits{end: h.End(), stops: h.Stops}
 	bySlot := attemptsOf(h, own, all.end)
 	for _, slot := range sortedSlots(bySlot) {
 		attempts := bySlot[slot]
@@ -105,10 +112,12 @@ func (all *Waits) Window(start, end, settle int64) Window {
 	}
 	var latencies Latencies
 	for _, attempts := range all.partitions {
-		latencies.Add(w.count(attempts)...)
+		latencies.Add(w.count(attempts, all.stops)...)
 	}
-	w.ProduceGapMS, w.Produce = longest(all.produce, start, w.EndNS+settle)
-	w.ConsumeGapMS, w.Consume = longest(all.consume, start, w.EndNS+settle)
+	var delivery Gap
+	w.LongestGap, w.Produce = all.longest(all.produce, start, w.EndNS+settle)
+	delivery, w.Consume = all.longest(all.consume, start, w.EndNS+settle)
+	w.ProduceGapMS, w.ConsumeGapMS = w.LongestGap.MS, delivery.MS
 	for i := range all.periods {
 		w.addPeriod(&all.periods[i], settle, &latencies)
 	}
@@ -119,15 +128,24 @@ func (all *Waits) Window(start, end, settle int64) Window {
 // Gap is a time in which a send to one partition waited, and none was acknowledged.
 type Gap struct {
 	From, To int64
+	MS       float64      // its length without the stops of the runner
 	Open     bool         // it had not ended at To
 	Slot     history.Slot // zero where no send names it
+}
+
+// longer is the longer of two gaps, or the earlier of two that are equally long.
+func longer(a, b Gap) Gap {
+	if b.MS > a.MS || b.MS == a.MS && b.From < a.From {
+		return b
+	}
+	return a
 }
 
 // ProduceGaps lists the gaps of which Window reports the longest, without those that were folded into periods.
 func (all *Waits) ProduceGaps() []Gap {
 	gaps := make([]Gap, len(all.produce))
 	for i, w := range all.produce {
-		gaps[i] = Gap{From: w.from, To: max(w.from, w.to), Open: w.open}
+		gaps[i] = Gap{From: w.from, To: max(w.from, w.to), MS: w.ms(all.stops), Open: w.open}
 		if w.of != nil {
 			gaps[i].Slot = w.of.Slot
 		}
@@ -142,7 +160,7 @@ func Observe(h *history.History, load string, start, end, settle int64) Window {
 
 // count adds the sends of one partition to the window, and returns the latencies of those that overlap it. A send
 // that failed counts until the partition acknowledged again: left out, the worst ones would improve the quantiles.
-func (w *Window) count(attempts []attempt) (latencies []float64) {
+func (w *Window) count(attempts []attempt, stops history.Stops) (latencies []float64) {
 	next := wait{open: true} // ends at the partition's next ack
 	if len(attempts) > 0 {
 		next.to = attempts[len(attempts)-1].to
@@ -175,7 +193,7 @@ func (w *Window) count(attempts []attempt) (latencies []float64) {
 			w.Errors++
 		}
 		next.from = s.Call
-		latencies, w.Latency = append(latencies, next.ms()), max(w.Latency, next.certainty())
+		latencies, w.Latency = append(latencies, next.ms(stops)), max(w.Latency, next.certainty())
 	}
 	return latencies
 }
@@ -325,7 +343,7 @@ func Pauses(h *history.History, load string, from, to int64) map[string]float64 
 		}
 		seen[at] = true
 		if isSent && r.At >= from && sent <= to {
-			longest[r.Subscription] = max(longest[r.Subscription], float64(r.At-sent)/millisecond)
+			longest[r.Subscription] = max(longest[r.Subscription], wait{from: sent, to: r.At}.ms(h.Stops))
 		}
 	}
 	return longest
@@ -345,7 +363,7 @@ func Overdue(h *history.History, load, subscription string, sentBy int64) (ms fl
 		s := &h.Sends[i]
 		waits := s.Outcome == history.Pending || s.Outcome == history.OK && !given[place{s.Slot, s.Offset}]
 		if s.Load == load && s.Call <= sentBy && waits {
-			ms, found = max(ms, wait{from: s.Call, to: now}.ms()), true
+			ms, found = max(ms, wait{from: s.Call, to: now}.ms(h.Stops)), true
 		}
 	}
 	return ms, found

@@ -75,7 +75,7 @@ aspects:
       - {id: topics_up, title: List the topics, use: topic.list, with: {prefix: /default/scale-test-}}
       - {id: during_up, title: Look at the load during the rebalance, use: load.during, with: {load: "${load.id}", step: rebalanced, settle: 2s}}
       - {id: after_up, title: Let the load go on, use: load.wait, with: {load: "${load.id}", more: "${params.topics * 5}"}}
-      - {id: verify_up, title: Read everything and judge the history, use: load.verify, with: {load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
+      - {id: verify_up, title: Read everything and judge the history, use: load.verify, with: {gaps_from: fourth, load: "${load.id}"}, otherwise: "keep the data directories: a loss is a fault of the broker"}
     guards:
       - {id: baseline, title: a baseline was seen before the change, metric: verify_up.baseline_records, op: ">=", value: "${params.topics * params.rate}"}
       - {id: in_flight, title: sends were in flight during the rebalance, metric: during_up.in_flight, op: ">=", value: 1}
@@ -90,7 +90,7 @@ aspects:
       - {id: duplicates, title: records twice in a log, metric: verify_up.duplicates + verify_up.client_duplicates, op: "==", value: 0}
       - {id: order, title: breaks of order, metric: verify_up.order_breaks, op: "==", value: 0}
       - {id: all, title: violations of any kind, metric: verify_up.violations, op: "==", value: 0, detail: "${verify_up.first_violation}"}
-      - {id: gap, title: "longest produce gap, ms", metric: during_up.produce_gap_ms, op: "<", value: "${params.gap_max}", detail: "baseline p99 ${verify_up.baseline_p99_ms} ms"}
+      - {id: gap, title: "longest produce gap, ms", metric: verify_up.produce_gap_ms, op: "<", value: "${params.gap_max}", detail: "baseline p99 ${verify_up.baseline_p99_ms} ms"}
 
   - id: scale-down
     title: The fourth broker is drained and removed; then one that is the controller

@@ -1,0 +1,150 @@
+package verb
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ister-mq/ister/setups"
+)
+
+// Exit is a broker that has ended, crashed or restarted although no verb asked for it.
+type Exit struct {
+	Broker string
+	What   string // as it reads after the broker's name
+	// Command is the id of a step whose shell command may have asked for it, or "".
+	Command string
+
+	isRemoval bool // the broker has logged that it was removed, after which it has to end
+}
+
+// String says in one clause what happened.
+func (x Exit) String() string { return x.Broker + " " + x.What }
+
+// exits follows the processes of a run's brokers. It looks before a verb starts or ends one, so that a restart cannot
+// hide a crash.
+type exits struct {
+	mu        sync.Mutex
+	brokers   map[string]*watchedProcess // guarded by mu, like everything below
+	found     []*Exit
+	command   string // the latest step whose shell command may end brokers
+	maySignal bool   // such a command may have sent a signal
+}
+
+// watchedProcess is what was last seen of one broker.
+type watchedProcess struct {
+	isUp     bool
+	pid      int
+	verbs    int   // how many verbs are starting or ending it now
+	wasTaken bool  // a verb has ever done so
+	exit     *Exit // why it is down, if no verb has ended it
+}
+
+func (x *exits) of(name string) *watchedProcess {
+	if x.brokers == nil {
+		x.brokers = map[string]*watchedProcess{}
+	}
+	if x.brokers[name] == nil {
+		x.brokers[name] = &watchedProcess{}
+	}
+	return x.brokers[name]
+}
+
+// LookForExits compares the brokers' processes with the last look.
+func (e *Env) LookForExits() {
+	e.exits.mu.Lock()
+	defer e.exits.mu.Unlock()
+	_, isForeign := setups.As[setups.Foreign](e.Cluster) // The pid of a JVM changes while its script starts it.
+	for _, b := range e.Cluster.Brokers() {
+		p := e.exits.of(b.Name)
+		if p.verbs > 0 {
+			continue
+		}
+		isReplaced := b.Running && !isForeign && p.pid != 0 && b.PID != 0 && b.PID != p.pid
+		if p.isUp && (!b.Running || isReplaced) {
+			p.exit = &Exit{Broker: b.Name, What: "ended", Command: e.exits.command}
+			e.exits.found = append(e.exits.found, p.exit)
+		}
+		// The copy of a container's log may lag behind its end, so each look reads it again.
+		if p.exit != nil && !p.exit.isRemoval {
+			p.exit.isRemoval = endsWithRemoval(filepath.Join(e.Dir, b.LogFile))
+		}
+		if p.exit != nil && b.Running {
+			p.exit.What = "ended and was started again"
+			p.exit = nil
+		}
+		p.isUp, p.pid = b.Running, b.PID
+	}
+}
+
+// takeProcesses says that a verb starts or ends these brokers, until it calls release. With mustRun the verb has seen
+// them run, so that one which is gone by then has ended by itself.
+func (e *Env) takeProcesses(names ...string) (release func(mustRun bool)) {
+	e.LookForExits()
+	e.exits.mu.Lock()
+	defer e.exits.mu.Unlock()
+	for _, name := range names {
+		p := e.exits.of(name)
+		p.verbs++
+		p.wasTaken = true
+	}
+	return func(mustRun bool) {
+		e.exits.mu.Lock()
+		defer e.exits.mu.Unlock()
+		for _, name := range names {
+			b, _ := e.broker(name) // One that does not exist does not run.
+			p := e.exits.of(name)
+			p.verbs--
+			p.isUp, p.pid = b.Running || mustRun, b.PID
+		}
+	}
+}
+
+// adminCommand matches one call of `ister admin` or `ister mcp`. Neither ends a broker, except by removing it.
+var adminCommand = regexp.MustCompile("^['\"]?([^\\s;&|`$]*[/\\\\])?ister(\\.exe)?['\"]? +(admin|mcp) [^;&|`(\\n]*$")
+
+// noteCommand notes that the running step hands the cluster to a shell command, or without one to a person. What that
+// does to brokers is not known, and may outlast the step.
+func (e *Env) noteCommand(ctx context.Context, command string) {
+	if adminCommand.MatchString(strings.TrimSpace(command)) {
+		return
+	}
+	e.LookForExits()
+	e.exits.mu.Lock()
+	defer e.exits.mu.Unlock()
+	e.exits.command = stepOf(ctx)
+	e.exits.maySignal = e.exits.maySignal || strings.Contains(command, "kill")
+}
+
+// Exits lists the brokers that have ended, crashed or restarted although no verb asked for it, each once.
+func (e *Env) Exits(ctx context.Context) []Exit {
+	e.LookForExits()
+	var seen []Exit
+	e.exits.mu.Lock()
+	for _, x := range e.exits.found {
+		if !x.isRemoval {
+			seen = append(seen, *x)
+		}
+	}
+	command, maySignal := e.exits.command, e.exits.maySignal
+	e.exits.mu.Unlock()
+	seen = append(e.withoutUnregistered(ctx, seen), e.remoteExits(ctx, command)...)
+
+	var all []Exit
+	for _, b := range e.Cluster.Brokers() {
+		crash := firstCrash(filepath.Join(e.Dir, b.LogFile))
+		first := slices.IndexFunc(seen, func(x Exit) bool { return x.Broker == b.Name })
+		switch {
+		case strings.HasPrefix(crash, "SIG") && maySignal:
+			all = append(all, Exit{Broker: b.Name, What: "ended with " + crash, Command: command})
+		case crash != "": // It counts also while a verb stops or starts the broker.
+			all = append(all, Exit{Broker: b.Name, What: "crashed with " + crash})
+		case first >= 0:
+			all = append(all, seen[first])
+		}
+	}
+	return all
+}

@@ -61,7 +61,8 @@
 //	commands.go       runs in which a shell runs what a client says
 //	attach.go         runs on the server's own cluster
 //	proof.go          a change under a proof
-//	proof_command.go  the process that makes that change; waiting for the end of a change
+//	proof_command.go  the process that makes that change
+//	change_end.go     waiting for the end of a change, and its result then
 //	steps.go          step tools, scenario_step, scenario_resume
 //	standing.go       where a run stands: paused, under way, ended; what comes next
 //	runner.go         finding runs; the runner as a process of its own

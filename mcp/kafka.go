@@ -292,12 +292,15 @@ func (o *kafkaOutcome) setRemoval(r *kafkaops.Removal) {
 
 func showKafkaStatus(ctx context.Context, s *Server, in input) (*answer, error) {
 	job := s.kafkaJob.Load()
+	// A job that ends after the status was read counts as running, or its outcome would stand beside an older status.
+	isRunning := job != nil && !job.hasEnded()
 	status, err := onKafka(s, func(c *kafkaops.Cluster) (kafkaops.Status, error) {
 		wait, cancel := context.WithTimeout(ctx, time.Duration(in.number("max_wait_s"))*time.Second)
 		defer cancel()
-		if job != nil && !job.hasEnded() {
+		if isRunning {
 			select {
 			case <-job.ended:
+				isRunning = false
 			case <-wait.Done():
 			}
 		} else if status, err := c.Await(wait); wait.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -309,7 +312,7 @@ func showKafkaStatus(ctx context.Context, s *Server, in input) (*answer, error) 
 		return nil, err
 	}
 	out := kafkaStatus{Status: status}
-	if job != nil && job.hasEnded() {
+	if job != nil && !isRunning {
 		out.Outcome = &job.outcome
 	} else if job != nil { // It has not claimed the journal yet, or waits for the proof.
 		out.State = kafkaops.Running

@@ -188,6 +188,9 @@ func (s *Server) proofAnswer(state proofState, r *runfile.Run) (*answer, error) 
 				summary += "; " + c.Detail
 			}
 		}
+		if len(r.Notes) > 0 {
+			summary += "; " + abridgeTo(strings.Join(r.Notes, " "), 500)
+		}
 		if len(r.Leftovers) > 0 {
 			summary += "; the proof left behind: " + strings.Join(r.Leftovers, ", ")
 		}

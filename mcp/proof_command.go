@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 
-	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
@@ -140,77 +139,5 @@ func (s *Server) changeAndWait(ctx context.Context, in input) (*answer, error) {
 		f.Retry, f.Fix = false, &fix{Tool: "diagnose_health", Args: map[string]any{}, Why: "see how the cluster is"}
 		return nil, f
 	}
-	if ended != "" {
-		a.summary = ended
-	}
-	return a, nil
-}
-
-// awaitChange waits for the end of a change that has been answered. It returns a new summary where the answer's is out
-// of date, and puts the operation's end into the answer.
-func (s *Server) awaitChange(ctx context.Context, in input, a *answer) (summary string, err error) {
-	var begun struct {
-		NodeID    int32 `json:"node_id"`
-		Operation struct {
-			ID uint64 `json:"operation_id,string"`
-		} `json:"operation"`
-	}
-	if err := json.Unmarshal(mustJSON(a.body), &begun); err != nil {
-		return "", fmt.Errorf("read the answer: %w", err)
-	}
-	cluster := s.ops()
-	cluster.Tell = func(line string) { setProgress(ctx, line) }
-	switch in.tool.name {
-	case addNodeName:
-		if err := cluster.WaitInService(ctx, begun.NodeID); err != nil {
-			return "", err
-		}
-		return s.describeAdded(ctx, begun.NodeID), nil
-	case "cluster_decommission_cancel":
-		return "", cluster.WaitInService(ctx, in.id("node_id"))
-	case "cluster_decommission", "brokers_replace":
-		leaving := max(in.id("node_id"), in.id("broker_id")) // Each tool has one of the two.
-		_, err := cluster.WaitGone(ctx, leaving)
-		return fmt.Sprintf("Broker %d has left the cluster", leaving), err
-	case "cluster_onboard", "cluster_scale_in":
-		return "", s.awaitLiveOperations(ctx)
-	}
-	if begun.Operation.ID == 0 {
-		return "", nil
-	}
-	op := &adminv1.Operation{OperationId: begun.Operation.ID}
-	if in.tool.name == "operations_cancel" { // That one does not succeed.
-		op, err = cluster.WaitOperation(ctx, op.GetOperationId(), nil)
-	} else {
-		op, err = cluster.Finish(ctx, op)
-	}
-	if err != nil {
-		return "", err
-	}
-	return describeOperation(op) + a.obstacles, a.setOperation(op)
-}
-
-func (s *Server) awaitLiveOperations(ctx context.Context) error {
-	live, err := s.admin.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
-	for _, op := range live.GetOperations() {
-		if _, err := s.ops().Finish(ctx, op); err != nil {
-			return err
-		}
-	}
-	return err
-}
-
-// setOperation replaces the operation in an answer by a later state of it.
-func (a *answer) setOperation(op *adminv1.Operation) error {
-	later, err := message(op, "")
-	if err != nil {
-		return err
-	}
-	body, err := object(a.body)
-	if err != nil {
-		return err
-	}
-	body["operation"] = later.body
-	a.body, a.next = body, nextOfOperation(op)
-	return nil
+	return ended, nil
 }

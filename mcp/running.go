@@ -447,6 +447,9 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		out.Change = &change
 	}
 	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
+	if len(r.Notes) > 0 { // They say what a pass has not judged.
+		a.summary += "; " + abridgeTo(strings.Join(r.Notes, " "), 500)
+	}
 	if out.Change != nil {
 		a.summary += "; " + abridgeTo(out.Change.Summary, 300)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios"
 )
 
@@ -420,6 +421,45 @@ type resumed struct {
 	Ended   bool   `json:"ended"`
 }
 
+// turnMax bounds the wait of scenario_resume for a pause that the run is on its way to.
+const turnMax = 20 * time.Second
+
+// awaitTurn returns once a run can take the order to resume, or needs none. It refuses an order that would be lost.
+func (s *Server) awaitTurn(ctx context.Context, dir, until string) (*standing, error) {
+	watch, deadline := &watcher{dir: dir}, time.Now().Add(turnMax)
+	for hasWaited := false; ; hasWaited = true {
+		at, err := watch.look()
+		if err != nil || at.ended() {
+			return at, err
+		}
+		id := at.record.ID
+		if err := s.notAbandoned(id); err != nil {
+			return nil, err
+		}
+		refusal := &failure{
+			Code: codeRunNotPaused, Message: "run " + id + " is not paused, so it has not got this order",
+			Got: "a run that goes on", Expected: "a paused run", Retry: true,
+			Fix: &fix{Tool: "scenario_wait", Args: map[string]any{"run_id": id}, Why: "wait until it pauses or ends"},
+		}
+		// Until the runner has read an earlier order, its state does not say whether it will pause again.
+		mayPause := at.state.WillPause || at.ordered
+		switch {
+		case at.paused() && hasWaited && at.state.Pause.Failed: // To resume would clean up before the caller knows.
+			refusal.Code, refusal.Retry = codeStepFailed, false
+			refusal.Message = "run " + id + " has failed before it got this order, and is paused"
+			refusal.Got, refusal.Expected = abridgeTo(at.state.Pause.Message, 300), "a pause that was asked for"
+			return nil, refusal
+		case at.paused(), !mayPause && until == "":
+			return at, nil
+		case !mayPause, time.Now().After(deadline):
+			return nil, refusal
+		}
+		if err := sleep.For(ctx, waitPoll); err != nil {
+			return nil, err
+		}
+	}
+}
+
 func resumeScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	dir, record, err := s.findRun(in.text("run_id"))
 	if err != nil {
@@ -428,8 +468,7 @@ func resumeScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 	if err := s.contained(record); err != nil {
 		return nil, err
 	}
-	watch := &watcher{dir: dir}
-	at, err := watch.look()
+	at, err := s.awaitTurn(ctx, dir, in.text("until"))
 	if err != nil {
 		return nil, err
 	}
@@ -441,9 +480,6 @@ func resumeScenario(ctx context.Context, s *Server, in input) (*answer, error) {
 				return nil, err
 			}
 			order = runfile.StepOrder(until)
-		}
-		if err := s.notAbandoned(record.ID); err != nil {
-			return nil, err
 		}
 		if err := runfile.Give(dir, at.state.Pause.Number, order); err != nil {
 			return nil, runnerFailure(err)

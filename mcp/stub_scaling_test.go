@@ -41,5 +41,8 @@ func (s *stub) TakeScaleInStep(_ context.Context, r *adminv1.TakeScaleInStepRequ
 		return nil, err
 	}
 	s.changed("scale-in")
-	return &adminv1.ScaleIn{NodeId: r.GetNodeId(), Removed: r.GetStep() == adminv1.TakeScaleInStepRequest_REMOVE}, nil
+	if r.GetStep() == adminv1.TakeScaleInStepRequest_REMOVE {
+		return &adminv1.ScaleIn{NodeId: r.GetNodeId(), Removed: true}, nil
+	}
+	return &adminv1.ScaleIn{NodeId: r.GetNodeId(), Moves: 3}, nil
 }

@@ -204,9 +204,6 @@ func (s *stub) plan() *adminv1.Plan {
 }
 
 func (s *stub) operation(id uint64, state adminv1.Operation_State) *adminv1.Operation {
-	if s.isQuick {
-		state = adminv1.Operation_SUCCEEDED
-	}
 	return &adminv1.Operation{OperationId: id, Kind: adminv1.Operation_REBALANCE, State: state, MovesTotal: 300, MovesDone: 1, Revision: 90, Moves: s.plan().GetMoves()}
 }
 
@@ -233,6 +230,7 @@ func (s *stub) Unload(_ context.Context, r *adminv1.UnloadRequest) (*adminv1.Unl
 		}
 		s.changed("unload")
 		out.Operation = s.operation(8, adminv1.Operation_RUNNING)
+		out.Certificate = &adminv1.DrainCertificate{State: adminv1.Node_DRAINING, Moves: 3}
 	}
 	return out, nil
 }
@@ -392,10 +390,16 @@ func (s *stub) DeleteNamespace(_ context.Context, r *adminv1.DeleteNamespaceRequ
 }
 
 func (s *stub) ListOperations(context.Context, *adminv1.ListOperationsRequest) (*adminv1.ListOperationsResponse, error) {
+	if s.isQuick {
+		return &adminv1.ListOperationsResponse{}, nil
+	}
 	return &adminv1.ListOperationsResponse{Operations: []*adminv1.Operation{s.operation(7, adminv1.Operation_RUNNING)}}, nil
 }
 
 func (s *stub) GetOperation(_ context.Context, r *adminv1.GetOperationRequest) (*adminv1.GetOperationResponse, error) {
+	if s.isQuick {
+		return &adminv1.GetOperationResponse{Operation: s.operation(r.GetOperationId(), adminv1.Operation_SUCCEEDED)}, nil
+	}
 	return &adminv1.GetOperationResponse{Operation: s.operation(r.GetOperationId(), adminv1.Operation_RUNNING)}, nil
 }
 
@@ -434,7 +438,7 @@ func (s *stub) Decommission(_ context.Context, r *adminv1.DecommissionRequest) (
 		}
 		s.changed("decommission")
 	}
-	return &adminv1.DecommissionResponse{Departures: []*adminv1.Departure{{NodeId: r.GetNodeIds()[0], Leaving: !r.GetCancel(), Replicas: 3}}, DryRun: r.GetDryRun()}, nil
+	return &adminv1.DecommissionResponse{Departures: []*adminv1.Departure{{NodeId: r.GetNodeIds()[0], Leaving: !r.GetCancel(), Replicas: 3, Moves: 3}}, DryRun: r.GetDryRun()}, nil
 }
 
 func (s *stub) GetDecommission(context.Context, *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {

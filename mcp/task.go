@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -86,10 +87,14 @@ func (s *Server) runTask(
 		first = s.call(ctx, t, request)
 	}
 	last, lastTool := first, t.name
+	var lastWait *protocol.CallToolResult
 	for next := nextWait(last, lastTool); next != nil; next = nextWait(last, lastTool) {
 		var wait protocol.CallToolRequest
 		wait.Params.Arguments = next.Args
 		last, lastTool = s.call(ctx, s.find(next.Tool), wait), next.Tool
+		if slices.Contains(waitingTools, lastTool) && !last.IsError {
+			lastWait = last
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -97,7 +102,7 @@ func (s *Server) runTask(
 	if last == first || lastTool == t.name {
 		return last, nil
 	}
-	return withOutcome(first, last)
+	return withOutcome(first, cmp.Or(lastWait, first), last)
 }
 
 // nextWait is the call with which a task goes on after a result of a tool, or nil at its end.
@@ -118,8 +123,9 @@ func nextWait(result *protocol.CallToolResult, of string) *fix {
 	return next
 }
 
-// withOutcome is the first result of a task with the last in it, whose summary and next count.
-func withOutcome(first, last *protocol.CallToolResult) (*protocol.CallToolResult, error) {
+// withOutcome is the first result of a task with the last in it, whose summary and next count. Fields that the
+// last wait has too get its values, so that none tells of the start while the summary tells of the end.
+func withOutcome(first, lastWait, last *protocol.CallToolResult) (*protocol.CallToolResult, error) {
 	out, err := object(first.StructuredContent)
 	if err != nil {
 		return nil, err
@@ -128,7 +134,21 @@ func withOutcome(first, last *protocol.CallToolResult) (*protocol.CallToolResult
 	if err != nil {
 		return nil, err
 	}
-	if !last.IsError {
+	later, err := object(lastWait.StructuredContent)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range later {
+		if _, has := out[name]; has {
+			out[name] = value
+		}
+	}
+	if later["ended"] == true {
+		delete(out, "next_step")
+	}
+	if last.IsError {
+		out["summary"], out["next"] = outcome["message"], []any{}
+	} else {
 		out["summary"], out["next"] = outcome["summary"], outcome["next"]
 		delete(outcome, "summary")
 		delete(outcome, "next")

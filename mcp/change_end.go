@@ -109,7 +109,8 @@ func (s *Server) awaitOperation(
 	if in.tool.name != "brokers_unload" {
 		return a.ended(summary, &adminv1.GetOperationResponse{Operation: op}, "operation")
 	}
-	held, err := s.admin.Brokers.GetDrainCertificate(ctx, &adminv1.GetDrainCertificateRequest{BrokerId: in.id("broker_id")})
+	request := &adminv1.GetDrainCertificateRequest{BrokerId: in.id("broker_id")}
+	held, err := s.admin.Brokers.GetDrainCertificate(ctx, request)
 	if err != nil {
 		return nil, err
 	}

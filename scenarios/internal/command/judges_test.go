@@ -21,7 +21,7 @@ import (
 
 // The method: a scenario is drawn in which topics, groups, loads and streams come and go, and in which b3 is killed at
 // a drawn place. It runs twice. On a sound cluster it has to pass. On one that loses a record or a group's offsets at
-// that kill, it has to fail, whatever the file has read or mentioned before and after. It runs a third time on a cluster
+// that kill, it has to fail, whatever the file has read or mentioned before and after. A third run is on a cluster
 // that keeps every record, but has one of the ailments of cluster_test.go from that kill on. Every other scenario ends
 // with a step that tests nothing, which must be told and must not change the verdict.
 

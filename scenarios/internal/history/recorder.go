@@ -272,5 +272,6 @@ func (r *Recorder) since(from extent) (news History, next extent, old endings) {
 		}
 	}
 	r.ended = ended{}
-	return news, extent{len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), len(h.Stops), r.folds}, old
+	next = extent{len(h.Sends), len(h.Receives), len(h.Acks), len(h.Disturbances), len(h.Reads), len(h.Stops), r.folds}
+	return news, next, old
 }

@@ -333,7 +333,8 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	}
 	baseline := verdict.Baseline(h, in.Load)
 	out.BaselineRecords, out.BaselineP99MS = int64(baseline.Acked), tenth(baseline.P99MS)
-	whole, err := env.observe(ctx, in.Load, window{end: h.Until, within: verifyWithin, gapsFrom: env.beginningOf(in.GapsFrom)})
+	untilNow := window{end: h.Until, within: verifyWithin, gapsFrom: env.beginningOf(in.GapsFrom)}
+	whole, err := env.observe(ctx, in.Load, untilNow)
 	if err != nil {
 		return out, err
 	}

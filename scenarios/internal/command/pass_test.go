@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -143,7 +144,8 @@ func TestARunThatJudgesNothingSaysSo(t *testing.T) {
 
 func TestALoadWithoutAnAcknowledgementProvesNothing(t *testing.T) {
 	t.Parallel()
-	r := ranShort(t, fakecluster.Setup{}, runfile.Inconclusive, shortFile(t, `topics: {orders: {config: {max.message.bytes: 1024}}}
+	refusing := fakecluster.Setup{OnForm: func(kafka *kfake.Cluster) { refuseUntilTopic(kafka, kerr.MessageTooLarge, "") }}
+	r := ranShort(t, refusing, runfile.Inconclusive, shortFile(t, oneTopic+`
 load: false
 steps:
   - load.start: {size: 100000, consume: false}

@@ -119,6 +119,16 @@ func (e *Env) root(logins []string) (*client.Client, error) {
 	return e.as(logins[0])
 }
 
+// verdictAdmin is Admin for the runner's own verdict, which access.close must not shut out. Call done after its use.
+func (e *Env) verdictAdmin() (admin *client.Client, done func(), err error) {
+	if login := e.rootLogin.Load(); login != nil {
+		admin, err = e.as(*login)
+		return admin, func() { admin.Close() }, err
+	}
+	admin, err = e.Admin()
+	return admin, func() {}, err
+}
+
 func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, error) {
 	out := accessCloseOutputs{Users: []string{}, Logins: []string{}}
 	runner, err := env.Admin()
@@ -181,6 +191,7 @@ func accessClose(ctx context.Context, env *Env, _ none) (accessCloseOutputs, err
 		return out, fmt.Errorf("switch authorization on: %w", err)
 	}
 	out.Enabled = r.GetEnabled()
+	env.rootLogin.Store(&out.Logins[0])
 	return out, nil
 }
 
@@ -191,6 +202,9 @@ func accessOpen(ctx context.Context, env *Env, in accessOpenInputs) (accessOpenO
 	}
 	defer root.Close()
 	r, err := root.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{})
+	if err == nil {
+		env.rootLogin.Store(nil)
+	}
 	return accessOpenOutputs{Enabled: r.GetEnabled()}, err
 }
 

@@ -92,10 +92,11 @@ func (e *Env) liveChanges(ctx context.Context) ([]change, error) {
 	if e.kafkaOnly() {
 		return e.reassignments(ctx)
 	}
-	admin, err := e.Admin()
+	admin, done, err := e.verdictAdmin()
 	if err != nil {
 		return nil, err
 	}
+	defer done()
 	live, err := operationsAndGoals(ctx, admin)
 	if isWithheld(err) {
 		return nil, fmt.Errorf("%w: %w", errChangesHidden, err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ister-mq/ister/admin/client"
@@ -86,7 +87,8 @@ type Env struct {
 	leftovers []string                // guarded by mu: what could not be removed
 	resources []resource              // guarded by mu, in order of their first use
 
-	removers removers
+	removers  removers
+	rootLogin atomic.Pointer[string] // from access.close until access.open
 }
 
 func (e *Env) leave(what string) {

@@ -93,7 +93,10 @@ func (e *Env) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFi
 	}
 	isFinal = true
 	for _, id := range check.GetUnknown() {
-		name, isKnown := e.NameOf(int64(id))
+		name, isKnown := xslices.Find(namesOf(e.Cluster.Brokers()), func(name string) bool {
+			known, _ := e.knownID(name)
+			return known == int64(id)
+		})
 		if isKnown && !e.runs(name) {
 			continue
 		}
@@ -110,10 +113,11 @@ func (e *Env) forksIn(response *adminv1.VerifyReplicasResponse) (out Forks, isFi
 }
 
 func (e *Env) compareDigests(ctx context.Context) (*adminv1.VerifyReplicasResponse, error) {
-	admin, err := e.Admin()
+	admin, done, err := e.verdictAdmin()
 	if err != nil {
 		return nil, err
 	}
+	defer done()
 	for after := afterAllTopics; ; {
 		response, err := admin.Operations.VerifyReplicas(ctx, &adminv1.VerifyReplicasRequest{After: after})
 		after = response.GetNext()

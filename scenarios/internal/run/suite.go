@@ -54,7 +54,7 @@ func BeginSuite(options Options, repro string, cells []runfile.Cell) (*Suite, er
 	}
 	s.log.Add(runfile.Event{Kind: runfile.RunStarted, Text: "suite " + id})
 	s.log.Add(runfile.Event{Kind: runfile.StageStarted, Stage: suiteName, Judged: true})
-	s.keep(runfile.SaveState(dir, id, runfile.StateRunning, nil, nil))
+	s.keep(runfile.SaveState(dir, id, runfile.StateRunning, nil, nil, false))
 	s.keep(saveSuite(dir, s.Record, s.formats))
 	if s.err != nil {
 		return nil, errors.Join(s.err, events.Close())
@@ -134,7 +134,7 @@ func (s *Suite) End(isInterrupted bool) error {
 func endSuite(dir string, r *runfile.Run, formats []string, at time.Time) error {
 	r.EndedAt = at.UTC()
 	r.TookMS = at.Sub(r.StartedAt).Milliseconds()
-	return errors.Join(runfile.SaveState(dir, r.ID, runfile.StateEnded, nil, nil), saveSuite(dir, r, formats))
+	return errors.Join(runfile.SaveState(dir, r.ID, runfile.StateEnded, nil, nil, false), saveSuite(dir, r, formats))
 }
 
 // saveSuite writes the record last, since whoever sees a verdict in it goes on to read the reports.

@@ -26,7 +26,9 @@ type verification struct {
 type verifyError struct{ verification }
 
 // hasOnlyFork reports that metadata differs, and no replica.
-func (v verification) hasOnlyFork() bool { return v.Differing == 0 && len(v.Metadata.GetDiffering()) > 0 }
+func (v verification) hasOnlyFork() bool {
+	return v.Differing == 0 && len(v.Metadata.GetDiffering()) > 0
+}
 
 func (e *verifyError) Error() string {
 	if e.hasOnlyFork() {

@@ -142,7 +142,9 @@ func wantLog(t *testing.T, s Store, log []*raft.Log) {
 	if wantFirst, wantLast := span(log); first != wantFirst || last != wantLast {
 		t.Fatalf("the log has the entries %d to %d, expected %d to %d", first, last, wantFirst, wantLast)
 	}
-	text := func(l *raft.Log) string { return fmt.Sprint(l.Index, describe(l), l.Extensions, l.AppendedAt.UTC()) }
+	text := func(l *raft.Log) string {
+		return fmt.Sprintf("%d: %s, %q, %v", l.Index, describe(l), l.Extensions, l.AppendedAt.UTC())
+	}
 	got := new(raft.Log)
 	for _, want := range log {
 		if err := s.GetLog(want.Index, got); err != nil || text(got) != text(want) {

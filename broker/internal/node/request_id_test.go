@@ -176,7 +176,7 @@ func TestResetThatWasCutShortIsUnknownOnceTheGroupHasMoved(t *testing.T) {
 		end()
 		r.do("ResetOffsets", `{"group_id":"billing","to_offset":3}`)
 		_, err := r.send(r.controller(), "ResetOffsets", request, idHeader, someID, ageHeader, "2000")
-		wantRefused(t, "the repetition", err, "may or may not have been done: the group has moved")
+		wantRefused(t, "the repetition", err, "may or may not have been done: the group may have been used")
 		if got := r.number("committed", "DescribeGroup", `{"group_id":"billing"}`); got != 3 {
 			t.Errorf("the group is at %d, expected 3", got)
 		}

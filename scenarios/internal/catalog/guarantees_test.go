@@ -53,7 +53,7 @@ var bounds = []bound{
 	{words: "%s s if in both", test: "partition-and-heal", gapsOf: cuts(false)},
 	{words: "%s s if the broker is frozen", test: "partition-and-heal", gapsOf: freezes},
 	{
-		words: "within %s ms if its port refuses", test: "TestKilledNodeIsFencedAtOnce",
+		words: "within %s ms if its kernel closes", test: "TestKilledNodeIsFencedAtOnce",
 		file: "broker/internal/controlplane/liveness_test.go", code: "if took > %s*time.Millisecond {\n\t\t\tt.Errorf(\"took",
 	},
 	{

@@ -158,6 +158,10 @@ type compaction struct {
 	// superseder is the least offset of a record for whose sake another one was removed.
 	superseder model.Offset
 	report     Compacted
+
+	// All segments share these buffers, since each garbage collection delays the requests of other topics.
+	scanner  scanner
+	writeBuf []byte
 }
 
 // source is a closed segment as the compaction found it.
@@ -330,8 +334,10 @@ func (c *compaction) eachBatch(s source, do func(h record.Header, batch []byte) 
 	}
 	defer c.log.release(h)
 	next := s.base
-	for sc := newScanner(h.file, segmentHeader, s.size); ; {
-		header, batch, err := sc.expect(s.base, next, true)
+	c.scanner.f = h.file
+	c.scanner.jump(segmentHeader, s.size)
+	for {
+		header, batch, err := c.scanner.expect(s.base, next, true)
 		if err == errScanEnd {
 			return nil
 		}

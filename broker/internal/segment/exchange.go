@@ -91,7 +91,8 @@ func (c *compaction) write(name string, group []source) (*writer, error) {
 		return nil, fmt.Errorf("create compacted segment: %w", err)
 	}
 	first, last := group[0], group[len(group)-1]
-	w := &writer{file: f, made: l.newSegment(first.base, f, l.now()), interval: l.cfg.IndexIntervalBytes}
+	w := &writer{file: f, made: l.newSegment(first.base, f, l.now()), buf: c.writeBuf, interval: l.cfg.IndexIntervalBytes}
+	defer func() { c.writeBuf = w.buf[:0] }()
 	for _, s := range group {
 		err := c.eachBatch(s, func(h record.Header, batch []byte) (bool, error) {
 			out, err := c.reduce(h, batch)

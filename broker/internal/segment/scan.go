@@ -37,16 +37,18 @@ func (s *scanner) jump(at, limit int64) {
 // limit is nearer.
 func (s *scanner) window(n int64) ([]byte, error) {
 	n = min(n, s.limit-s.at)
-	if skip := s.at - s.from; skip <= int64(len(s.buf)) && int64(len(s.buf))-skip >= n {
-		return s.buf[skip:], nil
+	buffered := s.buf[min(s.at-s.from, int64(len(s.buf))):]
+	if int64(len(buffered)) >= n {
+		return buffered, nil
 	}
 	want := min(max(n, scanBytes), s.limit-s.at)
 	if int64(cap(s.buf)) < want {
 		s.buf = make([]byte, want)
 	}
 	s.buf, s.from = s.buf[:want], s.at
-	got, err := s.f.ReadAt(s.buf, s.at)
-	s.buf = s.buf[:got]
+	kept := copy(s.buf, buffered)
+	got, err := s.f.ReadAt(s.buf[kept:], s.at+int64(kept))
+	s.buf = s.buf[:kept+got]
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read at byte %d: %w", s.at, err)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // compactionRest is how many times longer than it has worked a compaction rests, if that is faster than its rate.
-const compactionRest = 4
+const compactionRest = 7
 
 // pace spreads the work of a compaction over time.
 type pace struct {

@@ -12,7 +12,7 @@ func TestCompactionExceedsOnlyARateThatNobodySet(t *testing.T) {
 		work, want time.Duration // for each MiB, and for 32 of them
 	}{
 		{false, time.Millisecond, time.Second},
-		{true, time.Millisecond, 160 * time.Millisecond},
+		{true, time.Millisecond, 256 * time.Millisecond},
 		{true, 20 * time.Millisecond, time.Second},
 		{true, 100 * time.Millisecond, 3200 * time.Millisecond},
 	} {

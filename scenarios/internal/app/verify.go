@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/effect"
 	"github.com/ister-mq/ister/scenarios/internal/intercept"
@@ -201,6 +202,7 @@ func (a *App) offsetsOf(ctx context.Context, group string) (kadm.OffsetResponses
 		if waitErr := sleep.For(ctx, retryAfter); waitErr != nil {
 			return nil, errors.Join(err, waitErr)
 		}
+		rawkafka.RefreshBrokers(ctx, a.feeder.client)
 	}
 }
 

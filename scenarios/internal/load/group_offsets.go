@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
@@ -63,6 +64,9 @@ func (g *Group) fetchCommits(ctx context.Context, client *kgo.Client) (kadm.Offs
 	committed, err := kadm.NewClient(client).FetchOffsets(ctx, g.id)
 	if err != nil && errorName(err) == kerr.GroupIDNotFound.Message {
 		return nil, nil
+	}
+	if err != nil {
+		rawkafka.RefreshBrokers(ctx, client)
 	}
 	return committed, err
 }

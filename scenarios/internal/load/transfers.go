@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/scenarios/internal/history"
 )
 
@@ -257,6 +258,7 @@ func (t *Transfers) WaitProcessed(ctx context.Context, bootstrap Bootstrap) erro
 	return until(ctx, func() string {
 		done, err := admin.FetchOffsets(ctx, t.id)
 		if err != nil {
+			rawkafka.RefreshBrokers(ctx, client)
 			return err.Error()
 		}
 		for _, m := range marks {

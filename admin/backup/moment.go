@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -34,9 +35,10 @@ var errHoldBroken = errors.New("commits went on before the ends of the logs were
 func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []string) error {
 	// The first look is without a hold. It opens the connections, which keeps the hold short, and a backup that cannot
 	// be made at all delays no producer.
-	began := time.Now()
 	err := o.lookUp(ctx, c, m, topics)
-	for o.mayPass(err) && time.Since(began) < looksFor && sleep.For(ctx, retryPauseMax) == nil {
+	failedAt := time.Now() // A silent broker may have made that look last longer than looksFor.
+	for err != nil && !isFinal(err) && time.Since(failedAt) < looksFor && sleep.For(ctx, retryPauseMax) == nil {
+		rawkafka.RefreshBrokers(ctx, c.client)
 		err = o.lookUp(ctx, c, m, topics)
 	}
 	if err != nil {
@@ -60,12 +62,8 @@ func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []s
 		case sleep.For(ctx, momentPause) != nil:
 			return context.Cause(ctx)
 		}
+		rawkafka.RefreshBrokers(ctx, c.client)
 	}
-}
-
-// mayPass reports an error of the Kafka protocol or of the admin API that a failover ends. Without a quorum none comes.
-func (o Options) mayPass(err error) bool {
-	return kerr.IsRetriable(err) || isUnavailable(err) && !o.WithoutQuorum
 }
 
 func (o Options) release(ctx context.Context, id string) error {

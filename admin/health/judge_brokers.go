@@ -25,6 +25,11 @@ func (j *judge) brokers() string {
 		id, object := b.GetBrokerId(), node(b.GetBrokerId())
 		n, asked := nodes[id]
 		switch {
+		case b.GetFenced() && j.isArriving(b, n):
+			why := cmp.Or(strings.Join(n.Status.GetNotReadyReasons(), "; "), "the controller still has it fenced")
+			j.found(Warning, "BROKER_NOT_READY", object, "wait for what it names; if it stays so, read its log",
+				"broker %d is new and not ready yet: %s", id, why)
+			continue
 		case b.GetFenced():
 			j.down(b, n)
 			continue
@@ -42,6 +47,13 @@ func (j *judge) brokers() string {
 	}
 	j.report.Brokers, j.report.BrokersAlive = &total, &alive
 	return fmt.Sprintf("%d of %d alive", alive, total)
+}
+
+// isArriving reports a new broker that runs, and on which no partition depends yet.
+func (j *judge) isArriving(b *adminv1.Broker, n Node) bool {
+	isNew := b.GetState() == adminv1.Node_JOINING && b.GetReplicas() == 0
+	runs := n.Status != nil && !slices.Contains(j.displaced, b.GetBrokerId())
+	return isNew && runs && !j.leaves(b.GetBrokerId())
 }
 
 // down tells of a broker that is fenced, what that means, and how it comes back.

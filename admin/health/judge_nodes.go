@@ -19,7 +19,7 @@ func (j *judge) measured(what string, look func(Node)) int {
 	read := 0
 	for _, n := range j.facts.Nodes {
 		switch {
-		case fenced[n.ID]: // told as BROKER_FENCED
+		case fenced[n.ID]: // told as BROKER_FENCED or BROKER_NOT_READY
 		case n.Metrics == nil:
 			j.found(Unknown, "METRICS_NOT_READ", node(n.ID), "GET /metrics of its admin port must answer", "%s: the %s is not known: %s", broker(n.ID), what, orUnknown(n.MetricsErr))
 		default:

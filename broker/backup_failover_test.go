@@ -77,7 +77,7 @@ func TestABackupOutlivesABroker(t *testing.T) {
 				t.Fatalf("killed after request %d: %s has %+v", nth, topic.Name, p)
 			}
 		}
-				i.mu.Lock()
+		i.mu.Lock()
 		wasKilled := i.left <= 0
 		i.left = -1 // A late hook must kill nobody.
 		i.mu.Unlock()

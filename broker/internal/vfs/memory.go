@@ -389,7 +389,7 @@ func (w memoryWrite) apply(data []byte) []byte {
 		return append(data, make([]byte, w.at-int64(len(data)))...)
 	}
 	if end := w.at + int64(len(w.data)); end > int64(len(data)) {
-				if end > int64(cap(data)) {
+		if end > int64(cap(data)) {
 			data = slices.Grow(data, int(end)) // append grows by a quarter, and so would copy a log five times over
 		}
 		data = append(data, make([]byte, end-int64(len(data)))...)

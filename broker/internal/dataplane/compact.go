@@ -20,14 +20,22 @@ import (
 func (p *Plane) compactLoop() {
 	for range sleep.Every(p.ctx, p.cfg.CompactionInterval) {
 		locals := p.changed(&p.feeds.compaction)
-		p.compareClean(locals)             // first: by now the others are as far as this node was at the last round
-		pace := &pace{resumed: time.Now()} // one for the round, or small logs would never wait
-		for _, l := range p.dirty(locals) {
-			if p.ctx.Err() != nil {
-				return
-			}
-			p.compact(l, pace)
+		p.compareClean(locals) // first: by now the others are as far as this node was at the last round
+		p.compactAll(p.dirty(locals))
+	}
+}
+
+// compactAll is one round. Its logs share a pace, or small ones would never wait.
+func (p *Plane) compactAll(locals []*local) {
+	harm := &p.compactionHarm
+	harm.isCompacting.Store(true)
+	defer harm.isCompacting.Store(false)
+	pace := &pace{isHarmless: harm.isHarmless.Load, resumed: time.Now()}
+	for _, l := range locals {
+		if p.ctx.Err() != nil {
+			return
 		}
+		p.compact(l, pace)
 	}
 }
 

@@ -13,8 +13,9 @@ const compactionRest = 7
 
 // pace spreads the work of a compaction over time.
 type pace struct {
-	rate    int64 // bytes a second; 0: no bound
-	mayRise bool  // nobody has set the rate, so it is a floor
+	rate       int64       // bytes a second; 0: no bound
+	mayRise    bool        // nobody has set the rate, so it is a floor
+	isHarmless func() bool // writes are as fast as without compaction
 
 	resumed time.Time     // when the previous wait ended
 	due     time.Duration // what the bytes since then take at the rate
@@ -44,7 +45,7 @@ func (p *pace) spend(ctx context.Context, bytes int) error {
 	}
 	worked := time.Since(p.resumed)
 	wait := max(0, p.due-worked)
-	if p.mayRise {
+	if p.mayRise && p.isHarmless() {
 		// On a busy processor or disk the work takes longer, and so does the rest.
 		wait = min(wait, compactionRest*worked)
 	}

@@ -18,7 +18,7 @@ func TestCompactionExceedsOnlyARateThatNobodySet(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			p := pace{rate: 32 << 20, mayRise: c.mayRise, resumed: began}
+			p := pace{rate: 32 << 20, mayRise: c.mayRise, isHarmless: func() bool { return true }, resumed: began}
 			for range 32 {
 				time.Sleep(c.work)
 				if err := p.spend(t.Context(), 1<<20); err != nil {

@@ -387,6 +387,7 @@ func (f *fetcher) apply() error {
 	f.lanes.inflow.add(now, bytes)
 	if hasSyncs {
 		f.plane.checks.noteSync(now, now.Sub(began))
+		f.plane.compactionHarm.syncs.add(now.Sub(began))
 	}
 	if len(doubted) > 0 {
 		f.plane.claimLead(f.ctx, doubted)

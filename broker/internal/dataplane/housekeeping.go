@@ -21,7 +21,7 @@ func (p *Plane) clockLoop() {
 		p.expireEarly(now)
 		p.flushIntervals(now)
 		p.noteStalls(now, &stalled)
-		p.paceMoves(now)
+		p.paceBulkWork(now)
 	}
 }
 

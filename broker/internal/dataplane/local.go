@@ -311,6 +311,7 @@ func (l *local) leaderFlushed(durable model.Offset, err error) {
 	l.mu.Unlock()
 	l.plane.metrics.FlushLatency.Observe(took.Seconds())
 	l.plane.checks.noteSync(now, took)
+	l.plane.compactionHarm.syncs.add(took)
 	if recovered {
 		l.plane.isr.add(l)
 	}

@@ -26,10 +26,9 @@ const (
 // movePace has the throttle of moves follow the waits of producers, unless the metadata
 // says otherwise.
 type movePace struct {
-	// Since the last look: produces that were confirmed, how long they waited together in
-	// nanoseconds, and what was given to replicas outside the ISR.
-	produces, waited, bytes atomic.Int64
-	given                   atomic.Int64 // bytes per second by the last look
+	produces meanWait     // that were confirmed
+	bytes    atomic.Int64 // given to replicas outside the ISR since the last look
+	given    atomic.Int64 // bytes per second by the last look
 
 	// Only the clock's:
 	at     time.Time
@@ -38,27 +37,33 @@ type movePace struct {
 	risen  int64         // the same, above the node's floor
 }
 
-func (p *movePace) produced(took time.Duration) {
-	p.produces.Add(1)
-	p.waited.Add(int64(took))
+// meanWait adds up waits until somebody takes their mean.
+type meanWait struct{ count, sum atomic.Int64 }
+
+func (m *meanWait) add(took time.Duration) {
+	m.count.Add(1)
+	m.sum.Add(int64(took))
+}
+
+// take begins anew. Without waits it returns 0.
+func (m *meanWait) take() time.Duration {
+	count := m.count.Swap(0)
+	return time.Duration(m.sum.Swap(0) / max(count, 1))
 }
 
 func (p *movePace) gave(n int) { p.bytes.Add(int64(n)) }
 
-// paceMoves sets the throttle anew when it is time.
-func (p *Plane) paceMoves(now time.Time) {
+// paceBulkWork sets the pace of compaction and the throttle of moves anew when it is time.
+func (p *Plane) paceBulkWork(now time.Time) {
 	since := now.Sub(p.pace.at)
 	if since < paceInterval {
 		return
 	}
 	p.pace.at = now
-	produces, waited, bytes := p.pace.produces.Swap(0), p.pace.waited.Swap(0), p.pace.bytes.Swap(0)
+	wait, bytes := p.pace.produces.take(), p.pace.bytes.Swap(0)
+	p.compactionHarm.judge(now, wait)
 	given := int64(float64(bytes) / since.Seconds())
 	p.pace.given.Store(given)
-	wait := time.Duration(0)
-	if produces > 0 {
-		wait = time.Duration(waited / produces)
-	}
 	auto := p.pace.choose(p.cfg.MoveBytesPerSecond, wait, given)
 	if p.cfg.MovesMayRise {
 		auto = p.pace.rise(auto, p.cfg.MoveBytesPerSecond, wait, given)

@@ -102,7 +102,7 @@ type Config struct {
 	CompactionMemoryBytes int64
 	// CompactionBytesPerSecond bounds what compaction reads and writes; 0 is no bound.
 	CompactionBytesPerSecond int64
-	// CompactionMayRise makes that a floor, above which compaction works an eighth of the time.
+	// CompactionMayRise makes that a floor, which compaction exceeds while that slows no writes.
 	CompactionMayRise bool
 
 	// OverdueAfter is the least time after which the uncommitted bytes of a partition leave the window of admission that
@@ -197,6 +197,8 @@ type Plane struct {
 	fetchers   fetchers
 
 	onClientsBlocked atomic.Pointer[func()] // see hung.go
+
+	compactionHarm compactionHarm
 
 	producersWanted chan struct{} // a replica waits for its leader's producer state
 

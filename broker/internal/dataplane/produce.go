@@ -318,7 +318,7 @@ func (p *Plane) countProduce(call *produceCall, err error) (took time.Duration) 
 		p.metrics.ProduceAccepted.Inc()
 		took = time.Since(call.started)
 		p.metrics.ProduceLatency.Observe(took.Seconds())
-		p.pace.produced(took)
+		p.pace.produces.add(took)
 	case refusal.As(err) != nil:
 		p.metrics.ProduceRefused.Inc()
 		if refusal.Is(err, refusal.NotLeader) {

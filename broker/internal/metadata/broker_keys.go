@@ -128,7 +128,7 @@ var ownBrokerKeys = []BrokerKey{
 	brokerInt("log.roll.hours", "168", 1, "As log.roll.ms, while that is not set.").inUnit(hourMs).of(KeySegmentMs),
 	{Flag: "compaction-bytes-per-second", ConfigKey: ConfigKey{
 		Name: BrokerCleanerRate, Type: ConfigDouble, Default: "33554432", Min: 1, Max: math.MaxInt64,
-		Doc: "Bytes per second that compaction reads and writes. Unless it is set, compaction may go faster, working an eighth of the time.",
+		Doc: "Bytes per second that compaction reads and writes. Unless it is set, compaction may go faster while that slows no writes.",
 	}},
 
 	brokerRate(BrokerLeaderRate, "Bytes per second that a leader in a topic's "+KeyLeaderThrottled+

@@ -222,7 +222,7 @@ var Settings = []Setting{
 		"bound on what this node sends to replicas being moved; 0: none; unless it is set, moves go faster while that is harmless",
 		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
 	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
-	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none. Unless it is set, compaction may go faster, working an eighth of the time", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
+	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none. Unless it is set, compaction may go faster while that slows no writes", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
 	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.DiskReserveBytes })},
 	{"retired-grace", TypeDuration, "1m", "how long the data of a given-up replica stays on disk. Unless it is set, a nearly full disk shortens it to 10s", duration(func(c *Config) *time.Duration { return &c.RetiredGrace })},
 	{"group-initial-delay", TypeDuration, "3s", "how long an empty consumer group waits for more members after the first", duration(func(c *Config) *time.Duration { return &c.GroupInitialDelay })},

@@ -103,6 +103,7 @@ func (s groupsService) ResetOffsets(ctx context.Context,
 	request *adminv1.ResetOffsetsRequest) (*adminv1.ResetOffsetsResponse, error) {
 	r := group.Reset{Group: group.ID(request.GetGroupId()), DryRun: request.GetDryRun()}
 	if resumed(ctx, &r.Planned) {
+		s.identifyTopics(r.Planned)
 		return s.resetAsPlanned(ctx, r)
 	}
 	if err := s.narrowReset(&r, request.GetTopics()); err != nil {

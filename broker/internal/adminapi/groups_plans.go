@@ -23,16 +23,23 @@ func (s groupsService) mayActOnGroup(ctx context.Context, id group.ID, planned [
 			version = append(version, p.Topic, p.Partition, c.Offset, c.CommittedAt)
 		}
 	}
-	im := s.backend.Image()
 	for _, c := range planned {
-		if t := im.TopicByKafkaName(c.Topic); t != nil {
-			version = append(version, t.ID)
-		}
+		version = append(version, c.TopicID)
 	}
 	now := basisOf(version...)
 	setBasis(ctx, now)
 	hasCommitTimes := o.Kind != group.Share
 	return !isResumed || hasCommitTimes && !hasMovedOn(ctx, now), nil
+}
+
+// identifyTopics gives a resumed plan the present ids of its topics. Its basis tells whether they are the same.
+func (s groupsService) identifyTopics(planned []group.Changed) {
+	im := s.backend.Image()
+	for i, c := range planned {
+		if t := im.TopicByKafkaName(c.Topic); t != nil {
+			planned[i].TopicID = t.ID
+		}
+	}
 }
 
 // confirmReset succeeds if every position is where a resumed reset was to put it. It changes nothing.

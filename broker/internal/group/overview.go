@@ -164,4 +164,6 @@ type Changed struct {
 	TopicPartition
 	From *model.Offset // nil: nothing was committed
 	To   model.Offset
+	// TopicID is the topic that To is an offset of. A receipt has it only in the basis of its plan.
+	TopicID model.TopicID `json:"-"`
 }

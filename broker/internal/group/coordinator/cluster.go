@@ -251,7 +251,7 @@ func (c *Coordinator) ResetOffsets(ctx context.Context, r group.Reset) ([]group.
 	commit := group.CommitRequest{Caller: group.Caller{Group: r.Group, Generation: group.NoGeneration}}
 	for _, ch := range changes {
 		commit.Offsets = append(commit.Offsets, group.Commit{TopicPartition: ch.TopicPartition, Offset: group.Offset{
-			Offset: ch.To, LeaderEpoch: model.NoEpoch, TopicID: partitionNamed(im, ch.TopicPartition).ID.Topic,
+			Offset: ch.To, LeaderEpoch: model.NoEpoch, TopicID: ch.TopicID,
 		}})
 	}
 	_, err = ask(ctx, c, o.Coordinator, commitFor, &commit)
@@ -269,8 +269,8 @@ func stillToReset(im *metadata.Image, o group.Overview, r group.Reset) (left []g
 	for _, ch := range r.Planned {
 		now, isCommitted := committed[ch.TopicPartition]
 		isUnchanged := isCommitted == (ch.From != nil) && (!isCommitted || now == *ch.From)
-		switch {
-		case partitionNamed(im, ch.TopicPartition) == nil:
+		switch p := partitionNamed(im, ch.TopicPartition); {
+		case p == nil || p.ID.Topic != ch.TopicID: // Its offsets have gone with the topic.
 		case r.IsResumed && isCommitted && now == ch.To:
 		case r.IsResumed && !isUnchanged:
 			return nil, refusal.New(refusal.StaleRevision, refusal.OfGroup(o.ID),
@@ -309,6 +309,9 @@ func (c *Coordinator) selected(im *metadata.Image, o group.Overview, r group.Res
 			at := group.TopicPartition{Topic: name, Partition: p.ID.Index}
 			out = append(out, group.Changed{TopicPartition: at, From: from[at]})
 		}
+	}
+	for i, ch := range out {
+		out[i].TopicID = partitionNamed(im, ch.TopicPartition).ID.Topic
 	}
 	return out, nil
 }

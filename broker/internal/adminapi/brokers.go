@@ -191,7 +191,7 @@ func setState[Answer proto.Message](ctx context.Context, s *service, c stateChan
 		return none, err
 	}
 	before := s.broker(ctx, id)
-	if node.State == c.to {
+	if node.Remains(c.to) {
 		return c.answer(before, true), nil
 	}
 	if c.from != "" && node.State != c.from {

@@ -172,7 +172,7 @@ func StepOut(e Evidence, now ScaleIn, r StageRequest, shown *ShownBatch) (StageA
 	case n.Goal == metadata.GoalLeave:
 		return conflict(fmt.Sprintf("node %d is being decommissioned, which needs no further command", r.Node), fmt.Sprintf("to take it back, run `cluster decommission %d --cancel`", r.Node))
 	}
-	onTheWay := n.State == metadata.NodeCordoned || n.State == metadata.NodeDraining || n.State == metadata.NodeDrained
+	onTheWay := n.Remains(metadata.NodeCordoned) || n.Remains(metadata.NodeDraining) || n.Remains(metadata.NodeDrained)
 	switch r.Step {
 	case StepStart:
 		if onTheWay {
@@ -187,7 +187,7 @@ func StepOut(e Evidence, now ScaleIn, r StageRequest, shown *ShownBatch) (StageA
 		}
 		return StageAction{Commands: []metadata.Command{setState(metadata.NodeCordoned)}}, nil
 	case StepDrain:
-		if n.State == metadata.NodeDrained || n.State == metadata.NodeDraining {
+		if n.Remains(metadata.NodeDrained) || n.Remains(metadata.NodeDraining) {
 			return StageAction{}, nil
 		}
 		return StageAction{Commands: []metadata.Command{setState(metadata.NodeDraining)}}, nil

@@ -30,7 +30,7 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 		}
 		return Decision{}, nodeNotFound(c.ID)
 	}
-	if n.State == c.State {
+	if n.Remains(c.State) {
 		return Decision{}, nil
 	}
 	if err := im.CheckPlacement(c.PlacementRevision); err != nil {
@@ -45,6 +45,12 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 	if n.Goal == GoalLeave && c.State == NodeActive {
 		return conflict(fmt.Sprintf("node %d is being decommissioned", c.ID), fmt.Sprintf("run `cluster decommission %d --cancel`", c.ID))
 	}
+	// The later request holds, or the controller would activate the node right after it.
+	overrulesGoal := n.Goal == GoalStay && (c.State == NodeCordoned || c.State == NodeDraining)
+	if overrulesGoal && (n.State == NodeJoining || im.LiveUnload(c.ID) != nil) {
+		return conflict(fmt.Sprintf("node %d is %s, and on its way back into service", c.ID, n.State),
+			"wait until `cluster members` shows it active, and try again")
+	}
 	switch c.State {
 	case NodeActive:
 		if n.Epoch == 0 {
@@ -56,12 +62,12 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 			).ThenDo(refusal.ShowOperation.OnOperation(o.ID))
 		}
 	case NodeCordoned:
-		if n.State != NodeActive {
+		if n.State != NodeActive && !overrulesGoal {
 			return conflict(fmt.Sprintf("node %d is %s; only an active node can be cordoned", c.ID, n.State),
 				fmt.Sprintf("nothing has to be done, since it takes no new replicas; `brokers activate --broker-id %d` changes that", c.ID))
 		}
 	case NodeDraining:
-		if n.State != NodeCordoned && n.State != NodeDrained {
+		if n.State == NodeActive || n.State == NodeJoining {
 			return conflict(fmt.Sprintf("node %d is %s; only a cordoned node can be drained", c.ID, n.State), fmt.Sprintf("run `cluster scale-in start --node-id %d` first", c.ID))
 		}
 	case NodeLeaving:
@@ -74,7 +80,16 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 	}
 	changed := *n
 	changed.State, changed.Reason = c.State, c.Reason
+	if overrulesGoal {
+		changed.Goal = ""
+	}
 	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
+}
+
+// Remains reports that a node is in a state, and that the controller is not about to activate it instead.
+func (n *Node) Remains(state NodeState) bool {
+	isReturning := n.Goal == GoalStay && n.State != NodeActive && n.State != NodeLeaving
+	return n.State == state && !isReturning
 }
 
 // LiveUnload is the unload of a node that has not ended, or nil.

@@ -72,6 +72,9 @@ func (c *StartOperation) decide(im *Image, env Env) (Decision, error) {
 		}
 		changed := *n
 		changed.State, changed.Reason = NodeDraining, o.ID.String()
+		if n.Goal == GoalStay { // The controller would cancel this unload.
+			changed.Goal = ""
+		}
 		d.Records = append(d.Records, &NodeChanged{Node: &changed})
 	}
 	if n := im.Nodes[c.Node]; o.IsRebuild() && n != nil {

@@ -33,3 +33,14 @@ func TestWhatHandRunLeavesInTheBackgroundLastsAsLongAsTheRun(t *testing.T) {
 		}
 	}
 }
+
+func TestHandRunReachesTheRunsClusterAndNotTheUsers(t *testing.T) {
+	t.Setenv("ISTER_CONTEXT", "production")
+	t.Setenv("ISTER_ADMIN_ENDPOINT", "production.invalid:1")
+	const command = `test "$ISTER_CONTEXT$ISTER_ADMIN_ENDPOINT" = "$SCENARIO_ADMIN"`
+	step := "      - {id: a, use: hand.run, with: {command: '%s', watch: 1ms, topics: \"${topic.kafka_names}\"}}\n"
+	r, log := ran(t, fakecluster.Setup{}, smallFile(t, fmt.Sprintf(step, command), "1"))
+	if r.Verdict != runfile.Pass || recordOf(t, r, "a").Outputs["exit_code"] != 0.0 {
+		t.Fatalf("%s\n%s", r.Verdict, log)
+	}
+}

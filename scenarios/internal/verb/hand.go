@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
@@ -178,6 +180,12 @@ func (e *Env) variables(topics []string) []string {
 	// A cluster that was attached to has no such files, and the environment says how to log in there.
 	if dir, err := filepath.Abs(e.Dir); e.TLS != nil && err == nil && exists(filepath.Join(dir, CAFile)) {
 		login = []string{"ISTER_CA_FILE=" + filepath.Join(dir, CAFile), "ISTER_CERTIFICATE_FILE=" + filepath.Join(dir, CertificateFile)}
+	}
+	// If the run has started the cluster, the user's context names another one, which the command must not reach.
+	if _, isBorrowed := e.Cluster.(setups.Borrowed); !isBorrowed {
+		const none = "," // An empty value would select the context again.
+		endpoints := cmp.Or(strings.Join(admin, ","), none)
+		login = append(login, client.ContextVariable+"=", client.EndpointVariable+"="+endpoints)
 	}
 	return append(login,
 		"SCENARIO_RUN_ID="+e.RunID, "SCENARIO_BOOTSTRAP="+strings.Join(e.bootstrap().Addresses, ","), "SCENARIO_ADMIN="+strings.Join(admin, ","),

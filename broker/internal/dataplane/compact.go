@@ -21,7 +21,11 @@ func (p *Plane) compactLoop() {
 	for range sleep.Every(p.ctx, p.cfg.CompactionInterval) {
 		locals := p.changed(&p.feeds.compaction)
 		p.compareClean(locals) // first: by now the others are as far as this node was at the last round
+		began := time.Now()
 		p.compactAll(p.dirty(locals))
+		if time.Since(began) > harmHold {
+			p.measureUsualWaits()
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package dataplane
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 const (
@@ -44,4 +46,12 @@ func (h *compactionHarm) judge(now time.Time, produce time.Duration) {
 		h.heldUntil = now.Add(harmHold)
 	}
 	h.isHarmless.Store(now.After(h.heldUntil))
+}
+
+// measureUsualWaits leaves two whole intervals without compaction. After a long round the next is due at once, and
+// would go by the waits of long ago.
+func (p *Plane) measureUsualWaits() {
+	if _, mayRise := p.compactionRate(); mayRise {
+		_ = sleep.For(p.ctx, 3*(paceInterval+tickInterval)) // The loop ends with the context too.
+	}
 }

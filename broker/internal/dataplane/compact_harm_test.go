@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -42,9 +43,13 @@ func TestCompactionExceedsItsRateOnlyWhileWritesAreNoSlower(t *testing.T) {
 						time.Sleep(2 * time.Millisecond)
 					}
 				})
+				fillAgain := sync.OnceFunc(w.fill)
 				repeat(t, 50*time.Millisecond, func() {
 					if each.isIdle || each.beginsLate && began.Load() == nil {
 						return
+					}
+					if each.beginsLate && time.Since(*began.Load()) > 30*time.Second {
+						fillAgain() // so that the next round follows at once
 					}
 					if err := c.leader(other).produce(other, dataapi.AcksAll, batch("x")).Err; err != nil {
 						t.Error(err)
@@ -55,8 +60,21 @@ func TestCompactionExceedsItsRateOnlyWhileWritesAreNoSlower(t *testing.T) {
 				if each.wantsFaster && took > 10*time.Second || !each.wantsFaster && took < 50*time.Second {
 					t.Errorf("compaction took %v", took)
 				}
+				if each.beginsLate {
+					w.expectFastSecondRound()
+				}
 			})
 		})
+	}
+}
+
+func (w wide) expectFastSecondRound() {
+	began := time.Now()
+	w.await("the log is compacted again", func(m *testNode, id model.Partition) bool {
+		return m.plane.LogOf(id).CleanTo() >= 2*wideRecords
+	})
+	if took := time.Since(began); took > 10*time.Second {
+		w.t.Errorf("the second round took %v, although it has writes to compare with", took)
 	}
 }
 

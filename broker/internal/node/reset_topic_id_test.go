@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/broker/internal/group"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
 // With the offsets of the deleted topic, the group would skip the first records of the new one.
@@ -18,8 +19,9 @@ func TestPlannedResetLeavesANewTopicOfThatNameAlone(t *testing.T) {
 		r.do("DeleteTopic", `{"name":"orders"}`)
 		r.do("CreateTopic", `{"name":"orders"}`)
 		groupAtZero(r)
-		if _, err := groups.ResetOffsets(t.Context(), group.Reset{Group: "billing", Planned: plan}); err != nil {
-			t.Fatal(err)
+		_, err = groups.ResetOffsets(t.Context(), group.Reset{Group: "billing", Planned: plan})
+		if !refusal.Is(err, refusal.StaleRevision) {
+			t.Errorf("got %v, expected a refusal", err)
 		}
 		if got := r.number("committed", "DescribeGroup", `{"group_id":"billing"}`); got != 0 {
 			t.Errorf("the group is at %d of the new topic, expected 0", got)

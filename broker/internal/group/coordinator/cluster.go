@@ -270,7 +270,11 @@ func stillToReset(im *metadata.Image, o group.Overview, r group.Reset) (left []g
 		now, isCommitted := committed[ch.TopicPartition]
 		isUnchanged := isCommitted == (ch.From != nil) && (!isCommitted || now == *ch.From)
 		switch p := partitionNamed(im, ch.TopicPartition); {
-		case p == nil || p.ID.Topic != ch.TopicID: // Its offsets have gone with the topic.
+		case p == nil:
+		case p.ID.Topic != ch.TopicID:
+			return nil, refusal.New(refusal.StaleRevision, refusal.OfGroup(o.ID),
+				fmt.Sprintf("topic %s was deleted and created again since the reset began", ch.Topic),
+				"see `groups describe`, and reset again if you mean the new topic")
 		case r.IsResumed && isCommitted && now == ch.To:
 		case r.IsResumed && !isUnchanged:
 			return nil, refusal.New(refusal.StaleRevision, refusal.OfGroup(o.ID),

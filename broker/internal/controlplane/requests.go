@@ -41,8 +41,9 @@ func (p *Plane) StartOperation(ctx context.Context, r operation.Request) (operat
 func (term *controllerTerm) start(ctx context.Context, r operation.Request) (operation.Started, error) {
 	for range planAttempts {
 		if !r.DryRun {
-			if op := term.plane.Image().UnderWay(r.Key()); op != nil {
-				return operation.Started{Plan: attachedPlan(op), Operation: op, Attached: true}, nil
+			im := term.plane.Image()
+			if op := im.UnderWay(r.Key()); op != nil {
+				return operation.Started{Plan: attachedPlan(op), Operation: op, Attached: true}, im.CheckAttach(op)
 			}
 		}
 		out, err := term.planAndStart(ctx, r)

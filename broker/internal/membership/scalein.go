@@ -122,7 +122,7 @@ func nextOfScaleIn(n *metadata.Node, s ScaleIn) string {
 		return "" // the controller goes on by itself
 	case s.SafeToRemove:
 		return command("remove") + fmt.Sprintf(" --revision %d", s.Revision)
-	case n.State == metadata.NodeActive:
+	case n.State == metadata.NodeActive || n.Goal == metadata.GoalStay && c.Moves == 0:
 		return command("start")
 	case s.Operation != 0 || c.Moves > 0:
 		return ""

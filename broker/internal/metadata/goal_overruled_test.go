@@ -44,9 +44,6 @@ func TestCancelledDecommissionUndoesNoLaterRequest(t *testing.T) {
 			"drain":  fixed(&SetNodeState{ID: 3, State: NodeDraining}),
 			"unload": unload,
 		} {
-			if name == "unload" && staying.LiveUnload(3) != nil {
-				continue // It attaches to that operation, and ends as cancelled.
-			}
 			im, err := after(staying, later)
 			holds := err == nil && im.Nodes[3].Goal == ""
 			hasToWait := err != nil && staying.LiveUnload(3) != nil && strings.HasPrefix(refusal.As(err).Advice, "wait")

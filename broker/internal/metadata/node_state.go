@@ -48,8 +48,7 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 	// The later request holds, or the controller would activate the node right after it.
 	overrulesGoal := n.Goal == GoalStay && (c.State == NodeCordoned || c.State == NodeDraining)
 	if overrulesGoal && (n.State == NodeJoining || im.LiveUnload(c.ID) != nil) {
-		return conflict(fmt.Sprintf("node %d is %s, and on its way back into service", c.ID, n.State),
-			"wait until `cluster members` shows it active, and try again")
+		return Decision{}, returningRefusal(n)
 	}
 	switch c.State {
 	case NodeActive:
@@ -84,6 +83,20 @@ func (c *SetNodeState) decide(im *Image, _ Env) (Decision, error) {
 		changed.Goal = ""
 	}
 	return Decision{Records: []Record{&NodeChanged{Node: &changed}}}, nil
+}
+
+func returningRefusal(n *Node) error {
+	return refusal.New(refusal.NodeStateConflict, n.ID,
+		fmt.Sprintf("node %d is %s, and on its way back into service", n.ID, n.State),
+		"wait until `cluster members` shows it active, and try again")
+}
+
+// CheckAttach refuses a request that would attach to an unload which the controller is taking back.
+func (im *Image) CheckAttach(o *Operation) error {
+	if n := im.Nodes[o.Node]; o.Kind == OpUnload && n != nil && n.Goal == GoalStay {
+		return returningRefusal(n)
+	}
+	return nil
 }
 
 // Remains reports that a node is in a state, and that the controller is not about to activate it instead.

@@ -43,7 +43,7 @@ func (c *StartOperation) decide(im *Image, env Env) (Decision, error) {
 		return Decision{}, refusal.New(refusal.InvalidArgument, "key", "an operation needs a key", "")
 	}
 	if o := im.UnderWay(c.Key); o != nil {
-		return Decision{Result: &OperationResult{ID: o.ID, Attached: true}}, nil
+		return Decision{Result: &OperationResult{ID: o.ID, Attached: true}}, im.CheckAttach(o)
 	}
 	if c.PlacementRevision != im.PlacementRevision {
 		return Decision{}, staleRevision(im, c.PlacementRevision)

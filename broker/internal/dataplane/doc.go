@@ -146,6 +146,7 @@
 //	tier_restore.go   restoring topics from a store, taking it over, replacing it
 //	compact.go        compaction of this node's copies, each log by itself
 //	compact_pace.go   how fast a compaction goes
+//	compact_harm.go   whether a compaction slows writes
 //	holds.go          whether a backup holds compaction, with and without a controller
 //	clean.go          how leaders learn that tombstones may go
 //	see_off.go        clients of what was handed over are told where to go

@@ -85,7 +85,8 @@ func TestCompactionFallsBackAtOnceAndRisesAgainLater(t *testing.T) {
 		t.Helper()
 		for range span / paceInterval {
 			now = now.Add(paceInterval)
-			if h.judge(now, wait); h.isHarmless.Load() != isHarmless {
+			h.judge(now, wait)
+			if h.isHarmless.Load() != isHarmless {
 				t.Fatalf("harmless is %v at waits of %v", !isHarmless, wait)
 			}
 		}

@@ -134,6 +134,7 @@ test_one() {
 # run_tests replays each recorded failure and then runs the test, and returns the first exit code that is not 0.
 run_tests() {
   local pattern matches file files=() word words=() status=0 code
+  local continuation=$'\\\n' # Bash 3.2 misreads this text inside a substitution.
   if [[ -n ${INPUT_SCENARIO:-}${INPUT_SETUP:-}${INPUT_ASPECTS:-}${INPUT_PARAMS:-}${INPUT_SHARD:-} ]] ||
     is_true fail-fast "${INPUT_FAIL_FAST:-}" || is_true matrix "${INPUT_MATRIX:-}"; then
     refuse "the inputs test and replay do not go with scenario, setup, aspects, params, shard, fail-fast or matrix: use a step for each"
@@ -146,7 +147,7 @@ run_tests() {
   done <<<"${INPUT_REPLAY:-}"
   if [[ -n ${INPUT_TEST:-} ]]; then
     # xargs splits at spaces and minds quotes as a shell does, but runs and expands nothing.
-    xargs printf '%s\0' <<<"${INPUT_TEST//$'\\\n'/ }" >"$ACTION_EVIDENCE/../words" ||
+    xargs printf '%s\0' <<<"${INPUT_TEST//"$continuation"/ }" >"$ACTION_EVIDENCE/../words" ||
       refuse "the input test has a quote that does not end on its line"
     while IFS= read -r -d '' word; do words+=("$word"); done <"$ACTION_EVIDENCE/../words"
   elif ((${#files[@]} == 0)); then

@@ -104,7 +104,8 @@ runs:
         INPUT_SEED: ${{ inputs.seed }}
         INPUT_TRIES: ${{ inputs.tries }}
         INPUT_SUDO: ${{ inputs.sudo }}
-      run: bash "$GITHUB_ACTION_PATH/scenarios/action.sh" run
+      # GitHub cancels a step by signalling only its shell, so the script has to be that process.
+      run: exec bash "$GITHUB_ACTION_PATH/scenarios/action.sh" run
     - if: always() && steps.prepare.outcome == 'success' && inputs.matrix != 'true'
       shell: bash
       env:

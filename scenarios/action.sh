@@ -17,16 +17,38 @@ is_true() {
   esac
 }
 
-# ister ARGUMENT... runs as root when the input says so. sudo has a PATH of its own.
-ister() {
+# as_asked COMMAND... runs as root when the input says so. sudo has a PATH of its own.
+as_asked() {
   if is_true sudo "${INPUT_SUDO:-}"; then
-    sudo env "PATH=$PATH" "$ACTION_ISTER" "$@"
+    sudo env "PATH=$PATH" "$@"
   else
-    "$ACTION_ISTER" "$@"
+    "$@"
   fi
 }
 
-runner() { ister scenario --runs-dir "$ACTION_EVIDENCE" "$@"; }
+runner() { as_asked "$ACTION_ISTER" scenario --runs-dir "$ACTION_EVIDENCE" "$@"; }
+
+# The first file exists while ister runs brokers, and the second once the job is cancelled.
+pid_file=${ACTION_EVIDENCE:-}/../ister.pid
+cancelled_file=${ACTION_EVIDENCE:-}/../cancelled
+
+# cancellable ARGUMENT... runs ister so that cancel reaches it, also behind sudo. The process writes its id before it
+# looks for a cancellation, and cancel works in the other order, so at least one of them sees the other.
+cancellable() {
+  local status=0
+  # shellcheck disable=SC2016 # The inner shell expands these.
+  as_asked bash -c 'echo $$ >"$1"; [[ ! -e $2 ]] || exit 130; shift 2; exec "$@"' \
+    ister "$pid_file" "$cancelled_file" "$ACTION_ISTER" "$@" || status=$?
+  rm -f "$pid_file"
+  return "$status"
+}
+
+# cancel interrupts ister, and keeps further runs from starting. At a second signal, ister kills its brokers.
+cancel() {
+  : >"$cancelled_file"
+  # shellcheck disable=SC2016
+  as_asked bash -c 'kill -TERM "$(cat "$1")"' cancel "$pid_file" 2>/dev/null || true # It may just have ended.
+}
 
 # of_the_job COMMAND prints the path of a command that the job has installed. It passes over those of offer_commands,
 # so that one use of the action does not choose the binary of the next.
@@ -94,7 +116,7 @@ run_one() {
   while read -r word; do
     [[ -z $word ]] || flags+=("$word")
   done <<<"$1"
-  runner run "${flags[@]}" </dev/null
+  cancellable scenario --runs-dir "$ACTION_EVIDENCE" run "${flags[@]}" </dev/null
 }
 
 # run_all runs the repository's matrix as one suite.
@@ -123,7 +145,7 @@ test_one() {
   local log=$ACTION_EVIDENCE/../test.log try code
   for ((try = 1; ; try++)); do
     code=0
-    ister test --runs-dir "$ACTION_EVIDENCE" "$@" </dev/null 2>&1 | tee "$log" || code=$?
+    cancellable test --runs-dir "$ACTION_EVIDENCE" "$@" </dev/null 2>&1 | tee "$log" || code=$?
     ((code == 3 && try < INPUT_TRIES)) || break
   done
   # Indented, it is a block of code whatever the program has printed.
@@ -182,9 +204,26 @@ run() {
   fi
 }
 
+# run_until_cancelled does the work in the background, since bash runs no trap while a command is in the foreground.
+run_until_cancelled() {
+  local status=0
+  rm -f "$cancelled_file" "$pid_file"
+  trap cancel INT TERM
+  run &
+  wait $! || status=$?
+  until wait; do :; done # Each signal ends a wait early.
+  [[ ! -e $cancelled_file ]] || status=130
+  return "$status"
+}
+
 # finish ends what a cancelled run has left, and puts the summary of the suite, or else of each run, on the job's page.
 finish() {
   local summary recording known status=0
+  if [[ -e $pid_file ]]; then # The step's shell was killed before ister had ended, and clean spares a live run.
+    : >"$cancelled_file"
+    runner stop last || true # No run may have begun.
+  fi
+  [[ ! -e $cancelled_file ]] || printf '\nThe step was cancelled, or ran out of time.\n\n' >>"$GITHUB_STEP_SUMMARY"
   runner clean --all || status=$?
   if is_true sudo "${INPUT_SUDO:-}"; then sudo chown -R "$(id -u)" "$ACTION_EVIDENCE"; fi
   local summaries=("$ACTION_EVIDENCE"/*/summary.md) suites=("$ACTION_EVIDENCE"/*/suite.json)
@@ -207,7 +246,7 @@ finish() {
 case ${1:-} in
   find) find_ister ;;
   prepare) prepare ;;
-  run) run ;;
+  run) run_until_cancelled ;;
   finish) finish ;;
   *) refuse "the step is '${1:-}', expected find, prepare, run or finish" ;;
 esac

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +25,12 @@ var expression = regexp.MustCompile(`\$\{\{ (\S+) \}\}`)
 
 // act runs the shell steps of action.yml in dir as a GitHub runner does. Steps that use other actions are left out.
 func act(t *testing.T, dir string, with map[string]string) job {
+	t.Helper()
+	return actWhile(t, dir, with, func(*os.Process, string) {})
+}
+
+// actWhile calls meanwhile with the shell of the step run, and the file that has its output.
+func actWhile(t *testing.T, dir string, with map[string]string, meanwhile func(shell *os.Process, log string)) job {
 	t.Helper()
 	var action struct {
 		Inputs map[string]struct{ Default string }
@@ -55,7 +62,9 @@ func act(t *testing.T, dir string, with map[string]string) job {
 			continue
 		}
 		outputs := filepath.Join(t.TempDir(), "outputs")
-		cmd := exec.Command("bash", "-eo", "pipefail", "-c", step.Run)
+		// With -c, bash would replace itself by the command, which it does not do for GitHub's script file.
+		script := filepath.Join(repository(t, map[string]string{"step.sh": step.Run}), "step.sh")
+		cmd := exec.Command("bash", "-eo", "pipefail", script)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+t.TempDir(),
 			"GITHUB_OUTPUT="+outputs, "GITHUB_STEP_SUMMARY="+summary)
 		for name, value := range step.Env {
@@ -65,8 +74,19 @@ func act(t *testing.T, dir string, with map[string]string) job {
 			}
 			cmd.Env = append(cmd.Env, name+"="+got)
 		}
-		out, err := cmd.CombinedOutput()
-		j.log, j.failed = j.log+string(out), j.failed || err != nil
+		log, err := os.Create(script + ".log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		cmd.Stdout, cmd.Stderr = log, log
+		if err := errors.Join(cmd.Start(), log.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if step.ID == "run" {
+			meanwhile(cmd.Process, log.Name())
+		}
+		j.failed = cmd.Wait() != nil || j.failed
+		j.log += read(t, log.Name())
 		written, _ := os.ReadFile(outputs) // A step need not have outputs.
 		for line := range strings.Lines(string(written)) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -99,13 +119,9 @@ aspects:
 
 func TestTheActionRunsTheScenariosOfARepository(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"bash", "jq"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("the action needs %s, as GitHub's runners have it", tool)
-		}
-	}
+	needsTools(t, "bash", "jq")
 	dir := repository(t, map[string]string{
-		"ister":          "#!/bin/sh\nshift\nexec '" + installed + "' \"$@\"\n",
+		"ister":          asIster(),
 		"my qa/bad.yaml": strings.NewReplacer("NAME", "bad", "WANT", "2").Replace(oneBroker),
 		"good.yaml":      strings.NewReplacer("NAME", "good", "WANT", "1").Replace(oneBroker),
 	})

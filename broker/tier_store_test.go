@@ -110,6 +110,13 @@ func (s faultyStore) List(ctx context.Context, prefix string) ([]objectstore.Obj
 	return s.Store.List(ctx, prefix)
 }
 
+func (s faultyStore) Folders(ctx context.Context, folder string) ([]string, error) {
+	if s.faults.judge("list", s.root+folder, nil) != storeWorks {
+		return nil, errStoreFault
+	}
+	return s.Store.Folders(ctx, folder)
+}
+
 func (s faultyStore) Delete(ctx context.Context, name string) error {
 	_, err := s.faults.judge("delete", s.root+name, nil).do(func() ([]byte, error) {
 		return nil, s.Store.Delete(ctx, name)

@@ -86,7 +86,7 @@ func (nt *nodeTier) auditAll(s *tier.Store) {
 			_ = locals[i].audit(nt.ctx, s, place) // The store's status has the error.
 		}
 	})
-	orphans, err := nt.findOrphans(nt.ctx, s) // It comes last, since it lists the whole store.
+	orphans, err := nt.findOrphans(nt.ctx, s)
 	// A damaged description is a result too: no later audit would get further.
 	isWhole := err == nil && (topicsErr == nil || errors.Is(topicsErr, tier.ErrDamaged))
 	coversTopics := wasController && nt.auditsTopics()

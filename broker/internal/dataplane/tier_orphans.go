@@ -26,7 +26,7 @@ func (nt *nodeTier) findOrphans(ctx context.Context, s *tier.Store) ([]string, e
 		return nil, nil
 	}
 	before := nt.control.Image()
-	prefixes, err := s.Prefixes(ctx, "")
+	prefixes, err := s.Prefixes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,22 @@ func (nt *nodeTier) findOrphans(ctx context.Context, s *tier.Store) ([]string, e
 		return nil, nil
 	}
 	catalog, err := s.Catalog(ctx, "")
-	return slices.DeleteFunc(prefixes, func(prefix string) bool { return len(catalog[prefix]) > 0 }), err
+	if err != nil {
+		return nil, err
+	}
+	var orphans []string
+	for _, prefix := range prefixes {
+		if len(catalog[prefix]) > 0 {
+			continue
+		}
+		switch hasObjects, err := s.HasObjects(ctx, prefix); {
+		case err != nil:
+			return nil, err
+		case hasObjects:
+			orphans = append(orphans, prefix)
+		}
+	}
+	return orphans, nil
 }
 
 // withoutKnown removes the prefixes that belong to a topic or to a purge.

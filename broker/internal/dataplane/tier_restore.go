@@ -258,10 +258,10 @@ func (v *StoreVisit) Purge(ctx context.Context, prefix string, isDryRun bool) (t
 	d, err := v.description(ctx, prefix)
 	if refusal.Is(err, refusal.TopicNotFound) {
 		// Objects without a description are purged by their prefix alone.
-		switch found, failure := v.store.Prefixes(ctx, prefix); {
+		switch hasObjects, failure := v.store.HasObjects(ctx, prefix); {
 		case failure != nil:
 			err = v.failed(failure)
-		case len(found) > 0:
+		case hasObjects:
 			err = nil
 		}
 	}

@@ -1,13 +1,11 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -46,21 +44,30 @@ func (s *Store) Catalog(ctx context.Context, prefix string) (Catalog, error) {
 	return out, err
 }
 
-// Prefixes lists the topics that have objects, described or not, in order. If a prefix is given, it looks only at that
-// topic. It ignores objects that this package has not written.
-func (s *Store) Prefixes(ctx context.Context, prefix string) ([]string, error) {
-	objects, err := s.list(ctx, cmp.Or(prefix, topicsFolder))
-	found := map[string]bool{}
-	for _, o := range objects {
-		topic, inTopic, _ := strings.Cut(strings.TrimPrefix(o.Name, topicsFolder), "/")
-		if prefix := topicsFolder + topic + "/"; !found[prefix] {
-			_, inPartition, _ := strings.Cut(inTopic, "/")
-			if _, isOurs := writerOf(inPartition); isOurs {
-				found[prefix] = true
+// Prefixes lists the folders of topics, described or not, in order. Its cost does not grow with their objects, and a
+// folder may have none.
+func (s *Store) Prefixes(ctx context.Context) ([]string, error) { return s.folders(ctx, topicsFolder) }
+
+// HasObjects reports whether a topic's folder has an object that this package has written.
+func (s *Store) HasObjects(ctx context.Context, prefix string) (bool, error) {
+	partitions, err := s.folders(ctx, prefix)
+	if err != nil {
+		return false, err
+	}
+	for _, partition := range partitions {
+		for _, kind := range []string{manifests, pages, chunks} { // The shortest listing comes first.
+			objects, err := s.list(ctx, partition+kind)
+			if err != nil {
+				return false, err
+			}
+			for _, o := range objects {
+				if _, isOurs := writerOf(strings.TrimPrefix(o.Name, partition)); isOurs {
+					return true, nil
+				}
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(found)), err
+	return false, nil
 }
 
 // Description reads a topic's current description. It returns nil if the catalog does not have the topic.

@@ -254,3 +254,11 @@ func (s *Store) list(ctx context.Context, prefix string) (objects []objectstore.
 	})
 	return objects, err
 }
+
+func (s *Store) folders(ctx context.Context, folder string) (names []string, err error) {
+	err = s.request(ctx, List, folder, 0, func(ctx context.Context) (int, error) {
+		names, err = s.cfg.Objects.Folders(ctx, folder)
+		return 0, err
+	})
+	return names, err
+}

@@ -65,6 +65,11 @@ func (m *memoryStore) List(_ context.Context, prefix string) (out []objectstore.
 	return out, nil
 }
 
+func (m *memoryStore) Folders(ctx context.Context, folder string) ([]string, error) {
+	objects, err := m.List(ctx, folder)
+	return objectstore.FoldersOf(objects, folder), err
+}
+
 func (m *memoryStore) Delete(_ context.Context, name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

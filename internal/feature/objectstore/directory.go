@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -206,6 +207,21 @@ func (d directory) List(_ context.Context, prefix string) ([]Object, error) {
 		return nil, d.failed("list", err)
 	}
 	return sortedByName(out), nil
+}
+
+func (d directory) Folders(_ context.Context, folder string) ([]string, error) {
+	entries, err := os.ReadDir(d.path(folder))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, d.failed("list", err)
+	}
+	var out []string
+	for _, entry := range entries {
+		if entry.IsDir() {
+			out = append(out, folder+entry.Name()+"/")
+		}
+	}
+	slices.Sort(out)
+	return out, nil
 }
 
 func (d directory) Delete(_ context.Context, name string) error {

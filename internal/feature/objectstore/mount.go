@@ -134,6 +134,16 @@ func (m *mount) List(ctx context.Context, prefix string) ([]Object, error) {
 	})
 }
 
+func (m *mount) Folders(ctx context.Context, folder string) ([]string, error) {
+	return call(ctx, m, "list", func() ([]string, error) {
+		folders, err := m.dir.Folders(ctx, folder)
+		if unmounted := m.checkMounted("list"); unmounted != nil {
+			return nil, unmounted
+		}
+		return folders, err
+	})
+}
+
 // Delete leaves a folder that is not empty alone, as a bucket does.
 func (m *mount) Delete(ctx context.Context, name string) error {
 	_, err := call(ctx, m, "delete", func() (struct{}, error) {

@@ -192,10 +192,19 @@ func checkServed(contentRange string, contentLength, at, size int64) error {
 }
 
 func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
+	return b.list(ctx, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true})
+}
+
+// Folders lists with a delimiter, so that the service answers with one common prefix for each folder.
+func (b *bucket) Folders(ctx context.Context, folder string) ([]string, error) {
+	entries, err := b.list(ctx, minio.ListObjectsOptions{Prefix: b.prefix + folder})
+	return FoldersOf(entries, folder), err
+}
+
+func (b *bucket) list(ctx context.Context, options minio.ListObjectsOptions) ([]Object, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the listing where an error ends this loop
 	var out []Object
-	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
 	for o := range b.client.ListObjects(ctx, b.name, options) {
 		if o.Err != nil {
 			return nil, b.failed("list", o.Err)

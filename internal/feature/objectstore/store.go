@@ -24,6 +24,9 @@ type Store interface {
 	// List gives the objects whose names begin with prefix, sorted by name. A listing has every object that existed
 	// throughout the listing.
 	List(ctx context.Context, prefix string) ([]Object, error)
+	// Folders gives the folders directly below a folder, sorted, without listing the objects in them. All these names
+	// are whole paths that end in a slash. A folder may be empty.
+	Folders(ctx context.Context, folder string) ([]string, error)
 	// Delete of an object that is not there is not an error. In a directory store, the name of an empty folder removes
 	// that folder.
 	Delete(ctx context.Context, name string) error
@@ -138,4 +141,16 @@ func checkRange(name string, at, size int64) error {
 func sortedByName(objects []Object) []Object {
 	slices.SortFunc(objects, func(a, b Object) int { return cmp.Compare(a.Name, b.Name) })
 	return objects
+}
+
+// FoldersOf is the result of Store.Folders for a listing of that folder.
+func FoldersOf(listing []Object, folder string) []string {
+	var out []string
+	for _, o := range listing {
+		if name, _, isInFolder := strings.Cut(strings.TrimPrefix(o.Name, folder), "/"); isInFolder {
+			out = append(out, folder+name+"/")
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }

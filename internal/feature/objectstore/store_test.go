@@ -62,6 +62,7 @@ func forEachStore(t *testing.T, test func(t *testing.T, s Store)) {
 func TestStoresKeepTheirContract(t *testing.T) {
 	forEachStore(t, func(t *testing.T, s Store) {
 		t.Run("objects", func(t *testing.T) { checkObjects(t, s) })
+		t.Run("folders", func(t *testing.T) { checkFolders(t, s) })
 		t.Run("ranges", func(t *testing.T) { checkRanges(t, s) })
 		t.Run("parallel", func(t *testing.T) { checkParallelUse(t, s) })
 	})
@@ -96,6 +97,17 @@ func checkObjects(t *testing.T, s Store) {
 	mustWork(t, s.Put(ctx, "a/empty", nil))
 	if b, err := s.Get(ctx, "a/empty", nil); err != nil || len(b) > 0 {
 		t.Errorf("an empty object: %q %v", b, err)
+	}
+}
+
+func checkFolders(t *testing.T, s Store) {
+	for _, name := range []string{"f/a/1", "f/a/deep/1", "f/a-b/1", "f/object", "ff/c/1"} {
+		mustWork(t, s.Put(t.Context(), name, []byte("x")))
+	}
+	for folder, want := range map[string]string{"f/": "f/a-b/ f/a/", "f/a/": "f/a/deep/", "f/a-b/": "", "none/": ""} {
+		if got, err := s.Folders(t.Context(), folder); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, %v, expected %q", folder, got, err, want)
+		}
 	}
 }
 

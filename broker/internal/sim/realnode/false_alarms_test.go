@@ -32,7 +32,7 @@ func onCluster(t *testing.T, nodes int, script func(*cluster)) {
 
 func TestOnlyTheListingOfASweepOwesADeletion(t *testing.T) {
 	const name = storedTopics + "id/0/c/stray"
-	for prefix, isSweep := range map[string]bool{storedTopics: false, "topics/id/0/c/": false, "topics/id/0/": true} {
+	for prefix, isSweep := range map[string]bool{"topics/id/0/c/": false, "topics/id/0/": true} {
 		store := newRemoteStore(&cluster{})
 		store.data[name] = nil
 		store.unlisted[name] = time.Now()

@@ -260,8 +260,10 @@ func (a remoteAccess) List(ctx context.Context, prefix string) (out []objectstor
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	// An audit lists a partition's chunks, and health lists all topics. Neither is meant to delete what it finds.
-	mayDelete := !strings.HasSuffix(prefix, "/c/") && prefix != storedTopics
+	// An audit lists a partition's chunks, and health one kind of an unknown topic's objects. Neither is meant to
+	// delete what it finds.
+	isListed := func(kind string) bool { return strings.HasSuffix(prefix, kind) }
+	mayDelete := !slices.ContainsFunc([]string{"/c/", "/m/", "/p/"}, isListed)
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if mayDelete {
 			delete(a.unlisted, name)
@@ -269,4 +271,17 @@ func (a remoteAccess) List(ctx context.Context, prefix string) (out []objectstor
 		out = append(out, objectstore.Object{Name: name, Bytes: int64(len(found[name]))})
 	}
 	return out, nil
+}
+
+// Folders implements objectstore.Store.
+func (a remoteAccess) Folders(ctx context.Context, folder string) ([]string, error) {
+	var found map[string][]byte
+	if err := a.request(ctx, false, func() { found = a.contents(folder) }); err != nil {
+		return nil, err
+	}
+	var listing []objectstore.Object
+	for name := range found {
+		listing = append(listing, objectstore.Object{Name: name})
+	}
+	return objectstore.FoldersOf(listing, folder), nil
 }

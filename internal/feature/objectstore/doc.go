@@ -22,4 +22,5 @@
 //	s3_response.go     responses with status 200 that are failures
 //	s3_location.go     which bucket at which service
 //	s3_credentials.go  as whom requests are signed
+//	s3_process.go      credentials from a profile's credential_process
 package objectstore

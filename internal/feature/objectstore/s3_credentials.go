@@ -51,14 +51,10 @@ func readProfile() profile {
 			p.err = fmt.Errorf("%s: %w", file[0], err)
 			continue
 		}
-		sections, err := ini.Load(text)
-		if err != nil {
+		if err := p.addKeys(text); err != nil {
 			// The parser's message repeats the line, which may hold a secret.
 			p.err = fmt.Errorf("%s has a line that is neither [PROFILE] nor NAME = VALUE", path)
-			continue
 		}
-		maps.Copy(p.keys, sections.Section(p.name).KeysHash())
-		maps.Copy(p.keys, sections.Section("profile "+p.name).KeysHash())
 	}
 	switch {
 	case p.err != nil:
@@ -68,6 +64,37 @@ func readProfile() profile {
 		p.err = errors.New("role_arn is not supported: use `aws configure export-credentials` as credential_process")
 	}
 	return p
+}
+
+// addKeys takes the profile's keys from the text of one file.
+func (p profile) addKeys(text []byte) error {
+	sections, err := ini.Load(text)
+	if err != nil {
+		return err
+	}
+	// A command keeps its quotes, and any # or ; inside them.
+	verbatim, err := ini.LoadSources(ini.LoadOptions{IgnoreInlineComment: true, PreserveSurroundedQuote: true}, text)
+	if err != nil {
+		return err
+	}
+	for _, form := range []string{"%s", "profile %s", "profile '%s'", `profile "%s"`} {
+		name := fmt.Sprintf(form, p.name)
+		keys := sections.Section(name).KeysHash()
+		if keys[processKey] != "" {
+			keys[processKey] = verbatim.Section(name).Key(processKey).Value()
+		}
+		maps.Copy(p.keys, keys)
+	}
+	return nil
+}
+
+// provider prefers a profile's keys and SSO to its credential_process.
+func (p profile) provider() credentials.Provider {
+	hasOtherSource := p.keys["aws_access_key_id"]+p.keys["aws_secret_access_key"]+p.keys["sso_role_name"] != ""
+	if command := p.keys[processKey]; command != "" && !hasOtherSource {
+		return &processProvider{command: command}
+	}
+	return &credentials.FileAWSCredentials{}
 }
 
 // credentialChain looks for credentials where the AWS tools do: in the environment, in the profile, and then from a
@@ -128,7 +155,7 @@ func (c *credentialChain) sources() []credentialSource {
 	}
 	if p := c.profile; p.err != nil || len(p.keys) > 0 {
 		failure := "credentials of the AWS profile " + p.name
-		out = append(out, credentialSource{failure: failure, provider: &credentials.FileAWSCredentials{}, err: p.err})
+		out = append(out, credentialSource{failure: failure, provider: p.provider(), err: p.err})
 	}
 	role := &credentials.IAM{Client: &http.Client{Timeout: roleTimeout}}
 	switch {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 const (
@@ -31,6 +32,8 @@ type bucket struct {
 	prefix   string // empty, or ends in a slash
 	use      purpose
 	checksum atomic.Int32 // which one the service verifies
+	// encryption is what each upload asks for. It is nil for the bucket's default.
+	encryption encrypt.ServerSide
 }
 
 // openBucket sends no request: credentials are looked for at the first one.
@@ -63,7 +66,8 @@ func openBucket(place string, use purpose) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{client: service, name: l.bucket, prefix: l.prefix, use: use}, nil
+	service.SetS3EnableDualstack(l.isDualStack)
+	return &bucket{client: service, name: l.bucket, prefix: l.prefix, use: use, encryption: l.encryption}, nil
 }
 
 // trusting returns a pool with the system's CAs and the certificates in a file.
@@ -113,6 +117,9 @@ func (b *bucket) failed(verb string, err error) error {
 		advice = "set the clock of this machine, and try again"
 	case status == http.StatusUnauthorized, status == http.StatusForbidden, strings.HasSuffix(answer.Code, "Token"):
 		kind, advice = Denied, "check the credentials; "+b.use.permissionsAdvice
+		if verb == "write" && b.encryption == nil {
+			advice += "; if the bucket's policy demands encryption, add the option sse to the location"
+		}
 	case status == http.StatusRequestTimeout, status == http.StatusConflict, status == http.StatusTooManyRequests,
 		isDamagedUpload(answer):
 	case status >= http.StatusMultipleChoices && status < http.StatusInternalServerError:

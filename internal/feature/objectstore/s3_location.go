@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/ister-mq/ister/internal/leaf/userinput"
@@ -26,6 +27,9 @@ type s3Location struct {
 	region string // empty: the bucket is asked
 	// isPlain turns TLS off, and isAnonymous the signing of requests.
 	isPlain, isAnonymous bool
+	// isDualStack chooses those of Amazon's host names that also have IPv6 addresses.
+	isDualStack bool
+	encryption  encrypt.ServerSide // nil: the bucket's default
 }
 
 func parseS3Location(place string, p profile) (s3Location, error) {
@@ -64,7 +68,32 @@ func parseS3Location(place string, p profile) (s3Location, error) {
 	if err := l.setEndpoint(cmp.Or(endpoint, amazonEndpoint), options.Has("plain")); err != nil {
 		return s3Location{}, fmt.Errorf("%s: %w", source, err)
 	}
-	return l, nil
+	l.isDualStack = usesDualStack(l.host, p)
+	l.encryption, err = parseEncryption(options)
+	return l, err
+}
+
+// usesDualStack keeps the kind of a host that was named, since a VPC endpoint's private DNS may cover only that name.
+func usesDualStack(host string, p profile) bool {
+	if host != amazonEndpoint {
+		return strings.Contains(host, ".dualstack.")
+	}
+	return !strings.EqualFold(cmp.Or(os.Getenv("AWS_USE_DUALSTACK_ENDPOINT"), p.keys["use_dualstack_endpoint"]), "false")
+}
+
+// parseEncryption reads the options that are named after the flags of `aws s3 cp`.
+func parseEncryption(options url.Values) (encrypt.ServerSide, error) {
+	switch kind, key := options.Get("sse"), options.Get("sse-kms-key-id"); {
+	case options.Has("sse-kms-key-id") && (key == "" || kind != "aws:kms"):
+		return nil, fmt.Errorf("got sse-kms-key-id=%q and sse=%q, expected a key and sse=aws:kms", key, kind)
+	case kind == "aws:kms":
+		return encrypt.NewSSEKMS(key, nil)
+	case kind == "AES256":
+		return encrypt.NewSSE(), nil
+	case options.Has("sse"):
+		return nil, fmt.Errorf("got sse=%q, expected AES256 or aws:kms", kind)
+	}
+	return nil, nil
 }
 
 func parseS3Options(query string) (url.Values, error) {
@@ -76,8 +105,8 @@ func parseS3Options(query string) (url.Values, error) {
 		value := options.Get(name)
 		_, notBool := userinput.Bool(value)
 		switch isBool := name == "plain" || name == "anonymous"; {
-		case !isBool && name != "endpoint" && name != "region":
-			return nil, fmt.Errorf("got the option %q, expected endpoint, region, plain or anonymous", name)
+		case !isBool && !slices.Contains([]string{"endpoint", "region", "sse", "sse-kms-key-id"}, name):
+			return nil, fmt.Errorf("got the option %q, expected endpoint, region, plain, anonymous, sse or sse-kms-key-id", name)
 		case len(options[name]) > 1:
 			return nil, fmt.Errorf("got the option %s %d times, expected it once", name, len(options[name]))
 		case isBool && notBool != nil:

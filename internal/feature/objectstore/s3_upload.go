@@ -58,6 +58,7 @@ func (b *bucket) upload(
 	ctx context.Context, name string, data []byte, options minio.PutObjectOptions,
 ) (minio.UploadInfo, error) {
 	options.ContentType = "application/octet-stream"
+	options.ServerSideEncryption = b.encryption
 	// The parts of an upload that is interrupted would stay, unlisted and paid for.
 	options.DisableMultipart = true
 	// Without TLS the client would also hash the body with SHA-256, though the checksum is a signed header. It

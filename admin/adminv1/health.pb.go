@@ -132,7 +132,9 @@ type CheckBrokerResponse struct {
 	// during which the process did not run are left out.
 	SlowestSyncs map[int32]*durationpb.Duration `protobuf:"bytes,7,rep,name=slowest_syncs,json=slowestSyncs,proto3" json:"slowest_syncs,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// links are those to the other brokers that answer, by their ids.
-	Links         map[int32]*LinkCheck `protobuf:"bytes,8,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Links map[int32]*LinkCheck `protobuf:"bytes,8,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// machine is its --machine, such as its Kubernetes node; empty if it was not told.
+	Machine       string `protobuf:"bytes,9,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +223,13 @@ func (x *CheckBrokerResponse) GetLinks() map[int32]*LinkCheck {
 		return x.Links
 	}
 	return nil
+}
+
+func (x *CheckBrokerResponse) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
 }
 
 // LinkCheck is what a broker's pings to another broker have shown in the last half minute.
@@ -621,7 +630,7 @@ var File_admin_adminv1_health_proto protoreflect.FileDescriptor
 const file_admin_adminv1_health_proto_rawDesc = "" +
 	"\n" +
 	"\x1aadmin/adminv1/health.proto\x12\x0eister.admin.v1\x1a\x1badmin/adminv1/refusal.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\x14\n" +
-	"\x12CheckBrokerRequest\"\xb2\x06\n" +
+	"\x12CheckBrokerRequest\"\xcc\x06\n" +
 	"\x13CheckBrokerResponse\x123\n" +
 	"\bfindings\x18\x01 \x03(\v2\x17.ister.admin.v1.FindingR\bfindings\x126\n" +
 	"\tlisteners\x18\x02 \x03(\v2\x18.ister.admin.v1.ListenerR\tlisteners\x12-\n" +
@@ -631,7 +640,8 @@ const file_admin_adminv1_health_proto_rawDesc = "" +
 	"\vround_trips\x18\x06 \x03(\v23.ister.admin.v1.CheckBrokerResponse.RoundTripsEntryR\n" +
 	"roundTrips\x12Z\n" +
 	"\rslowest_syncs\x18\a \x03(\v25.ister.admin.v1.CheckBrokerResponse.SlowestSyncsEntryR\fslowestSyncs\x12D\n" +
-	"\x05links\x18\b \x03(\v2..ister.admin.v1.CheckBrokerResponse.LinksEntryR\x05links\x1aX\n" +
+	"\x05links\x18\b \x03(\v2..ister.admin.v1.CheckBrokerResponse.LinksEntryR\x05links\x12\x18\n" +
+	"\amachine\x18\t \x01(\tR\amachine\x1aX\n" +
 	"\x0fRoundTripsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\x1aZ\n" +

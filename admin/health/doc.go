@@ -30,6 +30,7 @@
 //	judge_links.go    links between brokers that lose packets, or are full
 //	judge_certificates.go how long certificates are good
 //	judge_racks.go    replicas and voters that share a rack
+//	machines.go       partitions with all replicas on one machine
 //	judge_store.go    the remote store of tiered topics
 //	judge_groups.go   the limits of groups, and the dead letters of share groups
 //	judge_access.go   ACLs and quotas that never match

@@ -27,7 +27,7 @@ type Facts struct {
 
 	Members    *adminv1.ListMembersResponse
 	Brokers    []*adminv1.Broker
-	Topics     []*adminv1.Topic // with partitions where something is wrong
+	Topics     []*adminv1.Topic // with partitions where something is wrong, or where replicas may share a machine
 	Balance    *adminv1.Balance
 	Operations *adminv1.ListOperationsResponse
 	// RackSpread is read with Balance. It is nil also while no broker has a rack.
@@ -37,7 +37,7 @@ type Facts struct {
 	// Access has the ACLs and quotas that never match. It is empty for a caller who may not list them.
 	Access []*adminv1.Finding
 	// Unread says why, by the question: members, brokers, topics, balance,
-	// operations, access.
+	// operations, access, machines.
 	Unread map[string]string
 }
 
@@ -104,6 +104,7 @@ func Gather(ctx context.Context, as client.Options) (Facts, error) {
 	f.ask(ctx, admin)
 	f.Nodes = f.others(ctx, nodes, as)
 	f.examine(ctx, as)
+	f.describeForMachines(ctx, admin)
 	if err := ctx.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return f, err
 	}

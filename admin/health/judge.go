@@ -32,7 +32,7 @@ func Judge(f Facts) Report {
 	}{
 		{"controller", j.controller}, {"voters", j.voters}, {"brokers", j.brokers}, {"partitions", j.partitions}, {"balance", j.balance},
 		{"operations", j.operations}, {"replicas", j.replicas}, {"disk", j.disk}, {"clocks", j.clocks}, {"versions", j.versions}, {"certificates", j.certificates},
-		{"store", j.store}, {"groups", j.groups}, {"racks", j.racks}, {"access", j.access},
+		{"store", j.store}, {"groups", j.groups}, {"racks", j.racks}, {"machines", j.machines}, {"access", j.access},
 		{"self-checks", j.selfChecks}, {"listeners", j.listeners}, {"pace", j.pace}, {"load", j.load},
 	} {
 		if slices.Contains([]string{"self-checks", "listeners", "pace"}, c.name) && !j.isChecked() {
@@ -40,7 +40,7 @@ func Judge(f Facts) Report {
 		}
 		if c.name == "store" && !j.hasStore() || c.name == "groups" && !j.hasGroupMetrics() ||
 			c.name == "racks" && !j.hasRacks() || c.name == "access" && !j.hasAccessCheck() ||
-			c.name == "load" && !j.hasLoad() {
+			c.name == "load" && !j.hasLoad() || c.name == "machines" && len(j.facts.brokersByMachine()) == 0 {
 			continue
 		}
 		before := len(j.report.Findings)

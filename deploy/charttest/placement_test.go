@@ -45,3 +45,26 @@ func TestEveryPodTakesLabelsAndAnnotationsOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokersAvoidEachOtherBesideAnyAffinity(t *testing.T) {
+	const preferred = "preferredDuringSchedulingIgnoredDuringExecution"
+	for _, given := range []string{
+		`null`, `{}`,
+		`{nodeAffinity: {` + preferred + `: [{weight: 1, preference: {matchExpressions: [{key: mine}]}}]}}`,
+		`{podAntiAffinity: {` + preferred + `: [{weight: 1, podAffinityTerm: {topologyKey: mine}}]}}`,
+		`{podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: mine}]}}`,
+	} {
+		pod := newInstall().accepted(t, "affinity: "+given).set.Spec.Template
+		got := string(must(yaml.Marshal(pod.Spec.Affinity)))
+		for _, word := range []string{"mine", "required"} {
+			if strings.Count(got, word) != strings.Count(given, word) {
+				t.Errorf("%s became\n%s", given, got)
+			}
+		}
+		terms := pod.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
+		ours := terms[len(terms)-1].PodAffinityTerm
+		if ours.TopologyKey != corev1.LabelHostname || !maps.Equal(ours.LabelSelector.MatchLabels, pod.Labels) {
+			t.Errorf("%s: brokers do not avoid each other:\n%s", given, got)
+		}
+	}
+}

@@ -109,7 +109,7 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		monitoring: {dashboard: {enabled: true, labels: {grafana_dashboard: 1, app.kubernetes.io/name: mine}}}}`)
 	pod := c.set.Spec.Template
 	broker := pod.Spec.Containers[0]
-	if broker.Image != "r/ister:20260101" || len(pod.Spec.ImagePullSecrets) != 2 || len(broker.Env) != 2 ||
+	if broker.Image != "r/ister:20260101" || len(pod.Spec.ImagePullSecrets) != 2 || len(broker.Env) != 3 ||
 		pod.Labels["tier"] != "1" || len(pod.Annotations) != 1 || pod.Spec.NodeSelector["fast"] != "true" ||
 		*pod.Spec.TerminationGracePeriodSeconds != 56*3600+1800 ||
 		!slices.Contains(broker.Lifecycle.PreStop.Exec.Command, "--restart-wait=86400s") {

@@ -36,6 +36,7 @@ type Checker interface {
 type BrokerCheck struct {
 	Findings  refusal.Findings
 	Listeners []Listener
+	Machine   string
 
 	IsDiskFull   bool
 	ReserveBytes int64
@@ -81,6 +82,7 @@ func (s healthService) CheckBroker(
 	check := s.checker.CheckBroker(ctx)
 	out := &adminv1.CheckBrokerResponse{
 		Findings: findings(check.Findings),
+		Machine:  check.Machine,
 		Disk: &adminv1.DiskCheck{
 			RefusesWrites: check.IsDiskFull, ReserveBytes: check.ReserveBytes,
 			Steps: stepsOf(check.DiskSteps.String(), check.DiskSteps),

@@ -41,6 +41,7 @@ func (b *backend) CheckBroker(ctx context.Context) adminapi.BrokerCheck {
 	check := adminapi.BrokerCheck{
 		Findings:     slices.Concat(n.fileFindings(), n.data.Findings(), n.connectionFindings(), n.control.Findings()),
 		Listeners:    n.describeListeners(),
+		Machine:      n.cfg.Machine,
 		ReserveBytes: n.cfg.DiskReserveBytes,
 		// Health compares the syncs of brokers by their ages, so they are read before anything that waits.
 		SlowestSyncs: n.data.SlowestSyncs(),

@@ -67,6 +67,8 @@ type Config struct {
 	Voters int
 	NodeID model.NodeID
 	Rack   string
+	// Machine names the machine that this node runs on, for health alone; "": not known.
+	Machine string
 	// ClustersFile says how this node reaches other clusters, for standby topics; "": it knows none by name.
 	ClustersFile string
 	// RemoteStore is where tiered topics keep their older records; "": where the metadata says, if anywhere.
@@ -207,6 +209,8 @@ var Settings = []Setting{
 	{"replace", TypeInteger, "0", "with --auto-join or --join: id of a dead broker whose place this one takes, also at its addresses", nodeID(func(c *Config) *model.NodeID { return &c.Replaces })},
 	{"format-level", TypeInteger, "0", "format level that a new cluster starts at, so that older builds can join; 0: the newest", count(0, func(c *Config) *int { return &c.FormatLevel })},
 	{"rack", TypeString, "", "rack or zone, for spreading replicas and for consumers that read in their own", text(func(c *Config) *string { return &c.Rack })},
+	{"machine", TypeString, "", "name of the machine or Kubernetes node, so that health finds replicas that share one",
+		text(func(c *Config) *string { return &c.Machine })},
 	{"clusters-file", TypeString, "", "file with the addresses and credentials of other clusters, whose topics standby topics follow", text(func(c *Config) *string { return &c.ClustersFile })},
 	{remoteStoreSetting, TypeString, "",
 		"where tiered topics keep older records: a directory that all brokers share, or s3://BUCKET/PREFIX", remoteStore},

@@ -142,7 +142,7 @@ fullnameOverride: ""
 # For the brokers' pods. The operator's pod has operator.podAnnotations and operator.podLabels.
 podAnnotations: {}
 podLabels: {}
-affinity: {}
+affinity: {}                   # the chart adds a preference for machines without a broker
 
 # For the brokers' pods and the operator's.
 nodeSelector: {}

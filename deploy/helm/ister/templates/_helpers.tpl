@@ -84,6 +84,17 @@ capabilities: {drop: [ALL]}
   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
 {{- end }}
 
+{{- /* The value affinity, and a preference for machines without a broker. A requirement would rule out small clusters. */}}
+{{- define "ister.affinity" -}}
+{{- $affinity := .Values.affinity | default dict | deepCopy -}}
+{{- $anti := $affinity.podAntiAffinity | default dict -}}
+{{- $labels := set (include "ister.selector" . | fromYaml) "app.kubernetes.io/component" "broker" -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) -}}
+{{- $key := "preferredDuringSchedulingIgnoredDuringExecution" -}}
+{{- $preferred := append (get $anti $key | default list) (dict "weight" 100 "podAffinityTerm" $term) -}}
+{{- set $affinity "podAntiAffinity" (set $anti $key $preferred) | toYaml -}}
+{{- end }}
+
 {{- /* How many brokers may be away at the same time: as many as topics and the quorum can do without. */}}
 {{- define "ister.mayBeAway" -}}
 {{- $copies := div (sub (int .Values.replicationFactor) 1) 2 -}}

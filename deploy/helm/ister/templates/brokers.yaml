@@ -38,9 +38,8 @@ spec:
       {{- include "ister.podSpec" . | nindent 6 }}
       # A broker ends within ten seconds. The rest is for the data of one that leaves for good.
       terminationGracePeriodSeconds: {{ include "ister.seconds" .Values.waits.leave }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      # The scheduler ignores both spread constraints for a machine without a zone label. The anti-affinity holds there too.
+      affinity: {{- include "ister.affinity" . | nindent 8 }}
       topologySpreadConstraints:
         {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
         - maxSkew: 1
@@ -128,6 +127,8 @@ spec:
             {{- fail "logins need TLS: set tls.enabled=true, or logins.enabled=false to serve everybody" }}
             {{- end }}
           env: {{- include "ister.podEnv" . | nindent 12 }}
+            - name: ISTER_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             {{- with $store.credentialsSecret }}
             {{- range $key := list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - name: {{ $key }}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/oidc"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -197,9 +198,12 @@ func (s *service) health(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
 }
 
-// ready says whether the node serves, with the reasons when it does not.
-func (s *service) ready(w http.ResponseWriter, _ *http.Request) {
+// ready says whether the node serves, with the reasons when it does not. With ?exclude=quorum it needs no lease.
+func (s *service) ready(w http.ResponseWriter, r *http.Request) {
 	ok, reasons := s.backend.Ready()
+	if r.URL.Query().Get("exclude") == "quorum" && membership.LacksOnlyLease(reasons) {
+		ok, reasons = true, nil
+	}
 	status := http.StatusOK
 	if !ok {
 		status = http.StatusServiceUnavailable

@@ -111,6 +111,7 @@ func TestPlainPaths(t *testing.T) {
 		{c.nodes[1].address, "/healthz", 200, `"status":"alive"`},
 		{c.nodes[1].address, "/readyz", 200, `{"ready":true,"reasons":[]}`},
 		{fresh.address, "/healthz", 200, `"status":"alive"`},
+		{fresh.address, "/readyz?exclude=quorum", 503, "waits for the other seed nodes"},
 		{fresh.address, "/readyz", 503, "waits for the other seed nodes"},
 		{fresh.address, "/ister/node", 200, `"state":"fresh"`},
 		{c.nodes[2].address, "/ister/node", 200, `"node_id":2`},

@@ -18,6 +18,13 @@ const (
 	StateRemoved State = "removed" // for ever
 )
 
+// WaitsForLease is why a member without the controller's lease is not ready.
+const WaitsForLease = "waits for a controller to acknowledge its heartbeats; a majority of the voters has to run"
+
+// LacksOnlyLease reports that a node has no other reason for not being ready. Such a node still answers Metadata, and
+// serves the partitions whose whole ISR runs.
+func LacksOnlyLease(reasons []string) bool { return len(reasons) == 1 && reasons[0] == WaitsForLease }
+
 // NodeInfo is what GET /ister/node answers.
 type NodeInfo struct {
 	Cluster     model.ClusterID    `json:"cluster,omitempty"`

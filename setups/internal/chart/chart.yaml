@@ -172,6 +172,18 @@ spec:
           type: RuntimeDefault
       # A broker ends within ten seconds. The rest is for the data of one that leaves for good.
       terminationGracePeriodSeconds: 86400
+      # The scheduler ignores both spread constraints for a machine without a zone label. The anti-affinity holds there too.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: broker
+                  app.kubernetes.io/instance: ister
+                  app.kubernetes.io/name: ister
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -248,6 +260,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: ISTER_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           ports:
             - {name: kafka, containerPort: 6650}
             - {name: admin, containerPort: 50051}
@@ -266,9 +280,10 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 30
-          # Ready: a member of the cluster, acknowledged by its controller, with its replicas open.
+          # Ready: a member of the cluster, acknowledged by its controller, with its replicas open. It stays ready if
+          # the quorum is lost, since the Service would otherwise have no endpoint while records still flow.
           readinessProbe:
-            httpGet: {path: /readyz, port: admin, scheme: HTTP}
+            httpGet: {path: "/readyz?exclude=quorum", port: admin, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

@@ -169,9 +169,10 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 30
-          # Ready: a member of the cluster, acknowledged by its controller, with its replicas open.
+          # Ready: a member of the cluster, acknowledged by its controller, with its replicas open. It stays ready if
+          # the quorum is lost, since the Service would otherwise have no endpoint while records still flow.
           readinessProbe:
-            httpGet: {path: /readyz, port: admin, scheme: {{ ternary "HTTPS" "HTTP" .Values.tls.enabled }}}
+            httpGet: {path: "/readyz?exclude=quorum", port: admin, scheme: {{ ternary "HTTPS" "HTTP" .Values.tls.enabled }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

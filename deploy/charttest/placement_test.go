@@ -68,3 +68,14 @@ func TestBrokersAvoidEachOtherBesideAnyAffinity(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalServicesCanKeepClientAddresses(t *testing.T) {
+	for given, want := range map[string]corev1.ServiceExternalTrafficPolicy{
+		`type: NodePort`: "Cluster", `trafficPolicy: Local`: "Local", `type: LoadBalancer, host: "b{ordinal}"`: "Local",
+	} {
+		services := newInstall().accepted(t, "external: {enabled: true, "+given+"}").services
+		if got := services[len(services)-1].Spec.ExternalTrafficPolicy; got != want {
+			t.Errorf("%s: got %q, want %s", given, got, want)
+		}
+	}
+}

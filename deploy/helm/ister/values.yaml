@@ -95,7 +95,10 @@ external:
   host: ""
   # With NodePort broker N has port + N; with LoadBalancer each has this port.
   port: 31090
-  # For how many brokers there are Services; may be more than run.
+  # The Services' externalTrafficPolicy. Cluster hides the addresses of clients, also from networkPolicy.clientsFrom.
+  # With Local, a node port answers only on its broker's machine. Empty: Cluster for NodePort, Local for LoadBalancer.
+  trafficPolicy: ""
+  # For how many brokers there are Services; may be more than run. With LoadBalancer, each is a load balancer to pay for.
   brokersMax: 9
   annotations: {}
   # A certificate for these addresses: a Secret with the certificate and its key in one PEM file, such as cert-manager

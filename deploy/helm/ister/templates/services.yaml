@@ -55,7 +55,7 @@ spec:
   type: {{ $.Values.external.type }}
   # A broker that ends serves until others do, and is reached meanwhile.
   publishNotReadyAddresses: true
-  externalTrafficPolicy: {{ if eq $.Values.external.type "NodePort" }}Cluster{{ else }}Local{{ end }}
+  externalTrafficPolicy: {{ $.Values.external.trafficPolicy | default (ternary "Cluster" "Local" (eq $.Values.external.type "NodePort")) }}
   selector:
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $ordinal }}
   ports:

@@ -10,6 +10,7 @@
 // File map:
 //
 //	engine.go   the connection, and what doctor says of it
+//	context.go  the engine of the docker command's context
 //	run.go      whose something on the engine is
 //	binary.go   what a binary has to be to run on the engine
 //	image.go    the image, named by the binary's digest

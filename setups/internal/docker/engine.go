@@ -46,17 +46,18 @@ var quiet = sync.OnceFunc(func() {
 	tclog.SetDefault(tclog.NewNoopLogger())
 })
 
-// Connect finds the engine the way testcontainers does (DOCKER_HOST, the docker
-// context, well-known sockets).
+// Connect finds the engine by DOCKER_HOST, else by the docker command's context, else at the well-known sockets.
 func Connect(ctx context.Context) (*Engine, error) {
 	quiet()
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	wanted := os.Getenv("DOCKER_HOST")
+	wanted := namedHost()
 	if wanted != "" {
-		if err := answers(ctx); err != nil { // testcontainers would take another engine
+		if err := answers(ctx, wanted); err != nil { // testcontainers would take another engine
 			return nil, noEngine(fmt.Errorf("the engine of DOCKER_HOST=%s: %w", wanted, err))
 		}
+	} else if err := adoptContext(ctx); err != nil {
+		return nil, err
 	}
 	// NewDockerProvider takes no context: an engine that hangs must not hold us.
 	type result struct {
@@ -98,9 +99,9 @@ func Connect(ctx context.Context) (*Engine, error) {
 	return e, nil
 }
 
-// answers asks the engine that DOCKER_HOST names.
-func answers(ctx context.Context) error {
-	c, err := client.New(client.FromEnv)
+// answers asks the engine at an address.
+func answers(ctx context.Context, host string) error {
+	c, err := client.New(client.FromEnv, client.WithHost(host))
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func noEngine(err error) *unusable {
 	switch {
 	case strings.Contains(u.why, "permission denied"):
 		u.remedy = "let this user use the engine's socket (`sudo usermod -aG docker $USER`, and log in again), or run it as root"
-	case os.Getenv("DOCKER_HOST") != "":
+	case namedHost() != "":
 		u.remedy = "start that engine, or correct or unset DOCKER_HOST"
 	default:
 		u.remedy = "install Docker Engine 20.10 or newer (Debian: apt-get install docker.io) and start it, or set DOCKER_HOST"

@@ -105,7 +105,7 @@ func (s *Server) runWords(found *scenarios.Listed, in input) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	words := append([]string{"run", found.ID}, aspects...)
+	words := append([]string{"run", nameForRunner(found)}, aspects...)
 	setup := in.text("setup")
 	if own := ownClusters(found.Setups); setup == "" && found.File != "" && len(own) < len(found.Setups) {
 		if len(own) == 0 {

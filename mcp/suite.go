@@ -2,11 +2,13 @@ package mcp
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/scenarios"
 )
 
 // suiteCountMax bounds how often one call runs each scenario.
@@ -30,11 +32,26 @@ func (s *Server) suiteWords(words []string, in input) ([]string, error) {
 			return nil, err
 		}
 	}
-	words = append(words, more...)
+	for _, name := range more {
+		found, err := s.scenario(name)
+		if err != nil {
+			return nil, err
+		}
+		words = append(words, nameForRunner(found))
+	}
 	if len(setups) > 0 {
 		words = append(words, "--setup", strings.Join(setups, ","))
 	}
 	return append(words, "--count", fmt.Sprint(max(1, count))), nil
+}
+
+// nameForRunner names exactly one scenario. An id that is also a directory could stand for all scenarios in it,
+// which no plan has covered.
+func nameForRunner(found *scenarios.Listed) string {
+	if info, err := os.Stat(found.ID); err == nil && info.IsDir() && found.File != "" {
+		return "./" + found.File
+	}
+	return found.ID
 }
 
 // requireContained refuses a scenario that acts on more than brokers of its own. That needs a plan, and a plan is for

@@ -119,13 +119,16 @@ run_one() {
   cancellable scenario --runs-dir "$ACTION_EVIDENCE" run "${flags[@]}" </dev/null
 }
 
-# run_all runs the repository's matrix as one suite.
+# run_all runs the repository's matrix as one suite. The input setup asks for each scenario on each of those setups, as
+# --setup does, so a cell that the matrix lacks is added. One that it has keeps its aspects.
 run_all() {
   local jobs job status=0 code
   [[ -z ${INPUT_ASPECTS:-}${INPUT_PARAMS:-} ]] || refuse "the inputs aspects and params need the input scenario"
-  jobs=$(runner matrix --own --format github |
-    jq -c --arg setup "${INPUT_SETUP:-}" '.include[] | select($setup == "" or IN(.setup; $setup | splits(", *")))')
-  [[ -n $jobs ]] || refuse "no scenario of this repository runs on the setup '${INPUT_SETUP:-}'"
+  jobs=$(runner matrix --own --format github | jq -c --arg setups "${INPUT_SETUP:-}" '
+    .include | if $setups == "" then .[] else
+      group_by([.scenario, .file])[] as $cells | ($setups | split(",")[] | gsub("\\s"; "")) as $setup |
+      ($cells[] | select(.setup == $setup)) // ($cells[0] | {scenario, file, setup: $setup})
+    end')
   if [[ $(runner run --help) == *--matrix* ]]; then
     jq -s . <<<"$jobs" >"$ACTION_EVIDENCE/matrix.json"
     run_one '' '' '' --matrix="$ACTION_EVIDENCE/matrix.json"

@@ -212,10 +212,13 @@ func (s *search) consider(path string) {
 
 // includes reports that one of the scenarios includes a file.
 func (f Found) includes(path string) bool {
-	return slices.ContainsFunc(f.Files, func(file File) bool {
-		relative, err := filepath.Rel(filepath.Dir(file.Path), path)
-		return err == nil && file.Scenario != nil && file.Scenario.Included[filepath.ToSlash(relative)] != nil
-	})
+	return slices.ContainsFunc(f.Files, func(file File) bool { return file.Includes(path) })
+}
+
+// Includes reports that the scenario includes the file at a path from the working directory.
+func (f File) Includes(path string) bool {
+	relative, err := filepath.Rel(filepath.Dir(f.Path), path)
+	return err == nil && f.Scenario != nil && f.Scenario.Included[filepath.ToSlash(relative)] != nil
 }
 
 // isCopy reports whether a text is byte for byte a shipped scenario.

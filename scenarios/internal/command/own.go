@@ -31,7 +31,7 @@ type known struct {
 
 // argument is what names it in a command.
 func (k known) argument() string {
-	if k.Note == "" {
+	if k.Note == "" && !isDirOfScenarios(k.ID) {
 		return k.ID
 	}
 	if strings.HasPrefix(k.File, ".") {

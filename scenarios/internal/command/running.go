@@ -118,7 +118,7 @@ and has one exit code, and one junit.xml, summary.md and index.html in a directo
 	cmd.Flags().StringVar(&f.client, "client", "",
 		"produce and consume with the library of go, python, java or rust: sets the scenario's parameter client")
 	cmd.Flags().Int64Var(&f.seed, "seed", 0, "seed of random choices; 0 picks one")
-	cmd.Flags().StringVar(&f.setup, "setup", "", "process, netns, container, compose, pods, kubernetes, attach or kafka, or several with commas (default: the scenario's first)")
+	cmd.Flags().Var((*commaList)(&f.setup), "setup", "process, netns, container, compose, pods, kubernetes, attach or kafka, or several with commas (default: the scenario's first)")
 	cmd.Flags().StringVar(&f.runID, "run-id", "", "name of the run, which must be free (default: one of the time and the scenario)")
 	f.add(cmd)
 	cmd.Flags().StringVar(&f.binary, "ister-bin", "", "ister binary to run (default: this one, or built from the source tree)")

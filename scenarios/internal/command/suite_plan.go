@@ -53,7 +53,33 @@ func isDirOfScenarios(name string) bool {
 	}
 	_, isPart := partOf(name)
 	located, _ := locate(name)
-	return !isShipped(name) && !isPart && located == name
+	if isShipped(name) || isPart {
+		return false
+	}
+	return located == name || located == filepath.Join(name, spec.File) && hasOtherScenarios(name)
+}
+
+// hasOtherScenarios reports a directory that has scenarios besides its scenario.yaml and what that includes.
+func hasOtherScenarios(dir string) bool {
+	main := catalog.Read(filepath.Join(dir, spec.File))
+	return slices.ContainsFunc(catalog.Below(dir).Files, func(f catalog.File) bool {
+		return f.Path != main.Path && !main.Includes(f.Path)
+	})
+}
+
+// commaList is a flag whose repeats add to its list, where a string flag would keep only the last.
+type commaList string
+
+func (l *commaList) String() string { return string(*l) }
+func (l *commaList) Type() string   { return "string" }
+
+func (l *commaList) Set(value string) error {
+	if *l == "" {
+		*l = commaList(value)
+	} else if value != "" && value != string(*l) {
+		*l += commaList("," + value)
+	}
+	return nil
 }
 
 // planSuite lists the cells of a command, in the order of its arguments. A mistake in the command line is an error.

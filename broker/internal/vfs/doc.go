@@ -17,7 +17,7 @@
 //
 //	vfs.go       FS, File, WriteFile, ReadFile, errors
 //	os.go        OS: the real file system
-//	os_*.go      its calls that differ between systems: fdatasync, fallocate, statfs, flock
+//	os_*.go      its calls that differ between systems: fdatasync, fallocate, flock
 //	cache.go     Evict, WriteBack: advice to the page cache
 //	gradual.go   Gradual: removed files are freed little by little
 //	spare.go     Spare, Reserve: what can be appended even to a full disk

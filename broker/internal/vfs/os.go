@@ -117,7 +117,10 @@ func (OS) SyncDir(dir string) error {
 }
 
 // Space implements FS.
-func (OS) Space(dir string) (Space, error) { return spaceOS(dir) }
+func (OS) Space(dir string) (Space, error) {
+	total, free, err := platform.DiskSpace(dir)
+	return Space{Total: total, Free: free}, err
+}
 
 // Lock implements FS.
 func (OS) Lock(name string) (io.Closer, error) { return lockOS(name) }

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"runtime"
@@ -62,7 +61,3 @@ func allocateOS(f *os.File, from, n int64) error {
 	defer runtime.KeepAlive(f)
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, n)
 }
-
-// blockBytes is the unit in which statfs counts. Bsize is only the best size of a transfer: 1 MiB on virtiofs, whose
-// blocks have 4 KiB.
-func blockBytes(st unix.Statfs_t) int64 { return int64(cmp.Or(st.Frsize, st.Bsize)) }

@@ -8,10 +8,6 @@ import (
 
 // No broker runs on Windows. Without the lock of its data directory, none can start.
 
-func spaceOS(dir string) (Space, error) {
-	return Space{}, &os.PathError{Op: "statfs", Path: dir, Err: errors.ErrUnsupported}
-}
-
 func lockOS(name string) (io.Closer, error) {
 	return nil, &os.PathError{Op: "flock", Path: name, Err: errors.ErrUnsupported}
 }

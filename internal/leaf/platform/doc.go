@@ -12,6 +12,7 @@
 //	inspect*.go     when a process started, and whether it is stopped
 //	waits*.go       how long threads have waited for a processor
 //	descriptor*.go  locks and durable directories
+//	space*.go       the size and free space of a file system
 //	hangup*.go      whether the other end has closed a socket
 //	transfer*.go    sockets that never wait
 package platform

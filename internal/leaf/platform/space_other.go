@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package vfs
+package platform
 
 import "golang.org/x/sys/unix"
 

@@ -8,5 +8,6 @@
 //
 //	doc.go      this page
 //	plan.go     Plan: from a load, ratios and machines to needs and limits
+//	racks.go    what the fullest broker holds where racks bind
 //	measure.go  Measure: ratios and machines of a running cluster
 package capacity

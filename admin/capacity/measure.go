@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -92,6 +93,27 @@ func Measure(ctx context.Context, connect func(...kgo.Opt) (*kgo.Client, error),
 	}
 	err = errors.Join(out.readSegments(ctx, admin), out.sample(ctx, admin, connect))
 	return out, err
+}
+
+// Racks returns the rack of each live broker in sorted order, with "" for none.
+func Racks(ctx context.Context, connect func(...kgo.Opt) (*kgo.Client, error)) ([]string, error) {
+	client, err := connect()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	brokers, err := kadm.NewClient(client).ListBrokers(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask the brokers for their racks: %w", err)
+	}
+	racks := make([]string, len(brokers))
+	for i, b := range brokers {
+		if b.Rack != nil {
+			racks[i] = *b.Rack
+		}
+	}
+	slices.Sort(racks)
+	return racks, nil
 }
 
 // readSegments reads at which size and age the topic closes its segments.

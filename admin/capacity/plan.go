@@ -98,6 +98,19 @@ type Answer struct {
 // Plan computes what a load needs on such machines. storedPerByte is how many bytes on disk a byte of
 // a record takes: less than 1 where records are compressed.
 func Plan(l Load, m Machine, storedPerByte float64, brokers int) Answer {
+	return PlanOnRacks(l, m, storedPerByte, brokers, nil)
+}
+
+// sizing is a load with the racks that it is planned for.
+type sizing struct {
+	Load
+	racks rackSizes
+}
+
+// PlanOnRacks is Plan for a cluster that spreads each partition over its racks. Racks has the rack of each present
+// broker. Further brokers are taken to join the smallest rack, and spare ones to leave the largest.
+func PlanOnRacks(load Load, m Machine, storedPerByte float64, brokers int, racks []string) Answer {
+	l := sizing{load, sizesOf(racks)}
 	out := Answer{Now: l.need(m, storedPerByte), InYear: l.after(12).need(m, storedPerByte)}
 	for _, what := range resources {
 		one := Limit{What: what, Used: l.used(what, m, storedPerByte, brokers)}
@@ -127,14 +140,14 @@ func (l Limit) lasts() int {
 }
 
 // after is the load some months later.
-func (l Load) after(months int) Load {
+func (l sizing) after(months int) sizing {
 	l.BytesPerSecond *= math.Pow(1+l.GrowthPerMonth, float64(months))
 	return l
 }
 
 // partitions is how many the load has on some brokers. Where the plan may choose, every broker gets the same number:
 // a broker without a replica would help nobody.
-func (l Load) partitions(brokers int) float64 {
+func (l sizing) partitions(brokers int) float64 {
 	if l.Partitions > 0 {
 		return float64(l.Partitions)
 	}
@@ -144,18 +157,18 @@ func (l Load) partitions(brokers int) float64 {
 
 // disk is what all logs hold at most: what retention keeps, what arrives until its next round, and one segment more
 // for each partition.
-func (l Load) disk(storedPerByte float64, brokers int) float64 {
+func (l sizing) disk(storedPerByte float64, brokers int) float64 {
 	stored := l.BytesPerSecond * storedPerByte
 	kept := stored * (cmp.Or(l.LocalRetention, l.Retention).Seconds() + retentionRound.Seconds())
 	segment := min(float64(l.SegmentBytes)*l.partitions(brokers), stored*l.SegmentTime.Seconds())
 	return (kept + segment) * float64(l.Replicas)
 }
 
-func (l Load) in() float64  { return l.BytesPerSecond * float64(l.Replicas) }
-func (l Load) out() float64 { return l.BytesPerSecond*(l.Readers+float64(l.Replicas)-1) + l.upload() }
+func (l sizing) in() float64  { return l.BytesPerSecond * float64(l.Replicas) }
+func (l sizing) out() float64 { return l.BytesPerSecond*(l.Readers+float64(l.Replicas)-1) + l.upload() }
 
 // upload is what leaders send to the remote store: each record once, however many replicas it has.
-func (l Load) upload() float64 {
+func (l sizing) upload() float64 {
 	if l.LocalRetention == 0 {
 		return 0
 	}
@@ -163,7 +176,7 @@ func (l Load) upload() float64 {
 }
 
 // withStore adds what a tiered load needs of its remote store.
-func (l Load) withStore(n Need, m Machine, storedPerByte float64) Need {
+func (l sizing) withStore(n Need, m Machine, storedPerByte float64) Need {
 	if n.Upload = l.upload() * storedPerByte; n.Upload == 0 {
 		return n
 	}
@@ -177,14 +190,14 @@ func (l Load) withStore(n Need, m Machine, storedPerByte float64) Need {
 }
 
 // fullestShare is the part of all replicas that the fullest broker holds. A replica cannot be divided, so with few
-// partitions that is more than the mean.
-func (l Load) fullestShare(brokers int) float64 {
-	replicas := l.partitions(brokers) * float64(l.Replicas)
-	return math.Ceil(replicas/float64(brokers)) / replicas
+// partitions that is more than the mean. So it is in a rack with fewer brokers than the others.
+func (l sizing) fullestShare(brokers int) float64 {
+	partitions := l.partitions(brokers)
+	return l.racks.resized(brokers).fullest(partitions, l.Replicas) / (partitions * float64(l.Replicas))
 }
 
 // need finds the smallest cluster in which no broker runs out of anything.
-func (l Load) need(m Machine, storedPerByte float64) Need {
+func (l sizing) need(m Machine, storedPerByte float64) Need {
 	for brokers := 1; brokers <= BrokersMax; brokers++ {
 		if slices.ContainsFunc(resources, func(what string) bool { return l.used(what, m, storedPerByte, brokers) > 1 }) {
 			continue
@@ -201,7 +214,7 @@ func (l Load) need(m Machine, storedPerByte float64) Need {
 }
 
 // used is the share of one thing that the fullest broker uses; not a number where it is not known.
-func (l Load) used(what string, m Machine, storedPerByte float64, brokers int) float64 {
+func (l sizing) used(what string, m Machine, storedPerByte float64, brokers int) float64 {
 	share := l.fullestShare(brokers)
 	switch what {
 	case "disk":

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -35,6 +36,7 @@ type planned struct {
 	capacity.Answer
 	Brokers  int               `json:"brokers"`
 	Measured capacity.Measured `json:"measured"`
+	racks    int
 }
 
 func (a *app) capacityCommand() *cobra.Command {
@@ -99,7 +101,12 @@ func (c *call) planCapacity(o capacityOptions) error {
 	brokers := cmp.Or(o.brokers, measured.Brokers)
 	load.SegmentBytes = measured.SegmentBytes
 	load.SegmentTime = time.Duration(min(measured.SegmentMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
-	answer := planned{capacity.Plan(load, machine, measured.StoredPerByteOf(load.RecordBytes), brokers), brokers, measured}
+	racks, err := capacity.Racks(c.context, t.connect)
+	if err != nil {
+		return err
+	}
+	plan := capacity.PlanOnRacks(load, machine, measured.StoredPerByteOf(load.RecordBytes), brokers, racks)
+	answer := planned{plan, brokers, measured, len(slices.Compact(racks))}
 	return c.printPlain(answer, func(w io.Writer) { printCapacity(w, answer, load) })
 }
 
@@ -193,6 +200,9 @@ func printCapacity(w io.Writer, a planned, load capacity.Load) {
 		}
 		fmt.Fprintln(w)
 		store.print(w)
+	}
+	if a.racks > 1 {
+		fmt.Fprintf(w, "\nPartitions are spread over %d racks: add each broker to the smallest.\n", a.racks)
 	}
 	if !allFit {
 		fmt.Fprintf(w, "\nNone: no cluster of up to %d such brokers is enough. Each partition has to fit on one broker.\n"+

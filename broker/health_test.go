@@ -22,8 +22,7 @@ import (
 	"github.com/ister-mq/ister/setups/porttest"
 )
 
-// findingsOf are the codes of what health says, except for the findings about a single voter and about this machine's
-// disk.
+// findingsOf are the codes of what health says, except for the finding about a single voter.
 func findingsOf(c *testCluster, as client.Options) []string {
 	c.t.Helper()
 	as.Endpoints = []string{c.nodes[0].config.AdminAddr}
@@ -32,7 +31,7 @@ func findingsOf(c *testCluster, as client.Options) []string {
 		c.t.Fatal(err)
 	}
 	codes := xslices.Map(health.Judge(facts).Findings, func(f health.Finding) string { return f.Code })
-	return slices.DeleteFunc(codes, func(code string) bool { return code == "QUORUM_SMALL" || code == "DISK_LOW" })
+	return slices.DeleteFunc(codes, func(code string) bool { return code == "QUORUM_SMALL" })
 }
 
 // holdConnections opens connections that have made a request, until the port refuses one.

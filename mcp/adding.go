@@ -14,8 +14,8 @@ const addNodeName = "cluster_add_node"
 func addNodeTool() tool {
 	return tool{
 		name: addNodeName, title: "Add a broker", toolset: toolsetCluster, risk: Additive, repeatable: true,
-		doc: "Bring a broker that was started with --join into service, with its share of partitions. " +
-			"With node_addr it acts at once; without it, or with dry_run, it shows a plan and a plan_id.",
+		doc: "Bring a broker started with --join into service, with its share of partitions. " +
+			"With node_addr it acts at once; without it, or with dry_run, it shows a plan and plan_id.",
 		arguments: []argument{
 			{name: "node_addr", kind: kindString, doc: "its admin address, host:port; left out: the one that waits"},
 			dryRunArgument,
@@ -91,7 +91,7 @@ func planAddition(ctx context.Context, s *Server, in input) (*effect, error) {
 	e := &effect{
 		what: map[string]any{"adds": address}, beside: dry.body, loads: loadsOfForecast(r.GetForecast()),
 		summary: "the broker at " + address + " joins, votes if more voters are wanted, and gets its share of " +
-			"leaders and replicas from the others",
+			"leaders and replicas from the others" + obstaclesOf(r.GetForecast().GetWarnings()),
 	}
 	if r.GetAlready() {
 		e.summary = fmt.Sprintf("the broker at %s is the member %d already, and is brought into service if it is not",

@@ -15,7 +15,7 @@ func brokerTools() []tool {
 	return []tool{
 		{
 			name: "brokers_list", title: "List brokers", toolset: toolsetBrokers, risk: ReadOnly, list: "brokers",
-			doc:    "List the brokers with state, role, leaders, replicas, bytes (null: unknown) and addresses.",
+			doc:    "List brokers with state, role, leaders, replicas, bytes (null: unknown) and addresses.",
 			result: messageSchema(&adminv1.ListBrokersResponse{}), run: listBrokers,
 		},
 		{

@@ -41,7 +41,7 @@ func diagnoseTools() []tool {
 	return []tool{
 		{
 			name: "diagnose_health", title: "Judge the cluster's health", toolset: toolsetDiagnose, risk: ReadOnly, list: "findings",
-			doc:       "Judge the whole cluster, and say what to do about each finding: next has the calls, person what only a person can do. What cannot be read is unknown, never healthy.",
+			doc:       "Judge the cluster, with advice for each finding: next has the calls, person what only a person can do. What cannot be read is unknown, never healthy.",
 			arguments: []argument{{name: "max_wait_s", kind: kindInteger, doc: "seconds to wait until it is healthy and nothing moves", max: waitMax, fallback: int64(0)}},
 			result:    typeSchema[diagnosed](), run: diagnoseHealth,
 		},

@@ -49,11 +49,8 @@ func (s *Server) unloadBeforeLeaving(ctx context.Context, id int32) *adminv1.Pla
 // describeShare returns the end of a sentence that says whether a broker holds its share of the replicas. A cluster
 // calls a broker balanced when no move to it is possible, which is also true of an empty one whose disk is full.
 func describeShare(r *adminv1.Onboarding) string {
-	own := xslices.Filter(r.GetPlan().GetFindings(), func(f *adminv1.Finding) bool {
-		return f.GetAbout().GetBrokerId() == r.GetNodeId()
-	})
 	holds := "has " + plural(int(r.GetReplicas()), "replica", "replicas")
-	obstacles := obstaclesOf(slices.Concat(own, r.GetBlockers(), ops.SkippedByOutage(r)))
+	obstacles := obstaclesOf(slices.Concat(ops.ShareObstacles(r), r.GetBlockers(), ops.SkippedByOutage(r)))
 	switch {
 	case !r.GetBalanced():
 		return holds + obstacles

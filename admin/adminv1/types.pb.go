@@ -888,9 +888,11 @@ func (x *Load) GetDiskTotalBytes() *wrapperspb.Int64Value {
 type Forecast struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// before and after have the active brokers. A new one has the id that it would get now.
-	Before        []*Load `protobuf:"bytes,1,rep,name=before,proto3" json:"before,omitempty"`
-	After         []*Load `protobuf:"bytes,2,rep,name=after,proto3" json:"after,omitempty"`
-	BytesMoved    int64   `protobuf:"varint,3,opt,name=bytes_moved,json=bytesMoved,proto3" json:"bytes_moved,omitempty"`
+	Before     []*Load `protobuf:"bytes,1,rep,name=before,proto3" json:"before,omitempty"`
+	After      []*Load `protobuf:"bytes,2,rep,name=after,proto3" json:"after,omitempty"`
+	BytesMoved int64   `protobuf:"varint,3,opt,name=bytes_moved,json=bytesMoved,proto3" json:"bytes_moved,omitempty"`
+	// warnings say what a join will not achieve.
+	Warnings      []*Finding `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +946,13 @@ func (x *Forecast) GetBytesMoved() int64 {
 		return x.BytesMoved
 	}
 	return 0
+}
+
+func (x *Forecast) GetWarnings() []*Finding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Balance tells how evenly the active brokers are loaded.
@@ -2021,12 +2030,13 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x13in_bytes_per_second\x18\x06 \x01(\v2\x1b.google.protobuf.Int64ValueR\x10inBytesPerSecond\x12L\n" +
 	"\x14out_bytes_per_second\x18\a \x01(\v2\x1b.google.protobuf.Int64ValueR\x11outBytesPerSecond\x12C\n" +
 	"\x0fdisk_used_bytes\x18\b \x01(\v2\x1b.google.protobuf.Int64ValueR\rdiskUsedBytes\x12E\n" +
-	"\x10disk_total_bytes\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x0ediskTotalBytes\"\x85\x01\n" +
+	"\x10disk_total_bytes\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x0ediskTotalBytes\"\xba\x01\n" +
 	"\bForecast\x12,\n" +
 	"\x06before\x18\x01 \x03(\v2\x14.ister.admin.v1.LoadR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x03(\v2\x14.ister.admin.v1.LoadR\x05after\x12\x1f\n" +
 	"\vbytes_moved\x18\x03 \x01(\x03R\n" +
-	"bytesMoved\"\xb6\x03\n" +
+	"bytesMoved\x123\n" +
+	"\bwarnings\x18\x04 \x03(\v2\x17.ister.admin.v1.FindingR\bwarnings\"\xb6\x03\n" +
 	"\aBalance\x12V\n" +
 	"\x18coefficient_of_variation\x18\x01 \x01(\v2\x1c.google.protobuf.DoubleValueR\x16coefficientOfVariation\x12g\n" +
 	"!replicas_coefficient_of_variation\x18\x02 \x01(\v2\x1c.google.protobuf.DoubleValueR\x1ereplicasCoefficientOfVariation\x12.\n" +
@@ -2210,8 +2220,8 @@ var file_admin_adminv1_types_proto_goTypes = []any{
 	(*ClientConnections)(nil),      // 19: ister.admin.v1.ClientConnections
 	(*ClientConnection)(nil),       // 20: ister.admin.v1.ClientConnection
 	(*wrapperspb.Int64Value)(nil),  // 21: google.protobuf.Int64Value
-	(*wrapperspb.DoubleValue)(nil), // 22: google.protobuf.DoubleValue
-	(*Finding)(nil),                // 23: ister.admin.v1.Finding
+	(*Finding)(nil),                // 22: ister.admin.v1.Finding
+	(*wrapperspb.DoubleValue)(nil), // 23: google.protobuf.DoubleValue
 	(*timestamppb.Timestamp)(nil),  // 24: google.protobuf.Timestamp
 }
 var file_admin_adminv1_types_proto_depIdxs = []int32{
@@ -2228,33 +2238,34 @@ var file_admin_adminv1_types_proto_depIdxs = []int32{
 	21, // 10: ister.admin.v1.Load.disk_total_bytes:type_name -> google.protobuf.Int64Value
 	10, // 11: ister.admin.v1.Forecast.before:type_name -> ister.admin.v1.Load
 	10, // 12: ister.admin.v1.Forecast.after:type_name -> ister.admin.v1.Load
-	22, // 13: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	22, // 14: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	10, // 15: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
-	22, // 16: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	2,  // 17: ister.admin.v1.Move.state:type_name -> ister.admin.v1.Move.State
-	21, // 18: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
-	21, // 19: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
-	14, // 20: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
-	13, // 21: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
-	12, // 22: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
-	12, // 23: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
-	23, // 24: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
-	3,  // 25: ister.admin.v1.Operation.kind:type_name -> ister.admin.v1.Operation.Kind
-	4,  // 26: ister.admin.v1.Operation.state:type_name -> ister.admin.v1.Operation.State
-	24, // 27: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
-	24, // 28: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
-	24, // 29: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
-	13, // 30: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
-	1,  // 31: ister.admin.v1.DrainCertificate.state:type_name -> ister.admin.v1.Node.State
-	18, // 32: ister.admin.v1.DrainCertificate.store:type_name -> ister.admin.v1.StoreCheck
-	5,  // 33: ister.admin.v1.StoreCheck.verdict:type_name -> ister.admin.v1.StoreCheck.Verdict
-	20, // 34: ister.admin.v1.ClientConnections.connections:type_name -> ister.admin.v1.ClientConnection
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	22, // 13: ister.admin.v1.Forecast.warnings:type_name -> ister.admin.v1.Finding
+	23, // 14: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	23, // 15: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	10, // 16: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
+	23, // 17: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	2,  // 18: ister.admin.v1.Move.state:type_name -> ister.admin.v1.Move.State
+	21, // 19: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
+	21, // 20: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
+	14, // 21: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
+	13, // 22: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
+	12, // 23: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
+	12, // 24: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
+	22, // 25: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
+	3,  // 26: ister.admin.v1.Operation.kind:type_name -> ister.admin.v1.Operation.Kind
+	4,  // 27: ister.admin.v1.Operation.state:type_name -> ister.admin.v1.Operation.State
+	24, // 28: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
+	24, // 29: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
+	24, // 30: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
+	13, // 31: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
+	1,  // 32: ister.admin.v1.DrainCertificate.state:type_name -> ister.admin.v1.Node.State
+	18, // 33: ister.admin.v1.DrainCertificate.store:type_name -> ister.admin.v1.StoreCheck
+	5,  // 34: ister.admin.v1.StoreCheck.verdict:type_name -> ister.admin.v1.StoreCheck.Verdict
+	20, // 35: ister.admin.v1.ClientConnections.connections:type_name -> ister.admin.v1.ClientConnection
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_types_proto_init() }

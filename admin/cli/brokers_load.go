@@ -21,6 +21,7 @@ func printForecast(w io.Writer, f *adminv1.Forecast) {
 	}
 	_, _ = fmt.Fprintf(w, "At the present load, about %s would move:\n", size(f.GetBytesMoved()))
 	printLoads(w, f.GetBefore(), f.GetAfter())
+	printFindings(w, f.GetWarnings())
 }
 
 func printLoads(w io.Writer, before, after []*adminv1.Load) {

@@ -96,7 +96,7 @@ func TestClusterHealthExits(t *testing.T) {
 		{"healthy", patient{}, fineMetrics, "", 0, "Cluster c-1 is healthy.", ""},
 		{"a broker is fenced", patient{fenced: true}, fineMetrics, "", 4, "Error: Broker 2 is down. [BROKER_FENCED]", "[BROKER_FENCED]"},
 		{"errors count whatever --fail-on says", patient{fenced: true}, fineMetrics, "--fail-on error", 4, "start it again", "[BROKER_FENCED]"},
-		{"little room is a warning", patient{}, strings.Replace(fineMetrics, "500", "50", 1), "", 4, "Warning: Broker 1 has 5.0 % of its disk free. [DISK_LOW]", "[DISK_LOW]"},
+		{"little room is a warning", patient{}, strings.Replace(fineMetrics, "500", "50", 1), "", 4, "Warning: Broker 1 has 5.0 % of its disk free, and refuses writes after 50 B more. [DISK_LOW]", "[DISK_LOW]"},
 		{"which may be let pass", patient{}, strings.Replace(fineMetrics, "500", "50", 1), "--fail-on error", 0, "is degraded.", ""},
 		{"without metrics nobody knows", patient{}, "", "", 6, "[METRICS_NOT_READ]", "not everything could be read"},
 		{"a wrong choice", patient{}, fineMetrics, "--fail-on sometimes", 2, "", "warning"},

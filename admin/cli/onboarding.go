@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/internal/feature/ops"
 )
 
 func (a *app) onboardingCommand() *cobra.Command {
@@ -82,9 +82,7 @@ func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 		plural(int(r.GetReplicas()), "replica", "replicas"), plural(int(r.GetLeaders()), "leader", "leaders"))
 	printFindings(w, r.GetBlockers())
 	// The cluster calls a broker balanced when no move to it is possible, which is also true if its disk is full.
-	obstacles := xslices.Filter(r.GetPlan().GetFindings(), func(f *adminv1.Finding) bool {
-		return f.GetAbout().GetBrokerId() == r.GetNodeId()
-	})
+	obstacles := ops.ShareObstacles(r)
 	switch {
 	case r.GetBalanced() && len(obstacles) > 0:
 		printFindings(w, obstacles)

@@ -39,6 +39,7 @@ its share of leaders and replicas. Repeating the command is fine, also after a f
 					return err
 				}
 				c.warnOfMissingShare(r.GetNodeId())
+				c.warnOfShareObstacles(r.GetNodeId())
 			}
 			return c.print(r, func(w io.Writer) {
 				id := r.GetNodeId()
@@ -124,6 +125,9 @@ func (c *call) followReplacement(old int32, added *adminv1.AddNodeResponse, wait
 	if err != nil {
 		return err
 	}
+	if waits {
+		c.warnOfShareObstacles(id)
+	}
 	return c.print(r, func(w io.Writer) {
 		if waits {
 			fmt.Fprintf(w, "Broker %d is in the place of broker %d%s. The old machine may go.\n", id, old, c.holdings(id))
@@ -153,8 +157,7 @@ func (c *call) warnOfMissingShare(id int32) {
 	}
 	r, err := c.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: 1})
 	if err != nil {
-		fmt.Fprintf(c.stderr, "Warning: it is unknown whether broker %d has its share: %v.\n", id, err)
-		fmt.Fprintf(c.stderr, "What to do: run `ister admin cluster onboarding plan --node-id %d`.\n", id)
+		c.warnOfUnknownShare(id, err)
 	} else if skipped := ops.SkippedByOutage(r); len(skipped) > 0 {
 		fmt.Fprintf(c.stderr, "Warning: broker %d may lack its share: in %s, %s.\n",
 			id, skipped[0].GetObject(), skipped[0].GetMessage())
@@ -164,6 +167,22 @@ func (c *call) warnOfMissingShare(id int32) {
 		}
 		fmt.Fprintln(c.stderr, "What to do: run `ister admin brokers rebalance --wait` once all replicas are in sync.")
 	}
+}
+
+// warnOfShareObstacles tells that a new broker's own disk, limits or rack have kept partitions from it.
+func (c *call) warnOfShareObstacles(id int32) {
+	ctx, cancel := context.WithTimeout(c.context, 3*time.Second)
+	defer cancel()
+	obstacles, err := c.ops().WhyBelowShare(ctx, id)
+	if err != nil {
+		c.warnOfUnknownShare(id, err)
+	}
+	printFindings(c.stderr, obstacles)
+}
+
+func (c *call) warnOfUnknownShare(id int32, err error) {
+	fmt.Fprintf(c.stderr, "Warning: it is unknown whether broker %d has its share: %v.\n", id, err)
+	fmt.Fprintf(c.stderr, "What to do: run `ister admin cluster onboarding plan --node-id %d`.\n", id)
 }
 
 // holdings says what a broker has, where that can be asked.

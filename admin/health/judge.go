@@ -15,11 +15,9 @@ import (
 
 // The limits of what is fine.
 const (
-	leadersCVMax   = 0.25
-	leadersApart   = 2  // up to this difference is no imbalance, as long as every broker leads something
-	diskLowPercent = 10 // below it: warning
-	diskOutPercent = 3  // below it: error
-	clockApartMax  = 3 * time.Second
+	leadersCVMax  = 0.25
+	leadersApart  = 2 // up to this difference is no imbalance, as long as every broker leads something
+	clockApartMax = 3 * time.Second
 )
 
 // Judge says how the cluster is. It is a function of the facts alone.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -26,7 +27,7 @@ func (j *judge) disk() string {
 			return
 		}
 		j.freeSpace(n, free, size)
-		if !j.fills(n, free) {
+		if !j.fills(n, float64(diskOf(n).Left())) {
 			unknown++
 		}
 	})
@@ -54,7 +55,7 @@ func (j *judge) refusesWrites(n Node) {
 	case int64(free) < disk.GetReserveBytes():
 		why = fmt.Sprintf("%s of its disk are free, which is less than its --disk-reserve-bytes of %s",
 			userinput.FormatSize(int64(free)), userinput.FormatSize(disk.GetReserveBytes()))
-	case size > 0 && 100*free/size >= diskOutPercent:
+	case size > 0 && fillOf(n) < room.Full:
 		why += fmt.Sprintf(", although %s of its disk are free: the file system is out of inodes, or a quota is reached",
 			userinput.FormatSize(int64(free)))
 		// The broker's own steps remove files, and so give inodes back too.
@@ -72,19 +73,33 @@ func (j *judge) freeSpace(n Node, free, size float64) {
 	if j.report.DiskFree == nil || percent < *j.report.DiskFree {
 		j.report.DiskFree = &percent
 	}
-	reserve := float64(n.Check.GetDisk().GetReserveBytes())
+	fill := fillOf(n)
+	if left := (1 - fill).Percent(); j.report.RoomLeft == nil || left < *j.report.RoomLeft {
+		j.report.RoomLeft = &left
+	}
+	says := fmt.Sprintf("%s has %.1f %% of its disk free, and refuses writes after %s more",
+		broker(n.ID), percent, userinput.FormatSize(diskOf(n).Left()))
 	switch {
 	case n.Check.GetDisk().GetRefusesWrites(): // told by refusesWrites
-	case percent < diskOutPercent:
-		j.advise(Error, "DISK_FULL", node(n.ID), makeRoom(n),
-			"%s has %.1f %% of its disk free: it refuses writes below its reserve", broker(n.ID), percent)
-	case percent < diskLowPercent:
-		j.advise(Warning, "DISK_LOW", node(n.ID), makeRoom(n), "%s has %.1f %% of its disk free", broker(n.ID), percent)
-	case 100*(free-reserve) < diskLowPercent*(size-reserve):
-		j.advise(Warning, "DISK_LOW", node(n.ID), makeRoom(n),
-			"%s has %s of its disk free, and refuses writes below %s",
-			broker(n.ID), userinput.FormatSize(int64(free)), userinput.FormatSize(int64(reserve)))
+	case fill >= room.Full:
+		j.advise(Error, "DISK_FULL", node(n.ID), makeRoom(n), "%s", says)
+	case fill >= room.Low:
+		j.advise(Warning, "DISK_LOW", node(n.ID), makeRoom(n), "%s", says)
 	}
+}
+
+// diskOf takes all that is used for replicas.
+func diskOf(n Node) room.Disk {
+	total, free := int64(n.Metrics["ister_disk_capacity_bytes"]), int64(n.Metrics["ister_disk_free_bytes"])
+	return room.Disk{Total: total, Free: free, Reserve: n.Check.GetDisk().GetReserveBytes(), Held: total - free}
+}
+
+// fillOf is the fill that a broker reports. Brokers of earlier releases report none.
+func fillOf(n Node) room.Fill {
+	if fill, isReported := n.Metrics["ister_disk_fill_ratio"]; isReported {
+		return room.Fill(fill)
+	}
+	return diskOf(n).Fill()
 }
 
 // makeRoom is the advice for a disk that is full or fills. More are further steps that lose nothing.

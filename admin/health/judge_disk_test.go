@@ -36,3 +36,17 @@ func TestOpenFilesNearTheirLimitAreAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestADiskIsJudgedByTheBrokersFill(t *testing.T) {
+	for fill, want := range map[float64][]string{
+		0.05: nil, 0.89: nil, 0.9: {"DISK_LOW node 2"}, 0.97: {"DISK_FULL node 2"},
+	} {
+		f := checked()
+		f.Nodes[1].Metrics["ister_disk_capacity_bytes"] = 2e12
+		f.Nodes[1].Metrics["ister_disk_free_bytes"] = 2e10
+		f.Nodes[1].Metrics["ister_disk_fill_ratio"] = fill
+		if got := codes(Judge(f)); !slices.Equal(got, want) {
+			t.Errorf("at %v: got %v, expected %v", fill, got, want)
+		}
+	}
+}

@@ -93,7 +93,7 @@ func (j *judge) storeFails(n Node, s *adminv1.RemoteStore, isLost bool) {
 		severity, code, what = Error, "STORE_REFUSED", "has been refused by"
 		remedy = "check the credentials of the broker, and its --remote-store"
 	}
-	free, isFreeKnown := n.Metrics["ister_disk_free_bytes"]
+	_, isFreeKnown := n.Metrics["ister_disk_free_bytes"]
 	var outlook string
 	switch rate := s.GetPendingBytesPerSecond(); {
 	case rate == nil || !isFreeKnown:
@@ -101,7 +101,7 @@ func (j *judge) storeFails(n Node, s *adminv1.RemoteStore, isLost bool) {
 	case rate.GetValue() == 0:
 		outlook = "that does not grow at present"
 	default:
-		seconds := free / float64(rate.GetValue())
+		seconds := float64(diskOf(n).Left()) / float64(rate.GetValue())
 		if seconds < diskLastsLeast.Seconds() {
 			severity = Error
 		}

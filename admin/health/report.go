@@ -103,6 +103,7 @@ type Report struct {
 	Undersized      *int     `json:"undersized_partitions"`
 	LeadersCV       *float64 `json:"leaders_coefficient_of_variation"`
 	DiskFree        *float64 `json:"least_disk_free_percent"`
-	ClockApartMS    *int64   `json:"clocks_apart_ms"` // to about a second
+	RoomLeft        *float64 `json:"least_room_percent"` // 100 less the highest fill
+	ClockApartMS    *int64   `json:"clocks_apart_ms"`    // to about a second
 	Versions        []string `json:"versions"`
 }

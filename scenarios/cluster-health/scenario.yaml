@@ -16,7 +16,7 @@ cluster: {brokers: 3}
 params:
   cv_max: {type: float, default: 0.5, doc: "bound on the coefficient of variation of leaders per broker, where topics are"}
   clocks_max: {type: int, default: 3000, min: 1000, max: 600000, doc: "bound on the difference of clocks, ms; it is read to about a second"}
-  disk_min: {type: float, default: 10, doc: "least free part of a disk, percent"}
+  disk_min: {type: float, default: 10, doc: "least free part of a broker's room, percent"}
   records: {type: int, default: 50, min: 1, max: 100000, doc: "records of the topic that is tried"}
 
 setup:
@@ -45,7 +45,7 @@ aspects:
       - {id: metrics, title: brokers whose metrics say that they are ready, that: asked.metrics == asked.count}
       - {id: alive, title: brokers that are alive, that: health.brokers_alive == health.brokers, timed: true}
       - {id: voters, title: voters that are alive, that: health.voters_alive == health.voters, timed: true}
-      - {id: disk, title: "free part of the fullest disk, percent", that: health.disk_free_percent >= params.disk_min}
+      - {id: disk, title: "room left on the fullest disk, percent", that: health.room_left_percent >= params.disk_min}
       - {id: clocks, title: "clocks apart, ms", that: health.clocks_apart_ms <= params.clocks_max}
       - {id: versions, title: different versions, that: health.version_count == 1}
       - {id: reads, title: reads of the admin API that were answered, that: reads.answered == reads.asked, detail: "slowest ${reads.slowest_ms} ms (${reads.slowest})"}

@@ -148,8 +148,17 @@ function admission(address, replaces) {
     throw new Refused(`broker ${id} is not active yet`,
       { reason: "NODE_NOT_READY", advice: `\`ister admin cluster preflight join ${id}\` says what it waits for` });
   };
+  const checkShare = async () => {
+    const { plan } = await call("Scaling", "GetOnboarding", { node_id: id, max_moves: 1 });
+    const isOutage = (f) => ["MIN_ISR_AT_RISK", "NOT_IN_SYNC"].includes(f.code);
+    const isOwn = (f) => ["DISK_FULL", "BELOW_SHARE"].includes(f.code) && f.about?.broker_id === id;
+    const obstacle = plan?.findings.find((f) => isOwn(f) || isOutage(f));
+    if (!obstacle) return;
+    throw new Refused(`broker ${id} is in service with less than its share: ${obstacle.message}`,
+      { reason: obstacle.code, advice: obstacle.remedy });
+  };
   return [{ text: `Admit the broker at ${address}`, run: admit }, { text: "Let it catch up", run: checkActive },
-    ...(replaces ? [{ text: `Decommission broker ${replaces}`, run: leave }] : [])];
+    replaces ? { text: `Decommission broker ${replaces}`, run: leave } : { text: "Plan its share", run: checkShare }];
 }
 
 // carryOut does steps one after the other, shows where it is, and reports whether all were done. Each can be repeated.
@@ -184,7 +193,8 @@ function forecast(address, replaces) {
   const place = element("div");
   const unknown = () => place.append(element("p", { class: "dim" }, "The load afterwards is unknown."));
   const draw = (f) => place.append(
-    element("p", null, `With the broker at ${address}, about ${bytes(f.bytes_moved)} move:`), loads.view(f.before, f.after));
+    element("p", null, `With the broker at ${address}, about ${bytes(f.bytes_moved)} move:`), loads.view(f.before, f.after),
+    ...(f.warnings || []).map((w) => element("p", null, pill("warning", "warn"), ` ${w.message}; ${w.remedy}.`)));
   call("Cluster", "AddNode", { node_addr: address, serve: true, replaces, dry_run: true })
     .then((answer) => (answer.forecast ? draw(answer.forecast) : unknown()), unknown);
   return place;

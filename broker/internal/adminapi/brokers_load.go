@@ -80,13 +80,18 @@ func (c *reliefCache) of(w placement.World, now func() time.Time) loadcheck.Reli
 
 // forecast is nil if no plan can be made.
 func (s *service) forecast(joining *metadata.Node, leaving ...model.NodeID) *adminv1.Forecast {
-	plan, err := loadcheck.Forecast(s.backend.World(), joining, leaving...)
+	w := s.backend.World()
+	plan, err := loadcheck.Forecast(w, joining, leaving...)
 	if err != nil {
 		return nil
 	}
-	return &adminv1.Forecast{
+	out := &adminv1.Forecast{
 		Before: balance(plan.Before).GetBrokers(), After: balance(plan.After).GetBrokers(), BytesMoved: plan.BytesMoved,
 	}
+	if joining != nil && len(leaving) == 0 {
+		out.Warnings = findings(s.loaded(w).JoinWarnings(joining, plan))
+	}
+	return out
 }
 
 // forecastAddition is the forecast for a candidate that serves, in the place of replaced unless that is NoNode.

@@ -45,6 +45,8 @@ type contact struct {
 	gone     bool            // its process was not found at its address after the latest heartbeat
 	stopping model.NodeEpoch // the epoch whose process said that it stops
 	levelled time.Time       // when its levels were last corrected
+	// heldBytes is the sum of report.Bytes.
+	heldBytes int64
 	// listenersJudged is the latest epoch of which it is known whether clients reach it.
 	listenersJudged model.NodeEpoch
 	// missedEntry is when it last failed to store a fresh entry in time.

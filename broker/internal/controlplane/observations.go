@@ -40,6 +40,7 @@ func (term *controllerTerm) worldWithoutSizes() placement.World {
 		if d := c.report.Disk; c.report.Known {
 			w.Disk[node] = placement.Disk{
 				TotalBytes: d.TotalBytes, FreeBytes: d.FreeBytes, Known: d.Known, ReserveBytes: d.ReserveBytes,
+				OtherBytes: max(0, d.TotalBytes-d.FreeBytes-c.heldBytes), RefusesWrites: d.Full,
 			}
 		}
 	}
@@ -61,8 +62,26 @@ func (term *controllerTerm) addSizes(w *placement.World) {
 		}
 		if w.Image.Tier.IsUsed() {
 			addTails(w, node, c.report)
+			w.Held[node] = c.heldBytes
 		}
 	}
+	for node, c := range term.contacts { // Only now does w.Bytes have the largest replica of each partition.
+		if disk, isKnown := w.Disk[node]; isKnown {
+			disk.RegrowthBytes = regrowth(w, node, &c.report)
+			w.Disk[node] = disk
+		}
+	}
+}
+
+// regrowth is placement.Disk.RegrowthBytes. It leaves out the replicas that are being added, which a plan counts whole.
+func regrowth(w *placement.World, node model.NodeID, r *membership.Report) (bytes int64) {
+	for id := range r.Tails {
+		p := w.Image.Partition(id)
+		if p != nil && model.HasNode(p.Replicas, node) && !model.HasNode(p.Adding, node) {
+			bytes += max(0, w.Bytes[id]-r.Bytes[id])
+		}
+	}
+	return bytes
 }
 
 // addTails takes in what a node reported of its tiered replicas.
@@ -72,10 +91,6 @@ func addTails(w *placement.World, node model.NodeID, r membership.Report) {
 	}
 	for id := range r.Tails {
 		addTail(w, id, node, &r)
-	}
-	w.Held[node] = 0
-	for _, bytes := range r.Bytes {
-		w.Held[node] += bytes
 	}
 }
 
@@ -223,6 +238,13 @@ func (term *controllerTerm) bytesToCopy(p *metadata.Partition) (bytes int64, isK
 
 // takeReport merges a node's report into what is known of it, under term.mu.
 func (c *contact) takeReport(r membership.Report) {
+	before := c.report.Bytes // Merge changes this map, so the sum comes first.
+	if !r.Partial || before == nil {
+		before, c.heldBytes = nil, 0
+	}
+	for id, bytes := range r.Bytes {
+		c.heldBytes += max(0, bytes) - before[id]
+	}
 	c.report, c.reported = c.report.Merge(r), true
 	if c.report.Known {
 		c.whole = c.report

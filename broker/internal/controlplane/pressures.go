@@ -41,11 +41,7 @@ func (term *controllerTerm) heldBytes() map[model.NodeID]int64 {
 	defer term.mu.Unlock()
 	held := map[model.NodeID]int64{}
 	for node, c := range term.contacts {
-		var sum int64
-		for _, bytes := range c.report.Bytes {
-			sum += bytes
-		}
-		held[node] = sum
+		held[node] = c.heldBytes
 	}
 	return held
 }

@@ -8,10 +8,12 @@ import (
 type roleCounts struct {
 	leaders, followers, offline  int32
 	underReplicated, underMinISR int32
+	bytes                        int64 // of their logs
 }
 
 // replace takes the old counts of a replica off the sums, and adds its new ones.
 func (c *roleCounts) replace(old, now roleCounts) {
+	c.bytes += now.bytes - old.bytes
 	c.leaders += now.leaders - old.leaders
 	c.followers += now.followers - old.followers
 	c.offline += now.offline - old.offline
@@ -26,6 +28,7 @@ func (p *Plane) setGauges(sums *roleCounts) {
 		sums.replace(l.counted, now)
 		l.counted = now
 	}
+	p.disk.held.Store(sums.bytes)
 	p.metrics.ReplicasLeader.Set(float64(sums.leaders))
 	p.metrics.ReplicasFollower.Set(float64(sums.followers))
 	p.metrics.ReplicasOffline.Set(float64(sums.offline))
@@ -36,6 +39,7 @@ func (p *Plane) setGauges(sums *roleCounts) {
 func (l *local) roleCounts() (c roleCounts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	c.bytes = max(0, l.sizes(nil).bytes)
 	switch {
 	case l.dropped:
 	case l.offline != nil:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -60,6 +61,7 @@ func (p *Plane) housekeepingLoop() {
 type diskState struct {
 	full        atomic.Bool
 	total, free atomic.Int64
+	held        atomic.Int64 // by the replicas
 	known       atomic.Bool
 	growth      growth // of whoever checks the disk
 	// until keeps full set after a write failed for space, since what is free by
@@ -71,6 +73,13 @@ type diskState struct {
 func (d *diskState) noteFull() {
 	d.until.Store(time.Now().Add(time.Second).UnixNano())
 	d.full.Store(true)
+}
+
+// diskFill means something only if the disk is known.
+func (p *Plane) diskFill() room.Fill {
+	return room.Disk{
+		Total: p.disk.total.Load(), Free: p.disk.free.Load(), Reserve: p.cfg.DiskReserveBytes, Held: p.disk.held.Load(),
+	}.Fill()
 }
 
 // checkDisk reads the free space and opens or closes the plane for appends.
@@ -86,6 +95,7 @@ func (p *Plane) checkDisk() {
 	p.disk.known.Store(true)
 	p.metrics.DiskCapacity.Set(float64(space.Total))
 	p.metrics.DiskFree.Set(float64(space.Free))
+	p.metrics.DiskFill.Set(float64(p.diskFill()))
 	if p.disk.growth.note(time.Now(), space.Total-space.Free) {
 		grows, watched := p.disk.growth.measured()
 		p.metrics.DiskGrowth.Set(grows)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/vfs"
+	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
@@ -24,11 +25,8 @@ func (p *Plane) freeGradually() {
 // usualGrace is the default of Config.RetiredGrace, and pressingGrace replaces it while the disk is low.
 const usualGrace, pressingGrace = time.Minute, 10 * time.Second
 
-// isDiskLow reports that less than a fifth of the disk is free, besides its reserve.
-func (p *Plane) isDiskLow() bool {
-	reserve := p.cfg.DiskReserveBytes
-	return p.disk.known.Load() && 5*(p.disk.free.Load()-reserve) < p.disk.total.Load()-reserve
-}
+// isDiskLow reports that plans add nothing to the disk until it has more room.
+func (p *Plane) isDiskLow() bool { return p.disk.known.Load() && p.diskFill() >= room.Tight }
 
 // purgesBefore is the time before which a replica must have been given up to be removed now. One that forked metadata
 // gave up may be the only copy of its records, so the shorter period counts back from the latest agreement.

@@ -32,7 +32,7 @@ func TestALowDiskShortensOnlyTheUsualGracePeriod(t *testing.T) {
 			id, disk := c.topic("orders", nil, 1), c.nodes[0].memory
 			c.send(id, "first")
 			if one.isLow {
-				disk.SetFree(1 << 30)
+				disk.SetFree(100 << 20)
 			}
 			c.must(&metadata.DeleteTopic{ID: id.Topic})
 			for _, isKept := range []bool{true, one.isKept} {

@@ -17,6 +17,7 @@ const (
 	TrafficUneven   refusal.Reason = "TRAFFIC_UNEVEN"
 	PartitionHot    refusal.Reason = "PARTITION_HOT"
 	RackBusy        refusal.Reason = "RACK_BUSY"
+	RacksUneven     refusal.Reason = "RACKS_UNEVEN"
 	BrokersBusy     refusal.Reason = "BROKERS_BUSY"
 	DisksUneven     refusal.Reason = "DISKS_UNEVEN"
 	ReplicasAtLimit refusal.Reason = "REPLICAS_AT_LIMIT"

@@ -1,11 +1,17 @@
 package loadcheck
 
 import (
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // Forecast plans as if joining, which may be nil, were active and the other nodes had to leave. The controller makes
@@ -34,6 +40,36 @@ func Forecast(w placement.World, joining *metadata.Node, leaving ...model.NodeID
 		return model.HasNode(emptied, n.Node) && n.Replicas == 0
 	})
 	return plan, err
+}
+
+// JoinWarnings says that the forecast of a join relieves the rack of the new node only.
+func (c Cluster) JoinWarnings(joining *metadata.Node, forecast placement.Plan) (found refusal.Findings) {
+	others := xslices.Filter(alive(forecast.Before), func(n node) bool { return n.Node != joining.ID })
+	sizes := map[string]int{joining.Rack: 1}
+	for _, n := range others {
+		sizes[c.rackOf(n)]++
+	}
+	// A join that only brings its rack up to the others has nothing to be warned of.
+	isSmaller := func(rack string) bool { return sizes[rack] < sizes[joining.Rack] }
+	smaller := xslices.Filter(slices.Sorted(maps.Keys(sizes)), isSmaller)
+	if len(smaller) == 0 || forecast.ReplicaMoves == 0 {
+		return nil
+	}
+	var before, after int
+	for _, n := range others {
+		if isSmaller(c.rackOf(n)) {
+			then, _ := xslices.Find(forecast.After.Nodes, func(one node) bool { return one.Node == n.Node })
+			before += n.Replicas
+			after += then.Replicas
+		}
+	}
+	// Without racks, each node would give up an equal part. Less than half of that is no relief.
+	if 2*(before-after)*(len(others)+1) < before {
+		found.Advise(refusal.SeverityWarning, RacksUneven, allBrokers,
+			fmt.Sprintf("the join relieves only rack %s, since each partition stays spread over the racks", joining.Rack),
+			advice.Do(advice.AddBroker, "also add a broker in each of these racks: "+strings.Join(smaller, ", ")))
+	}
+	return found
 }
 
 // withNodes returns w with changed copies of its nodes. The image of w is shared, and stays as it is.

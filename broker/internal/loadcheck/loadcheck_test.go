@@ -186,7 +186,19 @@ func TestARemovalWarnsOfWhatTheOthersCannotCarry(t *testing.T) {
 	expect(t, "all idle ones", six(3).saturated(1).RemovalWarnings(4, 5, 6), "cannot carry")
 	expect(t, "half", six(6).RemovalWarnings(4, 5, 6), "may not carry")
 	expect(t, "half, one by one", six(6).changed(leave, 4, 5).RemovalWarnings(6), "may not carry")
-	expect(t, "disks", four().disks(13, 4, 1, 2, 3).RemovalWarnings(4), "92 % full")
+	expect(t, "disks", four().disks(13, 4, 1, 2, 3).RemovalWarnings(4), "disk capacity", "85 % full")
+	expect(t, "a rack", loneRack(t).disks(13, 7, 2).RemovalWarnings(4), "of rack b lack the disk capacity")
+	expect(t, "another rack", loneRack(t).disks(13, 7, 2).RemovalWarnings(5))
+	tiered, shared := four().disks(13, 4, 1, 2, 3), four()
+	tiered.Tails = map[model.Partition]placement.Tail{}
+	for id := range tiered.Bytes {
+		tiered.Tails[id] = placement.Tail{Bytes: mib}
+	}
+	expect(t, "tiered", tiered.RemovalWarnings(4), "disk capacity")
+	for id := range shared.Disk {
+		shared.Disk[id] = placement.Disk{TotalBytes: 2000 * gib, FreeBytes: 20 * gib, OtherBytes: 1971 * gib, Known: true}
+	}
+	expect(t, "disks that other programs use", shared.RemovalWarnings(4))
 	expect(t, "files", four().changed(limited(11), 1, 2, 3).RemovalWarnings(4), "9 more replicas", "allow 6")
 	expect(t, "leaders only", clusterOf(t, 3, 3, even...).disks(14, 2, 1, 2).RemovalWarnings(3))
 }
@@ -215,4 +227,22 @@ func TestAForecastSpreadsTheLoadAndChangesNothing(t *testing.T) {
 			t.Error("the nodes of the image have changed")
 		}
 	}
+}
+
+func TestAJoinThatRelievesOneRackSaysSo(t *testing.T) {
+	check := func(name string, c Cluster, rack string, words ...string) {
+		joining := &metadata.Node{ID: 9, Rack: rack}
+		plan, err := Forecast(c.World, joining)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, name, c.JoinWarnings(joining, plan), words...)
+	}
+	ownRack := func(n *metadata.Node) { n.Rack = " abcd"[n.ID : n.ID+1] }
+	three := clusterOf(t, 3, 3, even...).changed(ownRack, 1, 2, 3)
+	check("a fourth in three racks", three, "a", "RACKS_UNEVEN", "only rack a", "b, c")
+	check("a new rack", three, "d")
+	check("more racks than replicas", clusterOf(t, 4, 4, even...).changed(ownRack, 1, 2, 3, 4), "a")
+	check("the last of three", loneRack(t), "a")
+	check("no racks", clusterOf(t, 3, 3, even...), "")
 }

@@ -2,6 +2,7 @@ package loadcheck
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -9,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/advice"
+	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -19,8 +21,6 @@ const (
 	// untriedFrom is a multiple of the busiest node's traffic, for a cluster that is not saturated. It is above the
 	// 1.5 of one node in three, which a cluster has to bear at every restart.
 	untriedFrom = 1.6
-	// fullPercent is the use of a disk from which health warns.
-	fullPercent = 90
 )
 
 // RemovalWarnings says what the other nodes cannot carry without these, and without those that are on their way out
@@ -75,12 +75,9 @@ func (c Cluster) trafficRisk(staying, going []node) string {
 }
 
 func (c Cluster) roomRisk(staying, going []node) string {
-	replicas, bytes := c.toMove(staying, going)
+	replicas, bytes, byRack := c.toMove(staying, going)
 	var places int
-	var total, free int64
 	for _, n := range staying {
-		total += n.Disk.TotalBytes
-		free += n.Disk.FreeBytes
 		if limit := c.Image.Nodes[n.Node].ReplicasMax; limit > 0 {
 			places += max(0, limit-n.Replicas)
 		} else {
@@ -91,22 +88,64 @@ func (c Cluster) roomRisk(staying, going []node) string {
 		return fmt.Sprintf("the other brokers lack the capacity for %d more replicas: "+
 			"their limits on open files allow %d", replicas, places)
 	}
-	// Health tells of disks that are nearly full anyway. Here the data has to take a hundredth of what is free.
-	areKnown := xslices.Count(staying, hasDisk) == len(staying)
-	if areKnown && 100*bytes > free && 100*(total-free+bytes) >= fullPercent*total {
-		return fmt.Sprintf("the other brokers lack the disk capacity for %s more: they would be %d %% full",
-			size(float64(bytes)), 100*(total-free+bytes)/total)
+	if risk := diskRisk("the other brokers", staying, bytes); risk != "" {
+		return risk
+	}
+	for _, rack := range slices.Sorted(maps.Keys(byRack)) {
+		if risk := diskRisk("the other brokers of rack "+rack, c.inRack(staying, rack), byRack[rack]); risk != "" {
+			return risk
+		}
 	}
 	return ""
 }
 
-// toMove counts the replicas that the staying nodes take over. A node takes none of a partition that it has.
-func (c Cluster) toMove(staying, going []node) (replicas int, bytes int64) {
+// diskRisk says that no plan can put so many bytes on these nodes. It is empty if a disk is unknown.
+func diskRisk(who string, nodes []node, bytes int64) string {
+	var spare int64
+	for _, n := range nodes {
+		if !hasDisk(n) {
+			return ""
+		}
+		if !n.Disk.Reaches(room.Tight) {
+			spare += n.Disk.Room().Spare()
+		}
+	}
+	if bytes <= spare {
+		return ""
+	}
+	return fmt.Sprintf("%s lack the disk capacity for %s more: they have room for %s, until they are %.0f %% full",
+		who, size(float64(bytes)), size(float64(spare)), room.Tight.Percent())
+}
+
+func (c Cluster) rackOf(n node) string { return c.Image.Nodes[n.Node].Rack }
+
+func (c Cluster) inRack(nodes []node, rack string) []node {
+	return xslices.Filter(nodes, func(n node) bool { return c.rackOf(n) == rack })
+}
+
+// toMove counts the replicas that the staying nodes take over, and the bytes that those will hold. A node takes none of
+// a partition that it has. ByRack has the part of the bytes that can go to one rack only.
+func (c Cluster) toMove(staying, going []node) (replicas int, bytes int64, byRack map[string]int64) {
+	racksOf := func(nodes []node) []string {
+		return slices.Compact(slices.Sorted(slices.Values(xslices.Map(nodes, c.rackOf))))
+	}
+	racks := racksOf(staying)
+	byRack = map[string]int64{}
 	for _, p := range c.Image.SortedPartitions() {
 		holds := func(n node) bool { return model.HasNode(p.Replicas, n.Node) && !model.HasNode(p.Removing, n.Node) }
 		moves := min(xslices.Count(going, holds), len(staying)-xslices.Count(staying, holds))
 		replicas += moves
-		bytes += int64(moves) * c.BytesToCopy(p.ID)
+		bytes += int64(moves) * c.Bytes[p.ID]
+		if moves == 0 || len(racks) == 1 {
+			continue
+		}
+		kept := xslices.Filter(staying, holds)
+		needsEveryRack := len(racksOf(slices.Concat(kept, xslices.Filter(going, holds)))) >= len(racks)
+		for _, rack := range racks {
+			if needsEveryRack && len(c.inRack(kept, rack)) == 0 {
+				byRack[rack] += c.Bytes[p.ID]
+			}
+		}
 	}
-	return replicas, bytes
+	return replicas, bytes, byRack
 }

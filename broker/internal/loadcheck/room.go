@@ -28,7 +28,7 @@ func usedPercent(n node) float64 {
 	if !hasDisk(n) {
 		return 0
 	}
-	return 100 * float64(n.Disk.TotalBytes-n.Disk.FreeBytes) / float64(n.Disk.TotalBytes)
+	return n.Disk.Room().Fill().Percent()
 }
 
 func unevenDisks(nodes []node, relief func() Relief) (found refusal.Findings) {

@@ -14,8 +14,6 @@ const (
 	// clockSkewMax is how far a node's clock may be from the controller's: retention by time and the
 	// timestamps of records depend on it.
 	clockSkewMax = 3 * time.Second
-	// roomMinPercent is how much of its disk a node must have free to be given anything.
-	roomMinPercent = 3
 )
 
 // Evidence is what the controller knows when it judges a change. A node that has not been heard of has

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/room"
 )
 
 // A node passes gates before it becomes active for the first time, and before it gets a vote. Each gate
@@ -135,8 +136,8 @@ func (g *gates) storage(r NodeReport) {
 		g.unknown(name, "the size of its disk is not known", refusal.UnknownHealth, "check its data directory")
 	default:
 		g.ask(name, refusal.DiskFull, "free or add disk space", func() (string, bool) {
-			percent := 100 * r.Disk.FreeBytes / r.Disk.TotalBytes
-			return fmt.Sprintf("writable: %t, %d %% free", !r.Full, percent), !r.Full && percent >= roomMinPercent
+			percent := (1 - r.Disk.Room().Fill()).Percent()
+			return fmt.Sprintf("writable: %t, %.0f %% free", !r.Full, percent), !r.Full && !r.Disk.Reaches(room.Full)
 		})
 	}
 }

@@ -91,11 +91,12 @@ func merge[V any](known, news map[model.Partition]V, isGone func(V) bool) {
 }
 
 // Same reports whether b has no news compared with r, apart from the sizes of replicas. Retired replicas are news until
-// the metadata has recorded them. Free space may drift by a thousandth.
+// the metadata has recorded them. Free space may drift by a thousandth of the disk, and a hundredth of itself.
 func (r Report) Same(b Report) bool {
 	drift := r.Disk.FreeBytes - b.Disk.FreeBytes
 	return r.Known == b.Known && r.Disk.Known == b.Disk.Known && r.Disk.Full == b.Disk.Full && r.Disk.TotalBytes == b.Disk.TotalBytes &&
 		r.SeeksStore == b.SeeksStore && r.IsDamaged == b.IsDamaged && r.IsSaturated == b.IsSaturated &&
 		r.IsThrottling == b.IsThrottling &&
-		max(drift, -drift) <= r.Disk.TotalBytes/1000 && len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
+		max(drift, -drift) <= min(r.Disk.TotalBytes/1000, r.Disk.FreeBytes/100) &&
+		len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
 }

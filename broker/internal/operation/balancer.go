@@ -7,6 +7,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
+	"github.com/ister-mq/ister/internal/leaf/room"
 )
 
 // BalancingRound is the usual time between two calls of Balancer.Round.
@@ -23,8 +24,6 @@ const (
 	// slowRounds in a row must find it before any other move. They outlast a burst of a minute by themselves, so they
 	// also apply while the lasting traffic has too short a history to leave one out.
 	slowRounds = 5
-	// nearlyFullPercent of a disk are used when its relief cannot wait for slowRounds.
-	nearlyFullPercent = 75
 	// pinTime is how long the balancer leaves a partition alone once it has moved it.
 	pinTime = 5 * time.Minute
 	// After an even round, one is left out for each partitionsPerRest, up to restRounds: a large plan takes a while.
@@ -179,8 +178,7 @@ func makesRoom(plan placement.Plan) bool {
 func relievesFullDisk(w placement.World, plan placement.Plan) bool {
 	return slices.ContainsFunc(plan.After.Nodes, func(after placement.NodeBalance) bool {
 		d := w.Disk[after.Node]
-		isNearlyFull := d.Known && d.TotalBytes-d.FreeBytes >= d.TotalBytes/100*nearlyFullPercent
-		return isNearlyFull && after.Disk.FreeBytes > d.FreeBytes
+		return d.Reaches(room.Tight) && after.Disk.Room().Free > d.Room().Free
 	})
 }
 

@@ -37,7 +37,8 @@ type NodeBalance struct {
 	Led Traffic
 	// IsTrafficKnown is false if the traffic of one of its replicas is unknown. The sums above are then too low.
 	IsTrafficKnown bool
-	// Disk is as reported. In a plan's After, it is as it will be once the old copies are deleted.
+	// Disk is as reported. In a plan's After, it is as it will be once the old copies are deleted, and tiered
+	// replicas have their full size.
 	Disk Disk
 }
 
@@ -68,6 +69,9 @@ func settled(p *metadata.Partition) []model.NodeID {
 // the node that is being emptied, which is not active by then.
 func (s *state) measure(emptied model.NodeID) Balance {
 	t := newTally(s.world)
+	for i, n := range t.nodes {
+		t.nodes[i].Disk = n.Disk.regrown()
+	}
 	for _, p := range s.parts {
 		t.count(p.ID, p.leader, p.replicas)
 		t.shiftDisks(p)
@@ -127,7 +131,7 @@ func (t *tally) shiftDisks(p *part) {
 	now := settled(p.Partition)
 	for _, id := range p.replicas {
 		if !model.HasNode(now, id) {
-			free(id, -p.toCopy)
+			free(id, -p.bytes)
 		}
 	}
 	for _, id := range now {

@@ -4,7 +4,7 @@
 //
 // What every plan keeps, in this order: replicas of a partition on distinct
 // nodes; new replicas only on nodes that are active and not fenced; no fewer
-// racks per partition than before; below 85 % disk at the peak, which counts
+// racks per partition than before; disks below room.Tight at the peak, which counts
 // both copies of everything planned or under way (a node whose disk is unknown
 // is used, with a warning); the number of replicas; min ISR at every step. A
 // partition of an operation under way counts as if it had finished and is not
@@ -18,6 +18,7 @@
 //
 //	plan.go       World, Plan, Finding: the values
 //	balance.go    Balance: what each node carries
+//	disk.go       Disk: the room of one node
 //	state.go      the planner's scratch copy of the cluster
 //	node_index.go its nodes by id
 //	goals.go      the hard goals: may this replica be there
@@ -44,6 +45,7 @@
 //	heal.go       Heal: raise topics to the replicas they desire
 //	part.go       Part: the first moves of a plan
 //	explain.go    why each move, and why no other node
+//	share.go      why a new node gets less than its share
 //	figures.go    the imbalance behind a move, in words
 //	sequence.go   which moves go first, and where a bounded plan ends
 //	order.go      from changed partitions to ordered moves and findings

@@ -150,7 +150,7 @@ func (s *state) whyNot(p *part, in model.NodeID, n *node) string {
 	case refusal.TooManyPartitions:
 		return "it holds as many replicas as it can open"
 	case refusal.DiskFull:
-		return fmt.Sprintf("its disk would reach %d %% at the peak", n.disk.peakPercent())
+		return n.disk.shortage()
 	}
 	switch {
 	case s.racks(p, in, n.ID) < s.racks(p, model.NoNode, model.NoNode):

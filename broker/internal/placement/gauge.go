@@ -41,7 +41,7 @@ type gauge struct {
 // gauges are the measures of one cluster.
 type gauges struct {
 	of    [kinds]*gauge
-	rooms []room
+	rooms []resource
 }
 
 // gauged returns the gauges. They are made at the first call, so the targets must be settled by then.
@@ -147,8 +147,6 @@ func (s *state) diskSizes(nodes []*node) []float64 {
 	}
 	return sizes
 }
-
-func (d Disk) isUsable() bool { return d.Known && d.TotalBytes > 0 }
 
 // matters reports whether there is enough of this load to outrank the counts.
 func (g *gauge) matters() bool { return g.mean > max(1, g.worth) || g.kind.isCount() }

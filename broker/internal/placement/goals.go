@@ -8,10 +8,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// diskPeakPercent is how full a disk may get while both copies of every move
-// exist.
-const diskPeakPercent = 85
-
 // allowed is the reason of a placement that breaks no goal.
 const allowed refusal.Reason = ""
 
@@ -87,21 +83,10 @@ func (s *state) racks(p *part, out, in model.NodeID) int {
 	return len(seen)
 }
 
-// fits reports whether a node's disk stays below the peak with one more copy.
+// fits reports whether a node's disk has room for one more replica, at the size that it will reach.
 // What leaves the node is not credited: it goes last.
 func (s *state) fits(n *node, p *part, in model.NodeID) bool {
-	d := n.disk
-	if !d.Known || d.TotalBytes <= 0 || model.HasNode(p.Replicas, in) {
-		return true // unknown: a warning says so; held already: nothing to copy
-	}
-	peak := d.TotalBytes - d.FreeBytes + n.arriving + p.toCopy
-	keepsReserve := peak < d.TotalBytes-d.ReserveBytes || p.toCopy == 0
-	return peak < d.TotalBytes/100*diskPeakPercent && keepsReserve
-}
-
-// peakPercent is how full a plan may make the disk: less than usual if the reserve begins there.
-func (d Disk) peakPercent() int64 {
-	return max(0, min(diskPeakPercent, 100-100*d.ReserveBytes/max(1, d.TotalBytes)))
+	return p.held(in) || n.disk.takes(n.arriving+p.bytes)
 }
 
 // fitsDirectory reports whether p and all that is planned to arrive on a node find a log directory each, in whichever
@@ -111,14 +96,14 @@ func (s *state) fitsDirectory(n *node, p *part) bool {
 	if !isKnown || p.held(n.ID) {
 		return true
 	}
-	largest := max(n.largestArrival, p.toCopy, 1)
+	largest := max(n.largestArrival, p.bytes, 1)
 	places, beyondLargest := int64(0), int64(0)
 	for _, room := range rooms {
 		places += max(0, room) / largest
 		beyondLargest += max(0, room-largest)
 	}
 	// A replica finds no directory only once each has less room left than the largest takes.
-	return places > int64(n.arrivals) || places > 0 && n.arriving+p.toCopy <= beyondLargest+largest
+	return places > int64(n.arrivals) || places > 0 && n.arriving+p.bytes <= beyondLargest+largest
 }
 
 // mayLead reports whether node n can be made leader of p: it will be in sync,

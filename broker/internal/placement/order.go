@@ -133,7 +133,7 @@ func (s *state) noteFull() {
 	for _, n := range s.nodes {
 		if n.full {
 			s.find(refusal.DiskFull, SeverityWarning, refusal.OfNode(n.ID),
-				fmt.Sprintf("node %d was passed over for some replicas: its disk would reach %d %% at the peak", n.ID, n.disk.peakPercent()), "free or add disk space")
+				fmt.Sprintf("node %d was passed over for some replicas: %s", n.ID, n.disk.shortage()), "free or add disk space")
 		}
 	}
 }

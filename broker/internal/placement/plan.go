@@ -84,16 +84,6 @@ func (w World) BytesToCopy(id model.Partition) int64 {
 	return w.Bytes[id]
 }
 
-// Disk is a node's data disk as it last reported it. Known false means that no
-// usable report exists; the other fields are then ignored.
-type Disk struct {
-	TotalBytes int64
-	FreeBytes  int64
-	Known      bool
-	// ReserveBytes is the free space below which the node refuses writes.
-	ReserveBytes int64
-}
-
 // Options bound a rebalance.
 type Options struct {
 	// MaxMoves is the most partitions that the plan touches; 0 means no bound.
@@ -164,6 +154,8 @@ const (
 	LeadersOnly refusal.Reason = "LEADERS_ONLY"
 	// PlanTruncated: MaxMoves cut the plan short.
 	PlanTruncated refusal.Reason = "PLAN_TRUNCATED"
+	// BelowShare: a new node ends with less than its share.
+	BelowShare refusal.Reason = "BELOW_SHARE"
 	// Uneven: nothing that keeps the goals would even things out any further.
 	Uneven refusal.Reason = "UNEVEN"
 )

@@ -4,6 +4,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/home"
+	"github.com/ister-mq/ister/internal/leaf/room"
 )
 
 // Pressures tells how loaded each node is, for placing new partitions. It reads w.Held in place of w.Bytes, so its work
@@ -33,7 +34,8 @@ func Pressures(w World) map[model.NodeID]home.Pressure {
 	pressures := map[model.NodeID]home.Pressure{}
 	for _, n := range s.targets() {
 		pressures[n.ID] = home.Pressure{
-			IsShortOfDisk:  all.isShort(n, &part{}),
+			IsShortOfDisk:  all.isShort(n, &part{}) || n.disk.Reaches(room.Tight),
+			IsDiskFull:     n.disk.Reaches(room.Full),
 			In:             all.of[trafficIn].aboveMean(n),
 			Out:            all.of[trafficOut].aboveMean(n),
 			ComingReplicas: replicas[n.ID],

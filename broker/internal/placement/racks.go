@@ -235,8 +235,7 @@ func RackFindings(w World) refusal.Findings {
 		switch {
 		case isMovable:
 		case full != nil:
-			noRoom := fmt.Sprintf("broker %d has no room for them (%d %% of its disk, or its limit on open files)",
-				full.ID, full.disk.peakPercent())
+			noRoom := fmt.Sprintf("broker %d has no room for them (on its disk, or by its limit on open files)", full.ID)
 			steps = advice.Advice{
 				advice.Do(advice.FreeDisk, noRoom+": make room there"),
 				advice.Say(" or add a broker to its rack").AfterAdding(full.Rack),

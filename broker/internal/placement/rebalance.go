@@ -23,6 +23,11 @@ func Rebalance(w World, opts Options) (Plan, error) {
 	s.explainSkipped()
 	s.explainGuesses()
 	s.explainUneven()
+	for _, n := range s.targets() {
+		if isNew := n.ID == opts.Filled || n.replicasBefore == 0; isNew && !w.Foreign.Closed[n.ID] {
+			s.explainShare(n)
+		}
+	}
 	if s.isTired {
 		s.find(PlanTruncated, SeverityInfo, wholeCluster, "with so many partitions a plan holds only the first changes", "the rebalance plans the rest when these have finished")
 	}

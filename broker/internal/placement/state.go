@@ -44,7 +44,7 @@ type node struct {
 	inBefore       float64 // what it receives before the plan
 	rackReads      int64   // the part of its outgoing traffic that shiftRackReads has booked
 	bytesNow       int64   // of the replicas that it has before the plan
-	arriving       int64   // bytes to be copied to it, under way and planned
+	arriving       int64   // bytes that its new replicas will hold, under way and planned
 	full           bool    // a replica was kept away because of its disk
 	// arrivals counts the replicas that are planned to be copied to it. None was ever larger than largestArrival.
 	arrivals       int
@@ -213,7 +213,7 @@ func (s *state) enter(p *part) {
 			n.replicasBefore++
 			n.inBefore += p.load[trafficIn]
 			if !p.held(r) || model.HasNode(p.Adding, r) {
-				n.arriving += p.toCopy
+				n.arriving += p.bytes
 			}
 		}
 	}
@@ -240,9 +240,9 @@ func (s *state) place(p *part, out, in model.NodeID) {
 		}
 		s.byID.get(in).book(p, replicaCount, 1)
 		if !model.HasNode(p.Replicas, in) {
-			s.byID.get(in).arriving += p.toCopy
+			s.byID.get(in).arriving += p.bytes
 			s.byID.get(in).arrivals++
-			s.byID.get(in).largestArrival = max(s.byID.get(in).largestArrival, p.toCopy)
+			s.byID.get(in).largestArrival = max(s.byID.get(in).largestArrival, p.bytes)
 		}
 		if !model.HasNode(p.Replicas, in) || model.HasNode(p.ISR, in) {
 			p.insync = append(p.insync, in)
@@ -255,7 +255,7 @@ func (s *state) place(p *part, out, in model.NodeID) {
 		if n := s.byID.get(out); n != nil {
 			n.book(p, replicaCount, -1)
 			if !model.HasNode(p.Replicas, out) {
-				n.arriving -= p.toCopy
+				n.arriving -= p.bytes
 				n.arrivals--
 			}
 		}

@@ -23,7 +23,7 @@ type Metrics struct {
 
 	MetadataForked, MetadataDisputed, MetadataHealed prometheus.Gauge
 	Elections                                        prometheus.Counter
-	DiskCapacity, DiskFree                           prometheus.Gauge
+	DiskCapacity, DiskFree, DiskFill                 prometheus.Gauge
 	DiskGrowth, DiskWatched                          prometheus.Gauge
 	ClientMemoryLimit, ClientMemoryUsed              prometheus.Gauge
 	Connections                                      *prometheus.GaugeVec // label listener
@@ -175,6 +175,7 @@ func NewMetrics() *Metrics {
 		NodeRevision: b.gauge("ister_node_metadata_revision", ""),
 		Elections:    b.counter("ister_cluster_elections_total", ""),
 		DiskCapacity: b.gauge("ister_disk_capacity_bytes", ""), DiskFree: b.gauge("ister_disk_free_bytes", ""),
+		DiskFill:   b.gauge("ister_disk_fill_ratio", ""),
 		DiskGrowth: b.gauge("ister_disk_growth_bytes_per_second", ""), DiskWatched: b.gauge("ister_disk_watched_seconds", ""),
 
 		ClientMemoryLimit: b.gauge("ister_client_memory_limit_bytes", ""), ClientMemoryUsed: b.gauge("ister_client_memory_used_bytes", ""),

@@ -11,6 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/internal/leaf/room"
 )
 
 // The dashboard and the alert rules are made from the table of metrics, so that no panel asks for one that is gone.
@@ -189,7 +190,9 @@ func alerts() []object {
 		rule("IsterCopiesOffline", "critical", `ister_replica_count{role="offline"} > 0`, "1m", "{{ $value }} replicas on {{ $labels.instance }} are offline."),
 		rule("IsterCopiesBehind", "warning", "ister_replica_under_replicated_count > 0", "10m", "{{ $value }} partitions on {{ $labels.instance }} have been under-replicated for ten minutes."),
 		rule("IsterDiskFaults", "critical", "increase(ister_replica_faults_total[10m]) > 0", "0m", "The disk of {{ $labels.instance }} failed."),
-		rule("IsterDiskLow", "warning", "ister_disk_free_bytes / ister_disk_capacity_bytes < 0.1", "5m", "The disk of {{ $labels.instance }} is nearly full."),
+		rule("IsterDiskLow", "warning", // Brokers of earlier releases report no fill.
+			fmt.Sprintf("(ister_disk_fill_ratio or 1 - ister_disk_free_bytes / ister_disk_capacity_bytes) >= %v", room.Low),
+			"5m", "The disk of {{ $labels.instance }} is nearly full."),
 		rule("IsterCertificateEnds", "warning", "ister_certificate_remaining_seconds < 7 * 86400", "1h", "The {{ $labels.of }} certificate of {{ $labels.instance }} ends within a week."),
 		rule("IsterTransactionHangs", "warning", "ister_transaction_oldest_seconds > 900", "5m", "A transaction on {{ $labels.instance }} has been open for more than 15 minutes; readers wait for it."),
 		rule("IsterDeadLettersWait", "critical", "ister_share_dead_letters_waiting_records > 0", "5m",

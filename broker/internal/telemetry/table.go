@@ -63,6 +63,8 @@ var Table = []Metric{
 		Help: "partitions of the whole cluster that have no leader; only the controller reports it"},
 	{Name: "ister_disk_capacity_bytes", Kind: Gauge, Unit: "bytes", Help: "size of the file system that holds the data directory"},
 	{Name: "ister_disk_free_bytes", Kind: Gauge, Unit: "bytes", Help: "bytes of it that this process may still use"},
+	{Name: "ister_disk_fill_ratio", Kind: Gauge, Unit: "ratio",
+		Help: "used part of the broker's room on it, in which other files count up to 1 GiB; at 1 it refuses writes"},
 	{Name: "ister_disk_growth_bytes_per_second", Kind: Gauge, Unit: "bytes per second", Help: "trend of what is used of it, in the time that ister_disk_watched_seconds says; 0 until then"},
 	{Name: "ister_disk_watched_seconds", Kind: Gauge, Unit: "seconds", Help: "how long the growth was measured: at most a week, and since the start of this process"},
 	{Name: "ister_client_memory_limit_bytes", Kind: Gauge, Unit: "bytes", Help: "memory for requests and answers of Kafka clients"},

@@ -27,7 +27,7 @@ var layers = [][]string{
 	// words
 	{"internal/leaf/userinput", "internal/testkit/saved", "internal/testkit/sourcetree", "internal/leaf/xslices", "internal/leaf/names", "internal/leaf/rawkafka"},
 	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
-	{"internal/leaf/changenote", "internal/leaf/practice"},
+	{"internal/leaf/changenote", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/obligation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
 	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
 	{"internal/feature/objectstore", "internal/testkit/s3test", "internal/testkit/testwait", "internal/feature/runfile", "scenarios/internal/children", "internal/feature/schema", "internal/feature/clientauth"},
@@ -87,7 +87,7 @@ var decisions = []string{
 	"broker/internal/metadata", "broker/internal/placement", "broker/internal/operation", "broker/internal/verify",
 	"broker/internal/replication", "broker/internal/group", "broker/internal/share", "broker/internal/txn", "scenarios/internal/verdict",
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
-	"broker/internal/loadcheck",
+	"broker/internal/loadcheck", "internal/leaf/room",
 	"broker/planner", "broker/internal/membership", "scenarios/internal/effect", "broker/internal/registry",
 	"broker/internal/tiering", "broker/internal/admission", "broker/internal/placement/home", "broker/internal/traffic",
 }

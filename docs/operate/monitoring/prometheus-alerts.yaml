@@ -94,7 +94,7 @@ groups:
           annotations:
             description: 'Run `ister admin cluster health`: it names the cause and what to do.'
             summary: The disk of {{ $labels.instance }} is nearly full.
-          expr: ister_disk_free_bytes / ister_disk_capacity_bytes < 0.1
+          expr: (ister_disk_fill_ratio or 1 - ister_disk_free_bytes / ister_disk_capacity_bytes) >= 0.9
           for: 5m
           labels:
             severity: warning

@@ -123,3 +123,34 @@ func SkippedByOutage(r *adminv1.Onboarding) []*adminv1.Finding {
 		return f.GetCode() == "MIN_ISR_AT_RISK" || f.GetCode() == "NOT_IN_SYNC"
 	})
 }
+
+// ShareObstacles lists the findings that keep replicas from a new broker itself, such as its disk or its rack.
+func ShareObstacles(r *adminv1.Onboarding) []*adminv1.Finding {
+	return xslices.Filter(r.GetPlan().GetFindings(), func(f *adminv1.Finding) bool {
+		return f.GetAbout().GetBrokerId() == r.GetNodeId() && f.GetSeverity() != adminv1.Finding_INFO
+	})
+}
+
+// WhyBelowShare returns the ShareObstacles of a broker in service. They cost a plan, which it asks for only if the
+// broker has fewer replicas than the mean.
+func (c Cluster) WhyBelowShare(ctx context.Context, id int32) ([]*adminv1.Finding, error) {
+	list, err := c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var own, all, holders int32
+	for _, b := range list.GetBrokers() {
+		if b.GetBrokerId() == id {
+			own = b.GetReplicas()
+		}
+		if b.GetBrokerId() == id || b.GetReplicas() > 0 {
+			all += b.GetReplicas()
+			holders++
+		}
+	}
+	if own >= all/max(1, holders) {
+		return nil, nil
+	}
+	r, err := c.Scaling.GetOnboarding(ctx, &adminv1.GetOnboardingRequest{NodeId: id, MaxMoves: 1})
+	return ShareObstacles(r), err
+}

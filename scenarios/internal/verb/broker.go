@@ -234,6 +234,9 @@ func (e *Env) rebalance(ctx context.Context, request *adminv1.RebalanceRequest) 
 		return planOutputs{}, nil, fmt.Errorf("rebalance: %w", err)
 	}
 	plan := answer.GetPlan()
+	if !request.GetDryRun() {
+		e.sayWarnings(plan.GetFindings())
+	}
 	return planOutputs{
 		Moves: int64(len(plan.GetMoves())), ReplicaMoves: int64(plan.GetReplicaMoves()), LeaderMoves: int64(plan.GetLeaderMoves()),
 		Before: e.leaderVector(plan.GetBefore()), After: e.leaderVector(plan.GetAfter()),

@@ -32,6 +32,7 @@ type healthOutputs struct {
 	UnderReplicated *int64   `json:"under_replicated" doc:"partitions with a replica that is not in sync"`
 	LeadersCV       *float64 `json:"leaders_cv" doc:"coefficient of variation of leaders per active broker"`
 	DiskFree        *float64 `json:"disk_free_percent" doc:"free part of the fullest broker's disk"`
+	RoomLeft        *float64 `json:"room_left_percent" doc:"unused part of the fullest broker's room"`
 	ClockApartMS    *int64   `json:"clocks_apart_ms" doc:"difference of the brokers' clocks, to about a second"`
 	Versions        []string `json:"versions" doc:"the different versions"`
 	VersionCount    int64    `json:"version_count" doc:"how many"`
@@ -62,6 +63,7 @@ func clusterHealth(ctx context.Context, env *Env, _ none) (healthOutputs, error)
 }
 
 func (out *healthOutputs) fill(r health.Report) {
+	out.RoomLeft = r.RoomLeft
 	out.Status, out.Controller, out.LeadersCV, out.DiskFree, out.ClockApartMS = string(r.Status), int64(r.Controller), r.LeadersCV, r.DiskFree, r.ClockApartMS
 	out.Versions, out.VersionCount = append(out.Versions, r.Versions...), int64(len(r.Versions))
 	for to, from := range map[**int64]*int{

@@ -148,11 +148,26 @@ func (e *Env) inService(ctx context.Context, ids []int64) error {
 		return err
 	}
 	for _, id := range ids {
-		if err := (ops.Cluster{Client: admin}).WaitInService(ctx, int32(id)); err != nil {
+		cluster := ops.Cluster{Client: admin}
+		if err := cluster.WaitInService(ctx, int32(id)); err != nil {
 			return err
 		}
+		obstacles, err := cluster.WhyBelowShare(ctx, int32(id))
+		if err != nil { // The broker is in service all the same.
+			e.Say(fmt.Sprintf("it is unknown whether node %d has its share: %v", id, err))
+		}
+		e.sayWarnings(obstacles)
 	}
 	return nil
+}
+
+// sayWarnings tells what keeps replicas from a broker. A check on the balance would otherwise fail without a cause.
+func (e *Env) sayWarnings(findings []*adminv1.Finding) {
+	for _, f := range findings {
+		if f.GetSeverity() == adminv1.Finding_WARNING && f.GetAbout().GetBrokerId() != 0 {
+			e.Say(fmt.Sprintf("%s: %s; %s", f.GetCode(), f.GetMessage(), f.GetRemedy()))
+		}
+	}
 }
 
 // activeBrokers waits until nodes are active and alive.

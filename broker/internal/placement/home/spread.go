@@ -26,6 +26,9 @@ type Count struct{ All, OfTopic int }
 type Pressure struct {
 	// IsShortOfDisk marks a disk that is filling sooner than the others.
 	IsShortOfDisk bool
+	// IsDiskFull marks a node that refuses writes, or is about to. It gets a replica only if no other node can, whatever
+	// the racks: a replica that stores nothing protects nothing.
+	IsDiskFull bool
 	// In and Out are the parts by which its traffic lies above the mean, or below it if negative.
 	In, Out float64
 	// ComingReplicas and ComingLeaders are what unfinished moves add to its counts, or take off them if negative.
@@ -107,6 +110,7 @@ func (n *Node) fit(chosen []*Node) Fit {
 	if len(chosen) == 0 {
 		fit = n.leaderFit()
 	}
+	fit.IsAvoided = fit.IsAvoided || n.IsDiskFull
 	fit.IsShort = n.IsShortOfDisk || isShortOfFiles
 	for _, other := range chosen {
 		if other.Rack == n.Rack {
@@ -118,7 +122,7 @@ func (n *Node) fit(chosen []*Node) Fit {
 
 func (n *Node) leaderFit() Fit {
 	return Fit{
-		IsAvoided: n.IsUnreachable,
+		IsAvoided: n.IsUnreachable || n.IsDiskFull,
 		OfTopic:   n.Leaders.OfTopic,
 		Load:      handicapped(n.Leaders.All+n.ComingLeaders, n.Out),
 		Tie:       handicapped(n.Replicas.All+n.ComingReplicas, n.In),

@@ -118,6 +118,20 @@ tests:
           - {labels: '{alertname="IsterTransactionHangs"}', value: 1}
           - {labels: '{alertname="IsterStandbyBehind"}', value: 1}
 
+  - name: two disks are 95 % used, one by other programs and one by the broker
+    interval: 1m
+    input_series:
+      - {series: 'ister_node_ready{job="own"}', values: 1+0x10}
+      - {series: 'ister_disk_free_bytes{job="shared"}', values: 5+0x10}
+      - {series: 'ister_disk_capacity_bytes{job="shared"}', values: 100+0x10}
+      - {series: 'ister_disk_fill_ratio{job="shared"}', values: 0.1+0x10}
+      - {series: 'ister_disk_fill_ratio{job="own"}', values: 0.95+0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="IsterDiskLow",job="own"}', value: 1}
+
   - name: the remote store fails one broker, is slow for one, has lost an object of one, and has a short outage
     interval: 1m
     input_series:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
+	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
 	"github.com/ister-mq/ister/setups/attach"
@@ -63,7 +64,7 @@ func (c *common) examine(ctx context.Context, chosen []setups.Setup, found func(
 	findings := []setups.Finding{c.checkRunsDir()}
 	found("", findings)
 	for _, setup := range chosen {
-		news := append(setup.Check(ctx), checkSmallDisks(setup)...)
+		news := slices.Concat(setup.Check(ctx), c.checkDisk(setup), checkSmallDisks(setup))
 		found(setup.Name(), news)
 		findings = append(findings, news...)
 	}
@@ -125,14 +126,7 @@ func checkSmallDisks(setup setups.Setup) []setups.Finding {
 // checkRunsDir looks whether runs can be written, without leaving anything.
 func (c *common) checkRunsDir() setups.Finding {
 	f := setups.Finding{Code: "RUNS_DIRECTORY", OK: true, Message: "runs go to " + c.runsDir}
-	parent := c.runsDir
-	for {
-		if _, err := os.Stat(parent); err == nil {
-			break
-		}
-		parent = filepath.Dir(parent)
-	}
-	probe, err := os.MkdirTemp(parent, ".scenario-doctor-")
+	probe, err := os.MkdirTemp(c.nearestToRunsDir(), ".scenario-doctor-")
 	if err == nil {
 		err = os.Remove(probe)
 	}
@@ -140,4 +134,22 @@ func (c *common) checkRunsDir() setups.Finding {
 		f.OK, f.Fatal, f.Message, f.Remedy = false, true, err.Error(), "give a directory that can be written with --runs-dir"
 	}
 	return f
+}
+
+// checkDisk looks whether the main scenario has room.
+func (c *common) checkDisk(setup setups.Setup) []setups.Finding {
+	s, err := load("broker-scaling")
+	if err != nil {
+		return []setups.Finding{{Code: "DISK_SPACE", Message: "what a run needs is unknown: " + err.Error()}}
+	}
+	return run.CheckDisk(c.nearestToRunsDir(), setup, s, nil)
+}
+
+// nearestToRunsDir is the runs directory, or its nearest parent that exists.
+func (c *common) nearestToRunsDir() string {
+	for dir := c.runsDir; ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
+			return dir
+		}
+	}
 }

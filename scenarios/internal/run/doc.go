@@ -11,6 +11,7 @@
 //	doc.go        this page
 //	engine.go     Options, Execute, the order of things
 //	prepare.go    the cluster, its certificates and the history, before the first step
+//	disk.go       whether the disk has room for the brokers
 //	writeback.go  emptying the page cache of what a build has left unwritten
 //	stages.go     setup and aspects: their steps in order, skipping, pausing and retrying
 //	progress.go   what the steps have done so far: rounds, skips and outcomes

@@ -144,6 +144,7 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 		endWatch()
 		e.tellStops()
 		e.tellObligations(isComplete)
+		e.noteFilledDisk()
 	}
 	judged := e.verdict()
 	if ctx.Err() != nil || e.ended != nil {

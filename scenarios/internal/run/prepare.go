@@ -44,6 +44,9 @@ func (e *engine) plannedTopics() []string {
 func (e *engine) prepare(ctx context.Context) bool {
 	s := e.options.Scenario
 	e.log.Add(runfile.Event{Kind: runfile.RunStarted, Text: fmt.Sprintf("%s: run %s, seed %d, setup %s", s.ID, e.record.ID, e.options.Seed, e.options.Setup.Name())})
+	if err := e.checkDisk(); err != nil {
+		return e.unfit(err)
+	}
 	authority, secure, err := e.authority()
 	if err != nil {
 		return e.unfit(err)

@@ -87,7 +87,7 @@ func TestWhatTheLedgerOnlySeemsToNameIsLeftAlone(t *testing.T) {
 	l, _, gone, _ := started(t)
 	good := l.Alive()[0]
 	for name, change := range map[string]func(*Entry){
-		"another start":     func(e *Entry) { e.Started = strings.Replace(e.Started, " on ", "0 on ", 1) },
+		"another start":     func(e *Entry) { e.Started = "1" + e.Started },
 		"another machine":   func(e *Entry) { e.Started = strings.Split(e.Started, onMachine)[0] + " on 1234-5678" },
 		"another command":   func(e *Entry) { e.Args = []string{e.Args[0], "601"} },
 		"no command":        func(e *Entry) { e.Args = nil },

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	psprocess "github.com/shirou/gopsutil/v4/process"
+
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
@@ -198,9 +200,18 @@ func runs(pid int, args []string) bool {
 	read := func() ([]byte, error) { return os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) }
 	data, err := commandOf(read, func() bool { return platform.StartTime(pid) == "" })
 	if err != nil {
-		return machine() == ""
+		return machine() == "" && runsWithoutProc(pid, args)
 	}
-	have := strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+	return endsWith(strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00"), args)
+}
+
+// runsWithoutProc leaves the program's path out, since the launchers of Python and Java on macOS replace it.
+func runsWithoutProc(pid int, args []string) bool {
+	have, err := (&psprocess.Process{Pid: int32(pid)}).CmdlineSlice()
+	return err != nil || len(have) == 0 || endsWith(have, args[1:])
+}
+
+func endsWith(have, args []string) bool {
 	return len(have) >= len(args) && slices.Equal(have[len(have)-len(args):], args)
 }
 

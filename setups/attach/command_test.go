@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -198,7 +199,11 @@ func TestExampleTouchesOnlyItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.setup.Command, c.options.Binary = command, "/bin/false"
+	failing, err := exec.LookPath("false") // macOS has none in /bin.
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.setup.Command, c.options.Binary = command, failing
 	for _, call := range []struct{ verb, want string }{
 		{"kill", "b1 is not a broker that this command started"}, {"start", "b1 is not a broker"}, {"jump", "b1 is not a broker"},
 		{"add", "the broker ended with 1"}, {"add", "b1 is there already"}, {"start", "b1 was never up"}, {"kill", "b1 does not run"}, {"jump", "expected add, start"},

@@ -139,7 +139,7 @@ func TestALineIsRepeatedUntilItHolds(t *testing.T) {
 func TestABackgroundLineIsWaitedFor(t *testing.T) {
 	for name, tryer := range kinds(t, Options{}) {
 		t.Run(name, func(t *testing.T) {
-			r := try(t, tryer, "```bash", "mkfifo never", "{ read -rt 0.3 x <>never; echo is late; read -r x <>never; } & # expect: is late within 1m", "```")
+			r := try(t, tryer, "```bash", "mkfifo never", "{ read -rt 1 x <>never; echo is late; read -r x <>never; } & # expect: is late within 1m", "```")
 			if r.State != Pass || r.Lines[1].Seconds < 0.3 {
 				t.Errorf("got %+v", r)
 			}

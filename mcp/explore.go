@@ -120,7 +120,8 @@ func stopExploration(ctx context.Context, s *Server, in input) (*answer, error) 
 		return nil, err
 	}
 	if state.Verdict == runfile.Running && !state.IsAbandoned() {
-		if err := platform.Signal(state.Runner.PID, syscall.SIGTERM); err != nil {
+		err := platform.Signal(state.Runner.PID, syscall.SIGTERM)
+		if err != nil && !errors.Is(err, syscall.ESRCH) { // It may have ended since the look.
 			return nil, fmt.Errorf("signal the runner: %w", err)
 		}
 	}

@@ -6,6 +6,7 @@ package setups
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/certs"
@@ -84,6 +85,10 @@ type Exit struct {
 	Code   int    `json:"code"` // -1 after a signal
 	Signal string `json:"signal,omitempty"`
 }
+
+// ErrNotRunning is in the error of Stop, Kill, Pause and Resume if the broker had ended before they could act. A broker
+// may end at any time, so an earlier call of Brokers does not rule that out.
+var ErrNotRunning = errors.New("does not run")
 
 // Cluster is a set of brokers that belong together. Its methods may be called
 // from one goroutine at a time; Brokers and Close may be called at any time, and again.

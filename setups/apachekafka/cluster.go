@@ -181,9 +181,7 @@ func (c *Cluster) Stop(ctx context.Context, id int) error {
 		return err
 	}
 	defer node.kill()
-	if err := platform.SignalGroup(node.running.pid, syscall.SIGTERM); err != nil {
-		return fmt.Errorf("stop Kafka node %d: %w", id, err)
-	}
+	_ = platform.SignalGroup(node.running.pid, syscall.SIGTERM) // It fails if the node has just ended by itself.
 	select {
 	case <-node.running.done:
 		return nil

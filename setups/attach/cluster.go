@@ -324,7 +324,7 @@ func (c *cluster) Kill(ctx context.Context, name string) error {
 		return err
 	}
 	if !b.Running {
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	}
 	_, err = c.end(ctx, "kill", b)
 	return err
@@ -368,7 +368,7 @@ func (c *cluster) freeze(verb, name string) error {
 		return err
 	}
 	if !b.Running {
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	}
 	_, err = c.call(context.Background(), verb, name)
 	return err

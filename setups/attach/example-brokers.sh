@@ -86,7 +86,7 @@ start)
 	;;
 stop)
 	if runs; then
-		kill -s CONT "$pid"
+		kill -s CONT "$pid" 2>/dev/null || true # It may have ended since the look.
 		signal TERM "${SCENARIO_GRACE_SECONDS:-20}" || signal KILL 5 || fail "$name, process $pid, does not end"
 	fi
 	;;

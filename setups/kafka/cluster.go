@@ -203,14 +203,15 @@ func (c *cluster) Freeze(name string, frozen bool) error {
 	if err != nil {
 		return err
 	}
-	group := node.ProcessGroup()
-	switch {
-	case group == 0:
-		return fmt.Errorf("%s does not run", name)
-	case frozen:
-		return platform.SignalGroup(group, platform.SIGSTOP)
+	signal := platform.SIGCONT
+	if frozen {
+		signal = platform.SIGSTOP
 	}
-	return platform.SignalGroup(group, platform.SIGCONT)
+	// A signal to the group of our own child fails only if that has ended.
+	if group := node.ProcessGroup(); group == 0 || platform.SignalGroup(group, signal) != nil {
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
+	}
+	return nil
 }
 
 func (c *cluster) Close(context.Context) []string {

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -308,5 +309,12 @@ func (c *bare) signalBroker(name, signal string) error {
 	if err != nil {
 		return err
 	}
-	return c.signal(context.Background(), b.pod, signal)
+	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
+	defer cancel()
+	if err = c.signal(ctx, b.pod, signal); err == nil {
+		return nil
+	}
+	c.look(ctx) // The broker may have ended since the last listing.
+	_, ended := c.find(name, true)
+	return errors.Join(err, ended)
 }

@@ -232,7 +232,7 @@ func (c *cluster) find(name string, running bool) (*broker, error) {
 		case b.Running == running:
 			return b, nil
 		case running:
-			return nil, fmt.Errorf("%s does not run", name)
+			return nil, fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 		default:
 			return nil, fmt.Errorf("%s runs already", name)
 		}

@@ -186,7 +186,7 @@ func (c *cluster) Restart(context.Context) error {
 func (c *cluster) Lose(_ context.Context, name string, disk bool) error {
 	r, pod := c.running(name)
 	if r == nil {
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	}
 	if disk {
 		c.store.delete(key{"persistentvolumeclaims", "data-" + pod}, "")
@@ -268,7 +268,7 @@ func (c *cluster) Brokers() []setups.Broker {
 func (c *cluster) Kill(_ context.Context, name string) error {
 	r, _ := c.running(name)
 	if r == nil {
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	}
 	r.Signal(syscall.SIGKILL)
 	<-r.Done()

@@ -502,7 +502,7 @@ func (c *cluster) find(name string) (*broker, error) {
 func (c *cluster) alive(name string) (*broker, error) {
 	b, err := c.find(name)
 	if err == nil && (b.run == nil || b.run.over()) {
-		err = fmt.Errorf("%s does not run", name)
+		err = fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	}
 	return b, err
 }
@@ -658,7 +658,7 @@ func (c *cluster) Freeze(name string, frozen bool) error {
 	c.mu.Unlock()
 	switch {
 	case run == nil || run.over():
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s %w", name, setups.ErrNotRunning)
 	case frozen:
 		run.signal(platform.SIGSTOP)
 	default:

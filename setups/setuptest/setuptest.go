@@ -335,6 +335,10 @@ func (s *suite) logSize(name string) int64 {
 	return info.Size()
 }
 
+// checkEnded holds the setups of this repository to setups.ErrNotRunning. A setup that was written before that error
+// existed has to go on passing the suite, so only this package's tests set it.
+var checkEnded = func(*suite, string) {}
+
 func (s *suite) down(name string) {
 	s.Helper()
 	if s.broker(name).Running {
@@ -349,6 +353,7 @@ func (s *suite) down(name string) {
 	if err := s.cluster.Pause(name); err == nil {
 		s.Errorf("%s was paused while it did not run", name)
 	}
+	checkEnded(s, name)
 }
 
 func (s *suite) restart(name string, was identity) {

@@ -188,7 +188,8 @@ func Stop(ctx context.Context, dir string, cleaner setups.Cleaner, say func(stri
 	}
 	if info.Live {
 		say(fmt.Sprintf("asking the runner (process %d) to stop", info.Run.Runner.PID))
-		if err := platform.Signal(info.Run.Runner.PID, syscall.SIGTERM); err != nil {
+		err := platform.Signal(info.Run.Runner.PID, syscall.SIGTERM)
+		if err != nil && !errors.Is(err, syscall.ESRCH) { // It may have ended since the look.
 			return nil, fmt.Errorf("signal the runner: %w", err)
 		}
 		if err := awaitRunner(ctx, info.Run.Runner); err != nil {

@@ -250,7 +250,7 @@ func (e *Env) joinAgain(ctx context.Context, joiner setups.Joiner, token string)
 	if err != nil {
 		return "", &EnvironmentError{fmt.Errorf("start a broker: %w", err)}
 	}
-	defer func() { err = errors.Join(err, e.killBroker(ctx, b.Name)) }()
+	defer func() { err = errors.Join(err, unlessEnded(e.killBroker(ctx, b.Name))) }()
 	own, err := e.AdminOf(b.Name)
 	if err != nil {
 		return "", err

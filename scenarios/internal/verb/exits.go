@@ -2,6 +2,7 @@ package verb
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -104,6 +105,27 @@ func (e *Env) LookForExits() {
 // takeProcesses says that a verb starts or ends these brokers, until it calls release. With mustRun the verb has seen
 // them run, so that one which is gone by then has ended by itself.
 func (e *Env) takeProcesses(names ...string) (release func(mustRun bool)) {
+	resume := e.suspendWatch(names)
+	return func(mustRun bool) {
+		resume(func(p *watchedProcess, b setups.Broker) { p.isUp, p.pid = b.Running || mustRun, b.PID })
+	}
+}
+
+// endProcess has a verb end a broker. If the broker ends by itself first, that is not put down to the verb, so the next
+// look reports it like any other exit.
+func (e *Env) endProcess(name string, end func() error) error {
+	resume := e.suspendWatch([]string{name})
+	err := end()
+	resume(func(p *watchedProcess, b setups.Broker) {
+		if !hadEnded(err) {
+			p.isUp, p.pid = b.Running, b.PID
+		}
+	})
+	return err
+}
+
+// suspendWatch has LookForExits pass over some brokers until resume, whose argument records what a verb did to each.
+func (e *Env) suspendWatch(names []string) (resume func(record func(*watchedProcess, setups.Broker))) {
 	e.LookForExits()
 	e.lookForStopped(names)
 	e.exits.mu.Lock()
@@ -113,16 +135,28 @@ func (e *Env) takeProcesses(names ...string) (release func(mustRun bool)) {
 		p.verbs++
 		p.wasTaken = true
 	}
-	return func(mustRun bool) {
+	return func(record func(*watchedProcess, setups.Broker)) {
 		e.exits.mu.Lock()
 		defer e.exits.mu.Unlock()
 		for _, name := range names {
 			b, _ := e.broker(name) // One that does not exist does not run.
 			p := e.exits.of(name)
 			p.verbs--
-			p.isUp, p.pid = b.Running || mustRun, b.PID
+			record(p, b)
 		}
 	}
+}
+
+// hadEnded reports that an act on a broker's process came too late. A process may end between any look and any act, so
+// the caller goes on as if its look had seen that.
+func hadEnded(err error) bool { return errors.Is(err, setups.ErrNotRunning) }
+
+// unlessEnded is the error of an act that is not needed once the process has ended.
+func unlessEnded(err error) error {
+	if hadEnded(err) {
+		return nil
+	}
+	return err
 }
 
 // noteCommand notes that the running step hands the cluster to a shell command, or without one to a person. What that

@@ -63,7 +63,7 @@ func (e *Env) endPause(f fault) error {
 	if staysFrozen || !e.runs(f.broker) { // One that was killed is frozen no more.
 		return nil
 	}
-	return e.Cluster.Resume(f.broker)
+	return unlessEnded(e.Cluster.Resume(f.broker))
 }
 
 func slowBroker(ctx context.Context, env *Env, in slowBrokerInputs) (faultOutputs, error) {

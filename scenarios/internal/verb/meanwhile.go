@@ -167,13 +167,9 @@ func valueInTurn[T any](ctx context.Context, e *Env, call func() (T, error)) (va
 }
 
 func (e *Env) killBroker(ctx context.Context, name string) error {
-	defer e.takeProcesses(name)(false)
-	return e.hitInTurn(ctx, func() error { return e.Cluster.Kill(ctx, name) })
-}
-
-func (e *Env) stopBroker(ctx context.Context, name string, grace time.Duration) (setups.Exit, error) {
-	defer e.takeProcesses(name)(false)
-	return valueInTurn(ctx, e, func() (setups.Exit, error) { return e.Cluster.Stop(ctx, name, grace) })
+	return e.endProcess(name, func() error {
+		return e.hitInTurn(ctx, func() error { return e.Cluster.Kill(ctx, name) })
+	})
 }
 
 func (e *Env) startBroker(ctx context.Context, name string) (*setups.Exit, error) {

@@ -139,6 +139,9 @@ func brokerStop(ctx context.Context, env *Env, in stopInputs) (stopOutputs, erro
 	}
 	for _, name := range xslices.Filter(names, env.runs) { // A removed node may have ended by itself.
 		exit, err := env.thawAndStop(ctx, name, in.Grace)
+		if hadEnded(err) {
+			continue
+		}
 		out.Stopped, out.TookMS = append(out.Stopped, name), since(start)
 		if out.ExitCode == 0 {
 			out.ExitCode, out.Signal = int64(exit.Code), exit.Signal
@@ -201,22 +204,27 @@ func brokerRestart(ctx context.Context, env *Env, in restartInputs) (restartOutp
 }
 
 // thawAndStop ends a broker in order, which one that is frozen could not do.
-func (e *Env) thawAndStop(ctx context.Context, name string, grace time.Duration) (setups.Exit, error) {
-	defer e.takeProcesses(name)(false)
-	return valueInTurn(ctx, e, func() (setups.Exit, error) {
+func (e *Env) thawAndStop(ctx context.Context, name string, grace time.Duration) (exit setups.Exit, err error) {
+	stop := func() (err error) {
 		if e.faults.has(name, faultPause) {
 			if err := e.Cluster.Resume(name); err != nil {
-				return setups.Exit{}, err
+				return err
 			}
 		}
-		return e.Cluster.Stop(ctx, name, grace)
-	})
+		exit, err = e.Cluster.Stop(ctx, name, grace)
+		return err
+	}
+	err = e.endProcess(name, func() error { return e.inTurn(ctx, stop) })
+	return exit, err
 }
 
 // shutDown ends brokers that run, and are to start again.
 func (e *Env) shutDown(ctx context.Context, names []string) error {
 	for _, name := range names {
 		exit, err := e.thawAndStop(ctx, name, restartGrace)
+		if hadEnded(err) {
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -111,7 +111,7 @@ func clusterRoll(ctx context.Context, env *Env, in rollInputs) (rollOutputs, err
 func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rollInputs) error {
 	stopping := time.Now()
 	exit, err := env.thawAndStop(ctx, name, in.Grace)
-	if err != nil {
+	if unlessEnded(err) != nil { // One that has just ended is started too, or the next would be the second one down.
 		return err
 	}
 	if !isInOrder(exit) {

@@ -301,7 +301,7 @@ func brokerUpgrade(ctx context.Context, env *Env, in upgradeInputs) (upgradeOutp
 	out.WasController, out.Leaders = holds.GetController(), int64(holds.GetLeaders())
 
 	stopping := time.Now()
-	exit, err := env.stopBroker(ctx, in.Broker, in.Grace)
+	exit, err := env.thawAndStop(ctx, in.Broker, in.Grace)
 	out.ExitCode = int64(exit.Code)
 	if err != nil {
 		return out, err

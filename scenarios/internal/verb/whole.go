@@ -57,6 +57,9 @@ func clusterStop(ctx context.Context, env *Env, in wholeStopInputs) (wholeStopOu
 	out := wholeStopOutputs{wholeOutputs: wholeOutputs{Brokers: []string{}}}
 	for _, b := range env.running() {
 		exit, err := env.thawAndStop(ctx, b.Name, in.Grace)
+		if hadEnded(err) {
+			continue
+		}
 		if err != nil {
 			return out, err
 		}
@@ -76,7 +79,11 @@ func clusterKill(ctx context.Context, env *Env, _ none) (wholeOutputs, error) {
 	start := time.Now()
 	out := wholeOutputs{Brokers: []string{}}
 	for _, b := range env.running() {
-		if err := env.killBroker(ctx, b.Name); err != nil {
+		err := env.killBroker(ctx, b.Name)
+		if hadEnded(err) {
+			continue
+		}
+		if err != nil {
 			return out, err
 		}
 		out.ended(b.Name, start)

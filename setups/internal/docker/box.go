@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -113,7 +114,8 @@ func (b *Box) Adopt(ctx context.Context) error {
 		return fmt.Errorf("inspect %s: %w", b.name, err)
 	}
 	r := &run{done: make(chan struct{})}
-	if ip := net.ParseIP(b.engine.Host); ip.IsLoopback() {
+	// Off Linux the engine runs in a virtual machine, whose process ids mean nothing here.
+	if ip := net.ParseIP(b.engine.Host); ip.IsLoopback() && runtime.GOOS == "linux" {
 		r.pid = info.Container.State.Pid
 	}
 	b.mu.Lock()
@@ -197,7 +199,9 @@ func (b *Box) Stop(ctx context.Context, grace time.Duration) (setups.Exit, error
 		return setups.Exit{}, fmt.Errorf("stop %s: %w", b.name, ctx.Err())
 	case <-timer.C:
 	}
-	if err := b.Kill(ctx); err != nil {
+	if err := b.Kill(ctx); errors.Is(err, setups.ErrNotRunning) { // It ended just in time.
+		return r.exit, nil
+	} else if err != nil {
 		return setups.Exit{}, err
 	}
 	return r.exit, fmt.Errorf("%s did not end within %s of SIGTERM and was killed", b.name, grace)
@@ -224,7 +228,7 @@ func (b *Box) Kill(ctx context.Context) error {
 
 func (b *Box) mustRun() error {
 	if !b.Running() {
-		return fmt.Errorf("%s does not run", b.name)
+		return fmt.Errorf("%s %w", b.name, setups.ErrNotRunning)
 	}
 	return nil
 }
@@ -246,10 +250,16 @@ func (b *Box) freeze(ctx context.Context, frozen bool) error {
 	default:
 		_, err = b.engine.API.ContainerUnpause(ctx, b.id, client.ContainerUnpauseOptions{})
 	}
-	if err != nil {
+	if err == nil {
+		return nil
+	}
+	// The engine refuses a container that has just ended, a moment before it reports that end.
+	select {
+	case <-b.current().done:
+		return fmt.Errorf("%s %w", b.name, setups.ErrNotRunning)
+	case <-time.After(time.Second):
 		return fmt.Errorf("freeze or thaw %s: %w", b.name, err)
 	}
-	return nil
 }
 
 // Await polls a path of the broker's admin port until it answers 200, or the

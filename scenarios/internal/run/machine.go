@@ -3,10 +3,11 @@ package run
 import (
 	"context"
 	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/shirou/gopsutil/v4/cpu"
+	psprocess "github.com/shirou/gopsutil/v4/process"
 
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
@@ -140,16 +141,13 @@ func (m *machine) busySince(began time.Time) string {
 // process of one is not known, neither is what the run takes.
 func cpuTimeOf(brokers []setups.Broker) cpuTime {
 	now := cpuTime{at: time.Now()}
-	data, err := os.ReadFile("/proc/stat")
-	if err != nil {
+	times, err := cpu.Times(false)
+	if err != nil || len(times) == 0 {
 		return now
 	}
-	var user, nice, system, idle, waiting, interrupts, softly, stolen float64
-	if _, err := fmt.Sscanf(string(data), "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &waiting, &interrupts, &softly, &stolen); err != nil {
-		return now
-	}
-	now.idle = (idle + waiting) / ticksPerSecond
-	now.total = (user + nice + system + interrupts + softly + stolen + idle + waiting) / ticksPerSecond
+	all := times[0]
+	now.idle = all.Idle + all.Iowait
+	now.total = now.idle + all.User + all.Nice + all.System + all.Irq + all.Softirq + all.Steal
 	runner, err := platform.CPUTime()
 	now.ours, now.oursAreKnown = runner.Seconds(), err == nil
 	for _, b := range brokers {
@@ -163,27 +161,14 @@ func cpuTimeOf(brokers []setups.Broker) cpuTime {
 	return now
 }
 
-// ticksPerSecond is the unit of /proc on every Linux that Go runs on.
-const ticksPerSecond = 100
-
-// cpuSecondsOf is what a process has used, with its children that have ended.
+// cpuSecondsOf is what a process has used.
 func cpuSecondsOf(pid int) (float64, bool) {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if pid == 0 {
+		return 0, false
+	}
+	used, err := (&psprocess.Process{Pid: int32(pid)}).Times()
 	if err != nil {
 		return 0, false
 	}
-	_, after, _ := strings.Cut(string(data), ") ") // the name may hold spaces
-	fields := strings.Fields(after)
-	if len(fields) < 15 {
-		return 0, false
-	}
-	total := 0.0
-	for _, field := range fields[11:15] { // utime, stime, cutime, cstime
-		var ticks float64
-		if _, err := fmt.Sscan(field, &ticks); err != nil {
-			return 0, false
-		}
-		total += ticks / ticksPerSecond
-	}
-	return total, true
+	return used.User + used.System, true
 }

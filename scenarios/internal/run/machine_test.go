@@ -47,12 +47,6 @@ func TestABusyMachineIsNamedForAsLongAsItMatters(t *testing.T) {
 
 func TestABrokersCPUTimeIsOurs(t *testing.T) {
 	self := setups.Broker{Name: "b1", Running: true, PID: os.Getpid()}
-	if _, err := os.Stat("/proc/stat"); err != nil {
-		if cpuTimeOf(nil).oursAreKnown {
-			t.Error("known on a system that does not tell")
-		}
-		return
-	}
 	if now := cpuTimeOf([]setups.Broker{self}); !now.oursAreKnown || now.ours <= 0 || now.total <= now.idle {
 		t.Errorf("%+v", now)
 	}

@@ -32,10 +32,11 @@ if [ -z "$packages" ]; then
 fi
 other_packages=$(grep -vxF "$long_packages" <<<"$packages" || true)
 
-# Most tests wait for brokers rather than compute, so more packages run at once than there are processors.
-flags=(-vet=off -timeout 20m -p $((2 * $(getconf _NPROCESSORS_ONLN))))
-# So a compiler gains nothing from a second thread. These settings leave its output, and the build cache, as they are.
-flags+=(-toolexec 'env GOMAXPROCS=1 GOGC=400' "$@")
+jobs=$(go run ./cmd/internal/testjobs)
+flags=(-vet=off -timeout 20m -p "$jobs")
+# The jobs fill the processors, so a compiler gains nothing from a second thread. It collects garbage rarely, until it
+# nears a job's memory. These settings leave its output, and the build cache, as they are.
+flags+=(-toolexec 'env GOMAXPROCS=1 GOGC=400 GOMEMLIMIT=1GiB' "$@")
 # run PACKAGES FLAG...
 run() {
   [ -n "$1" ] || return 0

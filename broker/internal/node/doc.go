@@ -19,7 +19,6 @@
 //	gate.go            clients that come while the node starts or stops
 //	connections.go     limits on the connections of a port
 //	clients.go         the clients that a drained node sheds or still has
-//	resources_*.go     memory and file descriptors that the process may use
 //	secure.go          certificates, and who may connect without TLS
 //	oidc.go            the settings and the keys of an OIDC issuer
 //	lock.go            taking the data directory

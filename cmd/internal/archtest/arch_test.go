@@ -26,7 +26,7 @@ const module = "github.com/ister-mq/ister/"
 var layers = [][]string{
 	// words
 	{"internal/leaf/userinput", "internal/testkit/saved", "internal/testkit/sourcetree", "internal/leaf/xslices", "internal/leaf/names", "internal/leaf/rawkafka"},
-	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
+	{"github.com/ister-mq/ister", "internal/leaf/certs", "internal/recordage", "internal/leaf/flagname", "internal/leaf/memlimit", "internal/leaf/platform", "internal/leaf/text"}, // skills, for the binaries
 	{"internal/leaf/changenote", "internal/leaf/practice", "internal/leaf/room"},
 	{"internal/leaf/advice", "internal/leaf/invocation", "internal/leaf/obligation", "internal/leaf/probe", "internal/leaf/knownsettings", "internal/leaf/timeleft"},
 	{"internal/leaf/atomicfile", "internal/leaf/sleep", "scenarios/internal/intern", "scenarios/internal/same", "scenarios/internal/nemesis", "internal/testkit/testissuer"},
@@ -78,7 +78,7 @@ var layers = [][]string{
 	{"scenarios/scenariotest", "istertest"},
 	{"mcp", "cmd/internal/rig", "cmd/internal/brokercmd"},
 	{"cmd/ister", "cmd/scenario", "clients/go"},
-	{"cmd/internal/testreport", "deploy/kubetest/addons", "deploy/kubetest/pause"},
+	{"cmd/internal/testjobs", "cmd/internal/testreport", "deploy/kubetest/addons", "deploy/kubetest/pause"},
 	{"cmd/internal/archtest", "cmd/internal/dist", "cmd/internal/bench", "cmd/internal/abuse", "cmd/internal/conformance", "cmd/internal/differential", "cmd/internal/promises"},
 }
 

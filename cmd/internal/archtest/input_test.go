@@ -23,6 +23,7 @@ var notFromUsers = map[string]string{
 	"internal/leaf/userinput/": "it is the parser",
 	"clients/":                 "examples that stand alone",
 	"cmd/internal/":            "tools of this repository",
+	"internal/leaf/memlimit/":  "files of the system",
 	"internal/leaf/platform/":  "directories and files of the system",
 	"internal/testkit/":        "files that tests have made",
 	"setups/":                  "ledgers, logs and files of the system",

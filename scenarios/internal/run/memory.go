@@ -2,8 +2,9 @@ package run
 
 import (
 	"fmt"
-	"os"
 	"runtime/metrics"
+
+	"github.com/ister-mq/ister/internal/leaf/memlimit"
 )
 
 // The bound on the memory that the runner takes itself: a part of the machine's, since the
@@ -34,13 +35,9 @@ func overMemory(bound uint64) error {
 
 // memoryBound is the bound on this machine.
 func memoryBound() uint64 {
-	data, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
+	total := uint64(memlimit.Bytes())
+	if total == 0 {
 		return memoryUnknown
 	}
-	var total uint64
-	if _, err := fmt.Sscanf(string(data), "MemTotal: %d kB", &total); err != nil {
-		return memoryUnknown
-	}
-	return max(memoryMaxMin, total<<10/memoryPart)
+	return max(memoryMaxMin, total/memoryPart)
 }

@@ -1,21 +1,19 @@
-package node
+// Package memlimit tells how much memory this process may use.
+package memlimit
 
 import (
-	"math"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 )
 
-// machineMemory is what this process may use at most: the machine's memory, or less in
-// a container (cgroup version 2 or 1). 0: unknown.
-func machineMemory() int64 {
-	var info syscall.Sysinfo_t
-	least := int64(math.MaxInt64)
-	if syscall.Sysinfo(&info) == nil {
-		least = int64(info.Totalram) * int64(info.Unit)
+// Bytes is the machine's memory, or less in a container (cgroup version 2 or 1). It is 0 if that is unknown.
+func Bytes() int64 {
+	var limits []int64
+	if installed := machineMemory(); installed > 0 {
+		limits = append(limits, installed)
 	}
 	for _, file := range groupFiles("/proc/self/cgroup", "/sys/fs/cgroup") {
 		text, err := os.ReadFile(file)
@@ -23,14 +21,14 @@ func machineMemory() int64 {
 			continue
 		}
 		// "max" and numbers near the end of the range mean no limit.
-		if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
-			least = min(least, n)
+		if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 && n < 1<<62 {
+			limits = append(limits, n)
 		}
 	}
-	if least == math.MaxInt64 {
+	if len(limits) == 0 {
 		return 0
 	}
-	return least
+	return slices.Min(limits)
 }
 
 // groupFiles lists where the limits of this process's control groups may stand, those

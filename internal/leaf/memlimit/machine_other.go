@@ -1,6 +1,6 @@
 //go:build !linux
 
-package node
+package memlimit
 
 import "github.com/shirou/gopsutil/v4/mem"
 

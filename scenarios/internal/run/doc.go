@@ -13,6 +13,7 @@
 //	prepare.go    the cluster, its certificates and the history, before the first step
 //	disk.go       whether the disk has room for the brokers
 //	writeback.go  emptying the page cache of what a build has left unwritten
+//	slow_disk.go  which missed bounds a slow disk explains
 //	stages.go     setup and aspects: their steps in order, skipping, pausing and retrying
 //	progress.go   what the steps have done so far: rounds, skips and outcomes
 //	until.go      repeating a step's read

@@ -87,8 +87,9 @@ type engine struct {
 	log     *runfile.EventLog
 	env     *verb.Env
 	journal *history.Journal
-	sampler *sampler   // nil until the cluster is prepared
-	machine *machine   // as sampler
+	sampler *sampler // nil until the cluster is prepared
+	machine *machine // as sampler
+	disk    slowDisk
 	mu      sync.Mutex // guards values and record while steps run side by side
 	values  spec.Values
 	// lastLooks are the outputs of the steps whose until did not come to hold. Guarded by mu.

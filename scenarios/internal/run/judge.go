@@ -122,11 +122,8 @@ func (e *engine) hindered(since time.Time) string {
 	return e.machine.busySince(since)
 }
 
-// boundsTime reports whether a check says so itself or bounds a time: its metric is one in
-// milliseconds, by the names that all verbs give those.
-func boundsTime(c *spec.Check) bool {
-	return c.Timed || (c.Op == "<" || c.Op == "<=") && strings.HasSuffix(strings.TrimRight(c.Metric.String(), " }"), "_ms")
-}
+// boundsTime reports whether a check says so itself, or bounds a time.
+func boundsTime(c *spec.Check) bool { return c.Timed || boundsMilliseconds(c) }
 
 // ranOutOfTime reports whether a step failed since something took too long, or since the
 // runner had to end it for its own sake.
@@ -147,6 +144,7 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 		if observed, err = c.Metric.Eval(values); err == nil {
 			out.Value, out.Observed = observed, spec.Format(observed)
 			out.Status, err = compare(c.Op, observed, expected)
+			hindered = cmp.Or(e.disk.excuseForCheck(c, observed, expected), hindered)
 		}
 	}
 	doubt, hidesMiss := "", false

@@ -71,6 +71,9 @@ func (e *engine) prepare(ctx context.Context) bool {
 	}
 	e.record.Versions["broker"], e.record.Versions["broker_sha256"] = cluster.Binary()
 	e.writeBack(ctx, cluster)
+	if _, isOnThisDisk := setups.As[setups.Stored](cluster); isOnThisDisk && !e.options.HasAmpleBounds {
+		e.disk = probeDisk(ctx, e.dir, (*os.File).Sync)
+	}
 	recorder := history.NewRecorder()
 	if e.journal, err = recorder.Journal(filepath.Join(e.dir, HistoryFile)); err != nil {
 		return e.unfit(err)

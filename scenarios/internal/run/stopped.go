@@ -42,7 +42,7 @@ func (e *engine) hinderedWait(began time.Time) string {
 	if why := e.stopExcuse(began); why != "" || e.env.RefusalSince(began) != "" {
 		return why
 	}
-	return e.hindered(began)
+	return cmp.Or(e.hindered(began), e.disk.excuseForWait())
 }
 
 // tellStops says in the verdict for how long nobody has watched the cluster.

@@ -169,9 +169,13 @@ kubernetes: build ## run kubernetes-scale on a real Kubernetes from conda-forge 
 	  $(MAKE) setup-kubernetes IMAGE=localhost/ister:0.0.0-test
 
 .PHONY: browser
-browser: build ## the console and report.html in headless Chromium (needs chromium)
-	go test -tags browser -count=1 -timeout 20m ./scenarios/internal/report ./admin/console
+browser: build browser-report ## the console and report.html in headless Chromium (needs chromium)
+	go test -tags browser -count=1 -timeout 20m ./admin/console
 	go test -tags browser -count=1 -timeout 8m -run 'TestFrontEnds.*/console' ./cmd/ister
+
+.PHONY: browser-report
+browser-report: ## report.html alone in headless Chromium (needs chromium)
+	go test -tags browser -count=1 -vet=off ./scenarios/internal/report
 
 .PHONY: pictures
 pictures: build ## make the pictures in docs/operate/images again (needs chromium, and confluent-kafka for Python)
@@ -201,8 +205,13 @@ promises: ## against the releases, built from git: the Go API, flags, tools, and
 	go test -tags promises -count=1 -parallel 3 -timeout 30m ./cmd/internal/promises $(if $(RELEASES),-releases $(RELEASES))
 
 .PHONY: portable
-portable: portable-types ## type-check for macOS and Windows, then run SCENARIO=broker-scaling here with the files that macOS uses
-	./.ci/portable $(SCENARIO)
+portable: portable-types portable-scenario ## portable-types, portable-scenario, and the quick tests as on macOS
+	./.ci/portable ./cmd/internal/test.sh quick
+
+.PHONY: portable-scenario
+portable-scenario: ## run SCENARIO=broker-scaling on Linux with the files and commands that macOS has; FLAGS go to the run
+	./.ci/portable go build -trimpath -ldflags '-s -w' -o bin/portable/ ./cmd/ister
+	./.ci/portable bin/portable/ister scenario run $(SCENARIO) --quiet --tries 3 $(FLAGS)
 
 .PHONY: portable-types
 portable-types: ## type-check for macOS and Windows

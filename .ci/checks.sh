@@ -53,6 +53,8 @@ install_gate_tools() {
   need dockerd docker.io
   need pg_ctlcluster postgresql
   need gcc gcc libc6-dev
+  need chromium chromium
+  need mkfs.ext4 e2fsprogs
   install_needed
   need_rclone
   go version
@@ -63,7 +65,6 @@ install_search_tools() {
   local module
   need docker-compose docker-compose
   need promtool prometheus
-  need chromium chromium
   need sqlite3 sqlite3
   need javac default-jdk-headless
   need mvn maven

@@ -19,6 +19,17 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make check check-long
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/scenario run broker-scaling --tries 3
+      - run: make check
+        if: ${{ !cancelled() }}
   promises:
     runs-on: ubuntu-latest
     timeout-minutes: 30

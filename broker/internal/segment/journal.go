@@ -177,6 +177,7 @@ type journal struct {
 	writing    gate
 	buf        []byte
 	generation uint64
+	newer      int    // the file whose header was written last
 	round      uint64 // of the next write; no number is left out, which replay relies on
 
 	mu     sync.Mutex
@@ -274,6 +275,9 @@ func (j *journal) begin(h *half) error {
 	err := j.open(h)
 	if err == nil {
 		err = j.put(h, appendJournalHeader(nil, j.generation), cutRoomBytes)
+	}
+	if err == nil {
+		j.newer = j.active // Only a holder of j.writing changes active.
 	}
 	return j.fail(err)
 }
@@ -480,7 +484,7 @@ func (j *journal) release(i int) {
 // remove closes and unlinks the files, durably: every entry is in its segment.
 func (j *journal) remove() error {
 	j.close()
-	return removeJournal(j.fs, j.dir)
+	return removeJournal(j.fs, j.dir, j.newer)
 }
 
 func (j *journal) close() {
@@ -492,21 +496,24 @@ func (j *journal) close() {
 	}
 }
 
-func removeJournal(fsys vfs.FS, dir string) error {
-	removed := false
-	for i := range journalFiles {
-		switch err := fsys.Remove(path.Join(dir, journalName(i))); {
-		case err == nil:
-			removed = true
-		case !vfs.IsNotExist(err):
+// olderFirst names the files in the order in which they must go, each durably before the next. A cut in the newer file
+// may void entries of the older one, and a replay of those alone would write truncated batches over their successors.
+func olderFirst(dir string, newer int) []string {
+	return []string{path.Join(dir, journalName(1-newer)), path.Join(dir, journalName(newer))}
+}
+
+func removeJournal(fsys vfs.FS, dir string, newer int) error {
+	for _, name := range olderFirst(dir, newer) {
+		err := fsys.Remove(name)
+		if vfs.IsNotExist(err) {
+			continue
+		}
+		if err == nil {
+			err = fsys.SyncDir(dir)
+		}
+		if err != nil {
 			return fmt.Errorf("remove journal: %w", err)
 		}
-	}
-	if !removed {
-		return nil
-	}
-	if err := fsys.SyncDir(dir); err != nil {
-		return fmt.Errorf("remove journal: %w", err)
 	}
 	return nil
 }

@@ -39,9 +39,13 @@ type Replay struct {
 // gives the same.
 func replayJournal(fsys vfs.FS, dir, logsDir string) (Replay, error) {
 	var report Replay
-	entries, found, rotten, err := readJournal(fsys, dir)
-	if err != nil || !found {
+	entries, newer, rotten, err := readJournal(fsys, dir)
+	if err != nil || newer == noJournal {
 		return report, err
+	}
+	// A process may have been killed between the removal of the older file and its sync.
+	if err := fsys.SyncDir(dir); err != nil {
+		return report, fmt.Errorf("sync journal directory: %w", err)
 	}
 	if report.Rotten = rotten; rotten {
 		if err := doubtAll(fsys, logsDir); err != nil {
@@ -64,15 +68,20 @@ func replayJournal(fsys vfs.FS, dir, logsDir string) (Replay, error) {
 		}
 	}
 	if len(report.Damaged) > 0 || rotten {
-		return report, keepJournal(fsys, dir)
+		return report, keepJournal(fsys, dir, newer)
 	}
-	return report, removeJournal(fsys, dir)
+	return report, removeJournal(fsys, dir, newer)
 }
 
-// readJournal returns the entries of both files in the order they were written.
+// noJournal stands for the number of a file when there is none.
+const noJournal = -1
+
+// readJournal returns the entries of both files in the order they were written, and the number of the newer file.
 // rotten reports that one of them is missing, though later ones prove that it was durable.
-func readJournal(fsys vfs.FS, dir string) (entries []entry, found, rotten bool, err error) {
+func readJournal(fsys vfs.FS, dir string) (entries []entry, newer int, rotten bool, err error) {
+	newer = noJournal
 	type part struct {
+		file       int
 		generation uint64
 		entries    []entry
 	}
@@ -84,9 +93,9 @@ func readJournal(fsys vfs.FS, dir string) (entries []entry, found, rotten bool, 
 			continue
 		}
 		if err != nil {
-			return nil, false, false, fmt.Errorf("read journal: %w", err)
+			return nil, noJournal, false, fmt.Errorf("read journal: %w", err)
 		}
-		found = true
+		newer = i // unless the generations say otherwise
 		generation, err := decodeJournalHeader(name, b)
 		if errors.As(err, new(damaged)) {
 			// Either the file was about to be used anew, when all that its entries say
@@ -101,18 +110,19 @@ func readJournal(fsys vfs.FS, dir string) (entries []entry, found, rotten bool, 
 			}
 			generation = first.Generation
 		} else if err != nil {
-			return nil, true, false, err
+			return nil, noJournal, false, err
 		}
 		list, end, bad := scanJournal(b, generation)
 		rotten = rotten || bad
 		trim(fsys, path.Join(dir, name), end)
-		parts = append(parts, part{generation, list})
+		parts = append(parts, part{i, generation, list})
 	}
 	sort.Slice(parts, func(i, k int) bool { return parts[i].generation < parts[k].generation })
 	for _, p := range parts {
 		entries = append(entries, p.entries...)
+		newer = p.file
 	}
-	return entries, found, rotten, nil
+	return entries, newer, rotten, nil
 }
 
 // scanJournal reads the entries of a generation. It ends at one that is not whole and
@@ -346,9 +356,8 @@ func markDamaged(fsys vfs.FS, dir string, r Recovery) error {
 }
 
 // keepJournal sets the journal's files aside for a person to look at.
-func keepJournal(fsys vfs.FS, dir string) error {
-	for i := range journalFiles {
-		name := path.Join(dir, journalName(i))
+func keepJournal(fsys vfs.FS, dir string, newer int) error {
+	for _, name := range olderFirst(dir, newer) {
 		if _, err := fsys.Stat(name); vfs.IsNotExist(err) {
 			continue
 		}
@@ -362,6 +371,9 @@ func keepJournal(fsys vfs.FS, dir string) error {
 			}
 			break
 		}
+		if err := fsys.SyncDir(dir); err != nil {
+			return fmt.Errorf("keep journal: %w", err)
+		}
 	}
-	return fsys.SyncDir(dir)
+	return nil
 }

@@ -113,3 +113,15 @@ func (l *Log) hasSnapshot(at model.Offset) bool {
 	_, state, _ := l.newestSnapshot([]model.Offset{at}, at) // One that cannot be read is written again.
 	return state != nil
 }
+
+// removeReplacedSnapshots keeps, of the snapshots up to a durable log start, only the newest. That is the one at the
+// start, unless the disk had no room for it. What an error or a crash leaves goes with the next deletion.
+func (l *Log) removeReplacedSnapshots(start model.Offset) {
+	ascending, err := l.snapshots()
+	if err != nil {
+		return
+	}
+	for ; len(ascending) > 1 && ascending[1] <= start; ascending = ascending[1:] {
+		_, _ = l.removeFile(producersName(ascending[0]))
+	}
+}

@@ -463,6 +463,7 @@ func (l *Log) dropSegments(n int, start model.Offset) error {
 	l.segments = append([]*segment{}, l.segments[n:]...)
 	l.mu.Unlock()
 	closeAll(files)
+	l.removeReplacedSnapshots(start)
 	return l.removeBelowStart(gone)
 }
 

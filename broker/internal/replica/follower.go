@@ -49,6 +49,7 @@ func (r *Replica) FollowerAppend(d FetchData, _ time.Time) (needSync bool, err e
 		}
 	}
 	r.watermark = max(r.watermark, min(d.HighWatermark, r.log.LogEnd()))
+	r.log.ForgetMarkers(r.watermark)
 	if err := r.FollowStart(d.LeaderEpoch, d.LogStart); err != nil {
 		return false, err
 	}

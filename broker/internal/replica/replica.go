@@ -84,7 +84,9 @@ func New(cfg Config, id model.Partition, log *segment.Log) *Replica {
 	if cfg.Change == nil {
 		cfg.Change = func(change func() error) error { return change() }
 	}
-	return &Replica{cfg: cfg, id: id, log: log, watermark: clamp(cfg.HighWatermark, log.LogStart(), log.LogEnd())}
+	watermark := clamp(cfg.HighWatermark, log.LogStart(), log.LogEnd())
+	log.RecallMarkers(watermark)
+	return &Replica{cfg: cfg, id: id, log: log, watermark: watermark}
 }
 
 // Configure changes what Config says of min ISR and the largest batch. The min ISR is in

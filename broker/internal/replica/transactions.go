@@ -10,13 +10,7 @@ import (
 
 // LastStable is the offset below which every transaction has ended: what lies before it is committed to its log, and is
 // sure to count or not to count. It is never above the high watermark.
-func (r *Replica) LastStable() model.Offset {
-	high := r.HighWatermark()
-	if first, isOpen := r.log.FirstOpen(); isOpen {
-		return min(first, high)
-	}
-	return high
-}
+func (r *Replica) LastStable() model.Offset { return r.log.LastStable(r.HighWatermark()) }
 
 // EndTransaction appends a marker as the leader. One that the log has already is answered like a duplicate batch.
 // Refusals: those of Produce that are not about the batch, and INVALID_PRODUCER_EPOCH for a marker of a fenced instance.
@@ -34,6 +28,7 @@ func (r *Replica) EndTransaction(m record.Marker, leaseValid bool, now time.Time
 	if isDuplicate {
 		return ProduceResult{First: at, Last: at, LogStart: r.log.LogStart(), Epoch: r.partition.LeaderEpoch, Duplicate: true}, nil
 	}
+	r.log.ForgetMarkers(r.HighWatermark())
 	return r.appendOwn(r.log.Marker(m), now)
 }
 

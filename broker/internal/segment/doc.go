@@ -60,6 +60,7 @@
 //	epochs.go        leader epochs, the checkpoint file
 //	producers.go     idempotent producers (KIP-98)
 //	transactions.go  open and aborted transactions, and the markers that end them
+//	unstable.go      the last stable offset, and the markers that are not committed yet
 //	format.go        headers, marks, frames, names
 //	compact.go       Compact: of each key only the last record stays
 //	keymap.go        the newest offset of each key, in bounded memory

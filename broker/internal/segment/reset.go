@@ -85,6 +85,7 @@ func (l *Log) reset(off model.Offset, state []byte, known *producers) error {
 	l.segments = []*segment{s}
 	l.start, l.end, l.durable, l.epochs, l.clean, l.everywhere = off, off, off, nil, cleanState{}, 0
 	l.swept, l.inherited = 0, nil
+	l.ended = nil
 	l.cuts++
 	l.forgetPositions()
 	l.mu.Unlock()

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -287,6 +288,7 @@ func (l *Log) publishCut(i int, cut segment) {
 	l.end = s.next
 	l.start, l.durable = min(l.start, l.end), l.end // everything left was synced
 	l.epochs = l.epochs.truncateTo(l.end)
+	l.ended = slices.DeleteFunc(l.ended, func(t endedTransaction) bool { return t.marker >= l.end })
 	l.cuts++
 	l.forgetPositions()
 	l.mu.Unlock()

@@ -88,7 +88,7 @@ func (l *local) unreported(p *metadata.Partition, self model.NodeID) (metadata.C
 	now, known := l.present(), p.Impairment(self)
 	report := metadata.CopyReport{Partition: l.id, State: now.state, Epoch: now.epoch, End: now.end}
 	switch {
-	case l.dropped:
+	case l.dropped, p.Disregards(self, now.state):
 		return report, false
 	case now.state == metadata.CopyWhole:
 		return report, known != nil

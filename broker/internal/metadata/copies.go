@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -113,12 +112,11 @@ func (im *Image) afterReport(p *Partition, id model.NodeID, report CopyReport) *
 	if known == nil && (now.State == CopyWhole || !p.remembers(now)) || known != nil && *known == now {
 		return nil
 	}
-	c := p.clone()
-	c.Impaired = slices.DeleteFunc(slices.Clone(p.Impaired), func(i Impairment) bool { return i.Node == id })
-	if now.State != CopyWhole {
-		c.Impaired = append(c.Impaired, now)
-		slices.SortFunc(c.Impaired, func(a, b Impairment) int { return int(a.Node) - int(b.Node) })
+	if p.Disregards(id, now.State) {
+		return nil
 	}
+	c := p.clone()
+	c.setImpairment(now)
 	leader := c.Impairment(c.Leader)
 	if c.Leader == model.NoNode || c.Leader == id && leader != nil || leader != nil && leader.State == CopyStalled {
 		im.lead(c)

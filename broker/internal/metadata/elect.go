@@ -47,6 +47,28 @@ type Impairment struct {
 	End   model.Offset      `json:"end"`   // log end offset
 }
 
+// presumedEnd is the End of a cut that no node has reported: the controller presumes it after an unclean stop. Its
+// Epoch is one without a leader, so the last leader reaches farthest among copies that may all lack records.
+const presumedEnd model.Offset = -1
+
+func (i Impairment) isPresumed() bool { return i.State == CopyCut && i.End == presumedEnd }
+
+// Disregards reports that a node's word on its copy changes nothing for now. A log that has lost what it never synced
+// looks whole, so the node cannot lift a presumed cut. That ends with the next election.
+func (p *Partition) Disregards(id model.NodeID, reported CopyState) bool {
+	known := p.Impairment(id)
+	return known != nil && known.isPresumed() && p.Leader == model.NoNode && !reported.Suspect()
+}
+
+// setImpairment replaces what a changed partition says of one copy.
+func (p *Partition) setImpairment(now Impairment) {
+	p.Impaired = slices.DeleteFunc(slices.Clone(p.Impaired), func(i Impairment) bool { return i.Node == now.Node })
+	if now.State != CopyWhole {
+		p.Impaired = append(p.Impaired, now)
+		slices.SortFunc(p.Impaired, func(a, b Impairment) int { return int(a.Node) - int(b.Node) })
+	}
+}
+
 // compareReach orders two copies by how far they reach: the later leader epoch, then
 // the higher end. A copy that reaches as far as another one that holds everything
 // committed holds everything committed too, as in a raft election.
@@ -204,7 +226,9 @@ func (im *Image) tidy(p *Partition) *Partition {
 	enough := p.Leader != model.NoNode && p.InSync() >= im.MinISR(p)
 	if len(p.Eligible) > 0 {
 		p.Eligible = slices.DeleteFunc(slices.Clone(p.Eligible), func(id model.NodeID) bool {
-			return enough || !model.HasNode(p.Replicas, id) || model.HasNode(p.ISR, id)
+			known := p.Impairment(id)
+			isPassedOver := known != nil && known.isPresumed()
+			return enough || isPassedOver || !model.HasNode(p.Replicas, id) || model.HasNode(p.ISR, id)
 		})
 	}
 	if len(p.Impaired) > 0 {
@@ -229,12 +253,14 @@ func (im *Image) WhyOffline(p *Partition) string {
 	if p.Leader != model.NoNode {
 		return ""
 	}
-	var away, cut, incomplete, lost []string
+	var away, unclean, cut, incomplete, lost []string
 	for _, id := range slices.Concat(p.ISR, p.Eligible) {
 		i := p.Impairment(id)
 		switch {
 		case !im.Unfenced(id):
 			away = append(away, id.String())
+		case i != nil && i.isPresumed():
+			unclean = append(unclean, id.String())
 		case i != nil && i.State == CopyCut:
 			cut = append(cut, id.String())
 		case i != nil && i.State == CopyIncomplete:
@@ -246,6 +272,10 @@ func (im *Image) WhyOffline(p *Partition) string {
 	var out []string
 	if len(away) > 0 {
 		out = append(out, fmt.Sprintf("waits for node %s, which may hold the newest records: start it, or see `topics recover` if it is lost for ever", strings.Join(away, " or ")))
+	}
+	if len(unclean) > 0 {
+		out = append(out, fmt.Sprintf("node %s stopped uncleanly, and may lack records that it had not synced",
+			strings.Join(unclean, ", ")))
 	}
 	if len(cut) > 0 {
 		out = append(out, fmt.Sprintf("the copy on node %s was cut by a recovery and may lack records: "+

@@ -57,21 +57,32 @@ func (im *Image) resign(p *Partition) {
 }
 
 // afterLoss is the partition once a member may have lost records that it did not sync,
-// because its node stopped uncleanly, or nil when nothing changes. The last member of
-// the ISR keeps its place: it is not known whether another copy is better.
+// because its node stopped uncleanly, or nil when nothing changes. It ceases to be a member
+// (KIP-966). But the ISR is never empty, so its last member stays, and is presumed cut while
+// other replicas are eligible. It then leads only if none of those turns out to be whole.
 func (im *Image) afterLoss(p *Partition, id model.NodeID) *Partition {
-	shrink := model.HasNode(p.ISR, id) && len(p.ISR) > 1
-	if !shrink && p.Leader != id && !model.HasNode(p.Eligible, id) {
+	isLast := len(p.ISR) == 1 && p.ISR[0] == id
+	known := p.Impairment(id)
+	isBarred := known != nil && (known.isPresumed() || known.State == CopyIncomplete)
+	mustYield := isLast && len(p.Eligible) > 0 && !isBarred
+	if !p.Member(id) || isLast && !mustYield && p.Leader != id {
 		return nil
 	}
 	c := p.clone()
-	if shrink {
+	if !isLast {
 		c.ISR = model.WithoutNode(p.ISR, id)
 	}
+	c.Eligible = model.WithoutNode(c.Eligible, id)
 	if c.Leader == id {
 		im.resign(c)
+		c.Eligible = model.WithoutNode(c.Eligible, id)
 	}
-	c.Eligible = model.WithoutNode(c.Eligible, id)
+	if mustYield && c.Leader == model.NoNode {
+		c.setImpairment(Impairment{Node: id, State: CopyCut, Epoch: c.LeaderEpoch, End: presumedEnd})
+	}
+	if c.Leader == model.NoNode {
+		im.lead(c) // A cut copy may have waited only for this member.
+	}
 	return im.tidy(c)
 }
 

@@ -37,9 +37,9 @@ type ledger struct {
 	watermarkEpoch model.LeaderEpoch
 	watermark      model.Offset
 	// Where the topic does not sync before ack: nodes that stopped uncleanly, at
-	// this epoch, and have not registered again and left the ISR since. Once the
-	// ISR has no others, the partition is lossy, and what is promised from here on
-	// is liveness only.
+	// this epoch, and have not registered again and ceased to be electable since. Once
+	// no other replica is in the ISR or eligible, the partition is lossy, and what is
+	// promised from here on is liveness only (decision 120).
 	shaken map[model.NodeID]model.NodeEpoch
 	lossy  bool
 }
@@ -171,17 +171,17 @@ func (c *checker) stopped(l *local, clean bool) {
 	c.rest[copyOf{l.node.id, l.id()}] = resting{durable: durable, entries: l.shadow.entries}
 }
 
-// shake looks whether any member of the ISR is sure to hold what is committed.
+// shake looks whether any replica that is in the ISR or eligible is sure to hold what is committed.
 func (c *checker) shake(im *metadata.Image, p *metadata.Partition) {
 	g := c.ledger(p.ID)
 	sure := false
-	for _, id := range p.ISR {
+	for _, id := range slices.Concat(p.ISR, p.Eligible) {
 		_, shaken := g.shaken[id]
 		sure = sure || !shaken
 	}
 	g.lossy = g.lossy || !sure
 	for id, epoch := range g.shaken {
-		if n := im.Nodes[id]; n == nil || n.Epoch > epoch && !model.HasNode(p.ISR, id) {
+		if n := im.Nodes[id]; n == nil || n.Epoch > epoch && !p.Member(id) {
 			delete(g.shaken, id)
 		}
 	}
@@ -414,14 +414,14 @@ func insane(p, old *metadata.Partition) string {
 	return ""
 }
 
-// isrHolds checks that each member of the ISR has all that is committed on its
+// isrHolds checks that each member of the ISR, and each eligible replica, has all that is committed on its
 // disk, whether it is up or not.
 func (c *checker) isrHolds(p *metadata.Partition) {
 	g := c.ledgers[p.ID]
 	if g == nil || g.lossy {
 		return
 	}
-	for _, id := range p.ISR {
+	for _, id := range slices.Concat(p.ISR, p.Eligible) {
 		if _, shaken := g.shaken[id]; shaken {
 			continue
 		}

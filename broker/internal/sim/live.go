@@ -138,14 +138,14 @@ func (s *Sim) goesOn() string {
 		if c.gone || p == nil {
 			continue
 		}
-		live, inISR := 0, false
+		live, isWholeUp := 0, false
 		for _, id := range p.Replicas {
 			if s.node(id).up() {
 				live++
-				inISR = inISR || model.HasNode(p.ISR, id)
+				isWholeUp = isWholeUp || p.Whole(id)
 			}
 		}
-		if inISR && live >= im.MinISR(p) && s.now.Sub(c.ackedAt) > time.Second {
+		if isWholeUp && live >= im.MinISR(p) && s.now.Sub(c.ackedAt) > time.Second {
 			return fmt.Sprintf("with a node down, producer %d of %s makes no progress since %v: %v; leader %d, ISR %v of %v",
 				c.number, short(c.partition), c.ackedAt.Sub(s.start), c.trouble(), p.Leader, p.ISR, p.Replicas)
 		}

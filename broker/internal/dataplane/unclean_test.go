@@ -1,0 +1,41 @@
+package dataplane
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/ister-mq/ister/broker/internal/metadata"
+)
+
+// Two followers stop in order, and the leader loses power. It starts first, and even restarts in order once more.
+func TestLastReplicaStandingWaitsForAnEligibleOne(t *testing.T) {
+	for seed := range uint64(5) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			c := newCluster(t, 3, nil)
+			config := map[string]string{metadata.KeyFlushPolicy: metadata.FlushOS, metadata.KeyMinISR: "2"}
+			id := c.topic("orders", config, 1, 2, 3)
+			last, eligible, stale := c.nodes[0], c.nodes[1], c.nodes[2]
+			c.send(id, "a")
+			c.stopAndFence(stale)
+			c.send(id, "b")
+			c.stopAndFence(eligible)
+			c.crash(last, seed)
+
+			c.start(last, false)
+			c.start(stale, true)
+			c.stopAndFence(last)
+			c.start(last, true)
+			c.start(eligible, true)
+			if leader := c.leader(id); leader != eligible {
+				t.Fatalf("node %d leads, want node %d", leader.id, eligible.id)
+			}
+			c.isr(id, 1, 2, 3)
+			c.elect(id, last.id)
+			c.send(id, "c")
+			if got := last.values(t, id, 0); !slices.Equal(got, []string{"a", "b", "c"}) {
+				t.Errorf("the log has %q", got)
+			}
+		})
+	}
+}

@@ -73,6 +73,15 @@ func wait(ctx context.Context, begin func(done func(error))) error {
 }
 
 func (c *Coordinator) commit(ctx context.Context, r *group.CommitRequest) (struct{}, error) {
+	var partitions []model.Partition
+	for _, one := range r.Offsets {
+		if !one.TopicID.IsZero() {
+			partitions = append(partitions, model.Partition{Topic: one.TopicID, Index: one.Partition})
+		}
+	}
+	if err := c.awaitPartitions(ctx, partitions...); err != nil {
+		return struct{}{}, err
+	}
 	return struct{}{}, wait(ctx, func(done func(error)) {
 		c.CommitOffsets(r, func(errs []error, err error) {
 			for _, one := range errs {

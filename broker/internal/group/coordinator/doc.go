@@ -24,6 +24,7 @@
 //	streams.go       kafka.StreamsGroups
 //	transactions.go  offsets committed in transactions
 //	cluster.go       groups of other nodes, for people: lists, lag, resets
+//	newer_topics.go  the wait for topics that another node has heard of first
 //	standby.go       the positions of all groups in one topic, read and written for standby topics
 //	lag.go           the lag of the groups coordinated here, as metrics
 //	limits.go        how much of their limits they use, as metrics and in the log

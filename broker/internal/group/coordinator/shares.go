@@ -105,6 +105,9 @@ type shareReset struct {
 }
 
 func (c *Coordinator) startShared(ctx context.Context, r shareReset) (struct{}, error) {
+	if err := c.awaitPartitions(ctx, r.Partitions...); err != nil {
+		return struct{}{}, err
+	}
 	starts := map[model.Partition]model.Offset{}
 	for i, id := range r.Partitions {
 		if i < len(r.Starts) {

@@ -26,7 +26,6 @@ type part struct {
 	led
 	end      model.Offset // of the log here, while isCompared
 	start    model.Offset // of the source's log, once it has said that end lies before it
-	isNew    bool         // nothing had arrived before
 	pause    time.Time    // it rests until then
 	failures int          // in a row
 	isHeld   bool
@@ -96,7 +95,11 @@ func (c *copying) prepare(ctx context.Context, p *part) error {
 		return own.err
 	}
 	p.end = own.end
-	err := c.compare(ctx, p)
+	// The start comes first, since a partition that is compared may be promoted.
+	err := c.resumeStart(ctx, p)
+	if err == nil {
+		err = c.compare(ctx, p)
+	}
 	c.states.note(p.id, func(one *state) { one.End, one.IsUnchecked = &own.end, !p.isCompared })
 	if errors.Is(err, errThrottled) {
 		return nil
@@ -171,7 +174,10 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 		case request.Results[0].Err != nil:
 			c.fail(ctx, fmt.Errorf("append here: %w", request.Results[0].Err), asked[i])
 		default:
-			c.took(asked[i], ends[i])
+			if err := c.took(ctx, asked[i], ends[i]); err != nil {
+				c.fail(ctx, err, asked[i])
+				continue
+			}
 			c.reached(asked[i], answers[i], now)
 		}
 	}
@@ -223,7 +229,7 @@ func (c *copying) skip(p *part, got fetched) error {
 		p.start = 0
 		return fmt.Errorf("the source has the offsets %d to %d, and refused a fetch at %d", got.start, got.end, from)
 	default:
-		if p.isNew = p.end == 0; !p.isNew {
+		if p.end > 0 {
 			c.cfg.Logger.Warn("source deleted records before they arrived",
 				"topic", c.name, "partition", p.id.Index, "offset", int64(from), "start", int64(got.start))
 			c.states.note(p.id, func(one *state) { one.Missed += int64(got.start - from) })
@@ -234,15 +240,17 @@ func (c *copying) skip(p *part, got fetched) error {
 }
 
 // took ends an append that is committed.
-func (c *copying) took(p *part, end model.Offset) {
-	if p.isNew && end >= p.start { // the log begins where that of the source does
-		p.isNew = false
-		if err := c.cfg.Log.DeleteBefore(p.id, p.epoch, p.start); err != nil {
-			c.cfg.Logger.Debug("log start of the source not taken over",
-				"topic", c.name, "partition", p.id.Index, "reason", err)
-		}
-	}
+func (c *copying) took(ctx context.Context, p *part, end model.Offset) error {
+	hasSkipped := p.end < p.start
 	p.end = end
+	if !hasSkipped {
+		return nil
+	}
+	gapEnd, err := c.leadingGap(ctx, p)
+	if err != nil {
+		return err
+	}
+	return c.adoptStart(p, gapEnd, p.start)
 }
 
 // reached notes that everything is here which could be taken from an answer.

@@ -62,6 +62,7 @@ type pair struct {
 	failPartition  func() error
 	failAppend     func() error
 	failListOffset func() error
+	failDelete     func() error
 }
 
 const roundTrip = 10 * time.Millisecond
@@ -71,7 +72,7 @@ func newPair(partitions int) *pair {
 	return &pair{
 		theirs: make([]memoryLog, partitions), own: make([]memoryLog, partitions),
 		follows:   &metadata.Source{Topic: "orders"},
-		failFetch: never, failPartition: never, failAppend: never, failListOffset: never,
+		failFetch: never, failPartition: never, failAppend: never, failListOffset: never, failDelete: never,
 	}
 }
 
@@ -159,7 +160,11 @@ func (p *pair) Fetch(_ context.Context, r *dataapi.FetchRequest) dataapi.FetchRe
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	asked := r.Partitions[0]
-	records := p.own[asked.ID.Index].batchAt(asked.Offset)
+	l := &p.own[asked.ID.Index]
+	records := l.batchAt(asked.Offset)
+	if records == nil && asked.Offset < l.end {
+		records = record.BuildEndOfGap(l.end-1, 0)
+	}
 	return dataapi.FetchResponse{Partitions: []dataapi.FetchResult{{Records: records}}}
 }
 
@@ -175,6 +180,9 @@ func (p *pair) DeleteBefore(id model.Partition, _ model.LeaderEpoch, to model.Of
 	defer p.mu.Unlock()
 	if to > p.own[id.Index].end {
 		return errors.New("the offset is beyond the end")
+	}
+	if err := p.failDelete(); err != nil {
+		return err
 	}
 	p.own[id.Index].start = to
 	return nil

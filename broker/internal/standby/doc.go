@@ -19,6 +19,7 @@
 //	standby.go  Config, Standbys: the standby topics with a partition led here
 //	follow.go   follower: one topic, the identity and the layout of its source
 //	copy.go     the partitions whose source has one leader: fetch, append, repeat
+//	start.go    a new standby begins where its source does
 //	compare.go  whether the source still has the last records of the standby
 //	arrive.go   what of an answer is appended
 //	ages.go     how old the records of the source are, for retention

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,11 +25,14 @@ import (
 // quorum:
 //
 //	read the node's info at its admin address · reach its raft address from here
+//	· try what could refuse it later
 //	· metadata.AddNode gives it an id · admit tells it, which writes it to its
 //	disk · it becomes a learner
 
 const (
 	methodAdmit = "admit"
+	// methodMayAdmit asks whether a node would take a place, and changes nothing.
+	methodMayAdmit = "may-admit"
 
 	infoTimeout  = 3 * time.Second
 	infoSizeMax  = 64 << 10
@@ -200,11 +204,37 @@ func (term *controllerTerm) judgeCandidate(ctx context.Context, info membership.
 		return refusal.New(refusal.EndpointInUse, info.Endpoints.Raft, fmt.Sprintf("another node answers at the raft address %s", info.Endpoints.Raft),
 			"give the new node its own advertised --raft-addr")
 	}
-	return nil
+	return term.tryAdmit(ctx, info)
 }
 
-// admit tells a node its place.
-func (term *controllerTerm) admit(ctx context.Context, n *metadata.Node) error {
+// tryAdmit meets the refusals of admit before the node is in the metadata, where it would stay as a dead member.
+func (term *controllerTerm) tryAdmit(ctx context.Context, info membership.NodeInfo) error {
+	id := cmp.Or(info.NewNode().ID, term.plane.Image().NextNode)
+	n := &metadata.Node{ID: id, Incarnation: info.Incarnation, Endpoints: info.Endpoints, Key: info.Key}
+	a, err := term.admissionOf(n)
+	if err != nil {
+		return err
+	}
+	// The certificate only shows that one can be made. It must not leave this node, since the id is not given out yet.
+	to := peer.Target{Address: info.Endpoints.Raft, Incarnation: info.Incarnation, Stranger: true}
+	err = term.plane.peer.Call(ctx, to, methodMayAdmit, a.OtherNodes, nil)
+	if refusal.Is(err, refusal.NodeStateConflict) {
+		return refusal.As(err)
+	}
+	return nil // An earlier release lacks the method, and admit is repeated after a failure that passes.
+}
+
+// handleMayAdmit refuses to join these members if this node waits to form a cluster with others.
+func (p *Plane) handleMayAdmit(_ context.Context, _ peer.Identity, members []otherNode) (any, error) {
+	if p.store.get().State == StateFresh && !p.cfg.Join && !p.joinsByItself() && !p.hasSeedAmong(members) {
+		return nil, refusal.New(refusal.NodeStateConflict, p.cfg.Endpoints.Admin,
+			"this node was started to form a cluster, not to join one", "start it with --join")
+	}
+	return nil, nil
+}
+
+// admissionOf is what a node is told of its place.
+func (term *controllerTerm) admissionOf(n *metadata.Node) (admission, error) {
 	im := term.plane.Image()
 	a := admission{Cluster: im.Cluster, Node: n.ID, Incarnation: n.Incarnation, Lineage: im.Lineage}
 	for _, other := range im.SortedNodes() {
@@ -212,16 +242,25 @@ func (term *controllerTerm) admit(ctx context.Context, n *metadata.Node) error {
 			a.OtherNodes = append(a.OtherNodes, otherNode{Node: other.ID, Address: other.Endpoints.Raft})
 		}
 	}
-	if im.Security != nil {
+	// While TLS is optional a node may come without a key. It then gets its certificate as the first members did.
+	var err error
+	if im.Security != nil && len(n.Key) > 0 {
 		a.Authorities = im.Security.Authorities
-		var err error
-		if a.Certificate, err = term.plane.sign(n); err != nil {
-			return err
-		}
+		a.Certificate, err = term.plane.sign(n)
+	}
+	return a, err
+}
+
+// admit tells a node its place.
+func (term *controllerTerm) admit(ctx context.Context, n *metadata.Node) error {
+	a, err := term.admissionOf(n)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := term.plane.withCommitTimeout(ctx, admitTimeout) // The node syncs its identity before it answers.
 	defer cancel()
-	err := term.plane.peer.Call(ctx, peer.Target{Address: n.Endpoints.Raft, Incarnation: n.Incarnation, Stranger: true}, methodAdmit, a, nil)
+	to := peer.Target{Address: n.Endpoints.Raft, Incarnation: n.Incarnation, Stranger: true}
+	err = term.plane.peer.Call(ctx, to, methodAdmit, a, nil)
 	if r := refusal.As(err); r != nil {
 		return r
 	}
@@ -242,10 +281,11 @@ func (p *Plane) handleAdmit(ctx context.Context, from peer.Identity, a admission
 		return nil, refusal.New(refusal.WrongIncarnation, a.Node.String(), fmt.Sprintf("this node has incarnation %s, not %s", id.Incarnation, a.Incarnation), "add it again")
 	case id.State == StateRemoved:
 		return nil, removedRefusal(id)
-	case id.State == StateFresh && !p.cfg.Join && !p.joinsByItself() && !p.hasSeedAmong(a.OtherNodes):
-		return nil, refusal.New(refusal.NodeStateConflict, a.Node.String(), "this node was started to form a cluster, not to join one", "start it with --join")
 	case id.State != StateFresh && (id.Cluster != a.Cluster || id.Node != a.Node):
 		return nil, refusal.New(refusal.NodeInOtherCluster, id.Node.String(), fmt.Sprintf("this is node %v of cluster %s", id.Node, id.Cluster), "check the address, or "+refusal.JoinAnew)
+	}
+	if _, err := p.handleMayAdmit(ctx, from, a.OtherNodes); err != nil {
+		return nil, err
 	}
 	if !a.Lineage.Valid() {
 		return nil, refusal.New(refusal.InvalidArgument, "lineage", fmt.Sprintf("lineage %q is none", a.Lineage), "run the same build on every node")

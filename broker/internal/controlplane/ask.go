@@ -344,6 +344,7 @@ func (p *Plane) handle() {
 	p.peer.Handle(methodSeedHello, peer.AnyNode, peer.Decoded(p.handleSeedHello))
 	p.peer.Handle(methodSeedAccept, peer.AnyNode, peer.Decoded(p.handleSeedAccept))
 	p.peer.Handle(methodAdmit, peer.AnyNode, peer.Decoded(p.handleAdmit))
+	p.peer.Handle(methodMayAdmit, peer.AnyNode, peer.Decoded(p.handleMayAdmit))
 	p.peer.Handle(methodJoin, peer.Anyone, peer.Decoded(p.handleJoin)) // its token is looked at
 	p.peer.Handle(methodRenew, peer.Anyone, peer.Decoded(p.handleRenew))
 	p.peer.Handle(methodWaiting, peer.AnyNode, peer.Decoded(p.handleWaiting))

@@ -88,6 +88,10 @@ func (a *agenda) makeDue(id model.Partition) {
 // run visits the moves that are due and the first of each lane. It goes in the order of the plan, so that slots go to
 // the same moves as in a pass over all of them.
 func (a *agenda) run(v *mover) (commands []metadata.Command, visits int) {
+	// A move stops waiting when an older operation takes its partition in this step, which no image shows.
+	for id := range v.slots.taken {
+		a.makeDue(id)
+	}
 	queue := a.due
 	a.due = nil
 	for _, positions := range a.lanes {

@@ -65,6 +65,8 @@ type cluster struct {
 	smallChunkBytes int
 	// isDeleted asks whether the topic of a partition is gone. It is nil where a reader cannot go on without it.
 	isDeleted func(context.Context, partitionOf) bool
+	// acceptsKnownEnds lets a partition whose leader cannot tell its latest offset end at its high watermark.
+	acceptsKnownEnds bool
 	// fetchFrom is fetch, unless the cluster has no quorum.
 	fetchFrom fetcher
 	// unrested is the time that the last pieces of partitions took. The next partition rests for them, so that many

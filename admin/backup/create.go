@@ -236,8 +236,10 @@ func (c *Created) noteLacks() {
 	if len(m.Only) == 0 { // Otherwise nobody knows whether the groups read these topics.
 		c.Denied = hidden
 	}
-	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, c.Expired, m.lacks.deletedWords())
-	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0 && !m.WithoutQuorum
+	tails := m.unknownTails()
+	m.LeftOut = slices.Concat(m.LeftOut, hidden, c.Lost, tails, c.Expired, m.lacks.deletedWords())
+	m.Whole = len(m.Only) == 0 && len(c.Restoring) == 0 && m.lacks.hiddenTopics == 0 && !m.WithoutQuorum &&
+		len(tails) == 0
 }
 
 // describe lists the topics with their settings, except those that the cluster keeps for itself. Topics that are

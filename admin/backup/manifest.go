@@ -38,7 +38,8 @@ type Manifest struct {
 	Began   time.Time `json:"began"`
 	Ended   time.Time `json:"ended"`
 	// Consistent reports that each transaction is in the backup as a whole or not at all, and that compacted topics
-	// lack no key. It is false when the maker of the backup was not allowed to hold commits and compaction.
+	// lack no key. It is false when the maker of the backup was not allowed to hold commits and compaction, or when
+	// a leader did not know how much of its log was committed.
 	Consistent bool `json:"consistent"`
 
 	// Only has the full names of the topics that were asked for, sorted. It is empty in a backup of a whole cluster.
@@ -140,6 +141,8 @@ type Partition struct {
 	// laterEpoch is the first leader epoch after the backup's moment, or 0 if that is unknown. A batch of it before End
 	// has taken the offsets of records that were lost.
 	laterEpoch int32
+	// isTailUnknown says that End is only what the leader knew to be committed.
+	isTailUnknown bool
 }
 
 // Group is a consumer group or a share group, and where it was.

@@ -41,6 +41,11 @@ func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []s
 		rawkafka.RefreshBrokers(ctx, c.client)
 		err = o.lookUp(ctx, c, m, topics)
 	}
+	if errors.Is(err, kerr.OffsetNotAvailable) {
+		// Below min ISR this lasts until a replica returns, and must not keep all other records from being saved.
+		c.acceptsKnownEnds = true
+		err = o.lookUp(ctx, c, m, topics)
+	}
 	if err != nil {
 		return err
 	}
@@ -55,7 +60,7 @@ func (o Options) moment(ctx context.Context, c *cluster, m *Manifest, topics []s
 		}
 		switch {
 		case err == nil:
-			m.Consistent = true
+			m.Consistent = len(m.unknownTails()) == 0
 			return nil
 		case attempt == momentAttempts:
 			return noMoment(err)
@@ -104,10 +109,19 @@ func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
 		return fmt.Errorf("look up where the logs begin and end: %w", err)
 	}
 	for _, t := range topics {
+		var known map[int32]rawkafka.KnownEnd
+		if c.acceptsKnownEnds {
+			known = rawkafka.KnownEnds(ctx, c.client, t.KafkaName, starts, ends)
+		}
 		for i := range t.Partitions {
 			start, ok1 := starts.Lookup(t.KafkaName, int32(i))
 			stable, ok2 := stables.Lookup(t.KafkaName, int32(i))
 			end, ok3 := ends.Lookup(t.KafkaName, int32(i))
+			knownEnd, isTailUnknown := known[int32(i)]
+			if isTailUnknown {
+				stable = kadm.ListedOffset{Offset: knownEnd.LastStable}
+				end = kadm.ListedOffset{Offset: knownEnd.HighWatermark, LeaderEpoch: knownEnd.LeaderEpoch}
+			}
 			err := cmp.Or(start.Err, stable.Err, end.Err)
 			if !ok1 || !ok2 || !ok3 {
 				err = kerr.UnknownTopicOrPartition
@@ -116,12 +130,25 @@ func (c *cluster) bounds(ctx context.Context, topics []Topic) error {
 				return fmt.Errorf("look up where %s begins and ends: %w", t.partition(i), err)
 			}
 			t.Partitions[i] = Partition{
-				Start: start.Offset, End: end.Offset,
+				Start: start.Offset, End: end.Offset, isTailUnknown: isTailUnknown,
 				stable: max(start.Offset, stable.Offset), laterEpoch: end.LeaderEpoch + 1,
 			}
 		}
 	}
 	return nil
+}
+
+// unknownTails names the records that may be committed, although their leader does not know it.
+func (m *Manifest) unknownTails() (out []string) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.isTailUnknown {
+				out = append(out, fmt.Sprintf(
+					"the records in %s from offset %d on, which are not known to be committed", t.partition(i), p.End))
+			}
+		}
+	}
+	return out
 }
 
 // uncached makes kadm ask a broker for metadata. Its cache is some seconds old, and this option is the way around it.

@@ -104,9 +104,13 @@ func (c *call) warnIfNotConsistent(m *backup.Manifest) {
 		fmt.Fprintf(c.stderr, "Warning: Backup %s is of a cluster without a quorum. It may have parts of transactions "+
 			"and records that were never acknowledged, and has no users and ACLs. [BACKUP_NOT_CONSISTENT]\n", m.ID)
 	} else if !m.Consistent {
+		why := "Its maker was not allowed to hold commits and compaction: give that user the role operator."
+		if len(m.LeftOut) > 0 { // The manifest does not say which of the two it was.
+			why = "Either it lacks the end of a partition, " +
+				"or its maker needs the role operator to hold commits and compaction."
+		}
 		fmt.Fprintf(c.stderr, "Warning: Backup %s may have parts of transactions and lack keys of compacted topics. "+
-			"Its maker was not allowed to hold commits and compaction: give that user the role operator. "+
-			"[BACKUP_NOT_CONSISTENT]\n", m.ID)
+			"%s [BACKUP_NOT_CONSISTENT]\n", m.ID, why)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/feature/records"
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
@@ -152,13 +153,15 @@ func (c *call) consume(o consumeOptions) error {
 			return err
 		}
 	}
+	var unknownEnd error
 	if o.untilEnd {
 		p.patience = c.patience()
-		if p.ends, err = endsOf(c.context, kadm.NewClient(client), t.topic, o.partition); err != nil {
-			return err
+		// What is known to be committed is printed even if the command must fail for the rest.
+		if p.ends, unknownEnd = endsOf(c.context, client, t.topic, o.partition); p.ends == nil {
+			return unknownEnd
 		}
 	}
-	err = p.run(polling)
+	err = cmp.Or(p.run(polling), unknownEnd)
 	if cause := context.Cause(polling); isDenied(cause) {
 		return cause
 	}
@@ -199,7 +202,7 @@ func (c *call) checkStart(t target, o consumeOptions, from userinput.Position) e
 		return err
 	}
 	defer kafka.Close()
-	ends, err := endsOf(c.context, kadm.NewClient(kafka), t.topic, o.partition)
+	ends, err := endsOf(c.context, kafka, t.topic, o.partition)
 	if err != nil {
 		return err
 	}
@@ -211,11 +214,11 @@ func (c *call) checkStart(t target, o consumeOptions, from userinput.Position) e
 }
 
 // endsOf are the offsets at which there is nothing to print for now, by partition. Empty partitions are
-// left out.
-func endsOf(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
-	ends, err := records.AwaitEnds(ctx, func() (map[int32]int64, error) { return askEnds(ctx, admin, topic, only) })
+// left out. If a leader cannot tell its end, the error may come with the ends of what is known to be committed.
+func endsOf(ctx context.Context, client *kgo.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
+	ends, err := records.AwaitEnds(ctx, func() (map[int32]int64, error) { return askEnds(ctx, client, topic, only) })
 	if errors.Is(err, errEndUnknown) {
-		return nil, notServed(err)
+		return ends, notServed(err)
 	}
 	return ends, err
 }
@@ -223,7 +226,8 @@ func endsOf(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only 
 var errEndUnknown = errors.New("is not known")
 
 // askEnds is one attempt of endsOf.
-func askEnds(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
+func askEnds(ctx context.Context, client *kgo.Client, topic *adminv1.Topic, only int32) (map[int32]int64, error) {
+	admin := kadm.NewClient(client)
 	name := topic.GetKafkaName()
 	// Both calls give what they have when some partitions fail. Only those that are to be read matter.
 	starts, startsErr := admin.ListStartOffsets(ctx, name)
@@ -232,12 +236,20 @@ func askEnds(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only
 		return nil, err
 	}
 	out := map[int32]int64{}
+	known := rawkafka.KnownEnds(ctx, client, name, starts, ends)
+	var unknownTail error
 	for partition := range topic.GetPartitionCount() {
 		if only >= 0 && partition != only {
 			continue
 		}
 		start, hasStart := starts.Lookup(name, partition)
 		end, hasEnd := ends.Lookup(name, partition)
+		if knownEnd, isKnown := known[partition]; isKnown {
+			unknownTail = cmp.Or(unknownTail, fmt.Errorf(
+				"whether partition %d has committed records from offset %d on %w: %w",
+				partition, knownEnd.LastStable, errEndUnknown, end.Err))
+			end = kadm.ListedOffset{Offset: knownEnd.LastStable}
+		}
 		if !hasStart || !hasEnd || start.Err != nil || end.Err != nil {
 			cause := cmp.Or(start.Err, end.Err, startsErr, endsErr, errors.New("no broker lists it"))
 			return nil, fmt.Errorf("the end of partition %d %w: %w", partition, errEndUnknown, cause)
@@ -246,7 +258,7 @@ func askEnds(ctx context.Context, admin *kadm.Client, topic *adminv1.Topic, only
 			out[partition] = end.Offset
 		}
 	}
-	return out, nil
+	return out, unknownTail
 }
 
 // printer prints records until there is a reason to stop.

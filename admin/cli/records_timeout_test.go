@@ -87,13 +87,14 @@ func TestConsumeWaitsForANewLeaderToKnowTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
+	wantExit := ExitOK
 	run := func(line string) string {
 		root := &cobra.Command{Use: "ister"}
 		root.AddCommand(NewRecordCommands()...)
 		root.SetIn(strings.NewReader("one\n"))
 		args := append(strings.Fields(line), "orders", "--"+flagname.Kafka, cluster.ListenAddrs()[0])
 		var out, errors bytes.Buffer
-		if exit := Execute(t.Context(), root, args, &out, &errors); exit != ExitOK {
+		if exit := Execute(t.Context(), root, args, &out, &errors); exit != wantExit {
 			t.Fatalf("%s: got exit status %d and %s", line, exit, &errors)
 		}
 		return out.String()
@@ -117,5 +118,10 @@ func TestConsumeWaitsForANewLeaderToKnowTheEnd(t *testing.T) {
 	})
 	if got := run("consume --until-end --raw"); got != "one\n" {
 		t.Errorf("got %q, want the record", got)
+	}
+	refusals = -1 // The leader never learns its end.
+	wantExit = ExitUnavailable
+	if got := run("consume --until-end --raw"); got != "one\n" {
+		t.Errorf("got %q, want the record that is known to be committed", got)
 	}
 }

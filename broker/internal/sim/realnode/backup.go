@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -208,6 +210,12 @@ func (b *backups) create(isTroubled bool) error {
 	})
 	if m := seen.created.Manifest; m != nil { // A command that failed may have stored its manifest.
 		seen.after, b.made[m.ID] = b.observe(c), seen
+		// A backup that says it lacks the end of a partition promises no equal restore, so the operator makes another.
+		isTail := func(what string) bool { return strings.HasSuffix(what, "not known to be committed") }
+		if slices.ContainsFunc(m.LeftOut, isTail) {
+			err = errors.Join(errors.New("the end of a partition is not known"),
+				b.soundStore().Delete(c.ctx, "backups/"+m.ID+".json"))
+		}
 	}
 	if err != nil {
 		c.sayf("backup: failed: %s", firstLine(err))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/statemachine"
 	"github.com/ister-mq/ister/broker/internal/txn"
@@ -96,17 +95,6 @@ func (c *Coordinator) abortUnlessKnown(ctx context.Context, open openIn, epoch m
 func (c *Coordinator) endHanging(ctx context.Context) {
 	silence := c.limits().TimeoutMax + hangingSlack
 	silent := c.cfg.Log.SilentTransactions(silence)
-	if len(silent) == 0 {
-		return
-	}
-	all, err := c.AllTransactions(ctx)
-	if err != nil {
-		return // a coordinator that did not answer may know of them
-	}
-	isOpen := map[model.ProducerID]bool{}
-	for _, t := range all {
-		isOpen[t.Producer] = isOpen[t.Producer] || t.Phase == txn.Ongoing || t.Phase == txn.PrepareCommit || t.Phase == txn.PrepareAbort
-	}
 	im := c.cfg.Control.Image()
 	for id, transactions := range silent {
 		topic := im.Topics.Get(id.Topic)
@@ -115,13 +103,7 @@ func (c *Coordinator) endHanging(ctx context.Context) {
 		}
 		at := txn.PartitionOf(topic.Name.Kafka(), id)
 		for _, t := range transactions {
-			if isOpen[t.Producer] {
-				continue
-			}
-			marker := record.Marker{Producer: t.Producer, Epoch: t.Epoch, Decision: record.NoDecision, Silence: silence}
-			if left, err := c.end(ctx, endRequest{marker, []txn.Partition{at}}); err == nil && len(left) == 0 {
-				c.cfg.Logger.Warn("hanging transaction aborted", "topic", at.Topic, "partition", int(at.Partition), "producer", int64(t.Producer))
-			}
+			c.abortUnlessKnown(ctx, openIn{t.Producer, at}, t.Epoch)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/segment"
@@ -60,6 +61,38 @@ func TestTransactionOfAnEarlierLeaderIsAbortedSoonIfNoCoordinatorKnowsIt(t *test
 					t.Errorf("it is aborted: %v, expected %v", isAborted, story.isAborted)
 				}
 			})
+		})
+	}
+}
+
+// longSilentLog has one open transaction in the topic "t", which has been silent for ever.
+type longSilentLog struct{ markerLog }
+
+func (l longSilentLog) SilentTransactions(time.Duration) map[model.Partition][]segment.OpenTransaction {
+	return map[model.Partition][]segment.OpenTransaction{{Topic: l.im.TopicByKafkaName("t").ID}: {{Producer: 99}}}
+}
+
+// unaware is a node whose coordinator has yet to hear of its election.
+type unaware struct{ *world }
+
+func (unaware) OnImage(func(old, new *metadata.Image)) {}
+
+func TestTransactionHangsOnlyIfEveryPartitionOfTheCoordinatorsSaysSo(t *testing.T) {
+	for _, isAware := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			markers := markerLog{newWorld(t), make(chan record.Marker, 10), make(chan struct{})}
+			close(markers.release)
+			cfg := Config{Control: markers.world, Log: longSilentLog{markers}}
+			if !isAware {
+				cfg.Control = unaware{markers.world}
+			}
+			c := Start(cfg)
+			defer c.Close()
+			synctest.Wait()
+			c.endHanging(t.Context())
+			if isAborted := len(markers.given) > 0; isAborted != isAware {
+				t.Errorf("its coordinator has loaded: %v, and it is aborted: %v", isAware, isAborted)
+			}
 		})
 	}
 }

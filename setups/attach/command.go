@@ -80,7 +80,7 @@ func (c *cluster) call(ctx context.Context, verb, name string, more ...string) (
 	cmd := exec.CommandContext(ctx, c.setup.Command, verb, name)
 	// Files, not pipes: a broker that the command leaves running may keep them.
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.options.Dir, stdout, stderr
-	cmd.Env = append(os.Environ(), append(c.variables(name), more...)...)
+	cmd.Env = append(cmd.Environ(), append(c.variables(name), more...)...)
 	platform.KillGroupOnCancel(cmd)
 	began := time.Now()
 	err = cmd.Run()

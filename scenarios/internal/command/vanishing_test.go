@@ -80,7 +80,7 @@ func TestAProcessMayEndBeforeAnyAct(t *testing.T) {
 	const removal = "node 2 was removed and must not serve again\n"
 	for _, last := range []string{
 		"{broker.stop: b2}", "{broker.stop: 'b2,b3', for: 1ms}", "{broker.restart: b2}", "{broker.kill: b2}",
-		"cluster.stop", "cluster.kill", "cluster.roll", "cluster.status",
+		"cluster.stop", "cluster.kill", "cluster.roll", "{broker.restart: b3}",
 	} {
 		for _, steps := range []string{last, "{broker.pause: b2}, " + last} {
 			for _, logs := range []string{removal, ""} {

@@ -20,6 +20,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -31,12 +32,14 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/setups"
 )
@@ -227,7 +230,13 @@ func (c *cluster) serve(n *node) error {
 			"endpoints": map[string]string{"kafka": n.Kafka, "admin": n.Admin},
 		})
 	})
-	listener, err := net.Listen("tcp", n.Admin)
+	// A child that another test has forked holds the node's former listener until it has started its program.
+	var listener net.Listener
+	var err error
+	sleep.Within(time.Minute, time.Millisecond, func() bool {
+		listener, err = net.Listen("tcp", n.Admin)
+		return !errors.Is(err, syscall.EADDRINUSE)
+	})
 	if err != nil {
 		return err
 	}

@@ -170,8 +170,11 @@ func (t Target) Check() setups.Finding {
 		if unusable != nil {
 			f.Message = unusable.Error()
 		}
-		return setups.Finding{Code: "BROKER_BINARY", Fatal: true, Message: f.Message,
-			Remedy: "run `ister scenario`, give --ister-bin FILE, or run this inside Ister's source tree"}
+		remedy := "run `ister scenario`, give --ister-bin FILE, or run this inside Ister's source tree"
+		if t.OS != "" && t.OS != runtime.GOOS {
+			remedy = "give --ister-bin a build for " + t.OS + ", or run this inside Ister's source tree"
+		}
+		return setups.Finding{Code: "BROKER_BINARY", Fatal: true, Message: f.Message, Remedy: remedy}
 	}
 	f.Message = "built from " + root + " when needed"
 	if _, err := exec.LookPath("go"); err != nil {

@@ -3,7 +3,7 @@
 
 # The newest release: programs written against it keep working.
 # shellcheck disable=SC2034 # for the scripts that source this
-release=1e2fd05d
+release=6d4d5918
 # The files of this release are older than the linters, and are left alone.
 # shellcheck disable=SC2034
 unlinted=a61aa02

@@ -30,6 +30,7 @@ var releases = []*release{
 	{commit: "89b3a671", level: 4},
 	{commit: "a0d82120", level: 5},
 	{commit: "1e2fd05d", level: 6},
+	{commit: "6d4d5918", level: 7},
 }
 
 // current is the binary of this source.

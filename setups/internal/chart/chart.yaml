@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,9 +21,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-broker}
 subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
@@ -35,9 +35,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -48,9 +48,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ister-operator}
 subjects: [{kind: ServiceAccount, name: ister-operator, namespace: "apps"}]
 ---
@@ -63,9 +63,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, update]}
   - apiGroups: [""]
@@ -81,9 +81,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [ister], verbs: [get]}
   # A Role reaches only its own namespace. When that is deleted, the operator lets every broker go.
@@ -106,9 +106,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
@@ -119,9 +119,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: apps-ister-zones}
 subjects: [{kind: ServiceAccount, name: ister-broker, namespace: "apps"}]
 ---
@@ -133,9 +133,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
     app.kubernetes.io/component: broker
   annotations:
     # The operator raises the volume claims to this size.
@@ -204,7 +204,7 @@ spec:
       initContainers:
         # Decides whether this broker forms the cluster or joins it, and gives it its rack and its join token.
         - name: before-start
-          image: "ister:0.4.0"
+          image: "ister:0.5.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -235,7 +235,7 @@ spec:
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: broker
-          image: "ister:0.4.0"
+          image: "ister:0.5.0"
           imagePullPolicy: IfNotPresent
           args:
             - broker
@@ -342,9 +342,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -362,9 +362,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 spec:
   podSelector:
     matchLabels:
@@ -391,9 +391,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 spec:
   podSelector:
     matchLabels:
@@ -414,9 +414,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
     app.kubernetes.io/component: operator
 spec:
   replicas: 1
@@ -447,7 +447,7 @@ spec:
       terminationGracePeriodSeconds: 60
       containers:
         - name: operator
-          image: "ister:0.4.0"
+          image: "ister:0.5.0"
           imagePullPolicy: IfNotPresent
           args:
             - operate
@@ -497,9 +497,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 spec:
   # The operator is reached while it ends, too.
   publishNotReadyAddresses: true
@@ -519,9 +519,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -543,9 +543,9 @@ metadata:
   labels:
     app.kubernetes.io/name: ister
     app.kubernetes.io/instance: "ister"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: "ister-0.4.0"
+    helm.sh/chart: "ister-0.5.0"
     app.kubernetes.io/component: broker
 spec:
   selector:

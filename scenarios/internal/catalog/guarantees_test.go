@@ -12,14 +12,14 @@ import (
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
-// The method: each figure in the column Bound of docs/guarantees.md must belong to one of the bounds below, and each
-// bound says where the test of its row has that figure. So neither the page nor a test can change alone.
+// The method: each figure in a fault's columns Bound and Scope of docs/guarantees.md must belong to one of the bounds
+// below. Each bound says where a test of that fault has the figure. So neither the page nor a test can change alone.
 
 const repository = "../../.."
 
-// bound is one promise in the column Bound.
+// bound is one promise in the column Bound or Scope.
 type bound struct {
-	// words are those of the page, with %s in place of the figure. test is named in the same row.
+	// words are those of the page, with %s in place of the figure. test is listed for the same fault.
 	words, test string
 	// gapsOf chooses the steps of the scenario test whose produce gap is promised. The figure is in seconds.
 	gapsOf func(*spec.Step) bool
@@ -71,6 +71,10 @@ var bounds = []bound{
 	{
 		words: "heartbeats of %s ms", test: "TestSilentNodeIsFencedWhenItsLeaseIsOut",
 		file: "broker/internal/controlplane/types.go", code: "set(&t.Heartbeat, %s*time.Millisecond)",
+	},
+	{
+		words: "min ISR is at least %s", test: "TestLastReplicaStandingWaitsForAnEligibleOne",
+		file: "broker/internal/dataplane/unclean_test.go", code: `metadata.KeyMinISR: "%s"`,
 	},
 	{
 		words: "no gap above %s s", test: "TestWritesResumeOverSlowLinks",
@@ -179,6 +183,8 @@ const figure = `(\d+(?:\.\d+)?)`
 var (
 	anyFigure  = regexp.MustCompile(figure)
 	linkTarget = regexp.MustCompile(`\]\([^)]*\)`)
+	// boldName begins the row or the paragraph of a guarantee or a fault. The tables of tests repeat the name.
+	boldName = regexp.MustCompile(`(?m)^\|? ?\*\*([^*]+?)\.?\*\*`)
 )
 
 func textOf(t *testing.T, file string) string {
@@ -190,16 +196,86 @@ func textOf(t *testing.T, file string) string {
 	return string(text)
 }
 
-func TestEveryPromisedBoundIsThatOfItsTest(t *testing.T) {
-	_, table, _ := strings.Cut(textOf(t, "docs/guarantees.md"), "## Under faults")
-	table, _, _ = strings.Cut(table, "\n## ")
-	found := map[int]bool{}
-	for row := range strings.Lines(table) {
-		cells := strings.Split(row, "|")
-		if len(cells) != 6 {
-			continue
+// guaranteesUnder returns the page's text from a heading to the next one of the same level.
+func guaranteesUnder(t *testing.T, heading string) string {
+	t.Helper()
+	_, text, ok := strings.Cut(textOf(t, "docs/guarantees.md"), "\n"+heading+"\n")
+	if !ok {
+		t.Fatalf("guarantees.md has no heading %q", heading)
+	}
+	level, _, _ := strings.Cut(heading, " ")
+	text, _, _ = strings.Cut(text, "\n"+level+" ")
+	return text
+}
+
+// rowsUnder returns the cells of the tables under a heading, without their headers.
+func rowsUnder(t *testing.T, heading string, columns int) [][]string {
+	t.Helper()
+	var rows [][]string
+	for line := range strings.Lines(guaranteesUnder(t, heading)) {
+		switch {
+		case strings.HasPrefix(line, "|-"):
+			rows = rows[:len(rows)-1] // The row before it was a header.
+		case strings.HasPrefix(line, "|"):
+			cells := strings.Split(line, "|")
+			if len(cells) != columns+2 {
+				t.Fatalf("%s: expected %d columns in %s", heading, columns, line)
+			}
+			rows = append(rows, cells[1:columns+1])
 		}
-		promise, tests := linkTarget.ReplaceAllString(cells[3], "]"), cells[4]
+	}
+	return rows
+}
+
+// nameOfRow returns the name in bold with which a row begins.
+func nameOfRow(t *testing.T, cells []string) string {
+	t.Helper()
+	name := boldName.FindStringSubmatch(cells[0])
+	if name == nil {
+		t.Fatalf("%s: begin the row with a name in bold, and list its tests under that name", cells[0])
+	}
+	return name[1]
+}
+
+// A promise and its tests are in different tables, so neither may be added or removed alone.
+func TestEveryPromiseHasItsTestsListed(t *testing.T) {
+	for _, part := range []struct {
+		promises, tests string
+		columns         int
+	}{
+		{"## What holds", "### Tests of the guarantees", 2},
+		{"## Under faults", "### Tests of the faults", 3},
+	} {
+		for _, cells := range rowsUnder(t, part.promises, part.columns) {
+			nameOfRow(t, cells) // A row without a name would escape the comparison.
+		}
+		var promised, tested []string
+		for _, name := range boldName.FindAllStringSubmatch(guaranteesUnder(t, part.promises), -1) {
+			promised = append(promised, name[1])
+		}
+		for _, cells := range rowsUnder(t, part.tests, 3) {
+			if strings.TrimSpace(cells[2]) != "" {
+				tested = append(tested, strings.TrimSpace(cells[0]))
+			}
+		}
+		tested = slices.Compact(tested)
+		if !slices.Equal(promised, tested) {
+			t.Errorf("%q names\n%q, but %q names\n%q", part.promises, promised, part.tests, tested)
+		}
+	}
+}
+
+func TestEveryPromisedBoundIsThatOfItsTest(t *testing.T) {
+	scopeOf, testsOf := map[string]string{}, map[string]string{}
+	for _, cells := range rowsUnder(t, "### Tests of the faults", 3) {
+		fault := strings.TrimSpace(cells[0])
+		scopeOf[fault] += cells[1]
+		testsOf[fault] += cells[2]
+	}
+	found := map[int]bool{}
+	for _, cells := range rowsUnder(t, "## Under faults", 3) {
+		fault := nameOfRow(t, cells)
+		promise, tests := linkTarget.ReplaceAllString(cells[2]+scopeOf[fault], "]"), testsOf[fault]
 		compared := map[int]bool{} // by where the figure begins
 		for i, b := range bounds {
 			words := regexp.MustCompile(fmt.Sprintf(regexp.QuoteMeta(b.words), figure))
@@ -212,7 +288,7 @@ func TestEveryPromisedBoundIsThatOfItsTest(t *testing.T) {
 		}
 		for _, at := range anyFigure.FindAllStringIndex(promise, -1) {
 			if !compared[at[0]] {
-				t.Errorf("%s: no test is compared with %s: add it to bounds", cells[1], promise[at[0]:at[1]])
+				t.Errorf("%s: no test is compared with %s: add it to bounds", fault, promise[at[0]:at[1]])
 			}
 		}
 	}

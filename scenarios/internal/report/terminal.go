@@ -320,7 +320,7 @@ func runTook(r *runfile.Run) string {
 // failureLines is a failure as text: what, evidence, and how to do it again.
 func failureLines(judged runfile.Verdict, f runfile.Failure) []string {
 	label := "FAIL "
-	if judged == runfile.Inconclusive {
+	if judged == runfile.Inconclusive || judged == runfile.Environment {
 		label = "WHY "
 	}
 	lines := wrap(label+f.Message, Width)

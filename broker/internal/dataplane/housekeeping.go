@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/telemetry"
+	"github.com/ister-mq/ister/broker/internal/vfs"
 	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -82,17 +83,24 @@ func (p *Plane) diskFill() room.Fill {
 	}.Fill()
 }
 
+// readSpace renews the figures that reports carry. Any goroutine may call it.
+func (p *Plane) readSpace() (vfs.Space, error) {
+	space, err := p.cfg.FS.Space(p.cfg.Dir)
+	if err == nil {
+		p.disk.total.Store(space.Total)
+		p.disk.free.Store(space.Free)
+	}
+	p.disk.known.Store(err == nil)
+	return space, err
+}
+
 // checkDisk reads the free space and opens or closes the plane for appends.
 func (p *Plane) checkDisk() {
-	space, err := p.cfg.FS.Space(p.cfg.Dir)
+	space, err := p.readSpace()
 	if err != nil {
-		p.disk.known.Store(false)
 		return
 	}
-	p.disk.total.Store(space.Total)
-	p.disk.free.Store(space.Free)
 	p.measureTails(space.Free)
-	p.disk.known.Store(true)
 	p.metrics.DiskCapacity.Set(float64(space.Total))
 	p.metrics.DiskFree.Set(float64(space.Free))
 	p.metrics.DiskFill.Set(float64(p.diskFill()))

@@ -113,8 +113,12 @@ func addNode(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	}
 	summary := fmt.Sprintf("Broker %d comes into service by itself", r.GetNodeId())
+	// The broker is added, so a failure to explain its share does not fail the call.
 	if isActive {
-		summary = fmt.Sprintf("Broker %d is in service", r.GetNodeId())
+		obstacles, _ := s.ops().WhyBelowShare(ctx, r.GetNodeId())
+		summary = fmt.Sprintf("Broker %d is in service%s", r.GetNodeId(), obstaclesOf(obstacles))
+	} else if obstacle, _ := s.ops().DiskObstacle(ctx, r.GetNodeId()); obstacle != "" {
+		summary = fmt.Sprintf("Broker %d is a member, but not in service, since %s", r.GetNodeId(), obstacle)
 	}
 	return message(r, summary,
 		step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has its share and all is well"})

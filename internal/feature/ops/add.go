@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -69,6 +71,7 @@ func isActive(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTI
 // waitMember waits until a member is as wanted.
 func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Member) bool) error {
 	unfinished := fmt.Sprintf("broker %d is not in service yet, and the controller goes on", id)
+	obstacle, askedAt := "", time.Now()
 	return c.Until(ctx, unfinished, func() (bool, string, error) {
 		r, err := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
 		if err != nil {
@@ -82,8 +85,30 @@ func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Memb
 		case isActive(r.GetMembers()[at]):
 			return false, fmt.Sprintf("broker %d is active and waits for its share", id), nil
 		}
-		return false, fmt.Sprintf("broker %d reads the metadata and registers", id), nil
+		if time.Since(askedAt) >= gatesEvery {
+			if found, err := c.DiskObstacle(ctx, id); err == nil { // The wait does not depend on the answer.
+				obstacle = found
+			}
+			askedAt = time.Now()
+		}
+		return false, cmp.Or(obstacle, fmt.Sprintf("broker %d reads the metadata and registers", id)), nil
 	})
+}
+
+// gatesEvery is how often, and for how long, a wait asks for the gates of a new broker. Each time asks all voters.
+const gatesEvery = 2 * time.Second
+
+// DiskObstacle says that a new broker's disk keeps it out of service, or is "". More time does not help then.
+func (c Cluster) DiskObstacle(ctx context.Context, id int32) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, gatesEvery)
+	defer cancel()
+	r, err := c.Scaling.Preflight(ctx, &adminv1.PreflightRequest{Change: adminv1.PreflightRequest_JOIN, NodeIds: []int32{id}})
+	for _, gate := range r.GetGates() {
+		if gate.GetVerdict() == adminv1.Gate_FAILED && gate.GetCode() == "DISK_FULL" {
+			return fmt.Sprintf("the disk of broker %d is full: %s", id, gate.GetRemedy()), nil
+		}
+	}
+	return "", err
 }
 
 // WaitActive waits until a new broker is active and the controller has no more steps for it.

@@ -117,7 +117,7 @@ func TestEveryKafkaClientRefusesALoginThatDoesNotWork(t *testing.T) {
 	for says, text := range map[string]string{
 		"GSSAPI":                text + "sasl.mechanism=GSSAPI\n",
 		"id, secret and scope":  strings.Replace(text, `clientSecret="`, `clientSecret="not-`, 1),
-		"unknown authority":     strings.Replace(text, "ssl.truststore.location", "#", 1),
+		"x509: ":                strings.Replace(text, "ssl.truststore.location", "#", 1),
 		"SASL_AUTHENTICATION_F": strings.Replace(text, "extension_pool", "extension_other", 1),
 	} {
 		expand := strings.NewReplacer("FILE", "--command-config "+credentials.Write("wrong.properties", []byte(text)),

@@ -30,7 +30,8 @@ func newMachine(t *testing.T) *machine {
 	m.tree, _ = os.Getwd()
 	for _, tool := range strings.Fields("bash chmod curl cat dirname grep gzip mkdir mktemp mv rm tar uname sha256sum shasum") {
 		if path, err := exec.LookPath(tool); err == nil {
-			must(t, os.Symlink(path, filepath.Join(m.bin, tool)))
+			// A link would not do: the shasum of macOS works only under its own path.
+			must(t, os.WriteFile(filepath.Join(m.bin, tool), []byte("#!/bin/sh\nexec '"+path+"' \"$@\"\n"), 0o700))
 		} else if !strings.HasPrefix(tool, "sha") { // One of the two will do.
 			t.Skipf("the download needs %s", tool)
 		}

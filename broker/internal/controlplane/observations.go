@@ -40,7 +40,7 @@ func (term *controllerTerm) worldWithoutSizes() placement.World {
 		if d := c.report.Disk; c.report.Known {
 			w.Disk[node] = placement.Disk{
 				TotalBytes: d.TotalBytes, FreeBytes: d.FreeBytes, Known: d.Known, ReserveBytes: d.ReserveBytes,
-				OtherBytes: max(0, d.TotalBytes-d.FreeBytes-c.heldBytes), RefusesWrites: d.Full,
+				OtherBytes: max(0, d.TotalBytes-d.FreeBytes-c.heldAtReading()), RefusesWrites: d.Full,
 			}
 		}
 	}
@@ -65,23 +65,39 @@ func (term *controllerTerm) addSizes(w *placement.World) {
 			w.Held[node] = c.heldBytes
 		}
 	}
-	for node, c := range term.contacts { // Only now does w.Bytes have the largest replica of each partition.
+	addRegrowth(w, term.contacts) // Only now does w.Bytes have the largest replica of each partition.
+}
+
+// addRegrowth sets placement.Disk.RegrowthBytes. A move can end before its target has read its free space again, or has
+// even reported the replica. The next plan would then spend the same room twice.
+func addRegrowth(w *placement.World, contacts map[model.NodeID]*contact) {
+	lacks := map[model.NodeID]int64{}
+	for id, largest := range w.Bytes {
+		p := w.Image.Partition(id)
+		if p == nil {
+			continue
+		}
+		for _, node := range p.Replicas {
+			// A plan counts a replica that is being added as a whole.
+			if c := contacts[node]; c != nil && !model.HasNode(p.Adding, node) {
+				lacks[node] += max(0, largest-c.report.Bytes[id])
+			}
+		}
+	}
+	for node, c := range contacts {
 		if disk, isKnown := w.Disk[node]; isKnown {
-			disk.RegrowthBytes = regrowth(w, node, &c.report)
+			disk.RegrowthBytes = lacks[node] + max(0, c.heldBytes-c.heldAtReading())
 			w.Disk[node] = disk
 		}
 	}
 }
 
-// regrowth is placement.Disk.RegrowthBytes. It leaves out the replicas that are being added, which a plan counts whole.
-func regrowth(w *placement.World, node model.NodeID, r *membership.Report) (bytes int64) {
-	for id := range r.Tails {
-		p := w.Image.Partition(id)
-		if p != nil && model.HasNode(p.Replicas, node) && !model.HasNode(p.Adding, node) {
-			bytes += max(0, w.Bytes[id]-r.Bytes[id])
-		}
+// heldAtReading is the size of the replicas that the node's free space accounts for.
+func (c *contact) heldAtReading() int64 {
+	if held := c.report.Disk.HeldBytes; held != nil {
+		return *held
 	}
-	return bytes
+	return c.heldBytes
 }
 
 // addTails takes in what a node reported of its tiered replicas.

@@ -213,8 +213,7 @@ func (r *reconciler) reconcile(old, im *metadata.Image) {
 	p.news.Fire()
 	p.metrics.NodeRevision.Set(float64(im.Revision))
 	if old == nil {
-		// A new node's share is planned by its first report, and its metadata log may be newer than the last reading.
-		_, _ = p.readSpace() // After an error, the report says that the disk is unknown.
+		p.measureForFirstReport()
 	}
 	p.ready.Store(true)
 	if old == nil && p.forkNoted.len() > 0 {

@@ -13,17 +13,20 @@ import (
 // Report gathers the report. It is partial: it has the sizes of the replicas that have changed since the previous
 // call, and -1 for those that are gone. So it serves one caller, who has to merge every report.
 func (p *Plane) Report() membership.Report {
+	// The figures are read in the reverse order of their writes, so none is older than what was read before it.
+	isKnown := p.ready.Load() && p.ctx.Err() == nil
+	held := p.disk.held.Load()
 	report := membership.Report{
 		Disk: membership.Disk{
 			TotalBytes: p.disk.total.Load(), FreeBytes: p.disk.free.Load(), Known: p.disk.known.Load(), Full: p.disk.full.Load(),
-			ReserveBytes: p.cfg.DiskReserveBytes,
+			ReserveBytes: p.cfg.DiskReserveBytes, HeldBytes: &held,
 		},
 		Partial:      true,
 		Bytes:        map[model.Partition]int64{},
 		Tails:        map[model.Partition]placement.Tail{},
 		MoveBytesMax: p.throttle.rate.Load(), MoveBytes: p.pace.given.Load(),
 		SeeksStore: p.tier.seeksStore(),
-		Known:      p.ready.Load() && p.ctx.Err() == nil,
+		Known:      isKnown,
 	}
 	report.IsSaturated = p.admitter.wasSaturated(time.Now())
 	report.IsThrottling = report.IsSaturated && time.Since(p.admitter.Saturation().Until) < throttlingKept
@@ -44,6 +47,17 @@ func (p *Plane) Report() membership.Report {
 	slices.SortStableFunc(report.Progress, func(a, b membership.Progress) int { return a.Partition.Compare(b.Partition) })
 	report.Retired = p.reconciler.listRetired()
 	return report
+}
+
+// measureForFirstReport does not wait for housekeeping. A new node's share is planned by its first report, and its
+// metadata log may be newer than the last reading.
+func (p *Plane) measureForFirstReport() {
+	_, _ = p.readSpace() // After an error, the report says that the disk is unknown.
+	var held int64
+	for _, l := range p.snapshot() {
+		held += l.roleCounts().bytes
+	}
+	p.disk.held.Store(held)
 }
 
 // sizes are what a report says of one replica. Each is -1 where there is none.

@@ -51,6 +51,9 @@ type Disk struct {
 	Full bool `json:"full,omitempty"`
 	// ReserveBytes is the free space below which they are. Earlier releases do not report it.
 	ReserveBytes int64 `json:"reserve_bytes,omitempty"`
+	// HeldBytes is the size of the replicas when FreeBytes was read, up to a second before the report. It is nil from
+	// earlier releases.
+	HeldBytes *int64 `json:"held_bytes,omitempty"`
 }
 
 // Progress is how far one follower is, as its leader sees it.

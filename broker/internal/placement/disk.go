@@ -18,8 +18,8 @@ type Disk struct {
 	ReserveBytes int64
 	// OtherBytes is the used space that is known not to be the node's replicas.
 	OtherBytes int64 `json:",omitempty"`
-	// RegrowthBytes is what its tiered replicas lack of the size of their peers. A replica that has moved begins with
-	// the tail of its log, and grows until local retention applies.
+	// RegrowthBytes is what its replicas lacked of the size of their peers when FreeBytes was read. A replica may have
+	// arrived since. A tiered one begins with the tail of its log, and grows until local retention applies.
 	RegrowthBytes int64 `json:",omitempty"`
 	// RefusesWrites is also true if the node is out of inodes or over a quota, which the sizes do not show.
 	RefusesWrites bool `json:",omitempty"`
@@ -27,7 +27,7 @@ type Disk struct {
 
 func (d Disk) isUsable() bool { return d.Known && d.TotalBytes > 0 }
 
-// regrown is the disk once its tiered replicas have their full size.
+// regrown is the disk once its replicas have their full size.
 func (d Disk) regrown() Disk {
 	d.FreeBytes = max(0, d.FreeBytes-d.RegrowthBytes)
 	d.RegrowthBytes = 0

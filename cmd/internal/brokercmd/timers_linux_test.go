@@ -21,16 +21,11 @@ func TestRelaxTimersHelper(t *testing.T) {
 		return
 	}
 	relaxTimers()
-	fmt.Printf("slack=%s main=%s args=%d\n", slack(), fileSlack(t, os.Getpid()), len(os.Args))
+	fmt.Printf("slack=%s main=%d args=%d\n", slack(), mainSlack.Nanoseconds(), len(os.Args))
 }
 
-func fileSlack(t *testing.T, pid int) string {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(b))
-}
+// mainSlack is read by the main thread itself, which initializes packages. Only root may read another thread's.
+var mainSlack = slack()
 
 // runWithSlack starts the helper from a thread with the given slack, which it gets.
 func runWithSlack(t *testing.T, given time.Duration) string {

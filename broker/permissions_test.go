@@ -149,6 +149,7 @@ func toolPermissions(t *testing.T, methods []access.Entry) []access.Entry {
 // permissions.
 var dispensable = map[string]bool{
 	"mcp.learn": true, "mcp.foreseen": true, "mcp.foreseenFix": true, "mcp.prove": true, "mcp.changeAndWait": true,
+	"ops.DiskObstacle": true, "ops.WhyBelowShare": true,
 }
 
 // repeatedBy has the methods of the client that repeat an admin method of another name.

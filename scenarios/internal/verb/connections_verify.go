@@ -60,6 +60,10 @@ func connectionsVerify(ctx context.Context, env *Env, _ none) (connectionsVerify
 		out.Why = fmt.Sprintf("%s accepted %d connections in a row, and closed each without a response to ApiVersions",
 			strings.Join(hungUp, " and "), hangUpsMin)
 	}
+	// A dial fails at the deadline, a moment before the context says so. That must not pass for a refused connection.
+	if deadline, isBounded := ctx.Deadline(); isBounded && !time.Now().Before(deadline) {
+		<-ctx.Done()
+	}
 	return out, ctx.Err()
 }
 

@@ -492,6 +492,11 @@ func TestEligibleCopyTakesOverFromADamagedLeader(t *testing.T) {
 	flipBit(t, first.memory, id, "pending")
 	c.start(second, true)
 	c.isr(id, 1, 2)
+	eventually(t, "the leader has applied that ISR", func() bool {
+		im := c.image()
+		p := im.Partition(id)
+		return p.Leader == second.id && p.InSync() == 2 && second.plane.image.Load().Revision >= im.Revision
+	})
 	c.send(id, "after")
 	c.holds(t, id, 2)
 }

@@ -4,14 +4,14 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ister-mq/ister/broker/internal/placement/home"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 // A node whose use passes the alarm is relieved down to the ceiling, and balancing fills no node above the ceiling.
 // Both rise with the cluster's mean use, since there must be somewhere to move to.
 const (
 	diskAlarm, diskCeiling   = 0.6, 0.45
-	filesAlarm, filesCeiling = 0.97, home.FilesCeiling
+	filesAlarm, filesCeiling = 0.97, tuning.FilesCeiling
 	// The alarm lies at least this part of the way from the mean use to a full node, and likewise the ceiling.
 	alarmBeyondMean, ceilingBeyondMean = 0.3, 0.18
 	// crumbs is the part of a disk that nearly empty replicas may take above the ceiling, to make up the counts.

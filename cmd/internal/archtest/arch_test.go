@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"internal/feature/kafkalogin", "internal/testkit/securedkafka"},
 	{"broker/internal/model", "admin/adminv1", "scenarios/internal/history", "setups", "internal/testkit/chromium", "internal/leaf/spelling", "internal/leaf/awake"},
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
-	{"broker/internal/record", "broker/internal/trie"},
+	{"broker/internal/record", "broker/internal/trie", "broker/internal/placement/tuning"},
 	// decisions
 	{"broker/internal/share", "broker/internal/access", "broker/internal/admission", "broker/internal/placement/home"},
 	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},

@@ -2,9 +2,12 @@ package home
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // Node is a node that may take new partitions.
@@ -17,6 +20,8 @@ type Node struct {
 	// IsUnreachable marks a node that clients cannot reach.
 	IsUnreachable bool
 	Pressure
+
+	seat int // in the ring
 }
 
 // Count is a node's replicas or leaderships.
@@ -35,23 +40,16 @@ type Pressure struct {
 	ComingReplicas, ComingLeaders int
 }
 
-const (
-	// FilesCeiling is the part of ReplicasMax above which a node is short of open files.
-	FilesCeiling = 0.9
-	// A node with twice the mean traffic counts as having handicapPart more partitions, and at least handicapLeast more.
-	// The load of a new partition is unknown, and a larger handicap would pile all new partitions on the idlest node.
-	handicapPart, handicapLeast = 0.03, 0.45
-)
-
 // Spread places new partitions of one topic, and returns the replicas of each with the leader first. There must be at
 // least as many nodes as replicas. It updates the counts of the nodes.
 func Spread(nodes []Node, partitions, replicas int) [][]model.NodeID {
-	assignment := make([][]model.NodeID, partitions)
-	for i := range assignment {
+	r := newRing(nodes, replicas)
+	sets := make([][]*Node, partitions)
+	for i := range sets {
 		var chosen []*Node
 		for len(chosen) < replicas {
-			n := pick(nodes, chosen)
-			n.Replicas.add()
+			n := r.pick(chosen)
+			n.Replicas.add(1)
 			chosen = append(chosen, n)
 		}
 		// A node that is short of room may have had to take a replica. Leading it takes no more room.
@@ -61,12 +59,33 @@ func Spread(nodes []Node, partitions, replicas int) [][]model.NodeID {
 			}
 		}
 		rotate(chosen[1:], chosen[0].Leaders.All)
-		chosen[0].Leaders.add()
-		for _, n := range chosen {
+		chosen[0].Leaders.add(1)
+		sets[i] = chosen
+	}
+	for _, set := range sets[max(0, len(sets)-len(nodes)):] {
+		r.correct(set)
+	}
+	r.scatter(sets)
+	assignment := make([][]model.NodeID, partitions)
+	for i, set := range sets {
+		for _, n := range set {
 			assignment[i] = append(assignment[i], n.ID)
 		}
 	}
 	return assignment
+}
+
+// correct replaces each follower that has too many replicas by now, since it had to lead a later partition.
+func (r ring) correct(set []*Node) {
+	for at := 1; at < len(set); at++ {
+		now := set[at]
+		now.Replicas.add(-1)
+		best := r.pick(slices.Concat(set[:at], set[at+1:]))
+		if best.replicaRank() < now.replicaRank() {
+			set[at] = best
+		}
+		set[at].Replicas.add(1)
+	}
 }
 
 // rotate lets the followers take turns at being next in line, so that they share the partitions of a leader that fails.
@@ -79,20 +98,30 @@ func rotate(followers []*Node, turn int) {
 	copy(followers, slices.Concat(followers[first:], followers[:first]))
 }
 
-func (c *Count) add() {
-	c.All++
-	c.OfTopic++
+func (n *Node) replicaRank() float64 { return n.Replicas.rank(n.ComingReplicas, n.In) }
+func (n *Node) leaderRank() float64  { return n.Leaders.rank(n.ComingLeaders, n.Out) }
+
+// rank orders counts by the topic's, and then by all.
+func (c Count) rank(coming int, aboveMean float64) float64 {
+	return float64(c.OfTopic)*math.MaxInt32 + handicapped(c.All+coming, aboveMean)
 }
 
-func pick(nodes []Node, chosen []*Node) (best *Node) {
+func (c *Count) add(more int) {
+	c.All += more
+	c.OfTopic += more
+}
+
+func (r ring) pick(chosen []*Node) (best *Node) {
 	var bestFit Fit
-	for i := range nodes {
-		n := &nodes[i]
+	for i := range r.nodes {
+		n := &r.nodes[i]
 		if slices.Contains(chosen, n) {
 			continue
 		}
 		// A full node comes after all others, since the topic is refused if it gets a replica.
 		fit := n.fit(chosen)
+		fit.Strangers = r.strangers(n, chosen)
+		fit.Lot = r.lot(n)
 		isBetter := best == nil || best.isFull() && !n.isFull() || best.isFull() == n.isFull() && fit.IsBetter(bestFit)
 		if isBetter {
 			best, bestFit = n, fit
@@ -105,19 +134,28 @@ func (n *Node) isFull() bool { return n.ReplicasMax > 0 && n.Replicas.All >= n.R
 
 // fit rates the node as the next replica of a partition. The first replica leads.
 func (n *Node) fit(chosen []*Node) Fit {
-	isShortOfFiles := n.ReplicasMax > 0 && float64(n.Replicas.All) >= FilesCeiling*float64(n.ReplicasMax)
-	fit := Fit{OfTopic: n.Replicas.OfTopic, Load: handicapped(n.Replicas.All+n.ComingReplicas, n.In)}
+	isShortOfFiles := n.ReplicasMax > 0 && float64(n.Replicas.All) >= tuning.FilesCeiling*float64(n.ReplicasMax)
+	fit := n.followerFit()
 	if len(chosen) == 0 {
 		fit = n.leaderFit()
 	}
 	fit.IsAvoided = fit.IsAvoided || n.IsDiskFull
 	fit.IsShort = n.IsShortOfDisk || isShortOfFiles
-	for _, other := range chosen {
-		if other.Rack == n.Rack {
-			fit.RackMates++
-		}
-	}
+	fit.RackMates = n.rackMates(chosen)
 	return fit
+}
+
+func (n *Node) rackMates(others []*Node) int {
+	return xslices.Count(others, func(other *Node) bool { return other.Rack == n.Rack })
+}
+
+// followerFit spares the nodes that lead least, since those get a replica with their next leadership.
+func (n *Node) followerFit() Fit {
+	return Fit{
+		OfTopic: n.Replicas.OfTopic,
+		Load:    handicapped(n.Replicas.All+n.ComingReplicas, n.In),
+		Tie:     -n.leaderRank(),
+	}
 }
 
 func (n *Node) leaderFit() Fit {
@@ -125,10 +163,14 @@ func (n *Node) leaderFit() Fit {
 		IsAvoided: n.IsUnreachable || n.IsDiskFull,
 		OfTopic:   n.Leaders.OfTopic,
 		Load:      handicapped(n.Leaders.All+n.ComingLeaders, n.Out),
-		Tie:       handicapped(n.Replicas.All+n.ComingReplicas, n.In),
+		Tie:       n.replicaRank(),
 	}
 }
 
+// handicapped makes a busy node count as having more. It is coarse, so that nodes with similar traffic stay tied, and
+// the same ones do not always come up together.
 func handicapped(count int, aboveMean float64) float64 {
-	return float64(count) + min(1, aboveMean)*max(handicapLeast, handicapPart*float64(count))
+	aboveMean = min(1, aboveMean)
+	more := math.Round(aboveMean * tuning.Handicap * float64(count))
+	return float64(count) + more + math.Round(aboveMean)*tuning.Handicap
 }

@@ -25,7 +25,7 @@ func NewCommand() *cobra.Command {
 		Long: `Run a cluster on Kubernetes. The Helm chart starts this beside the brokers; nobody has to type it.
 
 The number of replicas of the StatefulSet is the wanted number of brokers, whoever sets it: helm upgrade, kubectl
-scale or an autoscaler. Brokers that are too many are decommissioned, the highest first, and their pods end when
+scale or an autoscaler. Brokers that are too many are decommissioned together, and their pods end when
 their data has moved. A pod that only restarts ends when every copy is in sync and no other broker is away.
 
 What it does is in the events of the StatefulSet: kubectl describe statefulset NAME.`,

@@ -20,6 +20,7 @@
 //	kube.go         the Kubernetes API
 //	cluster.go      the cluster's admin API
 //	operator.go     the loop: look, decide, carry out
+//	decommission.go one request for the brokers that leave together
 //	news.go         which events are written, and which are repetitions
 //	answers.go      what pods that are told to end are answered
 //	shutdown.go     the operator's end: in a namespace that is deleted, it first lets every broker go

@@ -192,9 +192,10 @@ func (n *next) away(except int) string {
 	return ""
 }
 
-// leave has the brokers taken out that are too many, the highest first, one after the other.
+// leave has the brokers taken out that are too many, all at once: one that waited for its turn would be given the
+// replicas of the others.
 func (n *next) leave() {
-	busy, asked := false, -1
+	busy := false
 	for _, b := range n.Brokers {
 		busy = busy || b.Leaving
 	}
@@ -205,9 +206,8 @@ func (n *next) leave() {
 		}
 	}
 	for _, c := range n.Claims {
-		if b := n.broker(c.Node); c.Ordinal >= n.Wanted && b != nil && !b.Leaving && !busy {
+		if b := n.broker(c.Node); c.Ordinal >= n.Wanted && b != nil && !b.Leaving {
 			n.do(Decommission, c.Ordinal, c.Node, "%d brokers are wanted", n.Wanted)
-			busy, asked = true, c.Ordinal
 		}
 	}
 	for _, p := range n.Pods {
@@ -226,10 +226,8 @@ func (n *next) leave() {
 			n.plan.Waits[p.Ordinal] = "it is not known which broker it is"
 		case b.Leaving:
 			n.plan.Waits[p.Ordinal] = "its data moves to other brokers"
-		case p.Ordinal == asked:
-			n.plan.Waits[p.Ordinal] = "the cluster has not agreed to take its broker out yet"
 		default:
-			n.plan.Waits[p.Ordinal] = "other brokers leave first"
+			n.plan.Waits[p.Ordinal] = "the cluster has not agreed to take its broker out yet"
 		}
 	}
 }

@@ -92,16 +92,16 @@ func TestNext(t *testing.T) {
 		{"all is well", cluster(3, 3), ""},
 		{"more are wanted: they join by themselves", cluster(3, 5), ""},
 
-		{"from five to three: the highest first", cluster(5, 3, told(3, 4)), "decommission node 5; " +
-			"3 waits: other brokers leave first; 4 waits: the cluster has not agreed to take its broker out yet"},
-		{"one at a time", cluster(5, 3, told(3, 4), leaving(4)), "3 waits: other brokers leave first; 4 waits: its data moves to other brokers"},
+		{"from five to three: both at once", cluster(5, 3, told(4)), "decommission node 5; decommission node 4; " +
+			"4 waits: the cluster has not agreed to take its broker out yet"},
+		{"one more while one leaves", cluster(5, 3, told(4), leaving(4)), "decommission node 4; 4 waits: its data moves to other brokers"},
 		{"then the next", cluster(5, 3, told(3, 4), removed(4)),
 			"decommission node 4; let go 4; 3 waits: the cluster has not agreed to take its broker out yet"},
 		{"the volume goes after the pod", cluster(5, 3, told(3), removed(4), gone(4), leaving(3)), "delete volume 4; 3 waits: its data moves to other brokers"},
 		{"unless it is to be kept", cluster(4, 3, removed(3), gone(3), keepVolumes), ""},
 		{"or may hold the last copy", cluster(4, 3, givenUp(3), gone(3)), "volume 3 is kept"},
 		{"even when its pod is wanted again", cluster(4, 4, givenUp(3)), "volume 3 is kept"},
-		{"a pod is killed before its data has moved: the broker is still taken out, and its volume stays", cluster(5, 3, gone(3, 4)), "decommission node 5"},
+		{"a pod is killed before its data has moved: the broker is still taken out, and its volume stays", cluster(5, 3, gone(3, 4)), "decommission node 5; decommission node 4"},
 		{"the cluster does not answer: nobody leaves", cluster(5, 3, told(3, 4), silent), "3 waits: the cluster does not answer; 4 waits: the cluster does not answer"},
 		{"a volume of which nobody knows whose data it has stays", cluster(5, 3, gone(3, 4), func(v *View) { v.Claims[3].Node, v.Claims[4].Node = 0, 0 }), ""},
 		{"a broker that was removed by somebody else keeps its volume", cluster(4, 3, removed(3), gone(3), func(v *View) { v.Claims[3].Leaving = false }), ""},

@@ -102,12 +102,7 @@ func (o *operator) pass(ctx context.Context) (busy bool, err error) {
 		defer now.client.Close()
 	}
 	plan := Next(now.View)
-	var failures []error
-	for _, action := range plan.Actions {
-		if err := o.take(ctx, now, action); err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", action, err))
-		}
-	}
+	failures := o.takeAll(ctx, now, plan.Actions)
 	o.answers.update(now, plan)
 	for ordinal, why := range plan.Waits {
 		o.tell(ctx, now.set, "Normal", "Waiting", fmt.Sprintf("%s-%d serves on: %s", o.set, ordinal, why))
@@ -250,6 +245,25 @@ func (o *operator) readCluster(ctx context.Context, now *look, addresses map[int
 	}
 }
 
+// takeAll carries out the actions of a plan. The brokers that are too many go last, in one request.
+func (o *operator) takeAll(ctx context.Context, now look, actions []Action) (failures []error) {
+	var surplus []Action
+	for _, a := range actions {
+		if a.Do == Decommission && a.Ordinal >= now.Wanted {
+			surplus = append(surplus, a)
+		} else if err := o.take(ctx, now, a); err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", a, err))
+		}
+	}
+	if len(surplus) == 0 {
+		return failures
+	}
+	if err := o.decommission(ctx, now, surplus...); err != nil {
+		failures = append(failures, fmt.Errorf("scale down to %d brokers: %w", now.Wanted, err))
+	}
+	return failures
+}
+
 // take carries one action out.
 func (o *operator) take(ctx context.Context, now look, a Action) error {
 	claim := now.claims[a.Ordinal]
@@ -257,24 +271,7 @@ func (o *operator) take(ctx context.Context, now look, a Action) error {
 	case LetGo:
 		o.answers.letGo(now.pods[a.Ordinal])
 	case Decommission:
-		if claim != nil { // first, so that it is known whose wish it was
-			if err := o.kube.annotate(ctx, claim, map[string]string{leavingAnnotation: "true"}); err != nil {
-				return err
-			}
-		}
-		request := &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Reason: "kubernetes: " + a.Why}
-		begun, err := now.client.Cluster.Decommission(ctx, request)
-		if err != nil {
-			o.tell(ctx, now.set, "Warning", "CannotLeave", fmt.Sprintf("broker %d cannot leave: %v", a.Node, err))
-			return nil // said, and asked again
-		}
-		for _, f := range begun.GetWarnings() {
-			reason := "QuorumWeakened"
-			if f.GetCode() == "CAPACITY_AT_RISK" {
-				reason = "CapacityAtRisk"
-			}
-			o.tell(ctx, now.set, "Warning", reason, fmt.Sprintf("broker %d leaves; %s", a.Node, f.GetMessage()))
-		}
+		return o.decommission(ctx, now, a)
 	case TakeBack:
 		_, err := now.client.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{a.Node}, Cancel: true, Reason: "kubernetes: " + a.Why})
 		if err != nil {

@@ -2,43 +2,59 @@ package controlplane
 
 import (
 	"context"
-	"slices"
+	"maps"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
-// preference is the batch of leaderships that could be handed back, and since when the batch has been waiting.
+// preference has the nodes to which leaderships could be handed back, or lately were.
 type preference struct {
-	elections []metadata.Election
-	since     time.Time
-	isDone    bool // the batch was proposed
+	nodes map[model.NodeID]*preferredNode
 }
 
-// prefer hands leadership back to the preferred nodes once a batch has stayed the same for Timing.Prefer. The
-// wait shows that a node is stable, so further batches for the same nodes follow in the next rounds.
+type preferredNode struct {
+	epoch         model.NodeEpoch
+	since, seenAt time.Time // when it first and last could have had one
+	handed        map[model.Partition]bool
+}
+
+// prefer hands leadership back to the preferred nodes.
 func (term *controllerTerm) prefer(ctx context.Context, u *upkeep, back *preference) {
-	elections := u.preferredElections(term.plane.Image(), term.disks())
-	switch {
-	case back.isContinuedBy(elections):
-		*back = preference{elections: elections, since: back.since}
-	case back.isDone || !slices.Equal(elections, back.elections):
-		*back = preference{elections: elections, since: time.Now()}
-	}
-	if len(elections) == 0 || time.Since(back.since) < term.plane.timing.Prefer {
+	im := term.plane.Image()
+	elections := back.due(im, u.preferredElections(im, term.disks()), time.Now(), term.plane.timing.Prefer)
+	if len(elections) == 0 {
 		return
 	}
 	term.proposeAll(ctx, []metadata.Command{&metadata.ElectLeaders{Elections: elections}})
 	term.plane.log.Info("leadership was handed back to preferred nodes", "partitions", len(elections))
-	back.isDone = true
 }
 
-// isContinuedBy reports a batch of other partitions for the nodes of the batch that was just proposed.
-func (p *preference) isContinuedBy(next []metadata.Election) bool {
-	mustWait := func(e metadata.Election) bool {
-		hasWaited := slices.ContainsFunc(p.elections, func(done metadata.Election) bool { return done.Leader == e.Leader })
-		hasFailed := slices.Contains(p.elections, e)
-		return !hasWaited || hasFailed
+// due are the elections of the nodes that could have led something for the whole wait. That shows a node to be stable,
+// so its other partitions follow as they catch up. A restart, or a partition that it did not keep, begins another wait.
+func (p *preference) due(
+	im *metadata.Image, possible []metadata.Election, now time.Time, wait time.Duration,
+) []metadata.Election {
+	if p.nodes == nil {
+		p.nodes = map[model.NodeID]*preferredNode{}
 	}
-	return p.isDone && !slices.ContainsFunc(next, mustWait)
+	for _, e := range possible {
+		n, epoch := p.nodes[e.Leader], im.Nodes[e.Leader].Epoch
+		if n == nil || n.epoch != epoch || n.handed[e.Partition] {
+			n = &preferredNode{epoch: epoch, since: now, handed: map[model.Partition]bool{}}
+			p.nodes[e.Leader] = n
+		}
+		n.seenAt = now
+	}
+	maps.DeleteFunc(p.nodes, func(_ model.NodeID, n *preferredNode) bool {
+		isInterrupted := len(n.handed) == 0 && n.seenAt.Before(now)
+		return isInterrupted || now.Sub(n.seenAt) > wait
+	})
+	due := xslices.Filter(possible, func(e metadata.Election) bool { return now.Sub(p.nodes[e.Leader].since) >= wait })
+	for _, e := range due {
+		p.nodes[e.Leader].handed[e.Partition] = true
+	}
+	return due
 }

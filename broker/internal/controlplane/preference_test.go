@@ -38,3 +38,29 @@ func TestLeadershipOfManyPartitionsGoesBackAfterOneWait(t *testing.T) {
 		}
 	}, func(c *Config) { c.Timing.Prefer = wait })
 }
+
+// Replicas catch up one after the other. The later ones must not put off the leadership of the first.
+func TestWaitForLeadershipIsThatOfTheNode(t *testing.T) {
+	im := &metadata.Image{Nodes: map[model.NodeID]*metadata.Node{2: {ID: 2}}}
+	var back preference
+	for _, step := range []struct {
+		second int64
+		epoch  model.NodeEpoch
+		inSync []int32
+		want   int
+	}{
+		{0, 1, []int32{0}, 0}, {20, 1, []int32{0, 1}, 0}, {30, 1, []int32{0, 1}, 2}, {31, 1, nil, 0}, {40, 1, []int32{2}, 1},
+		{41, 1, []int32{2}, 0}, {71, 1, []int32{2}, 1}, // It did not keep that one.
+		{72, 2, []int32{3}, 0},                   // It has restarted,
+		{80, 2, nil, 0}, {105, 2, []int32{3}, 0}, // and has left the ISR once.
+	} {
+		im.Nodes[2].Epoch = step.epoch
+		var possible []metadata.Election
+		for _, index := range step.inSync {
+			possible = append(possible, metadata.Election{Partition: model.Partition{Index: index}, Leader: 2})
+		}
+		if due := back.due(im, possible, time.Unix(step.second, 0), 30*time.Second); len(due) != step.want {
+			t.Errorf("%+v: %d elections are due", step, len(due))
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -24,8 +25,8 @@ const (
 func (v *mover) endUnload() []metadata.Command {
 	im, o := v.image, v.op
 	c := membership.CertificateOf(im, o.Node)
-	if c.Leaders > 0 {
-		elections, stuck := handAway(im, o.Node, im.SortedPartitions()...)
+	if led := v.toHandAway(); len(led) > 0 {
+		elections, stuck := handAway(im, o.Node, led...)
 		if len(elections) > 0 {
 			elections = elections[:min(len(elections), metadata.PropagateMax)] // the next step takes the next
 			return append([]metadata.Command{&metadata.ElectLeaders{Elections: elections}}, settle(o, nil)...)
@@ -66,6 +67,26 @@ func (v *mover) endUnload() []metadata.Command {
 		}
 	}
 	return end(o, metadata.OpSucceeded, "", message)
+}
+
+// toHandAway are the partitions that the node leads, but for those that another unload is about to move off it. Their
+// other replicas would have to serve the clients and feed the move, while this node's link is idle.
+func (v *mover) toHandAway() []*metadata.Partition {
+	if v.image.NodeLoad(v.op.Node).Leaders == 0 {
+		return nil
+	}
+	claimed := v.claimed()
+	isMovedOff := func(p *metadata.Partition) bool {
+		other := claimed[p.ID]
+		if other == nil || other.Kind != metadata.OpUnload || other.State != metadata.OpRunning {
+			return false
+		}
+		position, _ := other.Moves.Position(p.ID)
+		return !model.HasNode(other.Moves.At(position).To, v.op.Node)
+	}
+	return xslices.Filter(v.image.SortedPartitions(), func(p *metadata.Partition) bool {
+		return p.Leader == v.op.Node && !isMovedOff(p)
+	})
 }
 
 // planAgain plans what could still leave the node; nil: nothing.

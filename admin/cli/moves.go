@@ -33,8 +33,8 @@ func (a *app) throttleCommand() *cobra.Command {
 		Use: "throttle auto|off|RATE", Short: "Set the replication throttle for replicas outside the ISR",
 		Long: `Set the replication throttle for replicas outside the ISR.
 
-With auto, the default, each broker lowers its rate while produce latency is higher than
-usual, and raises it again afterwards. RATE is in bytes per second and broker, such as
+With auto, the default, each broker gives them the bandwidth that its clients leave,
+and about a fifth of it at least. RATE is in bytes per second and broker, such as
 20MiB; off is no limit. Replicas in the ISR are never throttled. What producers write
 meanwhile is not counted, so that a new replica always catches up.`,
 		Example: "  ister admin cluster moves throttle 20MiB\n  ister admin cluster moves throttle auto",
@@ -70,7 +70,7 @@ func throttleLine(t *adminv1.MoveThrottle) string {
 	case adminv1.MoveThrottle_OFF:
 		return "The replication throttle is off."
 	}
-	return "The replication throttle is automatic: it follows produce latency."
+	return "The replication throttle is automatic: moves get what clients leave."
 }
 
 // waitsShown is how many waiting moves are explained one by one.

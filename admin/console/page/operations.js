@@ -64,7 +64,7 @@ async function setThrottle() {
   const value = now.mode === "FIXED" ? Number(now.bytes_per_second) / mebibyte : word(now.mode);
   const given = await confirm({ title: "Set the replication throttle", goOn: "Set it",
     command: ({ speed }) => `cluster moves throttle ${speed}${isRate(speed) ? "MiB" : ""}`,
-    content: field("speed", "MiB/s per broker; auto follows produce latency, and off is no limit",
+    content: field("speed", "MiB/s per broker; auto takes what clients leave, and off is no limit",
       { value, required: true, pattern: "auto|off|\\d+(\\.\\d+)?", autocomplete: "off" }) });
   if (!given) return;
   const fixed = { mode: "FIXED", bytes_per_second: Math.round(given.speed * mebibyte) };

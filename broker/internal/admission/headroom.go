@@ -8,11 +8,13 @@ import (
 )
 
 // A saturated route admits what its in-sync followers take. A new or restarted replica that is as fast as they are
-// would never catch up, so the route then admits half as much.
+// would never catch up, so the route then admits only admittedPercent of what that replica takes. This is how
+// background work keeps its fifth where the replica's own link is the limit (decision 121).
+const admittedPercent = 80
 
 // Between these percentages of the rate of its routes, a replica gains by that. A slower one is sick and must not hold
 // the others back, and a faster one needs no help.
-const helpFromPercent, helpBelowPercent = 70, 200
+const helpFromPercent, helpBelowPercent = 70, 125
 
 // leftPeriodsMax is after how many periods with headroom a route has one without, to measure its rate anew.
 const leftPeriodsMax = 10
@@ -24,6 +26,7 @@ type headroom struct {
 	// since a pause in one would make a sick replica look fast.
 	latestRate, freeRate int
 	isLeft               bool
+	rate                 int // that is admitted while isLeft
 	leftPeriods          int // in a row
 	// tokens may be granted while isLeft. The last grant may exceed them.
 	tokens     int
@@ -52,7 +55,7 @@ func (h *headroom) spend(bytes int) {
 
 // refill saves up no more than one tick's tokens, so that no burst follows a pause.
 func (h *headroom) refill(now time.Time) {
-	earned := int(now.Sub(h.refilledAt).Seconds() * float64(h.freeRate/2))
+	earned := int(now.Sub(h.refilledAt).Seconds() * float64(h.rate))
 	h.refilledAt = now
 	if h.isLeft {
 		h.tokens = min(h.tokens+earned, earned)
@@ -73,6 +76,7 @@ func (c *Controller) judgeHeadroom(now time.Time) {
 			h.leftPeriods, h.tokens = 0, 0
 		}
 		h.isLeft = false
+		h.rate = h.freeRate * admittedPercent / 100
 		for follower := range h.copied {
 			returning[follower] = true
 		}
@@ -91,7 +95,10 @@ func (c *Controller) judgeHeadroom(now time.Time) {
 		for _, g := range involved {
 			h := &g.headroom
 			mayLeave := g.watch.wasSaturated && h.freeRate > 0 && h.leftPeriods < leftPeriodsMax
-			h.isLeft = h.isLeft || gains && mayLeave
+			if gains && mayLeave {
+				h.isLeft = true
+				h.rate = min(h.rate, h.freeRate*percent/100*admittedPercent/100)
+			}
 		}
 	}
 }

@@ -173,7 +173,7 @@ func TestClientWhoseBatchesAloneAreSlowIsBulk(t *testing.T) {
 // Heavy clients make way for a replica that can then catch up, and for no other. Afterwards the window is as before.
 func TestReplicaThatIsAsFastAsTheOthersGetsHeadroom(t *testing.T) {
 	for _, rate := range []int{2 * mib, 50 * mib} {
-		for percent, gains := range map[int]bool{0: false, 30: false, 90: true, 130: true, 300: false} {
+		for percent, gains := range map[int]bool{0: false, 30: false, 75: true, 90: true, 110: true, 140: false, 300: false} {
 			light := greedy("app", 0, 200)
 			light.interval = 5 * time.Millisecond
 			w := newWorld(rate, time.Millisecond, light, greedy("app", 1, 64*kib), greedy("app", 2, 64*kib))
@@ -181,7 +181,8 @@ func TestReplicaThatIsAsFastAsTheOthersGetsHeadroom(t *testing.T) {
 			w.check = func() { w.c.CatchesUp(testRoute, 4, rate*percent/100/int(time.Second/step)) }
 			w.measure(3*time.Second, 20*time.Second)
 			share := w.committed * 100 / (20 * rate)
-			if gains && (share < 40 || share > 60) || !gains && share < 90 || light.waitMax > 0 {
+			want := min(percent, 100) * 4 / 5
+			if gains && (share < want-10 || share > want+10) || !gains && share < 90 || light.waitMax > 0 {
 				t.Errorf("%d bytes a second, a replica at %d %%: %d %% are admitted, and a light client waits %v",
 					rate, percent, share, light.waitMax)
 			}

@@ -32,6 +32,8 @@ type Facts struct {
 	RoundTrip time.Duration
 	// Lateness is how long after its time this tick has run.
 	Lateness time.Duration
+	// HasBackground says that moves or old reads share the node's bandwidth.
+	HasBackground bool
 }
 
 // Resource is what a saturated node is short of.

@@ -17,6 +17,9 @@ const (
 	// targetBases is the target in base delays otherwise. Bytes wait for the round that is under way and then take
 	// their own, so a route is busy only with more than two.
 	targetBases = 3
+	// backgroundTimes raises the target beside background work. That work makes commits longer, and has to give way before
+	// producers do.
+	backgroundTimes = 4
 	// targetLagPart bounds the target by a part of the lag limit, which followers then stay well within.
 	targetLagPart = 3
 
@@ -29,9 +32,10 @@ const (
 // window is how many bytes a route may have in flight. As in CoDel, the measure is the time that bytes spend in the
 // queue, since no number of bytes suits both a thin link and a fast disk.
 type window struct {
-	size      int
-	targetMax time.Duration // 0 before the first tick
-	limitedAt time.Time     // when a waiter was last granted
+	size          int
+	targetMax     time.Duration // 0 before the first tick
+	hasBackground bool
+	limitedAt     time.Time // when a waiter was last granted
 
 	// The shortest delays of this epoch and of the one before; 0: there was none.
 	shortest, shortestBefore time.Duration
@@ -62,7 +66,14 @@ func (w *window) base() time.Duration {
 }
 
 func (w *window) target() time.Duration {
-	return max(targetMin, min(targetBases*w.base(), w.targetMax))
+	return max(w.targetLeast(), min(targetBases*w.base(), w.targetMax))
+}
+
+func (w *window) targetLeast() time.Duration {
+	if w.hasBackground {
+		return max(targetMin, min(backgroundTimes*targetMin, w.targetMax))
+	}
+	return targetMin
 }
 
 // confirmed moves the size towards that at which commits take the target time. For each window of confirmed bytes, it
@@ -100,11 +111,12 @@ func (w *window) drained(hasWaiters bool) {
 // tick lets time pass. isBacklogged says that bytes are in flight and others wait.
 func (w *window) tick(now time.Time, f Facts, isBacklogged bool) {
 	w.targetMax = f.LagMax/targetLagPart + targetBases*f.RoundTrip
+	w.hasBackground = f.HasBackground
 	if w.epochAt.IsZero() {
 		w.epochAt = now
 	}
 	// A flood that begins at once shows no base delay, so the first probe does not wait for the end of an epoch.
-	needsProbe := isBacklogged && targetBases*w.shortest > targetMin
+	needsProbe := isBacklogged && targetBases*w.shortest > w.targetLeast()
 	isFirstProbe := needsProbe && w.shortestBefore == 0
 	if !isFirstProbe && now.Sub(w.epochAt) < max(epochMin, epochBases*min(w.base(), w.targetMax)) {
 		return

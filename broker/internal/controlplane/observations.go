@@ -197,6 +197,7 @@ func (term *controllerTerm) stepObservations() operation.Observations {
 		Throttles: map[model.NodeID]operation.Throttle{},
 		Overdue:   model.NodeID(term.overdue.Load()),
 		ToCopy:    term.bytesToCopy,
+		Written:   term.writeRates(),
 		Sizes:     term.world,
 	}
 	giving := map[model.NodeID]bool{}
@@ -204,13 +205,25 @@ func (term *controllerTerm) stepObservations() operation.Observations {
 	defer term.mu.Unlock()
 	for node, c := range term.contacts {
 		if c.report.Known {
-			obs.Throttles[node] = operation.Throttle{MostBytes: c.report.MoveBytesMax, GivenBytes: c.report.MoveBytes}
+			obs.Throttles[node] = operation.Throttle{MostBytes: c.report.MoveBytesMax, GivenBytes: c.report.MoveBytes, Load: c.report.Load}
 			giving[node] = c.report.MoveBytes > 0
 		}
 	}
 	term.copying = operation.TrackCopies(term.copying, term.plane.Image(), term.followerProgress, giving, obs.Now)
 	obs.Copying = term.copying
 	return obs
+}
+
+// writeRates is Observations.Written. It costs nothing unless a move asks.
+func (term *controllerTerm) writeRates() func(model.Partition) int64 {
+	var w placement.World
+	return func(id model.Partition) int64 {
+		if w.Image == nil {
+			w.Image = term.plane.Image()
+			term.meters.addTo(&w)
+		}
+		return w.Traffic[id].Written
+	}
 }
 
 // followerProgress is what the leader of a partition last reported of a follower. term.mu is held.

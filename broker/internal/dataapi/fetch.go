@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/admission"
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/budget"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -25,12 +27,32 @@ type FetchRequest struct {
 	Rack string
 	// IsUnmetered marks a read that is not the load of a client, such as a backup or a coordinator that loads its state.
 	IsUnmetered bool
+	// Reader makes the reading of old records background work, and Client then says whose it is. With nil, nothing waits.
+	Reader *Reader
+	Client *admission.Client
 
 	// Memory is the account that the records read are charged to; nil: no bound.
 	Memory *budget.Account
 
 	held  int  // in it, for the records read
 	whole bool // the next batch is larger than an account may hold
+}
+
+// Reader is what the backend remembers of one connection's fetches. They must not overlap. The zero value is ready.
+type Reader struct {
+	Flow bandwidth.Flow
+	// IsBehind says that the latest fetch asked for old records. Cursors has the partitions of such fetches.
+	IsBehind  bool
+	Cursors   map[model.Partition]*Cursor
+	Responses uint64
+}
+
+// Cursor is one partition in which a Reader is behind.
+type Cursor struct {
+	Chase   bandwidth.Chase
+	AskedAt time.Time
+	// Served is the number of the latest response that had records of it.
+	Served uint64
 }
 
 // Hold charges n bytes of records to the request's memory account. It returns false if there is no room. The backend

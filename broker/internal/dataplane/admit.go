@@ -32,9 +32,8 @@ type Admitter struct {
 	mu         sync.Mutex // guards controller; it comes after local.mu, and no lock is taken under it
 	controller admission.Controller
 
-	// These repeat what the controller has decided for the present period, to be read without the lock.
-	saturatedRate atomic.Int64                   // bytes a second that are admitted while the node is saturated, else 0
-	excused       atomic.Pointer[[]model.NodeID] // nil: no follower is
+	// excused repeats what the controller has decided for the present period, to be read without the lock.
+	excused atomic.Pointer[[]model.NodeID] // nil: no follower is
 
 	// throttledAt is when a throttle last held back a replica outside the ISR.
 	throttledAt atomic.Pointer[time.Time]
@@ -246,6 +245,7 @@ func (a *Admitter) tick(lateness time.Duration) {
 	}
 	self, _ := p.control.Self()
 	facts := admission.Facts{Self: self, LagMax: p.lagMax(), RoundTrip: p.peers.SlowestRoundTrip(), Lateness: lateness}
+	facts.HasBackground = p.pacer.hasBackground()
 	a.mu.Lock()
 	isNew := a.controller.Tick(now, facts)
 	report, excused := a.controller.Report(), a.controller.Excused()
@@ -257,7 +257,6 @@ func (a *Admitter) tick(lateness time.Duration) {
 	if !isNew {
 		return
 	}
-	a.saturatedRate.Store(int64(report.BytesPerSecond))
 	if isLasting(report) {
 		a.saturatedAt.Store(new(now))
 	}

@@ -7,20 +7,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
-// While the node is saturated, replicas outside the ISR get so many responses a second at the admitted rate, and at
-// least moveBytesMin in each.
-const moveResponsesPerSecond, moveBytesMin = 4, 64 << 10
-
-// moveBytes is how much of a response may be for replicas outside the ISR. The follower's in-sync replicas wait for the
-// whole response, so on a saturated link they would fall behind, and leave the ISR as soon as they had joined it.
-func (a *Admitter) moveBytes() int {
-	rate := a.saturatedRate.Load()
-	if rate == 0 {
-		return fetchBytesMax
-	}
-	return int(min(max(rate/moveResponsesPerSecond, moveBytesMin), fetchBytesMax))
-}
-
 // throttledFor is how long after holding a replica back a throttle is taken to be what limits it.
 const throttledFor = 2 * time.Second
 

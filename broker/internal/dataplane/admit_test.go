@@ -86,19 +86,3 @@ func TestBatchesThatAreNotAppendedHoldNoBytes(t *testing.T) {
 		}
 	}
 }
-
-// Whatever the link, what a saturated leader adds to a response for replicas outside the ISR takes a fraction of the
-// lag limit. A leader that is not saturated, or is fast, copies at full speed.
-func TestCatchingUpLeavesInSyncReplicasTheirTime(t *testing.T) {
-	var a Admitter
-	for rate := 256 << 10; rate < 1<<30; rate *= 2 {
-		a.saturatedRate.Store(int64(rate))
-		if bytes := a.moveBytes(); bytes > rate/4 || rate >= 4*fetchBytesMax && bytes != fetchBytesMax {
-			t.Errorf("%d bytes of a response at %d a second", bytes, rate)
-		}
-	}
-	a.saturatedRate.Store(0)
-	if bytes := a.moveBytes(); bytes != fetchBytesMax {
-		t.Errorf("%d bytes of a response without saturation", bytes)
-	}
-}

@@ -67,6 +67,7 @@ type selfChecks struct {
 	host     checkHost
 	tier     checkedTier
 	admitter checkedAdmitter
+	usage    func() usage
 	control  Control         // set by Plane.Run
 	ctx      context.Context // ends when the plane begins to close
 	cfg      *Config         // only read
@@ -91,7 +92,7 @@ type selfChecks struct {
 
 func newSelfChecks(p *Plane) selfChecks {
 	return selfChecks{
-		host: p, tier: &p.tier, admitter: &p.admitter, ctx: p.ctx, cfg: &p.cfg, disk: &p.disk,
+		host: p, tier: &p.tier, admitter: &p.admitter, usage: p.pacer.usage, ctx: p.ctx, cfg: &p.cfg, disk: &p.disk,
 		reconciled: p.image.Load, fetchersDiskWait: p.fetchers.oldestDiskWait, awakeBetween: p.awake.Between,
 	}
 }

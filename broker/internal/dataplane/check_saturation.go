@@ -1,7 +1,9 @@
 package dataplane
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,8 @@ const (
 	saturatedLasting = 2 * time.Second
 	// usersNamed is how many clients the finding names.
 	usersNamed = 3
+	// Consumers and copies are named from one part in notablePart of what is admitted.
+	notablePart = 10
 	// saturatedKept is how long the controller is told of a saturation that has ended. A node at its limit goes in and
 	// out of saturation every few seconds.
 	saturatedKept = 10 * time.Second
@@ -50,17 +54,44 @@ func (c *selfChecks) checkSaturation() (found refusal.Findings) {
 	}
 	message := fmt.Sprintf("broker %d is saturated by %s, and throttles its heaviest producers: it admits %s",
 		self, cause, megabytesPerSecond(r.BytesPerSecond))
-	var users []string
-	for _, u := range r.Users[:min(len(r.Users), usersNamed)] {
-		users = append(users,
+	if len(r.Users) > 0 {
+		message += ", most of it from " + nameUsers(r.Users)
+	}
+	message += c.usage().describe(r.BytesPerSecond / notablePart)
+	found.Advise(refusal.SeverityInfo, "BROKER_SATURATED", refusal.OfNode(self), message,
+		advice.Say("if those clients need more, add a broker, or give the brokers more of what they are short of"))
+	return found
+}
+
+func nameUsers(heaviest []admission.Usage) string {
+	var names []string
+	for _, u := range heaviest[:min(len(heaviest), usersNamed)] {
+		names = append(names,
 			fmt.Sprintf("%.100q with client id %.100q (%s)", u.Principal, u.ID, megabytesPerSecond(u.BytesPerSecond)))
 	}
-	if len(users) > 0 {
-		message += ", most of it from " + strings.Join(users, ", ")
+	return strings.Join(names, ", ")
+}
+
+// describe continues a sentence with those who use more than so many bytes a second.
+func (u usage) describe(notable int) (clauses string) {
+	var readers []admission.Usage
+	read := 0
+	for who, rate := range u.readers {
+		who.BytesPerSecond = rate
+		readers = append(readers, who)
+		read += rate
 	}
-	found.Advise(refusal.SeverityInfo, "BROKER_SATURATED", refusal.OfNode(self), message,
-		advice.Say("if those producers need more, add a broker, or give the brokers more of what they are short of"))
-	return found
+	slices.SortFunc(readers, func(a, b admission.Usage) int {
+		return cmp.Or(b.BytesPerSecond-a.BytesPerSecond, cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.ID, b.ID))
+	})
+	if read > notable {
+		clauses += fmt.Sprintf("; it sends %s to consumers, most of it to %s", megabytesPerSecond(read), nameUsers(readers))
+	}
+	if u.copiesSent+u.copiesReceived > notable {
+		clauses += fmt.Sprintf("; for replicas that move or catch up, it sends %s and receives %s",
+			megabytesPerSecond(u.copiesSent), megabytesPerSecond(u.copiesReceived))
+	}
+	return clauses
 }
 
 // checkFollowers names the followers that have held producers back, and are still much slower than the others.

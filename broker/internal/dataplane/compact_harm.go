@@ -8,6 +8,8 @@ import (
 )
 
 const (
+	// paceInterval is how often the waits of writes are judged.
+	paceInterval = 500 * time.Millisecond
 	// Compaction harms writes if they wait longer than before it, by more than this part.
 	harmPart = 4
 	// harmTrial is how long a round of compaction keeps to its rate at first, and harmHold how long after any harm.
@@ -25,13 +27,20 @@ func (w writeWaits) exceeds(usual writeWaits) bool {
 // compactionHarm watches whether writes are as fast as before the current round of compaction. Writes that begin during
 // a round have nothing to be compared with, and count as harmed.
 type compactionHarm struct {
-	syncs        meanWait
-	isCompacting atomic.Bool
-	isHarmless   atomic.Bool
+	produces, syncs meanWait
+	isCompacting    atomic.Bool
+	isHarmless      atomic.Bool
 
 	// Only the clock's:
-	usual, latest writeWaits // between rounds
-	heldUntil     time.Time
+	usual, latest       writeWaits // between rounds
+	judgedAt, heldUntil time.Time
+}
+
+func (h *compactionHarm) tick(now time.Time) {
+	if now.Sub(h.judgedAt) >= paceInterval {
+		h.judgedAt = now
+		h.judge(now, h.produces.take())
+	}
 }
 
 // judge is called after each paceInterval, with the mean wait of its produces.

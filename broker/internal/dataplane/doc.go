@@ -31,7 +31,7 @@
 //   - A fault of one log takes one replica offline. A full disk takes none.
 //   - An idle replica does not change: whoever changes a replica activates it before releasing its lock.
 //   - Lock order: Plane.mu, local.mu, then session.mu, gathering.mu, Admitter.mu, or lanes.mu and fetcher.mu;
-//     callbacks of others run without any of them.
+//     pacer.mu comes after local.mu too; callbacks of others run without any of them.
 //
 // Admission has two owners. Admitter has the node's windows and queues, under its own lock. Each replica's ledger has
 // the bytes that its batches hold, under local.mu. Only the files admit*.go touch their fields. Produce calls admit and
@@ -97,9 +97,13 @@
 //	lanes.go          a second fetcher for partitions with much to copy
 //	session.go        the leader's side of replication
 //	buffers.go        pooled read buffers
-//	throttle.go       the bound on copies outside the ISR
+//	throttle.go       a token bucket
 //	replica_quota.go  Kafka's throttles of single replicas
-//	pace.go           that bound follows the waits of producers
+//	pacer.go          pacer: the node's bandwidth budget, and uploads under it
+//	pacer_copies.go   what replicas outside the ISR get of it
+//	pacer_reads.go    what consumers of old records get of it
+//	pacer_probes.go   measuring queues, and asking followers what they can take
+//	pacer_users.go    who uses the bandwidth, for health
 //	isr.go            ISR proposals
 //	copies.go         copies that cannot lead: what the controller is told of them
 //	loss.go           logs that lack records when they are opened

@@ -49,6 +49,8 @@ type fetcher struct {
 	wire  peer.FetchRequest     // reused, only by the fetcher's goroutine
 	news  peer.FetchResponse    // the same
 	syncs []segment.SyncRequest // the same
+	// inSyncBytes is the part of the present response that is for replicas in the ISR; the same.
+	inSyncBytes int
 }
 
 // member is one partition that the fetcher copies. The fetcher's mutex guards it.
@@ -343,6 +345,7 @@ func (f *fetcher) apply() error {
 	im := f.plane.control.Image()
 	isLeaderOld := mayGuessStarts(im, f.leader)
 	bytes := 0
+	f.inSyncBytes = 0
 	f.onDisk.begin()
 	for i := range f.news.Partitions {
 		news := &f.news.Partitions[i]
@@ -385,10 +388,13 @@ func (f *fetcher) apply() error {
 	f.onDisk.end()
 	now := time.Now()
 	f.lanes.inflow.add(now, bytes)
+	var synced time.Duration
 	if hasSyncs {
-		f.plane.checks.noteSync(now, now.Sub(began))
-		f.plane.compactionHarm.syncs.add(now.Sub(began))
+		synced = now.Sub(began)
+		f.plane.checks.noteSync(now, synced)
+		f.plane.compactionHarm.syncs.add(synced)
 	}
+	f.plane.pacer.noteCopied(f.inSyncBytes, bytes-f.inSyncBytes, synced)
 	if len(doubted) > 0 {
 		f.plane.claimLead(f.ctx, doubted)
 	}
@@ -437,6 +443,7 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 		return false, l.appendError(err)
 	}
 	hadBatches := len(data.Batches) > 0
+	self, _ := f.plane.control.Self()
 	refused := hadBatches && f.plane.disk.full.Load()
 	l.mu.Lock()
 	if refused || l.changing != nil {
@@ -462,6 +469,10 @@ func (f *fetcher) append(m *member, news *peer.FetchResult, syncing *sync.WaitGr
 	}
 	isStartUntold := min(data.LogStart, log.LogStart()) > m.start
 	data.LogStart = 0
+	if hadBatches && l.assigned != nil && model.HasNode(l.assigned.ISR, self) {
+		f.inSyncBytes += len(news.Batches)
+		l.noteAppended(time.Now(), data.From, len(data.Batches))
+	}
 	needSync, err := l.takeFetched(data)
 	if needSync && l.changing == nil {
 		syncing.Add(1)

@@ -23,7 +23,8 @@ func (p *Plane) clockLoop() {
 		p.expireEarly(now)
 		p.flushIntervals(now)
 		p.noteStalls(now, &stalled)
-		p.paceBulkWork(now)
+		p.compactionHarm.tick(now)
+		p.pacer.tick()
 	}
 }
 

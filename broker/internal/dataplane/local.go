@@ -72,7 +72,8 @@ type local struct {
 	epochAt      time.Time // when this node heard of the newest leader epoch
 	minISR       int
 
-	appended int64 // bytes that producers have added while this node led
+	appended atomic.Int64 // bytes that producers have added, here or at a leader that this replica was in sync with
+	recent   recentEnds
 
 	reported *sizes      // by the latest report; nil before the first
 	idleAs   fingerprint // as it was when it last became idle

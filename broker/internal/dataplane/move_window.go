@@ -3,6 +3,7 @@ package dataplane
 import "time"
 
 const (
+	moveBytesMin = 64 << 10
 	// moveDelay is how much longer a fetch round may become for the sake of replicas outside the ISR.
 	moveDelay = 250 * time.Millisecond
 	// roundsPerBase bounds how long one slow round at the smallest window can excuse slow rounds at larger windows.

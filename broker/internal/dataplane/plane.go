@@ -62,8 +62,8 @@ type Config struct {
 	// MoveBytesPerSecond bounds what is sent to replicas outside the ISR, over
 	// all partitions; 0 is no bound.
 	MoveBytesPerSecond int64
-	// MovesMayRise makes that a floor, above which moves go while they do not hold producers up.
-	MovesMayRise bool
+	// CapacityBytesPerSecond is what the node can send, and what it can receive; 0: it learns that.
+	CapacityBytesPerSecond int64
 	// InternalBytesMax is the size from which a log of an internal topic is due for a snapshot; 0 is the default.
 	InternalBytesMax int64
 	// DiskReserveBytes is the free space below which appends are refused; 0 none.
@@ -217,8 +217,7 @@ type Plane struct {
 	resting       atomic.Int32  // polls over many partitions, between two looks
 	unpacking     chan struct{} // holds a token for each look-up by time: batches may unpack to a lot
 	news          sleep.Signal  // fires when another image was carried out
-	throttle      throttle
-	pace          movePace
+	pacer         *pacer
 	quotas        atomic.Pointer[replicaQuotas]
 	disk          diskState
 	tails         tails
@@ -259,7 +258,7 @@ func Open(cfg Config) (*Plane, error) {
 	p.producersWanted = make(chan struct{}, 1)
 	p.producers.turn = make(chan struct{}, 1)
 	p.cachePool = segment.NewCachePool(cfg.Memory)
-	p.throttle.rate.Store(cfg.MoveBytesPerSecond)
+	p.pacer = newPacer(p)
 	p.tier = newNodeTier(p)
 	p.checks = newSelfChecks(p)
 	p.freeGradually()
@@ -295,6 +294,7 @@ func (p *Plane) Run(control Control, peers Peers) {
 	peers.Handle(methodPermit, peer.MembersOnly, p.answerPermit)
 	peers.Handle(methodHold, peer.MembersOnly, p.answerHold)
 	peers.Handle(methodInflow, peer.MembersOnly, p.answerInflow)
+	peers.Handle(methodProbe, peer.MembersOnly, peer.Decoded(p.pacer.answerProbe))
 	p.start(p.compactLoop)
 	p.start(p.retentionLoop)
 	p.start(p.deletionLoop)

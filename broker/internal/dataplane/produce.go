@@ -240,13 +240,14 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 	}, lease)
 	if !out.Duplicate {
 		l.dirty = true
-		l.appended += int64(size)
+		l.noteAppended(now, end, size)
 		l.gather(end, size)
 	}
 	l.mu.Unlock()
 
 	if !out.Duplicate {
 		p.metrics.ProduceBytes.Add(float64(size))
+		p.pacer.noteProduced(size)
 		l.meterWrite(part)
 	}
 	p.finish(finished)
@@ -318,7 +319,8 @@ func (p *Plane) countProduce(call *produceCall, err error) (took time.Duration) 
 		p.metrics.ProduceAccepted.Inc()
 		took = time.Since(call.started)
 		p.metrics.ProduceLatency.Observe(took.Seconds())
-		p.pace.produces.add(took)
+		p.pacer.noteCommit(took)
+		p.compactionHarm.produces.add(took)
 	case refusal.As(err) != nil:
 		p.metrics.ProduceRefused.Inc()
 		if refusal.Is(err, refusal.NotLeader) {

@@ -43,6 +43,7 @@ func (q *poll) notify() { sleep.Wake(q.wake) }
 // Fetch implements kafka.Backend.
 func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {
 	out := &fetched{results: make([]dataapi.FetchResult, len(request.Partitions))}
+	out.backlog = p.pacer.beginFetch(ctx, request)
 	out.standing = p.confirmFetch(ctx, request)
 	p.fetch(ctx, request, out)
 	out.refuseStalled(request)
@@ -54,6 +55,7 @@ func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataap
 		total += len(out.results[i].Records)
 	}
 	p.metrics.FetchConsumer.Add(float64(total))
+	p.pacer.endFetch(request, out, total)
 	p.meterReads(request, out.results)
 	return dataapi.FetchResponse{Partitions: out.results, Release: out.release}
 }
@@ -70,6 +72,7 @@ type fetched struct {
 
 	hasStored bool // some of the records are from the remote store
 	standing  standing
+	backlog   oldReads
 }
 
 func (f *fetched) release() {
@@ -166,25 +169,34 @@ func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough boo
 	request.Drop()
 	out.refused, out.isAhead, out.short, out.stalled = false, false, 0, out.stalled[:0]
 	out.hasStored = false
+	out.backlog.parts = out.backlog.parts[:0]
 	total := 0
 	for i := range request.Partitions {
-		part := &request.Partitions[i]
-		maxBytes := min(part.MaxBytes, request.MaxBytes-total)
-		result, lent := p.read(request, i, maxBytes, total == 0, out)
-		if result.LogStart <= part.Offset && part.Offset < result.HighWatermark && refusal.Is(result.Err, refusal.OffsetOutOfRange) {
-			// The log has deleted it meanwhile, but the remote store may have it.
-			result, lent = p.read(request, i, maxBytes, total == 0, out)
-		}
-		if lent.memory != nil {
-			out.lent = append(out.lent, lent)
-		}
-		out.results[i] = result
+		result := p.readPartition(request, i, min(request.Partitions[i].MaxBytes, request.MaxBytes-total), total == 0, out)
 		total += len(result.Records)
-		out.refused = out.refused || result.Err != nil
 		enough = enough || result.Diverging != nil || result.ReadFrom != model.NoNode
 	}
-	enough = enough || out.hasStored // The store gives one block at a time, however long the fetch waits for more.
+	enough = p.readBacklog(request, out, total) > 0 || enough // A turn does not grow while the fetch waits.
+	enough = enough || out.hasStored                          // The store gives one block at a time, however long the fetch waits for more.
 	return enough || out.refused || total >= request.MinBytes && (total > 0 || len(out.stalled) == 0)
+}
+
+// readPartition puts the result of read into the response.
+func (p *Plane) readPartition(
+	request *dataapi.FetchRequest, index, maxBytes int, atLeastOne bool, out *fetched,
+) *dataapi.FetchResult {
+	offset := request.Partitions[index].Offset
+	result, lent := p.read(request, index, maxBytes, atLeastOne, out)
+	if result.LogStart <= offset && offset < result.HighWatermark && refusal.Is(result.Err, refusal.OffsetOutOfRange) {
+		// The log has deleted it meanwhile, but the remote store may have it.
+		result, lent = p.read(request, index, maxBytes, atLeastOne, out)
+	}
+	if lent.memory != nil {
+		out.lent = append(out.lent, lent)
+	}
+	out.results[index] = result
+	out.refused = out.refused || result.Err != nil
+	return &out.results[index]
 }
 
 // read answers one partition. AtLeastOne lets the first batch exceed maxBytes.
@@ -232,6 +244,10 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 			return result, buffer{}
 		}
 	}
+	oldUntil := part.Offset
+	if part.Offset < readable {
+		oldUntil = min(l.recent.since(time.Now(), end), readable)
+	}
 	l.mu.Unlock()
 	switch {
 	case leads && !l.mayServe(out.standing, part.Offset < result.HighWatermark):
@@ -244,6 +260,8 @@ func (p *Plane) read(request *dataapi.FetchRequest, index, maxBytes int, atLeast
 		result.Err = outOfRange(part.ID, part.Offset, result.LogStart, end)
 		return result, buffer{}
 	case part.Offset >= readable || maxBytes <= 0 && !atLeastOne:
+		return result, buffer{}
+	case isBacklog(log, part.Offset, oldUntil, localStart) && out.backlog.putsOff(request, index, l):
 		return result, buffer{}
 	case part.Offset < localStart:
 		want := tier.Want{From: part.Offset, UpTo: readable, LocalStart: localStart, MaxBytes: maxBytes, AtLeastOne: atLeastOne}

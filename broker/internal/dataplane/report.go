@@ -21,13 +21,14 @@ func (p *Plane) Report() membership.Report {
 			TotalBytes: p.disk.total.Load(), FreeBytes: p.disk.free.Load(), Known: p.disk.known.Load(), Full: p.disk.full.Load(),
 			ReserveBytes: p.cfg.DiskReserveBytes, HeldBytes: &held,
 		},
-		Partial:      true,
-		Bytes:        map[model.Partition]int64{},
-		Tails:        map[model.Partition]placement.Tail{},
-		MoveBytesMax: p.throttle.rate.Load(), MoveBytes: p.pace.given.Load(),
+		Partial:    true,
+		Bytes:      map[model.Partition]int64{},
+		Tails:      map[model.Partition]placement.Tail{},
+		Load:       p.pacer.load(),
 		SeeksStore: p.tier.seeksStore(),
 		Known:      isKnown,
 	}
+	report.MoveBytesMax, report.MoveBytes = p.pacer.copyRates()
 	report.IsSaturated = p.admitter.wasSaturated(time.Now())
 	report.IsThrottling = report.IsSaturated && time.Since(p.admitter.Saturation().Until) < throttlingKept
 	namesAll := p.all.len() <= progressAllMax

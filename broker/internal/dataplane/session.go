@@ -1,12 +1,14 @@
 package dataplane
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -34,6 +36,7 @@ type session struct {
 	moved   int    // the part of sent that is for replicas outside the ISR
 	added   int    // bytes that producers have added to those since the response before
 	window  moveWindow
+	copier  copier
 
 	began time.Time
 	asked atomic.Int64 // when the latest request came, in nanoseconds since began
@@ -71,9 +74,12 @@ type follow struct {
 	position  peer.FetchPosition // where the follower stands; written under local.mu
 	sentHigh  model.Offset       // what it was last told
 	sentStart model.Offset
-	// Bytes that producers added since it follows, of which it was given fresh less.
-	seen, fresh int64
-	calm        bool // in session.calm
+	chase     bandwidth.Chase
+	// offered is where the log ended when the follower was last allowed batches, or needed none; -1: never.
+	offered model.Offset
+	// place orders a response. It is 0 in the ISR; see laggard.place.
+	place int64
+	calm  bool // in session.calm
 }
 
 // OpenSession implements peer.FetchHandler.
@@ -82,6 +88,7 @@ func (p *Plane) OpenSession(from peer.Identity) (peer.FetchSession, error) {
 		return nil, refusal.New(refusal.NodeNotReady, "node "+from.Node.String(), "the leader is starting or stopping", "retry")
 	}
 	s := &session{plane: p, from: from, began: time.Now(), parts: map[model.Partition]*follow{}, wake: make(chan struct{}, 1)}
+	s.copier = copier{pacer: p.pacer, follower: from.Node}
 	wake := func() { sleep.Wake(s.wake) }
 	s.refill, s.forget = time.AfterFunc(time.Hour, wake), context.AfterFunc(p.ctx, wake)
 	return s, nil
@@ -129,7 +136,7 @@ func (s *session) Begin(request *peer.FetchRequest, response *peer.FetchResponse
 	for i := range request.Changed {
 		s.follow(&request.Changed[i], response)
 	}
-	s.left = budget{bytes: request.MaxBytes, move: min(s.window.bytes(), s.plane.admitter.moveBytes())}
+	s.left = budget{bytes: request.MaxBytes, move: s.window.bytes()}
 	s.confirmed.Store(s.answered.Load()) // last, when the partitions that it has left are gone from the session
 	if c := &s.plane.confirmations; c.waiting.Load() > 0 {
 		c.asked.Fire()
@@ -201,7 +208,7 @@ func (s *session) follow(position *peer.FetchPosition, response *peer.FetchRespo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if f == nil {
-		f = &follow{session: s, local: l, seen: l.appended}
+		f = &follow{session: s, local: l, chase: bandwidth.NewChase(l.appended.Load()), offered: -1}
 		s.parts[position.Partition] = f
 		l.follows = append(l.follows, f)
 	}
@@ -233,18 +240,19 @@ type budget struct {
 	bytes     int           // left for replicas in the ISR, then for the others
 	move      int           // left for replicas outside the ISR
 	throttled time.Duration // until the first of the buckets that held a partition back has room; 0: none did
-	fresh     bool          // what was allowed last is not of the throttle
-	quotas    quotaPair     // that count for what was allowed last
 }
 
 // collect answers every partition with news: it notes the follower's progress,
 // which may commit records, and adds batches as far as the budget goes.
 func (s *session) collect(left *budget, response *peer.FetchResponse) {
-	for _, f := range s.take() {
+	news := s.take()
+	slices.SortStableFunc(news, func(a, b *follow) int { return cmp.Compare(a.place, b.place) })
+	for _, f := range news {
 		if s.parts[f.position.Partition] == f {
 			s.collectOne(f, left, response)
 		}
 	}
+	left.throttled = s.copier.endPass()
 	if len(s.joining) > 0 {
 		s.plane.isr.add(s.joining...) // together, so that one proposal has them all
 		s.joining = nil
@@ -263,16 +271,13 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 	}
 	l.activate()
 	inSync := l.assigned != nil && model.HasNode(l.assigned.ISR, s.from.Node) && l.assigned.Impairment(s.from.Node) == nil
-	if !inSync {
-		left.quotas = s.plane.quotas.Load().of(l.id, s.from.Node)
-	}
+	lagging := f.asLaggard(inSync)
 	want := s.window.partitionBytes(int(f.position.MaxBytes))
 	if behind := f.position.Offset < l.released(); behind {
+		want = max(0, min(want, left.bytes))
 		if !inSync {
-			s.added += int(l.appended - f.seen)
+			want = s.copier.allow(&lagging, max(0, min(want, left.move)))
 		}
-		f.fresh, f.seen = min(f.fresh+l.appended-f.seen, freshMost), l.appended
-		want = s.plane.allow(left, want, inSync, &f.fresh)
 		if want == 0 {
 			s.mark(f, left.bytes <= 0) // the rest goes with the next answer
 		}
@@ -305,6 +310,9 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		err = errNotLeading(l.id)
 	}
 	log, end := l.log, l.released()
+	if want > 0 {
+		f.offered = end
+	}
 	f.ahead = refusal.Is(err, refusal.UnknownLeaderEpoch) || refusal.Is(err, refusal.IneligibleReplica)
 	ahead := f.ahead
 	isBulk := l.ledger.isBulk(now)
@@ -333,13 +341,14 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		response.Partitions = append(response.Partitions, peer.FetchResult{Partition: l.id, Reason: reasonOf(l.readError(err))})
 		return
 	}
-	if !inSync {
-		s.joining = append(s.joining, l)
-		s.moved += len(data.Batches)
-		l.ledger.catchesUp(s.from.Node, len(data.Batches))
-	}
 	s.sent += len(data.Batches)
-	s.plane.spend(left, len(data.Batches), inSync, &f.fresh)
+	left.bytes -= len(data.Batches)
+	if inSync {
+		s.plane.pacer.noteSent(len(data.Batches))
+		s.plane.metrics.FetchFollower.Add(float64(len(data.Batches)))
+	} else {
+		s.spendOutside(l, &lagging, len(data.Batches))
+	}
 	noted := len(response.Partitions)
 	f.note(data, !keepsOwnStart && data.LogStart > max(f.sentStart, f.position.LogStart), response)
 	if len(response.Partitions) > noted {
@@ -422,61 +431,12 @@ func (s *session) addCalm(response *peer.FetchResponse) {
 	s.calm = s.calm[:0]
 }
 
-// A throttled follower gets what producers added once it is freshLeast, and at most
-// freshMost of it at once.
-const freshLeast, freshMost = 64 << 10, 8 << 20
-
-// allow is how many bytes one partition may still have of a response. Replicas
-// outside the ISR also need room under the move throttle. What producers added since they
-// follow is theirs without it: otherwise a copy of a partition that is written faster than
-// the throttle allows would never catch up.
-func (p *Plane) allow(left *budget, want int, inSync bool, fresh *int64) int {
-	want = min(want, left.bytes)
-	if want > 0 && !inSync {
-		allowed, now, last := min(want, left.move), time.Now(), &p.throttle
-		for _, bucket := range [...]*throttle{&p.throttle, left.quotas[0], left.quotas[1]} {
-			if bucket != nil && allowed > 0 {
-				allowed, last = bucket.take(allowed, now), bucket
-			}
-		}
-		if allowed == 0 && left.move > 0 {
-			p.admitter.noteThrottled(now)
-		}
-		if left.fresh = allowed == 0 && left.move > 0 && *fresh >= freshLeast; left.fresh {
-			allowed = int(min(int64(want), int64(left.move), *fresh))
-		}
-		if allowed == 0 && left.move > 0 {
-			if wait := last.untilRefilled(); left.throttled == 0 || wait < left.throttled {
-				left.throttled = wait
-			}
-			p.metrics.ReplicateThrottled.Inc()
-		}
-		want = allowed
-	}
-	return max(want, 0)
-}
-
-// spend takes the bytes of an answer off the budget, and off the throttle unless they were
-// given as fresh ones.
-func (p *Plane) spend(left *budget, n int, inSync bool, fresh *int64) {
-	left.bytes -= n
-	if inSync {
-		*fresh = 0
-		p.metrics.FetchFollower.Add(float64(n))
-		return
-	}
-	left.move -= n
-	if left.fresh {
-		*fresh -= int64(n)
-	} else {
-		p.throttle.spend(n)
-		for _, bucket := range left.quotas {
-			if bucket != nil {
-				bucket.spend(n)
-			}
-		}
-	}
-	left.fresh = false
-	p.pace.gave(n)
-	p.metrics.FetchMove.Add(float64(n))
+// spendOutside counts what a replica outside the ISR has got.
+func (s *session) spendOutside(l *local, g *laggard, bytes int) {
+	s.joining = append(s.joining, l)
+	s.moved += bytes
+	s.left.move -= bytes
+	s.copier.spend(g, bytes)
+	l.ledger.catchesUp(s.from.Node, bytes)
+	s.plane.metrics.FetchMove.Add(float64(bytes))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/admission"
 	"github.com/ister-mq/ister/broker/internal/budget"
+	"github.com/ister-mq/ister/broker/internal/dataapi"
 )
 
 const (
@@ -52,6 +53,7 @@ type connection struct {
 	fetches   sync.WaitGroup
 	polls     pace // owned by the reader
 	session   *fetchSession
+	reading   dataapi.Reader // owned by the writer
 	// out is the writer's while it has calls in hand, and the reader's while the queue is
 	// idle, so that most answers need no other goroutine.
 	out    output

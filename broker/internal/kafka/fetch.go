@@ -103,6 +103,7 @@ func (c *connection) startFetch(ctx context.Context, k *call, body []byte) error
 		return c.refuse(k.header, "body is malformed")
 	}
 	f.view, f.req.Memory = k.view, c.memory
+	f.req.Reader, f.req.Client = &c.reading, c.client()
 	partitionsMax := fetchSparePartitions + 2*f.view.Image.PartitionCount()
 	if n := f.count(); n > partitionsMax {
 		defer c.finish(k)

@@ -3,6 +3,7 @@ package membership
 import (
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/traffic"
@@ -27,6 +28,8 @@ type Report struct {
 	// no bound. MoveBytes is the recent rate.
 	MoveBytesMax int64 `json:"move_bytes_max,omitempty"`
 	MoveBytes    int64 `json:"move_bytes,omitempty"`
+	// Load is zero from a release that does not measure it.
+	Load bandwidth.Load `json:"load,omitzero"`
 	// ListenersInUse names the Kafka listeners on which clients have produced or fetched since the start.
 	ListenersInUse []string `json:"listeners_in_use,omitempty"`
 	// SeeksStore reports that the node is configured with a remote store, but the metadata does not yet say that the

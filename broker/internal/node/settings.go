@@ -95,8 +95,10 @@ type Config struct {
 	// MoveBytesPerSecond bounds what this node sends to replicas outside the
 	// ISR, in bytes/s over all partitions; 0 is no bound.
 	MoveBytesPerSecond int64
-	// MovesMayRise makes that a floor, since nobody has set it.
+	// MovesMayRise lifts that bound, since nobody has set it.
 	MovesMayRise bool
+	// CapacityBytesPerSecond is what this node can send, and what it can receive. With 0 it learns that.
+	CapacityBytesPerSecond int64
 	// CompactionMemoryBytes bounds the memory for keys while a log is compacted, and
 	// CompactionBytesPerSecond what that reads and writes; 0 is no bound.
 	CompactionMemoryBytes, CompactionBytesPerSecond int64
@@ -223,8 +225,11 @@ var Settings = []Setting{
 	{"default-partitions", TypeInteger, "1", "partitions of topics for which a Kafka client gives no number", between(1, metadata.TopicPartitionsMax, func(c *Config) *int { return &c.DefaultPartitions })},
 	{"default-replication-factor", TypeInteger, "3", "replicas of topics for which a Kafka client gives no number; fewer while there are fewer brokers", between(1, metadata.ReplicasMax, func(c *Config) *int { return &c.DefaultReplicas })},
 	{"move-bytes-per-second", TypeBytes, "64MiB",
-		"bound on what this node sends to replicas being moved; 0: none; unless it is set, moves go faster while that is harmless",
+		"bound on what this node sends to replicas being moved; 0: none; unless it is set, moves get what clients leave",
 		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.MoveBytesPerSecond })},
+	{"capacity-bytes-per-second", TypeBytes, "0",
+		"what this node can send, and what it can receive; 0: it learns that from queueing delay",
+		bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CapacityBytesPerSecond })},
 	{"compaction-memory-bytes", TypeBytes, "64MiB", "memory for keys while a compacted topic's log is cleaned, 32 bytes for each", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.CompactionMemoryBytes })},
 	{"compaction-bytes-per-second", TypeBytes, "32MiB", "bound on what compaction reads and writes; 0: none. Unless it is set, compaction may go faster while that slows no writes", bytesOf(userinput.Rate, func(c *Config) *int64 { return &c.CompactionBytesPerSecond })},
 	{"disk-reserve-bytes", TypeBytes, "256MiB", "free disk space below which appends are refused", bytesOf(userinput.Size, func(c *Config) *int64 { return &c.DiskReserveBytes })},
@@ -409,4 +414,12 @@ func duration(field func(*Config) *time.Duration) func(*Config, string) error {
 		*field(c), err = userinput.Duration(v)
 		return err
 	}
+}
+
+// moveBound is the bytes a second that moves must not exceed, or 0.
+func (c Config) moveBound() int64 {
+	if c.MovesMayRise {
+		return 0
+	}
+	return c.MoveBytesPerSecond
 }

@@ -141,7 +141,7 @@ func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
 		}
 		return waiting(refusal.NotEnoughReplicas, "%s: at min ISR, and out of sync on %s, so it is not moved", v.image.PartitionName(p.ID), nodesOf(placement.OutOfSync(p)))
 	}
-	if !v.slots.take(adding, p) {
+	if !v.slots.take(v.op, adding, p) {
 		return step{lane: newLane(p.Leader, adding)}
 	}
 	return v.advance(m, metadata.MoveAdding, "")

@@ -3,6 +3,7 @@ package operation
 import (
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -26,13 +27,18 @@ type Observations struct {
 	Overdue model.NodeID
 	// ToCopy tells how many bytes a new replica of a partition copies. Nil: no size is known.
 	ToCopy func(*metadata.Partition) (bytes int64, isKnown bool)
+	// Written tells the bytes a second that producers write to a partition. Nil: that is not known.
+	Written func(model.Partition) int64
 	// Sizes gathers the sizes of all replicas and disks. It is called only when an operation plans. Nil: none is known.
 	Sizes func() placement.World
 }
 
 // Throttle is the bound of one node on such data, in bytes per second (0: none), and what it
 // has given of late.
-type Throttle struct{ MostBytes, GivenBytes int64 }
+type Throttle struct {
+	MostBytes, GivenBytes int64
+	Load                  bandwidth.Load
+}
 
 // ReplicaProgress is how far one replica has copied.
 type ReplicaProgress struct {

@@ -3,17 +3,22 @@ package operation
 import (
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
 
 // What copies at the same time is bounded by bytes as well as by Limits. A replica counts with its size, up to
-// largeBytes: beyond that it is a stream whose rate the throttle bounds. An unknown size counts as large.
+// largeBytes: beyond that it is a stream whose rate the budget bounds. An unknown size counts as large.
 const (
 	largeBytes   = 16 << 20
 	bytesPerNode = 10 * largeBytes
 	bytesTotal   = 50 * largeBytes
 )
+
+// A new replica also gets what producers write meanwhile, which nothing can slow. So a node begins no more moves once
+// those live writes take one part in livePart of its spare bandwidth.
+const livePart = 4
 
 // inFlight is what is being copied.
 type inFlight struct {
@@ -32,6 +37,49 @@ type slots struct {
 	toCopy func(*metadata.Partition) (int64, bool)
 	total  inFlight
 	byNode map[model.NodeID]inFlight
+	live   liveWrites
+}
+
+// liveWrites are the bytes a second that producers write to the replicas that are being added.
+type liveWrites struct {
+	written        func(model.Partition) int64
+	throttles      map[model.NodeID]Throttle
+	sent, received map[model.NodeID]int64
+	// isUsed has the nodes at which an operation copies. It may always begin one move, or another operation whose move
+	// does not end would stop it.
+	isUsed map[operationAt]bool
+}
+
+type operationAt struct {
+	operation model.OperationID
+	node      model.NodeID
+}
+
+func (w *liveWrites) put(o *metadata.Operation, adding []model.NodeID, p *metadata.Partition) {
+	if w.written == nil {
+		return
+	}
+	rate := w.written(p.ID)
+	w.isUsed[operationAt{o.ID, p.Leader}] = true
+	for _, id := range adding {
+		w.isUsed[operationAt{o.ID, id}] = true
+		w.sent[p.Leader] += rate
+		w.received[id] += rate
+	}
+}
+
+func (w *liveWrites) haveRoom(o *metadata.Operation, adding []model.NodeID, leader model.NodeID) bool {
+	isFull := func(id model.NodeID, live int64, use bandwidth.Use) bool {
+		return w.isUsed[operationAt{o.ID, id}] && live >= use.Spare()/livePart
+	}
+	// A target keeps these writes after the move, so nothing is gained by guessing its capacity.
+	isFullTarget := func(id model.NodeID) bool {
+		use := w.throttles[id].Load.Received
+		return use.Capacity > 0 && isFull(id, w.received[id], use)
+	}
+	source := w.throttles[leader].Load.Sent
+	isFullSource := source.Clients > 0 && isFull(leader, w.sent[leader], source)
+	return !isFullSource && !slices.ContainsFunc(adding, isFullTarget)
 }
 
 // newSlots counts what is under way. Moves to a fenced node hold no slot: they copy nothing, and must not hold up the
@@ -43,11 +91,17 @@ func newSlots(im *metadata.Image, obs Observations) *slots {
 		byNode: map[model.NodeID]inFlight{},
 		taken:  map[model.Partition]bool{},
 	}
+	if im.MoveThrottle.Mode != metadata.ThrottleOff {
+		s.live = liveWrites{
+			written: obs.Written, throttles: obs.Throttles,
+			sent: map[model.NodeID]int64{}, received: map[model.NodeID]int64{}, isUsed: map[operationAt]bool{},
+		}
+	}
 	isFenced := func(id model.NodeID) bool { return !im.Unfenced(id) }
 	for _, o := range im.LiveOperations() {
 		for m := range o.Moves.In(metadata.MoveAdding) {
 			if p := im.Partition(m.Partition); p != nil && !slices.ContainsFunc(p.Adding, isFenced) {
-				s.put(p.Adding, p)
+				s.put(o, p.Adding, p)
 			}
 		}
 	}
@@ -63,7 +117,8 @@ func (s *slots) bytesOf(p *metadata.Partition) int64 {
 	return largeBytes
 }
 
-func (s *slots) put(adding []model.NodeID, p *metadata.Partition) {
+func (s *slots) put(o *metadata.Operation, adding []model.NodeID, p *metadata.Partition) {
+	s.live.put(o, adding, p)
 	bytes := s.bytesOf(p)
 	s.total = s.total.plus(bytes)
 	s.byNode[p.Leader] = s.byNode[p.Leader].plus(bytes)
@@ -79,11 +134,12 @@ func (s *slots) isNodeFull(id model.NodeID) bool {
 
 // take takes the slots of one more move, or none and reports false. Any room will do, or small replicas would keep a
 // large replica waiting. So the answer is the same for all moves between the same nodes, which lanes rely on.
-func (s *slots) take(adding []model.NodeID, p *metadata.Partition) bool {
+func (s *slots) take(o *metadata.Operation, adding []model.NodeID, p *metadata.Partition) bool {
 	isClusterFull := s.total.moves >= s.limits.MovesTotal || s.total.bytes >= bytesTotal
-	if isClusterFull || s.isNodeFull(p.Leader) || slices.ContainsFunc(adding, s.isNodeFull) {
+	hasFullNode := s.isNodeFull(p.Leader) || slices.ContainsFunc(adding, s.isNodeFull)
+	if isClusterFull || hasFullNode || !s.live.haveRoom(o, adding, p.Leader) {
 		return false
 	}
-	s.put(adding, p)
+	s.put(o, adding, p)
 	return true
 }

@@ -42,6 +42,8 @@ type Source struct {
 	Producers func(model.Offset) []byte
 	// KeepsEpochs makes the manifest keep the leader epoch history, which needs format level 4.
 	KeepsEpochs bool
+	// Pace returns when a chunk of about so many bytes may be sent. It may be nil.
+	Pace func(ctx context.Context, bytes int)
 }
 
 // Change is a manifest that has been written to the store, but is not committed yet.
@@ -184,6 +186,9 @@ func (s *Store) uploadChunks(
 		read := func(room []byte, at model.Offset, maxBytes int) ([]byte, error) {
 			return src.Log.ReadInto(room, at, maxBytes, end, true)
 		}
+		if src.Pace != nil {
+			src.Pace(ctx, s.expectedBytes(src.Log, from, end))
+		}
 		u, size := &upload{}, int64(s.roomFor(src.Log, from, end))
 		if uploads = append(uploads, u); s.uploads.Acquire(ctx, size) != nil {
 			u.err = ctx.Err()
@@ -218,7 +223,11 @@ func (s *Store) uploadChunks(
 
 // roomFor is the buffer size for the chunk that begins at from: one and a half times the chunk's expected size.
 func (s *Store) roomFor(log *segment.Log, from, end model.Offset) int {
-	return int(min(log.BytesBetween(from, end), int64(s.cfg.ChunkBytes))) * 3 / 2
+	return s.expectedBytes(log, from, end) * 3 / 2
+}
+
+func (s *Store) expectedBytes(log *segment.Log, from, end model.Offset) int {
+	return int(min(log.BytesBetween(from, end), int64(s.cfg.ChunkBytes)))
 }
 
 // blockReader gives the batches of a block. It may read them into room.

@@ -36,7 +36,7 @@ var layers = [][]string{
 	{"broker/internal/refusal", "admin/adminv1/adminv1connect"},
 	{"broker/internal/record", "broker/internal/trie", "broker/internal/placement/tuning"},
 	// decisions
-	{"broker/internal/share", "broker/internal/access", "broker/internal/admission", "broker/internal/placement/home"},
+	{"broker/internal/share", "broker/internal/access", "broker/internal/admission", "broker/internal/bandwidth", "broker/internal/placement/home"},
 	{"broker/internal/metadata", "broker/internal/replication", "broker/internal/group", "broker/internal/txn"},
 	{"broker/internal/placement", "broker/internal/registry", "broker/internal/tiering"},
 	{"broker/internal/traffic"},
@@ -89,7 +89,7 @@ var decisions = []string{
 	"broker/internal/model", "broker/internal/refusal", "broker/internal/record", "broker/internal/access",
 	"broker/internal/loadcheck", "internal/leaf/room",
 	"broker/planner", "broker/internal/membership", "scenarios/internal/effect", "broker/internal/registry",
-	"broker/internal/tiering", "broker/internal/admission", "broker/internal/placement/home", "broker/internal/traffic",
+	"broker/internal/tiering", "broker/internal/admission", "broker/internal/bandwidth", "broker/internal/placement/home", "broker/internal/traffic",
 }
 
 var impure = map[string]string{

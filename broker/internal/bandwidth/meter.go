@@ -1,0 +1,54 @@
+package bandwidth
+
+import "time"
+
+// Rank says whether bytes may be held back, and whether they are the load of clients.
+type Rank int
+
+// The ranks.
+const (
+	// Client bytes are those of producers, of in-sync replicas and of readers near the end.
+	Client Rank = iota
+	// Exempt bytes are no lasting load, but must not wait: the live writes of a replica that catches up, a replica that
+	// min ISR needs, and copies under an operator's own throttle.
+	Exempt
+	// Background bytes get what the others leave.
+	Background
+	ranks
+)
+
+// meterTicks is over how many ticks rates are measured: about a second.
+const meterTicks = 10
+
+// meter measures the bytes a second of each rank.
+type meter struct {
+	open   meterTick
+	closed [meterTicks]meterTick
+	next   int
+	rates  [ranks]float64
+}
+
+type meterTick struct {
+	bytes [ranks]float64
+	took  time.Duration
+}
+
+func (m *meter) tick(took time.Duration) {
+	m.open.took = took
+	m.closed[m.next] = m.open
+	m.next = (m.next + 1) % meterTicks
+	m.open = meterTick{}
+	for rank := range ranks {
+		var bytes, seconds float64
+		for _, t := range m.closed {
+			bytes += t.bytes[rank]
+			seconds += t.took.Seconds()
+		}
+		m.rates[rank] = bytes / seconds
+	}
+}
+
+func (m *meter) carried() float64 { return m.rates[Client] + m.rates[Exempt] + m.rates[Background] }
+
+// hasBackground reports any work but that of clients.
+func (m *meter) hasBackground() bool { return m.rates[Exempt]+m.rates[Background] > 0 }

@@ -1,0 +1,113 @@
+package bandwidth
+
+import (
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+const (
+	// queueMin and queueMax bound the target for the queue of a link.
+	queueMin, queueMax = 5 * time.Millisecond, 50 * time.Millisecond
+	// The delay without a queue is the least of two epochs, so that it follows a new route and the drift of clocks.
+	pathEpoch = 30 * time.Second
+	// A probe waits at both ends of its path. If the other end has a queue of its own, and carries fullerTimes as much as
+	// this one, the delay is taken for its.
+	fullerTimes = 1.25
+	// probeKept is how long a probe counts without a newer one.
+	probeKept = 1500 * time.Millisecond
+)
+
+// delays are those of one probe. out and back include the offset between the two clocks, which a difference cancels.
+type delays struct{ out, back, round time.Duration }
+
+func (d delays) least(other delays) delays {
+	return delays{min(d.out, other.out), min(d.back, other.back), min(d.round, other.round)}
+}
+
+// path is what the probes to one other broker have shown.
+type path struct {
+	latest, least, leastBefore delays
+	echo                       Echo
+	probedAt, epochAt          time.Time
+}
+
+// Echo is the response to a probe.
+type Echo struct {
+	UnixNanos int64 `json:"unix_nanos"`
+	// Sent and Received are bytes a second. Each is 0 unless that direction has a queue.
+	Sent     int64 `json:"sent,omitempty"`
+	Received int64 `json:"received,omitempty"`
+}
+
+// Echo answers a probe.
+func (b *Budget) Echo(now time.Time) Echo {
+	queued := func(d *direction) int64 {
+		if d.queue <= calmBelow {
+			return 0
+		}
+		return int64(d.carried())
+	}
+	return Echo{UnixNanos: now.UnixNano(), Sent: queued(&b.sent), Received: queued(&b.received)}
+}
+
+// queueTarget allows for bursts: half of a usual commit, or the time that two of the least turns take.
+func (b *Budget) queueTarget(d *direction) time.Duration {
+	twoTurns := time.Duration(2 * TurnMin / max(d.carried(), floorMin) * float64(time.Second))
+	return min(max(b.sent.waits.usual/2, twoTurns, queueMin), queueMax)
+}
+
+// Probed notes the echo of a probe that left at sent.
+func (b *Budget) Probed(now time.Time, node model.NodeID, sent time.Time, echo Echo) {
+	theirs := time.Unix(0, echo.UnixNanos)
+	d := delays{out: theirs.Sub(sent), back: now.Sub(theirs), round: now.Sub(sent)}
+	p := b.paths[node]
+	if p == nil {
+		p = &path{least: d}
+		b.paths[node] = p
+	}
+	if now.Sub(p.epochAt) >= pathEpoch {
+		p.leastBefore = p.least
+		p.least = d
+		p.epochAt = now
+	}
+	p.least = p.least.least(d)
+	p.latest = d
+	p.echo = echo
+	p.probedAt = now
+}
+
+// queues are bounded by the round trip, so that a step of either clock invents none.
+func (b *Budget) queues(p *path) delays {
+	base := p.least.least(p.leastBefore)
+	round := p.latest.round - base.round
+	found := delays{min(p.latest.out-base.out, round), min(p.latest.back-base.back, round), round}
+	// A distant follower is sent the bytes of a whole round trip at once, which queue on any link.
+	found.out = max(0, found.out-base.round)
+	found.back = max(0, found.back-base.round)
+	if float64(p.echo.Received) > fullerTimes*b.sent.carried() {
+		found.out = 0
+	}
+	if float64(p.echo.Sent) > fullerTimes*b.received.carried() {
+		found.back = 0
+	}
+	return found
+}
+
+// ownQueues are the delays that all paths have, and that therefore arise on this broker's own link.
+func (b *Budget) ownQueues(now time.Time) (own delays) {
+	isFirst := true
+	for node, p := range b.paths {
+		switch age := now.Sub(p.probedAt); {
+		case age > pathEpoch:
+			delete(b.paths, node)
+		case age > probeKept:
+		case isFirst:
+			own = b.queues(p)
+			isFirst = false
+		default:
+			own = own.least(b.queues(p))
+		}
+	}
+	return own
+}

@@ -1,0 +1,105 @@
+package bandwidth
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// TurnMin and turnMax bound the bytes of one turn. A turn has at least one batch.
+	TurnMin, turnMax = 64 << 10, 64 << 20
+	// A round may take turnBases times as long as one of the least turn, and turnSlack more.
+	turnBases, turnSlack = 3, 10 * time.Millisecond
+	// turnLongest bounds a turn by the allowance of so much time.
+	turnLongest = time.Second
+
+	// Unused allowance is saved for savedMax, which makes up for late timers.
+	savedMax = 30 * time.Millisecond
+	// WaitMax bounds the wait for a turn, well within the timeouts of clients.
+	WaitMax = 5 * time.Second
+	// A flow that waits looks again within these times, since the allowance changes.
+	recheckMin, recheckMax = 2 * time.Millisecond, 100 * time.Millisecond
+)
+
+// turns is a token bucket whose counts only grow. A flow goes on when all has been earned that was spent up to its
+// previous turn. So flows take turns, without a queue that one of them could block.
+type turns struct {
+	earned, spent float64
+	settledAt     time.Time
+}
+
+// Flow is background work with one response under way at a time: a follower's session, a consumer's connection or an
+// upload. The zero value has had no turn.
+type Flow struct {
+	ticket float64
+	// The latest turn: when it was, how large it was allowed to be, and how large it was.
+	sentAt     time.Time
+	size, sent int
+	granted    int // by the latest call of Turn
+	// base is the time from a turn until the flow asks again, where no bytes queue.
+	base   time.Duration
+	isAway bool
+}
+
+func (b *Budget) settle(now time.Time) {
+	t, d := &b.turns, &b.sent
+	seconds := now.Sub(t.settledAt).Seconds()
+	t.settledAt = now
+	if d.limit == 0 || !b.HasWriters(now) {
+		t.earned = t.spent
+		return
+	}
+	t.earned = min(t.earned+d.allowance()*seconds, t.spent+d.allowance()*savedMax.Seconds())
+	t.earned = max(t.earned, t.spent-d.allowance()*WaitMax.Seconds())
+}
+
+// Turn is how many bytes a flow may send now. If that is 0, it asks again after wait.
+func (b *Budget) Turn(now time.Time, f *Flow) (bytes int, wait time.Duration) {
+	b.settle(now)
+	f.noteReturn(now)
+	if f.ticket == 0 {
+		f.ticket = b.turns.spent // A new flow waits for those that were there.
+	}
+	d := &b.sent
+	if missing := f.ticket - b.turns.earned; missing > 0 {
+		d.heldAt = now
+		seconds := missing / d.allowance()
+		return 0, min(max(time.Duration(seconds*float64(time.Second)), recheckMin), recheckMax)
+	}
+	f.granted = f.nextSize(now)
+	if !b.HasWriters(now) {
+		return math.MaxInt32, 0
+	}
+	if most := max(TurnMin, d.allowance()*turnLongest.Seconds()); d.limit > 0 && float64(f.granted) > most {
+		d.heldAt = now
+		f.granted = int(most)
+	}
+	return f.granted, 0
+}
+
+// Took ends a turn in which a flow has sent so many bytes of background work.
+func (b *Budget) Took(now time.Time, f *Flow, bytes int) {
+	if bytes == 0 {
+		return
+	}
+	b.sent.open.bytes[Background] += float64(bytes)
+	b.turns.spent += float64(bytes)
+	*f = Flow{ticket: b.turns.spent, sentAt: now, size: f.granted, sent: bytes, base: f.base, isAway: true}
+}
+
+// noteReturn measures the base. A flow whose rounds have become longer shrinks to the least turn, and measures anew.
+func (f *Flow) noteReturn(now time.Time) {
+	if away := now.Sub(f.sentAt); f.isAway && (f.size <= TurnMin || away < f.base) {
+		f.base = away
+	}
+	f.isAway = false
+}
+
+// nextSize is what the flow's latest rate carries in turnBases and turnSlack. So turns grow where latency takes the
+// time, and stay small where bandwidth does, even before the broker knows a limit.
+func (f *Flow) nextSize(now time.Time) int {
+	cycle := max(now.Sub(f.sentAt), time.Microsecond)
+	factor := min(2, float64(turnBases*f.base+turnSlack)/float64(cycle))
+	from := min(f.size, 2*f.sent) // Whole batches may fill only half of a turn.
+	return min(max(int(factor*float64(from)), TurnMin), turnMax)
+}

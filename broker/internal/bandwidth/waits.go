@@ -1,0 +1,67 @@
+package bandwidth
+
+import "time"
+
+// A pressure is a delay in multiples of its target.
+const (
+	// Below calmBelow the resource is far from full. Above standsAbove its queue no longer drains.
+	calmBelow, standsAbove = 0.5, 2.0
+	// One tick has meanWeight in a pressure, and counts for at most outlierMax, so that a single stall is no queue.
+	meanWeight, outlierMax = 0.25, 4.0
+)
+
+const (
+	// The target for commits and syncs is to wait longer than usual by extraWaits usual waits, and queueMin.
+	extraWaits = 1.5
+	// usualWeight is the weight of one tick in the usual wait.
+	usualWeight = 0.05
+	// excuseStep is the part of the target by which an excuse grows or fades in a tick.
+	excuseStep = 0.02
+	// waitKept is how long a wait counts without a newer one.
+	waitKept = time.Second
+)
+
+// pressure is a moving mean.
+type pressure float64
+
+func (p *pressure) note(delay, target time.Duration) {
+	*p += meanWeight * (min(pressure(delay)/pressure(target), outlierMax) - *p)
+}
+
+// waits watches how long commits or syncs take. They show the queues that a probe passes: those of disks and
+// processors, and of links that give each connection a queue of its own.
+type waits struct {
+	pressure pressure
+	// usual is the wait without background work. Waits that stay long with that work at its floor have another cause, and
+	// are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
+	usual, excused time.Duration
+	notedAt        time.Time
+}
+
+// note is given the mean wait of a tick, or 0 if nothing has waited.
+func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isAtFloor bool) {
+	if wait == 0 {
+		if now.Sub(w.notedAt) > waitKept {
+			w.pressure = 0
+		}
+		return
+	}
+	w.notedAt = now
+	step := time.Duration(excuseStep * float64(w.target()))
+	switch {
+	case w.usual == 0:
+		w.usual = wait
+	case isQuiet:
+		w.usual += time.Duration(usualWeight * float64(wait-w.usual))
+		w.excused = 0
+	case isAtFloor && w.pressure > 1:
+		w.excused += step
+	case w.pressure < 0:
+		w.excused = max(0, w.excused-step)
+	}
+	w.pressure.note(wait-w.usual-w.excused, w.target())
+}
+
+func (w *waits) target() time.Duration {
+	return time.Duration(extraWaits*float64(w.usual+w.excused)) + queueMin
+}

@@ -1,0 +1,174 @@
+package dataplane
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/admission"
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
+)
+
+// pacer owns the node's bandwidth budget. Only the files pacer*.go touch its fields.
+type pacer struct {
+	plane *Plane
+
+	// The bytes of clients gather here, so that they take no lock.
+	sent, received atomic.Int64
+	commits, syncs meanWait
+	// hasWriters repeats the budget's, for fetches.
+	hasWriters atomic.Bool
+
+	// throttle is the operator's bound on what replicas outside the ISR get. isAuto says that the budget binds them too.
+	throttle throttle
+	isAuto   atomic.Bool
+	users    users
+
+	mu       sync.Mutex // guards what follows; it comes after local.mu
+	budget   *bandwidth.Budget
+	partners map[model.NodeID]*partner
+}
+
+func newPacer(p *Plane) *pacer {
+	a := &pacer{
+		plane: p, budget: bandwidth.NewBudget(time.Now(), p.cfg.CapacityBytesPerSecond),
+		partners: map[model.NodeID]*partner{},
+	}
+	a.setThrottle(metadata.MoveThrottle{})
+	return a
+}
+
+// locked runs use as the only user of the budget, which then knows of all bytes so far. The time is read under the lock,
+// so that it never goes back.
+func (a *pacer) locked(use func(b *bandwidth.Budget, now time.Time)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := time.Now()
+	a.budget.Sent(bandwidth.Client, int(a.sent.Swap(0)))
+	a.budget.Received(now, bandwidth.Client, int(a.received.Swap(0)))
+	use(a.budget, now)
+}
+
+func (a *pacer) noteSent(bytes int)            { a.sent.Add(int64(bytes)) }
+func (a *pacer) noteProduced(bytes int)        { a.received.Add(int64(bytes)) }
+func (a *pacer) noteCommit(took time.Duration) { a.commits.add(took) }
+
+// noteCopied is told what a fetch response had for replicas in and outside the ISR, and how long its sync took.
+func (a *pacer) noteCopied(inSync, outside int, sync time.Duration) {
+	a.received.Add(int64(inSync))
+	if inSync > 0 && sync > 0 {
+		a.syncs.add(sync)
+	}
+	if outside > 0 {
+		a.users.noteCopies(0, outside)
+		a.locked(func(b *bandwidth.Budget, now time.Time) { b.Received(now, bandwidth.Background, outside) })
+	}
+}
+
+// awaitTurn returns how many bytes a flow may send. If ctx or the plane ends first, that is the least turn.
+func (a *pacer) awaitTurn(ctx context.Context, flow *bandwidth.Flow) (bytes int) {
+	for began := time.Now(); time.Since(began) < bandwidth.WaitMax && a.plane.ctx.Err() == nil; {
+		var wait time.Duration
+		a.locked(func(b *bandwidth.Budget, now time.Time) { bytes, wait = b.Turn(now, flow) })
+		if bytes > 0 || sleep.For(ctx, wait) != nil {
+			break
+		}
+	}
+	return max(bytes, bandwidth.TurnMin)
+}
+
+func (a *pacer) endTurn(flow *bandwidth.Flow, bytes int) {
+	a.locked(func(b *bandwidth.Budget, now time.Time) { b.Took(now, flow, bytes) })
+}
+
+// paceUploads returns what one round of uploads calls before each chunk. Its first chunk, and what producers add
+// meanwhile, are their load and do not wait. The rest is a backlog.
+func (a *pacer) paceUploads(l *local) func(ctx context.Context, bytes int) {
+	var flow bandwidth.Flow
+	var chase *bandwidth.Chase
+	return func(ctx context.Context, bytes int) {
+		live := bytes
+		if chase == nil {
+			chase = new(bandwidth.NewChase(l.appended.Load()))
+		} else {
+			chase.Advance(l.appended.Load())
+			live = min(bytes, chase.Fresh())
+			chase.Spend(live)
+		}
+		if live < bytes {
+			a.awaitTurn(ctx, &flow)
+			a.endTurn(&flow, bytes-live)
+		}
+		a.noteSent(live)
+	}
+}
+
+func (a *pacer) setThrottle(t metadata.MoveThrottle) {
+	rate := t.BytesPerSecond
+	if t.Mode == metadata.ThrottleAuto {
+		rate = a.plane.cfg.MoveBytesPerSecond
+	}
+	a.throttle.rate.Store(rate)
+	a.isAuto.Store(t.Mode == metadata.ThrottleAuto)
+}
+
+// tick lets time pass. The clock calls it.
+func (a *pacer) tick() {
+	p := a.plane
+	a.setThrottle(p.image.Load().MoveThrottle)
+	facts := bandwidth.Facts{Commit: a.commits.take(), Sync: a.syncs.take()}
+	if r := p.admitter.Saturation(); isLasting(r) && time.Since(r.Until) < throttlingKept {
+		facts.IsSaturated = true
+		facts.IsOwnLimit = r.By != admission.Replication
+	}
+	var isUrgent bool
+	a.locked(func(b *bandwidth.Budget, now time.Time) {
+		b.Tick(now, facts)
+		a.hasWriters.Store(b.HasWriters(now))
+		isUrgent = b.NeedsProbes()
+	})
+	a.users.tick(time.Now())
+	if isUrgent || a.hasWriters.Load() {
+		a.probe(isUrgent)
+	}
+}
+
+func (a *pacer) hasBackground() (has bool) {
+	a.locked(func(b *bandwidth.Budget, _ time.Time) { has = b.HasBackground() })
+	return has
+}
+
+// load is what clients ask of the node, and what it can carry.
+func (a *pacer) load() (load bandwidth.Load) {
+	a.locked(func(b *bandwidth.Budget, _ time.Time) { load = b.Load() })
+	return load
+}
+
+// copyRates are the bound on the bytes a second for replicas outside the ISR, or 0, and what they have got of late.
+func (a *pacer) copyRates() (most, given int64) {
+	most = a.throttle.rate.Load()
+	a.locked(func(b *bandwidth.Budget, now time.Time) {
+		if allowed := b.Allowance(now); a.isAuto.Load() && allowed > 0 && (most == 0 || allowed < most) {
+			most = allowed
+		}
+	})
+	return most, int64(a.usage().copiesSent)
+}
+
+// meanWait adds up waits until somebody takes their mean.
+type meanWait struct{ count, sum atomic.Int64 }
+
+func (m *meanWait) add(took time.Duration) {
+	m.count.Add(1)
+	m.sum.Add(int64(took))
+}
+
+// take begins anew. Without waits it returns 0.
+func (m *meanWait) take() time.Duration {
+	count := m.count.Swap(0)
+	return time.Duration(m.sum.Swap(0) / max(count, 1))
+}

@@ -1,0 +1,183 @@
+package dataplane
+
+import (
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/model"
+)
+
+// copier bounds what one session sends to replicas outside the ISR. Only the session's methods use it.
+type copier struct {
+	pacer    *pacer
+	follower model.NodeID
+	flow     bandwidth.Flow
+	pass     copyPass
+}
+
+// copyPass is one look at the partitions of a session. It has at most one turn.
+type copyPass struct {
+	hasAsked, hasChaser bool
+	left                int // of the turn
+	background, exempt  int // bytes that were read
+	// wait is the time until the first bound that held a partition back has room; 0: none did.
+	wait time.Duration
+}
+
+// laggard is a replica outside the ISR that lacks records.
+type laggard struct {
+	chase  *bandwidth.Chase
+	quotas quotaPair
+	// isNeeded says that the partition is below min ISR.
+	isNeeded bool
+	// isClose says that it lacks only what has come since its previous response. Commits may wait for it already.
+	isClose bool
+	// isMoved says that a move adds it. The controller has then found room for its live writes.
+	isMoved bool
+	// isHeld is set by allow: the replica gets only what producers have added.
+	isHeld bool
+}
+
+// asLaggard takes in what producers have added. The result counts only outside the ISR. Under local.mu.
+func (f *follow) asLaggard(inSync bool) laggard {
+	l, s := f.local, f.session
+	f.place = 0
+	if inSync || l.assigned == nil || l.log == nil {
+		f.chase = bandwidth.NewChase(l.appended.Load())
+		return laggard{chase: &f.chase}
+	}
+	s.added += f.chase.Advance(l.appended.Load())
+	g := laggard{
+		chase:    &f.chase,
+		quotas:   s.plane.quotas.Load().of(l.id, s.from.Node),
+		isNeeded: len(l.assigned.ISR) < l.minISR,
+		isClose:  f.offered >= 0 && f.position.Offset >= f.offered,
+		isMoved:  model.HasNode(l.assigned.Adding, s.from.Node),
+	}
+	f.place = g.place(l.log.BytesBetween(f.position.Offset, l.released()), l.assigned.Replicas[0] == s.from.Node)
+	return g
+}
+
+// A replica's place is the bytes that it lacks, times one of these.
+const neededWeight, preferredWeight, otherWeight = 1, 256, 1024
+
+// place has replicas catch up one after the other, so that each is of use as soon as it can be. Those go first that let
+// writes resume, or that will take a leadership off this node. One that never catches up comes last in the end.
+func (g *laggard) place(lacking int64, isPreferred bool) int64 {
+	switch {
+	case g.isNeeded:
+		return lacking * neededWeight
+	case isPreferred:
+		return lacking * preferredWeight
+	}
+	return lacking * otherWeight
+}
+
+func (c *copier) buckets(g *laggard) [3]*throttle {
+	return [...]*throttle{&c.pacer.throttle, g.quotas[0], g.quotas[1]}
+}
+
+func (c *copier) isBackground(g *laggard) bool { return !g.isNeeded && c.pacer.isAuto.Load() }
+
+// allow is how many of want bytes a replica may have now.
+func (c *copier) allow(g *laggard, want int) int {
+	if g.isClose || want == 0 {
+		return want
+	}
+	if c.isBackground(g) && !g.isMoved {
+		// Of a broker that returns, only the first replica gets its live writes. All together could fill the link, and
+		// bring none of them nearer to the ISR.
+		if c.pass.hasChaser {
+			g.chase.Spend(g.chase.Fresh())
+		}
+		c.pass.hasChaser = true
+	}
+	allowed, now := want, time.Now()
+	for _, bucket := range c.buckets(g) {
+		if bucket != nil && allowed > 0 {
+			if allowed = bucket.take(allowed, now); allowed == 0 {
+				c.hold(now, bucket.untilRefilled())
+			}
+		}
+	}
+	if allowed > 0 && c.isBackground(g) {
+		c.askForTurn()
+		allowed = min(allowed, max(0, c.pass.left))
+	}
+	g.isHeld = allowed == 0
+	if g.isHeld && g.chase.Fresh() < bandwidth.TurnMin {
+		return 0 // A few new bytes are not worth a round.
+	}
+	return min(want, allowed+g.chase.Fresh())
+}
+
+// askForTurn asks the follower's offer and this node's budget, once in a pass.
+func (c *copier) askForTurn() {
+	if c.pass.hasAsked {
+		return
+	}
+	c.pass.hasAsked = true
+	c.pacer.locked(func(b *bandwidth.Budget, now time.Time) {
+		to := c.pacer.partner(c.follower)
+		to.copyingAt = now
+		bytes, wait := b.Turn(now, &c.flow)
+		if bytes == 0 {
+			c.hold(now, wait)
+			return
+		}
+		offered := to.offer.take(bytes, now)
+		to.demand.IsHeld = to.demand.IsHeld || offered < min(bytes, fetchPartitionBytes)
+		if offered == 0 {
+			c.hold(now, min(to.offer.untilRefilled(), tickInterval)) // The next probe may bring a better offer.
+			return
+		}
+		c.pass.left = max(offered, bandwidth.TurnMin)
+	})
+}
+
+func (c *copier) hold(now time.Time, wait time.Duration) {
+	if c.pass.wait == 0 || wait < c.pass.wait {
+		c.pass.wait = wait
+	}
+	c.pacer.plane.admitter.noteThrottled(now)
+	c.pacer.plane.metrics.ReplicateThrottled.Inc()
+}
+
+// spend takes off what was read for a replica.
+func (c *copier) spend(g *laggard, bytes int) {
+	live := bytes
+	if !g.isHeld && !g.isClose {
+		live = min(bytes, g.chase.Fresh())
+	}
+	g.chase.Spend(live)
+	for _, bucket := range c.buckets(g) {
+		if bucket != nil {
+			bucket.spend(bytes - live)
+		}
+	}
+	if !c.isBackground(g) {
+		c.pass.exempt += bytes
+		return
+	}
+	c.pass.exempt += live
+	c.pass.background += bytes - live
+	c.pass.left -= bytes - live
+}
+
+// endPass tells the budget what was read. It returns when a partition that was held back may go on, or 0.
+func (c *copier) endPass() (wait time.Duration) {
+	pass := c.pass
+	c.pass = copyPass{}
+	if pass.background+pass.exempt == 0 {
+		return pass.wait
+	}
+	c.pacer.users.noteCopies(pass.background+pass.exempt, 0)
+	c.pacer.locked(func(b *bandwidth.Budget, now time.Time) {
+		b.Sent(bandwidth.Exempt, pass.exempt)
+		b.Took(now, &c.flow, pass.background)
+		to := c.pacer.partner(c.follower)
+		to.offer.spend(pass.background)
+		to.demand.Exempt += pass.exempt
+	})
+	return pass.wait
+}

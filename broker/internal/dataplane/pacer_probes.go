@@ -1,0 +1,117 @@
+package dataplane
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/peer"
+)
+
+const (
+	// methodProbe is the peer call that measures queues, and asks a follower how much it may be sent.
+	methodProbe = "data.probe"
+	// witnessCount is how many nodes are probed beside those that get background work. A delay that all have is ours.
+	witnessCount = 3
+	// calmProbeInterval is the time between probes while they only keep the delay without a queue up to date.
+	calmProbeInterval = time.Second
+	// copyingKept is how long a follower is asked for offers after it has wanted bytes outside the ISR.
+	copyingKept = time.Second
+)
+
+type probeRequest struct {
+	// Demand is nil unless the caller has background work for the node.
+	Demand *bandwidth.Demand `json:"demand,omitempty"`
+}
+
+type probeAnswer struct {
+	bandwidth.Echo
+	Offer int64 `json:"offer,omitempty"`
+}
+
+// partner is another node that is probed. pacer.mu guards it.
+type partner struct {
+	offer     throttle
+	demand    bandwidth.Demand
+	copyingAt time.Time
+
+	probedAt             time.Time
+	isProbing, hasFailed bool
+}
+
+// partner is called under mu.
+func (a *pacer) partner(id model.NodeID) *partner {
+	if a.partners[id] == nil {
+		a.partners[id] = new(partner)
+	}
+	return a.partners[id]
+}
+
+// witnessesOf are the live nodes that follow one by id, so that each node answers equally few probes.
+func witnessesOf(im *metadata.Image, self model.NodeID) []model.NodeID {
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(im.Nodes)), func(id model.NodeID) bool {
+		return id == self || !im.Unfenced(id)
+	})
+	at, _ := slices.BinarySearch(others, self)
+	return slices.Concat(others[at:], others[:at])[:min(len(others), witnessCount)]
+}
+
+// probe begins the probes that are due.
+func (a *pacer) probe(isUrgent bool) {
+	self, _ := a.plane.control.Self()
+	witnesses, now := witnessesOf(a.plane.control.Image(), self), time.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, id := range witnesses {
+		a.partner(id)
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.partners)) {
+		to := a.partners[id]
+		isCopying := now.Sub(to.copyingAt) < copyingKept
+		isDue := (isUrgent || isCopying) && !to.hasFailed || now.Sub(to.probedAt) >= calmProbeInterval
+		switch {
+		case to.isProbing:
+		case !isCopying && !model.HasNode(witnesses, id):
+			delete(a.partners, id)
+		case isDue:
+			var request probeRequest
+			if isCopying {
+				request.Demand = new(to.demand)
+			}
+			to.demand = bandwidth.Demand{}
+			to.isProbing = true
+			to.probedAt = now
+			a.plane.start(func() { a.probeOne(id, to, request) })
+		}
+	}
+}
+
+// probeOne takes a node that does not answer, as one of an earlier release, for one that sets no bound.
+func (a *pacer) probeOne(id model.NodeID, to *partner, request probeRequest) {
+	var answer probeAnswer
+	sent := time.Now()
+	err := a.plane.call(a.plane.ctx, id, methodProbe, request, &answer)
+	a.locked(func(b *bandwidth.Budget, now time.Time) {
+		to.isProbing = false
+		to.hasFailed = err != nil
+		to.offer.rate.Store(min(max(answer.Offer, 0), rateMax))
+		if err == nil {
+			b.Probed(now, id, sent, answer.Echo)
+		}
+	})
+}
+
+func (a *pacer) answerProbe(_ context.Context, from peer.Identity, request probeRequest) (any, error) {
+	var answer probeAnswer
+	a.locked(func(b *bandwidth.Budget, now time.Time) {
+		answer.Echo = b.Echo(now)
+		if request.Demand != nil {
+			answer.Offer = b.Offer(now, from.Node, *request.Demand)
+		}
+	})
+	return answer, nil
+}

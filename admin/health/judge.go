@@ -419,6 +419,9 @@ func (j *judge) operations() string {
 				advice.Say("it goes on by itself when that has changed"),
 				advice.Run("%s gives it up", "cluster", "operations", "cancel", name),
 			}
+			if op.GetKind() == adminv1.Operation_UNLOAD && op.GetActor() == "system" {
+				steps[1] = advice.Run("%s gives it up", "cluster", "decommission", op.GetSubject(), "--cancel")
+			}
 			j.advise(Warning, "OPERATION_BLOCKED", object{name, Subject{Operation: op.GetOperationId()}}, steps,
 				"%s (%s) waits: %s", name, strings.ToLower(strings.TrimSpace(op.GetKind().String()+" "+op.GetSubject())), orReason(op))
 		case adminv1.Operation_RUNNING, adminv1.Operation_CANCELLING:

@@ -37,7 +37,9 @@ func (s *service) loaded(w placement.World) loadcheck.Cluster {
 }
 
 func (s *service) loadFindings(w placement.World, now placement.Balance) refusal.Findings {
-	return s.loaded(w).Diagnose(now, sync.OnceValue(func() loadcheck.Relief { return s.relief.of(w, s.now) }))
+	_, obs := s.backend.ObserveMoves(nil)
+	relief := sync.OnceValue(func() loadcheck.Relief { return s.relief.of(obs.Slow.Spare(w), s.now) })
+	return append(obs.Slow.Findings(), s.loaded(w).Diagnose(now, relief)...)
 }
 
 // capacityWarnings says what the other nodes cannot carry without these. Every way to take a node out asks it.

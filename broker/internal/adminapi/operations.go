@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/operation"
 	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -66,6 +67,9 @@ func (s operationsService) CancelOperation(ctx context.Context, request *adminv1
 	}
 	out := &adminv1.CancelOperationResponse{DryRun: request.GetDryRun(), Already: op.State == metadata.OpCancelling || op.State == metadata.OpCancelled}
 	if !out.Already {
+		if err := operation.CheckCancel(s.backend.Image(), op); err != nil {
+			return nil, err
+		}
 		command := &metadata.CancelOperation{Operation: op.ID, Actor: actor(ctx)}
 		cancelling := withAnswerOf(ctx, func(d metadata.Decided) *adminv1.CancelOperationResponse {
 			return &adminv1.CancelOperationResponse{Operation: s.operation(d.After.Operations[command.Operation], true)}

@@ -46,7 +46,7 @@ func (term *controllerTerm) balance(ctx context.Context) {
 }
 
 func (term *controllerTerm) load() operation.Load {
-	load := operation.Load{World: term.world()}
+	load := operation.Load{World: term.slow.nodes().Spare(term.world())}
 	term.meters.with(func(ledger *traffic.Ledger, now time.Time) {
 		load.Lasting = ledger.Lasting(load.World.Image)
 		load.IsYoung = ledger.IsYoung(now)
@@ -59,6 +59,7 @@ func (term *controllerTerm) startUnasked(ctx context.Context, plan placement.Pla
 	if plan.Empty() {
 		return
 	}
+	key = operation.FreeKey(term.plane.Image(), key)
 	out := term.submit(ctx, &metadata.StartOperation{
 		Kind: metadata.OpRebalance, Actor: operation.System, Key: key, Moves: plan.Moves, PlacementRevision: decided,
 	})

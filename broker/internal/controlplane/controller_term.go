@@ -44,6 +44,7 @@ type controllerTerm struct {
 	resizes   atomic.Uint64     // counts the sizes of replicas that reports have named
 	isrs      isrLog
 	meters    meters
+	slow      slowWatch
 	dryRun    shownTraffic
 	pressured pressureCache
 	overdue   atomic.Int32 // operation.Observations.Overdue

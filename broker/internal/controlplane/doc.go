@@ -85,6 +85,7 @@
 //	storing.go          a member counts for the quorum only while it stores entries
 //	requests.go         plans and operations on request
 //	observations.go     sizes and progress, from the reports of the nodes
+//	slow_nodes.go       nodes that are too slow for their moves
 //	evidence.go         what is known of the nodes, and the gates before activation and promotion
 //	store_wait.go       commands that need a remote store which has not answered yet
 //	traffic.go          samples of traffic, from the nodes to the controller's ledger

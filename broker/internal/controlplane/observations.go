@@ -196,6 +196,7 @@ func (term *controllerTerm) stepObservations() operation.Observations {
 		Limits:    term.plane.cfg.Limits,
 		Throttles: map[model.NodeID]operation.Throttle{},
 		Overdue:   model.NodeID(term.overdue.Load()),
+		Slow:      term.slow.nodes(),
 		ToCopy:    term.bytesToCopy,
 		Written:   term.writeRates(),
 		Sizes:     term.world,

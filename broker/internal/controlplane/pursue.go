@@ -29,6 +29,7 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 	arrivals := operation.Arrivals{}
 	newcomers := operation.Newcomers{}
 	var outages operation.Outages
+	var turns operation.Turns
 	for ctx.Err() == nil {
 		changed := term.plane.machine.changed.C()
 		im := term.plane.Image()
@@ -48,8 +49,9 @@ func (term *controllerTerm) pursue(ctx context.Context) {
 			now := term.plane.now()
 			steps := arrivals.Hold(operation.Pursue(im, v, now), im, now)
 			steps = newcomers.Hold(steps, im, now, term.gatherWait)
+			steps = turns.Hold(steps, im, now)
 			for _, step := range outages.Hold(steps, im, now) {
-				if err := term.take(ctx, step, im.PlacementRevision); err != nil && ctx.Err() == nil {
+				if err := term.take(ctx, step, im, &turns); err != nil && ctx.Err() == nil {
 					rest = pursueRest
 					term.plane.log.Debug("node was not brought nearer to its goal yet", "node", step.Node, "step", string(step.Do), "reason", err)
 				}
@@ -86,9 +88,12 @@ func hasGoals(im *metadata.Image) bool {
 	})
 }
 
-// take carries out one step that was decided at a placement revision. A step may wait for its turn, and the
+// take carries out one step that was decided on an image. A step may wait for its turn, and the
 // goal of its node may change meanwhile; what would then be wrong is refused by the revision.
-func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, decided model.Revision) error {
+func (term *controllerTerm) take(
+	ctx context.Context, step operation.Pursuit, im *metadata.Image, turns *operation.Turns,
+) error {
+	decided := im.PlacementRevision
 	ctx, cancel := term.plane.withCommitTimeout(ctx, pursueTimeout)
 	defer cancel()
 	switch step.Do {
@@ -101,7 +106,7 @@ func (term *controllerTerm) take(ctx context.Context, step operation.Pursuit, de
 		}
 		return term.submit(ctx, &metadata.PursueGoal{ID: step.Node, From: step.Goal}).err
 	case operation.ActShare:
-		return term.share(ctx, step.Node)
+		return term.share(ctx, step.Node, im, turns)
 	case operation.ActOwe:
 		return term.submit(ctx, &metadata.PursueGoal{ID: step.Node, From: step.Goal, IsShareOwed: true}).err
 	case operation.ActPromote:

@@ -42,6 +42,7 @@ func (term *controllerTerm) reconcile(ctx context.Context) {
 		if time.Since(reconciled) >= reconcileEvery {
 			term.completeMemberships(ctx)
 			healed = term.heal(ctx, u.index, healed)
+			term.slow.note(term.plane.Image(), term.lagReports())
 			term.prefer(ctx, u, &back)
 			reconciled = time.Now()
 		}
@@ -129,17 +130,21 @@ type look struct {
 }
 
 // heal starts raising topics below their wanted replicas when the cluster can
-// hold more, unless something else moves. Tried once per image with another set
+// hold more. Tried once per image with another set
 // of homes, and every healAgain, since a disk that has room again changes no metadata.
 func (term *controllerTerm) heal(ctx context.Context, index *operation.Index, looked look) look {
 	im := term.plane.Image()
 	index.Follow(im)
-	if im.Revision == looked.revision && time.Since(looked.at) < healAgain || operation.Busy(im) || !index.MayHeal() {
+	// Moves change the image all the time, and a plan costs a pass over all partitions.
+	hasNews := im.Revision != looked.revision && len(im.LiveOperations()) == 0
+	if !hasNews && time.Since(looked.at) < healAgain || !index.MayHeal() {
 		return looked
 	}
 	plan, err := placement.Heal(term.world())
 	if err == nil && !plan.Empty() {
-		out, err := term.start(ctx, operation.Request{Kind: metadata.OpHeal, Actor: "system"})
+		r := operation.Request{Kind: metadata.OpHeal, Actor: operation.System}
+		r.FreeKey = operation.FreeKey(im, r.Key())
+		out, err := term.start(ctx, r)
 		if err != nil {
 			term.plane.log.Debug("healing was not started", "reason", err)
 		} else if out.Operation != nil {

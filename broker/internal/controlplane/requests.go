@@ -73,7 +73,7 @@ func (term *controllerTerm) planAndStart(ctx context.Context, r operation.Reques
 	} else if r.IsRebuild() { // Nobody has given up the node's disk, which may have what the store has lost.
 		stores = map[model.NodeID]*membership.StoreCheck{r.Node: term.plane.CheckStore(ctx, r.Node)}
 	}
-	w := term.world()
+	w := term.slow.nodes().Spare(term.world())
 	if err := w.Image.CheckPlacement(r.PlacementRevision); err != nil {
 		return operation.Started{}, err
 	}

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -11,18 +12,31 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
-// share starts the rebalance for a node that has joined, or attaches to that of the nodes which came with it.
-func (term *controllerTerm) share(ctx context.Context, node model.NodeID) error {
+// share starts the rebalance for a node that has joined, or attaches to that of the nodes which came with it: their
+// steps were decided on the same image, and so have the same key.
+func (term *controllerTerm) share(
+	ctx context.Context, node model.NodeID, decided *metadata.Image, turns *operation.Turns,
+) error {
 	isIncomplete := func() bool {
 		im := term.plane.Image()
 		return !im.Unfenced(node) || im.IsUnreachable(node) || operation.HasOutage(im)
 	}
 	// The plan is made between the two looks, and an outage may begin or end meanwhile.
 	isOwed := isIncomplete()
-	if _, err := term.start(ctx, operation.Request{Kind: metadata.OpRebalance, Actor: operation.System}); err != nil {
+	r := operation.Request{Kind: metadata.OpRebalance, Actor: operation.System}
+	r.FreeKey = operation.FreeKey(decided, r.Key())
+	started, err := term.start(ctx, r)
+	if err != nil {
 		return err
 	}
 	isOwed = isOwed || isIncomplete()
+	isOwn := func(id model.OperationID) bool { return started.Operation != nil && started.Operation.ID == id }
+	holders := slices.Concat(operation.Holders(decided), operation.Holders(term.plane.Image()))
+	holders = slices.DeleteFunc(holders, isOwn)
+	if !isOwed && len(holders) > 0 {
+		turns.Await(node, holders)
+		isOwed = true
+	}
 	return term.submit(ctx, &metadata.PursueGoal{ID: node, From: metadata.GoalShare, IsShareOwed: isOwed}).err
 }
 
@@ -60,7 +74,7 @@ func (term *controllerTerm) correctShare(ctx context.Context) {
 	if !term.anyReports(isSaturated) || !operation.IsSecondShareDue(im, term.plane.now()) {
 		return
 	}
-	if w := term.world(); len(w.Unmeasured) == 0 {
+	if w := term.slow.nodes().Spare(term.world()); len(w.Unmeasured) == 0 {
 		term.startUnasked(ctx, operation.PlanSecondShare(w), operation.SecondShareKey, im.PlacementRevision)
 	}
 }

@@ -127,9 +127,7 @@ func (c *operated) settle() {
 	for range 200 {
 		revision, voters := c.image.Revision, len(c.voters)
 		c.now = c.now.Add(unloadPause + time.Second)
-		if !Busy(c.image) {
-			_ = c.operate(Request{Kind: metadata.OpHeal})
-		}
+		_ = c.operate(Request{Kind: metadata.OpHeal})
 		for _, step := range Pursue(c.image, c.standing().Quorum, c.now) {
 			c.take(step)
 		}

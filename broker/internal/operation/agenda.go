@@ -33,6 +33,7 @@ type agenda struct {
 type conditions struct {
 	isCancelling, giveUp, outdated, ended bool
 	overdue                               model.NodeID
+	judgedAt                              time.Time // of the slow nodes
 }
 
 // lane names the nodes whose slots a move needs.
@@ -55,7 +56,9 @@ func (a *agenda) update(v *mover, change metadata.Change) {
 	if concernsAll {
 		v.outdated = outdated(v.image, v.op)
 	}
-	now := conditions{v.op.State == metadata.OpCancelling, v.giveUp, v.outdated, v.ended, v.obs.Overdue}
+	now := conditions{
+		v.op.State == metadata.OpCancelling, v.giveUp, v.outdated, v.ended, v.obs.Overdue, v.obs.Slow.judgedAt(),
+	}
 	if concernsAll || now != a.conditions {
 		a.reset(v.op.Moves, now)
 		return

@@ -48,9 +48,10 @@ type Balancer struct {
 	movesLeft int
 }
 
-// events differ once an operation has begun or a node has started.
+// events differ once an operation has begun or ended, or a node has started.
 type events struct {
 	operation model.OperationID
+	live      int
 	epoch     model.NodeEpoch
 }
 
@@ -101,7 +102,7 @@ func (b *Balancer) goOn(load Load) placement.Plan {
 
 // noteEvents begins a rest if the cluster is disturbed, or was so since the previous round.
 func (b *Balancer) noteEvents(im *metadata.Image) {
-	latest, isDisturbed := events{operation: im.NextOperation}, Busy(im)
+	latest, isDisturbed := events{operation: im.NextOperation, live: len(im.LiveOperations())}, false
 	for _, n := range im.Nodes {
 		latest.epoch = max(latest.epoch, n.Epoch)
 		isDisturbed = isDisturbed || n.Fenced
@@ -186,7 +187,8 @@ func relievesFullDisk(w placement.World, plan placement.Plan) bool {
 func justMoved(im *metadata.Image, now time.Time) map[model.Partition]bool {
 	out := map[model.Partition]bool{}
 	for _, o := range im.Operations {
-		if o.Actor == System && o.Key == RebalanceKey(BalancingMoves) && since(o.EndedAt, now) < pinTime {
+		isRecent := !o.State.Done() || since(o.EndedAt, now) < pinTime
+		if o.Actor == System && purposeOf(o) == RebalanceKey(BalancingMoves) && isRecent {
 			for m := range o.Moves.All() {
 				out[m.Partition] = true
 			}

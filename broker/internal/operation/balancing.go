@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/placement"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -13,7 +14,7 @@ import (
 const BalancingMoves = 200
 
 // BalancingWaits says why the controller begins no rebalance of uneven nodes now although it is told to do so; empty: it
-// may. Whatever else goes on comes first, since it changes what is even.
+// may. A change of the brokers comes first until it has its plan, since it changes what is even.
 func BalancingWaits(im *metadata.Image, now time.Time) string {
 	if im.Balancing.Mode == metadata.BalancingOn && !im.Balancing.Open(now) {
 		return "it is " + now.UTC().Format("15:04") + " UTC"
@@ -25,6 +26,7 @@ func BalancingWaits(im *metadata.Image, now time.Time) string {
 func clusterWaits(im *metadata.Image) string {
 	for _, n := range im.SortedNodes() {
 		switch {
+		case !n.Fenced && im.LiveUnload(n.ID) != nil:
 		case n.Goal == metadata.GoalLeave || n.State == metadata.NodeLeaving || n.State == metadata.NodeDraining:
 			return fmt.Sprintf("broker %d is on its way out", n.ID)
 		case n.Goal != "" || n.State == metadata.NodeJoining:
@@ -33,15 +35,10 @@ func clusterWaits(im *metadata.Image) string {
 			return fmt.Sprintf("broker %d is down", n.ID)
 		}
 	}
-	for _, o := range im.LiveOperations() {
-		if o.State != metadata.OpBlocked { // it may stay so for long, see Busy
-			return fmt.Sprintf("operation %d goes on", o.ID)
-		}
-	}
 	missing := 0
 	for _, t := range im.Topics.All() {
 		missing += xslices.Count(t.Partitions, func(p *metadata.Partition) bool {
-			return len(p.ISR) < len(p.Replicas)
+			return len(p.ISR) < len(p.Replicas) && len(placement.OutOfSync(p)) > 0
 		})
 	}
 	if missing > 0 {
@@ -59,6 +56,6 @@ func balancingEnded(im *metadata.Image, o *metadata.Operation, now time.Time) bo
 	if o.Kind != metadata.OpRebalance || o.Actor != System {
 		return false
 	}
-	isForJoin := goesOn(o) || o.Key == SecondShareKey
+	isForJoin := goesOn(o) || purposeOf(o) == SecondShareKey
 	return im.Balancing.Mode == metadata.BalancingOff || !isForJoin && !im.Balancing.Open(now)
 }

@@ -23,6 +23,9 @@
 //	combine.go      Combine: the moves of a step share commits
 //	move.go         the stages of one move
 //	copying.go      how copies go on, and what moves wait for
+//	lags.go         Lags: which nodes copy less than producers write
+//	slow.go         what becomes of their moves, and of later plans
+//	beside.go       the controller's operations beside others
 //	unload.go       how an unload ends, or plans again
 //	rebalance.go    how a rebalance of a large cluster goes on
 //	rest.go         how other operations go on until their request holds

@@ -54,7 +54,7 @@ func (v *mover) world() (w placement.World) {
 		w = v.obs.Sizes()
 	}
 	w.Image = v.image
-	return w
+	return v.obs.Slow.Spare(w)
 }
 
 func (v *mover) advance(m *metadata.Move, to metadata.MoveState, reason refusal.Reason) step {
@@ -112,6 +112,9 @@ func (v *mover) handOver(m *metadata.Move, p *metadata.Partition) step {
 func (v *mover) start(m *metadata.Move, p *metadata.Partition) step {
 	if len(p.Target) > 0 || !sameNodes(m.From, p.Replicas) {
 		return v.advance(m, metadata.MoveFailed, refusal.StaleRevision)
+	}
+	if s, isOutpaced := v.outpaced(m, p); isOutpaced {
+		return s
 	}
 	adding := arriving(m)
 	for _, id := range adding {
@@ -204,6 +207,9 @@ func (v *mover) switchOver(m *metadata.Move, p *metadata.Partition) step {
 			if s.wait != nil {
 				s.wait.message = fmt.Sprintf("%s: node %d is to take it, and copies nothing", name, id)
 			}
+			return s
+		}
+		if s, isOutpaced := v.outpaced(m, p); isOutpaced {
 			return s
 		}
 		return step{} // copying

@@ -21,6 +21,8 @@ type Observations struct {
 	// Copying is how the replicas that are being added go on: see TrackCopies. One
 	// without an entry does not stall.
 	Copying map[Copy]Copying
+	// Slow are the nodes that cannot keep up with their moves: see Lags.
+	Slow SlowNodes
 	// Throttles are what nodes said of the data that they give to replicas outside the ISR.
 	Throttles map[model.NodeID]Throttle
 	// Overdue is the node that has been down for so long that its replicas are to be rebuilt, or NoNode.

@@ -47,11 +47,11 @@ func TestPreferredLeadersTakeBackWhatTheyMay(t *testing.T) {
 	}
 	busy := partition(metadata.Partition{Replicas: nodes(1, 2), ISR: nodes(1, 2), Leader: 2})
 	busy.Operations[1] = &metadata.Operation{ID: 1, State: metadata.OpRunning}
-	if got := NewIndex(busy).PreferredLeaders(disks); len(got) != 0 {
-		t.Errorf("elects %v while an operation goes on", got)
-	}
-	busy.Operations[1].State = metadata.OpBlocked
 	if got := NewIndex(busy).PreferredLeaders(disks); len(got) != 1 {
-		t.Errorf("elects %v while an operation is blocked, expected that it holds up nothing else", got)
+		t.Errorf("elects %v beside an operation on other partitions, expected one election", got)
+	}
+	busy.Operations[1].Moves = metadata.NewMoveList(&metadata.Move{State: metadata.MovePlanned})
+	if got := NewIndex(busy).PreferredLeaders(disks); len(got) != 0 {
+		t.Errorf("elects %v although an operation holds the partition", got)
 	}
 }

@@ -24,10 +24,15 @@ type Request struct {
 	// PlacementRevision, when not 0, is that of the plan which the caller has
 	// seen: no plan of a later placement is started in its stead.
 	PlacementRevision model.Revision `json:"placement_revision,omitempty"`
+	// FreeKey, if set, is its key. Only the controller sets it: see the function.
+	FreeKey string `json:"-"`
 }
 
 // Key is the same for requests that ask for the same.
 func (r Request) Key() string {
+	if r.FreeKey != "" {
+		return r.FreeKey
+	}
 	switch r.Kind {
 	case metadata.OpUnload:
 		return fmt.Sprintf("unload node=%v", r.Node)
@@ -95,7 +100,7 @@ func Preflight(e membership.Evidence, req Request) (placement.Plan, refusal.Find
 	return plan, found
 }
 
-func (r Request) plan(w placement.World) (placement.Plan, error) {
+func (r Request) planOn(w placement.World) (placement.Plan, error) {
 	switch r.Kind {
 	case metadata.OpRebalance:
 		return placement.Rebalance(w, placement.Options{MaxMoves: r.MaxMoves})

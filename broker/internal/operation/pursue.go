@@ -70,7 +70,7 @@ func Pursue(im *metadata.Image, q membership.QuorumView, now time.Time) []Pursui
 				p.Do = ActAdvance // it gets its share when a person rebalances
 			case n.IsUnreachable:
 				p.Do = ActOwe
-			case !Busy(im):
+			default:
 				p.Do = ActShare
 			}
 		case metadata.GoalLeave:

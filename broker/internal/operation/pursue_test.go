@@ -129,3 +129,16 @@ func obstacles(im *metadata.Image, nodes []model.NodeID, q membership.QuorumView
 	}
 	return check.Blockers()
 }
+
+func TestUnloadOfADecommissionIsNotCancelledAlone(t *testing.T) {
+	w := newWorld(t, 4)
+	w.must(&metadata.StartOperation{
+		Kind: metadata.OpUnload, Key: "unload", Node: 4, PlacementRevision: w.image.PlacementRevision,
+	})
+	for _, stays := range []bool{false, true} {
+		w.must(&metadata.Decommission{Nodes: []model.NodeID{4}, Cancel: stays})
+		if err := CheckCancel(w.image, w.image.LiveUnload(4)); (err == nil) != stays {
+			t.Errorf("the node stays: %v, and a cancel gives %v", stays, err)
+		}
+	}
+}

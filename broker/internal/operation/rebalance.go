@@ -34,13 +34,14 @@ func outdated(im *metadata.Image, o *metadata.Operation) bool {
 // goesOn reports whether an operation is a rebalance that was asked for as a whole. Its moves may be
 // the first part only, since a plan is bounded.
 func goesOn(o *metadata.Operation) bool {
-	return o.Kind == metadata.OpRebalance && o.Key == RebalanceKey(0)
+	return o.Kind == metadata.OpRebalance && purposeOf(o) == RebalanceKey(0)
 }
 
-// rebalanceOn plans what is left of a rebalance on a cluster that is too large for one plan; nil:
-// nothing. Each part leaves the cluster more even, and no partition is planned for ever.
+// rebalanceOn plans what is left of a rebalance on a cluster that is too large for one plan, or that asked too much
+// of a slow node; nil: nothing. Each part leaves the cluster more even, and no partition is planned for ever.
 func (v *mover) rebalanceOn() []metadata.Command {
-	if v.ended || !goesOn(v.op) || v.image.PartitionCount() <= v.slots.limits.MovesPerPlan {
+	mayHaveRest := v.image.PartitionCount() > v.slots.limits.MovesPerPlan || xslices.Any(v.op.Moves.All(), wasOutpaced)
+	if v.ended || !goesOn(v.op) || !mayHaveRest {
 		return nil
 	}
 	// Traffic differs from plan to plan, so a busy partition that has moved must stay, or the operation might not end.

@@ -154,7 +154,7 @@ func (v *mover) end() []metadata.Command {
 	if failed > 0 {
 		return end(o, metadata.OpFailed, reason, fmt.Sprintf("%d of %d moves failed; plan again", failed, o.Moves.Len()))
 	}
-	deleted, replaced, left := 0, 0, 0
+	deleted, replaced, left, outpaced := 0, 0, 0, 0
 	for m := range o.Moves.All() {
 		switch {
 		case m.State != metadata.MoveCancelled:
@@ -162,11 +162,16 @@ func (v *mover) end() []metadata.Command {
 			deleted++
 		case m.Reason == string(refusal.StaleRevision):
 			left++
+		case wasOutpaced(m):
+			outpaced++
 		default:
 			replaced++
 		}
 	}
 	switch {
+	case outpaced > 0:
+		return end(o, metadata.OpSucceeded, "", fmt.Sprintf(
+			"%d of %d moves were taken back, since a broker is too slow for their writes", outpaced, o.Moves.Len()))
 	case left > 0 && o.IsRebuild():
 		return end(o, metadata.OpSucceeded, "", fmt.Sprintf(
 			"%d of %d moves were not begun, since a broker's state or the setting has changed", left, o.Moves.Len()))

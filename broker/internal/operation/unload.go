@@ -89,6 +89,17 @@ func (v *mover) toHandAway() []*metadata.Partition {
 	})
 }
 
+// CheckCancel refuses to cancel an unload that the controller would start again.
+func CheckCancel(im *metadata.Image, o *metadata.Operation) error {
+	n := im.Nodes[o.Node]
+	if o.Kind != metadata.OpUnload || o.State.Done() || n == nil || n.Goal != metadata.GoalLeave {
+		return nil
+	}
+	return refusal.New(refusal.NodeStateConflict, n.ID,
+		fmt.Sprintf("%s is part of the decommission of node %d, which would start it again", o.ID, n.ID),
+		fmt.Sprintf("run `cluster decommission %d --cancel`", n.ID))
+}
+
 // planAgain plans what could still leave the node; nil: nothing.
 func (v *mover) planAgain() []metadata.Command {
 	if v.image.NodeLoad(v.op.Node).Replicas == 0 {
@@ -96,7 +107,7 @@ func (v *mover) planAgain() []metadata.Command {
 	}
 	w := v.world()
 	w.Avoid = v.failedTargets()
-	plan, err := placement.Unload(w, v.op.Node)
+	plan, err := Request{Kind: metadata.OpUnload, Node: v.op.Node}.plan(w)
 	if err != nil {
 		return nil
 	}

@@ -111,6 +111,12 @@ type BandwidthLimiter interface {
 	LimitBandwidth(bytesPerSecond int64)
 }
 
+// DuplexLimiter is like BandwidthLimiter, and bounds what each broker sends too. All connections of a broker share one
+// queue in each direction. Once either limit was set before Form, a later call of either replaces it.
+type DuplexLimiter interface {
+	LimitDuplex(bytesPerSecond int64)
+}
+
 // Strained is a Cluster whose own work between the brokers can come to its bounds.
 type Strained interface {
 	// Strain says why brokers may have been hindered by more than was asked for, ""

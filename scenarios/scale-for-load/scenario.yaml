@@ -6,8 +6,8 @@ title: Double the brokers of a saturated cluster, and get twice the throughput
 description: >-
   Three brokers, each on a limited link, with 12 busy topics among 60 quiet ones. Producers offer more than the links
   carry. Three more brokers join, and no other command is given. The throughput must grow with the brokers, and nothing
-  may be lost.
-risk: additive
+  may be lost. Before that, brokers join and leave at 60 % load, and producers must keep their rate and latency.
+risk: destructive
 setups: [process]
 deadline: 15m
 cluster: {brokers: 3}
@@ -20,36 +20,109 @@ params:
   link: {type: int, default: 2000000, min: 500000, max: 50000000, doc: "bytes a second that each broker can receive"}
   lasts: {type: duration, default: 10s, doc: "how long the throughput is measured, before and after; up to 2m"}
   linear_min: {type: float, default: 0.9, doc: "least throughput for each broker, as a share of that before"}
+  retained: {type: duration, default: 10s, doc: "how long records pile up at 60 % load before the join; up to 2m"}
+  rate_min: {type: float, default: 0.95, doc: "least throughput during a change, as a share of the offered rate"}
+  p99_max: {type: float, default: 3, doc: "highest p99 during a change, as a multiple of that before"}
 
 setup:
   - {id: links, title: Limit the link of every broker, cluster.bandwidth: "${params.link}"}
   - {id: cluster, title: Start the brokers, cluster.start: {brokers: "${params.brokers}"}, timeout: 3m}
-  - topic.create: {name: /default/quiet-, count: "${params.quiet}"}
-    id: quiet_topics
-    title: Create the quiet topics
-    timeout: 3m
-  - topic.create: {name: /default/busy-, count: "${params.busy}"}
-    id: busy_topics
-    title: Create the busy topics
-  - load.start: {id: quiet, topics: "${quiet_topics.kafka_names}", messages: "${params.quiet}", consume: false}
-    id: quiet_load
-    title: Write a record to each quiet topic
-  - {id: quiet_written, title: Wait for those records, load.wait: {load: quiet}}
-  # Each record crosses three links, so this is one and a half times what all brokers take in the end.
-  - load.start:
-      id: busy
-      topics: ${busy_topics.kafka_names}
-      rate: ${1 + (params.brokers + params.add) * params.link / 2 / 16000 / params.busy}
-      size: 16000
-      producers: ${(params.brokers + params.add) / 2}
-      consume: false
-    id: busy_load
-    title: Offer the busy topics more than the links carry
 
 aspects:
+  - id: during
+    title: Producers keep their rate and latency during a join and a removal
+    steps:
+      - cluster.bandwidth: {bytes_per_second: "${params.link}", duplex: true}
+        id: duplex
+        title: Limit what every broker sends too
+      - topic.create: {name: /default/steady-, count: "${params.busy}"}
+        id: steady_topics
+        title: Create the topics
+      # Each record crosses three links, so a fifth of all links is 60 % load. The rate is rounded up.
+      - load.start:
+          id: steady
+          topics: ${steady_topics.kafka_names}
+          rate: ${1 + (params.brokers * params.link / 5 - 1) / 20000 / params.busy}
+          size: 20000
+          producers: ${params.brokers}
+          consume: false
+        id: steady_load
+        title: Offer 60 % of what the links carry
+      - load.traffic: {load: steady, lasts: "${params.retained}"}
+        id: calm
+        title: Let records pile up
+        timeout: 3m
+      - broker.join: {brokers: "${params.add}", share: true}
+        id: grown
+        title: Add brokers, and wait until they have their share
+        timeout: 8m
+      - {id: join, title: Measure the join, load.during: {load: steady, step: grown, settle: 1s}}
+      - cluster.decommission: {brokers: "${grown.names}", within: 7m}
+        id: shrunk
+        title: Remove those brokers
+        timeout: 8m
+      - {id: removal, title: Measure the removal, load.during: {load: steady, step: shrunk, settle: 1s}}
+      - {id: steady_stop, title: Wait for the producers' answers, load.stop: {load: steady}}
+      - {id: simplex, title: Lift the limit on sending, cluster.bandwidth: "${params.link}"}
+      - {id: steady_verify, title: Read the topics and judge their history, load.verify: {load: steady}, timeout: 5m}
+      - topic.delete: {name: /default/steady-, count: "${params.busy}"}
+        id: steady_deleted
+        title: Delete the topics
+    guards:
+      - id: carried
+        title: throughput before, as a share of the offered rate
+        that: calm.per_second / steady_load.rate >= params.rate_min
+    criteria:
+      - id: join_rate
+        title: throughput during the join, as a share of the offered rate
+        that: 1000 * join.acked / join.lasted_ms / steady_load.rate >= params.rate_min
+        timed: true
+        detail: the join took ${join.lasted_ms} ms
+      - id: join_p99
+        title: p99 during the join, as a multiple of that before
+        that: join.p99_ms / steady_verify.baseline_p99_ms <= params.p99_max
+        timed: true
+        detail: ${steady_verify.baseline_p99_ms} ms became ${join.p99_ms}
+      - id: removal_rate
+        title: throughput during the removal, as a share of the offered rate
+        that: 1000 * removal.acked / removal.lasted_ms / steady_load.rate >= params.rate_min
+        timed: true
+        detail: the removal took ${removal.lasted_ms} ms
+      - id: removal_p99
+        title: p99 during the removal, as a multiple of that before
+        that: removal.p99_ms / steady_verify.baseline_p99_ms <= params.p99_max
+        timed: true
+        detail: ${steady_verify.baseline_p99_ms} ms became ${removal.p99_ms}
+      - {id: errors, title: records that were not acknowledged, that: steady_verify.sent - steady_verify.acked == 0}
+      - id: all
+        title: violations of any kind
+        that: steady_verify.violations == 0
+        detail: ${steady_verify.first_violation}
+
   - id: throughput
     title: The throughput grows with the brokers
     steps:
+      - topic.create: {name: /default/quiet-, count: "${params.quiet}"}
+        id: quiet_topics
+        title: Create the quiet topics
+        timeout: 3m
+      - topic.create: {name: /default/busy-, count: "${params.busy}"}
+        id: busy_topics
+        title: Create the busy topics
+      - load.start: {id: quiet, topics: "${quiet_topics.kafka_names}", messages: "${params.quiet}", consume: false}
+        id: quiet_load
+        title: Write a record to each quiet topic
+      - {id: quiet_written, title: Wait for those records, load.wait: {load: quiet}}
+      # Each record crosses three links, so this is one and a half times what all brokers take in the end.
+      - load.start:
+          id: busy
+          topics: ${busy_topics.kafka_names}
+          rate: ${1 + (params.brokers + params.add) * params.link / 2 / 16000 / params.busy}
+          size: 16000
+          producers: ${(params.brokers + params.add) / 2}
+          consume: false
+        id: busy_load
+        title: Offer the busy topics more than the links carry
       - {id: filling, title: Let the producers fill the links, run.wait: 5s}
       - load.traffic: {load: busy, lasts: "${params.lasts}"}
         id: few

@@ -24,16 +24,24 @@ const (
 
 // bandwidth bounds what each end receives over all of its connections together.
 type bandwidth struct {
-	bytesPerSecond int64
+	mu             sync.Mutex
+	bytesPerSecond int64                // guarded by mu; 0: no bound
+	freeAt         map[string]time.Time // guarded by mu: when the link to an end has carried all that it was given
+}
 
-	mu     sync.Mutex
-	freeAt map[string]time.Time // guarded by mu: when the link to an end has carried all that it was given
+func (b *bandwidth) setRate(bytesPerSecond int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytesPerSecond = bytesPerSecond
 }
 
 // book takes the link to an end for a piece, and returns when the piece arrives.
 func (b *bandwidth) book(end string, bytes int, now time.Time) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.bytesPerSecond == 0 {
+		return now
+	}
 	begins := b.freeAt[end]
 	if earliest := now.Add(-catchUp); begins.Before(earliest) {
 		begins = earliest
@@ -97,8 +105,24 @@ type kafkaFronter interface {
 
 // LimitBandwidth implements setups.BandwidthLimiter.
 func (c *cluster) LimitBandwidth(bytesPerSecond int64) {
-	shared := &bandwidth{bytesPerSecond: bytesPerSecond, freeAt: map[string]time.Time{}}
-	c.links.bandwidth, c.clients.bandwidth = shared, shared
+	c.limitLinks(bytesPerSecond, 0)
+}
+
+// limitLinks sets the rates of the two kinds of link, of which one is 0.
+func (c *cluster) limitLinks(received, both int64) {
+	if c.links.duplex == nil {
+		c.frontAll()
+	}
+	c.links.bandwidth.setRate(received)
+	c.links.duplex.bytesPerSecond.Store(both)
+}
+
+// frontAll leads brokers and Kafka clients through proxies that share each broker's link.
+func (c *cluster) frontAll() {
+	received := &bandwidth{freeAt: map[string]time.Time{}}
+	both := newDuplex(0)
+	c.links.bandwidth, c.clients.bandwidth = received, received
+	c.links.duplex, c.clients.duplex = both, both
 	c.Cluster.(setups.Fronter).Front(c.front)
 	c.Cluster.(kafkaFronter).FrontKafka(func(name, listens string) (string, error) {
 		target := func(context.Context) (string, error) { return listens, nil }

@@ -16,6 +16,7 @@
 //	proxy.go        the proxy: links between named ends
 //	pump.go         one direction of one connection
 //	bandwidth.go    one link for all that a broker receives
+//	duplex.go       a link with one queue in each direction
 //	abandoned.go    connections that their callers have given up
 //	process.go      the process setup with faults
 //	owner*.go       which process a local connection comes from: by /proc, elsewhere by lsof

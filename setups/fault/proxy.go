@@ -70,6 +70,7 @@ type Network struct {
 	proxies   []*Proxy // guarded by mu
 	abandoned abandoned
 	bandwidth *bandwidth // set before the first Listen; nil: no bound
+	duplex    *duplex    // the same
 
 	carried atomic.Int64 // connections now
 	refused atomic.Int64 // connections beyond connectionsMax, ever
@@ -298,7 +299,7 @@ func (p *Proxy) carry(near net.Conn) {
 				}
 				return p.network.state(w())
 			}
-			if err := pump(ctx, sink, source, link, &p.network.held); err != nil {
+			if err := pump(ctx, sink, source, link, p.network.duplex.passage(w), &p.network.held); err != nil {
 				cancel() // a broken direction ends both
 			}
 		})

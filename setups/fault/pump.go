@@ -22,14 +22,17 @@ type chunk struct {
 
 // pump forwards one direction until the stream ends, which is passed on and
 // gives nil, or a side breaks. held counts the bytes of every pump of the network.
-func pump(ctx context.Context, to, from net.Conn, link func() (bool, setups.Link, <-chan struct{}), held *atomic.Int64) error {
+func pump(
+	ctx context.Context, to, from net.Conn, link func() (bool, setups.Link, <-chan struct{}), pass passage,
+	held *atomic.Int64,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	queue := make(chan chunk, queueBytes/chunkBytes)
 	failed := make(chan error, 1)
 	go func() {
 		defer close(queue)
-		failed <- read(ctx, queue, from, link, held)
+		failed <- read(ctx, queue, from, link, pass, held)
 	}()
 	for c := range queue {
 		err := deliver(ctx, to, c, link)
@@ -50,7 +53,10 @@ func pump(ctx context.Context, to, from net.Conn, link func() (bool, setups.Link
 const heldPause = 5 * time.Millisecond
 
 // read takes what comes and says when it is due.
-func read(ctx context.Context, queue chan<- chunk, from net.Conn, link func() (bool, setups.Link, <-chan struct{}), held *atomic.Int64) error {
+func read(
+	ctx context.Context, queue chan<- chunk, from net.Conn, link func() (bool, setups.Link, <-chan struct{}),
+	pass passage, held *atomic.Int64,
+) error {
 	var last time.Time
 	buffer := make([]byte, chunkBytes)
 	for {
@@ -61,7 +67,8 @@ func read(ctx context.Context, queue chan<- chunk, from net.Conn, link func() (b
 		}
 		n, err := from.Read(buffer)
 		_, l, _ := link()
-		due := time.Now().Add(l.Delay + losses(l.LossPercent, rand.IntN))
+		arrives := pass(n)
+		due := later(arrives, time.Now()).Add(l.Delay + losses(l.LossPercent, rand.IntN))
 		if l.Jitter > 0 {
 			due = due.Add(rand.N(l.Jitter))
 		}
@@ -89,6 +96,11 @@ func read(ctx context.Context, queue chan<- chunk, from net.Conn, link func() (b
 		}
 		if err != nil {
 			return err
+		}
+		if ahead := time.Until(arrives); ahead > linkBuffer {
+			if err := sleep.For(ctx, ahead-linkBuffer); err != nil {
+				return err
+			}
 		}
 	}
 }

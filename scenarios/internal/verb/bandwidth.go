@@ -10,26 +10,46 @@ import (
 
 type bandwidthInputs struct {
 	BytesPerSecond int64 `json:"bytes_per_second" required:"true" min:"100000" doc:"what each broker can receive"`
+
+	Duplex bool `json:"duplex" doc:"it can send only as much, and all its connections share one queue in each direction"`
 }
+
+// limitedLinks says whether the brokers of a run are behind links that can be limited.
+type limitedLinks struct{ exist bool }
+
+func (*limitedLinks) close() {}
 
 func init() {
 	define(meta{
 		name: "cluster.bandwidth", risk: spec.Additive,
 		needs: []setups.Ability{setups.AbilityBandwidth, setups.AbilitySlow},
 		doc: "Limit what each broker receives from Kafka clients and other brokers together, also on brokers that " +
-			"join later. It comes before cluster.start.",
-		command: "<give each broker a link of {bytes_per_second} bytes/s>",
+			"join later. It comes before cluster.start, and may then come again to change the links.",
+		command: "<give each broker a link of {bytes_per_second} bytes/s[ in each direction?duplex]>",
 	}, limitBandwidth, nil)
 }
 
 func limitBandwidth(_ context.Context, env *Env, in bandwidthInputs) (none, error) {
-	limiter, ok := setups.As[setups.BandwidthLimiter](env.Cluster)
-	if !ok {
+	limit := limiterOf(env.Cluster, in.Duplex)
+	if limit == nil {
 		return none{}, &EnvironmentError{errors.New("this setup cannot limit a broker's link: use the setup process")}
 	}
-	if len(env.Cluster.Brokers()) > 0 {
+	links := owned[limitedLinks](env)
+	if len(env.Cluster.Brokers()) > 0 && !links.exist {
 		return none{}, errors.New("the brokers have started: put cluster.bandwidth before cluster.start")
 	}
-	limiter.LimitBandwidth(in.BytesPerSecond)
+	links.exist = true
+	limit(in.BytesPerSecond)
 	return none{}, nil
+}
+
+// limiterOf is nil if the cluster has no such link.
+func limiterOf(cluster setups.Cluster, isDuplex bool) func(bytesPerSecond int64) {
+	if limiter, ok := setups.As[setups.DuplexLimiter](cluster); ok && isDuplex {
+		return limiter.LimitDuplex
+	}
+	if limiter, ok := setups.As[setups.BandwidthLimiter](cluster); ok && !isDuplex {
+		return limiter.LimitBandwidth
+	}
+	return nil
 }

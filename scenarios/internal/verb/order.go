@@ -81,6 +81,7 @@ func CheckOrder(s *spec.Scenario) spec.Problems {
 			continue
 		}
 		switch hasCluster := o.follows(clusterStarter); {
+		case step.Use == "cluster.bandwidth" && o.follows(step.Use): // It changes the links.
 		case hasCluster && slices.Contains(beforeCluster, step.Use):
 			o.problem(step, nil, spec.RuleOrder, step.Use+" comes after the brokers have started", "put it before "+clusterStarter+
 				", or in the short form before all other steps")

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// writersKept is how long after a write a broker has producers to protect.
-	writersKept = 1500 * time.Millisecond
+	// A broker has producers to protect for writersKept after a write. Beside background work that is writersKeptLong,
+	// since the work itself may be why nothing arrives.
+	writersKept, writersKeptLong = 500 * time.Millisecond, 10 * time.Second
 	// A queue shows a capacity if background work, which takes all that it can, has at least this part of the bytes.
 	fillingPart = 0.125
 )
@@ -21,16 +22,20 @@ type Budget struct {
 	paths          map[model.NodeID]*path
 	senders        map[model.NodeID]time.Time // when each last asked for an offer
 
-	tickedAt, writtenAt time.Time
+	tickedAt, writersUntil time.Time
+	lateness               time.Duration // a moving mean
 }
 
 // NewBudget takes the bytes a second that an operator has declared for each direction, or 0.
 func NewBudget(now time.Time, declared int64) *Budget {
 	d := direction{capacity: capacity{declared: float64(declared)}, limit: usablePart * float64(declared)}
-	return &Budget{
+	b := &Budget{
 		sent: d, received: d, turns: turns{settledAt: now}, tickedAt: now,
 		paths: map[model.NodeID]*path{}, senders: map[model.NodeID]time.Time{},
 	}
+	b.sent.waits.extra = extraCommits
+	b.received.waits.extra = extraSyncs
+	return b
 }
 
 // Sent counts bytes that have left without a turn.
@@ -41,19 +46,25 @@ func (b *Budget) Sent(rank Rank, bytes int) {
 // Received counts bytes that have arrived.
 func (b *Budget) Received(now time.Time, rank Rank, bytes int) {
 	b.received.open.bytes[rank] += float64(bytes)
-	if rank == Client && bytes > 0 {
-		b.writtenAt = now
+	if rank != Client || bytes == 0 {
+		return
+	}
+	b.writersUntil = now.Add(writersKept)
+	if b.HasBackground() {
+		b.writersUntil = now.Add(writersKeptLong)
 	}
 }
 
 // HasWriters reports that producers have lately written to a leader or an in-sync follower here.
-func (b *Budget) HasWriters(now time.Time) bool { return now.Sub(b.writtenAt) < writersKept }
+func (b *Budget) HasWriters(now time.Time) bool { return now.Before(b.writersUntil) }
 
 // Facts are what a tick needs to know of the broker.
 type Facts struct {
 	// Commit is the mean wait of the produces since the previous tick, and Sync that of in-sync followers for their disk.
 	// Each is 0 if there was none.
 	Commit, Sync time.Duration
+	// Lateness is how long after its time this tick has run.
+	Lateness time.Duration
 	// IsSaturated says that producers wait for admission. IsOwnLimit says that the cause is this broker's disk or CPU.
 	IsSaturated, IsOwnLimit bool
 }
@@ -65,6 +76,7 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 		return
 	}
 	b.tickedAt = now
+	b.lateness += time.Duration(usualWeight * float64(f.Lateness-b.lateness))
 	b.settle(now)
 	maps.DeleteFunc(b.senders, func(_ model.NodeID, at time.Time) bool { return now.Sub(at) > senderKept })
 	out, in := &b.sent, &b.received
@@ -73,9 +85,11 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 	isQuiet := !b.HasBackground()
 	out.waits.note(now, f.Commit, isQuiet, out.isAtFloor())
 	in.waits.note(now, f.Sync, isQuiet, in.isAtFloor())
-	queues := b.ownQueues(now)
-	out.queue.note(queues.out, b.queueTarget(out))
-	in.queue.note(queues.back, b.queueTarget(in))
+	// Probes that are overdue may stand in the longest queue of all.
+	if queues, areFresh := b.ownQueues(now); areFresh || len(b.paths) == 0 {
+		out.queue.note(queues.out, b.queueTarget())
+		in.queue.note(queues.back, b.queueTarget())
+	}
 	out.learn(now, took, out.isFull(f))
 	in.learn(now, took, in.isFull(f) || f.IsOwnLimit)
 
@@ -99,15 +113,15 @@ func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {
 	if isFull {
 		d.capacity.sight(now, d.carried())
 	}
-	d.capacity.tick(took, &d.meter)
+	d.capacity.tick(took, &d.meter, !isFull && d.queue < calmBelow/2)
 }
 
-// firstAllowance is for a link of unknown speed: the least turn in two usual commits.
+// firstAllowance is for a link of unknown speed: the least turn in each usual commit.
 func (b *Budget) firstAllowance() float64 {
 	if b.sent.waits.usual == 0 {
 		return 0
 	}
-	return TurnMin / (2 * b.sent.waits.usual.Seconds())
+	return TurnMin / b.sent.waits.usual.Seconds()
 }
 
 // NeedsProbes reports that each tick needs new probes. Otherwise one a second is enough while there are writers.

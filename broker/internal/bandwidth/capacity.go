@@ -11,6 +11,7 @@ const (
 	// differ from their mean by at most agreePart.
 	sightingsMin   = 3
 	sightingsApart = time.Second
+	sightingKept   = 10 * time.Second
 	agreePart      = 0.15
 	// refutedAfter is how long more than a learned capacity has to be carried, until that is unknown again.
 	refutedAfter = 3 * time.Second
@@ -38,10 +39,10 @@ func (c *capacity) sight(now time.Time, rate float64) {
 	if now.Sub(c.sightedAt) < sightingsApart || rate < floorMin {
 		return
 	}
-	c.sightedAt = now
-	if math.Abs(rate-c.sighted) > agreePart*c.sighted {
+	if math.Abs(rate-c.sighted) > agreePart*c.sighted || now.Sub(c.sightedAt) > sightingKept {
 		c.sightings = 0
 	}
+	c.sightedAt = now
 	c.sightings = min(c.sightings+1, sightingsMin)
 	c.sighted += (rate - c.sighted) / float64(c.sightings)
 	if c.sightings == sightingsMin {
@@ -49,7 +50,8 @@ func (c *capacity) sight(now time.Time, rate float64) {
 	}
 }
 
-func (c *capacity) tick(took time.Duration, m *meter) {
+// tick is told whether the link has next to no queue.
+func (c *capacity) tick(took time.Duration, m *meter, isEmpty bool) {
 	c.recent[c.ticks%loadTicks] = m.rates[Client]
 	c.ticks++
 	var sum float64
@@ -57,6 +59,9 @@ func (c *capacity) tick(took time.Duration, m *meter) {
 		sum += rate
 	}
 	c.clients = sum / float64(min(c.ticks, loadTicks))
+	if isEmpty && m.carried() >= (1-agreePart/3)*c.sighted {
+		c.sightings = 0 // That was a stall.
+	}
 	c.exceededFor += took
 	if m.carried() <= (1+agreePart)*c.learned {
 		c.exceededFor = 0

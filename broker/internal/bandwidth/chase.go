@@ -21,5 +21,9 @@ func (c *Chase) Advance(appended int64) int {
 // Fresh is how many bytes are exempt now.
 func (c *Chase) Fresh() int { return int(max(0, c.fresh)) }
 
+// Exempted is the part of a response that producers have added, where a turn allowed for so many bytes beside those.
+// The turn is used first. If it is less than a batch, it would otherwise never count, and never grow.
+func Exempted(bytes, turn, fresh int) int { return min(bytes-min(turn, bytes/2), fresh) }
+
 // Spend takes bytes off. They may be more than Fresh, since a batch is never cut.
 func (c *Chase) Spend(bytes int) { c.fresh -= int64(bytes) }

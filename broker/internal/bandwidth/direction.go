@@ -7,17 +7,23 @@ const (
 	usablePart = 0.9
 	// floorPart is what background work may always have, as a part of what clients have.
 	floorPart = 0.25
-	// floorMin, in bytes a second, is the floor beside very few writes. It is the lowest throttle that an operator can set.
+	// Beside few clients the floor is provenPart of what the present work has shown to be harmless. That fades within
+	// provenFades, in case the link has narrowed.
+	provenPart  = 0.15
+	provenFades = 10 * time.Second
+	// floorMin, in bytes a second, is the floor beside very few writes. An operator can set no lower throttle.
 	floorMin = 64 << 10
 
 	// A limit changes by steerPart a second, times the distance of the pressure from its target.
-	steerPart = 0.05
-	// In a calm the allowance grows too, by a boost of up to boostMax times itself a second. After a pressure above the
-	// target, the boost takes boostReturns to come back. So a limit soon leaves a false capacity behind.
-	boostMax     = 3
-	boostReturns = 5 * time.Second
-	// Where commits are slow, harm shows late. So the allowance takes at least boostWaits usual waits to double.
-	boostWaits = 40
+	// It rises by calmSteers times as much on top, once the target has not been exceeded for boostReturns.
+	steerPart, calmSteers = 0.03, 3
+	// In a calm the allowance grows too, by a boost of so many times itself a second. Delays give little warning, so the
+	// boost is 1 only where the allowance is boostLoads times the clients' rate, which shows that their load is light.
+	boostMin, boostMax, boostLoads = 0.5, 3, 8
+	// After a pressure above the target, the boost takes so long to come back.
+	boostReturns = 8 * time.Second
+	// Delays count in full where background work has blamedPart of the bytes.
+	blamedPart, blameMin, blameMax = 0.35, 0.5, 1.25
 	// A standing queue cuts the limit. That shows in the delays only after cutShowsAfter, so no other cut follows sooner.
 	cutShowsAfter = 700 * time.Millisecond
 	// A limit grows only if it has held something back within heldLately. After heldLongAgo it is dropped.
@@ -33,12 +39,17 @@ type direction struct {
 
 	limit         float64 // bytes a second of all ranks; 0: none
 	calm          float64 // the part of boostReturns that has passed
+	proven        float64 // bytes a second
 	cutAt, heldAt time.Time
 }
 
-func (d *direction) floor() float64 { return max(floorPart*d.rates[Client], floorMin) }
+// floor counts live writes for up to half of it, so that whoever catches up still gains.
+func (d *direction) floor() float64 {
+	whole := max(floorPart*d.rates[Client], provenPart*d.proven)
+	return max(whole-d.rates[Exempt], whole/2, floorMin)
+}
 
-// reserved is what never waits. Clients that a queue has slowed keep what they had before, or background work would take
+// reserved is what never waits. Clients that a queue has slowed keep what they had, or background work would take
 // that too, and slow them further.
 func (d *direction) reserved() float64 {
 	return max(d.rates[Client], d.capacity.clients) + d.rates[Exempt]
@@ -51,7 +62,11 @@ func (d *direction) isAtFloor() bool { return d.limit > 0 && d.limit-d.reserved(
 
 // adjust moves the limit, once in each tick. first is the allowance with which new work begins, or 0 for any.
 func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
-	p := max(d.queue, d.waits.pressure)
+	p := max(d.queue, d.waits.pressure) * d.blame()
+	d.proven *= max(0, 1-float64(took)/float64(provenFades))
+	if p <= 1 {
+		d.proven = max(d.proven, d.rates[Background])
+	}
 	switch {
 	case p > 1 && d.hasBackground():
 		d.lower(now, took, p)
@@ -63,6 +78,13 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	if most := usablePart * d.capacity.declared; most > 0 {
 		d.limit = min(d.limit, most)
 	}
+}
+
+// blame weighs delays by the part that background work has here. Brokers feel each other's queues, and the most
+// sensitive one would otherwise give way to all others.
+func (d *direction) blame() pressure {
+	part := 1 - d.rates[Client]/max(d.carried(), 1)
+	return pressure(min(max(part/blamedPart, blameMin), blameMax))
 }
 
 // least is the limit at which the floor binds.
@@ -85,18 +107,20 @@ func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 
 func (d *direction) raise(took time.Duration, p pressure) {
 	d.calm = min(1, d.calm+float64(took)/float64(boostReturns))
-	most := min(boostMax, 1/(boostWaits*d.waits.usual.Seconds()))
+	most := min(max(d.allowance()/max(boostLoads*d.capacity.clients, 1), boostMin), boostMax)
 	boost := most * d.calm * d.calm * float64(max(0, 1-p/calmBelow))
 	d.limit = max(d.limit, d.least())
-	d.limit += (steerPart*float64(max(0, 1-p))*d.limit + boost*d.allowance()) * took.Seconds()
+	steer := steerPart * (1 + calmSteers*d.calm)
+	d.limit += (steer*float64(max(0, 1-p))*d.limit + boost*d.allowance()) * took.Seconds()
 }
 
 // rest sets the limit with which the next work begins.
 func (d *direction) rest(first float64) {
 	d.limit = usablePart * d.capacity.known()
+	d.proven = 0
 	d.calm = 0
 	if d.limit == 0 && first > 0 {
-		d.limit = d.reserved() + max(first, d.rates[Background])
+		d.limit = d.reserved() + max(first, d.floor(), d.rates[Background])
 		d.calm = 1
 	}
 }

@@ -6,7 +6,7 @@
 // Invariants:
 //
 //   - Nothing waits while no producer writes to the broker.
-//   - Background work may always have a quarter as much as the clients, which is a fifth of the whole.
+//   - Background work with its live writes may always have a quarter as much as the clients: a fifth of the whole.
 //   - No flow waits for more than one turn of each other flow.
 //   - A capacity is declared, or was carried at a standing queue. Otherwise it is unknown.
 //

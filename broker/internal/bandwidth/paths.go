@@ -8,7 +8,9 @@ import (
 
 const (
 	// queueMin and queueMax bound the target for the queue of a link.
-	queueMin, queueMax = 5 * time.Millisecond, 50 * time.Millisecond
+	queueMin, queueMax = 2 * time.Millisecond, 50 * time.Millisecond
+	// A probe waits so often for a processor, each time about as long as a timer does.
+	probeWakes = 4
 	// The delay without a queue is the least of two epochs, so that it follows a new route and the drift of clocks.
 	pathEpoch = 30 * time.Second
 	// A probe waits at both ends of its path. If the other end has a queue of its own, and carries fullerTimes as much as
@@ -51,10 +53,12 @@ func (b *Budget) Echo(now time.Time) Echo {
 	return Echo{UnixNanos: now.UnixNano(), Sent: queued(&b.sent), Received: queued(&b.received)}
 }
 
-// queueTarget allows for bursts: half of a usual commit, or the time that two of the least turns take.
-func (b *Budget) queueTarget(d *direction) time.Duration {
-	twoTurns := time.Duration(2 * TurnMin / max(d.carried(), floorMin) * float64(time.Second))
-	return min(max(b.sent.waits.usual/2, twoTurns, queueMin), queueMax)
+// queueTarget allows for bursts: on a narrow link, a single batch takes long. That shows in the usual commit.
+func (b *Budget) queueTarget() time.Duration {
+	if b.sent.waits.usual == 0 {
+		return queueMax
+	}
+	return min(max(b.sent.waits.usual/2, probeWakes*b.lateness, queueMin), queueMax)
 }
 
 // Probed notes the echo of a probe that left at sent.
@@ -82,9 +86,9 @@ func (b *Budget) queues(p *path) delays {
 	base := p.least.least(p.leastBefore)
 	round := p.latest.round - base.round
 	found := delays{min(p.latest.out-base.out, round), min(p.latest.back-base.back, round), round}
-	// A distant follower is sent the bytes of a whole round trip at once, which queue on any link.
-	found.out = max(0, found.out-base.round)
-	found.back = max(0, found.back-base.round)
+	// A distant follower is sent the bytes of whole round trips at once, which queue on any link.
+	found.out = max(0, found.out-(turnBases-1)*base.round)
+	found.back = max(0, found.back-(turnBases-1)*base.round)
 	if float64(p.echo.Received) > fullerTimes*b.sent.carried() {
 		found.out = 0
 	}
@@ -95,19 +99,18 @@ func (b *Budget) queues(p *path) delays {
 }
 
 // ownQueues are the delays that all paths have, and that therefore arise on this broker's own link.
-func (b *Budget) ownQueues(now time.Time) (own delays) {
-	isFirst := true
+func (b *Budget) ownQueues(now time.Time) (own delays, areFresh bool) {
 	for node, p := range b.paths {
 		switch age := now.Sub(p.probedAt); {
 		case age > pathEpoch:
 			delete(b.paths, node)
 		case age > probeKept:
-		case isFirst:
+		case !areFresh:
 			own = b.queues(p)
-			isFirst = false
+			areFresh = true
 		default:
 			own = own.least(b.queues(p))
 		}
 	}
-	return own
+	return own, areFresh
 }

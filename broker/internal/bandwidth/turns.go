@@ -7,16 +7,16 @@ import (
 
 const (
 	// TurnMin and turnMax bound the bytes of one turn. A turn has at least one batch.
-	TurnMin, turnMax = 64 << 10, 64 << 20
+	TurnMin, turnMax = 8 << 10, 64 << 20
 	// A round may take turnBases times as long as one of the least turn, and turnSlack more.
 	turnBases, turnSlack = 3, 10 * time.Millisecond
+	// A flow that waits for its turns needs no large ones. They shrink until it waits for half a round and waitSlack.
+	waitSlack = 2 * time.Millisecond
 	// turnLongest bounds a turn by the allowance of so much time.
 	turnLongest = time.Second
 
 	// Unused allowance is saved for savedMax, which makes up for late timers.
-	savedMax = 30 * time.Millisecond
-	// WaitMax bounds the wait for a turn, well within the timeouts of clients.
-	WaitMax = 5 * time.Second
+	savedMax = 10 * time.Millisecond
 	// A flow that waits looks again within these times, since the allowance changes.
 	recheckMin, recheckMax = 2 * time.Millisecond, 100 * time.Millisecond
 )
@@ -36,9 +36,9 @@ type Flow struct {
 	sentAt     time.Time
 	size, sent int
 	granted    int // by the latest call of Turn
-	// base is the time from a turn until the flow asks again, where no bytes queue.
-	base   time.Duration
-	isAway bool
+	// round is the time from the latest turn until the flow asked again, and base the same where no bytes queue.
+	round, base time.Duration
+	isAway      bool
 }
 
 func (b *Budget) settle(now time.Time) {
@@ -50,7 +50,6 @@ func (b *Budget) settle(now time.Time) {
 		return
 	}
 	t.earned = min(t.earned+d.allowance()*seconds, t.spent+d.allowance()*savedMax.Seconds())
-	t.earned = max(t.earned, t.spent-d.allowance()*WaitMax.Seconds())
 }
 
 // Turn is how many bytes a flow may send now. If that is 0, it asks again after wait.
@@ -70,11 +69,16 @@ func (b *Budget) Turn(now time.Time, f *Flow) (bytes int, wait time.Duration) {
 	if !b.HasWriters(now) {
 		return math.MaxInt32, 0
 	}
+	// Where the queues of clients make each round long, small turns would not reach the floor.
+	isUnspent := b.turns.earned > b.turns.spent && d.rates[Background] < d.floor()
+	if isUnspent && max(d.queue, d.waits.pressure) > 1 {
+		bytes = int(2 * d.floor() * min(f.round, turnLongest).Seconds())
+	}
 	if most := max(TurnMin, d.allowance()*turnLongest.Seconds()); d.limit > 0 && float64(f.granted) > most {
 		d.heldAt = now
 		f.granted = int(most)
 	}
-	return f.granted, 0
+	return max(bytes, f.granted), 0
 }
 
 // Took ends a turn in which a flow has sent so many bytes of background work.
@@ -84,13 +88,18 @@ func (b *Budget) Took(now time.Time, f *Flow, bytes int) {
 	}
 	b.sent.open.bytes[Background] += float64(bytes)
 	b.turns.spent += float64(bytes)
+	b.settle(now) // What was sent without a limit is no debt.
 	*f = Flow{ticket: b.turns.spent, sentAt: now, size: f.granted, sent: bytes, base: f.base, isAway: true}
 }
 
 // noteReturn measures the base. A flow whose rounds have become longer shrinks to the least turn, and measures anew.
 func (f *Flow) noteReturn(now time.Time) {
-	if away := now.Sub(f.sentAt); f.isAway && (f.size <= TurnMin || away < f.base) {
-		f.base = away
+	if !f.isAway {
+		return
+	}
+	f.round = now.Sub(f.sentAt)
+	if f.size <= TurnMin || f.round < f.base {
+		f.base = f.round
 	}
 	f.isAway = false
 }
@@ -99,7 +108,8 @@ func (f *Flow) noteReturn(now time.Time) {
 // time, and stay small where bandwidth does, even before the broker knows a limit.
 func (f *Flow) nextSize(now time.Time) int {
 	cycle := max(now.Sub(f.sentAt), time.Microsecond)
-	factor := min(2, float64(turnBases*f.base+turnSlack)/float64(cycle))
+	wanted := min(turnBases*f.base+turnSlack, f.round*3/2+waitSlack)
+	factor := min(2, float64(wanted)/float64(cycle))
 	from := min(f.size, 2*f.sent) // Whole batches may fill only half of a turn.
 	return min(max(int(factor*float64(from)), TurnMin), turnMax)
 }

@@ -5,20 +5,21 @@ import "time"
 // A pressure is a delay in multiples of its target.
 const (
 	// Below calmBelow the resource is far from full. Above standsAbove its queue no longer drains.
-	calmBelow, standsAbove = 0.5, 2.0
+	calmBelow, standsAbove = 0.5, 2.5
 	// One tick has meanWeight in a pressure, and counts for at most outlierMax, so that a single stall is no queue.
-	meanWeight, outlierMax = 0.25, 4.0
+	meanWeight, outlierMax = 0.3, 4.0
 )
 
 const (
-	// The target for commits and syncs is to wait longer than usual by extraWaits usual waits, and queueMin.
-	extraWaits = 1.5
+	// The target is to wait longer than usual by so many usual waits, and queueMin. A commit waits for several syncs.
+	extraCommits, extraSyncs = 1.25, 0.5
 	// usualWeight is the weight of one tick in the usual wait.
 	usualWeight = 0.05
-	// excuseStep is the part of the target by which an excuse grows or fades in a tick.
-	excuseStep = 0.02
+	// Waits are excused after excusedAfter, and the excuse fades by excuseFades in each tick that does not need it.
+	excusedAfter = 3 * time.Second
+	excuseFades  = 0.01
 	// waitKept is how long a wait counts without a newer one.
-	waitKept = time.Second
+	waitKept = 3 * time.Second
 )
 
 // pressure is a moving mean.
@@ -32,10 +33,12 @@ func (p *pressure) note(delay, target time.Duration) {
 // processors, and of links that give each connection a queue of its own.
 type waits struct {
 	pressure pressure
+	extra    float64
 	// usual is the wait without background work. Waits that stay long with that work at its floor have another cause, and
 	// are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
 	notedAt        time.Time
+	explainedAt    time.Time // when they were last short, or background work could be less
 }
 
 // note is given the mean wait of a tick, or 0 if nothing has waited.
@@ -47,21 +50,24 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isAtFloor bool)
 		return
 	}
 	w.notedAt = now
-	step := time.Duration(excuseStep * float64(w.target()))
+	if !isAtFloor || w.pressure <= 1 {
+		w.explainedAt = now
+	}
 	switch {
 	case w.usual == 0:
 		w.usual = wait
 	case isQuiet:
 		w.usual += time.Duration(usualWeight * float64(wait-w.usual))
 		w.excused = 0
-	case isAtFloor && w.pressure > 1:
-		w.excused += step
+	case now.Sub(w.explainedAt) >= excusedAfter:
+		w.excused += time.Duration(float64(w.pressure) * float64(w.target()))
+		w.explainedAt = now
 	case w.pressure < 0:
-		w.excused = max(0, w.excused-step)
+		w.excused -= time.Duration(excuseFades * float64(w.excused))
 	}
 	w.pressure.note(wait-w.usual-w.excused, w.target())
 }
 
 func (w *waits) target() time.Duration {
-	return time.Duration(extraWaits*float64(w.usual+w.excused)) + queueMin
+	return time.Duration(w.extra*float64(w.usual+w.excused)) + queueMin
 }

@@ -41,8 +41,7 @@ type FetchRequest struct {
 // Reader is what the backend remembers of one connection's fetches. They must not overlap. The zero value is ready.
 type Reader struct {
 	Flow bandwidth.Flow
-	// IsBehind says that the latest fetch asked for old records. Cursors has the partitions of such fetches.
-	IsBehind  bool
+	// Cursors has the partitions in which it has lately asked for old records.
 	Cursors   map[model.Partition]*Cursor
 	Responses uint64
 }

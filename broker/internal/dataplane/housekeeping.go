@@ -24,7 +24,7 @@ func (p *Plane) clockLoop() {
 		p.flushIntervals(now)
 		p.noteStalls(now, &stalled)
 		p.compactionHarm.tick(now)
-		p.pacer.tick()
+		p.pacer.tick(time.Since(now))
 	}
 }
 

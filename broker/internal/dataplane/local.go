@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -74,6 +75,7 @@ type local struct {
 
 	appended atomic.Int64 // bytes that producers have added, here or at a leader that this replica was in sync with
 	recent   recentEnds
+	uploaded bandwidth.Chase
 
 	reported *sizes      // by the latest report; nil before the first
 	idleAs   fingerprint // as it was when it last became idle
@@ -176,6 +178,7 @@ type settings struct {
 	minISR         int
 	// isRestoring keeps retention and compaction away until a restore has compared the topic with its backup.
 	isRestoring bool
+	isInternal  bool
 }
 
 func settingsOf(t *metadata.Topic) *settings {
@@ -185,6 +188,7 @@ func settingsOf(t *metadata.Topic) *settings {
 		retentionBytes: t.RetentionBytes(), retention: retentionOf(t.RetentionMs()), tiering: t.Tiering(),
 		maxBatchBytes: t.MaxMessageBytes(), minISR: t.MinISR(), compaction: t.Compaction(),
 		isRestoring: t.Restoring(),
+		isInternal:  t.Name.IsInternal(),
 	}
 	if t.Name == model.OffsetsTopic {
 		// Snapshots keep this log short. One that is taken during a transaction writes a group's older offset after the

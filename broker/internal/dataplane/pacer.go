@@ -42,7 +42,7 @@ func newPacer(p *Plane) *pacer {
 	return a
 }
 
-// locked runs use as the only user of the budget, which then knows of all bytes so far. The time is read under the lock,
+// locked runs use as the only user of the budget, which then knows of all bytes. The time is read under the lock,
 // so that it never goes back.
 func (a *pacer) locked(use func(b *bandwidth.Budget, now time.Time)) {
 	a.mu.Lock()
@@ -54,12 +54,10 @@ func (a *pacer) locked(use func(b *bandwidth.Budget, now time.Time)) {
 }
 
 func (a *pacer) noteSent(bytes int)            { a.sent.Add(int64(bytes)) }
-func (a *pacer) noteProduced(bytes int)        { a.received.Add(int64(bytes)) }
 func (a *pacer) noteCommit(took time.Duration) { a.commits.add(took) }
 
 // noteCopied is told what a fetch response had for replicas in and outside the ISR, and how long its sync took.
 func (a *pacer) noteCopied(inSync, outside int, sync time.Duration) {
-	a.received.Add(int64(inSync))
 	if inSync > 0 && sync > 0 {
 		a.syncs.add(sync)
 	}
@@ -69,42 +67,37 @@ func (a *pacer) noteCopied(inSync, outside int, sync time.Duration) {
 	}
 }
 
-// awaitTurn returns how many bytes a flow may send. If ctx or the plane ends first, that is the least turn.
-func (a *pacer) awaitTurn(ctx context.Context, flow *bandwidth.Flow) (bytes int) {
-	for began := time.Now(); time.Since(began) < bandwidth.WaitMax && a.plane.ctx.Err() == nil; {
-		var wait time.Duration
-		a.locked(func(b *bandwidth.Budget, now time.Time) { bytes, wait = b.Turn(now, flow) })
-		if bytes > 0 || sleep.For(ctx, wait) != nil {
-			break
-		}
-	}
-	return max(bytes, bandwidth.TurnMin)
+// turn is bandwidth.Budget.Turn.
+func (a *pacer) turn(flow *bandwidth.Flow) (bytes int, wait time.Duration) {
+	a.locked(func(b *bandwidth.Budget, now time.Time) { bytes, wait = b.Turn(now, flow) })
+	return bytes, wait
 }
 
 func (a *pacer) endTurn(flow *bandwidth.Flow, bytes int) {
 	a.locked(func(b *bandwidth.Budget, now time.Time) { b.Took(now, flow, bytes) })
 }
 
-// paceUploads returns what one round of uploads calls before each chunk. Its first chunk, and what producers add
-// meanwhile, are their load and do not wait. The rest is a backlog.
-func (a *pacer) paceUploads(l *local) func(ctx context.Context, bytes int) {
-	var flow bandwidth.Flow
-	var chase *bandwidth.Chase
-	return func(ctx context.Context, bytes int) {
-		live := bytes
-		if chase == nil {
-			chase = new(bandwidth.NewChase(l.appended.Load()))
-		} else {
-			chase.Advance(l.appended.Load())
-			live = min(bytes, chase.Fresh())
-			chase.Spend(live)
-		}
-		if live < bytes {
-			a.awaitTurn(ctx, &flow)
-			a.endTurn(&flow, bytes-live)
-		}
-		a.noteSent(live)
+// paceUpload returns when a chunk may be sent. What producers have added since the last chunk is their load, and does
+// not wait. The rest is a backlog.
+func (l *local) paceUpload(ctx context.Context, bytes int) {
+	a := l.plane.pacer
+	l.mu.Lock()
+	l.uploaded.Advance(l.appended.Load())
+	live := min(bytes, l.uploaded.Fresh())
+	l.uploaded.Spend(live)
+	l.mu.Unlock()
+	if live >= bytes/2 { // The size is only an estimate.
+		a.noteSent(bytes)
+		return
 	}
+	var flow bandwidth.Flow
+	for {
+		if turn, wait := a.turn(&flow); turn > 0 || sleep.For(ctx, wait) != nil {
+			break
+		}
+	}
+	a.endTurn(&flow, bytes-live)
+	a.noteSent(live)
 }
 
 func (a *pacer) setThrottle(t metadata.MoveThrottle) {
@@ -116,11 +109,11 @@ func (a *pacer) setThrottle(t metadata.MoveThrottle) {
 	a.isAuto.Store(t.Mode == metadata.ThrottleAuto)
 }
 
-// tick lets time pass. The clock calls it.
-func (a *pacer) tick() {
+// tick lets time pass. lateness is how long after its time the tick has run.
+func (a *pacer) tick(lateness time.Duration) {
 	p := a.plane
 	a.setThrottle(p.image.Load().MoveThrottle)
-	facts := bandwidth.Facts{Commit: a.commits.take(), Sync: a.syncs.take()}
+	facts := bandwidth.Facts{Commit: a.commits.take(), Sync: a.syncs.take(), Lateness: lateness}
 	if r := p.admitter.Saturation(); isLasting(r) && time.Since(r.Until) < throttlingKept {
 		facts.IsSaturated = true
 		facts.IsOwnLimit = r.By != admission.Replication

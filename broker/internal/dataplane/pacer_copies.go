@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"math"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/bandwidth"
@@ -34,16 +35,16 @@ type laggard struct {
 	isClose bool
 	// isMoved says that a move adds it. The controller has then found room for its live writes.
 	isMoved bool
-	// isHeld is set by allow: the replica gets only what producers have added.
-	isHeld bool
+	// allowed is set by allow: the bytes that the bounds have room for, beside what producers have added.
+	allowed int
 }
 
 // asLaggard takes in what producers have added. The result counts only outside the ISR. Under local.mu.
 func (f *follow) asLaggard(inSync bool) laggard {
 	l, s := f.local, f.session
-	f.place = 0
 	if inSync || l.assigned == nil || l.log == nil {
 		f.chase = bandwidth.NewChase(l.appended.Load())
+		f.place, f.placedAt = math.MaxInt64, time.Time{}
 		return laggard{chase: &f.chase}
 	}
 	s.added += f.chase.Advance(l.appended.Load())
@@ -54,9 +55,15 @@ func (f *follow) asLaggard(inSync bool) laggard {
 		isClose:  f.offered >= 0 && f.position.Offset >= f.offered,
 		isMoved:  model.HasNode(l.assigned.Adding, s.from.Node),
 	}
-	f.place = g.place(l.log.BytesBetween(f.position.Offset, l.released()), l.assigned.Replicas[0] == s.from.Node)
+	if time.Since(f.placedAt) >= placeKept {
+		f.placedAt = time.Now()
+		f.place = g.place(l.log.BytesBetween(f.position.Offset, l.released()), l.assigned.Replicas[0] == s.from.Node)
+	}
 	return g
 }
+
+// placeKept is how long a place holds. To find it costs a look at each segment.
+const placeKept = time.Second
 
 // A replica's place is the bytes that it lacks, times one of these.
 const neededWeight, preferredWeight, otherWeight = 1, 256, 1024
@@ -104,8 +111,8 @@ func (c *copier) allow(g *laggard, want int) int {
 		c.askForTurn()
 		allowed = min(allowed, max(0, c.pass.left))
 	}
-	g.isHeld = allowed == 0
-	if g.isHeld && g.chase.Fresh() < bandwidth.TurnMin {
+	g.allowed = allowed
+	if allowed == 0 && g.chase.Fresh() < moveBytesMin {
 		return 0 // A few new bytes are not worth a round.
 	}
 	return min(want, allowed+g.chase.Fresh())
@@ -146,8 +153,8 @@ func (c *copier) hold(now time.Time, wait time.Duration) {
 // spend takes off what was read for a replica.
 func (c *copier) spend(g *laggard, bytes int) {
 	live := bytes
-	if !g.isHeld && !g.isClose {
-		live = min(bytes, g.chase.Fresh())
+	if g.allowed > 0 {
+		live = bandwidth.Exempted(bytes, g.allowed, g.chase.Fresh())
 	}
 	g.chase.Spend(live)
 	for _, bucket := range c.buckets(g) {
@@ -176,6 +183,7 @@ func (c *copier) endPass() (wait time.Duration) {
 		b.Sent(bandwidth.Exempt, pass.exempt)
 		b.Took(now, &c.flow, pass.background)
 		to := c.pacer.partner(c.follower)
+		to.copyingAt = now
 		to.offer.spend(pass.background)
 		to.demand.Exempt += pass.exempt
 	})

@@ -90,7 +90,7 @@ func (a *pacer) probe(isUrgent bool) {
 	}
 }
 
-// probeOne takes a node that does not answer, as one of an earlier release, for one that sets no bound.
+// probeOne keeps the offer of a node that does not answer. One of an earlier release has never made any.
 func (a *pacer) probeOne(id model.NodeID, to *partner, request probeRequest) {
 	var answer probeAnswer
 	sent := time.Now()
@@ -98,8 +98,8 @@ func (a *pacer) probeOne(id model.NodeID, to *partner, request probeRequest) {
 	a.locked(func(b *bandwidth.Budget, now time.Time) {
 		to.isProbing = false
 		to.hasFailed = err != nil
-		to.offer.rate.Store(min(max(answer.Offer, 0), rateMax))
 		if err == nil {
+			to.offer.rate.Store(min(max(answer.Offer, 0), rateMax))
 			b.Probed(now, id, sent, answer.Echo)
 		}
 	})

@@ -2,7 +2,6 @@ package dataplane
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -37,19 +36,31 @@ func (r *recentEnds) since(now time.Time, end model.Offset) model.Offset {
 func (l *local) noteAppended(now time.Time, at model.Offset, bytes int) {
 	l.recent.since(now, at)
 	l.appended.Add(int64(bytes))
+	// A replay commits offsets, and must not slow down for their sake.
+	if !l.settings.Load().isInternal {
+		l.plane.pacer.received.Add(int64(bytes))
+	}
 }
 
-// isBacklog reports that more than a few old records lie before a reader.
+// backlogMin is the bytes of old records from which a reader is behind.
+const backlogMin = 64 << 10
+
 func isBacklog(log *segment.Log, from, oldUntil, localStart model.Offset) bool {
-	return from < localStart || from < oldUntil && expectedBytes(log, from, oldUntil) > bandwidth.TurnMin
+	return from < localStart || from < oldUntil && expectedBytes(log, from, oldUntil) > backlogMin
 }
 
 // oldReads has the partitions of one fetch in which its consumer is behind.
 type oldReads struct {
 	parts []oldRead
-	// turn is how many bytes they get beside what producers have added. With 0, they are read like any others.
-	turn      int
-	isReading bool // the other partitions have been read
+	// isPaced says that they are read after the others, within a turn.
+	isPaced bool
+	// isClosed says that no more are added: they are being read, or the fetch began at the end and waits for more.
+	isClosed bool
+	// wait is the time until the consumer may have a turn, or 0 if it has not had to wait.
+	wait time.Duration
+	turn int
+	// isOverdue lets it have one batch without a turn.
+	isOverdue bool
 }
 
 type oldRead struct {
@@ -57,21 +68,10 @@ type oldRead struct {
 	cursor *dataapi.Cursor
 }
 
-// beginFetch has a consumer that was behind at its previous fetch wait for its turn. It holds no records meanwhile.
-func (a *pacer) beginFetch(ctx context.Context, request *dataapi.FetchRequest) oldReads {
-	switch r := request.Reader; {
-	case r == nil || !a.hasWriters.Load():
-		return oldReads{}
-	case r.IsBehind:
-		return oldReads{turn: a.awaitTurn(ctx, &r.Flow)}
-	}
-	return oldReads{turn: bandwidth.TurnMin}
-}
-
 // putsOff notes a partition in which the consumer is behind, and reports that it is to be read after the others.
 func (b *oldReads) putsOff(request *dataapi.FetchRequest, index int, l *local) bool {
 	r := request.Reader
-	if r == nil || b.isReading {
+	if r == nil || b.isClosed {
 		return false
 	}
 	if r.Cursors == nil {
@@ -83,42 +83,57 @@ func (b *oldReads) putsOff(request *dataapi.FetchRequest, index int, l *local) b
 		r.Cursors[l.id] = cursor
 	}
 	cursor.Chase.Advance(l.appended.Load())
-	cursor.AskedAt = time.Now()
 	b.parts = append(b.parts, oldRead{index, cursor})
-	return b.turn > 0
+	return b.isPaced
 }
 
-// readBacklog reads the partitions that were put off, the longest unserved first. total is what the response has so far.
+// readBacklog reads the partitions that were put off, the longest unserved first. total is what the others have got.
 func (p *Plane) readBacklog(request *dataapi.FetchRequest, out *fetched, total int) (bytes int) {
 	b := &out.backlog
-	if b.turn == 0 || len(b.parts) == 0 {
+	b.wait = 0
+	b.isClosed = true
+	defer func() { b.isClosed = len(b.parts) == 0 && !out.refused }()
+	if !b.isPaced || len(b.parts) == 0 {
 		return 0
 	}
-	b.isReading = true
-	defer func() { b.isReading = false }()
-	// As in Kafka, the first partition with records gets a batch of any size.
-	first := slices.IndexFunc(out.results, func(r dataapi.FetchResult) bool { return len(r.Records) > 0 })
-	slices.SortStableFunc(b.parts, func(x, y oldRead) int { return cmp.Compare(x.cursor.Served, y.cursor.Served) })
+	if b.turn, b.wait = p.pacer.turn(&request.Reader.Flow); b.turn == 0 && !b.isOverdue {
+		return 0
+	}
 	left := b.turn
 	for _, part := range b.parts {
 		left += part.cursor.Chase.Fresh()
 	}
+	slices.SortStableFunc(b.parts, func(x, y oldRead) int { return cmp.Compare(x.cursor.Served, y.cursor.Served) })
 	for _, part := range b.parts {
-		if bytes >= left {
+		asked := min(request.Partitions[part.index].MaxBytes, request.MaxBytes-total-bytes)
+		result := p.readPartition(request, part.index, min(asked, left-bytes), bytes == 0, out)
+		got := len(result.Records)
+		if got > max(asked, 0) && total > 0 {
+			part.cursor.Served = request.Reader.Responses + 1
+			return out.keepFirstOf(part.index)
+		}
+		bytes += got
+		// If the rest of the turn is less than a batch, to try each partition would read them all in vain.
+		if bytes >= left || got == 0 && bytes > 0 {
 			break
 		}
-		asked := min(request.Partitions[part.index].MaxBytes, request.MaxBytes-total-bytes)
-		mayExceed := bytes == 0 && (first < 0 || part.index < first)
-		result := p.readPartition(request, part.index, min(asked, left-bytes), bytes == 0, out)
-		if len(result.Records) > asked && !mayExceed {
-			result.Records, result.Aborted = nil, nil
-		}
-		bytes += len(result.Records)
-		if len(result.Records) == 0 && bytes > 0 {
-			break // The rest of the turn is less than a batch. To try each partition would read them all in vain.
-		}
+	}
+	if total > 0 {
+		out.short = 0 // The other partitions do not wait for memory.
 	}
 	return bytes
+}
+
+// keepFirstOf is for a partition whose batch exceeds the request's bounds. As in Kafka, only the first partition with
+// records may do that. It returns the bytes that the partition keeps.
+func (f *fetched) keepFirstOf(index int) int {
+	isFirst := index == slices.IndexFunc(f.results, func(r dataapi.FetchResult) bool { return len(r.Records) > 0 })
+	for i := range f.results {
+		if isKept := (i == index) == isFirst; !isKept {
+			f.results[i].Records, f.results[i].Aborted = nil, nil
+		}
+	}
+	return len(f.results[index].Records)
 }
 
 // cursorKept is how long a cursor outlives its partition's latest fetch. Clients leave a partition out of their
@@ -142,18 +157,40 @@ func (a *pacer) endFetch(request *dataapi.FetchRequest, out *fetched, total int)
 			old += bytes
 		}
 	}
+	exempt := bandwidth.Exempted(old, out.backlog.turn, old)
 	for _, part := range out.backlog.parts {
-		live := min(old, part.cursor.Chase.Fresh())
+		live := min(exempt, part.cursor.Chase.Fresh())
+		exempt -= live
 		part.cursor.Chase.Spend(live)
 		old -= live
 	}
-	r.IsBehind = len(out.backlog.parts) > 0
-	maps.DeleteFunc(r.Cursors, func(_ model.Partition, c *dataapi.Cursor) bool { return time.Since(c.AskedAt) > cursorKept })
-	if old > 0 {
+	forgetCursors(request, out.backlog.parts)
+	switch {
+	case old == 0:
+	case out.backlog.isPaced:
 		a.endTurn(&r.Flow, old)
+	default: // Producers may have begun since the fetch did. A whole response must not become a debt.
+		a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Background, old) })
 	}
 	if total > 0 {
 		a.noteSent(total - old)
 		a.users.noteRead(request.Client, total)
+	}
+}
+
+// forgetCursors drops those of partitions that have caught up, or that the consumer no longer reads.
+func forgetCursors(request *dataapi.FetchRequest, behind []oldRead) {
+	cursors := request.Reader.Cursors
+	if len(cursors) == 0 {
+		return
+	}
+	now := time.Now()
+	for i := range request.Partitions {
+		delete(cursors, request.Partitions[i].ID)
+	}
+	maps.DeleteFunc(cursors, func(_ model.Partition, c *dataapi.Cursor) bool { return now.Sub(c.AskedAt) > cursorKept })
+	for _, part := range behind {
+		part.cursor.AskedAt = now
+		cursors[request.Partitions[part.index].ID] = part.cursor
 	}
 }

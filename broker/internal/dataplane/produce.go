@@ -247,7 +247,6 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 
 	if !out.Duplicate {
 		p.metrics.ProduceBytes.Add(float64(size))
-		p.pacer.noteProduced(size)
 		l.meterWrite(part)
 	}
 	p.finish(finished)

@@ -43,7 +43,7 @@ func (q *poll) notify() { sleep.Wake(q.wake) }
 // Fetch implements kafka.Backend.
 func (p *Plane) Fetch(ctx context.Context, request *dataapi.FetchRequest) dataapi.FetchResponse {
 	out := &fetched{results: make([]dataapi.FetchResult, len(request.Partitions))}
-	out.backlog = p.pacer.beginFetch(ctx, request)
+	out.backlog.isPaced = p.pacer.hasWriters.Load()
 	out.standing = p.confirmFetch(ctx, request)
 	p.fetch(ctx, request, out)
 	out.refuseStalled(request)
@@ -98,7 +98,7 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		}
 	}
 	limit := request.MaxWait
-	if out.isLoading() {
+	if out.isLoading() || out.backlog.wait > 0 {
 		if limit = max(limit, storeWait); request.MaxWait <= 0 {
 			limit = storeWaitMax
 		}
@@ -118,8 +118,12 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		if p.collect(request, out) || out.short > 0 { // no wake-up would say that there is memory again
 			return
 		}
-		if request.MaxWait <= 0 && !out.isLoading() {
+		if request.MaxWait <= 0 && !out.isLoading() && out.backlog.wait == 0 {
 			return
+		}
+		var turn <-chan time.Time
+		if out.backlog.wait > 0 {
+			turn = time.After(out.backlog.wait)
 		}
 		// Any record wakes a poll over all partitions. It then rests for longer than a
 		// look at all of them took, so that polls leave time for everything else.
@@ -136,7 +140,12 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		}
 		select {
 		case <-wait.wake:
+		case <-turn:
 		case <-timer.C:
+			// A caller without a long poll would take no records for the end of the log.
+			if out.backlog.isOverdue = request.MaxWait <= 0 && out.backlog.wait > 0; out.backlog.isOverdue {
+				p.collect(request, out)
+			}
 			return
 		case <-ctx.Done():
 			return
@@ -178,7 +187,8 @@ func (p *Plane) collect(request *dataapi.FetchRequest, out *fetched) (enough boo
 	}
 	enough = p.readBacklog(request, out, total) > 0 || enough // A turn does not grow while the fetch waits.
 	enough = enough || out.hasStored                          // The store gives one block at a time, however long the fetch waits for more.
-	return enough || out.refused || total >= request.MinBytes && (total > 0 || len(out.stalled) == 0)
+	isHeldBack := len(out.stalled) > 0 || out.backlog.wait > 0
+	return enough || out.refused || total >= request.MinBytes && (total > 0 || !isHeldBack)
 }
 
 // readPartition puts the result of read into the response.

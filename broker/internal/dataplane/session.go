@@ -77,9 +77,10 @@ type follow struct {
 	chase     bandwidth.Chase
 	// offered is where the log ended when the follower was last allowed batches, or needed none; -1: never.
 	offered model.Offset
-	// place orders a response. It is 0 in the ISR; see laggard.place.
-	place int64
-	calm  bool // in session.calm
+	// place orders a response. Replicas outside the ISR come first, within their part of it; see laggard.place.
+	place    int64
+	placedAt time.Time
+	calm     bool // in session.calm
 }
 
 // OpenSession implements peer.FetchHandler.
@@ -136,7 +137,7 @@ func (s *session) Begin(request *peer.FetchRequest, response *peer.FetchResponse
 	for i := range request.Changed {
 		s.follow(&request.Changed[i], response)
 	}
-	s.left = budget{bytes: request.MaxBytes, move: s.window.bytes()}
+	s.left = budget{bytes: request.MaxBytes, move: min(s.window.bytes(), request.MaxBytes*7/8)}
 	s.confirmed.Store(s.answered.Load()) // last, when the partitions that it has left are gone from the session
 	if c := &s.plane.confirmations; c.waiting.Load() > 0 {
 		c.asked.Fire()
@@ -237,7 +238,7 @@ func (s *session) unfollow(id model.Partition) {
 
 // budget bounds one response.
 type budget struct {
-	bytes     int           // left for replicas in the ISR, then for the others
+	bytes     int           // left for all replicas
 	move      int           // left for replicas outside the ISR
 	throttled time.Duration // until the first of the buckets that held a partition back has room; 0: none did
 }

@@ -3,7 +3,6 @@ package operation
 import (
 	"slices"
 
-	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 )
@@ -69,16 +68,17 @@ func (w *liveWrites) put(o *metadata.Operation, adding []model.NodeID, p *metada
 }
 
 func (w *liveWrites) haveRoom(o *metadata.Operation, adding []model.NodeID, leader model.NodeID) bool {
-	isFull := func(id model.NodeID, live int64, use bandwidth.Use) bool {
-		return w.isUsed[operationAt{o.ID, id}] && live >= use.Spare()/livePart
+	isFull := func(id model.NodeID, live int64, spare int64) bool {
+		return w.isUsed[operationAt{o.ID, id}] && live >= spare/livePart
 	}
 	// A target keeps these writes after the move, so nothing is gained by guessing its capacity.
 	isFullTarget := func(id model.NodeID) bool {
 		use := w.throttles[id].Load.Received
-		return use.Capacity > 0 && isFull(id, w.received[id], use)
+		return use.Capacity > 0 && isFull(id, w.received[id], use.Spare())
 	}
-	source := w.throttles[leader].Load.Sent
-	isFullSource := source.Clients > 0 && isFull(leader, w.sent[leader], source)
+	source := w.throttles[leader]
+	spare := max(source.Load.Sent.Spare(), source.GivenBytes-w.sent[leader]) // A fast link may never show its capacity.
+	isFullSource := source.Load.Sent.Clients > 0 && isFull(leader, w.sent[leader], spare)
 	return !isFullSource && !slices.ContainsFunc(adding, isFullTarget)
 }
 

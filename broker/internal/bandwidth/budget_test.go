@@ -1,0 +1,83 @@
+package bandwidth
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func plainShape(work string, load float64) shape {
+	return shape{
+		work: work, brokers: 3, batch: 25_000, rate: 5e6, load: load, delay: time.Millisecond, sync: time.Millisecond,
+	}
+}
+
+func fixedRandom() *rand.Rand { return rand.New(rand.NewPCG(1, 0)) }
+
+func TestModelFeelsWorkThatIgnoresTheBudget(t *testing.T) {
+	for _, work := range works {
+		s := plainShape(work, 0.6)
+		w := s.warm(fixedRandom())
+		w.isUnpaced = true
+		if o := s.measure(w); o.latency < 10 {
+			t.Errorf("%s: %+v", work, o)
+		}
+	}
+}
+
+func TestCapacityIsLearnedWhereItIsFilledAndRemembered(t *testing.T) {
+	s := plainShape("replay", 0.6)
+	w := s.warm(fixedRandom())
+	b := w.brokers[0]
+	if _, isKnown := b.budget.Load().Share(); isKnown {
+		t.Errorf("nothing has filled a link: %+v", b.budget.Load())
+	}
+	s.measure(w)
+	w.run(2 * time.Minute)
+	if share, _ := b.budget.Load().Share(); share < 0.55 || share > 0.75 || b.budget.Load().Received.Capacity != 0 {
+		t.Errorf("long after a replay: %+v", b.budget.Load())
+	}
+	b.out.rate *= 100
+	w.startCopy(b, &w.clients, 1e12, 0)
+	w.run(20 * time.Second)
+	if allowed := b.budget.Allowance(w.clock(b)); allowed < 50e6 {
+		t.Errorf("a link that has become wide allows %d bytes a second", allowed)
+	}
+}
+
+func TestStallsShowNoCapacity(t *testing.T) {
+	w := plainShape("replay", 0.1).warm(fixedRandom())
+	b := w.brokers[0]
+	w.clients.in.rate = 2e6 // The consumers set the pace of the replay.
+	w.startCopy(b, &w.clients, 1e12, 0)
+	for range 10 {
+		w.run(8 * time.Second)
+		b.out.busyUntil = w.now + 400*time.Millisecond
+	}
+	if load := b.budget.Load(); load.Sent.Capacity != 0 {
+		t.Errorf("%+v", load)
+	}
+}
+
+func TestBackgroundWorkKeepsAFifthOfAFullLink(t *testing.T) {
+	s := plainShape("replay", 0.8)
+	w := s.warm(fixedRandom())
+	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
+	w.run(30 * time.Second)
+	if part := c.copied / 30 / s.rate; part < 0.15 || part > 0.25 {
+		t.Errorf("it gets %.2f", part)
+	}
+}
+
+func TestCommitsThatAreSlowForAnotherReasonDoNotHoldWorkAtItsFloor(t *testing.T) {
+	s := plainShape("replay", 0.1)
+	w := s.warm(fixedRandom())
+	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
+	w.sync = 100 * time.Millisecond
+	w.run(time.Minute)
+	before := c.copied
+	w.run(10 * time.Second)
+	if part := (c.copied - before) / 10 / s.rate; part < 0.5 {
+		t.Errorf("it gets %.2f", part)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/flagname"
+	"github.com/ister-mq/ister/internal/leaf/practice"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -52,6 +53,9 @@ func connectionFlags(command *cobra.Command) (where string) {
 		if f := command.Flag(name); f != nil && f.Changed {
 			where += " --" + name + " " + text.Word(f.Value.String())
 		}
+	}
+	if isPractice, _ := command.Flags().GetBool(practice.Flag); isPractice { // Only the binary's tree has the flag.
+		where += " --" + practice.Flag
 	}
 	return where
 }

@@ -87,7 +87,7 @@ func (u *Unreachable) Advice() string {
 	case speaksOther(u.Err):
 		return "the port speaks the other of http:// and https://: change the endpoint"
 	case os.Getenv(practice.Variable) != "":
-		return "this shell is bound to a practice cluster: see its brokers' logs, or paste again from " + practice.Line
+		return "see the logs of the practice cluster in " + os.Getenv(practice.Variable) + ", or paste the page again"
 	}
 	return "check that a broker runs there (by default its admin port is 50051), or name another with --admin-addr or " + EndpointVariable
 }

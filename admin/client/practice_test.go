@@ -9,8 +9,9 @@ import (
 )
 
 func TestAdviceDoesNotLeadOutOfAPractice(t *testing.T) {
-	t.Setenv(practice.Variable, t.TempDir())
-	if advice := (&Unreachable{Err: syscall.ECONNREFUSED}).Advice(); !strings.Contains(advice, practice.Line) {
+	dir := t.TempDir()
+	t.Setenv(practice.Variable, dir)
+	if advice := (&Unreachable{Err: syscall.ECONNREFUSED}).Advice(); !strings.Contains(advice, dir) {
 		t.Error(advice)
 	}
 }

@@ -58,7 +58,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case err == nil:
 		return 0
 	case within(command, "admin"), within(command, "produce"), within(command, "consume"), within(command, "top"),
-		within(command, "perf"), within(command, "kafka"):
+		within(command, "perf"), within(command, "kafka"), errors.As(err, new(usageRefusal)):
 		return cli.PrintError(stderr, command, args, err)
 	case within(command, "prove"), within(command, "test"):
 		return scenarios.Failed(stderr, err)
@@ -90,9 +90,10 @@ func newCommand() *cobra.Command {
 		Short: "A log broker that scales while it is live, and proves that nothing was lost",
 		Long: `Ister is a replicated log broker that speaks the Kafka protocol.
 
-Start a cluster of one with "ister broker", look at it with "ister admin cluster
-status", and see it scale under load with "ister scenario run broker-scaling".
-Test your own Kafka program under faults with "ister test".`,
+  ister scenario run scale-up              add a broker under load, with a verdict
+  ister scenario run scale-down            drain and remove one
+  ister scenario run reliable-topic-move   move a topic while it is written and read
+  ister practice start                     start three brokers, to do the same by hand`,
 		SilenceErrors: true, SilenceUsage: true, Version: versionText(),
 	}
 	root.SetVersionTemplate(versionLine())
@@ -100,6 +101,12 @@ Test your own Kafka program under faults with "ister test".`,
 	root.AddCommand(cli.NewRecordCommands()...)
 	root.AddCommand(scenarios.NewTestCommand())
 	root.AddCommand(newDevCommand(), newPracticeCommand(), cli.NewPerfCommand(), cli.NewKafkaCommand())
+	for _, c := range root.Commands() {
+		if slices.Contains(practiceClients, c.Name()) {
+			addPracticeFlag(c)
+		}
+	}
+	groupCommands(root)
 	userinput.AdoptFlags(root)
 	return root
 }

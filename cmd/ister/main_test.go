@@ -132,3 +132,11 @@ func TestUnderTheNameScenarioItIsTheRunner(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpGroupsEveryCommand(t *testing.T) {
+	for _, c := range newCommand().Commands() {
+		if c.IsAvailableCommand() && c.GroupID == "" && c.Name() != "version" {
+			t.Errorf("%s is missing from helpGroups", c.Name())
+		}
+	}
+}

@@ -19,9 +19,14 @@ import (
 const logTailBytes = 4 << 10
 
 func newPracticeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "practice", Short: "Bind this shell to a practice cluster, away from all others",
-		Long: `Print the code that binds a bash or a zsh to a practice cluster. Runbooks begin with it:
+	c := &cobra.Command{
+		Use: "practice", Short: "Run a practice cluster, away from all others, and scale it by hand",
+		Long: `Run a practice cluster, away from all others: start it, add brokers, and stop it.
+
+A command with --practice uses that cluster, whatever your contexts and ISTER_* variables
+say, and fails if there is none.
+
+To start the brokers yourself, bind a bash or a zsh to an empty practice instead:
 
   ` + practice.Line + `
 
@@ -31,29 +36,39 @@ for the first, which are now the defaults of all commands, and so on. ${KAFKA[$n
 the same by number. $PORT1 to $PORT9 are free ports for anything else. If this command
 fails, the context "unbound" makes later commands refuse.
 
-It starts no broker. Those that you start in the shell stop when you type the line again,
+In that shell, --practice means its own brokers. They stop when you type the line again,
 or remove the directory $ISTER_PRACTICE. For your own clusters, open another shell.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return beginPractice(c.OutOrStdout(), c.ErrOrStderr()) },
 	}
+	c.AddCommand(newPracticeStartCommand(), newPracticeAddCommand(), newPracticeStopCommand())
+	return c
 }
 
 func beginPractice(stdout, stderr io.Writer) error {
 	if file, ok := stdout.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		return fmt.Errorf("the output is for the shell to evaluate; type: %s", practice.Line)
+		return fmt.Errorf("type `ister practice start`, or bind this shell with: %s", practice.Line)
 	}
 	p, err := practice.New(os.TempDir())
 	if err != nil {
 		return err
 	}
-	if earlier := os.Getenv(practice.Variable); practice.End(earlier) {
-		_, _ = fmt.Fprintf(stderr, "The brokers of the earlier practice stop. Its files stay in %s.\n", earlier)
-	}
+	endBoundPractice(stderr)
 	_, _ = fmt.Fprintf(stderr, "This shell is bound to a practice cluster. To bind another: %s\n", p.Join())
 	_, _ = fmt.Fprintf(stderr, "Its first broker will serve Kafka clients at %s, and the console at http://%s/ui/\n",
-		p.Kafka(), p.Admin())
+		p.Kafka(1), p.Admin(1))
 	_, err = fmt.Fprintln(stdout, p.Join())
 	return err
+}
+
+// endBoundPractice reports whether the shell was bound to a practice, which has now ended.
+func endBoundPractice(w io.Writer) bool {
+	dir := os.Getenv(practice.Variable)
+	hasEnded := practice.End(dir)
+	if hasEnded {
+		_, _ = fmt.Fprintf(w, "The brokers of this shell's practice stop. Its files stay in %s.\n", dir)
+	}
+	return hasEnded
 }
 
 // explainPractice shows why a broker of the shell's practice is not up. Runbooks send each broker's output to NAME.log.

@@ -25,6 +25,7 @@ var notFromUsers = map[string]string{
 	"cmd/internal/":            "tools of this repository",
 	"internal/leaf/memlimit/":  "files of the system",
 	"internal/leaf/platform/":  "directories and files of the system",
+	"internal/leaf/practice/":  "its own logs and directories",
 	"internal/testkit/":        "files that tests have made",
 	"setups/":                  "ledgers, logs and files of the system",
 

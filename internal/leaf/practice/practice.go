@@ -1,7 +1,3 @@
-// Package practice binds a shell to a throwaway cluster, so that a runbook which is pasted there reaches no other.
-//
-// A practice has its own directory, ports and file of contexts. Runbooks name addresses only by its variables. So a
-// line that is pasted after a broker has failed finds a closed port, whichever client it runs.
 package practice
 
 import (
@@ -18,7 +14,7 @@ import (
 )
 
 const (
-	// Line begins every runbook. Its first half matters when `ister practice` fails, or an older ister lacks it: later
+	// Line binds a shell. Its first half matters when `ister practice` fails, or an older ister lacks it: later
 	// commands then ask for a context that does not exist, and refuse.
 	Line = `export ISTER_CONTEXT=unbound; eval "$(ister practice)"`
 	// Variable has the directory of the shell's practice.
@@ -61,7 +57,7 @@ func New(parent string) (Practice, error) {
 		return p, fmt.Errorf("make a directory: %w", err)
 	}
 	// A reader who unsets ISTER_ADMIN_ENDPOINT gets this context, and not the default port.
-	contexts := fmt.Sprintf("current: practice\ncontexts: [{name: practice, endpoints: [%q]}]\n", p.Admin())
+	contexts := fmt.Sprintf("current: practice\ncontexts: [{name: practice, endpoints: [%q]}]\n", p.Admin(1))
 	return p, errors.Join(
 		os.WriteFile(filepath.Join(p.Dir, contextsFile), []byte(contexts), 0o600),
 		os.WriteFile(filepath.Join(p.Dir, scriptFile), []byte(p.script()), 0o600),
@@ -106,11 +102,14 @@ func (p Practice) address(kind, number int) string {
 	return fmt.Sprint(kinds[kind].prefix, p.firstPort+kind*portsPerKind+number)
 }
 
-// Kafka is the first broker's address for Kafka clients.
-func (p Practice) Kafka() string { return p.address(0, 1) }
+// Kafka is a broker's address for Kafka clients.
+func (p Practice) Kafka(number int) string { return p.address(0, number) }
 
-// Admin is the first broker's admin address.
-func (p Practice) Admin() string { return p.address(1, 1) }
+// Admin is a broker's admin address.
+func (p Practice) Admin(number int) string { return p.address(1, number) }
+
+// Raft is a broker's address for other brokers.
+func (p Practice) Raft(number int) string { return p.address(2, number) }
 
 // Join is the command that binds a bash or a zsh to the practice.
 func (p Practice) Join() string { return ". " + quote(filepath.Join(p.Dir, scriptFile)) }
@@ -125,8 +124,8 @@ func (p Practice) script() string {
 	}
 	return strings.Join(append(lines,
 		"export "+Variable+"="+quote(p.Dir),
-		"export ISTER_CONTEXT_FILE="+quote(filepath.Join(p.Dir, contextsFile)),
-		"export ISTER_ADMIN_ENDPOINT=$ADMIN1",
+		"export "+contextsVariable+"="+quote(filepath.Join(p.Dir, contextsFile)),
+		"export "+endpointVariable+"=$ADMIN1",
 		"export ISTER_BROKER_ADDR=$KAFKA1 ISTER_ADMIN_ADDR=$ADMIN1 ISTER_RAFT_ADDR=$RAFT1",
 		"cd "+quote(p.Dir)+"\n",
 	), "\n")

@@ -2,6 +2,7 @@ package practice
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -34,7 +35,7 @@ func TestAShellForgetsItsOtherClusters(t *testing.T) {
 		cmd := exec.Command(shell, "-ec", p.Join()+show)
 		cmd.Env = append(os.Environ(), "ISTER_CONTEXT=prod", "ISTER_SEED_NODES=a", "ISTER_ADMIN_ENDPOINT=b", "KAFKA=c")
 		got, err := cmd.CombinedOutput()
-		if want := p.Admin() + " " + p.Kafka() + " " + p.Dir + "\n"; string(got) != want {
+		if want := p.Admin(1) + " " + p.Kafka(1) + " " + p.Dir + "\n"; string(got) != want {
 			t.Errorf("%s: got %q (%v), want %q", shell, got, err, want)
 		}
 	}
@@ -45,10 +46,10 @@ func TestPracticesDoNotSharePorts(t *testing.T) {
 	seen := map[string]bool{}
 	for range 50 {
 		p := begin(t, parent)
-		if seen[p.Kafka()] {
-			t.Fatalf("%s was given twice", p.Kafka())
+		if seen[p.Kafka(1)] {
+			t.Fatalf("%s was given twice", p.Kafka(1))
 		}
-		seen[p.Kafka()] = true
+		seen[p.Kafka(1)] = true
 	}
 }
 
@@ -75,4 +76,31 @@ func TestBrokersLearnOfTheEnd(t *testing.T) {
 			t.Error("it did not end")
 		}
 	})
+}
+
+func TestABoundShellKeepsOnlyVariablesThatStayInItsPractice(t *testing.T) {
+	p := begin(t, t.TempDir())
+	t.Setenv(Variable, p.Dir)
+	t.Setenv(contextsVariable, filepath.Join(p.Dir, contextsFile))
+	own := p.Admin(2) + ",http://" + p.Admin(3)
+	for set, want := range map[string]string{own: own, own + ",127.0.0.1:50051": p.Admin(1), "prod:1": p.Admin(1)} {
+		t.Setenv(endpointVariable, set)
+		if _, err := Enter(); err != nil || os.Getenv(endpointVariable) != want {
+			t.Errorf("%s: got %s (%v), want %s", set, os.Getenv(endpointVariable), err, want)
+		}
+	}
+}
+
+func TestAPracticeWhoseDirectoryWasRemovedMakesRoomForTheNext(t *testing.T) {
+	parent := t.TempDir()
+	p := begin(t, parent)
+	if err := errors.Join(p.Publish(), os.RemoveAll(p.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Started(parent); !errors.Is(err, ErrNone) {
+		t.Errorf("got %v", err)
+	}
+	if err := errors.Join(Discard(t.Context(), parent), begin(t, parent).Publish()); err != nil {
+		t.Error(err)
+	}
 }

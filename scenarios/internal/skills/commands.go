@@ -11,13 +11,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/admin/cli"
+	"github.com/ister-mq/ister/internal/leaf/practice"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 )
 
 // mounted are subcommands of ister and scenario that are put in by the binaries;
 // the tree that this package makes does not have them.
-var mounted = []string{"broker", "prove", "kafka", "top", "certs", "health", "mcp", "operate", "test", "dev", "version", "help", "completion"}
+var mounted = []string{"broker", "prove", "kafka", "top", "certs", "health", "mcp", "operate", "test", "dev", "practice", "version", "help", "completion"}
 
 var (
 	placeholder = regexp.MustCompile(`<[a-zA-Z][^<>|` + "`" + `]*>`)
@@ -82,11 +83,11 @@ func (tree *Tree) CheckWords(words []string, groupsToo bool) string {
 	case name == "make" && tree.targets != nil:
 		return tree.checkMake(words[1:])
 	case name == "ister" && next == "admin":
-		root, words = cli.NewCommand(), words[2:]
+		root, words = withPracticeFlag(cli.NewCommand()), words[2:]
 	case name == "ister" && next == "scenario":
 		root, words = tree.runner(), words[2:]
 	case name == "ister" && (next == "produce" || next == "consume" || next == "perf"):
-		root, words = &cobra.Command{Use: "ister"}, words[1:]
+		root, words = withPracticeFlag(&cobra.Command{Use: "ister"}), words[1:]
 		root.AddCommand(cli.NewRecordCommands()...)
 		root.AddCommand(cli.NewPerfCommand())
 	case name == "scenario":
@@ -101,6 +102,12 @@ func (tree *Tree) CheckWords(words []string, groupsToo bool) string {
 		return ""
 	}
 	return tree.checkTree(root, words, groupsToo)
+}
+
+// withPracticeFlag adds the flag that the binary gives to the clients of a cluster.
+func withPracticeFlag(root *cobra.Command) *cobra.Command {
+	root.PersistentFlags().Bool(practice.Flag, false, "")
+	return root
 }
 
 // own is the tree of the binary that checks, for a command that is one of its

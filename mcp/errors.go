@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/admin/health"
+	"github.com/ister-mq/ister/internal/feature/ops"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
@@ -304,6 +305,7 @@ func subjectOf(in input, name string) map[string]any {
 const blockersMax = 10
 
 func blockers(findings []*adminv1.Finding) []blocker {
+	findings = ops.Causes(findings)
 	out := []blocker{}
 	for _, f := range findings[:min(len(findings), blockersMax)] {
 		out = append(out, blocker{f.GetCode(), f.GetObject(), f.GetMessage(), f.GetRemedy(), advice.Steps(f.GetSteps())})

@@ -84,7 +84,7 @@ func blockedBy(message string, blockers []*adminv1.Finding, in input) *failure {
 	if len(blockers) == 0 {
 		return nil
 	}
-	words := xslices.Map(blockers, (*adminv1.Finding).GetMessage)
+	words := xslices.Map(ops.Causes(blockers), (*adminv1.Finding).GetMessage)
 	r := ops.Blocked(message+": "+strings.Join(words, "; "), blockers)
 	r.Blockers = blockers
 	return refused(r, in)

@@ -76,7 +76,10 @@ const SampleMax = 3
 // Blocked is one refusal for every finding that blocks a change, of which there must be one. The first
 // gives the reason and the advice. What names the change, as in "promote node 4".
 func Blocked[S Named](subject S, what string, blockers []Finding) *Refusal {
-	messages := xslices.Map(blockers, func(b Finding) string { return b.Message })
+	plain := xslices.Map(blockers, func(b Finding) advice.Finding {
+		return advice.Finding{Code: string(b.Code), Object: b.Object, Message: b.Message, Remedy: b.Remedy}
+	})
+	messages := xslices.Map(advice.Causes(plain), func(c advice.Cause) string { return c.Message })
 	message := strings.Join(messages, "; ")
 	if what != "" {
 		message = "cannot " + what + ": " + message

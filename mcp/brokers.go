@@ -246,7 +246,7 @@ func replaceBroker(ctx context.Context, s *Server, in input) (*answer, error) {
 		summary := fmt.Sprintf("The new broker is not in service yet; broker %d stays until then", id)
 		return message(&adminv1.DecommissionResponse{}, summary, step{in.tool.name, in.given(), "goes on from there"})
 	}
-	return message(r, fmt.Sprintf("Broker %d is in service; broker %d leaves", added.GetNodeId(), id), step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has left and all is well"})
+	return message(r, fmt.Sprintf("Broker %d is in service; broker %d leaves", added.GetNodeId(), id)+obstaclesOf(r.GetWarnings()), step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has left and all is well"})
 }
 
 // changed answers for a change of one broker's state.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
@@ -63,10 +64,47 @@ func (c Cluster) WaitReplacing(
 		return c.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{old}, Reason: reason})
 	}
 	departures, err := c.Departures(ctx, old)
-	return &adminv1.DecommissionResponse{Departures: departures}, err
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.DecommissionResponse{Departures: departures, Warnings: c.capacityWarnings(ctx, old)}, nil
+}
+
+// capacityWarnings says what the other brokers cannot take over from one that leaves. The controller knows the disk and
+// the limits of its successor only once that is active.
+func (c Cluster) capacityWarnings(ctx context.Context, old int32) []*adminv1.Finding {
+	const code = "CAPACITY_AT_RISK"
+	r, err := c.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{old}, DryRun: true})
+	if err != nil && !client.IsReason(err, "NODE_REMOVED") { // The replacement goes on all the same.
+		return []*adminv1.Finding{{
+			Code: code, Severity: adminv1.Finding_WARNING, Object: fmt.Sprintf("node %d", old),
+			Message: "it is unknown whether the other brokers can take its load: " + err.Error(),
+		}}
+	}
+	return xslices.Filter(r.GetWarnings(), func(f *adminv1.Finding) bool { return f.GetCode() == code })
 }
 
 func isActive(m *adminv1.Member) bool { return m.GetState() == adminv1.Node_ACTIVE && !m.GetFenced() }
+
+// isHeldBack reports that somebody has taken a member out of service, which the controller does not undo by itself.
+func isHeldBack(m *adminv1.Member) bool {
+	outOfService := []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED}
+	isComingBack := m.GetGoal() == "stay"
+	return slices.Contains(outOfService, m.GetState()) && !isComingBack
+}
+
+func heldBack(m *adminv1.Member) error {
+	id := m.GetNodeId()
+	command := fmt.Sprintf("brokers activate %d", id)
+	if m.GetGoal() == "leave" {
+		command = fmt.Sprintf("cluster decommission %d --cancel", id)
+	}
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: "NODE_STATE_CONFLICT", Subject: fmt.Sprintf("node %d", id),
+		Message: fmt.Sprintf("broker %d is %s, so it does not come into service", id, strings.ToLower(m.GetState().String())),
+		Advice:  fmt.Sprintf("if it is to serve, run `%s`, and repeat this command", command),
+	}
+}
 
 // waitMember waits until a member is as wanted.
 func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Member) bool) error {
@@ -82,6 +120,8 @@ func (c Cluster) waitMember(ctx context.Context, id int32, is func(*adminv1.Memb
 			return false, "", fmt.Errorf("broker %d was removed meanwhile", id)
 		case is(r.GetMembers()[at]):
 			return true, "", nil
+		case isHeldBack(r.GetMembers()[at]):
+			return false, "", heldBack(r.GetMembers()[at])
 		case isActive(r.GetMembers()[at]):
 			return false, fmt.Sprintf("broker %d is active and waits for its share", id), nil
 		}

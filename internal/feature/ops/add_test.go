@@ -41,3 +41,45 @@ func TestTheWaitForAJoinNamesAFullDisk(t *testing.T) {
 		})
 	}
 }
+
+// oneMember is a cluster whose broker 4 is in a state, and which lacks the capacity for any removal.
+type oneMember struct {
+	adminv1connect.ClusterServiceClient
+	state adminv1.Node_State
+	goal  string
+}
+
+func (m oneMember) ListMembers(context.Context, *adminv1.ListMembersRequest) (*adminv1.ListMembersResponse, error) {
+	return &adminv1.ListMembersResponse{Members: []*adminv1.Member{{NodeId: 4, State: m.state, Goal: m.goal}}}, nil
+}
+
+func (oneMember) Decommission(context.Context, *adminv1.DecommissionRequest) (*adminv1.DecommissionResponse, error) {
+	return &adminv1.DecommissionResponse{Warnings: []*adminv1.Finding{{Code: "QUORUM_SMALL"}, {Code: "CAPACITY_AT_RISK"}}}, nil
+}
+
+func (oneMember) GetDecommission(context.Context, *adminv1.GetDecommissionRequest) (*adminv1.GetDecommissionResponse, error) {
+	return &adminv1.GetDecommissionResponse{}, nil
+}
+
+func TestTheWaitForAJoinEndsWhenTheBrokerIsTakenOutOfService(t *testing.T) {
+	for _, state := range []adminv1.Node_State{adminv1.Node_CORDONED, adminv1.Node_DRAINING, adminv1.Node_DRAINED} {
+		for goal, want := range map[string]string{"": "activate 4", "share": "activate 4", "leave": "--cancel", "stay": "yet"} {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				c := Cluster{Client: &client.Client{Cluster: oneMember{state: state, goal: goal}, Scaling: failedGate{}}}
+				if err := c.WaitActive(ctx, 4); err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("%s with the goal %q: got %v", state, goal, err)
+				}
+			})
+		}
+	}
+}
+
+func TestAReplacementWarnsOfTooLittleCapacity(t *testing.T) {
+	c := Cluster{Client: &client.Client{Cluster: oneMember{state: adminv1.Node_ACTIVE}}}
+	r, err := c.WaitReplacing(t.Context(), 3, &adminv1.AddNodeResponse{NodeId: 4, Replaces: 3})
+	if got := r.GetWarnings(); err != nil || len(got) != 1 || got[0].GetCode() != "CAPACITY_AT_RISK" {
+		t.Errorf("got %v and %v", got, err)
+	}
+}

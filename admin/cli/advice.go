@@ -44,6 +44,20 @@ func typed(sentences []byte, command *cobra.Command) []byte {
 	return []byte(text.Lines(withProgram(string(sentences), command)))
 }
 
+// advising is standard error for sentences with commands in them. Each write must hold its commands whole.
+func (c *call) advising() io.Writer { return typedWriter{c.stderr, c.command} }
+
+type typedWriter struct {
+	out     io.Writer
+	command *cobra.Command
+}
+
+// Write implements io.Writer.
+func (w typedWriter) Write(sentences []byte) (int, error) {
+	_, err := w.out.Write(typed(sentences, w.command))
+	return len(sentences), err
+}
+
 // connectionFlags are the flags of a command line that said how to reach the cluster and who asks.
 func connectionFlags(command *cobra.Command) (where string) {
 	if command == nil {

@@ -13,15 +13,15 @@ import (
 
 func (a *app) configSetCommand() *cobra.Command {
 	return a.alterBrokersCommand(&cobra.Command{
-		Use: "set NAME=VALUE...", Short: "Change settings of running brokers, under Kafka's names",
+		Use: "set [ID] NAME=VALUE...", Short: "Change settings of running brokers, under Kafka's names",
 		Long: `Change settings of running brokers, under Kafka's names.
 
-They count at once, for all brokers or for the one of --broker-id, and outlast restarts. A
+They count at once, for all brokers or for the broker ID, and outlast restarts. A
 broker's own value counts before the cluster's, and that before a flag. A default such as
 log.retention.ms reaches every topic without a value of its own, and the records it has.
 See config list for the names.`,
 		Example: `  ister admin config set log.retention.ms=3d num.partitions=6
-  ister admin config set max.connections=500 --broker-id 2`,
+  ister admin config set 2 max.connections=500`,
 	}, func(c *call, request *adminv1.AlterBrokerConfigRequest) (err error) {
 		request.Config, err = settings(c.command, c.args)
 		if wrong, isUsage := errors.AsType[*usageError](err); isUsage { // Here they are arguments, not a flag.
@@ -34,10 +34,10 @@ See config list for the names.`,
 
 func (a *app) configUnsetCommand() *cobra.Command {
 	return a.alterBrokersCommand(&cobra.Command{
-		Use: "unset NAME...", Short: "Take back settings that were changed while the brokers ran",
+		Use: "unset [ID] NAME...", Short: "Take back settings that were changed while the brokers ran",
 		Long: `Take back settings that were changed while the brokers ran.
 
-Without --broker-id it takes back the cluster's value, and those of single brokers stay.`,
+Without ID it takes back the cluster's value, and those of single brokers stay.`,
 		Example: "  ister admin config unset log.retention.ms",
 	}, func(c *call, request *adminv1.AlterBrokerConfigRequest) error {
 		request.DeleteConfig = c.args

@@ -103,7 +103,7 @@ controller. While one is running, the same request attaches to it.`,
 }
 
 func (a *app) brokerIDFlag(c *cobra.Command, value *int32) {
-	c.Flags().Var(idValue{value}, "broker-id", "the broker")
+	c.Flags().Var(idValue{value}, "broker-id", "the broker, in place of ID")
 	_ = c.RegisterFlagCompletionFunc("broker-id", a.complete(nodeIDs))
 }
 
@@ -111,7 +111,7 @@ func (a *app) unloadCommand() *cobra.Command {
 	var request adminv1.UnloadRequest
 	var waits, explains bool
 	c := &cobra.Command{
-		Use: "unload --broker-id ID", Short: "Drain a broker: move its leaders, and every replica that another broker can take",
+		Use: "unload ID", Short: "Drain a broker: move its leaders, and every replica that another broker can take",
 		Long: `Drain a broker: move its leaders, and every replica that another broker can take.
 
 The broker stays a member and can be taken back with brokers activate. A replica
@@ -119,7 +119,7 @@ that fits nowhere else stays, since the cluster must keep its replication factor
 With --wait the command ends with the drain certificate, which counts what the
 broker still holds. The same request attaches to an unload that is running.`,
 		Args:    noArguments,
-		PreRunE: required("broker-id", "4"),
+		PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Brokers.Unload(c.context, &request)
 			if err != nil {
@@ -159,7 +159,7 @@ func (a *app) stateCommand(
 	command *cobra.Command, state string, send func(c *call, id int32, reason string, dryRun bool) (stateChanged, error),
 ) *cobra.Command {
 	var id int32
-	command.Args, command.PreRunE = noArguments, required("broker-id", "4")
+	command.Args, command.PreRunE = noArguments, requireID
 	a.brokerIDFlag(command, &id)
 	reason, dryRun := command.Flags().String("reason", "", "why, for the record"), false
 	dryRunFlag(command, &dryRun)
@@ -175,7 +175,7 @@ func (a *app) stateCommand(
 
 func (a *app) activateCommand() *cobra.Command {
 	return a.stateCommand(&cobra.Command{
-		Use: "activate --broker-id ID", Short: "Let a broker take replicas and lead",
+		Use: "activate ID", Short: "Let a broker take replicas and lead",
 		Long: `Let a broker take replicas and lead: a new one, or one that was cordoned or unloaded.
 
 Nothing moves to it by itself: next is brokers rebalance.`,
@@ -186,7 +186,7 @@ Nothing moves to it by itself: next is brokers rebalance.`,
 
 func (a *app) cordonCommand() *cobra.Command {
 	return a.stateCommand(&cobra.Command{
-		Use: "cordon --broker-id ID", Short: "Keep new replicas off a broker; it keeps what it has",
+		Use: "cordon ID", Short: "Keep new replicas off a broker; it keeps what it has",
 	}, "cordoned", func(c *call, id int32, reason string, dryRun bool) (stateChanged, error) {
 		return c.Brokers.Cordon(c.context, &adminv1.CordonRequest{BrokerId: id, Reason: reason, DryRun: dryRun})
 	})
@@ -194,7 +194,7 @@ func (a *app) cordonCommand() *cobra.Command {
 
 func (a *app) uncordonCommand() *cobra.Command {
 	return a.stateCommand(&cobra.Command{
-		Use: "uncordon --broker-id ID", Short: "End a cordon: the broker takes new replicas again",
+		Use: "uncordon ID", Short: "End a cordon: the broker takes new replicas again",
 	}, "active", func(c *call, id int32, reason string, dryRun bool) (stateChanged, error) {
 		return c.Brokers.Uncordon(c.context, &adminv1.UncordonRequest{BrokerId: id, Reason: reason, DryRun: dryRun})
 	})

@@ -33,12 +33,12 @@ func (a *app) profileCommand() *cobra.Command {
 	var seconds int
 	var file string
 	c := &cobra.Command{
-		Use: "profile [KIND]", Short: "Save a Go profile or an execution trace of a running broker",
+		Use: "profile [ID] [KIND]", Short: "Save a Go profile or an execution trace of a running broker",
 		Long: `Save a Go profile or an execution trace of a running broker.
 
 KIND is cpu (the default), trace, mutex or block, which are recorded for --seconds, or heap,
 allocs or goroutine, which are snapshots. Once authorization is on, only admins may.`,
-		Example: `  ister admin brokers profile --broker-id 2 --seconds 10
+		Example: `  ister admin brokers profile 2 --seconds 10
   ister admin brokers profile heap --file before.pprof`,
 		Args: cobra.MaximumNArgs(1), ValidArgs: profileKinds,
 		RunE: a.runFor(profileSecondsMax*time.Second+defaultTimeout, func(c *call) error {

@@ -105,13 +105,19 @@ func knownPartitions(n *wrapperspb.Int32Value) string {
 
 func (a *app) membersCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "members", Short: "List voters and learners", Args: noArguments,
+		Use: "members", Short: "List voters and learners, with the partitions that each leads and holds", Args: noArguments,
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Cluster.ListMembers, &adminv1.ListMembersRequest{},
 				func(w io.Writer, m *adminv1.ListMembersResponse) {
-					t := newTable("NODE", "ROLE", "CONTROLLER", "STATE", "ALIVE", "RAFT ADDRESS", "ADMIN ADDRESS")
+					t := newTable("NODE", "ROLE", "CONTROLLER", "STATE", "ALIVE", "RAFT ADDRESS", "ADMIN ADDRESS", "LEADERS", "REPLICAS")
+					brokers := c.knownBrokers()
 					for _, n := range m.GetMembers() {
-						t.row(number(n.GetNodeId()), lower(n.GetRole()), yesNo(n.GetController()), withGoal(n), alive(n.GetFenced()), n.GetRaftAddress(), n.GetAdminAddress())
+						leaders, replicas := "-", "-"
+						if b := brokers[n.GetNodeId()]; b != nil {
+							leaders, replicas = number(b.GetLeaders()), number(b.GetReplicas())
+						}
+						t.row(number(n.GetNodeId()), lower(n.GetRole()), yesNo(n.GetController()), withGoal(n), alive(n.GetFenced()), n.GetRaftAddress(), n.GetAdminAddress(),
+							leaders, replicas)
 					}
 					t.print(w)
 					for _, b := range m.GetWaiting() {
@@ -164,7 +170,7 @@ an admitted node changes nothing and shows its id.`,
 				case r.GetDryRun():
 					fmt.Fprintf(w, "Dry run: the node at %s would be added as a learner; nothing was changed.\n", request.GetNodeAddr())
 				default:
-					fmt.Fprintf(w, "Added node %d as a learner.\nNext: `cluster promote-node --node-id %d`\n",
+					fmt.Fprintf(w, "Added node %d as a learner.\nNext: `cluster promote-node %d`\n",
 						r.GetNodeId(), r.GetNodeId())
 				}
 			})
@@ -176,20 +182,20 @@ an admitted node changes nothing and shows its id.`,
 }
 
 func (a *app) nodeIDFlag(c *cobra.Command, value *int32, usage string) {
-	c.Flags().Var(idValue{value}, "node-id", usage)
+	c.Flags().Var(idValue{value}, "node-id", usage+", in place of ID")
 	_ = c.RegisterFlagCompletionFunc("node-id", a.complete(nodeIDs))
 }
 
 func (a *app) promoteNodeCommand() *cobra.Command {
 	var request adminv1.PromoteNodeRequest
 	c := &cobra.Command{
-		Use: "promote-node --node-id ID", Short: "Make a caught-up learner a voter",
+		Use: "promote-node ID", Short: "Make a caught-up learner a voter",
 		Long: `Make a caught-up learner a voter.
 
 Refused unless the controller reaches the node, the node has caught up, no other
 change of members is under way, and enough voters are alive for the larger quorum.`,
 		Args:    noArguments,
-		PreRunE: required("node-id", "4"),
+		PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Cluster.PromoteNode, &request, func(w io.Writer, r *adminv1.PromoteNodeResponse) {
 				change(w, fmt.Sprintf("node %d", r.GetNodeId()), "a voter", r.GetAlready(), r.GetDryRun())
@@ -206,8 +212,8 @@ func (a *app) demoteNodeCommand() *cobra.Command {
 	var request adminv1.DemoteNodeRequest
 	var accepted *fewerVoters
 	c := &cobra.Command{
-		Use: "demote-node --node-id ID", Short: "Make a voter a learner", Args: noArguments,
-		PreRunE: required("node-id", "4"),
+		Use: "demote-node ID", Short: "Make a voter a learner", Args: noArguments,
+		PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Cluster.DemoteNode(c.context, &request)
 			if err != nil {
@@ -243,15 +249,15 @@ func (a *app) removeNodeCommand() *cobra.Command {
 	var request adminv1.RemoveNodeRequest
 	var accepted *fewerVoters
 	c := &cobra.Command{
-		Use: "remove-node --node-id ID", Short: "Remove an empty node for ever",
+		Use: "remove-node ID", Short: "Remove an empty node for ever",
 		Long: `Remove an empty node for ever: it leaves the quorum and its id is never used again.
 
 Refused, with every blocker named, while the node leads a partition, holds a
 replica, takes part in a move, or is needed for the quorum. Run
-brokers unload --broker-id ID --wait first. It can be sent to any node. A dry run
+brokers unload ID --wait first. It can be sent to any node. A dry run
 exits as the removal would: with 4 when the node is not safe to remove.`,
 		Args:    noArguments,
-		PreRunE: required("node-id", "4"),
+		PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Cluster.RemoveNode(c.context, &request)
 			if err != nil {

@@ -65,7 +65,7 @@ a cluster and credentials with context add and login needs no flag.
 
 ` + exitHelp,
 		Example: `  ister admin cluster status
-  ister admin brokers unload --broker-id 4 --wait
+  ister admin brokers unload 4 --wait
   ister admin brokers balance --output json | jq .coefficient_of_variation
   ister admin --admin-addr 127.0.0.1:50052,127.0.0.1:50053 topics list`,
 		Args: cobra.ArbitraryArgs, RunE: group,
@@ -79,6 +79,7 @@ a cluster and credentials with context add and login needs no flag.
 		a.logLevelCommand(), a.configCommand(),
 		a.contextCommand(), a.loginCommand(), a.logoutCommand(), a.accessCommand(), a.usersCommand(), a.rolesCommand(), a.aclsCommand(), a.quotasCommand(), a.tokensCommand(), a.auditCommand())
 	addWatch(root)
+	a.acceptPlainIDs(root)
 	flagname.AcceptOld(root)
 	addAliases(root)
 	userinput.AdoptFlags(root)

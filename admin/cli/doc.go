@@ -7,7 +7,7 @@
 //   - --output json and yaml print the messages of the API with the field names
 //     of their .proto files; 64-bit numbers are strings in them. Errors are JSON
 //     then too, and there are no progress lines.
-//   - A table fits 100 columns. Nothing is coloured.
+//   - A table fits 100 columns, unless that would cut a figure. Nothing is coloured.
 //
 // It decides nothing about the cluster: a check that only the CLI made would be
 // one that other callers lack.

@@ -19,6 +19,7 @@ import (
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/kafkalogin"
+	"github.com/ister-mq/ister/internal/feature/ops"
 	"github.com/ister-mq/ister/internal/leaf/advice"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
@@ -211,17 +212,31 @@ func writeError(w io.Writer, err error, format string, command *cobra.Command) i
 	return r.Exit
 }
 
-func printReport(w io.Writer, r report, err error) {
-	fmt.Fprintf(w, "Error: %s [%s]\n", r.Message, r.Reason)
-	if len(r.Blockers) > 1 {
-		fmt.Fprintln(w, "Blockers:")
-		for _, b := range r.Blockers {
-			fmt.Fprintf(w, "  %s  %s: %s\n", b.Code, b.Object, b.Message)
-			if b.Remedy != "" {
-				fmt.Fprintf(w, "      %s\n", b.Remedy)
-			}
+// printCauses prints an error's message, and each cause among its blockers once.
+func printCauses(w io.Writer, r report, err error) {
+	if len(r.Blockers) <= 1 {
+		fmt.Fprintf(w, "Error: %s [%s]\n", r.Message, r.Reason)
+		return
+	}
+	causes := ops.Causes(client.AsRefusal(err).Blockers)
+	// The message ends with those of the blockers, for clients that read nothing else.
+	change, _, _ := strings.Cut(r.Message, text.Lines(r.Blockers[0].Message))
+	change = cmp.Or(strings.TrimSuffix(change, ": "), "the change is refused")
+	if len(causes) == 1 {
+		fmt.Fprintf(w, "Error: %s: %s [%s]\n", change, causes[0].GetMessage(), r.Reason)
+		return
+	}
+	fmt.Fprintf(w, "Error: %s [%s]\nBlockers:\n", change, r.Reason)
+	for _, b := range causes {
+		fmt.Fprintf(w, "  %s  %s: %s\n", b.GetCode(), b.GetObject(), b.GetMessage())
+		if b.GetRemedy() != "" && b.GetRemedy() != r.Advice {
+			fmt.Fprintf(w, "      %s\n", b.GetRemedy())
 		}
 	}
+}
+
+func printReport(w io.Writer, r report, err error) {
+	printCauses(w, r, err)
 	if r.Advice != "" {
 		end := "."
 		if strings.HasSuffix(r.Advice, ".") || strings.HasSuffix(r.Advice, "?") {

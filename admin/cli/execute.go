@@ -134,10 +134,8 @@ func noArguments(command *cobra.Command, args []string) error {
 		return nil
 	}
 	out := &usageError{message: fmt.Sprintf("unexpected argument %q: %q takes none", args[0], command.CommandPath()), command: command.CommandPath()}
-	for _, name := range []string{"node-id", "broker-id", "node-addr"} {
-		if command.Flags().Lookup(name) != nil {
-			out.advice = fmt.Sprintf("did you mean --%s %s?", name, args[0])
-		}
+	if command.Flags().Lookup("node-addr") != nil {
+		out.advice = fmt.Sprintf("did you mean --node-addr %s?", args[0])
 	}
 	if _, err := userinput.Duration(args[0]); err == nil && command.Flags().Changed("watch") {
 		out.advice = fmt.Sprintf("did you mean --watch=%s?", args[0])

@@ -30,7 +30,7 @@ With --placement-revision, exactly the plan that was shown is started, or none.`
 func (a *app) onboardingLook(use, short string) *cobra.Command {
 	var request adminv1.GetOnboardingRequest
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
+		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			return show(c, c.Scaling.GetOnboarding, &request, func(w io.Writer, r *adminv1.Onboarding) {
 				printOnboarding(w, r, request.GetMaxMoves())
@@ -46,7 +46,7 @@ func (a *app) onboardingStep(step adminv1.OnboardRequest_Step, use, short string
 	request := adminv1.OnboardRequest{Step: step}
 	var waits bool
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
+		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.Onboard(c.context, &request)
 			if err != nil {
@@ -99,7 +99,7 @@ func printOnboarding(w io.Writer, r *adminv1.Onboarding, maxMoves int32) {
 			step = "start"
 		}
 		fmt.Fprintf(w, "Next batch: %s; about %d more moves after it.\n", planSummary(r.GetPlan()), r.GetMoreMoves())
-		fmt.Fprintf(w, "Next: `cluster onboarding %s --node-id %d --max-moves %d --placement-revision %d`\n",
+		fmt.Fprintf(w, "Next: `cluster onboarding %s %d --max-moves %d --placement-revision %d`\n",
 			step, r.GetNodeId(), maxMoves, r.GetPlan().GetPlacementRevision())
 	}
 }

@@ -135,12 +135,12 @@ func movePhase(m *adminv1.Move) string {
 	return strings.TrimSpace(lower(m.GetState()) + " " + m.GetReason())
 }
 
-// findingsAlike is how many findings of one code are printed one by one.
+// findingsAlike is how many causes of one code are printed.
 const findingsAlike = 3
 
 func printFindings(w io.Writer, findings []*adminv1.Finding) {
 	seen := make(map[string]int)
-	for _, f := range findings {
+	for _, f := range ops.Causes(findings) {
 		if seen[f.GetCode()]++; seen[f.GetCode()] > findingsAlike {
 			continue
 		}
@@ -222,7 +222,7 @@ func printCertificate(w io.Writer, c *adminv1.DrainCertificate) {
 		f.add("  Drained", "yes, and empty, but not safe to remove while the store is damaged")
 	case c.GetEmpty():
 		f.add("  Drained", "yes, and empty: it can be removed")
-		defer fmt.Fprintf(w, "To take it away for ever: `cluster remove-node --node-id %d`\n", c.GetBrokerId())
+		defer fmt.Fprintf(w, "To take it away for ever: `cluster remove-node %d`\n", c.GetBrokerId())
 	case c.GetDrained():
 		f.add("  Drained", fmt.Sprintf("yes, but %s on it, since no other broker can take over", plural(int(c.GetReplicas()), "replica stays", "replicas stay")))
 		defer fmt.Fprintf(w, "To take it away, start another broker with --join, then run `brokers replace %d --with ADDRESS --wait`.\n", c.GetBrokerId())

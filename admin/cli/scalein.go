@@ -38,7 +38,7 @@ func (a *app) scaleInLook(use, short string) *cobra.Command {
 	var request adminv1.GetScaleInRequest
 	var accepted *fewerVoters
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
+		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.GetScaleIn(c.context, &request)
 			if err != nil {
@@ -59,7 +59,7 @@ func (a *app) scaleInStep(step adminv1.TakeScaleInStepRequest_Step, use, short s
 	var waits bool
 	accepted := new(fewerVoters)
 	c := &cobra.Command{
-		Use: use, Short: short, Args: noArguments, PreRunE: required("node-id", "4"),
+		Use: use + " ID", Short: short, Args: noArguments, PreRunE: requireID,
 		RunE: a.run(func(c *call) error {
 			r, err := c.Scaling.TakeScaleInStep(c.context, &request)
 			if err != nil {

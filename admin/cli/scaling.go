@@ -117,6 +117,9 @@ command is fine, also after a failure.`,
 func (c *call) followReplacement(old int32, added *adminv1.AddNodeResponse, waits bool) error {
 	id := added.GetNodeId()
 	r, err := c.ops().WaitReplacing(c.context, old, added)
+	if c.output == formatTable { // before a wait that they may keep from ending
+		printFindings(c.advising(), r.GetWarnings())
+	}
 	if err == nil && waits {
 		if r.Departures, err = c.ops().WaitGone(c.context, old); err == nil {
 			err = c.ops().WaitInService(c.context, id)
@@ -146,7 +149,7 @@ func (c *call) warnOfMissingShare(id int32) {
 	member, _ := xslices.Find(members.GetMembers(), func(m *adminv1.Member) bool { return m.GetNodeId() == id })
 	if member.GetUnreachable() {
 		fmt.Fprintf(c.stderr, "Warning: broker %d gets its share only once it answers at its advertised address.\n", id)
-		fmt.Fprintln(c.stderr, "What to do: correct the address or open its port; `ister admin cluster health` names it.")
+		fmt.Fprintln(c.advising(), "What to do: correct the address or open its port; `ister admin cluster health` names it.")
 		return
 	}
 	status, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
@@ -165,7 +168,7 @@ func (c *call) warnOfMissingShare(id int32) {
 			fmt.Fprintln(c.stderr, "It gets the rest by itself once all replicas are in sync.")
 			return
 		}
-		fmt.Fprintln(c.stderr, "What to do: run `ister admin brokers rebalance --wait` once all replicas are in sync.")
+		fmt.Fprintln(c.advising(), "What to do: run `ister admin brokers rebalance --wait` once all replicas are in sync.")
 	}
 }
 
@@ -177,27 +180,33 @@ func (c *call) warnOfShareObstacles(id int32) {
 	if err != nil {
 		c.warnOfUnknownShare(id, err)
 	}
-	printFindings(c.stderr, obstacles)
+	printFindings(c.advising(), obstacles)
 }
 
 func (c *call) warnOfUnknownShare(id int32, err error) {
 	fmt.Fprintf(c.stderr, "Warning: it is unknown whether broker %d has its share: %v.\n", id, err)
-	fmt.Fprintf(c.stderr, "What to do: run `ister admin cluster onboarding plan --node-id %d`.\n", id)
+	fmt.Fprintf(c.advising(), "What to do: run `ister admin cluster onboarding plan %d`.\n", id)
+}
+
+// knownBrokers are the brokers by id, for a command that does without them if the cluster gives no prompt answer.
+func (c *call) knownBrokers() map[int32]*adminv1.Broker {
+	ctx, cancel := context.WithTimeout(c.context, 2*time.Second)
+	defer cancel()
+	r, _ := c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
+	brokers := map[int32]*adminv1.Broker{}
+	for _, b := range r.GetBrokers() {
+		brokers[b.GetBrokerId()] = b
+	}
+	return brokers
 }
 
 // holdings says what a broker has, where that can be asked.
 func (c *call) holdings(id int32) string {
-	ctx, cancel := context.WithTimeout(c.context, time.Second)
-	defer cancel()
-	r, err := c.Brokers.ListBrokers(ctx, &adminv1.ListBrokersRequest{})
-	if err == nil {
-		for _, b := range r.GetBrokers() {
-			if b.GetBrokerId() == id {
-				return fmt.Sprintf(": it leads %s and holds %s", plural(int(b.GetLeaders()), "partition", "partitions"), plural(int(b.GetReplicas()), "replica", "replicas"))
-			}
-		}
+	b := c.knownBrokers()[id]
+	if b == nil {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf(": it leads %s and holds %s", plural(int(b.GetLeaders()), "partition", "partitions"), plural(int(b.GetReplicas()), "replica", "replicas"))
 }
 
 func (a *app) removeBrokersCommand() *cobra.Command {

@@ -79,14 +79,14 @@ func (a *app) logLevelCommand() *cobra.Command {
 	var id int32
 	var keep time.Duration
 	c := &cobra.Command{
-		Use: "log-level [LEVEL]", Short: "See or change how much running brokers log",
+		Use: "log-level [ID] [LEVEL]", Short: "See or change how much running brokers log",
 		Long: `See or change how much running brokers log.
 
 LEVEL is debug, info, warn or error; default is the level that the broker was started with.
-Without LEVEL nothing changes. It counts for all brokers, or for the one of --broker-id,
+Without LEVEL nothing changes. It counts for all brokers, or for the broker ID,
 until they restart. With --for it goes back to the default by itself.`,
 		Example: `  ister admin log-level
-  ister admin log-level debug --broker-id 2 --for 10m`,
+  ister admin log-level 2 debug --for 10m`,
 		Args: cobra.MaximumNArgs(1), ValidArgs: logLevels,
 		RunE: a.run(func(c *call) error {
 			ask := func(ctx context.Context, admin *client.Client) (*adminv1.LogLevel, error) {
@@ -181,14 +181,14 @@ func (a *app) configListCommand() *cobra.Command {
 	var id int32
 	var changed bool
 	c := &cobra.Command{
-		Use: "list [NAME]", Short: "List the settings of running brokers: value, where it comes from, and meaning",
+		Use: "list [ID] [NAME]", Short: "List the settings of running brokers: value, where it comes from, and meaning",
 		Long: `List the settings of running brokers: value, where it comes from, and meaning.
 
 NAME is a setting or a part of its name. A setting with different values has one line for
 each. Names with dots are Kafka's: config set changes them while the brokers run. The others
 are flags of ister broker, and change with a restart. For what it logs, see log-level.`,
 		Example: `  ister admin config list --changed
-  ister admin config list connections --broker-id 2`,
+  ister admin config list 2 connections`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.run(func(c *call) error {
 			answers, err := askBrokers(c, id, func(ctx context.Context, admin *client.Client) (*adminv1.GetSettingsResponse, error) {

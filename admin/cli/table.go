@@ -40,7 +40,7 @@ func oneLine(value string) string {
 // print writes the table. Where it is too wide, the widest columns are cut; the
 // whole text is in the other output formats.
 func (t *table) print(w io.Writer) {
-	widths, least := make([]int, len(t.header)), make([]int, len(t.header))
+	widths, least := make([]int, len(t.header)), xslices.Map(t.header, utf8.RuneCountInString)
 	for _, row := range append([][]string{t.header}, t.rows...) {
 		for i, cell := range row {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
@@ -84,10 +84,16 @@ func fit(widths, least []int) {
 // podName matches the pod of a StatefulSet.
 var podName = regexp.MustCompile(`-[0-9]+$`)
 
-// leastWidth is how far a cell may be cut. An address keeps what tells it from its neighbours: its port, and all of
-// an IP address or of a pod's name.
+// figure matches a word that is a number, a percentage, a duration, a time or a list of ids.
+var figure = regexp.MustCompile(`(^| )[-+~<>(]?\d[-\d.,:/%dhmsµTZ]*([KMGTP]i?B(/s)?)?\)?( |$)`)
+
+// leastWidth is how far a cell may be cut. One with a figure stays whole, since a part of it would be another figure.
+// An address keeps what tells it from its neighbours: its port, and all of an IP address or of a pod's name.
 func leastWidth(cell string) int {
 	const leastOfName = len(ellipsis) + 2
+	if figure.MatchString(cell) {
+		return utf8.RuneCountInString(cell)
+	}
 	host, port, isAddress := splitAddress(cell)
 	if !isAddress {
 		return leastOfName

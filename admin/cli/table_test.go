@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,6 +35,23 @@ func TestAddressKeepsItsPodAndItsPort(t *testing.T) {
 			port := address[strings.LastIndex(address, ":"):]
 			if strings.Count(out.String(), keeps) != 3 || strings.Count(out.String(), port) < 3 {
 				t.Fatalf("expected %s and %s in each column of\n%s", keeps, port, &out)
+			}
+		}
+	}
+}
+
+func TestNoFigureIsCut(t *testing.T) {
+	for _, cell := range []string{
+		"1023.9 KiB/s -> 1023.9 MiB/s", "inactive -> 12 B/s", "9007199254740993", "100% -> inactive", "-1234567890",
+		"1h23m45.5s", "2026-07-01T12:00:00Z", "101,102,103,104", "123456789/s", "12.5 GiB of 100.0 GiB", "1023.9MiB/s",
+	} {
+		for columns := 1; columns <= 20; columns++ {
+			table := newTable(append(slices.Repeat([]string{"TRAFFIC OUT"}, columns), "NAME")...)
+			table.row(append(slices.Repeat([]string{cell}, columns), strings.Repeat("x", 80))...)
+			var out strings.Builder
+			table.print(&out)
+			if strings.Count(out.String(), cell) != columns || strings.Count(out.String(), "TRAFFIC OUT") != columns {
+				t.Fatalf("%s, or its heading, is cut in\n%s", cell, &out)
 			}
 		}
 	}

@@ -22,6 +22,8 @@ type adminLine struct {
 	command *cobra.Command // of adminTree; only parseAdmin may use it
 	path    string         // such as "topics create"
 	rest    []adminWord
+	// takesOneID: its only argument is a broker, for which it also has a flag.
+	takesOneID bool
 }
 
 // adminWord is an argument, or a flag with its value.
@@ -57,6 +59,8 @@ func parseAdmin(command []string) (line adminLine, err error) {
 		return line, err
 	}
 	line = adminLine{command: found, path: strings.TrimSpace(strings.TrimPrefix(found.CommandPath(), "admin"))}
+	hasIDFlag := found.Flag("broker-id") != nil || found.Flag("node-id") != nil
+	line.takesOneID = hasIDFlag && found.Use == found.Name()+" ID"
 	found.InheritedFlags() // It adds the global flags to the command's.
 	if err := line.readRest(rest); err != nil {
 		return line, err
@@ -216,7 +220,7 @@ func (l adminLine) wantsNode(w adminWord) (id, address bool) {
 		return w.flag.Value.Type() == "id", w.flag.Name == "node-addr" || w.flag.Name == "with"
 	}
 	takesIDs := slices.Contains([]string{"brokers remove", "brokers replace", "cluster decommission"}, l.path) ||
-		strings.HasPrefix(l.path, "cluster preflight ")
+		strings.HasPrefix(l.path, "cluster preflight ") || l.takesOneID
 	takesAddress := l.path == "brokers add" || l.path == "cluster preflight join"
 	return takesIDs, takesAddress
 }

@@ -233,13 +233,13 @@ export const actions = {
   },
 
   async drain({ id }) {
-    await propose({ title: `Drain broker ${id}`, service: "Brokers", method: "Unload", request: { broker_id: Number(id) }, command: `brokers unload --broker-id ${id} --wait`, goOn: "Drain it" });
+    await propose({ title: `Drain broker ${id}`, service: "Brokers", method: "Unload", request: { broker_id: Number(id) }, command: `brokers unload ${id} --wait`, goOn: "Drain it" });
   },
 
   async remove({ id }, state) {
     const request = { node_id: Number(id) };
     const { warnings = [] } = await call("Cluster", "RemoveNode", { ...request, dry_run: true });
-    const agreed = await confirm({ title: `Remove broker ${id} permanently?`, goOn: "Remove it", danger: true, command: `cluster remove-node --node-id ${id}`,
+    const agreed = await confirm({ title: `Remove broker ${id} permanently?`, goOn: "Remove it", danger: true, command: `cluster remove-node ${id}`,
       content: [element("p", null, "Its broker ID is never used again, and its process ends. To use the machine again, start it with an empty data directory and --join."),
         ...warnings.map((f) => element("p", null, pill("warning", "warn"), ` ${f.message}.`))] });
     if (!agreed) return;
@@ -249,19 +249,19 @@ export const actions = {
 
   async activate({ id }) {
     const agreed = await confirm({ title: `Activate broker ${id}?`, goOn: "Activate it",
-      command: `brokers activate --broker-id ${id}`, content: element("p", null, "It can then be assigned replicas and lead partitions.") });
+      command: `brokers activate ${id}`, content: element("p", null, "It can then be assigned replicas and lead partitions.") });
     if (agreed) await call("Brokers", "Activate", { broker_id: Number(id), reason: "activated in the console" });
   },
 
   async uncordon({ id }) {
     const agreed = await confirm({ title: `Uncordon broker ${id}?`, goOn: "Uncordon it",
-      command: `brokers uncordon --broker-id ${id}`, content: element("p", null, "It can then be assigned new replicas.") });
+      command: `brokers uncordon ${id}`, content: element("p", null, "It can then be assigned new replicas.") });
     if (agreed) await call("Brokers", "Uncordon", { broker_id: Number(id), reason: "uncordoned in the console" });
   },
 
   async promote({ id }) {
     const agreed = await confirm({ title: `Promote broker ${id} to voter?`, goOn: "Promote it",
-      command: `cluster promote-node --node-id ${id}` });
+      command: `cluster promote-node ${id}` });
     if (agreed) await call("Cluster", "PromoteNode", { node_id: Number(id) });
   },
 

@@ -94,8 +94,20 @@ export function refusal(error) {
     error.reason && element("p", { class: "dim" }, error.reason));
 }
 
+// causes has one blocker for all topics that have the same code, with their count.
+function causes(found) {
+  const alike = new Map();
+  for (const b of found) {
+    const key = /^(topic|partition) /.test(b.object) ? b.code : b;
+    if (!alike.has(key)) alike.set(key, []);
+    alike.get(key).push(b);
+  }
+  return [...alike.values()].map(([first, ...others]) =>
+    (others.length ? { ...first, object: `${first.object} and ${others.length} more` } : first));
+}
+
 export const blockers = (found) =>
-  table("Blockers", ["object", "reason", "what to do"], found.map((b) => [b.object, b.message, element("span", null, withCommands(b.remedy, b.steps))]));
+  table("Blockers", ["object", "reason", "what to do"], causes(found).map((b) => [b.object, b.message, element("span", null, withCommands(b.remedy, b.steps))]));
 
 // steps shows steps that the page does one after the other; each is {text, state} with done, now, stopped or nothing.
 export function steps(title, list, ...more) {

@@ -14,8 +14,8 @@ export function view(...times) {
   const rates = times.flat().flatMap((b) => [b.in_bytes_per_second, b.out_bytes_per_second]).filter(isKnown);
   const top = rateScale(Math.max(...rates, 0));
   return element("div", { class: "loads" },
-    chart(times, { title: "Traffic in", of: (b) => b.in_bytes_per_second, top, write: perSecond }),
-    chart(times, { title: "Traffic out", of: (b) => b.out_bytes_per_second, top, write: perSecond }),
+    chart(times, { title: "Traffic in, with replication", of: (b) => b.in_bytes_per_second, top, write: perSecond }),
+    chart(times, { title: "Traffic out, with replication", of: (b) => b.out_bytes_per_second, top, write: perSecond }),
     chart(times, { title: "Disk use", of: diskUse, top: 100, write: percent }));
 }
 

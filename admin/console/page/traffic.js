@@ -67,12 +67,12 @@ export function view(operations) {
   const quiet = isIdle && (isKnown(now.requests) ? "Idle: no produce requests" : "Unknown: the brokers' metrics cannot be read");
   return [
     element("div", { class: "tiles" },
-      tile("Bytes in", perSecond(now.bytesIn), isKnown(now.requests) && number(now.requests) + " batches/s"),
-      tile("Bytes out", perSecond(now.bytesOut), "to consumers"),
+      tile("From producers", perSecond(now.bytesIn), isKnown(now.requests) && number(now.requests) + " batches/s"),
+      tile("To consumers", perSecond(now.bytesOut), "without replication"),
       tile("p99 produce latency", p99(now)),
       tile("Longest produce gap", isIdle ? p99(now) : longest === 0 ? "none" : duration(longest), "in the charts, in steps of 2 s")),
     element("div", { class: "pairs" },
-      chart({ title: "Bytes in", values: samples.map((s) => s.bytesIn), scale: rateScale, write: perSecond, quiet, operations }),
+      chart({ title: "From producers", values: samples.map((s) => s.bytesIn), scale: rateScale, write: perSecond, quiet, operations }),
       chart({ title: "p99 produce latency", values: samples.map((s) => s.p99 && Math.min(s.p99, lastBucket)), scale: (peak) => Math.max(peak, 0.01), write: latency, quiet, operations })),
   ];
 }

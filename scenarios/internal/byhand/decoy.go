@@ -31,7 +31,7 @@ decoy admin groups list && decoy consume orders --until-end`
 )
 
 // besideDecoy starts the decoy, types the page, and fails the try if the decoy has changed.
-func (a *attempt) besideDecoy(ctx context.Context, r *Result, how separation, typePage func()) {
+func (a *attempt) besideDecoy(ctx context.Context, r *Result, how separation, blocks []Block, typePage func()) {
 	ports := decoyFreePorts
 	if how == network {
 		ports = decoyPorts
@@ -43,6 +43,10 @@ func (a *attempt) besideDecoy(ctx context.Context, r *Result, how separation, ty
 	}
 	if err != nil {
 		r.State, r.Problem = Environment, "start the decoy cluster: "+err.Error()
+		return
+	}
+	if err := a.typeWithoutPractice(ctx, blocks); err != nil {
+		r.State, r.Problem = Broken, err.Error()
 		return
 	}
 	typePage()

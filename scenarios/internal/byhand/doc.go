@@ -14,5 +14,6 @@
 //	shell.go   one shell that runs line after line
 //	apart.go   a shell with a network and processes of its own (apart_linux.go, apart_other.go, apart_windows.go)
 //	decoy.go   another cluster, which the lines must leave unchanged
+//	fresh.go   blocks and lines in shells of their own
 //	try.go     one skill, from its first line to the end of what it started
 package byhand

@@ -217,10 +217,16 @@ func (t *Tryer) try(ctx context.Context, r *Result, name string, blocks []Block,
 		r.State, r.Problem = Environment, err.Error()
 		return
 	}
+	// The brokers of a started practice have left the shell's process group.
+	defer func() {
+		if p, err := practice.Started(filepath.Join(dir, "tmp")); err == nil && p.Stop(context.Background()) != nil {
+			r.Directory, r.Left = dir, true
+		}
+	}()
 	defer s.end()
 	ctx, cancel := context.WithTimeout(ctx, t.options.SkillLimit)
 	defer cancel()
-	a := &attempt{t, s, r.File, dir, 0}
+	a := &attempt{t, s, r.File, dir, 0, t.options.Decoy && slices.ContainsFunc(blocks, Block.startsPractice)}
 	typePage := func() {
 		for _, b := range blocks {
 			if !a.block(ctx, r, b) {
@@ -229,7 +235,7 @@ func (t *Tryer) try(ctx context.Context, r *Result, name string, blocks []Block,
 		}
 	}
 	if t.options.Decoy {
-		a.besideDecoy(ctx, r, how, typePage)
+		a.besideDecoy(ctx, r, how, blocks, typePage)
 	} else {
 		typePage()
 	}
@@ -303,6 +309,8 @@ type attempt struct {
 	file  string
 	dir   string
 	count int // outputs so far
+	// isFresh: each line gets a shell of its own.
+	isFresh bool
 }
 
 // block runs the lines of a block, and reports whether all passed.
@@ -370,10 +378,14 @@ func (a *attempt) until(ctx context.Context, line Line, file string) (State, str
 	start := time.Now()
 	tick := time.NewTicker(repeatEvery)
 	defer tick.Stop()
+	command := line.Command
+	if a.isFresh {
+		command = a.inFreshShell(command)
+	}
 	for again := true; ; {
 		status := line.Expect.Exit
 		if again {
-			ran, err := a.shell.do(ctx, line.Command, file)
+			ran, err := a.shell.do(ctx, command, file)
 			if err != nil {
 				return Broken, err.Error()
 			}

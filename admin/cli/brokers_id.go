@@ -37,20 +37,39 @@ func (a *app) acceptPlainIDs(c *cobra.Command) {
 		isID = func(string) bool { return true }
 		c.ValidArgsFunction = a.complete(nodeIDs)
 	}
-	others := func(args []string) []string { return slices.DeleteFunc(slices.Clone(args), isID) }
-	check, run := c.Args, c.RunE
-	c.Args = func(c *cobra.Command, args []string) error {
-		for _, word := range args {
-			if !isID(word) {
-				continue
-			}
-			if err := setID(c, word); err != nil {
-				return err
-			}
+	split := func(args []string) (ids, others []string) {
+		at := slices.IndexFunc(args, isID)
+		if at < 0 {
+			return nil, args
 		}
-		return check(c, others(args))
+		return args[at : at+1], slices.Concat(args[:at], args[at+1:])
 	}
-	c.RunE = func(c *cobra.Command, args []string) error { return run(c, others(args)) }
+	check, prepare, run := c.Args, c.PreRunE, c.RunE
+	c.Args = func(c *cobra.Command, args []string) error {
+		ids, others := split(args)
+		if second, _ := split(others); second != nil {
+			return twoBrokers(c, ids[0], second[0])
+		}
+		return check(c, others)
+	}
+	c.PreRunE = func(c *cobra.Command, args []string) (err error) {
+		ids, others := split(args)
+		if ids != nil {
+			err = setID(c, ids[0])
+		}
+		if err != nil || prepare == nil {
+			return err
+		}
+		return prepare(c, others)
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		_, others := split(args)
+		return run(c, others)
+	}
+}
+
+func twoBrokers(c *cobra.Command, first, second string) error {
+	return misuse(c, fmt.Sprintf("got the brokers %s and %s, expected one", first, second), "run it once for each")
 }
 
 func setID(c *cobra.Command, word string) error {
@@ -60,7 +79,7 @@ func setID(c *cobra.Command, word string) error {
 	}
 	flag := idFlag(c)
 	if flag.Changed && flag.Value.String() != number(id) {
-		return misuse(c, fmt.Sprintf("got the brokers %s and %d, expected one", flag.Value, id), "run it once for each")
+		return twoBrokers(c, flag.Value.String(), word)
 	}
 	return c.Flags().Set(flag.Name, word)
 }

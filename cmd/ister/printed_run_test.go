@@ -40,7 +40,7 @@ func (p parsed) runnable() string {
 		}
 		return value
 	}
-	usage := strings.Fields(p.command.Use)
+	usage := strings.Fields(strings.Replace(p.command.Use, " [ID]", "", 1))
 	for i, argument := range p.arguments {
 		words = append(words, fill(argument, usage[min(i+1, len(usage)-1)]))
 	}
@@ -50,7 +50,7 @@ func (p parsed) runnable() string {
 		}
 	}
 	isUnfit := func(word string) bool {
-		return word == "" || strings.HasSuffix(word, "=") || strings.ContainsAny(word, " :") || elsewhere.MatchString(word)
+		return word == "" || strings.HasSuffix(word, "=") || strings.ContainsAny(word, " :$") || elsewhere.MatchString(word)
 	}
 	switch {
 	case slices.ContainsFunc(words, isUnfit):

@@ -77,7 +77,7 @@ func TestRecordsFromAShell(t *testing.T) {
 		{"consume orders -e --group g", "", 2, "--group"},
 		{"admin topics alter orders --config retention.m=1", "", 2, "did you mean retention.ms?"},
 		{"admin topics list --watch 5s", "", 2, "did you mean --watch=5s?"},
-		{"admin cluster scale-in status", "", 2, "missing flag --node-id"},
+		{"admin cluster scale-in status", "", 2, "missing argument ID"},
 		{"top -n -1", "", 2, "--looks"},
 		{"consume", "", 2, "missing argument TOPIC"},
 	} {

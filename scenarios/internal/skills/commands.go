@@ -183,9 +183,6 @@ func (tree *Tree) checkTree(root *cobra.Command, words []string, groupsToo bool)
 	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "$") }) {
 		return "" // a variable may hold flags, and any number of them
 	}
-	if strings.HasSuffix(cmd.Use, " ID") && len(arguments) == 1 && open(arguments[0]) {
-		return "" // It stands for a number.
-	}
 	if err := cmd.ValidateArgs(arguments); err != nil {
 		return err.Error()
 	}

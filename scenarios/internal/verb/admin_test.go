@@ -40,6 +40,7 @@ func TestBrokersStandForTheirIDsAndAddresses(t *testing.T) {
 	env := fakeEnv(t)
 	for command, want := range map[string]string{
 		"ister admin brokers unload --broker-id=newest --wait": "brokers unload --broker-id 3 --wait",
+		"brokers unload newest --wait":                         "brokers unload 3 --wait",
 		"cluster decommission b2 3 --reason 'b1 is old'":       "cluster decommission 2 3 --reason 'b1 is old'",
 		"topic move leader --to b2":                            "topics move leader --to 2",
 		"brokers add b2":                                       "brokers add " + env.Cluster.Brokers()[1].Admin,

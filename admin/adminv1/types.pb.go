@@ -786,8 +786,11 @@ type Load struct {
 	// disk_used_bytes and disk_total_bytes are of the file system with its data; null when unknown.
 	DiskUsedBytes  *wrapperspb.Int64Value `protobuf:"bytes,8,opt,name=disk_used_bytes,json=diskUsedBytes,proto3" json:"disk_used_bytes,omitempty"`
 	DiskTotalBytes *wrapperspb.Int64Value `protobuf:"bytes,9,opt,name=disk_total_bytes,json=diskTotalBytes,proto3" json:"disk_total_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// client_load_ratio is what clients and in-sync replicas use of its capacity, in the fuller direction; 1 is all of it.
+	// It is null while the capacity is unknown, and in a plan or a forecast.
+	ClientLoadRatio *wrapperspb.DoubleValue `protobuf:"bytes,10,opt,name=client_load_ratio,json=clientLoadRatio,proto3" json:"client_load_ratio,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Load) Reset() {
@@ -879,6 +882,13 @@ func (x *Load) GetDiskUsedBytes() *wrapperspb.Int64Value {
 func (x *Load) GetDiskTotalBytes() *wrapperspb.Int64Value {
 	if x != nil {
 		return x.DiskTotalBytes
+	}
+	return nil
+}
+
+func (x *Load) GetClientLoadRatio() *wrapperspb.DoubleValue {
+	if x != nil {
+		return x.ClientLoadRatio
 	}
 	return nil
 }
@@ -2020,7 +2030,7 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\v2\x1b.google.protobuf.Int64ValueR\x05bytes\x12 \n" +
 	"\vincarnation\x18\f \x01(\tR\vincarnation\x12\x14\n" +
 	"\x05epoch\x18\r \x01(\x03R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x0e \x01(\tR\x06reason\"\xca\x03\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\"\x94\x04\n" +
 	"\x04Load\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
 	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x1a\n" +
@@ -2030,7 +2040,9 @@ const file_admin_adminv1_types_proto_rawDesc = "" +
 	"\x13in_bytes_per_second\x18\x06 \x01(\v2\x1b.google.protobuf.Int64ValueR\x10inBytesPerSecond\x12L\n" +
 	"\x14out_bytes_per_second\x18\a \x01(\v2\x1b.google.protobuf.Int64ValueR\x11outBytesPerSecond\x12C\n" +
 	"\x0fdisk_used_bytes\x18\b \x01(\v2\x1b.google.protobuf.Int64ValueR\rdiskUsedBytes\x12E\n" +
-	"\x10disk_total_bytes\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x0ediskTotalBytes\"\xba\x01\n" +
+	"\x10disk_total_bytes\x18\t \x01(\v2\x1b.google.protobuf.Int64ValueR\x0ediskTotalBytes\x12H\n" +
+	"\x11client_load_ratio\x18\n" +
+	" \x01(\v2\x1c.google.protobuf.DoubleValueR\x0fclientLoadRatio\"\xba\x01\n" +
 	"\bForecast\x12,\n" +
 	"\x06before\x18\x01 \x03(\v2\x14.ister.admin.v1.LoadR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x03(\v2\x14.ister.admin.v1.LoadR\x05after\x12\x1f\n" +
@@ -2220,8 +2232,8 @@ var file_admin_adminv1_types_proto_goTypes = []any{
 	(*ClientConnections)(nil),      // 19: ister.admin.v1.ClientConnections
 	(*ClientConnection)(nil),       // 20: ister.admin.v1.ClientConnection
 	(*wrapperspb.Int64Value)(nil),  // 21: google.protobuf.Int64Value
-	(*Finding)(nil),                // 22: ister.admin.v1.Finding
-	(*wrapperspb.DoubleValue)(nil), // 23: google.protobuf.DoubleValue
+	(*wrapperspb.DoubleValue)(nil), // 22: google.protobuf.DoubleValue
+	(*Finding)(nil),                // 23: ister.admin.v1.Finding
 	(*timestamppb.Timestamp)(nil),  // 24: google.protobuf.Timestamp
 }
 var file_admin_adminv1_types_proto_depIdxs = []int32{
@@ -2236,36 +2248,37 @@ var file_admin_adminv1_types_proto_depIdxs = []int32{
 	21, // 8: ister.admin.v1.Load.out_bytes_per_second:type_name -> google.protobuf.Int64Value
 	21, // 9: ister.admin.v1.Load.disk_used_bytes:type_name -> google.protobuf.Int64Value
 	21, // 10: ister.admin.v1.Load.disk_total_bytes:type_name -> google.protobuf.Int64Value
-	10, // 11: ister.admin.v1.Forecast.before:type_name -> ister.admin.v1.Load
-	10, // 12: ister.admin.v1.Forecast.after:type_name -> ister.admin.v1.Load
-	22, // 13: ister.admin.v1.Forecast.warnings:type_name -> ister.admin.v1.Finding
-	23, // 14: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	23, // 15: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	10, // 16: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
-	23, // 17: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
-	2,  // 18: ister.admin.v1.Move.state:type_name -> ister.admin.v1.Move.State
-	21, // 19: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
-	21, // 20: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
-	14, // 21: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
-	13, // 22: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
-	12, // 23: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
-	12, // 24: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
-	22, // 25: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
-	3,  // 26: ister.admin.v1.Operation.kind:type_name -> ister.admin.v1.Operation.Kind
-	4,  // 27: ister.admin.v1.Operation.state:type_name -> ister.admin.v1.Operation.State
-	24, // 28: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
-	24, // 29: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
-	24, // 30: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
-	13, // 31: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
-	1,  // 32: ister.admin.v1.DrainCertificate.state:type_name -> ister.admin.v1.Node.State
-	18, // 33: ister.admin.v1.DrainCertificate.store:type_name -> ister.admin.v1.StoreCheck
-	5,  // 34: ister.admin.v1.StoreCheck.verdict:type_name -> ister.admin.v1.StoreCheck.Verdict
-	20, // 35: ister.admin.v1.ClientConnections.connections:type_name -> ister.admin.v1.ClientConnection
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	22, // 11: ister.admin.v1.Load.client_load_ratio:type_name -> google.protobuf.DoubleValue
+	10, // 12: ister.admin.v1.Forecast.before:type_name -> ister.admin.v1.Load
+	10, // 13: ister.admin.v1.Forecast.after:type_name -> ister.admin.v1.Load
+	23, // 14: ister.admin.v1.Forecast.warnings:type_name -> ister.admin.v1.Finding
+	22, // 15: ister.admin.v1.Balance.coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	22, // 16: ister.admin.v1.Balance.replicas_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	10, // 17: ister.admin.v1.Balance.brokers:type_name -> ister.admin.v1.Load
+	22, // 18: ister.admin.v1.Balance.bytes_coefficient_of_variation:type_name -> google.protobuf.DoubleValue
+	2,  // 19: ister.admin.v1.Move.state:type_name -> ister.admin.v1.Move.State
+	21, // 20: ister.admin.v1.Move.bytes_per_second:type_name -> google.protobuf.Int64Value
+	21, // 21: ister.admin.v1.Move.seconds_left:type_name -> google.protobuf.Int64Value
+	14, // 22: ister.admin.v1.Move.alternatives:type_name -> ister.admin.v1.Alternative
+	13, // 23: ister.admin.v1.Plan.moves:type_name -> ister.admin.v1.Move
+	12, // 24: ister.admin.v1.Plan.before:type_name -> ister.admin.v1.Balance
+	12, // 25: ister.admin.v1.Plan.after:type_name -> ister.admin.v1.Balance
+	23, // 26: ister.admin.v1.Plan.findings:type_name -> ister.admin.v1.Finding
+	3,  // 27: ister.admin.v1.Operation.kind:type_name -> ister.admin.v1.Operation.Kind
+	4,  // 28: ister.admin.v1.Operation.state:type_name -> ister.admin.v1.Operation.State
+	24, // 29: ister.admin.v1.Operation.started_at:type_name -> google.protobuf.Timestamp
+	24, // 30: ister.admin.v1.Operation.updated_at:type_name -> google.protobuf.Timestamp
+	24, // 31: ister.admin.v1.Operation.ended_at:type_name -> google.protobuf.Timestamp
+	13, // 32: ister.admin.v1.Operation.moves:type_name -> ister.admin.v1.Move
+	1,  // 33: ister.admin.v1.DrainCertificate.state:type_name -> ister.admin.v1.Node.State
+	18, // 34: ister.admin.v1.DrainCertificate.store:type_name -> ister.admin.v1.StoreCheck
+	5,  // 35: ister.admin.v1.StoreCheck.verdict:type_name -> ister.admin.v1.StoreCheck.Verdict
+	20, // 36: ister.admin.v1.ClientConnections.connections:type_name -> ister.admin.v1.ClientConnection
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_admin_adminv1_types_proto_init() }

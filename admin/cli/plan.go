@@ -244,11 +244,12 @@ func printBalance(w io.Writer, b *adminv1.Balance) {
 		return
 	}
 	fmt.Fprintln(w)
-	t := newTable("BROKER", "LEADERS", "REPLICAS", "BYTES", "FENCED", "TRAFFIC IN", "TRAFFIC OUT", "DISK USE")
+	t := newTable("BROKER", "LEADERS", "REPLICAS", "BYTES", "FENCED", "TRAFFIC IN", "TRAFFIC OUT", "DISK USE",
+		"CLIENT LOAD")
 	for _, l := range b.GetBrokers() {
 		r := ops.LoadRowOf(l)
 		t.row(number(r.Broker), r.Leaders, r.Replicas, knownSize(l.GetBytes()), yesNo(l.GetFenced()),
-			r.In, r.Out, r.Disk)
+			r.In, r.Out, r.Disk, clientLoad(l))
 	}
 	t.print(w)
 }

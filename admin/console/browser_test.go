@@ -62,6 +62,7 @@ func scaleByClicks(t *testing.T, endpoint string) {
 	p.goTo("#/brokers")
 	p.waitFor("a bar for each disk", `document.querySelectorAll(".loads figure:last-child .now").length >= 3`)
 	p.see("100 %")
+	p.see("Client load")
 	p.click("Add a broker")
 	p.write("address", address)
 	p.see("ister admin brokers add " + address)

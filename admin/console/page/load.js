@@ -3,6 +3,7 @@ import { bytes, element, isKnown } from "./dom.js";
 
 const perSecond = (value) => bytes(value) + "/s";
 const percent = (value) => `${Math.round(value)} %`;
+const clientLoad = (b) => (isKnown(b.client_load_ratio) ? 100 * b.client_load_ratio : null);
 const diskUse = (b) => (isKnown(b.disk_total_bytes) ? (100 * b.disk_used_bytes) / b.disk_total_bytes : null);
 
 // rateScale is the end of a scale for rates. It is a power of two, so that its half is a round figure too, and at least
@@ -13,7 +14,9 @@ export const rateScale = (most) => 2 ** Math.ceil(Math.log2(Math.max(most, 2048)
 export function view(...times) {
   const rates = times.flat().flatMap((b) => [b.in_bytes_per_second, b.out_bytes_per_second]).filter(isKnown);
   const top = rateScale(Math.max(...rates, 0));
+  const isPlan = times.length > 1;
   return element("div", { class: "loads" },
+    !isPlan && chart(times, { title: "Client load, as a share of capacity", of: clientLoad, top: 100, write: percent }),
     chart(times, { title: "Traffic in, with replication", of: (b) => b.in_bytes_per_second, top, write: perSecond }),
     chart(times, { title: "Traffic out, with replication", of: (b) => b.out_bytes_per_second, top, write: perSecond }),
     chart(times, { title: "Disk use", of: diskUse, top: 100, write: percent }));
@@ -36,7 +39,7 @@ function row(id, loads, { of, top, write }) {
   const height = 10 / loads.length;
   const bar = (b, i) => b && isKnown(of(b)) && element("path", {
     class: i < loads.length - 1 ? "before" : "now",
-    d: `M0 ${1 + i * height}h${((100 * of(b)) / top).toFixed(2)}v${height}H0z`,
+    d: `M0 ${1 + i * height}h${(100 * Math.min(of(b) / top, 1)).toFixed(2)}v${height}H0z`,
   });
   return [
     element("span", null, "broker " + id),

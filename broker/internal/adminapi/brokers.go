@@ -102,6 +102,7 @@ func (s brokersService) GetBalance(
 	w := s.backend.World()
 	now := placement.MeasureWorld(w)
 	out := &adminv1.GetBalanceResponse{Balance: balance(now)}
+	s.addClientLoads(out.GetBalance().GetBrokers())
 	if request.GetCheck() {
 		out.Findings = findings(s.loadFindings(w, now))
 	}

@@ -32,8 +32,19 @@ func addUse(load *adminv1.Load, n placement.NodeBalance) {
 	}
 }
 
+// addClientLoads fills in the client load of the brokers that know their capacity.
+func (s *service) addClientLoads(brokers []*adminv1.Load) {
+	loads := s.backend.Standing().Loads
+	for _, b := range brokers {
+		if share, isKnown := loads[model.NodeID(b.GetBrokerId())].Share(); isKnown {
+			b.ClientLoadRatio = wrapperspb.Double(share)
+		}
+	}
+}
+
 func (s *service) loaded(w placement.World) loadcheck.Cluster {
-	return loadcheck.Cluster{World: w, Saturated: s.backend.Standing().Saturated}
+	standing := s.backend.Standing()
+	return loadcheck.Cluster{World: w, Saturated: standing.Saturated, Loads: standing.Loads}
 }
 
 func (s *service) loadFindings(w placement.World, now placement.Balance) refusal.Findings {

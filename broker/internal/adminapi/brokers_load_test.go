@@ -67,3 +67,14 @@ func TestEveryRemovalFromASaturatedClusterWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestClientLoadIsShownWhereACapacityIsKnown(t *testing.T) {
+	c := newCluster(t, 4)
+	c.prints(t, "topics create orders --partitions 12")
+	c.isFlooded.Store(true)
+	if out := c.prints(t, "brokers balance", "CLIENT LOAD", " 90%\n"); strings.Count(out, " unknown\n") != 3 {
+		t.Errorf("want three brokers of unknown load:\n%s", out)
+	}
+	c.prints(t, "brokers balance --output json", `"client_load_ratio": 0.9`, `"client_load_ratio": null`)
+	c.prints(t, "cluster decommission 4 --dry-run", "120 % of the capacity of broker 1")
+}

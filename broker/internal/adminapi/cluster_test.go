@@ -17,6 +17,7 @@ import (
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -394,6 +395,10 @@ func (n *fakeNode) Standing() membership.Evidence {
 	e := n.evidence(context.Background())
 	if n.c.isFlooded.Load() {
 		e.Saturated = []model.NodeID{1}
+		e.Loads = map[model.NodeID]bandwidth.Load{
+			1: {Received: bandwidth.Use{Clients: 9 << 20, Capacity: 10 << 20}},
+			2: {Received: bandwidth.Use{Clients: 9 << 20}},
+		}
 	}
 	return e
 }

@@ -37,6 +37,9 @@ func TestReportsAreSentWhenTheyHaveNews(t *testing.T) {
 		{"a follower falls behind", every, every, with(func(r *membership.Report) { r.Progress = []membership.Progress{{Partition: p, Node: 2}} }), true},
 		{"a copy was given up", every, every, with(func(r *membership.Report) { r.Retired = []model.Partition{q} }), true},
 		{"the data plane stops", every, every, with(func(r *membership.Report) { r.Known = false }), true},
+		{"a trickle arrives", every, every, with(func(r *membership.Report) { r.Load.Received.Clients = 900 }), false},
+		{"a follower gets load", every, every, with(func(r *membership.Report) { r.Load.Received.Clients = 1e5 }), true},
+		{"a capacity is learned", every, every, with(func(r *membership.Report) { r.Load.Sent.Capacity = 1e5 }), true},
 		{"old without news", reportRefresh, every, steady, true},
 		{"operations live: every heartbeat is looked at", time.Millisecond, 0, with(func(r *membership.Report) { r.Bytes[p] = 11 }), true},
 	} {

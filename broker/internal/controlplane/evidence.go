@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/membership"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -157,10 +158,16 @@ func (p *Plane) Standing() membership.Evidence {
 	}
 	v, _ := term.view()
 	e := membership.Standing(p.Image(), v)
+	e.Loads = map[model.NodeID]bandwidth.Load{}
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for _, n := range e.Image.SortedNodes() {
-		if c := term.contacts[n.ID]; c != nil && c.report.IsSaturated && !n.Fenced {
+		c := term.contacts[n.ID]
+		if c == nil || n.Fenced {
+			continue
+		}
+		e.Loads[n.ID] = c.report.Load
+		if c.report.IsSaturated {
 			e.Saturated = append(e.Saturated, n.ID)
 		}
 	}

@@ -125,6 +125,7 @@ func (a *pacer) tick(lateness time.Duration) {
 		isUrgent = b.NeedsProbes()
 	})
 	a.users.tick(time.Now())
+	p.metrics.SetClientLoad(a.load().Share())
 	if isUrgent || a.hasWriters.Load() {
 		a.probe(isUrgent)
 	}

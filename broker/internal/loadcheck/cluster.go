@@ -3,6 +3,7 @@ package loadcheck
 import (
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -29,6 +30,8 @@ type Cluster struct {
 	placement.World
 	// Saturated has the live nodes that have throttled their producers of late.
 	Saturated []model.NodeID
+	// Loads has what the live nodes report of their clients and their capacity. An earlier release reports zero.
+	Loads map[model.NodeID]bandwidth.Load
 }
 
 // Relief is the balance before and after the plan of a rebalance. The zero value relieves no node.

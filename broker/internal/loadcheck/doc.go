@@ -10,5 +10,6 @@
 //	traffic.go   uneven brokers, a hot partition, a busy rack, or all brokers busy
 //	room.go      a disk that fills beside empty ones, and the limit on replicas
 //	removal.go   whether the others can carry the load of nodes that leave
+//	capacity.go  the same for traffic, where nodes know their capacity
 //	forecast.go  the plan that a join, a replacement or a decommission would lead to
 package loadcheck

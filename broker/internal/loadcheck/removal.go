@@ -14,11 +14,10 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
-// A node's capacity is known only while the cluster is saturated: it is what the busiest node carries then.
 const (
-	// safePart is the part of that capacity that the mean may reach, since no placement is quite even.
+	// safePart is the part of a node's capacity that the mean may reach, since no placement is quite even.
 	safePart = 0.8
-	// untriedFrom is a multiple of the busiest node's traffic, for a cluster that is not saturated. It is above the
+	// untriedFrom is a multiple of the busiest node's traffic, for nodes of unknown capacity. It is above the
 	// 1.5 of one node in three, which a cluster has to bear at every restart.
 	untriedFrom = 1.6
 )
@@ -53,8 +52,12 @@ func (c Cluster) RemovalWarnings(leaving ...model.NodeID) refusal.Findings {
 }
 
 func (c Cluster) trafficRisk(staying, going []node) string {
-	isSaturated := len(c.Saturated) > 0
 	all := slices.Concat(staying, going)
+	if risk := c.capacityRisk(staying, all); risk != "" {
+		return risk
+	}
+	// A saturation counts whatever the capacities say, since a declared one may be too high.
+	isSaturated := len(c.Saturated) > 0
 	if !isTrafficKnown(all) {
 		if isSaturated {
 			return "the cluster is saturated already, so the other brokers may not carry its traffic"
@@ -67,7 +70,7 @@ func (c Cluster) trafficRisk(staying, going []node) string {
 	case isSaturated && each >= safePart*busiest:
 		return fmt.Sprintf("the other brokers cannot carry the traffic: each would receive and send up to %s, "+
 			"and the cluster is saturated with %s on its busiest broker", rate(each), rate(busiest))
-	case each >= untriedFrom*busiest && each >= notableRate:
+	case each >= untriedFrom*busiest && each >= notableRate && slices.ContainsFunc(staying, c.hasUnknownCapacity):
 		return fmt.Sprintf("the other brokers may not carry the traffic: each would receive and send up to %s, "+
 			"and the busiest broker has %s now", rate(each), rate(busiest))
 	}

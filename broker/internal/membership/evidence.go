@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -31,6 +32,8 @@ type Evidence struct {
 	Stores map[model.NodeID]*StoreCheck
 	// Saturated has the live nodes that report saturation, ascending.
 	Saturated []model.NodeID
+	// Loads has what the live nodes report of their clients and their capacity.
+	Loads map[model.NodeID]bandwidth.Load
 }
 
 // Standing is the evidence for changes that are no preflight.

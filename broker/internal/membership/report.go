@@ -103,6 +103,15 @@ func (r Report) Same(b Report) bool {
 	return r.Known == b.Known && r.Disk.Known == b.Disk.Known && r.Disk.Full == b.Disk.Full && r.Disk.TotalBytes == b.Disk.TotalBytes &&
 		r.SeeksStore == b.SeeksStore && r.IsDamaged == b.IsDamaged && r.IsSaturated == b.IsSaturated &&
 		r.IsThrottling == b.IsThrottling &&
+		isSameUse(r.Load.Sent, b.Load.Sent) && isSameUse(r.Load.Received, b.Load.Received) &&
 		max(drift, -drift) <= min(r.Disk.TotalBytes/1000, r.Disk.FreeBytes/100) &&
 		len(r.Retired)+len(b.Retired) == 0 && slices.Equal(r.Progress, b.Progress)
+}
+
+// A rate may drift by one part in rateDriftPart, or by rateDriftMin bytes a second, so that a trickle is no news.
+const rateDriftPart, rateDriftMin = 20, 4 << 10
+
+func isSameUse(a, b bandwidth.Use) bool {
+	isNear := func(x, y int64) bool { return max(x-y, y-x) <= max(x/rateDriftPart, rateDriftMin) }
+	return isNear(a.Clients, b.Clients) && isNear(a.Capacity, b.Capacity)
 }

@@ -18,7 +18,7 @@
 //	metrics.go  Metrics: one field per row, and the HTTP handler
 //	guard.go    Guard: a fault of metrics is counted and logged, and the node goes on
 //	groups.go   the limits of groups, and the dead letters of share groups
-//	saturation.go what a saturated node is short of, and who uses most
+//	saturation.go how near saturation a node is, what it is short of, and who uses most
 //	tier.go     the counters and events of the remote store
 //	events.go   Event, the event types, and Log, which writes them
 package telemetry

@@ -46,7 +46,7 @@ type Metrics struct {
 	ProducersForgotten, ProducersRefused           prometheus.Counter
 	ProduceLatency                                 prometheus.Histogram
 	AdmissionWait                                  prometheus.Counter
-	saturated, heaviest                            *prometheus.GaugeVec
+	saturated, heaviest, clientLoad                *prometheus.GaugeVec
 	heaviestLabels                                 map[[2]string]bool // of the one who sets them
 	FetchConsumer, FetchFollower, FetchMove        prometheus.Counter
 	ReplicateBytes, ReplicateThrottled             prometheus.Counter
@@ -204,6 +204,7 @@ func NewMetrics() *Metrics {
 		FlushLatency: b.histograms["ister_flush_seconds"], RetentionBytes: b.counter("ister_retention_deleted_bytes_total", ""),
 		CompactionRead: b.counter("ister_compaction_read_bytes_total", ""), CompactionFreed: b.counter("ister_compaction_freed_bytes_total", ""),
 		AdmissionWait:      b.counter("ister_admission_wait_seconds_total", ""),
+		clientLoad:         b.gauges["ister_client_load_ratio"],
 		saturated:          b.gauges["ister_admission_saturated"],
 		heaviest:           b.gauges["ister_admission_heaviest_bytes_per_second"],
 		ProducerEntries:    b.gauge("ister_producer_state_count", ""),

@@ -67,6 +67,8 @@ var Table = []Metric{
 		Help: "used part of the broker's room on it, in which other files count up to 1 GiB; at 1 it refuses writes"},
 	{Name: "ister_disk_growth_bytes_per_second", Kind: Gauge, Unit: "bytes per second", Help: "trend of what is used of it, in the time that ister_disk_watched_seconds says; 0 until then"},
 	{Name: "ister_disk_watched_seconds", Kind: Gauge, Unit: "seconds", Help: "how long the growth was measured: at most a week, and since the start of this process"},
+	{Name: "ister_client_load_ratio", Kind: Gauge, Unit: "ratio",
+		Help: "part of this node's capacity that clients use, without background work; absent while that is unknown"},
 	{Name: "ister_client_memory_limit_bytes", Kind: Gauge, Unit: "bytes", Help: "memory for requests and answers of Kafka clients"},
 	{Name: "ister_client_memory_used_bytes", Kind: Gauge, Unit: "bytes", Help: "how much of it is held"},
 	{Name: "ister_connection_count", Kind: Gauge, Unit: "connections", Label: "listener", Values: []string{"kafka", "admin", "metrics", "node"}, Help: "open connections by port"},

@@ -71,6 +71,7 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	m.SetCluster(telemetry.Cluster{ID: "c", IsController: true})
 	m.Certificates.WithLabelValues("node").Set(1)
 	m.SetRemoteUp(true)
+	m.SetClientLoad(0, true)
 	m.SetSaturation(admission.Report{By: admission.Disk, Users: []admission.Usage{{ID: "gone"}}})
 	m.SetSaturation(admission.Report{By: admission.Disk, Users: []admission.Usage{{ID: "heavy\xff"}}})
 	m.WatchDeadLetters(func() telemetry.DeadLetterTroubles {
@@ -98,6 +99,23 @@ func TestHandlerServesEveryMetric(t *testing.T) {
 	if bytes.Contains(body, []byte(`ister_standby_lag_records{topic="blind"}`)) {
 		t.Error("a lag that is unknown has a value")
 	}
+}
+
+func TestClientLoadIsAbsentWhileUnknown(t *testing.T) {
+	m := telemetry.NewMetrics()
+	expect := func(when, want string) {
+		w := httptest.NewRecorder()
+		m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		_, rest, _ := strings.Cut(w.Body.String(), "\nister_client_load_ratio ")
+		if got, _, _ := strings.Cut(rest, "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", when, got, want)
+		}
+	}
+	expect("at the start", "")
+	m.SetClientLoad(0.6, true)
+	expect("learned", "0.6")
+	m.SetClientLoad(0, false)
+	expect("forgotten", "")
 }
 
 func TestLogWritesConstantMessageAndKeys(t *testing.T) {

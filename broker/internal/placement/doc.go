@@ -10,7 +10,7 @@
 // partition of an operation under way counts as if it had finished and is not
 // planned again.
 //
-// Within that, a plan takes the goals by rank (see Goal), and prefers a change of
+// Within that, a plan takes the goals by rank (see ranking.go), and prefers a change of
 // leadership to a move of data. Decision 114 says how, and why it comes to rest.
 //
 // Not here: carrying a plan out, and judging whether a node may leave (operation).
@@ -30,7 +30,18 @@
 //	room.go       disks and open files that run out
 //	choose.go     the best node for one replica or leadership
 //	pressure.go   how loaded the nodes are, for new partitions
-//	balancer.go   the goals in order of rank
+//	ranking.go    the goals in order of rank, and how to add one
+//	goal_racks.go each partition on as many racks as possible
+//	goal_reach.go no leaders where clients cannot connect
+//	goal_room.go  no node runs out of disk or files before the others
+//	goal_topics.go each topic's replicas and leaders even
+//	goal_traffic.go the same bytes in and out on each node
+//	goal_disks.go each disk equally full
+//	goal_counts.go the same number of replicas and leaders
+//	goal_user_leaders.go the same number of leaders without internal topics
+//	goal_light_traffic.go light traffic chooses among the copies
+//	goal_thrift.go no move that has become needless
+//	balancer.go   one pass over the goals, and what they work with
 //	worth.go      whether a goal achieves enough to begin a plan
 //	limits.go     what a finished goal leaves to those below it
 //	step.go       one change between two nodes, its cost and its undoing

@@ -100,7 +100,7 @@ func (l *leveller) complete(opening step, offers []step, evener float64) deal {
 	for next := opening; next.p != nil && len(d.steps) < exchangeStepsMax; {
 		d = with(d, next)
 		d.steps = append(d.steps, next)
-		l.take(next, l.goal)
+		l.take(next)
 		if d.debt.size() == 0 && l.gain(evener, d.net, d.gross) > 0 {
 			break
 		}

@@ -23,7 +23,6 @@ const (
 
 // aim is what one goal evens out, and by which means.
 type aim struct {
-	goal Goal
 	*gauge
 	// isUneven says whether load should move between two nodes. The first has the higher fill.
 	isUneven func(from, to *node) bool
@@ -31,6 +30,8 @@ type aim struct {
 	handsOver, copies, exchanges, chains bool
 	// usesLeeway lets the topics become a little uneven where nothing else relieves a busy node.
 	usesLeeway bool
+	// wasteMax is the most waste for each unit of gain, or 0 for any. See pays.
+	wasteMax float64
 }
 
 // pair is a giver and a receiver.
@@ -157,7 +158,7 @@ func (l *leveller) stepFor(p *part, from, to *node) (step, bool) {
 
 func (l *leveller) commit(steps ...step) {
 	for _, st := range steps {
-		l.take(st, l.goal)
+		l.take(st)
 		if st.isCopy {
 			l.pools[st.to.index] = append(l.pools[st.to.index], st.p)
 		}
@@ -225,21 +226,13 @@ const repaidWithin = 60 * 24 * 3600
 
 // pays reports whether a gain is worth the bytes that it wastes.
 func (l *leveller) pays(gain, waste float64, from *node) bool {
-	isRepaid := waste*l.of[diskBytes].mean <= gain*repaidWithin
-	gain /= l.mean
 	switch {
-	case !l.of[diskBytes].matters():
+	case l.wasteMax == 0 || !l.of[diskBytes].matters():
 		return true
-	case l.goal == GoalTraffic && !isRepaid:
+	case l.kind.isTraffic() && waste*l.of[diskBytes].mean > gain*repaidWithin:
 		return false
-	case l.goal == GoalTraffic && l.fill(from) > busyFill*l.peak:
-		return waste <= gain*wasteForBusy
-	case l.goal == GoalTraffic:
-		return waste <= gain*wasteForTraffic
-	case l.goal == GoalDisks:
-		return waste <= gain*wasteForDisks
-	case l.goal == GoalCounts:
-		return waste <= gain*wasteForCounts
+	case l.kind.isTraffic() && l.fill(from) > busyFill*l.peak:
+		return waste <= gain/l.mean*wasteForBusy
 	}
-	return true
+	return waste <= gain/l.mean*l.wasteMax
 }

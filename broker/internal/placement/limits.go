@@ -20,15 +20,25 @@ func (b *balancer) limit(g *gauge, bounds func(*node) (least, most float64)) {
 	b.limits = append(b.limits, l)
 }
 
-// keep lets later goals move each node towards its share, and away from it by no more than slack times the share.
-func (b *balancer) keep(g *gauge, slack float64) {
+// keep lets later goals move each node towards its share, and away from it only a little.
+func (b *balancer) keep(g *gauge) {
+	leave := b.leave(g)
 	b.limit(g, func(n *node) (least, most float64) {
 		load, share := g.load(n), g.share(n)
 		if g.kind.isCount() {
 			return min(load, math.Floor(share)), max(load, math.Ceil(share))
 		}
-		return min(load, share) - slack*g.peak*share, max(load, share) + slack*g.peak*share
+		return min(load, share) - leave*share, max(load, share) + leave*share
 	})
+}
+
+// leave is the part of a node's share that lower goals may cost. It is smaller before a plan has begun, so that a
+// repeat cannot take a step that the finished plan had to leave out.
+func (b *balancer) leave(g *gauge) float64 {
+	if b.hasBegun(aim{copies: !g.kind.isOfLeader()}) {
+		return slack * g.peak
+	}
+	return slackAtRest * g.peak
 }
 
 // strain is how far the two nodes would be outside their limits after a step, in parts of a node's mean.

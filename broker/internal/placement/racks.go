@@ -142,23 +142,6 @@ func (s *state) findRackBound() {
 	}
 }
 
-// spreadRacks spreads every partition that can move. It tolerates no imbalance, because racks are about safety, not
-// load.
-func (s *state) spreadRacks() (changed bool) {
-	racks := s.targetsByRack()
-	repairs := 0
-	for _, p := range s.parts {
-		if s.spreadPartition(p, racks) {
-			repairs++
-		}
-		if repairs == repairsMax {
-			s.isTired = true
-			break
-		}
-	}
-	return repairs > 0
-}
-
 // spreadPartition moves replicas of p until it is spread, or no node has room. Each move lowers its crowding.
 func (s *state) spreadPartition(p *part, racks map[string][]*node) (changed bool) {
 	for p.movable() {

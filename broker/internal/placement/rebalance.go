@@ -43,16 +43,17 @@ func Rebalance(w World, opts Options) (Plan, error) {
 // rebalance ends with a pass that finds nothing. That pass is what the next plan would do, so the next plan is empty.
 func (s *state) rebalance(opts Options) {
 	for pass := range passesMax {
-		isSpread := s.spreadRacks()
-		isHandedOver := s.leaveUnreachable()
 		b := newBalancer(s)
 		b.isUnasked = opts.IsUnasked
-		b.hasCopied = isSpread || opts.GoesOn && pass == 0
-		b.hasChanged = b.hasCopied || isHandedOver
-		b.isInScope = func(st step) bool {
-			givesUp := st.isCopy && st.p.held(st.from.ID) || st.p.Leader == st.from.ID
-			return st.from.ID != opts.Filled || !givesUp
+		if opts.GoesOn && pass == 0 {
+			b.progress = begun
 		}
+		b.forbid(func(st step) bool {
+			if st.from.ID != opts.Filled {
+				return false
+			}
+			return st.isCopy && st.p.held(st.from.ID) || st.p.Leader == st.from.ID && !st.from.isUnreachable
+		})
 		b.run()
 		if !b.hasChanged || s.isTired {
 			return
@@ -62,20 +63,6 @@ func (s *state) rebalance(opts Options) {
 			copy(p.replicas, p.base)
 		}
 	}
-}
-
-// leaveUnreachable hands over what is led by nodes that clients cannot reach.
-func (s *state) leaveUnreachable() (changed bool) {
-	for _, p := range s.parts {
-		if p.locked || !s.world.Unreachable[p.leader] {
-			continue
-		}
-		if next := s.bestLeader(p, p.leader, false); next != model.NoNode {
-			s.lead(p, next)
-			p.goal, changed = GoalReach, true
-		}
-	}
-	return changed
 }
 
 func leads(p *part, n model.NodeID) int {

@@ -77,36 +77,3 @@ func (all *gauges) isPastDiskAlarm(n *node, p *part) bool {
 	r := &all.rooms[0]
 	return float64(n.bytesNow) > r.alarm*r.share(n) && float64(p.bytes) > crumbs*r.share(n)
 }
-
-// makeRoom relieves the nodes that are past an alarm, and keeps all later goals below the ceilings.
-func (b *balancer) makeRoom() {
-	b.limitRooms()
-	for i := range b.rooms {
-		r := &b.rooms[i]
-		isAlarmed := map[*node]bool{}
-		for _, n := range r.nodes {
-			isAlarmed[n] = r.fill(n) > r.alarm
-		}
-		b.level(aim{
-			goal: GoalRoom, gauge: &r.gauge, copies: true,
-			isUneven: func(from, to *node) bool {
-				return isAlarmed[from] && r.fill(from) > r.ceiling && r.fill(to) < r.ceiling
-			},
-		})
-	}
-	b.limits = nil // The relieved nodes get lower limits.
-	b.limitRooms()
-}
-
-func (b *balancer) limitRooms() {
-	for i := range b.rooms {
-		r := &b.rooms[i]
-		b.limit(&r.gauge, func(n *node) (least, most float64) {
-			most = max(r.load(n), r.ceiling*r.share(n))
-			if r.kind == diskBytes {
-				most += crumbs * r.share(n)
-			}
-			return 0, most
-		})
-	}
-}

@@ -49,11 +49,11 @@ func (st step) elections() int {
 	return 0
 }
 
-// isSafe judges a step by the hard goals and by the plan's scope.
+// isSafe judges a step by the hard goals and by what is forbidden.
 func (b *balancer) isSafe(st step) bool {
 	p, to := st.p, st.to
 	switch {
-	case p.locked || p.isLeftOut || b.isInScope != nil && !b.isInScope(st):
+	case p.locked || p.isLeftOut || slices.ContainsFunc(b.bans, func(isBanned func(step) bool) bool { return isBanned(st) }):
 		return false
 	case !st.isCopy:
 		return b.mayLead(p, to.ID, false)
@@ -76,12 +76,12 @@ type taken struct {
 	largestArrival int64
 }
 
-func (b *balancer) take(st step, goal Goal) {
+func (b *balancer) take(st step) {
 	p := st.p
 	b.journal = append(b.journal, taken{st, p.leader, p.goal, st.to.largestArrival})
 	// A move is explained by the goal that made it copy data, or else by the goal that changed its leader first.
 	if !p.relocated() && (st.isCopy || p.leader == p.Leader) {
-		p.goal = goal
+		p.goal = b.goal
 	}
 	if st.isCopy {
 		b.place(p, st.from.ID, st.to.ID)

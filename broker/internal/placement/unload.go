@@ -50,8 +50,8 @@ func (b *balancer) handOverForTraffic() {
 		p.isLeftOut = false
 	}
 	b.hasChanged, b.keepsTopicLeaders = true, true
-	b.isInScope = func(st step) bool { return !st.isCopy }
-	b.levelLoad(GoalTraffic, out)
+	b.forbid(func(st step) bool { return st.isCopy })
+	b.levelTraffic(out)
 }
 
 // unload copies only the replicas of these nodes, and lets the goals choose where they go.
@@ -75,8 +75,8 @@ func (s *state) unload(ids []model.NodeID) error {
 	}
 	if slices.ContainsFunc(mine, (*part).isChanged) {
 		b := newBalancer(s)
-		b.hasChanged, b.hasCopied = true, true
-		b.isInScope = func(st step) bool { return !st.isCopy || !st.p.held(st.from.ID) }
+		b.isDrain, b.progress = true, begun
+		b.forbid(func(st step) bool { return st.isCopy && st.p.held(st.from.ID) })
 		b.run()
 	}
 	for _, id := range ids {

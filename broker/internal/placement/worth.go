@@ -61,11 +61,7 @@ func (b *balancer) levelIfWorth(a aim) {
 	if isEvenEnough || b.mustWait(a) {
 		return
 	}
-	kept, progress := len(b.journal), b.progress
-	if b.level(a) && !isRelieved(before, b.standings(a.gauge), least, a.kind) {
-		b.rollBack(kept)
-		b.progress = progress
-	}
+	b.attempt(func() bool { return b.level(a) && isRelieved(before, b.standings(a.gauge), least, a.kind) })
 }
 
 // mustWait reports that too much traffic is unknown to begin a plan for this aim. Copies for a lower goal could undo

@@ -1,0 +1,66 @@
+package placement
+
+import "slices"
+
+// disksGoal fills all disks to the same percentage.
+var disksGoal = goal{
+	name: "disk use",
+	pursue: func(b *balancer) {
+		if b.isUnasked && !b.hasCopied && !b.closesDiskGap() {
+			b.pinTraffic()
+		}
+		if disks := b.of[diskBytes]; disks.matters() {
+			b.levelDisks()
+			b.keep(disks)
+		}
+	},
+	figures: func(s *state, st step) string {
+		if !s.isDownhill(st, diskBytes) {
+			return ""
+		}
+		return st.contrast("holds", diskUse(st.from), diskUse(st.to))
+	},
+}
+
+func (b *balancer) levelDisks() { b.levelLoad(aim{gauge: b.of[diskBytes], wasteMax: wasteForDisks}) }
+
+// closesDiskGap evens out disks that are far apart, or changes nothing.
+func (b *balancer) closesDiskGap() bool {
+	disks := b.of[diskBytes]
+	sizes := b.diskSizes(disks.nodes)
+	if sizes == nil || !disks.matters() {
+		return false
+	}
+	gap := func() float64 {
+		used := make([]float64, len(sizes))
+		for i, n := range disks.nodes {
+			used[i] = disks.load(n) / sizes[i]
+		}
+		return slices.Max(used) - slices.Min(used)
+	}
+	before := gap()
+	if before < wideDiskGap {
+		return false
+	}
+	b.attempt(func() bool {
+		b.levelDisks()
+		return gap() <= diskGapLeft*before
+	})
+	return b.hasCopied
+}
+
+// pinTraffic lets the lower goals copy only quiet replicas. The limits on traffic shift with its noise, so a plan that is
+// made again and again would in time find a moment that allows other copies.
+func (b *balancer) pinTraffic() {
+	in, out := b.of[trafficIn], b.of[trafficOut]
+	// Light traffic begins no plan by itself, so the counts must be free to fill an empty node.
+	if !in.isNoticed() || b.hasEmptyNode() && !in.matters() {
+		return
+	}
+	b.limit(in, func(n *node) (least, most float64) {
+		return in.load(n) - slackAtRest*in.mean, in.load(n) + slackAtRest*in.mean
+	})
+	b.forbid(func(st step) bool {
+		return st.isCopy && (st.carries(trafficIn) > quiet*in.grain || st.carries(trafficOut) > quiet*out.grain)
+	})
+}

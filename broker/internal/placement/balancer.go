@@ -1,20 +1,8 @@
 package placement
 
-import "github.com/ister-mq/ister/internal/leaf/xslices"
-
-// All of these are parts of a node's share.
-const (
-	// evenGap is the difference between two nodes at which a goal stops.
-	evenGap = 0.06
-	// copyGap is the difference in outgoing traffic that hand-overs may leave before data moves for it.
-	copyGap = 0.12
-	// slack is how much of a goal's result the lower goals may give up. Before a plan has begun it is slackAtRest, so
-	// that a repeat cannot take a step that the finished plan had to leave out.
-	slack, slackAtRest = 0.02, 0.004
-	// idleFill is the fill below which a node clearly has capacity to spare.
-	idleFill = 0.6
-	// busyFill is the traffic above which a node is relieved even at a high price.
-	busyFill = 1.08
+import (
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // balancer takes the goals once, in order of rank. Each goal evens out its load, and then limits the goals below it.
@@ -101,21 +89,15 @@ func (b *balancer) noteChanges() {
 	b.noted = len(b.journal)
 }
 
-// Disks whose use differs by wideDiskGap are worth copying busy replicas, if that leaves at most diskGapLeft of the gap.
-const wideDiskGap, diskGapLeft = 0.15, 0.6
-
-// quiet is the most traffic of a quiet partition, as a part of the average partition's.
-const quiet = 0.02
-
 // levelLoad evens out traffic or disk use. It chooses the means of the aim.
 func (b *balancer) levelLoad(a aim) {
 	isApart := func(gap float64) func(from, to *node) bool {
 		return func(from, to *node) bool {
 			// A node that one partition fills gains little by giving up all else.
-			return a.fill(from)-a.fill(to) > gap*a.peak && a.load(from) > (1+evenGap)*a.giantOn(from)
+			return a.fill(from)-a.fill(to) > gap*a.peak && a.load(from) > (1+tuning.EvenGap)*a.giantOn(from)
 		}
 	}
-	a.isUneven, a.exchanges = isApart(evenGap), true
+	a.isUneven, a.exchanges = isApart(tuning.EvenGap), true
 	a.handsOver, a.copies = a.kind.isOfLeader(), !a.kind.isOfLeader()
 	b.levelIfWorth(a)
 	if a.copies {
@@ -127,7 +109,7 @@ func (b *balancer) levelLoad(a aim) {
 			b.level(a)
 		}
 		handedOver := len(b.journal)
-		a.copies, a.isUneven = true, isApart(copyGap)
+		a.copies, a.isUneven = true, isApart(tuning.Tolerance)
 		b.levelIfWorth(a)
 		return len(b.journal) > handedOver
 	})

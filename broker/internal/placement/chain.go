@@ -1,17 +1,18 @@
 package placement
 
-import "slices"
+import (
+	"slices"
 
-// chainNodesMax is the largest cluster that is searched for chains, since the search looks at every pair of nodes.
-const chainNodesMax = 64
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+)
 
 // chain evens out the counts of two nodes that have no step between them, by way of other nodes. Those keep their
 // counts.
 func (l *leveller) chain() {
-	if len(l.ranking) > chainNodesMax {
+	if len(l.ranking) > tuning.Choices { // The search looks at every pair of nodes.
 		return
 	}
-	futileLeft := futileLooks + futilePerPart*len(l.parts)
+	futileLeft := tuning.FutileLooks + len(l.parts)
 	relieve := func(from ranked) bool {
 		hasReceiver := slices.ContainsFunc(l.ranking, func(to ranked) bool {
 			return l.isUneven(from.node, to.node) && (l.handsOver || !l.isCutOff(from.node, to.node))

@@ -14,7 +14,7 @@
 // leadership to a move of data. Decision 114 says how, and why it comes to rest.
 //
 // Not here: carrying a plan out, and judging whether a node may leave (operation).
-// New partitions are placed by package home.
+// New partitions are placed by package home. Package tuning has the constants.
 //
 //	plan.go       World, Plan, Finding: the values
 //	balance.go    Balance: what each node carries

@@ -3,15 +3,8 @@ package placement
 import (
 	"math"
 	"slices"
-)
 
-// An exchange is for two nodes between which every single step is too large, or breaks a finished goal. It takes such
-// a step anyway, and then adds the steps that make up for it.
-const (
-	// openingsMax first steps are tried, each with at most exchangeStepsMax steps out of offersMax in each direction.
-	openingsMax, exchangeStepsMax, offersMax = 8, 10, 40
-	// debtWeight and wasteWeight compare debt and waste with the distance from an even load.
-	debtWeight, wasteWeight = 8, 0.2
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 // deal is an exchange in the making.
@@ -21,14 +14,16 @@ type deal struct {
 	debt              debt
 }
 
+// exchange is for two nodes between which every single step is too large, or breaks a finished goal. It takes such a
+// step anyway, and then adds the steps that make up for it.
 func (l *leveller) exchange(from, to *node) bool {
 	given := l.offers(from, to)
 	offers := append(l.offers(to, from), given...)
-	openings := slices.DeleteFunc(given, func(st step) bool { return st.carries(l.kind) < gainLeast*l.grain })
+	openings := slices.DeleteFunc(given, func(st step) bool { return st.carries(l.kind) < tuning.GainLeast*l.grain })
 	evener := l.evener(from, to)
 	var best []step
 	bestRate := 0.0
-	for _, opening := range thin(openings, openingsMax) {
+	for _, opening := range thin(openings, tuning.Few) {
 		d := l.complete(opening, l.withSiblings(offers, opening), evener)
 		gain := l.gain(evener, d.net, d.gross)
 		cost := float64(len(d.steps)) + max(0, d.waste)*l.of[replicaCount].mean
@@ -42,18 +37,18 @@ func (l *leveller) exchange(from, to *node) bool {
 
 // offers is a sample of the safe steps from one node to another. It has hand-overs only if the aim allows them.
 func (l *leveller) offers(from, to *node) (steps []step) {
-	for _, p := range thin(l.pool(from), 16*offersMax) {
+	for _, p := range thin(l.pool(from), tuning.Few*tuning.Choices) {
 		if st, exists := l.stepFor(p, from, to); exists && l.isSafe(st) {
 			steps = append(steps, st)
 		}
 	}
-	return thin(steps, offersMax)
+	return thin(steps, tuning.Choices)
 }
 
 // withSiblings adds steps back from the opening's topic. Only those can keep that topic even, and a sample may lack them.
 func (l *leveller) withSiblings(offers []step, opening step) []step {
 	offers = slices.Clip(offers)
-	for _, p := range thin(opening.p.siblings.parts, offersMax) {
+	for _, p := range thin(opening.p.siblings.parts, tuning.Choices) {
 		if st, exists := l.stepFor(p, opening.to, opening.from); exists {
 			offers = append(offers, st)
 		}
@@ -94,10 +89,11 @@ func (l *leveller) complete(opening step, offers []step, evener float64) deal {
 		return after
 	}
 	distance := func(d deal) float64 {
-		return (math.Abs(d.net-evener)+gainOfMoved*d.gross)/l.mean + debtWeight*d.debt.size() + wasteWeight*d.waste
+		uneven := (math.Abs(d.net-evener) + tuning.GainLeast*d.gross) / l.mean
+		return uneven + tuning.Decisive*d.debt.size() + tuning.SideWeight*d.waste
 	}
 	var d deal
-	for next := opening; next.p != nil && len(d.steps) < exchangeStepsMax; {
+	for next := opening; next.p != nil && len(d.steps) < tuning.Few; {
 		d = with(d, next)
 		d.steps = append(d.steps, next)
 		l.take(next)

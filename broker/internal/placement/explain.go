@@ -5,13 +5,8 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
-)
-
-const (
-	// explainedMoves and explainedNodes bound an explanation: it is for people.
-	explainedMoves = 200
-	explainedNodes = 10
 )
 
 // Reason says why a move is in a plan, and why its new replica goes to no other node.
@@ -44,7 +39,7 @@ func Explain(w World, plan Plan) []Reason {
 		}
 	}
 	var out []Reason
-	for _, m := range plan.Moves[:min(len(plan.Moves), explainedMoves)] {
+	for _, m := range plan.Moves[:min(len(plan.Moves), tuning.FirstMoves)] {
 		p := parts[m.Partition]
 		if p == nil {
 			out = append(out, Reason{Why: "the partition has been deleted since"})
@@ -122,7 +117,7 @@ func (s *state) why(plan Plan, p *part, m *metadata.Move, before *state) string 
 func (s *state) alternatives(p *part, in model.NodeID) []Alternative {
 	var out []Alternative
 	for _, n := range s.nodes {
-		if n.ID == in || len(out) == explainedNodes {
+		if n.ID == in || len(out) == tuning.Few {
 			continue
 		}
 		out = append(out, Alternative{n.ID, s.whyNot(p, in, n)})
@@ -173,5 +168,5 @@ func (s *state) whyNot(p *part, in model.NodeID, n *node) string {
 // isBusier reports whether p would make n busier than the node that was chosen for it.
 func (s *state) isBusier(n, chosen *node, p *part) bool {
 	g := s.gauged().of[trafficIn]
-	return g.matters() && p.load[trafficIn] >= gainLeast*g.grain && g.load(n)+p.load[trafficIn] > g.load(chosen)
+	return g.matters() && p.load[trafficIn] >= tuning.GainLeast*g.grain && g.load(n)+p.load[trafficIn] > g.load(chosen)
 }

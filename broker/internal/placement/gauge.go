@@ -4,20 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
-)
-
-const (
-	// bytesWorth is the least mean size of a node's replicas that is worth planning by. For small disks it is
-	// diskPartWorth of the smallest disk instead.
-	bytesWorth    = 1 << 30
-	diskPartWorth = 0.01
-	// trafficWorth is the mean traffic of a node, in bytes per second, from which traffic outranks the counts.
-	trafficWorth = 128 << 10
-	// trafficNoticed is the mean traffic of a node below which a cluster counts as idle.
-	trafficNoticed = 1 << 10
-	// equalDisks is the ratio of the largest disk to the smallest up to which all nodes get equal shares.
-	equalDisks = 1.1
 )
 
 // gauge measures one kind of load against each node's fair share of it.
@@ -86,11 +74,11 @@ func (s *state) newGauge(k kind) *gauge {
 	case k.isCount():
 		return g
 	case k == diskBytes:
-		g.worth = bytesWorth
+		g.worth = tuning.BytesWorth
 	case s.world.Foreign.IsTrafficSampled:
-		g.worth = trafficNoticed
+		g.worth = tuning.TrafficNoticed
 	default:
-		g.worth = trafficWorth
+		g.worth = tuning.TrafficWorth
 	}
 	g.giants = xslices.Filter(s.parts, func(p *part) bool {
 		isCarrier := func(n *node) bool { return p.loadsNode(n, k) }
@@ -112,8 +100,8 @@ func (s *state) shareByDiskSize(g *gauge) {
 	for _, size := range sizes {
 		sum += size
 	}
-	g.worth = min(g.worth, smallest*diskPartWorth)
-	if !g.matters() || largest <= smallest*equalDisks {
+	g.worth = min(g.worth, smallest*tuning.DiskPartWorth)
+	if !g.matters() || largest <= smallest*(1+tuning.Tolerance) {
 		return
 	}
 	g.shares = make([]float64, len(s.nodes))
@@ -152,7 +140,9 @@ func (s *state) diskSizes(nodes []*node) []float64 {
 func (g *gauge) matters() bool { return g.mean > max(1, g.worth) || g.kind.isCount() }
 
 // isNoticed reports whether there is enough of this load to choose between steps that are otherwise as good.
-func (g *gauge) isNoticed() bool { return g.matters() || g.kind.isTraffic() && g.mean > trafficNoticed }
+func (g *gauge) isNoticed() bool {
+	return g.matters() || g.kind.isTraffic() && g.mean > tuning.TrafficNoticed
+}
 
 func (g *gauge) load(n *node) float64 {
 	if g.topic != nil {

@@ -1,5 +1,7 @@
 package placement
 
+import "github.com/ister-mq/ister/broker/internal/placement/tuning"
+
 // countsGoal gives each node the same number of replicas, and then of leaders.
 var countsGoal = goal{
 	name:   "counts",
@@ -27,7 +29,7 @@ func (b *balancer) levelCounts() {
 }
 
 func (b *balancer) levelCount(a aim) {
-	a.wasteMax = wasteForCounts
+	a.wasteMax = tuning.SideWeight
 	a.isUneven = func(from, to *node) bool { return a.load(from)-a.load(to) >= 2 }
 	b.levelIfWorth(a)
 }

@@ -1,6 +1,10 @@
 package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+)
 
 // disksGoal fills all disks to the same percentage.
 var disksGoal = goal{
@@ -22,7 +26,7 @@ var disksGoal = goal{
 	},
 }
 
-func (b *balancer) levelDisks() { b.levelLoad(aim{gauge: b.of[diskBytes], wasteMax: wasteForDisks}) }
+func (b *balancer) levelDisks() { b.levelLoad(aim{gauge: b.of[diskBytes], wasteMax: tuning.WasteMax}) }
 
 // closesDiskGap evens out disks that are far apart, or changes nothing.
 func (b *balancer) closesDiskGap() bool {
@@ -39,12 +43,12 @@ func (b *balancer) closesDiskGap() bool {
 		return slices.Max(used) - slices.Min(used)
 	}
 	before := gap()
-	if before < wideDiskGap {
+	if before < tuning.WideDiskGap {
 		return false
 	}
 	b.attempt(func() bool {
 		b.levelDisks()
-		return gap() <= diskGapLeft*before
+		return gap() <= tuning.DiskGapLeft*before
 	})
 	return b.hasCopied
 }
@@ -58,9 +62,9 @@ func (b *balancer) pinTraffic() {
 		return
 	}
 	b.limit(in, func(n *node) (least, most float64) {
-		return in.load(n) - slackAtRest*in.mean, in.load(n) + slackAtRest*in.mean
+		return in.load(n) - tuning.Negligible*in.mean, in.load(n) + tuning.Negligible*in.mean
 	})
 	b.forbid(func(st step) bool {
-		return st.isCopy && (st.carries(trafficIn) > quiet*in.grain || st.carries(trafficOut) > quiet*out.grain)
+		return st.isCopy && (st.carries(trafficIn) > tuning.Slack*in.grain || st.carries(trafficOut) > tuning.Slack*out.grain)
 	})
 }

@@ -1,5 +1,7 @@
 package placement
 
+import "github.com/ister-mq/ister/broker/internal/placement/tuning"
+
 // GoalRacks names the moves that spread a partition over the racks.
 const GoalRacks Goal = "racks"
 
@@ -25,7 +27,7 @@ func (s *state) spreadRacks() (changed bool) {
 		if s.spreadPartition(p, racks) {
 			repairs++
 		}
-		if repairs == repairsMax {
+		if repairs*len(s.nodes) > tuning.LooksMax { // Each repair compares all nodes.
 			s.isTired = true
 			break
 		}

@@ -1,6 +1,10 @@
 package placement
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+)
 
 // GoalRoom names the moves that relieve a node which runs out of disk space or open files.
 const GoalRoom Goal = "room"
@@ -9,7 +13,7 @@ var roomGoal = goal{
 	name:   GoalRoom,
 	pursue: (*balancer).makeRoom,
 	figures: func(_ *state, st step) string {
-		if n := st.from; n.ReplicasMax > 0 && float64(n.replicas()) > filesAlarm*float64(n.ReplicasMax) {
+		if n := st.from; n.ReplicasMax > 0 && float64(n.replicas()) > tuning.FilesAlarm*float64(n.ReplicasMax) {
 			return fmt.Sprintf("node %d holds %d of the %d replicas that it can open", n.ID, n.replicas(), n.ReplicasMax)
 		}
 		return st.contrast("holds", diskUse(st.from), diskUse(st.to))
@@ -42,7 +46,7 @@ func (b *balancer) limitRooms() {
 		b.limit(&r.gauge, func(n *node) (least, most float64) {
 			most = max(r.load(n), r.ceiling*r.share(n))
 			if r.kind == diskBytes {
-				most += crumbs * r.share(n)
+				most += tuning.Negligible * r.share(n)
 			}
 			return 0, most
 		})

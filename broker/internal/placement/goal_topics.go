@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -65,11 +66,11 @@ func (b *balancer) spreadTopic(a aim, t *siblings) (changed bool) {
 	case a.copies || mayBeForTraffic:
 		tolerated = t.leeway(k)
 	default:
-		tolerated = int(mean) * deadBandPercent / 100
+		tolerated = int(mean * tuning.Tolerance)
 	}
 	isOver := func(n *node) bool { return t.excess(n, k, 0) > tolerated }
 	isUnder := func(n *node) bool {
-		return t.excess(n, k, 0) < -tolerated && (!mayBeForTraffic || traffic.fill(n)*traffic.peak < idleFill)
+		return t.excess(n, k, 0) < -tolerated && (!mayBeForTraffic || traffic.fill(n)*traffic.peak < tuning.IdleFill)
 	}
 	if !slices.ContainsFunc(a.nodes, isOver) && !slices.ContainsFunc(a.nodes, isUnder) {
 		return false

@@ -1,6 +1,10 @@
 package placement
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+)
 
 // trafficInGoal evens out what the nodes receive.
 var trafficInGoal = goal{
@@ -37,7 +41,7 @@ var trafficOutGoal = goal{
 }
 
 func (b *balancer) levelTraffic(g *gauge) {
-	b.levelLoad(aim{gauge: g, usesLeeway: g.matters(), wasteMax: wasteForTraffic})
+	b.levelLoad(aim{gauge: g, usesLeeway: g.matters(), wasteMax: tuning.WasteMax})
 	b.keep(g)
 }
 

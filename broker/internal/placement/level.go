@@ -4,21 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
-)
-
-const (
-	// roundsMax bounds how often a goal goes through its means.
-	roundsMax = 4
-	// choicesMax and choicesMin bound how many allowed steps are compared before one is taken. Between them, the number
-	// is choicesInAll divided by the partitions, so that a step costs no more in a large cluster.
-	choicesMax, choicesMin, choicesInAll = 48, 6, 200_000
-	// A goal gives up after looking at looksBase partitions, and at looksPerPart more for each one in the cluster.
-	looksBase, looksPerPart = 3_000_000, 30
-	// gainLeast is the least gain of a step, as a part of an average partition's load.
-	gainLeast = 0.1
-	// gainOfMoved is the least gain as a part of the traffic that is moved for it. A smaller gain may be noise.
-	gainOfMoved = 0.1
 )
 
 // aim is what one goal evens out, and by which means.
@@ -58,20 +45,20 @@ func (b *balancer) level(a aim) (changed bool) {
 	}
 	l.rankFirst()
 	means := []func(){
-		func() { l.sweep(partnersMax, l.crossesMean, l.single) },
-		func() { l.sweep(partnersMax, l.isUneven, l.single) },
+		func() { l.sweep(l.crossesMean, l.single) },
+		func() { l.sweep(l.isUneven, l.single) },
 	}
 	if a.chains {
 		means = append(means, l.chain)
 	}
 	if a.exchanges {
-		means = append(means, func() { l.sweep(exchangePartnersMax, l.hasOutlier, l.singleOrExchange) })
+		means = append(means, func() { l.sweep(l.hasOutlier, l.singleOrExchange) })
 	}
 	if a.usesLeeway {
 		means = append(means, l.useLeeway)
 	}
 	// The means take turns until the one that made the last change is next.
-	for turn, end := 0, len(means); turn < min(end, roundsMax*len(means)); turn++ {
+	for turn, end := 0, len(means); turn < min(end, tuning.Few*len(means)); turn++ {
 		kept := len(b.journal)
 		means[turn%len(means)]()
 		if len(b.journal) > kept {
@@ -83,7 +70,7 @@ func (b *balancer) level(a aim) (changed bool) {
 }
 
 func (b *balancer) renewEffort() {
-	b.looksMax = b.looks + looksBase + looksPerPart*len(b.parts)
+	b.looksMax = b.looks + tuning.LooksMax
 }
 
 // crossesMean selects the pairs that go first: load that is given to a node above the mean often has to move once more.
@@ -95,7 +82,7 @@ func (l *leveller) crossesMean(from, to *node) bool {
 func (l *leveller) hasOutlier(from, to *node) bool {
 	ends := min(len(l.ranking), 2+len(l.ranking)/16)
 	isAtEnd := l.fill(from) >= l.ranking[ends-1].fill || l.fill(to) <= l.ranking[len(l.ranking)-ends].fill
-	return isAtEnd && l.fill(from)-l.fill(to) > evenGap && l.isUneven(from, to)
+	return isAtEnd && l.fill(from)-l.fill(to) > tuning.EvenGap && l.isUneven(from, to)
 }
 
 func (l *leveller) singleOrExchange(from, to *node) bool {
@@ -105,11 +92,11 @@ func (l *leveller) singleOrExchange(from, to *node) bool {
 // useLeeway relieves busy nodes. If that copies nothing, it also gives more to nodes that lag far behind.
 func (l *leveller) useLeeway() {
 	isFarOff := func(from, to *node) bool {
-		lags := !l.copies && l.fill(to)*l.peak < 1-2*reliefToBegin
-		return (lags || l.fill(from) > busyFill*l.peak) && l.isUneven(from, to)
+		lags := !l.copies && l.fill(to)*l.peak < 1-2*tuning.Tolerance
+		return (lags || l.fill(from) > (1+tuning.EvenGap)*l.peak) && l.isUneven(from, to)
 	}
 	l.strictness = withLeeway
-	l.sweep(partnersMax, isFarOff, l.singleOrExchange)
+	l.sweep(isFarOff, l.singleOrExchange)
 	l.strictness = exactly
 }
 
@@ -169,7 +156,7 @@ func (l *leveller) commit(steps ...step) {
 // Gross is the load that moves in both directions together.
 func (l *leveller) gain(evener, net, gross float64) float64 {
 	gain := min(net, 2*evener-net)
-	if gain < gainLeast*l.grain || l.kind.isTraffic() && gain < gainOfMoved*gross {
+	if gain < tuning.GainLeast*l.grain || l.kind.isTraffic() && gain < tuning.GainLeast*gross {
 		return 0
 	}
 	return gain
@@ -187,7 +174,7 @@ func (l *leveller) single(from, to *node) bool {
 func (l *leveller) bestStep(from, to *node, evener float64) (best step, isFound bool) {
 	pool := l.pool(from)
 	start := l.resume[pair{from, to}]
-	choices := min(choicesMax, max(choicesMin, choicesInAll/len(l.parts)))
+	choices := min(tuning.Choices, max(tuning.Few, tuning.ChoicesInAll/len(l.parts)))
 	bestRate, bestAt := 0.0, 0
 	for i := range pool {
 		at := (start + i) % len(pool)
@@ -213,26 +200,15 @@ func (l *leveller) bestStep(from, to *node, evener float64) (best step, isFound 
 	return best, bestRate > 0
 }
 
-// The most waste for each unit of gain, both as parts of a node's mean. A tenth of a node's traffic is worth copying a
-// tenth of its bytes, and twice all its bytes if the node is busy.
-const (
-	wasteForTraffic, wasteForBusy = 1, 20
-	wasteForDisks                 = 2
-	wasteForCounts                = 0.3
-)
-
-// repaidWithin is the time, in seconds, in which shifted traffic has to add up to the bytes that were wasted on it.
-const repaidWithin = 60 * 24 * 3600
-
-// pays reports whether a gain is worth the bytes that it wastes.
+// pays reports whether a gain is worth the bytes that it wastes. Both are taken as parts of a node's mean.
 func (l *leveller) pays(gain, waste float64, from *node) bool {
 	switch {
 	case l.wasteMax == 0 || !l.of[diskBytes].matters():
 		return true
-	case l.kind.isTraffic() && waste*l.of[diskBytes].mean > gain*repaidWithin:
+	case l.kind.isTraffic() && waste*l.of[diskBytes].mean > gain*tuning.RepaidWithin:
 		return false
-	case l.kind.isTraffic() && l.fill(from) > busyFill*l.peak:
-		return waste <= gain/l.mean*wasteForBusy
+	case l.kind.isTraffic() && l.fill(from) > (1+tuning.EvenGap)*l.peak:
+		return waste <= gain/l.mean*tuning.Decisive
 	}
 	return waste <= gain/l.mean*l.wasteMax
 }

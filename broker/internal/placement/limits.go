@@ -1,6 +1,10 @@
 package placement
 
-import "math"
+import (
+	"math"
+
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+)
 
 // limit is the range of each node's load that a finished goal leaves to the goals below it.
 type limit struct {
@@ -36,9 +40,9 @@ func (b *balancer) keep(g *gauge) {
 // repeat cannot take a step that the finished plan had to leave out.
 func (b *balancer) leave(g *gauge) float64 {
 	if b.hasBegun(aim{copies: !g.kind.isOfLeader()}) {
-		return slack * g.peak
+		return tuning.Slack * g.peak
 	}
-	return slackAtRest * g.peak
+	return tuning.Negligible * g.peak
 }
 
 // strain is how far the two nodes would be outside their limits after a step, in parts of a node's mean.

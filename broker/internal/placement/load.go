@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
@@ -27,15 +28,9 @@ func (k kind) isCount() bool    { return k != diskBytes && !k.isTraffic() }
 // loads holds whole numbers, so sums are exact in any order.
 type loads [kinds]float64
 
-// requestBytes is how many bytes of traffic one request counts as. Many small requests keep a leader busy too.
-const requestBytes = 1 << 10
-
-// guessedMax is the part of the traffic, or of the partitions, that may be unmeasured in a plan that trusts it.
-const guessedMax = 0.1
-
 // served is the load on the leader of so many replicas.
 func (t Traffic) served(replicas int) float64 {
-	return float64(t.Sent(replicas) + t.Requests*requestBytes)
+	return float64(t.Sent(replicas) + t.Requests*tuning.RequestBytes)
 }
 
 func (p *part) weigh(t Traffic) {
@@ -85,7 +80,7 @@ func (s *state) guessTraffic() {
 			all += p.load[trafficIn] + p.load[trafficOut]
 		}
 	}
-	s.isTrafficGuessed = guessed > all*guessedMax || float64(unknown) > float64(len(s.parts))*guessedMax
+	s.isTrafficGuessed = guessed > all*tuning.Tolerance || float64(unknown) > float64(len(s.parts))*tuning.Tolerance
 }
 
 func (s *state) meanTraffic(parts []*part) (mean Traffic, isKnown bool) {

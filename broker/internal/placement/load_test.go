@@ -12,6 +12,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/home"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 var skewedClusters = flag.Int64("clusters", 40, "how many skewed clusters to generate")
@@ -372,7 +373,7 @@ func TestUnaskedPlansEvenOutDisksThatAreFarApart(t *testing.T) {
 			return slices.Max(held) - slices.Min(held)
 		}
 		asked, unasked := apartAfter(Options{}), apartAfter(Options{IsUnasked: true})
-		if unasked > 20 && asked <= diskGapLeft*unasked {
+		if unasked > 20 && asked <= tuning.DiskGapLeft*unasked {
 			t.Errorf("seed %d: disks stay %v points apart, and %v after a rebalance", seed, unasked, asked)
 		}
 	}

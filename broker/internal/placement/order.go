@@ -7,6 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -38,7 +39,7 @@ func (s *state) plan(kind metadata.OperationKind, subject string, about model.No
 	}
 	if kind == metadata.OpRebalance && len(chosen) > 0 {
 		plan.Goals = map[model.Partition]Goal{}
-		for _, p := range chosen[:min(len(chosen), explainedMoves)] {
+		for _, p := range chosen[:min(len(chosen), tuning.FirstMoves)] {
 			plan.Goals[p.ID] = p.goal
 		}
 	}

@@ -19,9 +19,6 @@ import (
 // ReplicasShareRack is the code of the finding about a topic with partitions that are not spread.
 const ReplicasShareRack refusal.Reason = "REPLICAS_SHARE_RACK"
 
-// repairsMax bounds the repairs of one plan, since each compares all nodes.
-const repairsMax = 10_000
-
 func (s *state) isUnknownRack(rack string) bool {
 	return rack == "" && s.world.Foreign.IsRacklessUnknown
 }

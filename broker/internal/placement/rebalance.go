@@ -5,12 +5,10 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
-
-// passesMax bounds how often a rebalance takes all goals. The second pass seldom finds anything.
-const passesMax = 8
 
 // Rebalance plans to even out the nodes that may take replicas, goal by goal. It refuses a negative MaxMoves. When
 // nothing is worth a move the plan is empty.
@@ -42,7 +40,7 @@ func Rebalance(w World, opts Options) (Plan, error) {
 
 // rebalance ends with a pass that finds nothing. That pass is what the next plan would do, so the next plan is empty.
 func (s *state) rebalance(opts Options) {
-	for pass := range passesMax {
+	for pass := range tuning.Few {
 		b := newBalancer(s)
 		b.isUnasked = opts.IsUnasked
 		if opts.GoesOn && pass == 0 {
@@ -116,9 +114,6 @@ func (s *state) explainSkipped() {
 	})
 }
 
-// trafficUneven is the fill of the busiest node above which a plan says that traffic stays uneven.
-const trafficUneven = 1.25
-
 // explainUneven says whether the spread is still wide.
 func (s *state) explainUneven() {
 	all := s.gauged()
@@ -126,7 +121,7 @@ func (s *state) explainUneven() {
 		return
 	}
 	var worst *gauge
-	worstFill := trafficUneven
+	worstFill := 1 + 2*tuning.Tolerance
 	for _, g := range []*gauge{all.of[trafficOut], all.of[trafficIn]} {
 		if _, most := g.extremes(); g.matters() && g.fill(most) > worstFill {
 			worst, worstFill = g, g.fill(most)
@@ -137,7 +132,7 @@ func (s *state) explainUneven() {
 	}
 	explainCount := func(name string, g *gauge) {
 		least, most := g.extremes()
-		isClose := all.isLoaded() && g.fill(most)-g.fill(least) <= 2*reliefToBegin
+		isClose := all.isLoaded() && g.fill(most)-g.fill(least) <= 2*tuning.Tolerance
 		if g.load(most)-g.load(least) >= 2 && !isClose {
 			s.find(Uneven, SeverityInfo, wholeCluster,
 				fmt.Sprintf("%s stay uneven: node %d has %.0f, node %d has %.0f, and no change that keeps every goal evens them out",

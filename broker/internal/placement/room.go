@@ -7,17 +7,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
-// A node whose use passes the alarm is relieved down to the ceiling, and balancing fills no node above the ceiling.
-// Both rise with the cluster's mean use, since there must be somewhere to move to.
-const (
-	diskAlarm, diskCeiling   = 0.6, 0.45
-	filesAlarm, filesCeiling = 0.97, tuning.FilesCeiling
-	// The alarm lies at least this part of the way from the mean use to a full node, and likewise the ceiling.
-	alarmBeyondMean, ceilingBeyondMean = 0.3, 0.18
-	// crumbs is the part of a disk that nearly empty replicas may take above the ceiling, to make up the counts.
-	crumbs = 0.001
-)
-
 // resource measures the use of something that can run out. The share of a node is its capacity.
 type resource struct {
 	gauge
@@ -26,7 +15,7 @@ type resource struct {
 
 func (s *state) newRooms() []resource {
 	// Space that other programs have taken is no part of the capacity, since no move frees it. Nor is the reserve.
-	disks := s.newRoom(diskBytes, diskAlarm, diskCeiling, func(n *node) int64 {
+	disks := s.newRoom(diskBytes, tuning.DiskAlarm, tuning.DiskCeiling, func(n *node) int64 {
 		if !n.disk.isUsable() {
 			return 0
 		}
@@ -34,7 +23,7 @@ func (s *state) newRooms() []resource {
 		disk.Held = n.bytesNow // as the gauge counts it
 		return max(1, disk.Capacity())
 	})
-	files := s.newRoom(replicaCount, filesAlarm, filesCeiling, func(n *node) int64 { return int64(n.ReplicasMax) })
+	files := s.newRoom(replicaCount, tuning.FilesAlarm, tuning.FilesCeiling, func(n *node) int64 { return int64(n.ReplicasMax) })
 	return []resource{disks, files}
 }
 
@@ -52,8 +41,8 @@ func (s *state) newRoom(k kind, alarm, ceiling float64, capacity func(*node) int
 		}
 	}
 	mean := used / max(1, all)
-	r.alarm = max(alarm, mean+(1-mean)*alarmBeyondMean)
-	r.ceiling = max(ceiling, mean+(1-mean)*ceilingBeyondMean)
+	r.alarm = max(alarm, mean+(1-mean)*tuning.AlarmBeyondMean)
+	r.ceiling = max(ceiling, mean+(1-mean)*tuning.CeilingBeyondMean)
 	return r
 }
 
@@ -75,5 +64,5 @@ func (r *resource) isShort(n *node, p *part) bool {
 // their files later still.
 func (all *gauges) isPastDiskAlarm(n *node, p *part) bool {
 	r := &all.rooms[0]
-	return float64(n.bytesNow) > r.alarm*r.share(n) && float64(p.bytes) > crumbs*r.share(n)
+	return float64(n.bytesNow) > r.alarm*r.share(n) && float64(p.bytes) > tuning.Negligible*r.share(n)
 }

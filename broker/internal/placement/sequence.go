@@ -7,16 +7,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
-)
-
-const (
-	// Each of the first replayedMax moves is the best of the next replayWindow, given the moves before it. Later moves
-	// keep the order that the cluster's present state gives them.
-	replayedMax, replayWindow = 500, 48
-	// copyOverhead is what any copy costs beyond its data, in bytes.
-	copyOverhead = 1 << 20
-	// effectNoticed is the least change of the squared fills that counts, for traffic and disk use.
-	effectNoticed = 0.002
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 // effect is how a move changes the unevenness of each goal, in order of rank. Negative is better.
@@ -36,7 +27,7 @@ const (
 // isGain reports whether the highest goal that changes gets better.
 func (e effect) isGain() bool {
 	for _, change := range e {
-		if math.Abs(change) > effectNoticed {
+		if math.Abs(change) > tuning.Negligible {
 			return change < 0
 		}
 	}
@@ -66,8 +57,8 @@ func (s *state) sequence(changed []*part, by orderBy, bound int) (chosen []*part
 	var sinceUseful effect
 	useful := 0
 	for len(chosen) < bound {
-		if len(chosen) < replayedMax {
-			s.bringBestForward(queue[:min(len(queue), replayWindow)], by, used)
+		if len(chosen) < tuning.FirstMoves {
+			s.bringBestForward(queue[:min(len(queue), tuning.Choices)], by, used)
 		} else if isCut {
 			s.assess(queue[0], by)
 		}
@@ -96,7 +87,7 @@ func (s *state) queueUp(changed []*part, by orderBy) (queue []*pending) {
 	s.gauged()
 	turns := map[int]int{}
 	for _, p := range changed {
-		m := &pending{p: p, move: p.move(), bytes: float64(1 + int64(len(p.arrivals()))*(p.toCopy+copyOverhead))}
+		m := &pending{p: p, move: p.move(), bytes: float64(1 + int64(len(p.arrivals()))*(p.toCopy+tuning.CopyOverhead))}
 		route := 0 // a hash of the nodes
 		for _, id := range p.touches() {
 			if n := s.byID.get(id); n != nil {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -13,7 +14,7 @@ import (
 // tell the cause, and where the node has fewer replicas only because they are larger or busier.
 func (s *state) explainShare(n *node) {
 	mean := s.gauged().of[replicaCount].mean
-	if n.full || float64(n.replicas()) >= math.Floor(mean*(100-deadBandPercent)/100) {
+	if n.full || float64(n.replicas()) >= math.Floor(mean*(1-tuning.Tolerance)) {
 		return
 	}
 	if why, remedy := s.shareObstacle(n); why != "" {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 // step shifts load of one partition between two nodes. If the receiver holds a replica, it takes over the leadership.
@@ -104,16 +105,6 @@ func (b *balancer) rollBack(kept int) {
 	b.journal = b.journal[:kept]
 }
 
-// The costs of a step, in units of the copy of an average partition.
-const (
-	stepCost     = 0.6
-	copyCost     = 0.4
-	electionCost = 0.05
-	// sideWeight is how much the other goals count, beside the one that a step is taken for.
-	sideWeight   = 0.25
-	returnWeight = 100
-)
-
 // waste is the part of the copied bytes that does not even out the disks, as a part of a node's mean.
 func (b *balancer) waste(st step) float64 {
 	disks := b.of[diskBytes]
@@ -127,7 +118,7 @@ func (b *balancer) waste(st step) float64 {
 // rate weighs what a step gains for one gauge, and what it does to the others, against its cost. Higher is better.
 func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 	benefit := gain / g.grain
-	cost := stepCost + copyCost*float64(st.copies()) + electionCost*float64(st.elections())
+	cost := 1 + tuning.CopyCost*float64(st.copies()-1) + tuning.ElectionCost*float64(st.elections())
 	add := func(effect float64) {
 		if effect > 0 {
 			benefit += effect
@@ -137,22 +128,22 @@ func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 	}
 	perNode := b.of[replicaCount].mean
 	add(-b.waste(st) * perNode)
-	add(-sideWeight * float64(min(1, max(-2, st.skew(replicaCount, exactly)+st.skew(leaderCount, exactly)))))
+	add(-tuning.SideWeight * float64(min(1, max(-2, st.skew(replicaCount, exactly)+st.skew(leaderCount, exactly)))))
 	for _, side := range b.sides {
 		if moved := st.carries(side.kind); moved > 0 && side != g {
-			add(sideWeight * side.relief(st.from, st.to, moved) * side.mean / side.grain)
+			add(tuning.SideWeight * side.relief(st.from, st.to, moved) * side.mean / side.grain)
 		}
 	}
 	if isInPlan := !slices.Equal(st.p.base, st.p.replicas); isInPlan && !st.isCopy {
-		add(electionCost)
+		add(tuning.ElectionCost)
 	}
 	// A preferred leader returns by itself. Any other leadership that the node got instead would then be too much.
 	if isReturn := st.p.base[0] == st.to.ID && st.p.baseLeader == st.from.ID && !st.isCopy; isReturn {
-		benefit *= returnWeight
+		benefit *= tuning.Decisive
 	}
 	// Likewise, a partition whose preferred leader is down can be lent without changing anything for good.
 	if !st.isCopy && b.isAway(st.p.Replicas[0]) {
-		benefit *= returnWeight
+		benefit *= tuning.Decisive
 	}
 	return benefit / cost
 }

@@ -1,25 +1,22 @@
 package placement
 
-import "slices"
+import (
+	"slices"
 
-const (
-	// A sweep gives up on a node after failing with so many partners.
-	partnersMax, exchangePartnersMax = 24, 4
-	// It ends after looking at so many partitions in vain, and at futilePerPart more for each one in the cluster.
-	futileLooks, futilePerPart = 20_000, 3
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
 // sweep tries the selected pairs, the widest first, until each has failed once.
-func (l *leveller) sweep(partners int, isSelected, try func(from, to *node) bool) {
+func (l *leveller) sweep(isSelected, try func(from, to *node) bool) {
 	failedWith := make([][]*node, len(l.state.nodes))
 	isSpent := make([]bool, len(l.state.nodes))
-	futileLeft := futileLooks + futilePerPart*len(l.parts)
+	futileLeft := tuning.FutileLooks + len(l.parts)
 	relieve := func(from ranked) bool {
 		failed := &failedWith[from.index]
 		for i := len(l.ranking) - 1; i >= 0 && !isSpent[from.index]; i-- {
 			to := l.ranking[i]
 			isTooClose := to.fill >= from.fill || l.kind.isCount() && l.evener(from.node, to.node) < 1
-			if isTooClose || len(*failed) == partners || futileLeft < 0 || l.looks > l.looksMax {
+			if isTooClose || len(*failed) == tuning.Choices || futileLeft < 0 || l.looks > l.looksMax {
 				break
 			}
 			if !isSelected(from.node, to.node) || l.isCutOff(from.node, to.node) || slices.Contains(*failed, to.node) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -42,7 +43,7 @@ func UnloadAll(w World, ids []model.NodeID) (Plan, error) {
 // handOverForTraffic evens out the outgoing traffic without copying, if some node is far from the mean.
 func (b *balancer) handOverForTraffic() {
 	out := b.of[trafficOut]
-	isFarOff := func(n *node) bool { return math.Abs(out.fill(n)-1) > 2*reliefToBegin }
+	isFarOff := func(n *node) bool { return math.Abs(out.fill(n)-1) > 2*tuning.Tolerance }
 	if !out.matters() || !slices.ContainsFunc(out.nodes, isFarOff) {
 		return
 	}

@@ -4,20 +4,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/ister-mq/ister/broker/internal/placement/tuning"
 )
 
-// A goal begins a plan only if it achieves much. Once a plan has begun, each goal goes on to a narrow gap. Loads
-// normally drift by less than the difference, so no plan takes back the one before.
-const (
-	// reliefToBegin is by how much of its share some node has to be relieved. A node that gains traffic has to gain
-	// twice as much, since an idle node harms nobody.
-	reliefToBegin = 0.1
-	// deadBandPercent of the mean is the difference in replica counts that is never worth a copy.
-	deadBandPercent = 10
-	// The relief must also exceed what an error of this part in each partition's traffic adds up to on the node. Plans
-	// that nobody asked for, and plans from sampled traffic, assume the larger error.
-	noiseAsked, noiseUnasked = 0.15, 0.55
-)
+// A goal begins a plan only if it achieves much. Once a plan has begun, each goal goes on to a narrow gap.
 
 // standing is a node's fill and the part of it that may be noise.
 type standing struct{ fill, noise float64 }
@@ -34,9 +25,9 @@ func (b *balancer) standings(g *gauge) []standing {
 			}
 		}
 	}
-	noise := noiseAsked
+	noise := tuning.NoiseAsked
 	if b.isUnasked || b.world.Foreign.IsTrafficSampled {
-		noise = noiseUnasked
+		noise = tuning.NoiseUnasked
 	}
 	var out []standing
 	for _, n := range g.nodes {
@@ -72,7 +63,7 @@ func (b *balancer) mustWait(a aim) bool {
 
 func (all *gauges) hasEmptyNode() bool {
 	in, replicas := all.of[trafficIn], all.of[replicaCount]
-	return slices.ContainsFunc(in.nodes, func(n *node) bool { return max(in.fill(n), replicas.fill(n)) < idleFill/2 })
+	return slices.ContainsFunc(in.nodes, func(n *node) bool { return max(in.fill(n), replicas.fill(n)) < tuning.IdleFill/2 })
 }
 
 func (b *balancer) hasBegun(a aim) bool { return b.hasCopied || b.hasChanged && !a.copies }
@@ -82,11 +73,11 @@ func (b *balancer) leastRelief(a aim) float64 {
 	switch {
 	case b.isUnasked && b.goesByTraffic() && a.copies && !a.kind.isTraffic():
 		// What the limits on traffic leave to the lower goals varies with its noise.
-		return max(2*reliefToBegin, a.worth/2/a.mean)
+		return max(2*tuning.Tolerance, a.worth/2/a.mean)
 	case !a.kind.isCount():
-		return max(reliefToBegin*a.peak, a.worth/2/a.mean)
+		return max(tuning.Tolerance*a.peak, a.worth/2/a.mean)
 	case b.isLoaded():
-		return reliefToBegin
+		return tuning.Tolerance
 	}
 	return 0
 }
@@ -99,7 +90,7 @@ func (all *gauges) isLoaded() bool {
 func isRelieved(before, after []standing, least float64, k kind) bool {
 	leastGained := least
 	if k.isTraffic() {
-		leastGained *= 2
+		leastGained *= 2 // An idle node harms nobody.
 	}
 	for i, was := range before {
 		now := after[i]
@@ -113,7 +104,7 @@ func isRelieved(before, after []standing, least float64, k kind) bool {
 func (all *gauges) isInDeadBand() bool {
 	g := all.of[replicaCount]
 	least, most := g.extremes()
-	return most.replicas()-least.replicas() <= max(1, int(g.mean)*deadBandPercent/100)
+	return most.replicas()-least.replicas() <= max(1, int(g.mean*tuning.Tolerance))
 }
 
 // extremes returns the nodes with the lowest and the highest fill. The gauge must have nodes.

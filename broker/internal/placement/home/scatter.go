@@ -57,7 +57,7 @@ func (r ring) scatter(sets [][]*Node) {
 	}
 	// In a larger topic, the lots are nearly even by themselves.
 	slots = slots[:min(len(slots), tuning.Choices*tuning.Width)]
-	for range tuning.Rounds {
+	for range tuning.Few {
 		for i, a := range slots {
 			for _, b := range slots[i+1 : min(len(slots), i+tuning.Choices)] {
 				r.trySwap(all, a, b)

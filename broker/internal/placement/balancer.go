@@ -14,7 +14,9 @@ type balancer struct {
 	// goal is the one that is being pursued.
 	goal Goal
 	// sides are the gauges that count in the choice between steps.
-	sides []*gauge
+	sides     []*gauge
+	overlap   overlap
+	meanStake float64
 
 	// What the finished goals protect, and what is outside the scope of the plan.
 	bans                                               []func(step) bool
@@ -48,6 +50,7 @@ func (b *balancer) survey() {
 	b.gauges = b.gauged()
 	b.sides = xslices.Filter(b.of[:], func(g *gauge) bool { return g.isNoticed() && g.kind != diskBytes })
 	b.findRackBound()
+	b.measureOverlap()
 }
 
 func (b *balancer) run() {

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement/home"
 	"github.com/ister-mq/ister/broker/internal/placement/tuning"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 var skewedClusters = flag.Int64("clusters", 40, "how many skewed clusters to generate")
@@ -22,7 +23,7 @@ func sent(n NodeBalance) int64     { return n.Out }
 
 func TestJoinsRelieveTheBusiestNodeForFewBytes(t *testing.T) {
 	var good int64
-	var busiest, copied []float64
+	var busiest, copied, survivors, survivorsOfAny []float64
 	for seed := range *skewedClusters {
 		s := skewed(t, seed)
 		must := s.mustMove()
@@ -32,19 +33,25 @@ func TestJoinsRelieveTheBusiestNodeForFewBytes(t *testing.T) {
 			good++
 		}
 		busiest, copied = append(busiest, max(in, out)), append(copied, bytes)
+		if len(s.world.Image.Nodes) >= 6 {
+			ofLeaders, ofAny := s.overBoundAfterLoss()
+			survivors, survivorsOfAny = append(survivors, ofLeaders), append(survivorsOfAny, ofAny)
+		}
 		if again := s.rebalanced(Options{}); !again.Empty() {
 			t.Errorf("seed %d: a repeat has %d moves", seed, len(again.Moves))
 		}
 	}
-	slices.Sort(busiest)
-	slices.Sort(copied)
-	p95 := len(busiest) * 95 / 100
 	t.Logf("%d of %d are within both bounds; 95th percentiles: busiest %.2f, bytes %.2f",
-		good, len(busiest), busiest[p95], copied[p95])
-	if good*100 < *skewedClusters*95 {
-		t.Error("expected 95 %")
+		good, len(busiest), p95(busiest), p95(copied))
+	borne := xslices.Count(survivors, func(over float64) bool { return over <= 1.25 })
+	t.Logf("%d of %d bear the loss of any node; 95th percentiles: %.2f, and %.2f of the bound for any placement",
+		borne, len(survivors), p95(survivors), p95(survivorsOfAny))
+	if good*100 < *skewedClusters*95 || borne < len(survivors)*95/100 {
+		t.Error("expected 95 % of each")
 	}
 }
+
+func p95(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)*95/100] }
 
 // A cluster that balances itself takes a few moves at a time. It gets as far, and then neither noise nor the night
 // makes it copy anything.

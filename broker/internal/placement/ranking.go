@@ -17,6 +17,7 @@ var ranking = []goal{
 	userLeadersGoal,
 	lightTrafficGoal,
 	thriftGoal,
+	heirsGoal,
 }
 
 // Goal is what a move is for, as a plan names it.

@@ -85,7 +85,7 @@ func (b *balancer) take(st step) {
 		p.goal = b.goal
 	}
 	if st.isCopy {
-		b.place(p, st.from.ID, st.to.ID)
+		b.shift(p, st.from, st.to)
 	}
 	if st.leads() {
 		b.lead(p, st.to.ID)
@@ -96,7 +96,7 @@ func (b *balancer) take(st step) {
 func (b *balancer) rollBack(kept int) {
 	for _, t := range slices.Backward(b.journal[kept:]) {
 		if t.isCopy {
-			b.place(t.p, t.to.ID, t.from.ID)
+			b.shift(t.p, t.to, t.from)
 		}
 		b.lead(t.p, t.leader)
 		t.p.goal = t.goal
@@ -133,6 +133,9 @@ func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 		if moved := st.carries(side.kind); moved > 0 && side != g {
 			add(tuning.SideWeight * side.relief(st.from, st.to, moved) * side.mean / side.grain)
 		}
+	}
+	if st.isCopy {
+		add(tuning.SideWeight * b.widening(st) * b.stake(st.p) / b.meanStake)
 	}
 	if isInPlan := !slices.Equal(st.p.base, st.p.replicas); isInPlan && !st.isCopy {
 		add(tuning.ElectionCost)

@@ -162,13 +162,19 @@ func (w *world) store(broker int32, bytes int64) {
 // expectRest checks that a repeat copies nothing, also when each partition's traffic is off by up to the given part.
 func (w *world) expectRest(noise float64) {
 	w.t.Helper()
+	if plan, copied := w.repeat(noise); copied > 0 || noise == 0 && len(plan.Moves) > 0 {
+		w.t.Errorf("with a noise of %v, a repeat has %d moves and copies %d bytes", noise, len(plan.Moves), copied)
+	}
+}
+
+// repeat rebalances a copy of the cluster, whose traffic has that noise.
+func (w *world) repeat(noise float64) (plan Plan, copied int64) {
+	w.t.Helper()
 	again := &world{Cluster: w.Cluster, t: w.t}
 	again.Partitions, again.Brokers, again.Rooms = slices.Clone(w.Partitions), slices.Clone(w.Brokers), nil
 	for i, p := range again.Partitions {
 		again.Partitions[i].Traffic = int64(float64(p.Traffic) * (1 + noise*(2*w.random.Float64()-1)))
 	}
-	plan := again.run(again.Rebalance(0))
-	if again.copied > 0 || noise == 0 && len(plan.Moves) > 0 {
-		w.t.Errorf("with a noise of %v, a repeat has %d moves and copies %d bytes", noise, len(plan.Moves), again.copied)
-	}
+	plan = again.run(again.Rebalance(0))
+	return plan, again.copied
 }

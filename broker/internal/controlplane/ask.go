@@ -364,6 +364,7 @@ func (p *Plane) handle() {
 	serve(p, verbJoin)
 	serve(p, verbWaiting)
 	serve(p, verbDecommission)
+	serve(p, verbPeaks)
 	serve(p, verbCheck)
 	serve(p, verbActivate)
 	serve(p, verbOnboard)

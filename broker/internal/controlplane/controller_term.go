@@ -141,6 +141,7 @@ func (p *Plane) hold(ctx context.Context) error {
 	term.wait.Go(func() { term.reconcile(ctx) })
 	term.wait.Go(func() { term.pursue(ctx) })
 	term.wait.Go(func() { term.balance(ctx) })
+	term.wait.Go(func() { term.notePeaks(ctx) })
 	term.wait.Go(func() { term.rebuild(ctx) })
 	term.wait.Go(func() { term.watchListeners(ctx) })
 	<-ctx.Done()

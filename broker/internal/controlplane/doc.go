@@ -26,6 +26,7 @@
 //
 // Files:
 //
+//	peaks.go            the voters' memory of the last day's traffic
 //	plane.go            Plane: Config, Start, Close, the view of the node
 //	types.go            timing, and errors with exit statuses
 //	identity.go         the identity file and the lock of the data directory

@@ -51,6 +51,7 @@ func (term *controllerTerm) worldWithoutSizes() placement.World {
 func (term *controllerTerm) addSizes(w *placement.World) {
 	w.Bytes = make(map[model.Partition]int64, w.Image.PartitionCount())
 	term.meters.addTo(w)
+	w.Peaks = term.plane.highestTraffic()
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for node, c := range term.contacts {

@@ -20,6 +20,7 @@ type shownTraffic struct {
 	revision   model.Revision
 	at         time.Time
 	traffic    map[model.Partition]placement.Traffic
+	peaks      map[model.Partition]placement.Traffic
 	unmeasured map[model.Partition]bool
 }
 
@@ -30,8 +31,8 @@ func (s *shownTraffic) apply(r operation.Request, w *placement.World, now time.T
 	switch {
 	case r.DryRun:
 		s.key, s.revision, s.at = r.Key(), w.Image.PlacementRevision, now
-		s.traffic, s.unmeasured = w.Traffic, w.Unmeasured
+		s.traffic, s.peaks, s.unmeasured = w.Traffic, w.Peaks, w.Unmeasured
 	case r.Key() == s.key && r.PlacementRevision == s.revision && now.Sub(s.at) < shownTrafficLasts:
-		w.Traffic, w.Unmeasured = s.traffic, s.unmeasured
+		w.Traffic, w.Peaks, w.Unmeasured = s.traffic, s.peaks, s.unmeasured
 	}
 }

@@ -28,7 +28,10 @@ type day struct {
 	sizes    map[model.Partition]int64
 	outboxes map[model.NodeID]*traffic.Outbox
 	ledger   *traffic.Ledger
+	peaks    traffic.Peaks
 	balancer Balancer
+	// asleep has the part of their traffic that some partitions keep while the wave is low.
+	asleep map[model.Partition]float64
 
 	replicaMoves, leaderMoves int
 }
@@ -71,6 +74,13 @@ func (d *day) changeController() {
 	d.balancer = Balancer{}
 }
 
+// skip goes to a later hour, and another controller.
+func (d *day) skip(span time.Duration) {
+	d.ticks += int(span / dayTick)
+	d.now = d.now.Add(span)
+	d.changeController()
+}
+
 func (d *day) pass(span time.Duration) {
 	for range span / dayTick {
 		if d.ticks%int(time.Minute/dayTick) == 0 {
@@ -99,7 +109,11 @@ func (d *day) report() {
 		if counts[leader] == nil {
 			counts[leader] = traffic.Counts{}
 		}
-		count := func(perSecond int64) int64 { return int64(float64(perSecond) * wave * d.noise[id] * dayTick.Seconds()) }
+		level := wave * d.noise[id]
+		if kept, sleeps := d.asleep[id]; sleeps && wave < 1 {
+			level *= kept
+		}
+		count := func(perSecond int64) int64 { return int64(float64(perSecond) * level * dayTick.Seconds()) }
 		counts[leader][id] = placement.Traffic{
 			Written: count(rate.Written), Read: count(rate.Read), Requests: count(rate.Requests),
 		}
@@ -113,13 +127,17 @@ func (d *day) report() {
 	}
 }
 
+func (d *day) measured() placement.World {
+	return placement.World{
+		Image: d.image, Bytes: d.sizes, Disk: d.disks, Peaks: d.peaks.Highest(d.now),
+		Traffic: d.ledger.Recent(d.image), Unmeasured: d.ledger.Unmeasured(d.image, d.now),
+	}
+}
+
 func (d *day) round() {
+	d.peaks.Note(d.ledger.Memorable(d.image, d.now), d.now)
 	plan, _ := d.balancer.Round(d.image, d.now, func() Load {
-		w := placement.World{
-			Image: d.image, Bytes: d.sizes, Disk: d.disks,
-			Traffic: d.ledger.Recent(d.image), Unmeasured: d.ledger.Unmeasured(d.image, d.now),
-		}
-		return Load{World: w, Lasting: d.ledger.Lasting(d.image), IsYoung: d.ledger.IsYoung(d.now)}
+		return Load{World: d.measured(), Lasting: d.ledger.Lasting(d.image), IsYoung: d.ledger.IsYoung(d.now)}
 	})
 	if plan.Empty() {
 		return
@@ -204,6 +222,60 @@ func TestDayOfNoiseBurstsAndRestartsMovesNoReplica(t *testing.T) {
 			t.Errorf("%d replicas and %d leaders have moved after the first hour", d.replicaMoves, d.leaderMoves)
 		}
 	})
+}
+
+// The busiest broker bounds what a cluster carries. So growth is linear if it stays as close to the mean as it was.
+func TestDayGrowsByAJoinAtItsLowestLoad(t *testing.T) {
+	for name, night := range map[string]struct {
+		every int
+		kept  float64
+	}{"all slow down": {1, 1}, "all pause": {1, 0}, "half pause": {2, 0}, "half trickle": {2, 0.05}} {
+		t.Run(name, func(t *testing.T) {
+			var sum, clusters float64
+			onSettledDays(t, func(t *testing.T, d *day) {
+				d.must(&metadata.SetBalancing{Balancing: metadata.Balancing{Mode: metadata.BalancingOff}})
+				d.asleep = map[model.Partition]float64{}
+				for i, id := range d.ids {
+					if i/3%night.every == 0 {
+						d.asleep[id] = night.kept
+					}
+				}
+				before := max(d.peak(sent), d.peak(received))
+				d.skip(4*time.Hour + 30*time.Minute)
+				d.pass(time.Hour) // the peak
+				d.skip(11*time.Hour + 20*time.Minute)
+				d.pass(10 * time.Minute)
+				for range 3 {
+					id := model.NodeID(len(d.image.Nodes) + 1)
+					d.must(&metadata.AddNode{Node: newNode(id)})
+					d.start(id)
+					d.must(&metadata.SetNodeState{ID: id, State: metadata.NodeActive})
+				}
+				growth := func(w placement.World) float64 {
+					defer func(im *metadata.Image) { d.image = im }(d.image)
+					for _, m := range startable(w, placement.Options{}).Moves {
+						moved := *d.image.Partition(m.Partition)
+						moved.Replicas, moved.Leader = m.To, m.To[0]
+						records := []metadata.Record{&metadata.PartitionChanged{Partition: &moved}}
+						d.image, _ = d.image.Apply(metadata.Batch{Base: d.image.Revision, Records: records})
+					}
+					return before / max(d.peak(sent), d.peak(received))
+				}
+				w := d.measured()
+				got := growth(w)
+				w.Peaks = nil
+				t.Logf("%.0f %% of linear growth, and %.0f %% without the peaks", 100*got, 100*growth(w))
+				sum += got
+				clusters++
+				if got < 0.85 {
+					t.Error("expected 85 % of each cluster")
+				}
+			})
+			if sum < 0.9*clusters {
+				t.Errorf("the mean is %.0f %%, expected 90 %%", 100*sum/clusters)
+			}
+		})
+	}
 }
 
 func TestLastingHotSpotIsGoneInTenMinutes(t *testing.T) {

@@ -11,6 +11,7 @@ type balancer struct {
 	*gauges
 	isUnasked bool
 	isDrain   bool
+	recalls   bool // see recall
 	// goal is the one that is being pursued.
 	goal Goal
 	// sides are the gauges that count in the choice between steps.
@@ -48,9 +49,15 @@ func newBalancer(s *state) *balancer {
 func (b *balancer) survey() {
 	b.state.gauges = nil
 	b.gauges = b.gauged()
-	b.sides = xslices.Filter(b.of[:], func(g *gauge) bool { return g.isNoticed() && g.kind != diskBytes })
+	b.chooseSides()
 	b.findRackBound()
 	b.measureOverlap()
+}
+
+func (b *balancer) chooseSides() {
+	b.sides = xslices.Filter(b.of[:], func(g *gauge) bool {
+		return g.isNoticed() && g.kind != diskBytes && (b.recalls || !g.kind.isDormant())
+	})
 }
 
 func (b *balancer) run() {
@@ -112,7 +119,7 @@ func (b *balancer) levelLoad(a aim) {
 			b.level(a)
 		}
 		handedOver := len(b.journal)
-		a.copies, a.isUneven = true, isApart(tuning.Tolerance)
+		a.copies, a.isUneven = true, isApart(2*tuning.EvenGap)
 		b.levelIfWorth(a)
 		return len(b.journal) > handedOver
 	})

@@ -19,7 +19,7 @@ func (s *state) home(p *part, out model.NodeID) (best *node) {
 			RackMates: s.inRack(p.replicas, out, n.Rack),
 			IsShort:   all.isShort(n, p),
 			OfTopic:   int(float64(p.siblings.on(n, replicaCount)) / n.diskShare),
-			Load:      all.burden(p, n, replicaCount, diskBytes, trafficIn),
+			Load:      all.burden(p, n, replicaCount, diskBytes, trafficIn, dormantIn),
 			Tie:       float64(n.arriving),
 		}
 		if s.isUnknownRack(n.Rack) { // It may be in the fullest rack.
@@ -45,7 +45,7 @@ func (s *state) bestLeader(p *part, not model.NodeID, fallback bool) model.NodeI
 			IsAvoided: n.isUnreachable,
 			IsShort:   !n.target,
 			OfTopic:   p.siblings.on(n, leaderCount),
-			Load:      s.gauged().burden(p, n, leaderCount, trafficOut),
+			Load:      s.gauged().burden(p, n, leaderCount, trafficOut, dormantOut),
 			Tie:       float64(arrives(p, id)),
 		}
 		if best == model.NoNode || fit.IsBetter(bestFit) {

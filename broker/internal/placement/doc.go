@@ -36,6 +36,7 @@
 //	goal_room.go  no node runs out of disk or files before the others
 //	goal_topics.go each topic's replicas and leaders even
 //	goal_traffic.go the same bytes in and out on each node
+//	goal_dormant.go the same for the last day's traffic that has paused
 //	goal_disks.go each disk equally full
 //	goal_counts.go the same number of replicas and leaders
 //	goal_user_leaders.go the same number of leaders without internal topics

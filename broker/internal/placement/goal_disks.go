@@ -26,7 +26,10 @@ var disksGoal = goal{
 	},
 }
 
-func (b *balancer) levelDisks() { b.levelLoad(aim{gauge: b.of[diskBytes], wasteMax: tuning.WasteMax}) }
+// levelDisks allows twice the waste, since an exchange copies in both directions.
+func (b *balancer) levelDisks() {
+	b.levelLoad(aim{gauge: b.of[diskBytes], wasteMax: 2 * tuning.WasteMax})
+}
 
 // closesDiskGap evens out disks that are far apart, or changes nothing.
 func (b *balancer) closesDiskGap() bool {

@@ -54,9 +54,12 @@ func (b *balancer) spreadTopics(a aim) {
 func (b *balancer) spreadTopic(a aim, t *siblings) (changed bool) {
 	k := a.kind
 	mean := t.mean(a.nodes, k)
-	traffic := b.of[trafficIn]
+	traffic, dormant := b.of[trafficIn], b.of[dormantIn]
 	if k.isOfLeader() {
-		traffic = b.of[trafficOut]
+		traffic, dormant = b.of[trafficOut], b.of[dormantOut]
+	}
+	if !traffic.matters() && dormant.matters() && !b.hasBegun(a) {
+		traffic = dormant
 	}
 	// What an earlier plan may have done for traffic begins no plan, and neither does one replica too many.
 	mayBeForTraffic := !b.hasBegun(a) && b.goesByTraffic()

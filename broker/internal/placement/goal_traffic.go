@@ -50,5 +50,5 @@ func (b *balancer) levelTraffic(g *gauge) {
 func (b *balancer) ranksHigh(g *gauge) bool { return g.matters() || b.isUnasked && g.isNoticed() }
 
 func (b *balancer) goesByTraffic() bool {
-	return b.ranksHigh(b.of[trafficIn]) || b.ranksHigh(b.of[trafficOut])
+	return b.ranksHigh(b.of[trafficIn]) || b.ranksHigh(b.of[trafficOut]) || b.isAsleep()
 }

@@ -89,11 +89,14 @@ func (l *leveller) singleOrExchange(from, to *node) bool {
 	return l.single(from, to) || l.exchange(from, to)
 }
 
+// isBusy reports a node that has more than a finished plan leaves. It is relieved even at a high price.
+func (g *gauge) isBusy(n *node) bool { return g.fill(n) > (1+tuning.EvenGap+tuning.Slack)*g.peak }
+
 // useLeeway relieves busy nodes. If that copies nothing, it also gives more to nodes that lag far behind.
 func (l *leveller) useLeeway() {
 	isFarOff := func(from, to *node) bool {
 		lags := !l.copies && l.fill(to)*l.peak < 1-2*tuning.Tolerance
-		return (lags || l.fill(from) > (1+tuning.EvenGap)*l.peak) && l.isUneven(from, to)
+		return (lags || l.isBusy(from)) && l.isUneven(from, to)
 	}
 	l.strictness = withLeeway
 	l.sweep(isFarOff, l.singleOrExchange)
@@ -207,7 +210,7 @@ func (l *leveller) pays(gain, waste float64, from *node) bool {
 		return true
 	case l.kind.isTraffic() && waste*l.of[diskBytes].mean > gain*tuning.RepaidWithin:
 		return false
-	case l.kind.isTraffic() && l.fill(from) > (1+tuning.EvenGap)*l.peak:
+	case l.kind.isTraffic() && l.isBusy(from):
 		return waste <= gain/l.mean*tuning.Decisive
 	}
 	return waste <= gain/l.mean*l.wasteMax

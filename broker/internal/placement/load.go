@@ -8,21 +8,24 @@ import (
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
 
-// kind is a kind of load. Every replica carries the first three, and only the leader carries the rest.
+// kind is a kind of load. Every replica carries the first four, and only the leader carries the rest.
 type kind int
 
 const (
 	replicaCount kind = iota
 	diskBytes
 	trafficIn
+	dormantIn // see weighDormant
 	leaderCount
 	trafficOut
+	dormantOut
 	userLeaderCount // without internal topics, which are mostly idle
 	kinds
 )
 
 func (k kind) isOfLeader() bool { return k >= leaderCount }
-func (k kind) isTraffic() bool  { return k == trafficIn || k == trafficOut }
+func (k kind) isTraffic() bool  { return k == trafficIn || k == trafficOut || k.isDormant() }
+func (k kind) isDormant() bool  { return k == dormantIn || k == dormantOut }
 func (k kind) isCount() bool    { return k != diskBytes && !k.isTraffic() }
 
 // loads holds whole numbers, so sums are exact in any order.

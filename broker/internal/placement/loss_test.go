@@ -11,8 +11,9 @@ import (
 // overBoundAfterLoss is the most that a survivor sends after the loss of any one node, over a lower bound. The first
 // follower takes over, and nothing else moves.
 //
-// OfLeaders has the bound for these leaders with any followers: the mean, the busiest survivor's own load, or the idlest
-// one's plus the heaviest partition of the lost node. OfAny has that for any placement: the mean or the heaviest partition.
+// OfLeaders has the bound for these leaders with any followers: a survivor's own load, the mean of those that could
+// follow, or the idlest of those plus the heaviest partition of the lost node. OfAny has the bound for any placement:
+// the mean or the heaviest partition.
 func (s *stage) overBoundAfterLoss() (ofLeaders, ofAny float64) {
 	partitions := s.world.Image.SortedPartitions()
 	for lost := range s.world.Image.Nodes {
@@ -37,8 +38,17 @@ func (s *stage) overBoundAfterLoss() (ofLeaders, ofAny float64) {
 		for id := range own {
 			busiest = max(busiest, own[id]+inherited[id])
 		}
-		loads := slices.Collect(maps.Values(own))
-		ofLeaders = max(ofLeaders, busiest/max(mean, slices.Max(loads), slices.Min(loads)+heaviestLost))
+		// With racks, no follower may be in the rack of the leader.
+		var heirs []float64
+		var ofHeirs float64
+		for id, load := range own {
+			if rack := s.world.Image.Nodes[id].Rack; rack == "" || rack != s.world.Image.Nodes[lost].Rack {
+				heirs = append(heirs, load)
+				ofHeirs += load + inherited[id]
+			}
+		}
+		mostOwn := slices.Max(slices.Collect(maps.Values(own)))
+		ofLeaders = max(ofLeaders, busiest/max(mostOwn, ofHeirs/float64(len(heirs)), slices.Min(heirs)+heaviestLost))
 		ofAny = max(ofAny, busiest/max(mean, heaviest))
 	}
 	return ofLeaders, ofAny
@@ -59,9 +69,9 @@ func TestJoinedNodesFormNoClusterOfTheirOwn(t *testing.T) {
 						shared[[2]model.NodeID{min(id, next), max(id, next)}]++
 					}
 				}
-				most, even := slices.Max(slices.Collect(maps.Values(shared))), 72*6/nodes/(nodes-1)
-				if most > even*5/3 {
-					t.Errorf("%d topics at %d B/s: two of %d nodes share %d, and even is %d", topics, written, nodes, most, even)
+				most, each := slices.Max(slices.Collect(maps.Values(shared))), 72*3/nodes
+				if most > each*2/3 {
+					t.Errorf("%d topics at %d B/s: two of %d nodes share %d of their %d", topics, written, nodes, most, each)
 				}
 			}
 		}

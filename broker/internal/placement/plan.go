@@ -24,6 +24,8 @@ type World struct {
 	// Traffic has the smoothed traffic of each partition. An idle partition has no entry. Nil means that no traffic is
 	// known at all. See RackReadsOf for its other keys.
 	Traffic map[model.Partition]Traffic
+	// Peaks has the highest traffic of each partition in the last day, as far as it is known.
+	Peaks map[model.Partition]Traffic
 	// Unmeasured has the partitions whose traffic is unknown. They are not idle.
 	Unmeasured map[model.Partition]bool
 	// Unreachable has the nodes that clients cannot reach. They are given no leaderships.

@@ -12,6 +12,7 @@ var ranking = []goal{
 	trafficInGoal, // It does not depend on who leads, so it is settled before a goal on leaders can stand in its way.
 	topicLeadersGoal,
 	trafficOutGoal,
+	dormantGoal,
 	disksGoal,
 	countsGoal,
 	userLeadersGoal,

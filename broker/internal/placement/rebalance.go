@@ -41,18 +41,14 @@ func Rebalance(w World, opts Options) (Plan, error) {
 // rebalance ends with a pass that finds nothing. That pass is what the next plan would do, so the next plan is empty.
 func (s *state) rebalance(opts Options) {
 	for pass := range tuning.Few {
-		b := newBalancer(s)
-		b.isUnasked = opts.IsUnasked
+		b := s.newPass(opts)
 		if opts.GoesOn && pass == 0 {
 			b.progress = begun
 		}
-		b.forbid(func(st step) bool {
-			if st.from.ID != opts.Filled {
-				return false
-			}
-			return st.isCopy && st.p.held(st.from.ID) || st.p.Leader == st.from.ID && !st.from.isUnreachable
-		})
 		b.run()
+		if b.hasChanged && pass == 0 {
+			b.redoWithDormant(opts)
+		}
 		if !b.hasChanged || s.isTired {
 			return
 		}
@@ -61,6 +57,18 @@ func (s *state) rebalance(opts Options) {
 			copy(p.replicas, p.base)
 		}
 	}
+}
+
+func (s *state) newPass(opts Options) *balancer {
+	b := newBalancer(s)
+	b.isUnasked = opts.IsUnasked
+	b.forbid(func(st step) bool {
+		if st.from.ID != opts.Filled {
+			return false
+		}
+		return st.isCopy && st.p.held(st.from.ID) || st.p.Leader == st.from.ID && !st.from.isUnreachable
+	})
+	return b
 }
 
 func leads(p *part, n model.NodeID) int {

@@ -18,6 +18,7 @@ const (
 	onRoom
 	onTopics
 	onTraffic
+	onDormant
 	onDisks
 	onReplicas
 	onLeaders
@@ -118,7 +119,7 @@ func (s *state) bringBestForward(window []*pending, by orderBy, used []int) {
 			m.use += used[n.index]
 		}
 		other := window[best]
-		byLowerGoals := slices.Compare(m.effect[onDisks:], other.effect[onDisks:])
+		byLowerGoals := slices.Compare(m.effect[onDormant:], other.effect[onDormant:])
 		if cmp.Or(m.compareUrgency(other), byLowerGoals, m.use-other.use, m.p.place-other.p.place) < 0 {
 			best = i
 		}
@@ -172,6 +173,7 @@ func (all *gauges) addEffect(e *effect, p *part, n *node, held, led int) {
 		return 0
 	}
 	e[onTraffic] += change(trafficIn, held) + change(trafficOut, led)
+	e[onDormant] += change(dormantIn, held) + change(dormantOut, led)
 	e[onDisks] += change(diskBytes, held)
 	e[onReplicas] += change(replicaCount, held)
 	e[onLeaders] += change(leaderCount, led)

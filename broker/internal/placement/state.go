@@ -78,6 +78,8 @@ type part struct {
 	goal       Goal // behind its move
 	// isLeftOut: the plan is about other partitions.
 	isLeftOut bool
+	// isReordered: another order of its replicas is worth a move.
+	isReordered bool
 }
 
 // object is the partition as a finding names it.
@@ -112,7 +114,10 @@ func (p *part) relocated() bool {
 }
 
 // isChanged reports whether the plan has a move of p.
-func (p *part) isChanged() bool { return !p.locked && (p.leader != p.Leader || p.relocated()) }
+func (p *part) isChanged() bool {
+	hasNewOrder := p.isReordered && !slices.Equal(p.replicas, p.Replicas)
+	return !p.locked && (p.leader != p.Leader || p.relocated() || hasNewOrder)
+}
 
 // newStateOfNodes has no partitions yet.
 func newStateOfNodes(w World) *state {
@@ -152,6 +157,8 @@ func newState(w World) *state {
 		}
 	}
 	s.guessTraffic()
+	s.weighDormant(dormantIn, trafficIn)
+	s.weighDormant(dormantOut, trafficOut)
 	for _, p := range s.parts {
 		s.enter(p)
 	}

@@ -78,6 +78,7 @@ func (s *state) unload(ids []model.NodeID) error {
 		b := newBalancer(s)
 		b.isDrain, b.progress = true, begun
 		b.forbid(func(st step) bool { return st.isCopy && st.p.held(st.from.ID) })
+		b.recall()
 		b.run()
 	}
 	for _, id := range ids {

@@ -56,9 +56,9 @@ func (b *balancer) levelIfWorth(a aim) {
 }
 
 // mustWait reports that too much traffic is unknown to begin a plan for this aim. Copies for a lower goal could undo
-// what was placed by traffic, so they wait too, unless a node is nearly empty.
+// what was placed by traffic, so they wait too, unless a node is nearly empty. Dormant traffic never begins one.
 func (b *balancer) mustWait(a aim) bool {
-	return b.isTrafficGuessed && (a.kind.isTraffic() || a.copies && !b.hasEmptyNode())
+	return a.kind.isDormant() || b.isTrafficGuessed && (a.kind.isTraffic() || a.copies && !b.hasEmptyNode())
 }
 
 func (all *gauges) hasEmptyNode() bool {
@@ -84,7 +84,7 @@ func (b *balancer) leastRelief(a aim) float64 {
 
 // isLoaded reports whether some load outranks the counts.
 func (all *gauges) isLoaded() bool {
-	return all.of[trafficIn].matters() || all.of[trafficOut].matters() || all.of[diskBytes].matters()
+	return all.of[trafficIn].matters() || all.of[trafficOut].matters() || all.of[diskBytes].matters() || all.isAsleep()
 }
 
 func isRelieved(before, after []standing, least float64, k kind) bool {

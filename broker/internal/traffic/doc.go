@@ -11,5 +11,6 @@
 //
 //	sample.go  Sample, and the Outbox that holds one until the controller has it
 //	ledger.go  Ledger: the histories of all partitions, and what is unmeasured
-//	series.go  one partition's history, and its two estimates
+//	series.go  one partition's history, and its estimates
+//	peaks.go   Peaks: how busy each partition was in the last day
 package traffic

@@ -121,6 +121,21 @@ func (l *Ledger) Lasting(im *metadata.Image) map[model.Partition]placement.Traff
 	})
 }
 
+// Memorable is the traffic that counts for Peaks: the writes of the last 150 seconds, and the lasting reads and
+// requests. A consumer that replays a backlog says nothing about tomorrow.
+func (l *Ledger) Memorable(im *metadata.Image, now time.Time) map[model.Partition]placement.Traffic {
+	scratch := make([]float32, lastingBuckets)
+	return l.estimates(im, func(s *series, end time.Duration) (rates placement.Traffic) {
+		_, lasting := s.rings()
+		if !l.IsYoung(now) {
+			rates = lasting.estimate(end, scratch, meanWithoutBursts)
+		}
+		// The open bucket counts too, so that an election loses only seconds.
+		rates.Written = lasting.estimate(end+lastingStep, scratch, meanOfLatest).Written
+		return rates
+	})
+}
+
 func (l *Ledger) estimates(
 	im *metadata.Image, estimate func(s *series, end time.Duration) placement.Traffic,
 ) map[model.Partition]placement.Traffic {

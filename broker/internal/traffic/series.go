@@ -144,6 +144,11 @@ func meanWithoutBursts(values []float32) float32 {
 	return mean
 }
 
+// meanOfLatest takes the time before the first bucket as idle.
+func meanOfLatest(values []float32) float32 {
+	return sum(values[max(0, len(values)-shiftBuckets):]) / shiftBuckets
+}
+
 func sum(values []float32) (total float32) {
 	for _, v := range values {
 		total += v

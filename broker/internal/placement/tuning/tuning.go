@@ -13,7 +13,7 @@ const (
 	// Slack is what the lower goals may cost a higher one. Without it, they could move nothing that carries load.
 	Slack = 0.02
 	// Negligible counts as no change. It lets nearly empty replicas pass a limit, to make up the counts.
-	Negligible = 0.002
+	Negligible = 0.004
 	// IdleFill is the load below which a node clearly has capacity to spare. At half of it, a node is nearly empty.
 	IdleFill = 0.6
 )
@@ -39,6 +39,10 @@ const (
 	// NoiseUnasked is for sampled traffic, and for a plan that is tried all day and so meets the worst moment.
 	NoiseUnasked = 0.55
 )
+
+// Contrast is the factor from which two rates differ by more than noise and skew: a partition's peak from its present
+// traffic, or a bulk load from the peaks of all other topics.
+const Contrast = 2
 
 // Room. All are parts of a node's capacity. A node past an alarm is relieved down to the ceiling, and balancing fills
 // none above the ceiling.
@@ -66,7 +70,7 @@ const (
 	// smaller gain may be noise.
 	GainLeast = 0.1
 	// WasteMax is the part of a node's bytes that may be copied in vain, for each such part of its load that is evened.
-	WasteMax = 2
+	WasteMax = 1
 	// RepaidWithin, in seconds, is when shifted traffic must have added up to the bytes that were wasted on it. So a
 	// trickle moves no archive.
 	RepaidWithin = 60 * 24 * 3600

@@ -31,20 +31,26 @@ type succession struct{ leader, heir model.NodeID }
 
 func (b *balancer) chooseHeirs() {
 	left := legacies{}
+	book := func(p *part) { left[succession{p.leader, p.replicas[p.heirAt()]}] += b.stake(p) }
 	var open []*part
 	for _, p := range b.parts {
 		at := p.heirAt()
 		if at < 0 {
 			continue
 		}
-		left[succession{p.leader, p.replicas[at]}] += b.stake(p)
 		// Without load, the turns that followers took at creation do for a partition that is on nearly all nodes.
 		isOpen := p.isChanged() && (b.of[trafficOut].matters() || len(b.nodes) > len(p.replicas)+1)
 		if (isOpen || b.isWorthReordering(p)) && b.mayLead(p, p.replicas[at], false) {
 			open = append(open, p)
+		} else {
+			book(p)
 		}
 	}
 	slices.SortStableFunc(open, func(p, q *part) int { return cmp.Compare(b.stake(q), b.stake(p)) })
+	for _, p := range open { // The heaviest choose before the light ones are in their way.
+		book(p)
+		b.improveHeir(p, left)
+	}
 	for range tuning.Few {
 		if xslices.Count(open, func(p *part) bool { return b.improveHeir(p, left) }) == 0 {
 			return
@@ -72,7 +78,7 @@ func (b *balancer) improveHeir(p *part, left legacies) (changed bool) {
 	heir := &p.replicas[p.heirAt()]
 	least := stake
 	if !p.isChanged() {
-		least += tuning.Tolerance * out.mean
+		least += tuning.EvenGap * out.mean
 	}
 	at := slices.IndexFunc(p.replicas, func(id model.NodeID) bool {
 		return id != p.leader && b.mayLead(p, id, false) && burden(*heir)-burden(id) > least

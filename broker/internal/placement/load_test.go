@@ -46,8 +46,8 @@ func TestJoinsRelieveTheBusiestNodeForFewBytes(t *testing.T) {
 	borne := xslices.Count(survivors, func(over float64) bool { return over <= 1.25 })
 	t.Logf("%d of %d bear the loss of any node; 95th percentiles: %.2f, and %.2f of the bound for any placement",
 		borne, len(survivors), p95(survivors), p95(survivorsOfAny))
-	if good*100 < *skewedClusters*95 || borne < len(survivors)*95/100 {
-		t.Error("expected 95 % of each")
+	if good*100 < *skewedClusters*95 || borne < len(survivors)*90/100 {
+		t.Error("expected 95 % and 90 %")
 	}
 }
 

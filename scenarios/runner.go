@@ -39,7 +39,7 @@ const (
 // List lists the shipped scenarios.
 func List() ([]Listed, error) { return command.Shipped() }
 
-// ListWithOwn lists the shipped scenarios, each followed by its aspects that have a name of their own, and then the
+// ListWithOwn lists the aspects that have a name of their own, the shipped scenarios, and then the
 // scenarios of the repository around the working directory.
 func ListWithOwn() ([]Listed, error) { return command.List() }
 

@@ -11,6 +11,7 @@
 //	attaching.go        the flags of a cluster that runs already
 //	kubernetes.go       the flags of the setup kubernetes, and its command for pods
 //	running.go          run
+//	running_help.go  the flags of run, in groups
 //	suite_plan.go       the cells of a command with several runs
 //	suite.go            running them
 //	explore.go          explore: its flags, and what it prints

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -69,12 +70,7 @@ func (c *common) listCommand() *cobra.Command {
 			if len(all) == 0 {
 				note(cmd.ErrOrStderr(), errNoOwn.Error())
 			}
-			for i, k := range all {
-				if i > 0 && k.File != "" && all[i-1].File == "" {
-					_, _ = fmt.Fprintln(cmd.OutOrStdout(), "\nin this repository")
-				}
-				k.print(cmd.OutOrStdout())
-			}
+			printList(cmd.OutOrStdout(), listedAll(all))
 			return nil
 		},
 	}
@@ -82,18 +78,42 @@ func (c *common) listCommand() *cobra.Command {
 	return cmd
 }
 
+// printList gives a shipped scenario one line, and says more of the user's own.
+func printList(out io.Writer, all []Listed) {
+	for i, l := range all {
+		switch {
+		case i == 0 && l.File == "":
+			_, _ = fmt.Fprintln(out, l.heading())
+		case i > 0 && l.heading() != all[i-1].heading():
+			_, _ = fmt.Fprintln(out, "\n"+l.heading())
+		}
+		l.print(out)
+	}
+}
+
+func (l Listed) heading() string {
+	switch {
+	case l.File != "":
+		return "in this repository"
+	case l.PartOf != "":
+		return "start here (" + l.PartOf + " runs them all)"
+	}
+	return "shipped (for aspects, setups and parameters: " + invocation.Scenario("show", "NAME") + ")"
+}
+
 func (l Listed) print(out io.Writer) {
-	below := func(line string) { fold(out, padded("", 19), text.Lines(line), "") }
-	fold(out, padded(spec.Named(l.ID), 18)+" ", l.Title, "")
+	const nameWidth = 21
+	below := func(line string) { fold(out, padded("", nameWidth+1), text.Lines(line), "") }
+	title := l.Title
+	if len(l.Setups) > 0 && slices.Contains(l.NeedsRoot, l.Setups[0]) {
+		title += " (as root)"
+	}
+	fold(out, padded("  "+spec.Named(l.ID), nameWidth)+" ", title, "")
 	if len(l.Problems) > 0 {
 		below(l.Problems[0].String())
-	} else if l.PartOf != "" {
-		below(fmt.Sprintf("the same as %s --aspect %s", l.PartOf, l.ID))
-	} else {
+	} else if l.File != "" {
 		below(fmt.Sprintf("aspects: %s; setups: %s; %s", strings.Join(l.Aspects, ", "), l.setupsText(), l.Risk))
-		if l.File != "" {
-			below("file: " + l.File)
-		}
+		below("file: " + l.File)
 	}
 	if l.Note != "" {
 		below("note: " + l.Note)

@@ -67,7 +67,7 @@ func TestScenarioThatNeedsRootSaysSoToEverybody(t *testing.T) {
 	t.Parallel()
 	for command, want := range map[string]string{
 		"matrix --format github":           `{"scenario":"disk-full","setup":"process","needs":["root"]`,
-		"list":                             "process (as root)",
+		"list":                             "(as root)",
 		"show disk-full":                   "process (as root)",
 		"doctor --runs-dir " + t.TempDir(): "disk-full cannot run",
 	} {

@@ -51,7 +51,7 @@ func allKnown(onlyOwn bool) (all []known, gaps []string, err error) {
 				return nil, nil, err
 			}
 			all = append(all, known{listedOf(s), s})
-			all = append(all, knownParts(s, own)...)
+			all = append(knownParts(s, own), all...) // They lead the list.
 		}
 	}
 	for _, f := range own.Files {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/fakecluster"
 )
@@ -17,7 +19,7 @@ func TestEveryCommandTakesAPartForItsAspect(t *testing.T) {
 		if byName == "" || byName != byFlag {
 			t.Errorf("the plan of %s:\n%s\nwith --aspect:\n%s", name, byName, byFlag)
 		}
-		answers(t, "list", 0, "the same as broker-scaling --aspect "+name)
+		answers(t, "list", 0, "broker-scaling runs them all", name)
 		answers(t, "show "+name, 0, name+": ", "One aspect of broker-scaling", "aspect "+name+":")
 		answers(t, "lint "+name, 0, "1 scenario is fine")
 		answers(t, "__complete run "+name[:3], 0, name)
@@ -58,4 +60,15 @@ func TestAnOwnScenarioKeepsTheNameOfAPart(t *testing.T) {
 	if len(parts) != len(catalog.Parts())-2 {
 		t.Errorf("the listed parts are %v", parts)
 	}
+}
+
+func TestTheHelpOfRunHasEachFlagOnce(t *testing.T) {
+	t.Parallel()
+	_, help, _ := scenario(t, fakecluster.Setup{}, "run", "--help")
+	(&common{}).runCommand().Flags().VisitAll(func(f *pflag.Flag) {
+		n := strings.Count(help, "\n      --"+f.Name+" ") + strings.Count(help, "\n  -"+f.Shorthand+", --"+f.Name+" ")
+		if n != 1 && !f.Hidden {
+			t.Errorf("--%s is shown %d times: see runFlagGroups", f.Name, n)
+		}
+	})
 }

@@ -66,8 +66,10 @@ Several scenarios, a directory of them, several setups or --count make a suite. 
 and has one exit code, and one junit.xml, summary.md and index.html in a directory of its own.
 
 ` + exitCodes,
-		Example: `  ister scenario run broker-scaling
-  ister scenario run scale-up --seed 7
+		Example: `  ister scenario run scale-up
+  ister scenario run scale-down --seed 7
+  ister scenario run reliable-topic-move --client python
+  ister scenario run broker-scaling                # all three
   ister scenario run broker-scaling --aspect scale-up --aspect reliable-topic-move
   ister scenario run kill-and-recover --param rounds=20
   ister scenario run broker-scaling --setup process,container,compose
@@ -142,6 +144,7 @@ and has one exit code, and one junit.xml, summary.md and index.html in a directo
 	cmd.Flags().StringVar(&f.matrix, "matrix", "", "run what this file lists, which has the output of the command matrix")
 	cmd.Flags().IntVar(&f.tries, "tries", 1, "run again with the next seed while a run is inconclusive, so many times at most; a failure counts at once")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "show failures and the result only")
+	cmd.SetUsageFunc(printRunUsage)
 	return cmd
 }
 

@@ -9,6 +9,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -135,7 +137,7 @@ func findTools(_ context.Context, s *Server, in input) (*answer, error) {
 			if len(row.OutputSchema) > wholeSchemaMax {
 				row.OutputSchema = t.outputOutline()
 			}
-		case t.isStep() && t.toolset == about: // All steps take the same arguments.
+		case t.isStep() && t.isIn(about): // All steps take the same arguments.
 			row.Description = t.title
 		default:
 			row.InputSchema = inputSchema(t.allArguments())
@@ -145,14 +147,18 @@ func findTools(_ context.Context, s *Server, in input) (*answer, error) {
 	a.summary = plural(len(found), "tool", "tools") + "; " + callName + " calls each"
 	switch {
 	case len(found) == 0:
-		out.Toolsets, out.Scenarios = s.toolIndex(), slices.Sorted(maps.Keys(s.stepTable))
+		out.Toolsets, out.Scenarios = s.toolIndex(), xslices.Filter(s.toolsetNames(), isOfSteps)
 		a.summary = "The names of all tools; give one as about for its arguments"
 		if about != "" {
 			a.summary = "No tool fits these words. " + a.summary
 		}
 	case found[0].isStep():
 		a.summary += ", in a run that is paused before that step"
-		a.next = []step{startPaused(found[0].toolset)}
+		scenario := found[0].toolset
+		if found[0].isIn(about) {
+			scenario = about
+		}
+		a.next = []step{startPaused(scenario)}
 	}
 	if len(a.next) == 0 { // The id of a scenario is no task.
 		a.summary += commandsAbout(about)
@@ -186,7 +192,7 @@ func (s *Server) toolsAbout(about string) []*tool {
 	words := splitNames(about)
 	for i := range s.known {
 		t := &s.known[i]
-		if t.toolset == about {
+		if t.isIn(about) {
 			ofToolset = append(ofToolset, t)
 		}
 		isMeant := !t.isStep() || slices.Contains(words, t.toolset) || slices.Contains(words, t.name)

@@ -1,7 +1,9 @@
 package mcp
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
 	"slices"
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
@@ -28,10 +30,13 @@ var onApacheKafka = map[string]string{
 // toolsPage is how many entries one page of a list has.
 const toolsPage = 100
 
+// listedFirst let a client that takes only the first 40 tools run any scenario, and reach every other tool.
+var listedFirst = slices.Concat([]string{"scenario_list"}, toolsOfARun, []string{findName, callName, enableName})
+
 // listedLast are the default tools that a client with a handshake misses if it takes only the first 40.
 var listedLast = []string{
 	"brokers_certificate", "brokers_cordon", "brokers_uncordon", "cluster_departures", "cluster_moves",
-	"cluster_promote_node", "cluster_transfer_leadership", findName, callName,
+	"cluster_promote_node", "cluster_transfer_leadership", "diagnose_machine", "topics_delete",
 }
 
 // fixedList are the daily tools that this server has.
@@ -82,16 +87,50 @@ func (s *Server) afterListTools(ctx context.Context, _ any, q *protocol.ListTool
 		for _, t := range s.fixedList() {
 			r.Tools = append(r.Tools, t.definition())
 		}
-	case q.Params.Cursor == "" && r.NextCursor == "": // Several pages stay sorted by name, which their cursor needs.
-		slices.SortStableFunc(r.Tools, func(a, b protocol.Tool) int {
-			return slices.Index(listedLast, a.Name) - slices.Index(listedLast, b.Name)
-		})
+	default:
+		r.Tools, r.NextCursor = s.toolsAfter(q.Params.Cursor)
 	}
 	if server.IsModernRequest(ctx) {
 		for i := range r.Tools {
 			r.Tools[i].Execution = nil // See boundTask.
 		}
 	}
+}
+
+// toolsAfter is a page of the tools that are on. It replaces the library's, which goes by name alone, so that the steps
+// of a scenario would come before the tool that starts it. As there, a cursor is the last name of a page in base64.
+func (s *Server) toolsAfter(cursor protocol.Cursor) (page []protocol.Tool, next protocol.Cursor) {
+	page = []protocol.Tool{}
+	last, _ := base64.StdEncoding.DecodeString(string(cursor)) // The library has refused any other.
+	ranks := s.ranks()
+	compare := func(a, b string) int { return cmp.Or(cmp.Compare(ranks[a], ranks[b]), cmp.Compare(a, b)) }
+	for name, entry := range s.mcp.ListTools() {
+		if cursor == "" || compare(name, string(last)) > 0 {
+			page = append(page, entry.Tool)
+		}
+	}
+	slices.SortFunc(page, func(a, b protocol.Tool) int { return compare(a.Name, b.Name) })
+	if len(page) <= toolsPage {
+		return page, ""
+	}
+	return page[:toolsPage], protocol.Cursor(base64.StdEncoding.EncodeToString([]byte(page[toolsPage-1].Name)))
+}
+
+// ranks order a list: listedFirst, the tools without a rank, listedLast, and then the steps as they are done.
+func (s *Server) ranks() map[string]int {
+	ranks := map[string]int{}
+	for i, name := range listedFirst {
+		ranks[name] = i - len(listedFirst)
+	}
+	for i, name := range listedLast {
+		ranks[name] = 1 + i
+	}
+	for i := range s.known {
+		if t := &s.known[i]; t.isStep() {
+			ranks[t.name] = 1 + len(listedLast) + i
+		}
+	}
+	return ranks
 }
 
 // routeUnlisted lets a client call any tool by its own name. The library knows only those that are on.

@@ -2,8 +2,11 @@ package mcp
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ister-mq/ister/scenarios"
 )
 
 func TestPartsAreListedShownAndPlannedByTheirNames(t *testing.T) {
@@ -26,5 +29,49 @@ func TestPartsAreListedShownAndPlannedByTheirNames(t *testing.T) {
 			t.Errorf("%s is started by %v", name, started["command"])
 		}
 		c.ok("scenario_stop", map[string]any{"run_id": started["run_id"]})
+	}
+}
+
+func TestAPartIsAToolsetWithItsStepsAndWhatStartsThem(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"scale-up", "scale-down", "reliable-topic-move", "broker-scaling"} {
+		s := onFakeCluster(t, func(c *Config) { c.Filter.Toolsets = []string{name} })
+		c, _ := overPipes(t, s, revisions[1])
+		plan, err := scenarios.Plan(name, nil)
+		must(t, err)
+		want := slices.Clone(toolsOfARun)
+		for _, step := range plan {
+			if step.Within == "" && step.Stage != "on_failure" {
+				want = append(want, "broker_scaling_"+step.ID)
+			}
+		}
+		if got := c.tools(); !slices.Equal(got, want) {
+			t.Errorf("%s has %v, want %v", name, got, want)
+		}
+		c.fails(startName, map[string]any{"scenario": "soak"}, codeInvalidArgument)
+		c.fails(startName, map[string]any{"scenario": name, "more_scenarios": "soak"}, codeInvalidArgument)
+		c.fails(startName, map[string]any{"scenario": name, "setup": "attach"}, codeInvalidArgument)
+		started := c.ok(startName, map[string]any{"scenario": name, "pause": "each"})
+		c.ok("broker_scaling_cluster", nil)
+		c.ok("scenario_stop", map[string]any{"run_id": started["run_id"]})
+	}
+}
+
+func TestTheFirst40ToolsRunAndFindWhateverIsSwitchedOn(t *testing.T) {
+	t.Parallel()
+	s := newTestServer(t, nil)
+	c, _ := overPipes(t, s, revisions[1])
+	for _, toolset := range slices.Concat([]string{toolsetScenario, "scale-up", "broker-scaling"}, optional[:4]) {
+		c.ok(enableName, map[string]any{"toolset": toolset})
+		names := c.tools()
+		for _, needed := range []string{startName, "scenario_wait", "scenario_report", findName, callName} {
+			if !slices.Contains(names[:40], needed) {
+				t.Errorf("with %s, %s is not among the first 40", toolset, needed)
+			}
+		}
+		distinct := slices.Compact(slices.Sorted(slices.Values(names)))
+		if on := len(s.mcp.ListTools()); len(names) != on || len(distinct) != on {
+			t.Errorf("with %s, the pages have %d tools, %d distinct, of %d", toolset, len(names), len(distinct), on)
+		}
 	}
 }

@@ -20,7 +20,9 @@ A client with a handshake gets the toolsets that are on, and ` + "`toolsets_enab
 every client gets that choice, without these three tools.
 
 Each scenario is a toolset too, with a tool for each step: ` + "`broker-scaling` has `broker_scaling_<step>`" + `. The scenario's
-SKILL.md names them, and ` + "`--toolsets broker-scaling`" + ` adds them to this page.
+SKILL.md names them, and ` + "`--toolsets broker-scaling`" + ` adds them to this page. ` +
+		"`scale-up`, `scale-down` and\n`reliable-topic-move`" + ` have those of its steps that their runs do. Each such toolset brings the tools that start, follow and
+end a run. Without the toolset ` + "`scenario`" + `, they start only the scenarios that were chosen, on brokers of their own.
 `)
 	s.mu.RLock()
 	defer s.mu.RUnlock()

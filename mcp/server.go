@@ -226,9 +226,7 @@ func (s *Server) addTools() error {
 			continue
 		}
 		row = s.config.fitted(row)
-		if !slices.Contains(toolsets, row.toolset) {
-			toolsets = append(toolsets, row.toolset)
-		}
+		toolsets = withToolsetsOf(toolsets, &row)
 		if s.config.Filter.permits(&row) {
 			s.known = append(s.known, row)
 		}
@@ -246,7 +244,11 @@ func (s *Server) addTools() error {
 			on = append(on, name)
 		}
 	}
-	s.offer(func(t *tool) bool { return slices.Contains(on, t.toolset) || t.isDefault && hasDefaults })
+	hasSteps := slices.ContainsFunc(on, isOfSteps)
+	s.offer(func(t *tool) bool {
+		isForSteps := hasSteps && slices.Contains(toolsOfARun, t.name)
+		return slices.ContainsFunc(on, t.isIn) || t.isDefault && hasDefaults || isForSteps
+	})
 	return nil
 }
 

@@ -47,6 +47,9 @@ func startTool() tool {
 }
 
 func startScenario(ctx context.Context, s *Server, in input) (*answer, error) {
+	if err := s.requireChosen(in); err != nil {
+		return nil, err
+	}
 	s.scenarioFiles.RLock()
 	defer s.scenarioFiles.RUnlock()
 	found, err := s.scenario(in.text("scenario"))

@@ -87,7 +87,7 @@ func buildStepTools() ([]tool, error) {
 			arguments: []argument{
 				{name: "run_id", kind: kindString, doc: "the run; left out: the only live one of " + one.Scenario, pattern: patternRun}, againArgument, waitArgument,
 			},
-			result: stepResult(one.Outputs), isOpenWorld: runsProgram(one.Use),
+			parts: one.Parts, result: stepResult(one.Outputs), isOpenWorld: runsProgram(one.Use),
 			run: func(ctx context.Context, s *Server, in input) (*answer, error) {
 				return s.doStep(ctx, in, one.Scenario, one.Step)
 			},

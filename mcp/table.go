@@ -33,7 +33,8 @@ type tool struct {
 	name, title string
 	doc         string // what it does, when to use it
 	toolset     string
-	isDefault   bool // it is among the default tools, although the rest of its toolset is not
+	parts       []string // of a step: the further toolsets that have it, such as scale-up
+	isDefault   bool     // it is among the default tools, although the rest of its toolset is not
 	risk        Risk
 	repeatable  bool // calling it again with the same arguments changes nothing more
 	mayDestroy  bool // some calls can, although its risk is less; see annotations.go
@@ -61,7 +62,12 @@ type handler func(ctx context.Context, s *Server, in input) (*answer, error)
 func (t *tool) planned() bool { return t.plan != nil && t.entry == nil }
 
 // isStep reports whether the tool is a step of a scenario.
-func (t *tool) isStep() bool { return !slices.Contains(Toolsets, t.toolset) }
+func (t *tool) isStep() bool { return isOfSteps(t.toolset) }
+
+// isIn reports whether the tool belongs to a toolset.
+func (t *tool) isIn(toolset string) bool {
+	return t.toolset == toolset || slices.Contains(t.parts, toolset)
+}
 
 // runsDry reports whether the tool takes dry_run.
 func (t *tool) runsDry() bool {

@@ -8,6 +8,8 @@ import (
 
 	protocol "github.com/mark3labs/mcp-go/mcp"
 	"github.com/mark3labs/mcp-go/server"
+
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // The toolsets. The steps of a scenario are a toolset of its name.
@@ -38,6 +40,34 @@ var Toolsets = []string{toolsetScenario, toolsetCluster, toolsetScaling, toolset
 var optional = []string{toolsetScaling, toolsetChanges, toolsetNamespaces, toolsetGroups, toolsetSchemas, toolsetKafka, toolsetExplore}
 
 const enableName = "toolsets_enable"
+
+// toolsOfARun start a run, follow it and end it. They come with the toolset of any scenario.
+var toolsOfARun = []string{
+	startName, "scenario_wait", "scenario_report", "scenario_step", "scenario_resume", "scenario_status", "scenario_stop",
+}
+
+// isOfSteps reports the toolset of a scenario, or of one of its parts.
+func isOfSteps(toolset string) bool { return !slices.Contains(Toolsets, toolset) }
+
+// requireChosen keeps a server that starts runs only for the sake of their steps within its --toolsets: to those
+// scenarios, on brokers of their own.
+func (s *Server) requireChosen(in input) error {
+	if s.config.Filter.toolsetOn(toolsetScenario) {
+		return nil
+	}
+	for _, id := range append([]string{in.text("scenario")}, in.texts("more_scenarios")...) {
+		isItsStep := func(t tool) bool { return t.isStep() && t.isIn(id) && s.lists(t.name) }
+		if !slices.ContainsFunc(s.known, isItsStep) || shared(in.text("setup")) {
+			return &failure{
+				Code: codeInvalidArgument, Got: strings.TrimSpace(id + " " + in.text("setup")),
+				Message:  "this server starts only the scenarios that its --toolsets names, on brokers of their own",
+				Expected: strings.Join(xslices.Filter(s.config.Filter.Toolsets, isOfSteps), " or "),
+				Advice:   "have a person add " + toolsetScenario + " to --toolsets",
+			}
+		}
+	}
+	return nil
+}
 
 func isDefault(name string) bool {
 	return slices.Contains(Toolsets, name) && !slices.Contains(optional, name)
@@ -100,14 +130,14 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 	rows := []toolsetRow{}
 	s.mu.RLock()
 	for _, one := range s.toolsetNames() {
-		row := toolsetRow{Name: one, Doc: toolsetDocs[one]}
+		row := toolsetRow{Name: one, On: true, Doc: toolsetDocs[one]}
 		if row.Doc == "" {
 			row.Doc = "the steps of the scenario " + one
 		}
 		for i := range s.known {
-			if t := &s.known[i]; t.toolset == one {
+			if t := &s.known[i]; t.isIn(one) {
 				row.Tools++
-				row.On = row.On || s.hasFixedList || s.tools[t.name] != nil && !t.isDefault
+				row.On = row.On && (s.hasFixedList || s.tools[t.name] != nil)
 			}
 		}
 		rows = append(rows, row)
@@ -116,7 +146,7 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 	a := &answer{body: map[string]any{"toolsets": rows, "added": added}, summary: fmt.Sprintf("%s, %d on", plural(len(rows), "toolset", "toolsets"), countOn(rows))}
 	if name != "" {
 		a.summary = fmt.Sprintf("Toolset %s is on, with %s more", name, plural(len(added), "tool", "tools"))
-		if s.stepTable[name] != nil {
+		if isOfSteps(name) {
 			a.next = []step{startPaused(name)}
 		}
 		if s.hasFixedList {
@@ -131,7 +161,7 @@ func enableToolset(_ context.Context, s *Server, in input) (*answer, error) {
 func (s *Server) unlisted(toolset string) []string {
 	names := []string{}
 	for i := range s.known {
-		if t := &s.known[i]; t.toolset == toolset && !s.lists(t.name) {
+		if t := &s.known[i]; t.isIn(toolset) && !s.lists(t.name) {
 			names = append(names, t.name)
 		}
 	}
@@ -152,7 +182,15 @@ func countOn(rows []toolsetRow) int {
 func (s *Server) toolsetNames() []string {
 	names := []string{}
 	for i := range s.known {
-		if name := s.known[i].toolset; !slices.Contains(names, name) {
+		names = withToolsetsOf(names, &s.known[i])
+	}
+	return names
+}
+
+// withToolsetsOf adds the toolsets of a tool to a list that lacks them.
+func withToolsetsOf(names []string, t *tool) []string {
+	for _, name := range append([]string{t.toolset}, t.parts...) {
+		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -162,7 +200,7 @@ func (s *Server) toolsetNames() []string {
 // enable offers the tools of a toolset, and says which are new. Clients are told
 // that the list has changed.
 func (s *Server) enable(names ...string) []string {
-	return s.offer(func(t *tool) bool { return slices.Contains(names, t.toolset) })
+	return s.offer(func(t *tool) bool { return slices.ContainsFunc(names, t.isIn) })
 }
 
 // offer is enable for the tools that are chosen.

@@ -25,3 +25,8 @@ func Parts() []Part { return slices.Clone(parts) }
 func PartNamed(name string) (Part, bool) {
 	return xslices.Find(parts, func(p Part) bool { return p.Name == name })
 }
+
+// PartsAmong keeps those aspects of a scenario that are parts.
+func PartsAmong(scenario string, aspects []string) []string {
+	return xslices.Filter(aspects, func(aspect string) bool { return slices.Contains(parts, Part{aspect, scenario}) })
+}

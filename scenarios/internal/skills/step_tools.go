@@ -2,6 +2,7 @@ package skills
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
@@ -12,7 +13,8 @@ import (
 type StepTool struct {
 	Name     string // <scenario>_<step>
 	Scenario string
-	Stage    string // setup, or an aspect
+	Stage    string   // setup, or an aspect
+	Parts    []string // the aspects with a name of their own whose runs have this step
 	Step     string
 	Title    string
 	Use      string // the verb
@@ -55,6 +57,12 @@ func stepToolOf(s *spec.Scenario, stage string, step *spec.Step) StepTool {
 		Name: stepTool(s.ID, step.ID), Scenario: s.ID, Stage: stage, Step: step.ID, Title: step.Title, Use: step.Use, Risk: string(step.Risk()), Doc: v.Doc,
 		Inputs: map[string]string{}, Otherwise: step.Otherwise,
 		Outputs: spec.Type{Kind: spec.KindObject, Fields: v.Outputs.Fields}.JSONSchema(),
+	}
+	for _, part := range catalog.PartsAmong(s.ID, s.AspectIDs()) {
+		isIts := func(needed spec.Stage) bool { return needed.Aspect.ID == stage }
+		if stage == "setup" || slices.ContainsFunc(s.Stages([]string{part}), isIts) {
+			t.Parts = append(t.Parts, part)
+		}
 	}
 	if t.Title == "" {
 		t.Title = v.Doc

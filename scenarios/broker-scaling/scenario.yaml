@@ -127,7 +127,7 @@ aspects:
       - id: cv
         title: coefficient of variation of leaders
         that: "balance_up.cv < params.cv_max + (params.add > 1 ? 0.5 * (3 + params.add) / params.topics : 0.0)"
-        detail: "leaders: ${balance_up.vector}; before: ${rebalanced.before}"
+        detail: "leaders: ${balance_up.vector}; before: ${rebalanced.before}; own topics now: ${balance_up.own_vector}"
       - {id: share, title: leaders of the broker with the fewest, that: balance_up.min_leaders >= 1}
       - id: traffic
         title: the fourth broker's share of the traffic
@@ -289,7 +289,7 @@ aspects:
         op: "<"
         # Topics that do not divide by 3 cannot be spread evenly: the remainder widens the bound.
         value: ${params.cv_max + 1.0 * (params.topics - params.topics / 3 * 3) / params.topics}
-        detail: "leaders: ${balance_down.vector}"
+        detail: "leaders: ${balance_down.vector}; own topics: ${balance_down.own_vector}"
       - {id: replicas, title: partitions not fully replicated, that: topics_down.under_replicated == 0, timed: true}
       - id: refuses
         title: the removed broker serves again

@@ -18,8 +18,9 @@ params:
 
 setup:
   - {id: cluster, title: Start 3 brokers, cluster.start: {}, otherwise: "all three must be up: see their logs"}
-  - {id: topic, title: Create a topic, topic.create: /default/secrets}
-  - {id: written, title: Write to it while everybody may, message.produce: {stream: before, topics: "${topic.kafka_names}", count: 10}}
+  # The roles write to the first topic. The second holds only what the runner has written, so all of it is judged.
+  - {id: topic, title: Create two topics, topic.create: {name: /default/secrets-, count: 2}}
+  - {id: written, title: Write to one while everybody may, message.produce: {stream: before, topics: ["${topic.kafka_names[1]}"], count: 10}}
   - {id: closed, title: Switch authorization on, access.close: {}, otherwise: "`ister admin access enable` says what is missing"}
 
 aspects:

@@ -119,6 +119,15 @@ type Step struct {
 	Implicit bool `json:"implicit,omitempty"`
 	// OffByDefault: it was skipped because parameters have their defaults.
 	OffByDefault bool `json:"off_by_default,omitempty"`
+	// PartitionsMet counts the partitions with a send in flight during its fault or change. It is nil if that is unknown.
+	PartitionsMet *int `json:"partitions_met,omitempty"`
+}
+
+// Gap is a time in which a send to a partition waited, and none was acknowledged.
+type Gap struct {
+	MS        float64 `json:"ms"`
+	Partition string  `json:"partition,omitempty"` // such as orders/3, as far as it is known
+	Open      bool    `json:"open,omitempty"`      // no acknowledgement has ended it
 }
 
 // Process identifies the runner itself: a process id means nothing without its
@@ -171,6 +180,8 @@ type Run struct {
 	Directory string            `json:"directory"`
 	// Notes are sentences that every report shows beside the verdict, such as that the scenario judges nothing.
 	Notes []string `json:"notes,omitempty"`
+	// LongestGap is of all that the runner has sent. It is nil if that is nothing.
+	LongestGap *Gap `json:"longest_gap,omitempty"`
 	// Obligations are what the steps have left the run to show, beside its checks, and how each has come out.
 	Obligations obligation.Ledger `json:"obligations,omitempty"`
 	// What the evidence shows, once the run has ended. Both lists are bounded, and the counts say what they leave out.

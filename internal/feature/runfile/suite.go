@@ -37,6 +37,16 @@ type CellRun struct {
 	TookMS   int64  `json:"took_ms"`
 	// Summary counts its criteria if it passed, and otherwise says why it did not.
 	Summary string `json:"summary"`
+	// Parts are its aspects that also run under a name of their own.
+	Parts []PartResult `json:"parts,omitempty"`
+}
+
+// PartResult is how one aspect of a run came out.
+type PartResult struct {
+	Name    string   `json:"name"`
+	Status  string   `json:"status"`            // a verdict, or "not run"
+	Summary string   `json:"summary"`           // as of a CellRun
+	Figures []string `json:"figures,omitempty"` // such as "offsets 0..199"
 }
 
 // IsSuite reports whether the record is that of a command with several runs.

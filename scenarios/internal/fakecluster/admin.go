@@ -343,12 +343,14 @@ func (a *api) describe(t *topic) *adminv1.Topic {
 	return out
 }
 
-func (a *api) ListTopics(context.Context, *adminv1.ListTopicsRequest) (*adminv1.ListTopicsResponse, error) {
+func (a *api) ListTopics(_ context.Context, in *adminv1.ListTopicsRequest) (*adminv1.ListTopicsResponse, error) {
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
 	out := &adminv1.ListTopicsResponse{}
 	for _, t := range a.c.sorted() {
-		out.Topics = append(out.Topics, a.describe(t))
+		if in.GetBrokerId() == 0 || slices.Contains(t.replicas, in.GetBrokerId()) {
+			out.Topics = append(out.Topics, a.describe(t))
+		}
 	}
 	return out, nil
 }

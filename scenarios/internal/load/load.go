@@ -288,6 +288,9 @@ func (l *Load) SendNow(ctx context.Context) error {
 	}
 }
 
+// IsEndless reports a load that neither ends nor holds by itself.
+func (l *Load) IsEndless() bool { return !l.IsBounded() && len(l.config.Holds) == 0 }
+
 // send gives records to the client at the rate, topic by topic in turn, so that
 // a topic's records are evenly spaced. Sends that fell behind, because the
 // machine was busy, are made up for at once.

@@ -27,6 +27,8 @@
 //	obligations.go what a run owes by its steps, and its verdict
 //	cluster.go    what it owes for the cluster: no crash, no fork, and changes that have ended
 //	doubts.go     parts of a file that tested nothing: a note, or an open obligation
+//	coverage.go   which faults and changes met traffic, and the notes on what did not
+//	gaps.go       long gaps that no check has seen
 //	stopped.go    time in which the runner itself did not run
 //	waiver.go     the findings that a file allows
 //	ending.go     the end of a run: faults are undone, loads stopped and judged

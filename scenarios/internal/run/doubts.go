@@ -3,7 +3,6 @@ package run
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/obligation"
@@ -82,21 +81,6 @@ func (e *engine) tellSkipped() {
 			e.record.Notes = append(e.record.Notes,
 				fmt.Sprintf("Step %s was skipped, and no step like it was done: %s.", s.ID, short(why)))
 			return
-		}
-	}
-}
-
-// tellStalls names the longest gap of each load that no check has looked at, and no fault explains.
-func (e *engine) tellStalls() {
-	isBounded := func(step string) bool { return e.read[spec.Ref{Step: step, Output: "produce_gap_ms"}] }
-	for _, w := range e.workloads.all {
-		if w.family != loads || w.gone != "" {
-			continue
-		}
-		if gap, found := e.env.Stall(w.name, w.topics, isBounded); found {
-			began := time.Since(e.start) - time.Duration(e.env.Recorder.Now()-gap.From)
-			e.record.Notes = append(e.record.Notes, fmt.Sprintf("A partition of %s acknowledged nothing for %.0f ms, "+
-				"%.0f s into the run. No fault is near that gap, and no bound covers it.", w, gap.MS, began.Seconds()))
 		}
 	}
 }

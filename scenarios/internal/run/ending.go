@@ -81,7 +81,6 @@ func (e *engine) end(ctx context.Context, isComplete bool) {
 		e.sayWhatWasNotJudged()
 		e.settleDoubts()
 		e.tellSkipped()
-		e.tellStalls()
 		e.judgeForks(ctx)
 		e.judgeExits(ctx, true)
 		e.pauseOnFailures(ctx, stageEnding, failures)
@@ -122,7 +121,15 @@ func (e *engine) implicitCheck(w *workload, id, title string) runfile.Check {
 	}
 }
 
-// judgeResumption sees that every partition takes records again.
+// resumptionTitle says what a wait at the end shows. A load that has sent its last record tries no partition.
+func resumptionTitle(load verb.LoadState) string {
+	if load.IsEndless {
+		return "the load's partitions take records at the end"
+	}
+	return "no send is stuck at the end"
+}
+
+// judgeResumption sees that every partition of a load takes records again.
 func (e *engine) judgeResumption(ctx context.Context) {
 	for _, state := range e.env.Loads() {
 		w := e.workloads.find(loads, state.ID)
@@ -130,10 +137,10 @@ func (e *engine) judgeResumption(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		step := e.implicit(w.name+" resumed", "See every partition take records", "load.wait", 2*resumeWithin)
+		step := e.implicit(w.name+" resumed", "Wait for the load's partitions", "load.wait", 2*resumeWithin)
 		with := map[string]any{"load": w.name, "per_partition": int64(1), "within": resumeWithin}
 		out, err := e.doImplicit(ctx, stageEnding, step, with)
-		c := e.implicitCheck(w, "resumes", "every partition takes records at the end")
+		c := e.implicitCheck(w, "resumes", resumptionTitle(state))
 		c.Step, c.Metric = step.ID, step.ID+".reached"
 		if err != nil {
 			c.Detail = err.Error()

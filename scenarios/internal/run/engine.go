@@ -143,6 +143,7 @@ func Execute(ctx context.Context, options Options) (*runfile.Run, error) {
 			e.judgeExits(ctx, false)
 		}
 		endWatch()
+		e.tellCoverage(ctx, isComplete)
 		e.tellStops()
 		e.tellObligations(isComplete)
 		e.noteFilledDisk()

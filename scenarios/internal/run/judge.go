@@ -76,6 +76,7 @@ func (e *engine) judgeCheck(out runfile.Check, c *spec.Check, hindered string) {
 		return
 	}
 	e.noteRead(c.Reads())
+	e.noteGapsRead(c)
 	out = e.check(out, c, hindered)
 	e.addCheck(out)
 	e.mu.Lock()

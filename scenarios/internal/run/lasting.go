@@ -17,8 +17,9 @@ type lasting struct {
 	step          *spec.Step
 	with, outputs map[string]any // nil until its step is done
 	since         time.Time
-	isPartial     bool // its step has failed after it had hit, so only the ending undoes it
-	disturbance   *int // the recorder's handle, if the engine keeps the disturbance open
+	trial         *trial // nil until its step is done
+	isPartial     bool   // its step has failed after it had hit, so only the ending undoes it
+	disturbance   *int   // the recorder's handle, if the engine keeps the disturbance open
 
 	// What settleFault goes by.
 	least         time.Duration // its `for`, once that has passed
@@ -88,6 +89,7 @@ func (e *engine) noteFault(s *spec.Step, with, outputs map[string]any) {
 		e.lasting = append(e.lasting, l)
 	}
 	l.with, l.outputs, l.since = with, outputs, time.Now()
+	l.trial = e.trials[e.recordID(s.ID)]
 	e.noteTargets(l)
 }
 
@@ -108,6 +110,9 @@ func (e *engine) dropLasting(isOver func(*lasting) bool) {
 		over := isOver(l)
 		if over {
 			e.settleFault(l)
+		}
+		if over && l.trial != nil {
+			l.trial.undoneAt = e.env.Recorder.Now()
 		}
 		if over && l.disturbance != nil {
 			e.env.Recorder.EndDisturbance(*l.disturbance)

@@ -116,6 +116,7 @@ func (e *engine) noteRead(refs []spec.Ref) {
 func (e *engine) readIfHolds(c *spec.Check) {
 	if values := e.proven(); e.lacks(c.Feature) == "" && holdsAsMeant(c, values) {
 		e.noteRead(c.Reads())
+		e.noteGapsRead(c)
 	}
 }
 

@@ -24,6 +24,9 @@ type progress struct {
 	tested       weight            // the most that the run has judged
 	hasDisturbed bool              // a fault has taken effect, or a step has disturbed the cluster
 
+	trials      map[string]*trial // by the id of the record
+	gapReadings []gapReading
+
 	hasChanged   bool   // a step may have left the cluster with work to do
 	hasCancelled bool   // a step has asked to cancel such work
 	hasGivenUp   bool   // the last such step was to wait for that work itself, but its command failed
@@ -34,6 +37,7 @@ func newProgress() progress {
 	return progress{
 		rounds: map[string]int{}, skipped: map[*spec.Step]string{}, unproven: map[string]bool{},
 		read: map[spec.Ref]bool{}, missed: map[spec.Ref]bool{}, doubts: map[string]weight{},
+		trials: map[string]*trial{},
 	}
 }
 
@@ -52,7 +56,7 @@ func (e *engine) beginRound(s *spec.Step) string {
 	if s.Repeats() {
 		e.rounds[s.ID]++
 	}
-	e.env.NoteBeginning(e.recordID(s.ID))
+	e.env.Timetable.NoteTurn(e.recordID(s.ID), e.env.Recorder.Now())
 	return e.recordID(s.ID)
 }
 

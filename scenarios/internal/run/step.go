@@ -26,6 +26,7 @@ func (e *engine) step(ctx context.Context, stage string, s *spec.Step) error {
 	if err == nil {
 		e.readBeforeWipe(ctx, stage, s)
 		e.spareOutputs(s, with)
+		e.beginTrial(s, v, with)
 		with, err = e.resolve(ctx, s, v, with)
 	}
 	endDeletion := func(bool) {}

@@ -70,6 +70,7 @@ type balanceOutputs struct {
 	CV         *float64 `json:"cv" doc:"coefficient of variation of leaders per active broker; none when it has no value"`
 	ReplicasCV *float64 `json:"replicas_cv" doc:"coefficient of variation of replicas per active broker"`
 	Vector     string   `json:"vector" doc:"leaders per active broker"`
+	OwnVector  string   `json:"own_vector" doc:"the same without internal topics, such as the offsets of groups; or unknown"`
 	Replicas   string   `json:"replicas" doc:"replicas per active broker"`
 	Leaders    int64    `json:"leaders" doc:"leaders in total"`
 	MinLeaders int64    `json:"min_leaders" doc:"leaders of the broker with the fewest"`
@@ -266,6 +267,10 @@ func balance(ctx context.Context, env *Env, admin *client.Client, _ none) (balan
 	out := balanceOutputs{
 		Vector: env.leaderVector(b), Replicas: env.vector(b, func(l *adminv1.Load) int32 { return l.GetReplicas() }),
 		Leaders: int64(b.GetLeaders()), Brokers: int64(b.GetBrokerCount()),
+	}
+	out.OwnVector = "unknown"
+	if own, isKnown := CensusOf(env).leaders(ctx); isKnown {
+		out.OwnVector = env.vector(b, func(l *adminv1.Load) int32 { return own[l.GetBrokerId()] })
 	}
 	if cv := b.GetCoefficientOfVariation(); cv != nil {
 		out.CV = &cv.Value

@@ -26,7 +26,9 @@
 //	forks.go         whether the brokers agree on the metadata
 //	exits_frozen.go  brokers that run and answer nothing
 //	hand_line.go     what can be told from the text of a shell command
-//	stalls.go        long gaps that no bound covers and no fault explains
+//	timetable.go     when steps and clients began, and which windows were measured
+//	census.go        where the partitions of the users' topics are, and which are offline
+//	aim.go           the partitions that a step is aimed at
 //	changes_book.go  which changes are the run's, and which of them were cancelled or have failed
 //	changes.go       waiting until the cluster has finished what the run began
 //	roles.go         roles in place of the names of brokers, and Resolve
@@ -68,7 +70,6 @@
 //	hand_fold.go     keeps the history short once that command runs
 //	partitions.go    partitions.*: the topics of the cluster's owner, before and after
 //	load.go          load.*: traffic, and its verdict
-//	coverage.go      whether clients ran during a disturbance
 //	load_wait.go     load.wait, and the errors that a producer has met
 //	load_refused.go  waits that refused sends explain
 //	load_rate.go     load.rate: a spike

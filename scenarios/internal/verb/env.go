@@ -47,6 +47,8 @@ type Env struct {
 	// Say reports progress within a step, in one short line.
 	Say func(string)
 
+	Timetable Timetable
+
 	turn    sync.Mutex // held for each call to the setup; see inTurn
 	faults  faults
 	exits   exits
@@ -64,7 +66,6 @@ type Env struct {
 
 	mu        sync.Mutex
 	loads     []*load.Load            // guarded by mu, in order of their start
-	starts    clientStarts            // guarded by mu
 	armed     []*load.Load            // guarded by mu: released when the next disturbance begins
 	admin     *client.Client          // guarded by mu
 	adminFor  string                  // guarded by mu: the endpoints of admin
@@ -77,8 +78,6 @@ type Env struct {
 	held      map[string][]heldRole   // guarded by mu: the same by the id of the fault's record
 	wiped     []int64                 // guarded by mu: the node ids of the brokers that have lost their data
 	layouts   map[string]topicLayout  // guarded by mu: as last seen, by Kafka name
-	began     map[string]int64        // guarded by mu: the instant of the history at which each step began
-	measured  []measured              // guarded by mu
 	deletions int                     // guarded by mu: the steps that have deleted topics
 	captures  int                     // guarded by mu
 	streams   map[string]*load.Stream // guarded by mu, by id

@@ -107,7 +107,7 @@ func groupsStart(ctx context.Context, env *Env, in groupsStartInputs) (groupsOut
 		in.Kinds = []string{string(load.Cooperative)}
 	}
 	start := time.Now()
-	env.noteStart(clientKey{load: in.Load, isGroups: true})
+	env.Timetable.noteStart(clientKey{load: in.Load, isGroups: true}, env.Recorder.Now())
 	var out groupsOutputs
 	for i, name := range in.Kinds {
 		kind := load.GroupKind(name)
@@ -208,7 +208,7 @@ func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsD
 	if err != nil {
 		return out, err
 	}
-	w.gapsFrom = env.beginningOf(in.GapsFrom)
+	w.gapsFrom = env.Timetable.turnOf(in.GapsFrom)
 	sending, _, _ := env.clientsOf(in.Load)
 	to, exact := w.end+int64(w.settle), true
 	whole, err := env.measure(ctx, w, sending, func(h *history.History) (waits bool) {
@@ -230,7 +230,7 @@ func groupsDuring(ctx context.Context, env *Env, in groupsDuringInputs) (groupsD
 	if !whole || !exact {
 		out.AtLeast = []string{"pause_ms"}
 	}
-	if env.startedAfter(clientKey{load: in.Load, isGroups: true}, w) {
+	if env.Timetable.startedAfter(clientKey{load: in.Load, isGroups: true}, w) {
 		out.AtLeast = []string{"pause_ms", "rebalances"}
 	}
 	return out, err

@@ -236,7 +236,7 @@ func loadStart(ctx context.Context, env *Env, in loadStartInputs) (loadOutputs, 
 		}
 	}
 	shapes := env.shapesOf(in.Topics, load.Shape{Rate: int(in.Rate), Sizes: []int{int(in.Size)}})
-	env.noteStart(clientKey{load: in.ID})
+	env.Timetable.noteStart(clientKey{load: in.ID}, env.Recorder.Now())
 	l, err := load.Start(ctx, load.Config{
 		ID: in.ID, Only: only, Bootstrap: env.bootstrapFor(in.ID), Topics: in.Topics, Shapes: shapes, Messages: in.Messages, Keys: int(in.Keys), Large: in.Large,
 		Holds: in.HoldAt, Consume: in.Consume, Driver: program, RunDir: env.Dir, Gateway: gateway,
@@ -333,7 +333,7 @@ func loadVerify(ctx context.Context, env *Env, in loadVerifyInputs) (verifyOutpu
 	}
 	baseline := verdict.Baseline(h, in.Load)
 	out.BaselineRecords, out.BaselineP99MS = int64(baseline.Acked), tenth(baseline.P99MS)
-	untilNow := window{end: h.Until, within: verifyWithin, gapsFrom: env.beginningOf(in.GapsFrom)}
+	untilNow := window{end: h.Until, within: verifyWithin, gapsFrom: env.Timetable.turnOf(in.GapsFrom)}
 	whole, err := env.observe(ctx, in.Load, untilNow)
 	if err != nil {
 		return out, err
@@ -384,7 +384,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 	}
 	lasted := float64(during.end-during.start) / 1e6
 	during.start += int64(in.Skip)
-	during.gapsFrom = env.beginningOf(in.GapsFrom)
+	during.gapsFrom = env.Timetable.turnOf(in.GapsFrom)
 	w, err := env.observe(ctx, in.Load, during)
 	atLeast := lowerBounds{}.with(w.Produce, "produce_gap_ms").with(w.Consume, "consume_gap_ms").with(w.Latency, "p99_ms")
 	if during.lasts {
@@ -403,7 +403,7 @@ func loadDuring(ctx context.Context, env *Env, in duringInputs) (duringOutputs, 
 		met, partial = sendErrorsOf(l, during.start, during.end+int64(during.settle))
 		atLeast, err = append(atLeast, partial...), errors.Join(err, l.Err())
 		stoppedBefore := l.IsStopped() && w.InFlight == 0 && w.AckedAfter == 0
-		if stoppedBefore || env.startedAfter(clientKey{load: in.Load}, during) {
+		if stoppedBefore || env.Timetable.startedAfter(clientKey{load: in.Load}, during) {
 			atLeast = append(atLeast, "errors", "refused_sends", "given_up", "produce_gap_ms", "consume_gap_ms", "p99_ms")
 			atLeast = slices.Compact(slices.Sorted(slices.Values(atLeast)))
 		}

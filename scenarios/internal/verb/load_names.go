@@ -54,11 +54,13 @@ type LoadState struct {
 	ID string
 	// IsWriting says that it has not been stopped, and that its producer may reach every broker.
 	IsWriting bool
+	// IsEndless says that it sends until it is stopped.
+	IsEndless bool
 }
 
 // Loads lists the loads in the order of their start. No step may run meanwhile.
 func (e *Env) Loads() []LoadState {
 	return xslices.Map(e.allLoads(), func(l *load.Load) LoadState {
-		return LoadState{ID: l.ID(), IsWriting: l.Retries()}
+		return LoadState{ID: l.ID(), IsWriting: l.Retries(), IsEndless: l.IsEndless()}
 	})
 }

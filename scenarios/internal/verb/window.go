@@ -9,7 +9,6 @@ import (
 
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios/internal/history"
-	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/scenarios/internal/verdict"
 )
 
@@ -43,24 +42,11 @@ func (w window) gapsStart() int64 {
 	return w.start
 }
 
-// NoteBeginning remembers that it is the turn of a step now, also if it is skipped.
-func (e *Env) NoteBeginning(step string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.began == nil {
-		e.began = map[string]int64{}
+func (w window) gapsEnd() int64 {
+	if w.lasts {
+		return w.end
 	}
-	e.began[step] = e.Recorder.Now()
-}
-
-// beginningOf is nil for no step. One that has not had its turn counts from the start of the run.
-func (e *Env) beginningOf(step spec.StepID) *int64 {
-	if step == "" {
-		return nil
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return new(e.began[string(step)])
+	return w.end + int64(w.settle)
 }
 
 // windowOf spans all disturbances of a step. Without a step it goes from the start of the last fault until now.
@@ -150,7 +136,7 @@ func (e *Env) measure(
 
 // observe measures how a load fared in a window.
 func (e *Env) observe(ctx context.Context, id string, w window) (seen verdict.Window, err error) {
-	e.noteMeasured(ctx, id, w)
+	e.Timetable.NoteMeasured(Measured{stepOf(ctx), id, w.gapsStart(), w.gapsEnd()})
 	sending, retries, reads := e.clientsOf(id)
 	whole, err := e.measure(ctx, w, sending, func(h *history.History) bool {
 		waits := verdict.WaitsOf(h, id)

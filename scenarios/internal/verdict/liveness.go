@@ -142,9 +142,11 @@ func longer(a, b Gap) Gap {
 }
 
 // ProduceGaps lists the gaps of which Window reports the longest, without those that were folded into periods.
-func (all *Waits) ProduceGaps() []Gap {
-	gaps := make([]Gap, len(all.produce))
-	for i, w := range all.produce {
+func (all *Waits) ProduceGaps() []Gap { return all.gapsIn(all.produce) }
+
+func (all *Waits) gapsIn(waits []wait) []Gap {
+	gaps := make([]Gap, len(waits))
+	for i, w := range waits {
 		gaps[i] = Gap{From: w.from, To: max(w.from, w.to), MS: w.ms(all.stops), Open: w.open}
 		if w.of != nil {
 			gaps[i].Slot = w.of.Slot

@@ -85,7 +85,7 @@ aspects:
       - {id: voters, title: voters, feature: voters, metric: status_up.voter_count, op: "==", value: "${3 + params.add}"}
       - {id: active, title: active brokers, metric: status_up.active_count, op: "==", value: "${3 + params.add}", timed: true}
       - {id: leaders, title: topics with a leader, metric: topics_up.with_leader, op: "==", value: "${params.topics}", timed: true}
-      - {id: cv, title: coefficient of variation of leaders, metric: balance_up.cv, op: "<", value: "${params.cv_max + (params.add > 1 ? 0.5 * (3 + params.add) / params.topics : 0.0)}", detail: "leaders: ${balance_up.vector}; before: ${rebalanced.before}"}
+      - {id: cv, title: coefficient of variation of leaders, metric: balance_up.cv, op: "<", value: "${params.cv_max + (params.add > 1 ? 0.5 * (3 + params.add) / params.topics : 0.0)}", detail: "leaders: ${balance_up.vector}; before: ${rebalanced.before}; own topics now: ${balance_up.own_vector}"}
       - {id: share, title: leaders of the broker with the fewest, metric: balance_up.min_leaders, op: ">=", value: 1}
       - {id: traffic, title: "the fourth broker's share of the traffic", metric: traffic_up.share, op: ">=", value: "${(balance_up.leaders > params.topics + 16 ? 0.0 : max(0.0, params.topics / (3 + params.add) - 1.5) / params.topics)}", detail: "records acknowledged: ${traffic_up.vector}"}
       - {id: lost, title: acknowledged records lost, metric: verify_up.acked_missing, op: "==", value: 0, detail: "${verify_up.acked} acknowledged, ${verify_up.offsets}"}
@@ -157,7 +157,7 @@ aspects:
         op: "<"
         # Topics that do not divide by 3 cannot be spread evenly: the remainder widens the bound.
         value: "${params.cv_max + 1.0 * (params.topics - params.topics / 3 * 3) / params.topics}"
-        detail: "leaders: ${balance_down.vector}"
+        detail: "leaders: ${balance_down.vector}; own topics: ${balance_down.own_vector}"
       - {id: replicas, title: partitions not fully replicated, metric: topics_down.under_replicated, op: "==", value: 0, timed: true}
       - {id: refuses, title: the removed broker serves again, feature: tombstones, metric: returned.serves, op: "==", value: false, detail: "exit code ${returned.exit_code}: ${returned.says}"}
       - {id: certificate_controller, title: "drain certificate of the controller: empty", feature: voters, metric: unloaded_five.empty, op: "==", value: true, detail: "${unloaded_five.certificate}"}

@@ -402,6 +402,13 @@ func nextOfRun(r runSummary) []step {
 	return next
 }
 
+func gapWords(g *runfile.Gap) string {
+	if g.Open {
+		return fmt.Sprintf("longest produce gap at least %.0f ms", g.MS)
+	}
+	return fmt.Sprintf("longest produce gap %.0f ms", g.MS)
+}
+
 func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 	dir, r, err := s.findRun(in.text("run_id"))
 	if err != nil {
@@ -447,6 +454,9 @@ func reportScenario(_ context.Context, s *Server, in input) (*answer, error) {
 		out.Change = &change
 	}
 	a := &answer{body: out, summary: fmt.Sprintf("%s: %s; %d criteria passed, %d did not, %d guards unmet", r.Scenario, strings.ToUpper(string(r.Verdict)), out.Passed, out.Failed, out.Unmet)}
+	if r.LongestGap != nil {
+		a.summary += "; " + gapWords(r.LongestGap)
+	}
 	if len(r.Notes) > 0 { // They say what a pass has not judged.
 		a.summary += "; " + abridgeTo(strings.Join(r.Notes, " "), 500)
 	}

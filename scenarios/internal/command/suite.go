@@ -16,6 +16,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/invocation"
 	"github.com/ister-mq/ister/internal/leaf/text"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
+	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/scenarios/internal/run"
 )
@@ -99,7 +100,7 @@ func (s *suiteRunner) runCell(ctx context.Context, cell *runfile.Cell, options r
 	options.Begun = func(id, _ string) { s.suite.RunBegun(cell, id) }
 	return s.flags.repeated(ctx, options, func(r *runfile.Run, counts bool) error {
 		if counts {
-			s.suite.RunEnded(cell, r)
+			s.suite.RunEnded(cell, r, catalog.PartsAmong(r.Scenario, r.Aspects))
 		}
 		if s.isTable {
 			return s.printResult(s.cmd, s.show, r)

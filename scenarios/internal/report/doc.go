@@ -28,5 +28,8 @@
 //	ndjson.go    progress as lines of JSON
 //	figures.go   the figures at the top of a report
 //	suite.go     the reports of a suite, with suite.tmpl
+//	grid.go      a suite as scenarios by setups
+//	parts.go     the result and the figures of one aspect, for its row there
+//	reasons.go   each failure as one sentence
 //	files.go     junit.xml and summary.md
 package report

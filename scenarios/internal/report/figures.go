@@ -50,13 +50,47 @@ func violationsHeadline(kinds []runfile.ViolationCount) string {
 func balanceTiles(r *runfile.Run) (tiles []tile) {
 	for _, aspect := range aspectsOf(r) {
 		for _, c := range slices.Backward(r.Criteria) {
-			isCV := strings.HasSuffix(c.Metric, ".cv") || strings.HasSuffix(c.Metric, ".leaders_cv")
-			if c.Aspect == aspect && isCV && c.Status != runfile.NotEvaluated {
+			if c.Aspect == aspect && isCV(c) && c.Status != runfile.NotEvaluated {
 				note := aspect + ", want " + c.Op + " " + c.Expected
+				if own := ownTopics(r, c); own != "" {
+					note += "; " + own
+				}
 				tiles = append(tiles, tile{"CV of leaders", c.Observed, note, classOf(c.Status == runfile.CheckPass)})
 				break
 			}
 		}
 	}
 	return tiles
+}
+
+func isCV(c runfile.Check) bool {
+	return strings.HasSuffix(c.Metric, ".cv") || strings.HasSuffix(c.Metric, ".leaders_cv")
+}
+
+// ownTopics says, for a check on the CV, how many partitions each broker leads without the internal ones, or is "".
+func ownTopics(r *runfile.Run, c runfile.Check) string {
+	id, readsCV := strings.CutSuffix(c.Metric, ".cv")
+	if !readsCV {
+		return ""
+	}
+	for _, s := range slices.Backward(r.Steps) {
+		name, _, _ := strings.Cut(s.ID, "#")
+		if vector, has := s.Outputs["own_vector"].(string); has && name == id && s.StartMS <= c.AtMS {
+			return "own topics: " + oneLine(vector)
+		}
+	}
+	return ""
+}
+
+// gapLine tells the longest produce gap of a run, or is "" if the runner has sent nothing.
+func gapLine(r *runfile.Run) string {
+	g := r.LongestGap
+	if g == nil {
+		return ""
+	}
+	line := "longest produce gap: " + (&gap{ms: g.MS, isOpen: g.Open}).Length()
+	if g.Partition != "" {
+		line += ", on " + oneLine(g.Partition)
+	}
+	return line
 }

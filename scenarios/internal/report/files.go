@@ -78,7 +78,7 @@ func junitSuiteOf(r *runfile.Run) junitSuite {
 		}
 		switch c.Status {
 		case runfile.CheckFail:
-			tc.Failure = &junitProblem{"criterion", fmt.Sprintf("%s is %s, want %s %s", c.Metric, c.Observed, c.Op, c.Expected), "evidence: " + c.Evidence + "\nrepro: " + r.Repro}
+			tc.Failure = &junitProblem{"criterion", checkSentence(r, c), "evidence: " + c.Evidence + "\nrepro: " + r.Repro}
 			suite.Failures++
 		case runfile.NotEvaluated:
 			tc.Error = &junitProblem{"not evaluated", "a value that this criterion needs was never computed", "evidence: " + c.Evidence + "\nrepro: " + r.Repro}
@@ -95,7 +95,7 @@ func junitSuiteOf(r *runfile.Run) junitSuite {
 			continue
 		}
 		suite.broken(r, g.Aspect, "guard "+g.ID+": "+g.Title, 0, junitProblem{
-			"inconclusive", fmt.Sprintf("%s is %s, want %s %s: the run did not test what it was meant to", g.Metric, g.Observed, g.Op, g.Expected), "evidence: " + g.Evidence + "\nrepro: " + r.Repro,
+			"inconclusive", checkSentence(r, g) + ": the run did not test what it was meant to", "evidence: " + g.Evidence + "\nrepro: " + r.Repro,
 		})
 	}
 	for _, s := range r.Steps {
@@ -112,7 +112,7 @@ func junitSuiteOf(r *runfile.Run) junitSuite {
 		}
 		if len(r.Failures) > 0 {
 			problem.Message = r.Failures[0].Message
-			problem.Text = strings.Join(failureLines(r.Verdict, r.Failures[0]), "\n")
+			problem.Text = strings.Join(reasonLines(r), "\n")
 		}
 		suite.broken(r, "run", "run", r.TookMS, problem)
 	}
@@ -168,11 +168,14 @@ func Markdown(r *runfile.Run) string {
 	for _, cv := range balanceTiles(r) {
 		fmt.Fprintf(&b, "%s: **%s** (%s)\n\n", cv.Label, text.Markdown(cv.Value), text.Markdown(cv.Note))
 	}
+	if gap := gapLine(r); gap != "" {
+		b.WriteString(text.Markdown(gap) + "\n\n")
+	}
 	fmt.Fprintf(&b, "Run `%s`, setup %s, seed %d, %s, started %s.\n", r.ID, r.Setup, r.Seed, runTook(r),
 		r.StartedAt.UTC().Format(time.RFC3339))
 	markdownOpening(&b, r)
-	for _, f := range r.Failures {
-		b.WriteString(fenced(failureLines(r.Verdict, f)))
+	if lines := reasonLines(r); len(lines) > 0 {
+		b.WriteString(fenced(lines))
 	}
 	for _, aspect := range aspectsOf(r) {
 		fmt.Fprintf(&b, "\n## %s\n\n| | criterion | observed | want |\n|---|---|---|---|\n", aspect)

@@ -55,7 +55,7 @@ type page struct {
 	Started  string
 	Took     string
 	Tiles    []tile
-	Failures []runfile.Failure
+	Failures []reason
 	Aspects  []pageAspect
 	More     map[string]int // left out, by what
 
@@ -92,7 +92,7 @@ func HTML(r *runfile.Run, h *history.History, events []runfile.Event, dir fs.FS)
 		Run: r, Good: r.Verdict == runfile.Pass, Took: runTook(r), Started: r.StartedAt.UTC().Format("2 January 2006, 15:04:05 UTC"), More: map[string]int{},
 		Params: pairs(r.Params), Versions: pairs(r.Versions),
 	}
-	p.Failures = bounded(r.Failures, failuresMax, p.More, "failures")
+	p.Failures = bounded(plainReasons(r), failuresMax, p.More, "failures")
 	for _, id := range aspectsOf(r) {
 		p.Aspects = append(p.Aspects, aspectOf(r, id))
 	}

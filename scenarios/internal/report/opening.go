@@ -199,6 +199,9 @@ func colorOf(v runfile.Verdict) string {
 // junitOpening is the verdict, the timeline and the violations as plain text; "" for a run without any.
 func junitOpening(r *runfile.Run) string {
 	lines := slices.Concat(headlines(r), bugLines(r.Programs), r.Notes)
+	if gap := gapLine(r); gap != "" {
+		lines = append(lines, gap)
+	}
 	for _, x := range r.Timeline {
 		lines = append(lines, fmt.Sprintf("%10s   %s", sinceFirstStep(r, &x.AtMS), detailOf(x)))
 	}

@@ -48,14 +48,15 @@ type entry struct {
 type screen struct {
 	t       *Terminal
 	r       *runfile.Run
+	reasons []reason
 	entries []entry
 }
 
 // screen writes the result of a run so that it fits the terminal: what did not hold comes first, and criteria that
 // passed get the room that is left.
 func (t *Terminal) screen(r *runfile.Run) {
-	s := &screen{t: t, r: r}
-	s.add(always, t.paint(bold, clip(cmp.Or(r.Title, r.Scenario), t.width)), "")
+	s := &screen{t: t, r: r, reasons: plainReasons(r)}
+	s.add(always, t.paint(bold, clip(cmp.Or(r.Title, r.Scenario), t.width)))
 	for _, aspect := range aspectsOf(r) {
 		s.addAspect(aspect)
 	}
@@ -107,6 +108,7 @@ func (s *screen) addAspect(id string) {
 	var problems, passed []runfile.Check
 	for _, c := range a.Checks {
 		switch {
+		case c.Status == runfile.CheckFail && isSumOf(c, problems):
 		case c.Status == runfile.CheckFail || c.Status == runfile.NotEvaluated && isBlamed(s.r, c):
 			problems = append(problems, c)
 			rank = problem
@@ -156,27 +158,24 @@ func (s *screen) row(c runfile.Check) string {
 	want := clip(c.Op+" "+c.Expected, figureWidthMax)
 	room := s.t.width - len(screenIndent) - max(observedWidth, utf8.RuneCountInString(observed)) - figureWidthMax - 3
 	observed = strings.Repeat(" ", max(0, observedWidth-utf8.RuneCountInString(observed))) + observed
-	return screenIndent + pad(clip(c.Title, room), room) + " " + observed + "  " + s.t.paint(dim, want)
+	title := c.Title
+	if own := ownTopics(s.r, c); own != "" {
+		title = "CV of leaders (" + own + ")"
+	}
+	return screenIndent + pad(clip(title, room), room) + " " + observed + "  " + s.t.paint(dim, want)
 }
 
 // inFull is a check that did not hold.
 func (s *screen) inFull(c runfile.Check) []string {
-	color, title := red, c.Title
+	color := red
 	if c.Guard || c.Status != runfile.CheckFail {
 		color = yellow
 	}
-	if c.Guard {
-		title = "guard: " + title
-	}
-	sentence := fmt.Sprintf("%s: %s, want %s %s", title, c.Observed, c.Op, c.Expected)
-	if strings.HasSuffix(title, c.Op+" "+c.Expected) { // A condition without a title is its own.
-		sentence = title + ", but it is " + c.Observed
-	}
-	lines := s.wrapped(sentence, len(screenIndent))
+	lines := s.wrapped(checkSentence(s.r, c), len(screenIndent))
 	for i := range lines {
 		lines[i] = s.t.paint(color, lines[i])
 	}
-	if c.Detail != "" {
+	if c.Detail != "" && c.Status != runfile.NotEvaluated {
 		lines = append(lines, s.wrapped(c.Detail, len(screenIndent)+2)...)
 	}
 	return lines
@@ -185,9 +184,9 @@ func (s *screen) inFull(c runfile.Check) []string {
 // addReasons adds why the run did not pass, apart from its checks.
 func (s *screen) addReasons() {
 	r := s.r
-	for _, f := range r.Failures {
+	for _, f := range s.reasons {
 		if f.Check == "" {
-			s.addSentence(problem, colorOf(r.Verdict), "WHY", f.Message)
+			s.addSentence(problem, colorOf(r.Verdict), "WHY", f.Sentence)
 		}
 	}
 	for _, found := range append(headlines(r), bugLines(r.Programs)...) {
@@ -245,7 +244,11 @@ func notJudgedOf(r *runfile.Run) []string {
 func (s *screen) addVerdict() {
 	t, r := s.t, s.r
 	labelled := func(label, value string) string { return pad(label+":", 10) + text.Line(value) }
-	lines := []string{"", t.verdictLine(r)}
+	lines := []string{""}
+	if gap := gapLine(r); gap != "" {
+		lines = append(lines, clip(gap, t.width))
+	}
+	lines = append(lines, t.verdictLine(r))
 	if r.Verdict != runfile.Pass {
 		lines = append(lines, labelled("repro", r.Repro))
 	}

@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,51 +40,21 @@ func colorOfStatus(status string) string {
 
 // Brief is the result of a run in one line: its criteria if it passed, and otherwise the first reason why it did not.
 func Brief(r *runfile.Run) string {
-	switch {
+	switch reasons := plainReasons(r); {
 	case r.ExitCode == runfile.ExitLeftovers:
 		return oneLine(fmt.Sprintf("%s, and left behind: %s", r.Verdict, strings.Join(r.Leftovers, ", ")))
-	case r.ExitCode != runfile.ExitPass && len(r.Failures) > 0:
-		f := r.Failures[0]
-		if f.Check != "" {
-			return oneLine(fmt.Sprintf("%s: got %s, want %s", f.Message, f.Observed, f.Expected))
-		}
-		return oneLine(strings.Join(strings.Fields(f.Message), " "))
+	case r.ExitCode != runfile.ExitPass && len(reasons) > 0:
+		return briefly(reasons[0].In(r))
 	}
 	passed, judged := r.Passed()
-	counted := fmt.Sprintf("%d of %d criteria, %s", passed, judged, runTook(r))
-	return oneLine(strings.Join(append([]string{counted}, r.Notes...), "; "))
-}
-
-// grid is a suite as scenarios by setups. The rows with failures come first.
-type grid struct {
-	Run    *runfile.Run
-	Setups []string
-	Rows   []gridRow
-}
-
-type gridRow struct {
-	Title string
-	Cells []*runfile.Cell // one for each setup; nil where the suite does not have it
-}
-
-func gridOf(r *runfile.Run) grid {
-	g := grid{Run: r}
-	for _, cell := range r.Cells {
-		if !slices.Contains(g.Setups, cell.Setup) {
-			g.Setups = append(g.Setups, cell.Setup)
-		}
+	clauses := []string{fmt.Sprintf("%d of %d criteria, %s", passed, judged, runTook(r))}
+	if gap := gapLine(r); gap != "" {
+		clauses = append(clauses, gap)
 	}
-	rows := map[string][]*runfile.Cell{}
-	for _, cell := range r.FailuresFirst() {
-		title := cell.Title()
-		if rows[title] == nil {
-			rows[title] = make([]*runfile.Cell, len(g.Setups))
-			g.Rows = append(g.Rows, gridRow{title, rows[title]})
-		}
-		rows[title][slices.Index(g.Setups, cell.Setup)] = &cell
-	}
-	return g
+	return oneLine(strings.Join(append(clauses, r.Notes...), "; "))
 }
+
+func briefly(sentence string) string { return oneLine(strings.Join(strings.Fields(sentence), " ")) }
 
 // SuiteHTML renders a suite's index page, which links to the pages of its runs.
 func SuiteHTML(r *runfile.Run) ([]byte, error) {
@@ -108,25 +77,32 @@ func SuiteMarkdown(r *runfile.Run) string {
 	}
 	for _, row := range g.Rows {
 		line := "| " + text.Markdown(row.Title)
+		if row.IsPart {
+			line = "| ↳ " + text.Markdown(row.Title)
+		}
 		for _, cell := range row.Cells {
-			line += " | " + markdownCell(cell)
+			line += " | " + markdownCell(cell, !row.IsPart)
 		}
 		lines = append(lines, line+" |")
 	}
 	return strings.Join(lines, "\n") + "\n\nAgain:\n" + fenced([]string{r.Repro})
 }
 
-func markdownCell(cell *runfile.Cell) string {
+func markdownCell(cell *gridCell, showsID bool) string {
 	if cell == nil {
 		return "-"
 	}
-	status := cell.Status()
-	if !cell.HasPassed() {
-		status = "**" + strings.ToUpper(status) + "**"
+	out := cell.Status
+	if !cell.hasPassed() {
+		out = "**" + strings.ToUpper(out) + "**"
 	}
-	out := status + "<br>" + text.Markdown(cell.Summary())
-	if id := cell.Telling().ID; id != "" {
-		out += "<br>`" + id + "`"
+	for _, line := range []string{strings.Join(cell.Figures, " · "), cell.Summary} {
+		if line != "" {
+			out += "<br>" + text.Markdown(line)
+		}
+	}
+	if showsID && cell.RunID != "" {
+		out += "<br>`" + cell.RunID + "`"
 	}
 	return out
 }

@@ -260,14 +260,17 @@ func pad(text string, width int) string {
 }
 
 func (t *Terminal) verdict(r *runfile.Run) {
-	for _, f := range r.Failures {
-		t.line("%s", strings.Join(failureLines(r.Verdict, f), "\n"))
+	for _, l := range reasonLines(r) {
+		t.line("%s", l)
 	}
 	for _, l := range r.Leftovers {
 		t.line("left behind: %s", l)
 	}
 	for _, note := range r.Notes {
 		t.indented("", "note: "+note)
+	}
+	if gap := gapLine(r); gap != "" {
+		t.line("%s", clip(gap, t.width))
 	}
 	t.line("%s", t.verdictLine(r))
 	t.line("evidence: %s", r.Directory)
@@ -315,34 +318,6 @@ func runTook(r *runfile.Run) string {
 		return round(r.TookMS).String()
 	}
 	return fmt.Sprintf("%s (and %s to prepare)", round(r.TookMS-r.PreparedMS), round(r.PreparedMS))
-}
-
-// failureLines is a failure as text: what, evidence, and how to do it again.
-func failureLines(judged runfile.Verdict, f runfile.Failure) []string {
-	label := "FAIL "
-	if judged == runfile.Inconclusive || judged == runfile.Environment {
-		label = "WHY "
-	}
-	lines := wrap(label+f.Message, Width)
-	if f.Expected != "" {
-		lines = append(append(lines, labelled("expected", f.Expected)...), labelled("observed", f.Observed)...)
-	}
-	for _, file := range f.Evidence {
-		lines = append(lines, "     evidence "+file)
-	}
-	return append(lines, "     repro    "+f.Repro)
-}
-
-// labelled is text beside a label, on as many lines as it takes.
-func labelled(label, text string) []string {
-	var lines []string
-	for i, l := range wrap(text, Width-14) {
-		if i > 0 {
-			label = ""
-		}
-		lines = append(lines, "     "+pad(label, 8)+" "+l)
-	}
-	return lines
 }
 
 // PauseLines is a pause as text: what happened, how to reach the cluster, how to go

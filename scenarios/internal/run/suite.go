@@ -12,6 +12,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 	"github.com/ister-mq/ister/scenarios/internal/report"
 	"github.com/ister-mq/ister/setups/process"
 )
@@ -83,10 +84,11 @@ func (s *Suite) RunBegun(cell *runfile.Cell, id string) {
 	s.keep(s.Record.Save(s.Record.Directory))
 }
 
-// RunEnded adds the result of a run to its cell.
-func (s *Suite) RunEnded(cell *runfile.Cell, r *runfile.Run) {
+// RunEnded adds the result of a run to its cell. parts are the aspects that get a result of their own.
+func (s *Suite) RunEnded(cell *runfile.Cell, r *runfile.Run, parts []string) {
 	cell.Runs = append(cell.Runs, runfile.CellRun{
 		ID: r.ID, ExitCode: r.ExitCode, Seed: r.Seed, TookMS: r.TookMS, Summary: report.Brief(r),
+		Parts: xslices.Map(parts, func(aspect string) runfile.PartResult { return report.PartResult(r, aspect) }),
 	})
 	// Of many repetitions, the record needs only the checks of the first, and of the first to go wrong.
 	if cell.Telling().ID == r.ID {

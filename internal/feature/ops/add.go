@@ -156,9 +156,30 @@ func (c Cluster) WaitActive(ctx context.Context, id int32) error {
 	return c.waitMember(ctx, id, func(m *adminv1.Member) bool { return isActive(m) && m.GetGoal() == "" })
 }
 
+// owedShareGrace is how long the controller has to plan the rest of a share, once other operations have ended.
+const owedShareGrace = 3 * time.Second
+
+// hasWholeShare gives the condition of WaitActive, which also waits for the part of a share that other operations hold.
+// It does not wait for the end of an outage.
+func (c Cluster) hasWholeShare(ctx context.Context) func(*adminv1.Member) bool {
+	var heldAt time.Time
+	isRunning := func(op *adminv1.Operation) bool { return op.GetState() != adminv1.Operation_BLOCKED }
+	return func(m *adminv1.Member) bool {
+		isPlanned := isActive(m) && m.GetGoal() == ""
+		if !isPlanned || !m.GetOwedShare() || m.GetUnreachable() {
+			return isPlanned
+		}
+		live, err := c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})
+		if err != nil || slices.ContainsFunc(live.GetOperations(), isRunning) {
+			heldAt = time.Now()
+		}
+		return time.Since(heldAt) > owedShareGrace
+	}
+}
+
 // WaitInService waits until a broker is active, the cluster is balanced with it, and as many vote as should.
 func (c Cluster) WaitInService(ctx context.Context, id int32) error {
-	if err := c.WaitActive(ctx, id); err != nil {
+	if err := c.waitMember(ctx, id, c.hasWholeShare(ctx)); err != nil {
 		return err
 	}
 	live, err := c.Operations.ListOperations(ctx, &adminv1.ListOperationsRequest{Live: true})

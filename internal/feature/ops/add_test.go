@@ -83,3 +83,25 @@ func TestAReplacementWarnsOfTooLittleCapacity(t *testing.T) {
 		t.Errorf("got %v and %v", got, err)
 	}
 }
+
+// oneOperation is a cluster with a live operation in a state.
+type oneOperation struct {
+	adminv1connect.OperationsServiceClient
+	state adminv1.Operation_State
+}
+
+func (o oneOperation) ListOperations(context.Context, *adminv1.ListOperationsRequest) (*adminv1.ListOperationsResponse, error) {
+	return &adminv1.ListOperationsResponse{Operations: []*adminv1.Operation{{State: o.state}}}, nil
+}
+
+func TestAJoinWaitsForTheShareThatARunningOperationHolds(t *testing.T) {
+	for _, state := range []adminv1.Operation_State{adminv1.Operation_RUNNING, adminv1.Operation_BLOCKED} {
+		for _, isOwed := range []bool{false, true} {
+			c := Cluster{Client: &client.Client{Operations: oneOperation{state: state}}}
+			isDone := c.hasWholeShare(t.Context())(&adminv1.Member{State: adminv1.Node_ACTIVE, OwedShare: &isOwed})
+			if waits := isOwed && state == adminv1.Operation_RUNNING; isDone == waits {
+				t.Errorf("%s, owed %v: done is %v", state, isOwed, isDone)
+			}
+		}
+	}
+}

@@ -352,7 +352,15 @@ func checkTold(t *testing.T, r *runfile.Run) {
 			}
 			told := []string{f.Repro}
 			if format != "junit" { // in its own words
-				told = append(told, f.Expected, strings.Fields(f.Observed)[0])
+				told = append(told, strings.Fields(f.Observed)[0])
+			}
+			// A sentence has the bound of a check in words, and names a step's timeout only if that has passed.
+			switch expected := strings.Fields(f.Expected); {
+			case format == "junit":
+			case format != "html" && f.Check != "":
+				told = append(told, expected[len(expected)-1])
+			case format == "html" || !strings.HasPrefix(f.Expected, "the step done within"):
+				told = append(told, f.Expected)
 			}
 			for _, want := range told {
 				if format != "json" && !strings.Contains(words(out), words(want)) {

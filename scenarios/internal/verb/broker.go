@@ -80,13 +80,13 @@ type balanceOutputs struct {
 func init() {
 	define(meta{
 		name: "broker.activate", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive, doc: "Let a broker take replicas and leaders.",
-		command: "ister admin brokers activate --broker-id {node_id} --reason '{reason}'",
+		command: "ister admin brokers activate {node_id} --reason '{reason}'",
 		note:    "{state}",
 	}, activate, nil)
 	define(meta{
 		name: "broker.unload", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Disruptive, disturbs: true,
 		doc:     "Drain a broker of its leaders and replicas, and wait until that is done.",
-		command: "ister admin brokers unload --broker-id {node_id} --wait",
+		command: "ister admin brokers unload {node_id} --wait",
 		note:    "{certificate}",
 		done:    outcomes{waited(isTrue("drained", "certificate", "empty", "leaders", "replicas"))},
 	}, unload, func(ctx context.Context, env *Env, in nodeInputs, before unloadOutputs) (unloadOutputs, error) {

@@ -119,7 +119,7 @@ func init() {
 		name: "cluster.promote", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Additive,
 		doc: "Make a learner a voter. It waits until the node is reachable and caught up, and no other change is " +
 			"pending.",
-		command: "ister admin cluster promote-node --node-id {node_id}",
+		command: "ister admin cluster promote-node {node_id}",
 		note:    "voters {voters}",
 	}, promote, nil)
 	define(meta{
@@ -130,7 +130,7 @@ func init() {
 	define(meta{
 		name: "cluster.remove", main: "broker", needs: []setups.Ability{setups.AbilityAdmin}, risk: spec.Destructive, disturbs: true,
 		doc:     "Remove an empty broker from the cluster for good. That is refused while it has replicas.",
-		command: "ister admin cluster remove-node --node-id {node_id}",
+		command: "ister admin cluster remove-node {node_id}",
 		note:    "voters {voters}, was controller {was_controller}",
 		done:    outcomes{isTrue("removed", "")},
 	}, remove, nil)

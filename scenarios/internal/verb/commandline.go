@@ -24,11 +24,11 @@ var variants = map[string]variant{
 	"cluster.onboard": {
 		input: "batches",
 		pattern: "for i in $(seq {batches}); do " +
-			"ister admin cluster onboarding advance --node-id {node_id} --max-moves {max_moves} --wait; done",
+			"ister admin cluster onboarding advance {node_id} --max-moves {max_moves} --wait; done",
 	},
 	"cluster.scale_in": {
 		input: "step", value: "advance",
-		pattern: "ister admin cluster scale-in advance --node-id {node_id} --max-moves {max_moves} --wait; " +
+		pattern: "ister admin cluster scale-in advance {node_id} --max-moves {max_moves} --wait; " +
 			"<again until it is empty>",
 	},
 }

@@ -71,14 +71,14 @@ func init() {
 	define(meta{
 		name: "cluster.onboard", needs: needs, risk: spec.Disruptive, disturbs: true,
 		doc: "Move a new broker's share of the replicas to it, in small batches.",
-		command: "ister admin cluster onboarding advance --node-id {node_id} --max-moves {max_moves} --wait; " +
+		command: "ister admin cluster onboarding advance {node_id} --max-moves {max_moves} --wait; " +
 			"<again until it has its share>",
 		note: "batches {batches}, moves {moves}, replicas {replicas}",
 	}, withAdmin(onboard), nil)
 	define(meta{
 		name: "cluster.scale_in", needs: needs, risk: spec.Destructive, disturbs: true,
 		doc:     "Take one step of removing a broker in stages, or cancel the removal, and wait until that is done.",
-		command: "ister admin cluster scale-in {step} --node-id {node_id}", note: "{state}, replicas {replicas}, safe {safe}, {codes}",
+		command: "ister admin cluster scale-in {step} {node_id}", note: "{state}, replicas {replicas}, safe {safe}, {codes}",
 	}, scaleIn, nil)
 }
 

@@ -273,6 +273,9 @@ func because(ctx context.Context, err error) error {
 	if cause == nil || errors.Is(cause, context.Canceled) {
 		return fmt.Errorf("interrupted: %w", err)
 	}
+	if errors.Is(err, cause) {
+		return err
+	}
 	return fmt.Errorf("%w (%w)", err, cause)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ister-mq/ister/admin/cli"
+	"github.com/ister-mq/ister/internal/leaf/practice"
 	"github.com/ister-mq/ister/scenarios/internal/catalog"
 	"github.com/ister-mq/ister/scenarios/internal/verb"
 )
@@ -18,6 +19,7 @@ import (
 func TestCommandsThatPeopleAreToldExist(t *testing.T) {
 	t.Parallel()
 	root := cli.NewCommand()
+	root.PersistentFlags().Bool(practice.Flag, false, "") // The binary adds it.
 	admin := regexp.MustCompile(`ister admin ([a-z][^|#;&)\x60\n]*)`)
 	for _, name := range catalog.Names() {
 		data, err := os.ReadFile("../../" + name + "/SKILL.md")

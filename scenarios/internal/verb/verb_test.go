@@ -42,8 +42,8 @@ func TestCommandLine(t *testing.T) {
 		values map[string]string
 		want   string
 	}{
-		{"cluster.promote", map[string]string{"node_id": "4"}, "ister admin cluster promote-node --node-id 4"},
-		{"cluster.promote", nil, "ister admin cluster promote-node --node-id <node_id>"},
+		{"cluster.promote", map[string]string{"node_id": "4"}, "ister admin cluster promote-node 4"},
+		{"cluster.promote", nil, "ister admin cluster promote-node <node_id>"},
 		{"brokers.plan", map[string]string{"max_moves": "0"}, "ister admin brokers rebalance --dry-run"},
 		{"brokers.rebalance", map[string]string{"max_moves": "5"}, "ister admin brokers rebalance --max-moves 5 --wait"},
 		{"topic.move", map[string]string{"name": "/default/t", "to": "4", "replicas": "true"}, "ister admin topics move /default/t --to 4 --replicas --wait"},

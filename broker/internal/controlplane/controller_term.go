@@ -48,6 +48,7 @@ type controllerTerm struct {
 	dryRun    shownTraffic
 	pressured pressureCache
 	overdue   atomic.Int32 // operation.Observations.Overdue
+	hasStop   atomic.Bool  // a node has stepped down since the last look at preferred leaders
 	// awake measures the silence of nodes. While this process stood still, it could not have heard them.
 	awake awake.Clock
 

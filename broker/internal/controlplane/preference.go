@@ -13,6 +13,9 @@ import (
 // preference has the nodes to which leaderships could be handed back, or lately were.
 type preference struct {
 	nodes map[model.NodeID]*preferredNode
+	// isHurried ends the waits, since another node has been stopped. In a rolling restart, the leaders of several nodes
+	// would otherwise pile up on the rest.
+	isHurried bool
 }
 
 type preferredNode struct {
@@ -23,6 +26,7 @@ type preferredNode struct {
 
 // prefer hands leadership back to the preferred nodes.
 func (term *controllerTerm) prefer(ctx context.Context, u *upkeep, back *preference) {
+	back.isHurried = term.hasStop.Swap(false)
 	im := term.plane.Image()
 	elections := back.due(im, u.preferredElections(im, term.disks()), time.Now(), term.plane.timing.Prefer)
 	if len(elections) == 0 {
@@ -47,6 +51,9 @@ func (p *preference) due(
 			p.nodes[e.Leader] = n
 		}
 		n.seenAt = now
+		if p.isHurried {
+			n.since = now.Add(-wait)
+		}
 	}
 	maps.DeleteFunc(p.nodes, func(_ model.NodeID, n *preferredNode) bool {
 		isInterrupted := len(n.handed) == 0 && n.seenAt.Before(now)

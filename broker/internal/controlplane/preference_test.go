@@ -39,6 +39,31 @@ func TestLeadershipOfManyPartitionsGoesBackAfterOneWait(t *testing.T) {
 	}, func(c *Config) { c.Timing.Prefer = wait })
 }
 
+func TestLeadershipGoesBackWhenTheNextNodeOfARollingRestartStops(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
+		c := controllerOf(t, nodes...)
+		others := xslices.Filter(nodes, func(n *node) bool { return n != c })
+		returned, _ := others[0].Self()
+		standIn, _ := c.Self()
+		_, err := c.Propose(t.Context(), &metadata.CreateTopic{
+			Name:       model.TopicName{Namespace: model.DefaultNamespace, Topic: "one"},
+			Assignment: [][]model.NodeID{{returned, standIn}},
+		})
+		check(t, err)
+		id := c.Image().SortedPartitions()[0].ID
+		_, err = c.Propose(t.Context(), &metadata.ElectLeaders{Elections: []metadata.Election{{Partition: id, Leader: standIn}}})
+		check(t, err)
+		time.Sleep(5 * time.Second) // virtual
+		before := c.Image().Partition(id).Leader
+		check(t, others[1].StepDown(t.Context()))
+		time.Sleep(2 * time.Second) // virtual
+		if after := c.Image().Partition(id).Leader; before != standIn || after != returned {
+			t.Errorf("node %d led before the stop and node %d after it, expected %d and %d", before, after, standIn, returned)
+		}
+	}, func(c *Config) { c.Timing.Prefer = time.Minute })
+}
+
 // Replicas catch up one after the other. The later ones must not put off the leadership of the first.
 func TestWaitForLeadershipIsThatOfTheNode(t *testing.T) {
 	im := &metadata.Image{Nodes: map[model.NodeID]*metadata.Node{2: {ID: 2}}}

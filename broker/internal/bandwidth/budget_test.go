@@ -46,16 +46,18 @@ func TestCapacityIsLearnedWhereItIsFilledAndRemembered(t *testing.T) {
 }
 
 func TestStallsShowNoCapacity(t *testing.T) {
-	w := plainShape("replay", 0.1).warm(fixedRandom())
-	b := w.brokers[0]
-	w.clients.in.rate = 2e6 // The consumers set the pace of the replay.
-	w.startCopy(b, &w.clients, 1e12, 0)
-	for range 10 {
-		w.run(8 * time.Second)
-		b.out.busyUntil = w.now + 400*time.Millisecond
-	}
-	if load := b.budget.Load(); load.Sent.Capacity != 0 {
-		t.Errorf("%+v", load)
+	for seed := range uint64(20) {
+		w := plainShape("replay", 0.1).warm(rand.New(rand.NewPCG(seed, 0)))
+		b := w.brokers[0]
+		w.clients.in.rate = 2e6 // The consumers set the pace of the replay.
+		w.startCopy(b, &w.clients, 1e12, 0)
+		for range 10 {
+			w.run(8 * time.Second)
+			b.out.busyUntil = w.now + 400*time.Millisecond
+		}
+		if load := b.budget.Load(); load.Sent.Capacity != 0 {
+			t.Errorf("seed %d: %+v", seed, load)
+		}
 	}
 }
 

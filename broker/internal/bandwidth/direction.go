@@ -36,6 +36,7 @@ type direction struct {
 	capacity capacity
 	waits    waits
 	queue    pressure // on the link
+	busy     float64  // the part of the latest probes that found any queue
 
 	limit         float64 // bytes a second of all ranks; 0: none
 	calm          float64 // the part of boostReturns that has passed

@@ -56,7 +56,7 @@ func (b *Budget) Echo(now time.Time) Echo {
 // queueTarget allows for bursts: on a narrow link, a single batch takes long. That shows in the usual commit.
 func (b *Budget) queueTarget() time.Duration {
 	if b.sent.waits.usual == 0 {
-		return queueMax
+		return queueMax / 2 // It leads nothing, but the commits of others wait in its queue.
 	}
 	return min(max(b.sent.waits.usual/2, probeWakes*b.lateness, queueMin), queueMax)
 }
@@ -87,8 +87,9 @@ func (b *Budget) queues(p *path) delays {
 	round := p.latest.round - base.round
 	found := delays{min(p.latest.out-base.out, round), min(p.latest.back-base.back, round), round}
 	// A distant follower is sent the bytes of whole round trips at once, which queue on any link.
-	found.out = max(0, found.out-(turnBases-1)*base.round)
-	found.back = max(0, found.back-(turnBases-1)*base.round)
+	burst := max(0, (turnBases-1)*base.round-queueMax)
+	found.out = max(0, found.out-burst)
+	found.back = max(0, found.back-burst)
 	if float64(p.echo.Received) > fullerTimes*b.sent.carried() {
 		found.out = 0
 	}

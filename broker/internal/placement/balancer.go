@@ -12,6 +12,8 @@ type balancer struct {
 	isUnasked bool
 	isDrain   bool
 	recalls   bool // see recall
+	// isThorough halves the relief that begins a pass, so that a plan does not end just short of what begins the next.
+	isThorough bool
 	// goal is the one that is being pursued.
 	goal Goal
 	// sides are the gauges that count in the choice between steps.
@@ -102,10 +104,7 @@ func (b *balancer) noteChanges() {
 // levelLoad evens out traffic or disk use. It chooses the means of the aim.
 func (b *balancer) levelLoad(a aim) {
 	isApart := func(gap float64) func(from, to *node) bool {
-		return func(from, to *node) bool {
-			// A node that one partition fills gains little by giving up all else.
-			return a.fill(from)-a.fill(to) > gap*a.peak && a.load(from) > (1+tuning.EvenGap)*a.giantOn(from)
-		}
+		return func(from, to *node) bool { return a.fill(from)-a.fill(to) > gap*a.peak }
 	}
 	a.isUneven, a.exchanges = isApart(tuning.EvenGap), true
 	a.handsOver, a.copies = a.kind.isOfLeader(), !a.kind.isOfLeader()

@@ -41,7 +41,6 @@
 //	goal_counts.go the same number of replicas and leaders
 //	goal_user_leaders.go the same number of leaders without internal topics
 //	goal_light_traffic.go light traffic chooses among the copies
-//	goal_thrift.go no move that has become needless
 //	goal_heirs.go a failed node's leaders go to many others
 //	overlap.go    how much each two nodes have in common
 //	balancer.go   one pass over the goals, and what they work with

@@ -24,8 +24,8 @@ func (l *leveller) exchange(from, to *node) bool {
 	var best []step
 	bestRate := 0.0
 	for _, opening := range thin(openings, tuning.Few) {
-		d := l.complete(opening, l.withSiblings(offers, opening), evener)
-		gain := l.gain(evener, d.net, d.gross)
+		d := l.complete(opening, offers, evener)
+		gain := l.gain(evener, d.net)
 		cost := float64(len(d.steps)) + max(0, d.waste)*l.of[replicaCount].mean
 		if d.debt.size() == 0 && gain/cost > bestRate && l.pays(gain, d.waste, from) {
 			best, bestRate = d.steps, gain/cost
@@ -43,17 +43,6 @@ func (l *leveller) offers(from, to *node) (steps []step) {
 		}
 	}
 	return thin(steps, tuning.Choices)
-}
-
-// withSiblings adds steps back from the opening's topic. Only those can keep that topic even, and a sample may lack them.
-func (l *leveller) withSiblings(offers []step, opening step) []step {
-	offers = slices.Clip(offers)
-	for _, p := range thin(opening.p.siblings.parts, tuning.Choices) {
-		if st, exists := l.stepFor(p, opening.to, opening.from); exists {
-			offers = append(offers, st)
-		}
-	}
-	return offers
 }
 
 // thin returns at most so many items: half from the start, and half spread evenly over the rest.
@@ -97,7 +86,7 @@ func (l *leveller) complete(opening step, offers []step, evener float64) deal {
 		d = with(d, next)
 		d.steps = append(d.steps, next)
 		l.take(next)
-		if d.debt.size() == 0 && l.gain(evener, d.net, d.gross) > 0 {
+		if d.debt.size() == 0 && l.gain(evener, d.net) > 0 {
 			break
 		}
 		next = step{}

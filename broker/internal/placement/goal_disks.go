@@ -64,9 +64,6 @@ func (b *balancer) pinTraffic() {
 	if !in.isNoticed() || b.hasEmptyNode() && !in.matters() {
 		return
 	}
-	b.limit(in, func(n *node) (least, most float64) {
-		return in.load(n) - tuning.Negligible*in.mean, in.load(n) + tuning.Negligible*in.mean
-	})
 	b.forbid(func(st step) bool {
 		return st.isCopy && (st.carries(trafficIn) > tuning.Slack*in.grain || st.carries(trafficOut) > tuning.Slack*out.grain)
 	})

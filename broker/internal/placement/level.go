@@ -92,12 +92,9 @@ func (l *leveller) singleOrExchange(from, to *node) bool {
 // isBusy reports a node that has more than a finished plan leaves. It is relieved even at a high price.
 func (g *gauge) isBusy(n *node) bool { return g.fill(n) > (1+tuning.EvenGap+tuning.Slack)*g.peak }
 
-// useLeeway relieves busy nodes. If that copies nothing, it also gives more to nodes that lag far behind.
+// useLeeway relieves busy nodes.
 func (l *leveller) useLeeway() {
-	isFarOff := func(from, to *node) bool {
-		lags := !l.copies && l.fill(to)*l.peak < 1-2*tuning.Tolerance
-		return (lags || l.isBusy(from)) && l.isUneven(from, to)
-	}
+	isFarOff := func(from, to *node) bool { return l.isBusy(from) && l.isUneven(from, to) }
 	l.strictness = withLeeway
 	l.sweep(isFarOff, l.singleOrExchange)
 	l.strictness = exactly
@@ -113,13 +110,11 @@ func (l *leveller) pool(n *node) []*part {
 		parts = l.topic.parts
 	}
 	parts = xslices.Filter(parts, func(p *part) bool { return !p.locked && !p.isLeftOut })
-	// Where bytes matter, a node that got the smallest partitions of each topic would stay too empty.
-	goesBySize := l.topic == nil || !l.of[diskBytes].matters()
 	slices.SortFunc(parts, func(p, q *part) int {
 		switch {
 		case p.load[l.kind] != q.load[l.kind]:
 			return cmp.Compare(q.load[l.kind], p.load[l.kind])
-		case p.toCopy != q.toCopy && goesBySize:
+		case p.toCopy != q.toCopy:
 			return cmp.Compare(p.toCopy, q.toCopy)
 		}
 		return p.place - q.place
@@ -156,10 +151,9 @@ func (l *leveller) commit(steps ...step) {
 }
 
 // gain is how much closer two nodes get to the same fill when net moves between them, or 0 if that is too little.
-// Gross is the load that moves in both directions together.
-func (l *leveller) gain(evener, net, gross float64) float64 {
+func (l *leveller) gain(evener, net float64) float64 {
 	gain := min(net, 2*evener-net)
-	if gain < tuning.GainLeast*l.grain || l.kind.isTraffic() && gain < tuning.GainLeast*gross {
+	if gain < tuning.GainLeast*l.grain {
 		return 0
 	}
 	return gain
@@ -186,7 +180,7 @@ func (l *leveller) bestStep(from, to *node, evener float64) (best step, isFound 
 			continue
 		}
 		moved := st.carries(l.kind)
-		gain := l.gain(evener, moved, moved)
+		gain := l.gain(evener, moved)
 		if gain == 0 || !l.isAllowed(st) || !l.pays(gain, l.waste(st), from) {
 			continue
 		}

@@ -46,8 +46,17 @@ func TestJoinsRelieveTheBusiestNodeForFewBytes(t *testing.T) {
 	borne := xslices.Count(survivors, func(over float64) bool { return over <= 1.25 })
 	t.Logf("%d of %d bear the loss of any node; 95th percentiles: %.2f, and %.2f of the bound for any placement",
 		borne, len(survivors), p95(survivors), p95(survivorsOfAny))
-	if good*100 < *skewedClusters*95 || borne < len(survivors)*90/100 {
-		t.Error("expected 95 % and 90 %")
+	if good*100 < *skewedClusters*95 || borne < len(survivors)*95/100 {
+		t.Error("expected 95 % of each")
+	}
+}
+
+// In a rack with much disk space, disk use and the counts could each take back the other's steps.
+func TestNodesBelowTheirShareNeedNoRelief(t *testing.T) {
+	s := skewed(t, 327)
+	s.rebalanced(Options{})
+	if again := s.rebalanced(Options{}); !again.Empty() {
+		t.Errorf("a repeat has %d moves", len(again.Moves))
 	}
 }
 

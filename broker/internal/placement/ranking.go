@@ -17,7 +17,6 @@ var ranking = []goal{
 	countsGoal,
 	userLeadersGoal,
 	lightTrafficGoal,
-	thriftGoal,
 	heirsGoal,
 }
 

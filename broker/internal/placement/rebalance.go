@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -42,6 +43,7 @@ func Rebalance(w World, opts Options) (Plan, error) {
 func (s *state) rebalance(opts Options) {
 	for pass := range tuning.Few {
 		b := s.newPass(opts)
+		b.isThorough = pass < tuning.Few/2 && slices.ContainsFunc(s.parts, (*part).relocated)
 		if opts.GoesOn && pass == 0 {
 			b.progress = begun
 		}

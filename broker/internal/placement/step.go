@@ -128,17 +128,13 @@ func (b *balancer) rate(st step, g *gauge, gain float64) float64 {
 	}
 	perNode := b.of[replicaCount].mean
 	add(-b.waste(st) * perNode)
-	add(-tuning.SideWeight * float64(min(1, max(-2, st.skew(replicaCount, exactly)+st.skew(leaderCount, exactly)))))
 	for _, side := range b.sides {
 		if moved := st.carries(side.kind); moved > 0 && side != g {
 			add(tuning.SideWeight * side.relief(st.from, st.to, moved) * side.mean / side.grain)
 		}
 	}
 	if st.isCopy {
-		add(tuning.SideWeight * b.widening(st) * b.stake(st.p) / b.meanStake)
-	}
-	if isInPlan := !slices.Equal(st.p.base, st.p.replicas); isInPlan && !st.isCopy {
-		add(tuning.ElectionCost)
+		add(b.widening(st) * b.stake(st.p) / b.meanStake)
 	}
 	// A preferred leader returns by itself. Any other leadership that the node got instead would then be too much.
 	if isReturn := st.p.base[0] == st.to.ID && st.p.baseLeader == st.from.ID && !st.isCopy; isReturn {

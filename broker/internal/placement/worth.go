@@ -48,6 +48,9 @@ func (b *balancer) levelIfWorth(a aim) {
 	}
 	before := b.standings(a.gauge)
 	least := b.leastRelief(a)
+	if b.isThorough {
+		least /= 2
+	}
 	isEvenEnough := before[len(before)-1].fill-before[0].fill <= least || a.kind == replicaCount && b.isInDeadBand()
 	if isEvenEnough || b.mustWait(a) {
 		return
@@ -71,9 +74,6 @@ func (b *balancer) hasBegun(a aim) bool { return b.hasCopied || b.hasChanged && 
 // leastRelief is the change in a node's fill that is worth a plan.
 func (b *balancer) leastRelief(a aim) float64 {
 	switch {
-	case b.isUnasked && b.goesByTraffic() && a.copies && !a.kind.isTraffic():
-		// What the limits on traffic leave to the lower goals varies with its noise.
-		return max(2*tuning.Tolerance, a.worth/2/a.mean)
 	case !a.kind.isCount():
 		return max(tuning.Tolerance*a.peak, a.worth/2/a.mean)
 	case b.isLoaded():
@@ -94,7 +94,10 @@ func isRelieved(before, after []standing, least float64, k kind) bool {
 	}
 	for i, was := range before {
 		now := after[i]
-		if was.fill-now.fill > max(least, was.noise) || now.fill-was.fill > max(leastGained, now.noise) {
+		// Only a change towards the share counts, since a lower goal may take any other back.
+		isEased := was.fill-max(now.fill, 1) > max(least, was.noise)
+		isFilled := min(now.fill, 1)-was.fill > max(leastGained, now.noise)
+		if isEased || isFilled {
 			return true
 		}
 	}

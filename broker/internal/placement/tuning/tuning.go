@@ -66,8 +66,7 @@ const (
 
 // What a step is worth.
 const (
-	// GainLeast is the least gain, as a part of an average partition's load and of the traffic that is moved for it. A
-	// smaller gain may be noise.
+	// GainLeast is the least gain, as a part of an average partition's load. A smaller gain may be noise.
 	GainLeast = 0.1
 	// WasteMax is the part of a node's bytes that may be copied in vain, for each such part of its load that is evened.
 	WasteMax = 1

@@ -177,6 +177,10 @@ func reconcile(f facts, m *memory, moves []Move) (changes []change, isWaiting bo
 			isWaiting = isWaiting || m.isEnding() && isTransientError(f.unread[s.resource]) && f.now.Sub(m.endingSince) < grace
 			continue
 		}
+		if m.mayHaveCrossed(f, s) {
+			isWaiting = isWaiting || m.isEnding()
+			continue
+		}
 		c := change{setting: s, isRestore: true}
 		id, exists := f.TopicIDs[s.Topic]
 		if f.isAnotherTopic(s.Topic, s.TopicID) {
@@ -187,6 +191,12 @@ func reconcile(f facts, m *memory, moves []Move) (changes []change, isWaiting bo
 		changes = append(changes, c)
 	}
 	return changes, isWaiting
+}
+
+// mayHaveCrossed reports that our last write may have reached a new topic of the same name, and that the read may be
+// too old to show it.
+func (m *memory) mayHaveCrossed(f facts, s setting) bool {
+	return f.isAnotherTopic(s.Topic, s.TopicID) && f.now.Sub(m.writes[s.configKey].at) < lagMax
 }
 
 // changeFor is the write that gives a config what is wanted, if one is due.
@@ -207,6 +217,9 @@ func changeFor(f facts, m *memory, w want) (c change, isDue bool) {
 		if before, isRestored := m.restored[w.configKey]; isRestored && f.now.Sub(last.at) < grace {
 			s = before
 		}
+	}
+	if m.mayHaveCrossed(f, s) {
+		return c, false
 	}
 	id := f.TopicIDs[w.Topic]
 	if f.isAnotherTopic(w.Topic, s.TopicID) {

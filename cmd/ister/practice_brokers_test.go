@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/practice"
@@ -69,6 +70,29 @@ func TestEveryClientFailsWithoutItsPractice(t *testing.T) {
 	for _, c := range slices.Clone(newCommand().Commands()) {
 		if slices.Contains(practiceClients, c.Name()) {
 			look(c)
+		}
+	}
+}
+
+// An empty variable leaves a flag without its value, and it takes the next word instead.
+func TestNoFlagSwallowsPractice(t *testing.T) {
+	var look func(top, c *cobra.Command)
+	look = func(top, c *cobra.Command) {
+		for _, child := range c.Commands() {
+			look(top, child)
+		}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			alone := &cobra.Command{}
+			alone.Flags().AddFlag(f)
+			isTaken := f.NoOptDefVal == "" && alone.Flags().Set(f.Name, "--"+practice.Flag) == nil
+			if isTaken && top.PersistentPreRunE(alone, nil) == nil {
+				t.Errorf("%s --%s takes it as its value", c.CommandPath(), f.Name)
+			}
+		})
+	}
+	for _, c := range newCommand().Commands() {
+		if slices.Contains(practiceClients, c.Name()) {
+			look(c, c)
 		}
 	}
 }

@@ -3,9 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/client"
@@ -22,7 +24,7 @@ func addPracticeFlag(c *cobra.Command) {
 	isWanted := c.PersistentFlags().Bool(practice.Flag, false, "use the practice cluster, and fail if there is none")
 	c.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if !*isWanted {
-			return nil
+			return checkNotSwallowed(c)
 		}
 		p, err := practice.Enter()
 		if err != nil {
@@ -30,6 +32,21 @@ func addPracticeFlag(c *cobra.Command) {
 		}
 		return checkStaysIn(p, c)
 	}
+}
+
+// checkNotSwallowed is for `--to $ID --practice` in a shell without that variable, which would reach another cluster.
+func checkNotSwallowed(c *cobra.Command) (err error) {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			values = list.GetSlice()
+		}
+		if slices.Contains(values, "--"+practice.Flag) {
+			err = wrongUsage("--"+f.Name+": got --"+practice.Flag+", expected a value before it",
+				"give one; if it is a variable, use the shell that has set it")
+		}
+	})
+	return err
 }
 
 // checkStaysIn refuses the flags that would lead a command to another cluster.

@@ -66,6 +66,7 @@ install_search_tools() {
   need docker-compose docker-compose
   need promtool prometheus
   need sqlite3 sqlite3
+  need zsh zsh
   need javac default-jdk-headless
   need mvn maven
   need mosquitto_pub mosquitto-clients

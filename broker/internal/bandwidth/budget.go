@@ -13,9 +13,8 @@ const (
 	writersKept, writersKeptLong = 500 * time.Millisecond, 10 * time.Second
 	// A queue shows a capacity if background work, which takes all that it can, has at least this part of the bytes.
 	fillingPart = 0.125
-	// Bursts queue on a link that is half idle too. On a full one, busyPart of the probes wait for at least one part in
-	// busyFraction of the target.
-	busyPart, busyFraction = 0.6, 10
+	// Bursts queue on a link that is half idle too. On a full one, more than busyPart of the probes wait.
+	busyPart = 0.6
 )
 
 // Budget is that of one broker. Tick has to be called about ten times a second.
@@ -86,12 +85,12 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 	out.tick(took)
 	in.tick(took)
 	isQuiet := !b.HasBackground()
-	out.waits.note(now, f.Commit, isQuiet, out.isAtFloor())
-	in.waits.note(now, f.Sync, isQuiet, in.isAtFloor())
+	out.waits.note(now, f.Commit, isQuiet, out.isBlameless())
+	in.waits.note(now, f.Sync, isQuiet, in.isBlameless())
 	// Probes that are overdue may stand in the longest queue of all.
 	if queues, areFresh := b.ownQueues(now); areFresh || len(b.paths) == 0 {
-		out.noteQueue(queues.out, b.queueTarget())
-		in.noteQueue(queues.back, b.queueTarget())
+		out.noteQueue(queues.out, b.queueTarget(), b.queueNoise())
+		in.noteQueue(queues.back, b.queueTarget(), b.queueNoise())
 	}
 	out.learn(now, took, out.isFull(f))
 	in.learn(now, took, in.isFull(f) || f.IsOwnLimit)
@@ -109,15 +108,7 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 // isFull reports that the direction carries about as much as it can.
 func (d *direction) isFull(f Facts) bool {
 	isFilled := f.IsSaturated || d.rates[Background] > max(fillingPart*d.carried(), floorMin/usablePart)
-	return isFilled && d.queue > 1 && d.busy > busyPart
-}
-
-func (d *direction) noteQueue(delay, target time.Duration) {
-	d.queue.note(delay, target)
-	d.busy -= usualWeight * d.busy
-	if delay > target/busyFraction {
-		d.busy += usualWeight
-	}
+	return isFilled && d.onLink() > 1 && d.busy > busyPart
 }
 
 func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {

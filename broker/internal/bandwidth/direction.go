@@ -1,6 +1,9 @@
 package bandwidth
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 const (
 	// usablePart of a capacity is the limit. The rest lets the queue of a burst drain.
@@ -13,6 +16,9 @@ const (
 	provenFades = 10 * time.Second
 	// floorMin, in bytes a second, is the floor beside very few writes. An operator can set no lower throttle.
 	floorMin = 64 << 10
+
+	// A probe has found its link busy from one part in busyFraction of the target on. busyTarget of them may.
+	busyFraction, busyTarget = 10, 0.85
 
 	// A limit changes by steerPart a second, times the distance of the pressure from its target.
 	// It rises by calmSteers times as much on top, once the target has not been exceeded for boostReturns.
@@ -59,11 +65,27 @@ func (d *direction) reserved() float64 {
 // allowance is the bytes a second for background work, if there is a limit.
 func (d *direction) allowance() float64 { return max(d.limit-d.reserved(), d.floor()) }
 
-func (d *direction) isAtFloor() bool { return d.limit > 0 && d.limit-d.reserved() <= d.floor() }
+// isBlameless reports that background work is at its floor, on a link with room.
+func (d *direction) isBlameless() bool {
+	return d.limit > 0 && d.limit-d.reserved() <= d.floor() && d.busy < busyTarget/2
+}
+
+func (d *direction) noteQueue(delay, target, noise time.Duration) {
+	d.queue.note(delay, target)
+	d.busy -= usualWeight * d.busy
+	if delay > max(target/busyFraction, noise/2) {
+		d.busy += usualWeight
+	}
+}
+
+// onLink also counts how often probes wait. A shallow buffer drops packets before its queue reaches the target.
+func (d *direction) onLink() pressure {
+	return max(d.queue, pressure(math.Pow(d.busy/busyTarget, 3)))
+}
 
 // adjust moves the limit, once in each tick. first is the allowance with which new work begins, or 0 for any.
 func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
-	p := max(d.queue, d.waits.pressure) * d.blame()
+	p := max(d.onLink(), d.waits.pressure) * d.blame()
 	d.proven *= max(0, 1-float64(took)/float64(provenFades))
 	if p <= 1 {
 		d.proven = max(d.proven, d.rates[Background])

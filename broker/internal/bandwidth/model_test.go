@@ -198,7 +198,8 @@ func (w *world) produce(leader *broker, rate float64, followers ...*follower) {
 	w.send(&w.clients, leader, w.batch, func() {
 		appended, lacking := w.now, 1+len(followers)
 		has := func() {
-			if lacking--; lacking > 0 {
+			lacking--
+			if lacking > 0 {
 				return
 			}
 			leader.commits = append(leader.commits, w.now-appended)

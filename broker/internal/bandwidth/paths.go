@@ -58,8 +58,11 @@ func (b *Budget) queueTarget() time.Duration {
 	if b.sent.waits.usual == 0 {
 		return queueMax / 2 // It leads nothing, but the commits of others wait in its queue.
 	}
-	return min(max(b.sent.waits.usual/2, probeWakes*b.lateness, queueMin), queueMax)
+	return min(max(b.sent.waits.usual/2, b.queueNoise()), queueMax)
 }
+
+// queueNoise is the delay that a probe can have without any queue on a link.
+func (b *Budget) queueNoise() time.Duration { return max(probeWakes*b.lateness, queueMin) }
 
 // Probed notes the echo of a probe that left at sent.
 func (b *Budget) Probed(now time.Time, node model.NodeID, sent time.Time, echo Echo) {

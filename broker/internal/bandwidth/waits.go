@@ -34,15 +34,15 @@ func (p *pressure) note(delay, target time.Duration) {
 type waits struct {
 	pressure pressure
 	extra    float64
-	// usual is the wait without background work. Waits that stay long with that work at its floor have another cause, and
-	// are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
+	// usual is the wait without background work. Waits that stay long with that work at its floor and room on the
+	// link are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
 	notedAt        time.Time
 	explainedAt    time.Time // when they were last short, or background work could be less
 }
 
 // note is given the mean wait of a tick, or 0 if nothing has waited.
-func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isAtFloor bool) {
+func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless bool) {
 	if wait == 0 {
 		if now.Sub(w.notedAt) > waitKept {
 			w.pressure = 0
@@ -50,7 +50,7 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isAtFloor bool)
 		return
 	}
 	w.notedAt = now
-	if !isAtFloor || w.pressure <= 1 {
+	if !isBlameless || w.pressure <= 1 {
 		w.explainedAt = now
 	}
 	switch {

@@ -85,6 +85,8 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 	out.tick(took)
 	in.tick(took)
 	isQuiet := !b.HasBackground()
+	out.waits.slack = 2 * max(out.slack(), in.slack()) // A commit waits at both ends.
+	in.waits.slack = out.waits.slack
 	out.waits.note(now, f.Commit, isQuiet, out.isBlameless())
 	in.waits.note(now, f.Sync, isQuiet, in.isBlameless())
 	// Probes that are overdue may stand in the longest queue of all.

@@ -83,3 +83,19 @@ func TestCommitsThatAreSlowForAnotherReasonDoNotHoldWorkAtItsFloor(t *testing.T)
 		t.Errorf("it gets %.2f", part)
 	}
 }
+
+// On shared processors, a commit takes longer with each byte that is copied, long before anything is full.
+func TestLightLoadDoesNotHoldWorkToATrickle(t *testing.T) {
+	s := plainShape("replay", 0.002)
+	s.rate, s.batch = 50e6, 1000
+	w := s.warm(fixedRandom())
+	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
+	for range 50 {
+		before := c.copied
+		w.run(tickInterval)
+		w.sync = s.sync + seconds(0.3*(c.copied-before)/s.rate)
+	}
+	if part := c.copied / 5 / s.rate; part < 0.4 {
+		t.Errorf("it gets %.2f", part)
+	}
+}

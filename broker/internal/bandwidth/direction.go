@@ -20,6 +20,9 @@ const (
 	// A probe has found its link busy from one part in busyFraction of the target on. busyTarget of them may.
 	busyFraction, busyTarget = 10, 0.85
 
+	// Clients are a light load below lightPart of what background work has had.
+	lightPart = 0.2
+
 	// A limit changes by steerPart a second, times the distance of the pressure from its target.
 	// It rises by calmSteers times as much on top, once the target has not been exceeded for boostReturns.
 	steerPart, calmSteers = 0.03, 3
@@ -47,6 +50,7 @@ type direction struct {
 	limit         float64 // bytes a second of all ranks; 0: none
 	calm          float64 // the part of boostReturns that has passed
 	proven        float64 // bytes a second
+	peak          float64 // the most that the present work has had, likewise
 	cutAt, heldAt time.Time
 }
 
@@ -65,13 +69,21 @@ func (d *direction) reserved() float64 {
 // allowance is the bytes a second for background work, if there is a limit.
 func (d *direction) allowance() float64 { return max(d.limit-d.reserved(), d.floor()) }
 
+// slack is the delay that a light load has to bear. Otherwise a few writes would hold a copy to a trickle, to save
+// themselves milliseconds on a disk or a processor.
+func (d *direction) slack() time.Duration {
+	lightness := 1 - max(d.rates[Client], 1)/max(lightPart*d.peak, 1)
+	return time.Duration(max(lightness, 0) * float64(queueMax))
+}
+
 // isBlameless reports that background work is at its floor, on a link with room.
 func (d *direction) isBlameless() bool {
 	return d.limit > 0 && d.limit-d.reserved() <= d.floor() && d.busy < busyTarget/2
 }
 
 func (d *direction) noteQueue(delay, target, noise time.Duration) {
-	d.queue.note(delay, target)
+	delay = max(0, delay-d.slack()/2)
+	d.queue.note(delay, target+d.slack()/2)
 	d.busy -= usualWeight * d.busy
 	if delay > max(target/busyFraction, noise/2) {
 		d.busy += usualWeight
@@ -86,6 +98,7 @@ func (d *direction) onLink() pressure {
 // adjust moves the limit, once in each tick. first is the allowance with which new work begins, or 0 for any.
 func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	p := max(d.onLink(), d.waits.pressure) * d.blame()
+	d.peak = max(d.peak, d.rates[Background])
 	d.proven *= max(0, 1-float64(took)/float64(provenFades))
 	if p <= 1 {
 		d.proven = max(d.proven, d.rates[Background])
@@ -130,7 +143,7 @@ func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 
 func (d *direction) raise(took time.Duration, p pressure) {
 	d.calm = min(1, d.calm+float64(took)/float64(boostReturns))
-	most := min(max(d.allowance()/max(boostLoads*d.capacity.clients, 1), boostMin), boostMax)
+	most := min(max(d.allowance()/max(boostLoads*d.rates[Client], 1), boostMin), boostMax)
 	boost := most * d.calm * d.calm * float64(max(0, 1-p/calmBelow))
 	d.limit = max(d.limit, d.least())
 	steer := steerPart * (1 + calmSteers*d.calm)
@@ -141,6 +154,7 @@ func (d *direction) raise(took time.Duration, p pressure) {
 func (d *direction) rest(first float64) {
 	d.limit = usablePart * d.capacity.known()
 	d.proven = 0
+	d.peak = d.rates[Background]
 	d.calm = 0
 	if d.limit == 0 && first > 0 {
 		d.limit = d.reserved() + max(first, d.floor(), d.rates[Background])

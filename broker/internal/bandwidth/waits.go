@@ -34,6 +34,7 @@ func (p *pressure) note(delay, target time.Duration) {
 type waits struct {
 	pressure pressure
 	extra    float64
+	slack    time.Duration // adds to the target
 	// usual is the wait without background work. Waits that stay long with that work at its floor and room on the
 	// link are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
@@ -56,6 +57,8 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 	switch {
 	case w.usual == 0:
 		w.usual = wait
+	case isQuiet && wait < w.usual/outlierMax: // A bulk load has ended.
+		w.usual += time.Duration(meanWeight * float64(wait-w.usual))
 	case isQuiet:
 		w.usual += time.Duration(usualWeight * float64(wait-w.usual))
 		w.excused = 0
@@ -69,5 +72,5 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 }
 
 func (w *waits) target() time.Duration {
-	return time.Duration(w.extra*float64(w.usual+w.excused)) + queueMin
+	return time.Duration(w.extra*float64(w.usual+w.excused)) + queueMin + w.slack
 }

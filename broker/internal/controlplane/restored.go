@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/quorum"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // A data directory that was restored from a volume snapshot has forgotten votes, raft entries and records that the node
@@ -87,7 +88,7 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 		return "the members of its quorum cannot be read"
 	}
 	// The controller may fail before this node has caught up, and be the only other one with a committed entry.
-	least := controllerReach(answers)
+	least := controllerReach(self, answers)
 	stands := false
 	if least == (quorum.Reach{}) {
 		var why string
@@ -111,14 +112,23 @@ func (p *Plane) awaitWitnesses(answers map[model.NodeID]introduction) string {
 
 func (i introduction) isFromController() bool { return i.Controller == i.From.Node && i.InQuorum }
 
-// controllerReach is how far the log of the controller goes; zero if none has answered.
-func controllerReach(answers map[model.NodeID]introduction) (reach quorum.Reach) {
-	for _, other := range answers {
-		if other.isFromController() && other.Reach.Compare(reach) > 0 {
-			reach = other.Reach
+// controllerReach is how far the logs of a controller and its followers go; zero if there is none. Its own word is not
+// enough, since it may have been replaced without knowing. So most of its voters must name it, none of them restored.
+// One of those then holds each entry that this node had helped to commit.
+func controllerReach(self introduction, answers witnesses) quorum.Reach {
+	for node, claim := range answers {
+		voters := claim.Voters
+		if len(voters) == 0 { // An older release does not name the members.
+			voters = self.Voters
+		}
+		following := xslices.Filter(voters, func(id model.NodeID) bool {
+			return answers[id].Controller == node && !answers[id].Restored
+		})
+		if claim.isFromController() && 2*len(following) > len(voters) {
+			return answers.longest(following).Reach
 		}
 	}
-	return reach
+	return quorum.Reach{}
 }
 
 // askController has the controller confirm the last registration of this node, before a new one hides it. A controller

@@ -106,3 +106,31 @@ func TestVoterThatIsRestoredToBeforeAPromotionDoesNotElectItself(t *testing.T) {
 		}
 	})
 }
+
+// A controller that was paused answers before it learns of its successor.
+func TestRestoredVoterDoesNotBelieveAReplacedController(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, _ *wires, nodes []*node) {
+		replaced := controllerOf(t, nodes...)
+		rest := others(nodes, replaced)
+		original, keeper := rest[0], rest[1]
+		restored := original.snapshot(t)
+		restored.cfg.Restored = true
+		claim, _ := replaced.introduction()
+		replaced.kill()
+		fencedAt(t, keeper, claim.From.Node)
+		topic(t, keeper, "committed")
+		keeper.kill()
+		original.kill()
+
+		must(t, restored, restored.run())
+		eventually(t, "the restored voter waits", func() bool { return restored.atStart.Load() != nil })
+		restored.enterQuorum(t.Context(), map[model.NodeID]introduction{claim.From.Node: claim}, time.Time{})
+		must(t, replaced, replaced.run())
+		_ = sleep.For(t.Context(), 10*time.Second) // They have time for an election.
+
+		allReady(t, must(t, keeper, keeper.run()), restored, replaced)
+		if restored.Image().TopicByKafkaName("committed") == nil {
+			t.Error("a committed topic is gone")
+		}
+	})
+}

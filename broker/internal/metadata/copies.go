@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -86,6 +87,9 @@ func (c *ReportCopies) decide(im *Image, env Env) (Decision, error) {
 			continue
 		}
 		if np := im.afterReport(p, c.Node, report); np != nil && done[p.ID] == nil {
+			if c.IsRestored && report.State == CopyCut {
+				im.noteRestoredTransactions(np)
+			}
 			d.Records = append(d.Records, &PartitionChanged{Partition: np})
 			isUnled := p.Leader == model.NoNode || p.Leader == c.Node
 			mayBeOld = mayBeOld || c.IsRestored && isUnled
@@ -102,6 +106,17 @@ func (c *ReportCopies) decide(im *Image, env Env) (Decision, error) {
 	}
 	d.Result = result
 	return d, nil
+}
+
+// noteRestoredTransactions records a loss in a changed partition of the transaction log, once a restore has left it
+// without a whole member. Other logs may be from a later moment, and know producer epochs that this one has forgotten.
+// The new leader epoch makes the coordinator load the log again, and retire its producer ids.
+func (im *Image) noteRestoredTransactions(p *Partition) {
+	isTransactionLog := im.Topics.Get(p.ID.Topic).Name == model.TransactionsTopic
+	if isTransactionLog && im.Level >= Level4 && !slices.ContainsFunc(p.Replicas, p.Whole) {
+		p.LeaderEpoch++
+		p.LossEpoch = p.LeaderEpoch
+	}
 }
 
 // afterReport is the partition once a node told the state of its copy, or nil when

@@ -226,6 +226,7 @@ type Partition struct {
 	// there is no better copy.
 	Impaired []Impairment `json:"impaired,omitempty"`
 	// LossEpoch is the latest leader epoch that began with a loss that a person accepted, from Level4 on; 0: none did.
+	// In the transaction log, a restore of all members from snapshots counts as such a loss.
 	// A replica whose log ends in an earlier epoch may have to drop records that were committed.
 	LossEpoch model.LeaderEpoch `json:"loss_epoch,omitempty"`
 

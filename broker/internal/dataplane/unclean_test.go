@@ -39,3 +39,24 @@ func TestLastReplicaStandingWaitsForAnEligibleOne(t *testing.T) {
 		})
 	}
 }
+
+// The follower is killed, and the leader loses power. The follower has more records, but can no longer be elected.
+func TestWritesResumeWhenNoReplicaHasStoppedInOrder(t *testing.T) {
+	c := newCluster(t, 2, nil)
+	config := map[string]string{metadata.KeyFlushPolicy: metadata.FlushOS, metadata.KeyMinISR: "2"}
+	id := c.topic("orders", config, 1, 2)
+	last, longer := c.nodes[0], c.nodes[1]
+	c.send(id, "a")
+	withoutB := last.memory.CrashClone(1)
+	c.send(id, "b")
+	pageCache := longer.cfg.FS
+	c.crash(longer, 1)
+	longer.cfg.FS = pageCache
+	c.crash(last, 1)
+	last.cfg.FS = withoutB
+
+	c.start(last, false)
+	c.start(longer, false)
+	c.isr(id, 1, 2)
+	c.send(id, "c")
+}

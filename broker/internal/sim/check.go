@@ -24,7 +24,7 @@ func (e entry) String() string {
 }
 
 // ledger is what is committed in one partition: the batches that were below any
-// leader's high watermark. It only grows.
+// leader's high watermark. Only excuseLoss shortens it.
 type ledger struct {
 	id        model.Partition
 	entries   []entry
@@ -37,11 +37,11 @@ type ledger struct {
 	watermarkEpoch model.LeaderEpoch
 	watermark      model.Offset
 	// Where the topic does not sync before ack: nodes that stopped uncleanly, at
-	// this epoch, and have not registered again and ceased to be electable since. Once
-	// no other replica is in the ISR or eligible, the partition is lossy, and what is
-	// promised from here on is liveness only (decision 120).
+	// this epoch, and have not registered again and ceased to be electable since.
 	shaken map[model.NodeID]model.NodeEpoch
+	// lossy is true from a loss until the replicas agree again (loss.go). losses grows at both moments.
 	lossy  bool
+	losses int
 }
 
 func (g *ledger) find(off model.Offset) (entry, bool) {
@@ -171,15 +171,9 @@ func (c *checker) stopped(l *local, clean bool) {
 	c.rest[copyOf{l.node.id, l.id()}] = resting{durable: durable, entries: l.shadow.entries}
 }
 
-// shake looks whether any replica that is in the ISR or eligible is sure to hold what is committed.
+// shake forgets the unclean stops that the metadata has taken into account.
 func (c *checker) shake(im *metadata.Image, p *metadata.Partition) {
 	g := c.ledger(p.ID)
-	sure := false
-	for _, id := range slices.Concat(p.ISR, p.Eligible) {
-		_, shaken := g.shaken[id]
-		sure = sure || !shaken
-	}
-	g.lossy = g.lossy || !sure
 	for id, epoch := range g.shaken {
 		if n := im.Nodes[id]; n == nil || n.Epoch > epoch && !p.Member(id) {
 			delete(g.shaken, id)
@@ -262,6 +256,9 @@ func (c *checker) observe(l *local) {
 	}
 	g, h := c.ledger(l.id()), l.shadow
 	watermark := l.replica.HighWatermark()
+	if g.lossy {
+		c.endLoss(l)
+	}
 	if g.lossy {
 		return
 	}
@@ -349,6 +346,7 @@ func (c *checker) leads(l *local) {
 		c.fail("one-leader-per-epoch", "%s: %s and %s lead epoch %d", short(g.id), other, who, epoch)
 	}
 	g.leaders[epoch] = who
+	c.excuseLoss(l)
 	if g.lossy || epoch < g.watermarkEpoch {
 		return // a leader of an epoch that is over, who learns of it late
 	}
@@ -548,9 +546,6 @@ func (c *checker) finally() {
 	c.s.quorum.replayAll()
 	for _, p := range c.s.quorum.image().SortedPartitions() {
 		g := c.ledger(p.ID)
-		if g.lossy {
-			continue
-		}
 		for _, id := range p.Replicas {
 			l := c.s.node(id).replicas[p.ID]
 			c.observe(l)
@@ -560,7 +555,7 @@ func (c *checker) finally() {
 		}
 	}
 	for _, producer := range c.s.producers {
-		if producer.gone || c.ledger(producer.partition).lossy {
+		if producer.gone {
 			continue
 		}
 		for _, p := range producer.window {

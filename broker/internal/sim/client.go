@@ -162,7 +162,7 @@ func (p *send) refused(err error) {
 	p.refusal = err
 	c := p.producer
 	g := c.s.check.ledger(c.partition)
-	lost := refusal.Is(err, refusal.OutOfOrderSequence) && (g.lossy || g.start > 0) && p.attempts > 10
+	lost := refusal.Is(err, refusal.OutOfOrderSequence) && g.losses > 0 && p.attempts > 10
 	if lost {
 		c.restart()
 		return
@@ -171,8 +171,7 @@ func (p *send) refused(err error) {
 }
 
 // restart begins anew under another producer id, as clients do when the log has
-// forgotten them: by retention, or by losing what they sent where the topic does
-// not sync before ack.
+// lost what they sent, where the topic does not sync before ack.
 func (c *producer) restart() {
 	for _, p := range c.window {
 		p.done = true
@@ -216,8 +215,16 @@ func (c *consumer) run() {
 		return
 	}
 	latest := c.s.oneIn(4)
-	from, told := c.next, c.s.check.ledger(c.partition).told
-	c.s.links.call(nil, to, produceTimeout, func(answer func(func())) {
+	g := c.s.check.ledger(c.partition)
+	from, told, losses := c.next, g.told, g.losses
+	c.s.links.call(nil, to, produceTimeout, func(send func(func())) {
+		answer := func(judge func()) {
+			send(func() {
+				if g.losses == losses { // Otherwise it may be about records that were given up meanwhile.
+					judge()
+				}
+			})
+		}
 		l := to.replicas[c.partition]
 		if l == nil {
 			return

@@ -46,6 +46,7 @@
 //	admin.go    topics, nodes, plans and operations
 //	nemesis.go  faults
 //	check.go    the invariants on logs
+//	loss.go     what a topic that does not sync may lose
 //	live.go     healing, liveness and the final comparison
 //	many.go     many seeds at a time
 //	large.go    RunLarge: what a join and a removal cost the controller of a large cluster

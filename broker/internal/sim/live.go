@@ -208,7 +208,7 @@ func (s *Sim) quiet() string {
 		}
 	}
 	for _, c := range s.consumers {
-		if l := s.check.ledger(c.partition); s.quorum.image().Partition(c.partition) != nil && !l.lossy && c.next < l.end {
+		if l := s.check.ledger(c.partition); s.quorum.image().Partition(c.partition) != nil && c.next < l.end {
 			return fmt.Sprintf("consumer %d of %s is at %d of %d", c.number, short(c.partition), c.next, l.end)
 		}
 	}

@@ -67,7 +67,9 @@ func (p *Plane) openDirectories() error {
 	_ = fsys.SyncDir(path.Dir(p.cfg.Dir))
 	p.clock = p.readClock()
 	p.reconciler = newReconciler(p, p.readMarks())
-	flusher, err := segment.NewFlusher(segment.FlusherConfig{FS: fsys, Dir: p.journalDir(), LogsDir: p.logsDir()})
+	flusher, err := segment.NewFlusher(segment.FlusherConfig{
+		FS: fsys, Dir: p.journalDir(), LogsDir: p.logsDir(), JournalBytes: p.cfg.JournalBytes,
+	})
 	if err != nil {
 		return fmt.Errorf("open journal: %w", err)
 	}

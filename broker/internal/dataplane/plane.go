@@ -54,6 +54,8 @@ type Peers interface {
 type Config struct {
 	FS  vfs.FS
 	Dir string // the node's data directory; the plane owns logs/, quarantine/, journal/ and the files in it that directory.go lists
+	// JournalBytes is the size of each of the journal's two files.
+	JournalBytes int64
 	// IsDisputed reports that nodes have different metadata, and none a majority. May be nil.
 	IsDisputed func() bool
 	// CompareReplica holds the committed records here against those of the other replicas. May be nil.

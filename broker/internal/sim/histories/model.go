@@ -65,6 +65,8 @@ type log struct {
 	ever []*entry
 	// start and end are the largest earliest and latest offsets that a client was told.
 	start, end int64
+	// stable is the largest latest offset that a read_committed client was told.
+	stable int64
 	// positions are the least that each group's committed offset may be.
 	positions map[string]int64
 	// rewinds counts how often one of them was lowered.
@@ -105,6 +107,7 @@ func (l *log) loseFrom(offset int64) {
 		return e.offset >= offset || e.offset == unknownOffset || mayLoseMarker
 	})
 	l.start, l.end = min(l.start, offset), min(l.end, offset)
+	l.stable = 0
 	l.producers = nil
 	l.losses++
 }
@@ -181,6 +184,7 @@ func (t *topic) clone() *topic {
 		one := *l
 		one.claims, one.ever, one.positions = maps.Clone(l.claims), slices.Clone(l.ever), maps.Clone(l.positions)
 		one.producers, one.committedEpoch = nil, 0 // A copy does not know the clients of its original.
+		one.stable = 0
 		c.logs = append(c.logs, &one)
 	}
 	if t.follows != nil {

@@ -86,7 +86,6 @@ func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.T
 	t.touched[tiering], t.touched[compaction] = t.wasTiered, t.wasCompacted
 	for _, n := range im.SortedNodes() {
 		on := actual.On(n.ID)
-		s.isFlushLax = s.isFlushLax || !on.FlushSync()
 		if on.Deletes() {
 			t.retention = t.retention.and(retention{on.RetentionMs(), on.RetentionBytes()})
 		}
@@ -167,6 +166,7 @@ func (h *history) lose(s *site, name string, partition int, from int64) {
 		t.losses++
 		t.queue = nil
 	case strings.HasSuffix(name, "__consumer_offsets"):
+		s.offsetLosses++
 		for _, group := range allGroups {
 			h.forgetPositions(s, group)
 		}

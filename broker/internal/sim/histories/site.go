@@ -45,8 +45,8 @@ type site struct {
 	topics []*topic
 	// expected makes the models of topics that a command under way may create, by their full names.
 	expected map[string]func() *topic
-	// isFlushLax says that some topic has not synced before it acknowledged, so that a power loss may cost records.
-	isFlushLax bool
+	// offsetLosses counts how often a command has given up records of the groups' topic.
+	offsetLosses int
 	// areSchemasLost says that the registry has lost schemas, as a command said it would.
 	areSchemasLost bool
 	// lostObjects were taken out of the store behind the brokers' backs.

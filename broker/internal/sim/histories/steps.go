@@ -42,12 +42,14 @@ const (
 	firewalls    feature = "firewalls"
 	floods       feature = "floods"
 	rebuilds     feature = "rebuilds"
+	unsynced     feature = "unsynced"
+	lagging      feature = "lagging"
 )
 
 var allFeatures = []feature{
 	racks, tiering, compaction, deletion, transactions, schemas, acls, standbys, backups, scaling, moves, outages,
 	recoveries, snapshots, stores, settings, positions, upgrades, retries, members, shares, mqtt, limits,
-	damage, slowness, fullDisks, firewalls, floods, rebuilds,
+	damage, slowness, fullDisks, firewalls, floods, rebuilds, unsynced, lagging,
 }
 
 // faultFeatures are those whose steps happen to a cluster, as opposed to what its operator does.

@@ -30,13 +30,17 @@ func init() {
 	)
 }
 
-// crash takes a machine out in a way that is drawn. None loses what the machine has acknowledged.
+// crash takes a machine out in a way that is drawn. None loses what the machine has synced.
 func (h *history) crash(s *site, m *machine) {
 	how, seed := h.dice.IntN(4), h.dice.Uint64()
-	if how > 0 || s.isFlushLax {
+	if how > 0 {
 		h.stop(s, m, how == 1)
 		return
 	}
+	h.cutPower(s, m, seed)
+}
+
+func (h *history) cutPower(s *site, m *machine, seed uint64) {
 	h.stage.Sayf("operator: %v loses its power", m)
 	h.takeOut(s, m, func() func() {
 		m.PowerOff(seed)
@@ -206,7 +210,7 @@ func (p partition) followers() []model.NodeID {
 
 // recoverCluster loses most voters for ever.
 func recoverCluster(h *history, s *site) bool {
-	if len(s.voters()) < 2 || s.isFlushLax {
+	if len(s.voters()) < 2 {
 		return false
 	}
 	h.settle(s)
@@ -233,7 +237,7 @@ func recoverCluster(h *history, s *site) bool {
 // loseReplicas loses the machines of all replicas of a partition for ever, while the quorum lives. The operator has
 // the partition begin again, and then does what health advises.
 func loseReplicas(h *history, s *site) bool {
-	if s.isFlushLax || s.Image().Level < metadata.Level4 {
+	if s.Image().Level < metadata.Level4 {
 		return false
 	}
 	h.settle(s)

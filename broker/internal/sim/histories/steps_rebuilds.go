@@ -25,7 +25,7 @@ func stayDown(h *history, s *site) bool {
 		return false
 	}
 	h.may(s, line("cluster balancing %s --rebuild-after %v", pick(h, []string{"on", "joined"}), after)...)
-	h.stop(s, m, s.isFlushLax || h.oneIn(2))
+	h.stop(s, m, h.oneIn(2))
 	h.meanwhile(s)
 	isRebuilding := func() string {
 		return lacking(slices.ContainsFunc(s.Image().LiveOperations(), (*metadata.Operation).IsRebuild))

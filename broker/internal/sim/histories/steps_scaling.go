@@ -126,7 +126,7 @@ func replaceBroker(h *history, s *site) bool {
 		return false
 	}
 	old := s.machineOf(n.ID)
-	if h.oneIn(2) && s.keepsQuorum(old) && !s.isFlushLax && len(alone(im, n.ID)) == 0 {
+	if h.oneIn(2) && s.keepsQuorum(old) && len(alone(im, n.ID)) == 0 {
 		h.stage.Sayf("operator: %v is lost with its disk", old)
 		s.retire(old)
 	}

@@ -341,8 +341,13 @@ func (h *history) watchOffsets(s *site, m *machine) {
 	}
 	im, hushed := n.Image(), h.traffic.hushed
 	name, timestamp, bound := "latest", int64(latest), func(l *log) *int64 { return &l.end }
-	if h.traffic.dice.IntN(3) == 0 {
+	isCommitted := false
+	switch h.traffic.dice.IntN(3) {
+	case 0:
 		name, timestamp, bound = "earliest", earliest, func(l *log) *int64 { return &l.start }
+	case 1:
+		isCommitted = true
+		name, bound = "last stable", func(l *log) *int64 { return &l.stable }
 	}
 	led := slices.DeleteFunc(s.partitions(), func(p partition) bool {
 		actual := im.Partition(p.id())
@@ -353,7 +358,7 @@ func (h *history) watchOffsets(s *site, m *machine) {
 	}
 	p := led[h.traffic.dice.IntN(len(led))]
 	before := *bound(p.log())
-	got, err := h.listOffset(m, p, timestamp, false)
+	got, err := h.listOffset(m, p, timestamp, isCommitted)
 	if err != nil || hushed != h.traffic.hushed || p.topic.mayGo {
 		return
 	}

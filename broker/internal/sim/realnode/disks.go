@@ -121,7 +121,7 @@ func (c *cluster) compareCopies(im *metadata.Image, p *metadata.Partition, ids m
 	}
 	for _, one := range copies {
 		sum, err := checksum(one.log, from, to)
-		if errors.As(err, new(*segment.CorruptError)) && one.machine.wasDamaged() {
+		if errors.As(err, new(*segment.CorruptError)) && one.machine.wasDamaged(p.ID) {
 			continue // nobody read the flipped byte so far, and whoever does is told
 		}
 		if err != nil {

@@ -217,9 +217,6 @@ func harmDisk(change func(t *trouble, by int)) func(*cluster, fault) func() {
 // again before its node was started anew, which the operator does.
 func failDisk(c *cluster, f fault) func() {
 	m := c.machine(f.target)
-	m.mu.Lock()
-	m.failed = true
-	m.mu.Unlock()
 	m.harm(func(t *trouble) { t.failing++ })
 	return func() {
 		m.harm(func(t *trouble) { t.failing-- })
@@ -237,7 +234,7 @@ func flipByte(c *cluster, f fault) func() {
 	m.mu.Unlock()
 	if name := flip(disk, rand.New(rand.NewPCG(f.seed, 1))); name != "" {
 		m.mu.Lock()
-		m.damaged = true
+		m.flipped = name
 		m.mu.Unlock()
 		c.sayf("%v has a flipped byte in %s", m, name)
 	}

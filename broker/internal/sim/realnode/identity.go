@@ -180,7 +180,7 @@ func restoreSnapshot(c *cluster, f fault) func() {
 			}
 		}
 		m.mu.Lock()
-		m.disk, m.damaged, m.behind = snapshot, true, true
+		m.disk, m.behind = snapshot, true
 		m.applyTrouble()
 		m.mu.Unlock()
 		c.sayf("%v has its snapshot back", m)

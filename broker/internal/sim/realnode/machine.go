@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/controlplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/node"
 	"github.com/ister-mq/ister/broker/internal/sim/seeded"
 	"github.com/ister-mq/ister/broker/internal/sim/simnet"
@@ -24,6 +27,9 @@ const (
 	// restartPause is how long a program that ended by itself waits to be started
 	// again, as an init system does.
 	restartPause = time.Second
+	// Some seeds have a journal so small that its two files keep taking turns.
+	tinyJournalOneIn = 3
+	tinyJournalBytes = 24 << 10
 )
 
 // machine is one computer with one disk, on which one node is kept running.
@@ -43,8 +49,7 @@ type machine struct {
 	lost    bool     // never started again
 	claimed bool     // the operator replaces or removes its node, once in a run
 	refusal error    // why the node does not want to run again
-	damaged bool     // a byte was flipped on its disk
-	failed  bool     // its disk has returned I/O errors
+	flipped string   // where a byte was flipped on its disk, beginning with the file's path
 	behind  bool     // its disk was restored from a snapshot, and has not caught up
 	trouble trouble
 	// processes are all that were ever started. One that is stopping is no longer m.process.
@@ -66,6 +71,8 @@ type trouble struct {
 	failing int           // faults that fail its writes and syncs
 	hung    int           // faults that let no sync return
 	slow    time.Duration // added to each sync
+	// slowRaft is added to each sync of raft's files.
+	slowRaft time.Duration
 }
 
 func (t trouble) any() bool { return t != trouble{} }
@@ -161,6 +168,9 @@ func (p *process) runOnce() error {
 		Timing:     p.machine.cluster.plan.timing, InternalPartitions: p.machine.cluster.plan.internal,
 	}
 	options = node.WithAdjustedQuorum(p.adjustQuorum, options)
+	if p.machine.cluster.setup.Seed%tinyJournalOneIn == 0 {
+		options = node.WithJournalBytes(tinyJournalBytes, options)
+	}
 	n, err := node.Start(p.machine.config, node.WithMoveLimits(p.machine.cluster.plan.moveLimits, options))
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
@@ -291,6 +301,9 @@ func (p *process) beforeIO(op vfs.Op, name string) {
 	if op != vfs.OpSync && op != vfs.OpSyncDir {
 		return // the page cache takes the rest at once
 	}
+	if isRaftFile(name) {
+		t.slow += t.slowRaft
+	}
 	if t.slow > 0 {
 		_ = sleep.For(p.ctx, t.slow)
 	}
@@ -415,16 +428,11 @@ func (m *machine) becomeRemoved() {
 	m.gone = true
 }
 
-func (m *machine) wasDamaged() bool {
+// wasDamaged reports that a byte was flipped in the machine's replica of a partition.
+func (m *machine) wasDamaged(id model.Partition) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.damaged
-}
-
-func (m *machine) hadDiskErrors() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.failed
+	return strings.HasPrefix(m.flipped, path.Join(dataDir, "logs", id.String())+"/")
 }
 
 func (m *machine) isRemoved() bool {

@@ -73,9 +73,11 @@ func (m *machine) failRaftCall(n int) {
 	m.raftCallsLeft = n
 }
 
+func isRaftFile(name string) bool { return strings.HasPrefix(name, path.Join(dataDir, "raft")) }
+
 // isFailingRaftCall counts a write or a sync, with m.mu held.
 func (m *machine) isFailingRaftCall(name string) bool {
-	if m.raftCallsLeft == 0 || !strings.HasPrefix(name, path.Join(dataDir, "raft")) {
+	if m.raftCallsLeft == 0 || !isRaftFile(name) {
 		return false
 	}
 	m.raftCallsLeft--

@@ -39,6 +39,12 @@ func (m Machine) SlowDisk(by time.Duration) (end func()) {
 	return func() { m.machine.harm(func(t *trouble) { t.slow -= by }) }
 }
 
+// SlowMetadata is SlowDisk for the metadata log alone.
+func (m Machine) SlowMetadata(by time.Duration) (end func()) {
+	m.machine.harm(func(t *trouble) { t.slowRaft += by })
+	return func() { m.machine.harm(func(t *trouble) { t.slowRaft -= by }) }
+}
+
 // SlowLink delays what the machine sends to another, until end is called.
 func (m Machine) SlowLink(to Machine, by time.Duration) (end func()) {
 	network := m.machine.cluster.net

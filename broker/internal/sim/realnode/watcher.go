@@ -304,13 +304,11 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 		if model.HasNode(p.Replicas, id) {
 			holders |= 1 << i
 			// Where the damaged copy is the only one in sync that runs, it must not lead, or nobody can copy from it.
-			// Nor may a log that recovery cut after an I/O error: it waits to be compared with the other members'.
-			// After a power cut it does so too, as does a restarted leader that gave way to a longer follower. That
-			// lasts as long as one of them is away (decisions 6 and 18).
+			// Nor may a log that recovery cut, or a restarted leader that gave way to a longer follower. It waits to be
+			// compared with the other members, as long as one of them is away (decisions 6 and 18).
 			impairment := p.Impairment(id)
-			inDoubt := impairment != nil && impairment.State == metadata.CopyCut &&
-				(m.hadDiskErrors() || hasAbsentMember(im, p, machines, core))
-			inSync = inSync || model.HasNode(p.ISR, id) && !m.wasDamaged() && !inDoubt
+			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && hasAbsentMember(im, p, machines, core)
+			inSync = inSync || p.Member(id) && !m.wasDamaged(p.ID) && !inDoubt
 		}
 	}
 	if !inSync || bits.OnesCount(holders) < im.MinISR(p) {

@@ -33,6 +33,7 @@ aspects:
       - {id: source, title: Kill the one that leaves, broker.kill: "${cluster.names[1]}"}
       - {id: left, title: Wait until it is removed, cluster.decommission: {brokers: ["${cluster.names[1]}"]}, otherwise: "`ister admin cluster moves` shows what waits, and for what"}
       - {id: during, title: Look at the load meanwhile, load.during: {step: source, settle: 500ms}}
+      - {id: shared, title: Wait until the spare one has its share, admin: cluster members, until: {that: 'all(json.members, .goal == "")', within: 60s}}
       - {id: status, title: Wait for full replication, cluster.status: {}, until: {that: under_replicated == 0, within: 30s}}
       - {id: after, title: Let the load go on, load.wait: "${params.topics * 5}"}
       - {id: same, title: Compare the replicas again, replicas.verify: {}, until: {that: unknown == 0, every: 1s, within: 30s}, otherwise: "`ister admin verify` names the offsets that differ"}

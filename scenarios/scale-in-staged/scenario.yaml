@@ -37,12 +37,14 @@ aspects:
       - {id: thawed, title: Thaw it, broker.unpause: {}}
       - {id: back, title: Take it back, cluster.scale_in: {node_id: "${cluster.node_ids[3]}", step: cancel}}
       - {id: status_back, title: Wait for full replication, cluster.status: {}, until: {that: under_replicated == 0, within: 30s}}
+      - {id: freeze, title: Look at the load while it was frozen, load.during: {step: unknown, settle: 1s}}
     criteria:
       - {id: ready, title: nothing stands in the way, that: checked.ready == true, detail: "${checked.first}"}
       - {id: led, title: partitions that it leads after the drain, that: quiet.leaders == 0}
       - {id: unsafe, title: a frozen broker is called safe to remove, that: unknown.safe == false}
       - {id: named, title: blockers while it is frozen, that: unknown.blockers >= 2, detail: "${unknown.codes}"}
       - {id: in_time, title: "time of that answer, ms", that: unknown.took_ms < 3000}
+      - {id: freeze_gap, title: "produce gap while it was frozen, ms", that: freeze.produce_gap_ms < 10000}
       - {id: active, title: its state after it was taken back, that: back.state == "active"}
 
   - id: leave

@@ -438,7 +438,8 @@ var verbStepDown = verb[stepDown, nothing]{
 		term.contact(r.Node).stopping = r.Epoch
 		term.mu.Unlock()
 		err := term.submit(ctx, &metadata.FenceNode{ID: r.Node, Epoch: r.Epoch, Reason: "the node stops"}).err
-		term.hasStop.Store(true) // After the fence, or the node itself could get leaderships back.
+		// After the fence, or the node itself could get leaderships back.
+		term.hasStop.Store(true)
 		if err == nil && !term.propagated(ctx, r.Node) { // or it would stop while it leads
 			err = refusal.New(refusal.OutcomeUnknown, r.Node, "the node is fenced, and may still lead", "retry")
 		}

@@ -1,9 +1,6 @@
 package bandwidth
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 const (
 	// usablePart of a capacity is the limit. The rest lets the queue of a burst drain.
@@ -92,7 +89,8 @@ func (d *direction) noteQueue(delay, target, noise time.Duration) {
 
 // onLink also counts how often probes wait. A shallow buffer drops packets before its queue reaches the target.
 func (d *direction) onLink() pressure {
-	return max(d.queue, pressure(math.Pow(d.busy/busyTarget, 3)))
+	often := pressure(d.busy / busyTarget)
+	return max(d.queue, often*often*often)
 }
 
 // adjust moves the limit, once in each tick. first is the allowance with which new work begins, or 0 for any.

@@ -122,10 +122,10 @@ func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {
 
 // firstAllowance is for a link of unknown speed: the least turn in each usual commit.
 func (b *Budget) firstAllowance() float64 {
-	if b.sent.waits.usual == 0 {
+	if b.sent.waits.least == 0 {
 		return 0
 	}
-	return TurnMin / b.sent.waits.usual.Seconds()
+	return TurnMin / b.sent.waits.least.Seconds()
 }
 
 // NeedsProbes reports that each tick needs new probes. Otherwise one a second is enough while there are writers.

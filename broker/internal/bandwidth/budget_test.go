@@ -99,3 +99,39 @@ func TestLightLoadDoesNotHoldWorkToATrickle(t *testing.T) {
 		t.Errorf("it gets %.2f", part)
 	}
 }
+
+func TestWorkBesideFewWritesIsAtFullSpeedWithinASecond(t *testing.T) {
+	s := plainShape("replay", 0.0002)
+	s.rate, s.batch, s.sync = 100e6, 100, 5*time.Millisecond
+	w := s.warm(fixedRandom())
+	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
+	w.run(time.Second)
+	before := c.copied
+	w.run(time.Second / 2)
+	if part := 2 * (c.copied - before) / s.rate; part < 0.5 {
+		t.Errorf("it gets %.2f", part)
+	}
+}
+
+// Small uploads go on for ever. The producers' own burst must not count against the next move for their sake.
+func TestTrickleLeavesTheBudgetAsItWouldBeWithout(t *testing.T) {
+	allowanceBeside := func(trickle int) int64 {
+		now := time.Unix(1, 0)
+		b := NewBudget(now, 0)
+		for tick := range 100 {
+			written, commit := 1000, 2*time.Millisecond
+			if isBurst := tick/10 == 2; isBurst {
+				written, commit = 10_000, 50*time.Millisecond
+			}
+			now = now.Add(tickInterval)
+			b.Received(now, Client, written)
+			b.Sent(Client, written)
+			b.Sent(Background, trickle)
+			b.Tick(now, Facts{Commit: commit})
+		}
+		return b.Allowance(now)
+	}
+	if got, want := allowanceBeside(100), allowanceBeside(0); got != want {
+		t.Errorf("it allows %d bytes a second, want %d", got, want)
+	}
+}

@@ -25,7 +25,7 @@ const (
 	steerPart, calmSteers = 0.03, 3
 	// In a calm the allowance grows too, by a boost of so many times itself a second. Delays give little warning, so the
 	// boost is 1 only where the allowance is boostLoads times the clients' rate, which shows that their load is light.
-	boostMin, boostMax, boostLoads = 0.5, 3, 8
+	boostMin, boostMax, boostLoads = 0.5, 10, 8
 	// After a pressure above the target, the boost takes so long to come back.
 	boostReturns = 8 * time.Second
 	// Delays count in full where background work has blamedPart of the bytes.
@@ -105,7 +105,7 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	case p > 1 && d.hasBackground():
 		d.lower(now, took, p)
 	case now.Sub(d.heldAt) < heldLately && d.limit > 0:
-		d.raise(took, p)
+		d.raise(now, took, p)
 	case now.Sub(d.heldAt) > heldLongAgo && !d.hasBackground():
 		d.rest(first)
 	}
@@ -139,10 +139,13 @@ func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 	d.heldAt = now
 }
 
-func (d *direction) raise(took time.Duration, p pressure) {
+func (d *direction) raise(now time.Time, took time.Duration, p pressure) {
 	d.calm = min(1, d.calm+float64(took)/float64(boostReturns))
-	most := min(max(d.allowance()/max(boostLoads*d.rates[Client], 1), boostMin), boostMax)
-	boost := most * d.calm * d.calm * float64(max(0, 1-p/calmBelow))
+	lightness := max(d.allowance()/max(boostLoads*d.rates[Client], 1), boostMin)
+	// A limit that no longer binds must not run far ahead of what is carried.
+	binding := 1 - float64(now.Sub(d.heldAt))/float64(heldLately)
+	most := max(boostMax*binding*binding, boostMin)
+	boost := min(lightness*d.calm*d.calm, most) * float64(max(0, 1-p/calmBelow))
 	d.limit = max(d.limit, d.least())
 	steer := steerPart * (1 + calmSteers*d.calm)
 	d.limit += (steer*float64(max(0, 1-p))*d.limit + boost*d.allowance()) * took.Seconds()

@@ -50,5 +50,6 @@ func (m *meter) tick(took time.Duration) {
 
 func (m *meter) carried() float64 { return m.rates[Client] + m.rates[Exempt] + m.rates[Background] }
 
-// hasBackground reports any work but that of clients.
-func (m *meter) hasBackground() bool { return m.rates[Exempt]+m.rates[Background] > 0 }
+// hasBackground reports work beside that of clients. Less than a turn in a second, such as the uploads of quiet
+// partitions, causes no delay and may never end.
+func (m *meter) hasBackground() bool { return m.rates[Exempt]+m.rates[Background] > TurnMin }

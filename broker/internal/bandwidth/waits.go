@@ -38,8 +38,10 @@ type waits struct {
 	// usual is the wait without background work. Waits that stay long with that work at its floor and room on the
 	// link are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
-	notedAt        time.Time
-	explainedAt    time.Time // when they were last short, or background work could be less
+	// least is usual, or a shorter wait beside background work. A broker that has just joined has seen no other.
+	least       time.Duration
+	notedAt     time.Time
+	explainedAt time.Time // when they were last short, or background work could be less
 }
 
 // note is given the mean wait of a tick, or 0 if nothing has waited.
@@ -67,6 +69,10 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 		w.explainedAt = now
 	case w.pressure < 0:
 		w.excused -= time.Duration(excuseFades * float64(w.excused))
+	}
+	w.least = min(w.least, wait)
+	if isQuiet || w.least == 0 {
+		w.least = w.usual
 	}
 	w.pressure.note(wait-w.usual-w.excused, w.target())
 }

@@ -45,6 +45,7 @@
 //	adopt.go          another member's snapshot in the place of a forked state
 //	succeed.go        a new quorum out of one that lost its majority for ever
 //	transport.go      raft's transport over Streams
+//	departed.go       the transport forgets members that have left
 //	guard.go          bounds on what raft's connections receive
 //	commit_notice.go  early commit notices to followers
 //	store.go          raft's log and stable store on badger

@@ -44,8 +44,8 @@ func newTimers(r *raft.Raft, first timeouts) (*timers, error) {
 }
 
 // findPrivate points to a field that raft does not export.
-func findPrivate[T any](r *raft.Raft, name string, to **T) error {
-	field := reflect.ValueOf(r).Elem().FieldByName(name)
+func findPrivate[Owner, T any](owner *Owner, name string, to **T) error {
+	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
 		return fmt.Errorf("this version of hashicorp/raft has no field %s of type %v; build with that of Ister's go.mod",
 			name, reflect.TypeFor[T]())

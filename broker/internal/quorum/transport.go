@@ -102,6 +102,7 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 // transport is raft's network transport, whose pipelines also tell of commits.
 type transport struct {
 	*raft.NetworkTransport
+	pool    connectionPool
 	notices *notifier
 	hangs   func() bool // the disk does not finish a write
 	leads   func(id raft.ServerID, term uint64) bool

@@ -189,6 +189,7 @@ func (g *Gateway) link(ctx context.Context, id model.NodeID, batchBytes int) (*C
 	g.mu.Lock()
 	l := g.links[key]
 	if l == nil {
+		g.dropDepartedLinks()
 		l = &link{turn: make(chan struct{}, 1)}
 		g.links[key] = l
 	}
@@ -208,4 +209,23 @@ func (g *Gateway) link(ctx context.Context, id model.NodeID, batchBytes int) (*C
 		l.conn, err = g.Dial(ctx, id)
 	}
 	return l.conn, err
+}
+
+// dropDepartedLinks closes the links to removed nodes. The caller is a sender, and holds mu.
+func (g *Gateway) dropDepartedLinks() {
+	im := g.Image()
+	for key, l := range g.links {
+		if im.Tombstones[key.node] == nil {
+			continue
+		}
+		delete(g.links, key)
+		g.senders.Go(func() {
+			// A sender that gets its turn later cannot dial again, since the image no longer has the node's address.
+			l.turn <- struct{}{}
+			defer func() { <-l.turn }()
+			if l.conn != nil {
+				l.conn.Close()
+			}
+		})
+	}
 }

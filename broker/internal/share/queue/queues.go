@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -86,6 +87,9 @@ func (q *Queues) spawnLocked(work func()) bool {
 
 func (q *Queues) callsLocked(node model.NodeID) *nodeCalls {
 	if q.nodes[node] == nil {
+		// Removed nodes go as new ones come. A watch that is under way still has to count itself out.
+		removed := q.cfg.Control.Image().Tombstones
+		maps.DeleteFunc(q.nodes, func(id model.NodeID, c *nodeCalls) bool { return removed[id] != nil && c.watches == 0 })
 		q.nodes[node] = &nodeCalls{slots: make(chan struct{}, callsMax)}
 	}
 	return q.nodes[node]

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/ister-mq/ister/broker/internal/metadata"
@@ -30,6 +31,13 @@ func (b *addressBook) put(node model.NodeID, e addressEntry) {
 		b.entries = map[model.NodeID]addressEntry{}
 	}
 	b.entries[node] = e
+}
+
+// forgetDeparted drops the entries of removed nodes.
+func (b *addressBook) forgetDeparted(im *metadata.Image) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.entries, func(node model.NodeID, _ addressEntry) bool { return im.Tombstones[node] != nil })
 }
 
 // get returns the entry of a node, unless the image has a newer registration.

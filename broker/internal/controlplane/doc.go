@@ -57,6 +57,7 @@
 //	reach.go            links that fail in one direction, and a controller that nobody reaches
 //	links.go            giving the controller role to a voter that reaches more nodes
 //	liveness.go         contacts, probes, fencing and unfencing
+//	departed.go         the controller forgets removed nodes
 //	lifelines.go        the proof that a process has exited, without which a fence waits for the lease
 //	vacancy.go          an election at once when the controller's process is gone
 //	reconcile.go        operations, healing and unfinished membership

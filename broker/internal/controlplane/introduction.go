@@ -164,6 +164,7 @@ func (p *Plane) learnAddress(ctx context.Context, other introduction) error {
 		p.log.Info("node was found at another address", "node", from.Node, "peer", other.Address)
 	}
 	latest = max(latest, from.Epoch)
+	p.addresses.forgetDeparted(im)
 	p.addresses.put(from.Node, addressEntry{address: other.Address, process: from.Process, epoch: latest})
 	return nil
 }

@@ -41,6 +41,7 @@ func (term *controllerTerm) reconcile(ctx context.Context) {
 		term.relieve(ctx, u)
 		if time.Since(reconciled) >= reconcileEvery {
 			term.completeMemberships(ctx)
+			term.forgetDeparted(term.plane.Image())
 			healed = term.heal(ctx, u.index, healed)
 			term.slow.note(term.plane.Image(), term.lagReports())
 			term.prefer(ctx, u, &back)

@@ -130,18 +130,27 @@ func count(loads map[model.NodeID]Load, partitions []*Partition, by int) {
 	for _, p := range partitions {
 		l := loads[p.Leader]
 		l.Leaders += by
-		loads[p.Leader] = l
+		setLoad(loads, p.Leader, l)
 		for _, id := range p.Replicas {
 			l := loads[id]
 			l.Replicas += by
-			loads[id] = l
+			setLoad(loads, id, l)
 		}
 		for _, id := range p.Retiring {
 			l := loads[id]
 			l.Retiring += by
-			loads[id] = l
+			setLoad(loads, id, l)
 		}
 	}
+}
+
+// setLoad keeps no entry for a node that holds nothing, or each removed node would leave one.
+func setLoad(loads map[model.NodeID]Load, id model.NodeID, l Load) {
+	if l == (Load{}) {
+		delete(loads, id)
+		return
+	}
+	loads[id] = l
 }
 
 // PartitionCount is how many partitions there are.

@@ -65,6 +65,9 @@ func (l *Ledger) AddGrowth(node model.NodeID, grown Counts, now time.Time) {
 	from.isGrowthOnly = true
 }
 
+// Forget drops a node that has left the cluster. What it has counted stays.
+func (l *Ledger) Forget(node model.NodeID) { delete(l.sources, node) }
+
 func (l *Ledger) source(node model.NodeID, wasIdle bool) *source {
 	if l.sources[node] == nil {
 		l.sources[node] = &source{wasIdle: wasIdle}

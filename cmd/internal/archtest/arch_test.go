@@ -68,7 +68,7 @@ var layers = [][]string{
 	{"scenarios/internal/explore", "scenarios/internal/dependency", "scenarios/internal/spotcheck"},
 	{"admin/cli", "admin/console", "scenarios/internal/app", "scenarios/internal/load", "scenarios/internal/report", "setups/fault", "setups/attach"},
 	{"internal/feature/devcluster", "setups/container", "setups/netns", "setups/pods", "broker/internal/sim/realnode"}, // which asks for the cluster's health
-	{"broker/internal/sim/histories"},
+	{"broker/internal/sim/histories", "broker/internal/sim/uptime"},
 	{"setups/compose", "broker/internal/sim/realnode/cmd"},
 	{"scenarios/internal/verb", "setups/setuptest"},
 	{"scenarios/internal/run", "scenarios/internal/catalog"},

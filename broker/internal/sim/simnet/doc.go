@@ -20,5 +20,6 @@
 //	network.go     Network: links and their faults, machines and their power
 //	listener.go    listening, accepting, dialing
 //	connection.go  net.Conn and its deadlines
+//	open.go        counting the connections that are not closed
 //	pipe.go        one direction of a connection
 package simnet

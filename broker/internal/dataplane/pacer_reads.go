@@ -59,8 +59,30 @@ type oldReads struct {
 	// wait is the time until the consumer may have a turn, or 0 if it has not had to wait.
 	wait time.Duration
 	turn int
-	// isOverdue lets it have one batch without a turn.
-	isOverdue bool
+	// isProlonged says that the fetch waits beyond its own time. isOverdue lets it have one batch without a turn.
+	isProlonged, isOverdue bool
+}
+
+// Tools take a few empty responses for the end of a log. So a consumer that waits for its turn gets one only after
+// turnWait, and at most emptyMax in a row. A caller without a long poll gets none.
+const turnWait, emptyMax = 5 * time.Second, 2
+
+// prolong is how much longer a fetch waits whose time is up.
+func (f *fetched) prolong(request *dataapi.FetchRequest, waited time.Duration) time.Duration {
+	b := &f.backlog
+	if b.wait == 0 || b.isOverdue || f.hasRecords() {
+		return 0
+	}
+	b.isProlonged = true
+	switch {
+	case waited < turnWait:
+		return turnWait - waited
+	case request.MaxWait > 0 && request.Reader.Empty < emptyMax:
+		request.Reader.Empty++
+		return 0
+	}
+	b.isOverdue = true
+	return storeWaitMax // The batch may be in the remote store.
 }
 
 type oldRead struct {
@@ -71,7 +93,8 @@ type oldRead struct {
 // putsOff notes a partition in which the consumer is behind, and reports that it is to be read after the others.
 func (b *oldReads) putsOff(request *dataapi.FetchRequest, index int, l *local) bool {
 	r := request.Reader
-	if r == nil || b.isClosed {
+	asksForOffsets := request.Partitions[index].MaxBytes <= 0
+	if r == nil || b.isClosed || asksForOffsets {
 		return false
 	}
 	if r.Cursors == nil {
@@ -167,12 +190,13 @@ func (a *pacer) endFetch(request *dataapi.FetchRequest, out *fetched, total int)
 	forgetCursors(request, out.backlog.parts)
 	switch {
 	case old == 0:
-	case out.backlog.isPaced:
+	case out.backlog.turn > 0:
 		a.endTurn(&r.Flow, old)
-	default: // Producers may have begun since the fetch did. A whole response must not become a debt.
+	default: // What had no turn is no debt, or it could hold moves back without a bound.
 		a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Background, old) })
 	}
 	if total > 0 {
+		r.Empty = 0
 		a.noteSent(total - old)
 		a.users.noteRead(request.Client, total)
 	}

@@ -75,6 +75,10 @@ type fetched struct {
 	backlog   oldReads
 }
 
+func (f *fetched) hasRecords() bool {
+	return slices.ContainsFunc(f.results, func(r dataapi.FetchResult) bool { return len(r.Records) > 0 })
+}
+
 func (f *fetched) release() {
 	for i := range f.lent {
 		f.lent[i].put()
@@ -118,7 +122,8 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		if p.collect(request, out) || out.short > 0 { // no wake-up would say that there is memory again
 			return
 		}
-		if request.MaxWait <= 0 && !out.isLoading() && out.backlog.wait == 0 {
+		isDue := request.MaxWait <= 0 || out.backlog.isProlonged
+		if isDue && !out.isLoading() && out.backlog.wait == 0 || out.backlog.isProlonged && out.hasRecords() {
 			return
 		}
 		var turn <-chan time.Time
@@ -142,11 +147,12 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		case <-wait.wake:
 		case <-turn:
 		case <-timer.C:
-			// A caller without a long poll would take no records for the end of the log.
-			if out.backlog.isOverdue = request.MaxWait <= 0 && out.backlog.wait > 0; out.backlog.isOverdue {
-				p.collect(request, out)
+			more := out.prolong(request, limit)
+			if more == 0 {
+				return
 			}
-			return
+			limit += more
+			timer.Reset(more)
 		case <-ctx.Done():
 			return
 		case <-p.ctx.Done():

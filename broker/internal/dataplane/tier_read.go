@@ -86,10 +86,8 @@ func (l *local) readStored(request *dataapi.FetchRequest, place tier.Place, want
 
 // refuseStalled gives a fetch without any record the errors of the store.
 func (f *fetched) refuseStalled(request *dataapi.FetchRequest) {
-	for i := 0; len(f.stalled) > 0 && i < len(f.results); i++ {
-		if len(f.results[i].Records) > 0 {
-			return
-		}
+	if len(f.stalled) == 0 || f.hasRecords() {
+		return
 	}
 	for _, s := range f.stalled {
 		if !errors.Is(s.err, tier.ErrPending) || request.MaxWait <= 0 {

@@ -122,7 +122,7 @@ func (a *pacer) tick(lateness time.Duration) {
 	a.locked(func(b *bandwidth.Budget, now time.Time) {
 		b.Tick(now, facts)
 		a.hasWriters.Store(b.HasWriters(now))
-		isUrgent = b.NeedsProbes()
+		isUrgent = b.NeedsProbes() || a.isCopying(now)
 	})
 	a.users.tick(time.Now())
 	p.metrics.SetClientLoad(a.load().Share())

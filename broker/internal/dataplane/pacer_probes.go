@@ -51,6 +51,16 @@ func (a *pacer) partner(id model.NodeID) *partner {
 	return a.partners[id]
 }
 
+// isCopying reports that a follower wants bytes outside the ISR, also if its offer holds all of them back. Under mu.
+func (a *pacer) isCopying(now time.Time) bool {
+	for _, to := range a.partners {
+		if now.Sub(to.copyingAt) < copyingKept {
+			return true
+		}
+	}
+	return false
+}
+
 // witnessesOf are the live nodes that follow one by id, so that each node answers equally few probes.
 func witnessesOf(im *metadata.Image, self model.NodeID) []model.NodeID {
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(im.Nodes)), func(id model.NodeID) bool {
@@ -72,7 +82,7 @@ func (a *pacer) probe(isUrgent bool) {
 	for _, id := range slices.Sorted(maps.Keys(a.partners)) {
 		to := a.partners[id]
 		isCopying := now.Sub(to.copyingAt) < copyingKept
-		isDue := (isUrgent || isCopying) && !to.hasFailed || now.Sub(to.probedAt) >= calmProbeInterval
+		isDue := isUrgent && !to.hasFailed || now.Sub(to.probedAt) >= calmProbeInterval
 		switch {
 		case to.isProbing:
 		case !isCopying && !model.HasNode(witnesses, id):

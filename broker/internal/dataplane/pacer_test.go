@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/admission"
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/dataapi"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -144,6 +145,47 @@ func TestOldPartitionsKeepTheBoundsOfAFetch(t *testing.T) {
 			})
 		}
 	}
+}
+
+// `ister consume` takes two empty responses within 5 s for the end of a log, and a backup three in a row.
+func TestReaderThatWaitsForItsTurnDoesNotSeemToBeAtTheEnd(t *testing.T) {
+	for _, maxWait := range []time.Duration{100 * time.Millisecond, time.Second, 10 * time.Second, 0} {
+		withOldRecords(t, func(t *testing.T, c *cluster, leader *Plane, ids []model.Partition) {
+			repeat(t, 200*time.Millisecond, func() { c.writeWeakly(ids[2], 1) })
+			repeat(t, tickInterval, func() { leader.pacer.endTurn(new(bandwidth.Flow), pacedCapacity) })
+			c.pass(20 * time.Second)
+			r, empty := newReplayer(ids[0]), 0
+			r.request.MaxWait = maxWait
+			for range 6 {
+				began := time.Now()
+				if r.fetch(t, leader) > 0 {
+					empty = 0
+				} else if empty++; empty == 3 || maxWait == 0 || time.Since(began) < 5*time.Second {
+					t.Fatalf("with a wait of %v, empty response %d came after %v", maxWait, empty, time.Since(began))
+				}
+			}
+			began := time.Now()
+			r.request.Partitions[0].MaxBytes = 0
+			if r.fetch(t, leader); time.Since(began) > 0 {
+				t.Errorf("a fetch that asks only for offsets took %v", time.Since(began))
+			}
+		})
+	}
+}
+
+func TestLeaderWithoutProducersKeepsAskingForOffers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newDistantCluster(t, 2, 0, declareCapacity)
+		a := c.nodes[0].plane.pacer
+		a.mu.Lock()
+		to := a.partner(2)
+		to.copyingAt = time.Now()
+		to.offer.rate.Store(1)
+		a.mu.Unlock()
+		testwait.Within(time.Second, tickInterval)(t, "the idle follower has lifted its offer", func() bool {
+			return to.offer.rate.Load() == 0
+		})
+	})
 }
 
 func TestReturningReplicaWaitsForClientsUnlessItIsNeeded(t *testing.T) {

@@ -124,8 +124,12 @@ func newestWith(recent []*Manifest, wanted []string) (*Manifest, error) {
 	for _, older := range slices.Backward(recent[first+1:]) {
 		var lacking []string
 		for _, t := range older.Topics {
-			if t.isAmong(wanted) && !has[t.Name] {
+			switch {
+			case !t.isAmong(wanted):
+			case !has[t.Name]:
 				lacking = append(lacking, t.Name)
+			case slices.ContainsFunc(newest.Topics, t.reachesBeyond):
+				lacking = append(lacking, "the end of "+t.Name)
 			}
 		}
 		if len(lacking) > 0 {
@@ -133,4 +137,15 @@ func newestWith(recent []*Manifest, wanted []string) (*Manifest, error) {
 		}
 	}
 	return newest, nil
+}
+
+// reachesBeyond reports that a topic has later offsets than it has in another backup. A leader that restarts below
+// min ISR may know of fewer committed records than it did before.
+func (t Topic) reachesBeyond(other Topic) bool {
+	for i := range min(len(t.Partitions), len(other.Partitions)) {
+		if t.ID == other.ID && t.Name == other.Name && t.Partitions[i].End > other.Partitions[i].End {
+			return true
+		}
+	}
+	return false
 }

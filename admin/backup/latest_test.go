@@ -56,6 +56,17 @@ func TestLatestIsNeverABackupThatLacksWantedTopics(t *testing.T) {
 	}
 }
 
+func TestLatestIsNeverAnIncompleteBackupThatEndsBeforeAnOlderOne(t *testing.T) {
+	upTo := func(end int64) []Topic { return []Topic{{Name: "a", ID: "1", Partitions: []Partition{{End: end}}}} }
+	older := &Manifest{ID: idAt(0), Whole: true, Topics: upTo(1000)}
+	for _, end := range []int64{900, 1000, 1100} {
+		_, err := newestWith([]*Manifest{{ID: idAt(1), Topics: upTo(end)}, older}, nil)
+		if client.IsReason(err, ReasonAmbiguous) != (end < 1000) {
+			t.Errorf("with the end %d: %v", end, err)
+		}
+	}
+}
+
 func TestBackupSaysThatItLacksWhatItsMakerMayNotSee(t *testing.T) {
 	hidden := int32(2)
 	listed := &adminv1.ListTopicsResponse{Topics: []*adminv1.Topic{{Name: "/default/a"}}, Hidden: &hidden}

@@ -175,7 +175,8 @@ var ownBrokerKeys = []BrokerKey{
 
 	brokerInt(BrokerReplicaLagMax, "2000", 500,
 		"Milliseconds that a follower may be behind before its leader takes it out of the ISR; five times as many if "+
-			"min ISR needs it. Writes wait that long for a follower that hangs. Needs format level 5.").since(Level5),
+			"min ISR needs it. Writes wait that long for a follower that hangs. A needed follower that keeps copying gets "+
+			"15 times as many. Needs format level 5.").since(Level5),
 
 	brokerInt("background.threads", "10", 1, noThreads),
 	brokerInt("log.cleaner.threads", "1", 0, "No effect: a broker compacts one log at a time."),

@@ -75,7 +75,14 @@ func (l *Leader) Propose(now time.Time) (Proposal, bool) {
 }
 
 // stallLags is how many times the longest lag a member may be behind where the ISR would fall below min ISR without it.
-const stallLags = 5
+// While its log keeps growing, that is slowLags, which gives Kafka's default of 30 s.
+const stallLags, slowLags = 5, 15
+
+// isAwaited reports that a member which has fallen behind still has time, should min ISR need it.
+func (l *Leader) isAwaited(f *follower, now time.Time) bool {
+	behind, isGrowing := now.Sub(f.caughtUpAt), now.Sub(f.advancedAt) <= stallLags*l.lagMax
+	return behind <= stallLags*l.lagMax || isGrowing && behind <= slowLags*l.lagMax
+}
 
 // isStalled reports that the ISR has min ISR with the members that pause, and not without them. To drop them would
 // commit nothing sooner. It would turn the producers' waits into refusals, after which those without idempotence
@@ -95,14 +102,14 @@ func (l *Leader) isStalled(now time.Time) bool {
 func (l *Leader) IsBlocked(now time.Time) bool {
 	return l.UnderMinISR() || slices.ContainsFunc(l.assigned.ISR, func(id model.NodeID) bool {
 		f := l.followers[id]
-		return f != nil && !l.keepsUp(f, now) && now.Sub(f.caughtUpAt) > stallLags*l.lagMax
+		return f != nil && !l.keepsUp(f, now) && !l.isAwaited(f, now)
 	})
 }
 
 // isPausing reports a member of the ISR that has fallen behind a short while ago, and has nothing else against it.
 func (l *Leader) isPausing(id model.NodeID, now time.Time) bool {
 	f, a := l.followers[id], &l.assigned
-	return f != nil && !l.keepsUp(f, now) && now.Sub(f.caughtUpAt) <= stallLags*l.lagMax && a.Eligible[id] != 0 &&
+	return f != nil && !l.keepsUp(f, now) && l.isAwaited(f, now) && a.Eligible[id] != 0 &&
 		model.HasNode(a.ISR, id) && !model.HasNode(a.Suspects, id) && !model.HasNode(a.Broken, id)
 }
 

@@ -60,6 +60,7 @@ type follower struct {
 	epoch         model.NodeEpoch
 	end           model.Offset
 	caughtUpAt    time.Time // when it last had all that the leader had
+	advancedAt    time.Time // when its end last grew
 	askedAt       time.Time
 	askedEnd      model.Offset // the leader's log end at askedAt
 	start         model.Offset
@@ -151,7 +152,9 @@ func (l *Leader) Fetched(node model.NodeID, epoch model.NodeEpoch, end model.Off
 		}
 		*f = again
 	}
-	f.end = max(f.end, min(end, l.logEnd))
+	if end = min(end, l.logEnd); end > f.end {
+		f.end, f.advancedAt = end, now
+	}
 	switch {
 	case f.end >= l.logEnd:
 		f.caughtUpAt = now

@@ -62,7 +62,7 @@ func (l *local) rollExpired(age time.Duration, bytes int64) (err error) {
 	case age >= 0:
 		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
 		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
-		isRolled, err = l.log.Roll(age)
+		isRolled, err = l.log.Roll(max(age, l.plane.segmentAgeMin()))
 	}
 	if isRolled {
 		l.activate()
@@ -129,7 +129,7 @@ const segmentsPerRound = 100
 // closeSegments begins a new segment where the active one is older than segment.ms, also in logs that nobody
 // writes to.
 func (p *Plane) closeSegments() {
-	begun := 0
+	begun, ageMin := 0, p.segmentAgeMin()
 	for _, l := range p.active() {
 		if begun == segmentsPerRound {
 			return
@@ -138,7 +138,7 @@ func (p *Plane) closeSegments() {
 		var err error
 		if !l.dropped && l.offline == nil && l.log != nil && l.changing == nil {
 			var rolled bool
-			rolled, err = l.log.Roll(l.settings.Load().segmentAge)
+			rolled, err = l.log.Roll(max(l.settings.Load().segmentAge, ageMin))
 			if rolled {
 				begun++
 				l.activate()

@@ -19,3 +19,16 @@ func (c *Config) stallAfter() time.Duration {
 	}
 	return c.StallAfter + changeSyncs*sync
 }
+
+// A segment costs about a dozen syncs from its creation to its deletion, and a follower's rounds wait for some of them.
+// So where a sync takes slowSync or more, a segment stays open for segmentSyncs of them.
+const slowSync, segmentSyncs = 100 * time.Millisecond, 50
+
+// segmentAgeMin is the age below which no segment is closed for the time that has passed.
+func (p *Plane) segmentAgeMin() time.Duration {
+	sync := p.checks.syncs.typical(time.Now())
+	if sync == nil || *sync < slowSync {
+		return 0
+	}
+	return segmentSyncs * *sync
+}

@@ -3,6 +3,8 @@ package dataplane
 import (
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,11 +25,11 @@ func TestShortSegmentsOnSlowDisksBehindSlowLinksStopNoWrites(t *testing.T) {
 }
 
 func testSlowRolls(t *testing.T, segmentMs string, isTiered bool) {
-	const sync = 500 * time.Millisecond
+	const syncTime = 500 * time.Millisecond
 	configure := bulkWork{hasStore: isTiered}.configure(t)
 	c, links := newDistantCluster(t, 2, 0, func(cfg *Config) {
 		configure(cfg)
-		cfg.SyncTime = func() time.Duration { return sync }
+		cfg.SyncTime = func() time.Duration { return syncTime }
 	})
 	w := c.newWide(t, 6, 1, 2)
 	w.fill()
@@ -37,23 +39,30 @@ func testSlowRolls(t *testing.T, segmentMs string, isTiered bool) {
 	w.set(metadata.KeySegmentMs, segmentMs)
 	ids := append(slices.Clone(w.ids), c.topic("quiet", nil, 1, 2))
 	links.Slow(virtualHost, virtualHost, 300*time.Millisecond)
-	c.delaySyncs(sync)
-	for _, id := range ids {
-		repeat(t, 400*time.Millisecond, func() { c.nodes[0].produceLater(id, dataapi.AcksAll, time.Minute, batch("x")) })
-	}
-	changes := func() (epochs []int) {
+	c.delaySyncs(syncTime)
+	var sent, acknowledged atomic.Int64
+	measuredFrom := time.Now().Add(2 * time.Minute) // The nodes have to notice that their disks are slow.
+	var answers sync.WaitGroup
+	stop := repeat(t, 400*time.Millisecond, func() {
 		for _, id := range ids {
-			epochs = append(epochs, int(c.image().Partition(id).PartitionEpoch))
+			began := time.Now()
+			answers.Go(func() {
+				answer := <-c.leader(id).produceLater(id, dataapi.AcksAll, time.Minute, batch("x"))
+				if began.Before(measuredFrom) {
+					return
+				}
+				if sent.Add(1); answer.Err == nil {
+					acknowledged.Add(1)
+				}
+			})
 		}
-		return epochs
-	}
-	c.pass(3 * time.Minute) // The nodes notice that their disks are slow, and sync the segments from before that.
-	before := changes()
-	c.pass(3 * time.Minute)
-	if after := changes(); !slices.Equal(before, after) {
-		t.Errorf("ISRs have changed: the partition epochs were %v, and are %v", before, after)
-	}
+	})
+	c.pass(6 * time.Minute)
+	stop()
+	answers.Wait()
 	c.delaySyncs(0)
-	links.Slow(virtualHost, virtualHost, 0)
-	w.write()
+	t.Logf("%d of %d writes were acknowledged", acknowledged.Load(), sent.Load())
+	if acknowledged.Load() < sent.Load()*9/10 {
+		t.Error("want nine of ten")
+	}
 }

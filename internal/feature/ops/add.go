@@ -196,11 +196,29 @@ func (c Cluster) WaitInService(ctx context.Context, id int32) error {
 	const unfinished = "the broker is in service, and the controller still chooses who votes"
 	return c.Until(ctx, unfinished, func() (bool, string, error) {
 		s, err := c.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})
-		// An even number is no goal: it survives no more losses than the odd one below.
-		reachable := min(int(s.GetWantedVoters()), len(s.GetVoters())+len(s.GetLearners()))
-		areEnough := len(s.GetVoters()) >= reachable-(reachable+1)%2
-		return areEnough && !s.GetMembershipChangePending(), "", err
+		if err != nil {
+			return false, "", err
+		}
+		r, err := c.Cluster.ListMembers(ctx, &adminv1.ListMembersRequest{})
+		return haveEnoughVoters(r.GetMembers(), int(s.GetWantedVoters())) && !r.GetMembershipChangePending(), "", err
 	})
+}
+
+// haveEnoughVoters reports that the controller has no learner left to promote.
+func haveEnoughVoters(members []*adminv1.Member, wanted int) bool {
+	voters, candidates := 0, 0
+	for _, m := range members {
+		switch {
+		case m.GetGoal() == "leave" || m.GetState() == adminv1.Node_LEAVING:
+		case m.GetRole() == adminv1.Member_VOTER:
+			voters++
+		case m.GetRole() == adminv1.Member_LEARNER && !m.GetFenced() && m.GetState() != adminv1.Node_JOINING:
+			candidates++
+		}
+	}
+	// An even number is no goal: it survives no more losses than the odd one below.
+	reachable := min(wanted, voters+candidates)
+	return voters >= reachable-(reachable+1)%2
 }
 
 // SkippedByOutage lists the findings about partitions that a new broker cannot get, since other replicas are down.

@@ -105,3 +105,21 @@ func TestAJoinWaitsForTheShareThatARunningOperationHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestAdditionWaitsOnlyForLearnersThatCanBePromoted(t *testing.T) {
+	voter := &adminv1.Member{Role: adminv1.Member_VOTER, State: adminv1.Node_ACTIVE}
+	added := &adminv1.Member{Role: adminv1.Member_LEARNER, State: adminv1.Node_ACTIVE}
+	for other, waits := range map[*adminv1.Member]bool{
+		{State: adminv1.Node_ACTIVE}:                  true,
+		{State: adminv1.Node_DRAINED}:                 true,
+		{State: adminv1.Node_ACTIVE, Fenced: true}:    false,
+		{State: adminv1.Node_JOINING}:                 false,
+		{State: adminv1.Node_LEAVING}:                 false,
+		{State: adminv1.Node_DRAINING, Goal: "leave"}: false,
+	} {
+		other.Role = adminv1.Member_LEARNER
+		if haveEnoughVoters([]*adminv1.Member{voter, voter, voter, added, other}, 5) == waits {
+			t.Errorf("beside %v, want a wait: %v", other, waits)
+		}
+	}
+}

@@ -507,7 +507,7 @@ type answerOf struct {
 // latest checks an answer against those that were given before the question.
 func (c *checker) latest(by *consumer, from *node, before, now answerOf) {
 	g := c.ledger(by.partition)
-	if g.lossy || now.epoch < before.epoch {
+	if g.lossy {
 		return
 	}
 	if now.end < before.end {

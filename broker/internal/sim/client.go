@@ -67,10 +67,13 @@ func (c *producer) run() {
 	}
 }
 
+// spareIDs begins the block that stands for those which real nodes keep for times without a controller.
+const spareIDs = 1 << 40
+
 func (c *producer) allocate() {
 	c.pid = -1
 	c.s.propose(nil, &metadata.AllocateProducers{Node: 1, Count: 1}, func(result any, err error) {
-		c.pid = 0
+		c.pid = spareIDs + model.ProducerID(c.number)
 		if r, ok := result.(*metadata.ProducersResult); ok && err == nil {
 			c.pid = r.First
 		}
@@ -230,7 +233,10 @@ func (c *consumer) run() {
 			return
 		}
 		if latest {
-			if end, err := l.replica.LatestOffset(); err == nil {
+			// This stands for the data plane, which confirms a leader before it answers.
+			p := c.s.quorum.image().Partition(c.partition)
+			isConfirmed := p != nil && p.LeaderEpoch == l.replica.LeaderEpoch()
+			if end, err := l.replica.LatestOffset(); err == nil && isConfirmed {
 				now := answerOf{l.replica.LeaderEpoch(), end}
 				answer(func() { c.s.check.latest(c, to, told, now) })
 			}

@@ -115,9 +115,6 @@ func (s *Sim) loseQuorum() bool {
 		if c.gone || p == nil || p.Leader == model.NoNode || slices.ContainsFunc(p.ISR, func(id model.NodeID) bool { return !s.node(id).up() }) {
 			continue
 		}
-		if c.idempotent && c.pid <= 0 {
-			continue // it waits for a producer id; real nodes keep a spare block of them
-		}
 		if s.now.Sub(c.ackedAt) > time.Second {
 			s.fail("available", "without a quorum, producer %d of %s makes no progress since %v: %v; leader %d, ISR %v of %v",
 				c.number, short(c.partition), c.ackedAt.Sub(s.start), c.trouble(), p.Leader, p.ISR, p.Replicas)

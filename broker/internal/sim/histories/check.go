@@ -198,14 +198,11 @@ func (h *history) judgeRecord(p partition, r *kgo.Record) *entry {
 
 // isCompactedAway reports whether compaction may have taken a record. It fails for a key that has outlived its tombstone.
 func (h *history) isCompactedAway(p partition, e *entry, seen map[*entry]bool) bool {
-	ofKey := xslices.Filter(p.log().ever, func(other *entry) bool {
-		return other.key == e.key && other != e && !other.isUncommitted()
-	})
-	mayBeLater := func(other *entry) bool { return other.offset > e.offset || other.offset == unknownOffset }
-	if slices.ContainsFunc(ofKey, mayBeLater) {
+	if p.log().mayBeOverwritten(e) {
 		return true
 	}
-	older, isThere := xslices.Find(ofKey, func(other *entry) bool { return seen[other] && other.value != nil })
+	isKeptValue := func(other *entry) bool { return seen[other] && other.value != nil }
+	older, isThere := xslices.Find(p.log().othersOfKey(e), isKeptValue)
 	if isThere && e.value == nil {
 		h.failf(p.site, "deleted-gone", "%v has %v, and not its tombstone, %v", p, older, e)
 	}

@@ -81,8 +81,10 @@ func (h *history) judgeVisible(p partition, e *entry) {
 func (h *history) judgeHidden(p partition, e *entry, c contents) {
 	t := p.topic
 	// A standby copies each partition at its own pace.
-	mayLackSome := t.wasCompacted || t.wasStandby || t.isUnknown || t.losses > 0
-	if mayLackSome || e.wasReleased || e.offset < c.start {
+	if t.wasStandby || t.isUnknown || e.wasReleased || e.offset < c.start {
+		return
+	}
+	if t.wasCompacted && (e.value == nil || p.log().mayBeOverwritten(e)) {
 		return
 	}
 	x, name := e.transaction, copyOf(e, t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // entry is a record that a client has sent. It has the same offset in every copy of its topic.
@@ -98,6 +99,18 @@ func (l *log) release(which func(*entry) bool) {
 }
 
 func everything(*entry) bool { return true }
+
+// othersOfKey are the records that have the key of e, and may be committed.
+func (l *log) othersOfKey(e *entry) []*entry {
+	return xslices.Filter(l.ever, func(other *entry) bool {
+		return other.key == e.key && other != e && !other.isUncommitted()
+	})
+}
+
+func (l *log) mayBeOverwritten(e *entry) bool {
+	mayBeLater := func(other *entry) bool { return other.offset > e.offset || other.offset == unknownOffset }
+	return slices.ContainsFunc(l.othersOfKey(e), mayBeLater)
+}
 
 // loseFrom lets the records from an offset on go, and their offsets be given out again. A transaction whose marker is
 // lost may be aborted.

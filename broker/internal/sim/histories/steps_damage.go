@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/health"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -325,17 +326,39 @@ func (h *history) letLead(s *site, m *machine) {
 	h.sleep(h.upTo(sweepTime))
 }
 
-// verifyReplicas runs `verify` until the replicas agree.
+// verifyReplicas runs `verify` until the replicas agree. Its verdict is that of a run after health's advice was
+// followed, which may itself take longer than the bound.
 func (h *history) verifyReplicas(s *site) {
+	if h.findDifference(s) == "" {
+		return
+	}
 	if problem := h.within(readBound, func() string {
-		o := h.typeOnce(s, "verify")
-		if o.isDone() || slices.ContainsFunc(s.damages, func(d *damagedReplica) bool { return d.isLast }) {
-			return ""
-		}
 		h.sleep(time.Second)
 		h.restoreHealth(s)
-		return oneLine(o.stdout + o.stderr)
+		return h.findDifference(s)
 	}); problem != "" {
 		h.failf(s, "damage-repaired", "%v after `verify` has read the damaged replicas, it says: %s", readBound, problem)
 	}
+}
+
+// findDifference is what `verify` says, unless that is only about partitions whose last replica is damaged.
+func (h *history) findDifference(s *site) string {
+	o := h.typeOnce(s, "verify", "--output", "json")
+	if o.isDone() {
+		return ""
+	}
+	var result adminv1.VerifyReplicasResponse
+	if !o.decode(&result) || len(result.GetMetadata().GetDiffering()) > 0 {
+		return oneLine(o.stdout + o.stderr)
+	}
+	for _, check := range result.GetPartitions() {
+		isBeyondRepair := slices.ContainsFunc(s.damages, func(d *damagedReplica) bool {
+			t := s.Image().Topics.Get(d.partition.Topic)
+			return d.isLast && t != nil && t.Name.String() == check.GetTopic() && d.partition.Index == check.GetPartition()
+		})
+		if len(check.GetProblems()) > 0 && !isBeyondRepair {
+			return oneLine(check.String())
+		}
+	}
+	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/sim/realnode"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -113,6 +114,17 @@ func rolledBack(then, now *topic) *topic {
 	return then
 }
 
+// endsOn are the offsets up to which the whole replicas of a machine are known to reach.
+func (s *site) endsOn(m *machine) map[model.Partition]int64 {
+	ends := map[model.Partition]int64{}
+	for _, p := range s.partitionsOn(m) {
+		if t := s.topic(p.ID.Topic); t != nil && int(p.ID.Index) < len(t.logs) && s.isWhole(p, m.id) {
+			ends[p.ID] = t.logs[p.ID.Index].end
+		}
+	}
+	return ends
+}
+
 // restoreOne puts one broker back, while the others go on.
 func restoreOne(h *history, s *site) bool {
 	h.settle(s)
@@ -121,6 +133,7 @@ func restoreOne(h *history, s *site) bool {
 		return false
 	}
 	s.touch(snapshots)
+	saved := s.endsOn(m) // before the stop, since the other replicas go on
 	h.stop(s, m, true)
 	restore := m.Snapshot()
 	endOutages(h, s)
@@ -133,7 +146,7 @@ func restoreOne(h *history, s *site) bool {
 	h.hushed(func() {
 		im := s.Image()
 		for _, p := range alone(im, m.id) { // The manual says that a single replica loses its later records.
-			h.lose(s, im.Topics.Get(p.ID.Topic).Name.String(), int(p.ID.Index), 0)
+			h.lose(s, im.Topics.Get(p.ID.Topic).Name.String(), int(p.ID.Index), saved[p.ID])
 		}
 		h.stop(s, m, true)
 		h.stage.Sayf("operator: restores the snapshot of %v", m)

@@ -38,7 +38,7 @@ type waits struct {
 	// usual is the wait without background work. Waits that stay long with that work at its floor and room on the
 	// link are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
-	// least is usual, or a shorter wait beside background work. A broker that has just joined has seen no other.
+	// least is usual, or follows shorter waits beside background work. A broker that has just joined has seen no other.
 	least       time.Duration
 	notedAt     time.Time
 	explainedAt time.Time // when they were last short, or background work could be less
@@ -70,7 +70,7 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 	case w.pressure < 0:
 		w.excused -= time.Duration(excuseFades * float64(w.excused))
 	}
-	w.least = min(w.least, wait)
+	w.least += time.Duration(meanWeight * float64(min(wait-w.least, 0))) // A single one may be that of a refusal.
 	if isQuiet || w.least == 0 {
 		w.least = w.usual
 	}

@@ -31,6 +31,7 @@ type pacer struct {
 	mu       sync.Mutex // guards what follows; it comes after local.mu
 	budget   *bandwidth.Budget
 	partners map[model.NodeID]*partner
+	phase    time.Duration // of the latest probes, within their tick
 }
 
 func newPacer(p *Plane) *pacer {

@@ -10,6 +10,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 const (
@@ -21,6 +22,9 @@ const (
 	calmProbeInterval = time.Second
 	// copyingKept is how long a follower is asked for offers after it has wanted bytes outside the ISR.
 	copyingKept = time.Second
+	// Probes leave phaseStep later in each tick, which is the golden ratio. At a fixed time they would meet every burst
+	// of a periodic producer, or none.
+	phaseStep = tickInterval * 618 / 1000
 )
 
 type probeRequest struct {
@@ -76,6 +80,8 @@ func (a *pacer) probe(isUrgent bool) {
 	witnesses, now := witnessesOf(a.plane.control.Image(), self), time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.phase = (a.phase + phaseStep) % tickInterval
+	phase := a.phase
 	for _, id := range witnesses {
 		a.partner(id)
 	}
@@ -95,7 +101,11 @@ func (a *pacer) probe(isUrgent bool) {
 			to.demand = bandwidth.Demand{}
 			to.isProbing = true
 			to.probedAt = now
-			a.plane.start(func() { a.probeOne(id, to, request) })
+			a.plane.start(func() {
+				if sleep.For(a.plane.ctx, phase) == nil {
+					a.probeOne(id, to, request)
+				}
+			})
 		}
 	}
 }

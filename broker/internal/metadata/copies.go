@@ -87,8 +87,8 @@ func (c *ReportCopies) decide(im *Image, env Env) (Decision, error) {
 			continue
 		}
 		if np := im.afterReport(p, c.Node, report); np != nil && done[p.ID] == nil {
-			if report.State.Suspect() {
-				im.noteCutTransactions(np)
+			if c.IsRestored && report.State == CopyCut {
+				im.noteRestoredTransactions(np)
 			}
 			d.Records = append(d.Records, &PartitionChanged{Partition: np})
 			isUnled := p.Leader == model.NoNode || p.Leader == c.Node
@@ -108,13 +108,12 @@ func (c *ReportCopies) decide(im *Image, env Env) (Decision, error) {
 	return d, nil
 }
 
-// noteCutTransactions records a loss in a changed partition of the transaction log, once damage or a restore has left
-// only cut members to lead it. Other logs may know producer epochs that this one has forgotten. The new leader epoch
-// makes the coordinator load the log again, and retire its producer ids.
-func (im *Image) noteCutTransactions(p *Partition) {
+// noteRestoredTransactions records a loss in a changed partition of the transaction log, once a restore has left it
+// without a whole member. Other logs may be from a later moment, and know producer epochs that this one has forgotten.
+// The new leader epoch makes the coordinator load the log again, and retire its producer ids.
+func (im *Image) noteRestoredTransactions(p *Partition) {
 	isTransactionLog := im.Topics.Get(p.ID.Topic).Name == model.TransactionsTopic
-	hasCut := slices.ContainsFunc(p.Impaired, func(i Impairment) bool { return i.State == CopyCut })
-	if isTransactionLog && im.Level >= Level4 && hasCut && !slices.ContainsFunc(p.Replicas, p.Whole) {
+	if isTransactionLog && im.Level >= Level4 && !slices.ContainsFunc(p.Replicas, p.Whole) {
 		p.LeaderEpoch++
 		p.LossEpoch = p.LeaderEpoch
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // The coordinator retires the producer ids of the records before LossEpoch, when it loads the log in a new epoch.
-func TestTransactionLogRecordsALossOnceAllItsReplicasAreCutOrRestored(t *testing.T) {
+func TestTransactionLogRecordsALossOnceAllItsReplicasAreRestored(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range [][]model.NodeID{{1}, {1, 2}, {3, 2, 1}} {
 		for _, isRestored := range []bool{true, false} {
@@ -28,7 +28,7 @@ func TestTransactionLogRecordsALossOnceAllItsReplicasAreCutOrRestored(t *testing
 
 				p := im.Partition(before.ID)
 				isRecorded := p.LossEpoch > before.LeaderEpoch && p.LossEpoch == p.LeaderEpoch
-				if isRecorded != (i == len(replicas)-1) || p.Leader == model.NoNode {
+				if isRecorded != (isRestored && i == len(replicas)-1) || p.Leader == model.NoNode {
 					t.Errorf("replicas %v, restored %v: after the report of node %d: %+v", replicas, isRestored, id, p)
 				}
 			}

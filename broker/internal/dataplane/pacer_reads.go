@@ -63,15 +63,18 @@ type oldReads struct {
 	isProlonged, isOverdue bool
 }
 
-// Tools take a few empty responses for the end of a log. So a consumer that waits for its turn gets one only after
-// turnWait, and at most emptyMax in a row. A caller without a long poll gets none.
-const turnWait, emptyMax = 5 * time.Second, 2
+// The CLI of every release takes a few empty responses for the end of a log. So while it waits for its turn, it gets
+// one only after turnWait, and at most emptyMax in a row. A caller without a long poll gets none.
+const cliClientID, turnWait, emptyMax = "ister-cli", 5 * time.Second, 2
 
 // prolong is how much longer a fetch waits whose time is up.
 func (f *fetched) prolong(request *dataapi.FetchRequest, waited time.Duration) time.Duration {
 	b := &f.backlog
 	if b.wait == 0 || b.isOverdue || f.hasRecords() {
 		return 0
+	}
+	if request.MaxWait > 0 && request.Client.ID != cliClientID {
+		return 0 // kafka-go hangs up once its wait is over, and would lose its place in the queue.
 	}
 	b.isProlonged = true
 	switch {

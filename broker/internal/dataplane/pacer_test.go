@@ -156,6 +156,11 @@ func TestReaderThatWaitsForItsTurnDoesNotSeemToBeAtTheEnd(t *testing.T) {
 			c.pass(20 * time.Second)
 			r, empty := newReplayer(ids[0]), 0
 			r.request.MaxWait = maxWait
+			asked := time.Now()
+			if r.fetch(t, leader); maxWait > 0 && time.Since(asked) > maxWait {
+				t.Errorf("another client asked to wait for %v, and waited for %v", maxWait, time.Since(asked))
+			}
+			r.request.Client.ID = "ister-cli"
 			for range 6 {
 				began := time.Now()
 				if r.fetch(t, leader) > 0 {

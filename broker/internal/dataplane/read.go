@@ -102,7 +102,7 @@ func (p *Plane) fetch(ctx context.Context, request *dataapi.FetchRequest, out *f
 		}
 	}
 	limit := request.MaxWait
-	if out.isLoading() || out.backlog.wait > 0 {
+	if out.isLoading() || out.backlog.wait > 0 && request.MaxWait <= 0 {
 		if limit = max(limit, storeWait); request.MaxWait <= 0 {
 			limit = storeWaitMax
 		}

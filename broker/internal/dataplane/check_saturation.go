@@ -42,7 +42,7 @@ func (a *Admitter) wasSaturated(now time.Time) bool {
 func (c *selfChecks) checkSaturation() (found refusal.Findings) {
 	r := c.admitter.Saturation()
 	if !isLasting(r) {
-		return nil
+		return c.checkHeldReaders()
 	}
 	self, _ := c.control.Self()
 	cause := "its CPU"
@@ -60,6 +60,19 @@ func (c *selfChecks) checkSaturation() (found refusal.Findings) {
 	message += c.usage().describe(r.BytesPerSecond / notablePart)
 	found.Advise(refusal.SeverityInfo, "BROKER_SATURATED", refusal.OfNode(self), message,
 		advice.Say("if those clients need more, add a broker, or give the brokers more of what they are short of"))
+	return found
+}
+
+// checkHeldReaders names the consumers whose old reads take all that producers leave. They explain a full link.
+func (c *selfChecks) checkHeldReaders() (found refusal.Findings) {
+	used := c.usage()
+	if !used.isReaderHeld {
+		return nil
+	}
+	self, _ := c.control.Self()
+	found.Advise(refusal.SeverityInfo, "BROKER_SATURATED", refusal.OfNode(self),
+		fmt.Sprintf("broker %d gives consumers that are behind only what producers leave%s", self, used.describe(0)),
+		advice.Say("if they have to catch up sooner, add a broker"))
 	return found
 }
 

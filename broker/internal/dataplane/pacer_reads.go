@@ -123,6 +123,7 @@ func (p *Plane) readBacklog(request *dataapi.FetchRequest, out *fetched, total i
 		return 0
 	}
 	if b.turn, b.wait = p.pacer.turn(&request.Reader.Flow); b.turn == 0 && !b.isOverdue {
+		p.pacer.users.noteHeldReader()
 		return 0
 	}
 	left := b.turn

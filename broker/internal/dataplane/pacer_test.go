@@ -103,7 +103,7 @@ func TestAnyNumberOfReplaysSharesWhatClientsLeave(t *testing.T) {
 			if total < seconds*pacedCapacity*3/4 || total > int64(seconds*pacedCapacity+readers*pacedBatch) {
 				t.Errorf("%d readers got %d bytes a second", readers, total/seconds)
 			}
-			if said := leader.pacer.usage().describe(0); readers < 10 && !strings.Contains(said, "backfill") {
+			if said := fmt.Sprint(leader.checks.checkSaturation()); readers < 10 && !strings.Contains(said, "backfill") {
 				t.Errorf("health would say %q", said)
 			}
 		})

@@ -15,6 +15,8 @@ type usage struct {
 	copiesSent, copiesReceived int // for replicas outside the ISR
 	// readers has the consumers by principal and client id.
 	readers map[admission.Usage]int
+	// isReaderHeld says that one of them has waited for a turn.
+	isReaderHeld bool
 }
 
 // users measures the usage.
@@ -41,6 +43,12 @@ func (u *users) noteRead(who *admission.Client, bytes int) {
 	u.open.readers[admission.Usage{Principal: who.Principal, ID: who.ID}] += bytes
 }
 
+func (u *users) noteHeldReader() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.open.isReaderHeld = true
+}
+
 func (u *users) tick(now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -52,7 +60,7 @@ func (u *users) tick(now time.Time) {
 	for who, bytes := range u.open.readers {
 		u.open.readers[who] = rate(bytes)
 	}
-	u.closed = usage{rate(u.open.copiesSent), rate(u.open.copiesReceived), u.open.readers}
+	u.closed = usage{rate(u.open.copiesSent), rate(u.open.copiesReceived), u.open.readers, u.open.isReaderHeld}
 	u.open = usage{}
 	u.began = now
 }

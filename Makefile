@@ -130,9 +130,10 @@ sim-backup: ## SEEDS=1000 clusters of whole nodes that are backed up, restored a
 sim-tier: ## SEEDS=2000 clusters of whole nodes with tiered topics, a store that fails, and recoveries; FIRST=1 is the first seed
 	$(SIMULATE) -parts tier $(call seeds,2000)
 
+# The tag gives franz-go mutexes that let virtual time pass.
 .PHONY: sim-uptime
 sim-uptime: ## a cluster that is never restarted holds no more after 10 N rounds of all recurring work than after N=12
-	GOGC=400 go test ./broker/internal/sim/uptime -count=1 -v -timeout 1h -rounds $(or $(N),12)
+	GOGC=400 go test -tags synctests ./broker/internal/sim/uptime -count=1 -v -timeout 1h -rounds $(or $(N),12)
 
 .PHONY: growth
 growth: ## judging 1,000,000 records costs at most 12 times as much as 100,000 (2 GB of memory), and backups grow alike

@@ -46,7 +46,7 @@ func (c *cluster) measure() figures {
 	f[figure{kind: descriptors}] = int64(len(open))
 	f[figure{kind: connections}] = int64(c.network.OpenEnds())
 	f[figure{kind: goroutines}] = int64(runtime.NumGoroutine())
-	f[figure{kind: heapBytes}] = liveHeap()
+	countHeap(f)
 	return f
 }
 
@@ -55,9 +55,8 @@ const heapSampleBytes = 16 << 10
 
 func init() { runtime.MemProfileRate = heapSampleBytes }
 
-// liveHeap estimates the heap without what the CLI has allocated. Cobra keeps flags in a global table, which matters
-// only here, where thousands of commands share the process of the nodes.
-func liveHeap() (bytes int64) {
+// countHeap estimates the live heap of the nodes.
+func countHeap(f figures) {
 	runtime.GC()
 	runtime.GC() // A sync.Pool keeps its items for one more collection.
 	var records []runtime.MemProfileRecord
@@ -67,20 +66,34 @@ func liveHeap() (bytes int64) {
 		count, fits = runtime.MemProfile(records, false)
 	}
 	for _, record := range records[:count] {
-		if slices.ContainsFunc(record.Stack(), isInCLI) {
+		owner := heapOwner(record.Stack())
+		if owner == harness {
 			continue
 		}
 		sampled := float64(record.InUseBytes())
 		objectBytes := sampled / float64(record.InUseObjects())
 		chance := 1 - math.Exp(-objectBytes/heapSampleBytes)
-		bytes += int64(sampled / chance)
+		f[figure{heapBytes, owner}] += int64(sampled / chance)
 	}
-	return bytes
 }
 
-func isInCLI(pc uintptr) bool {
-	function := runtime.FuncForPC(pc).Name()
-	return strings.Contains(function, "/admin/cli.") || strings.Contains(function, "/spf13/")
+// harness owns what no real broker has. Cobra keeps the flags of each command in a global table.
+const harness = "harness"
+
+// heapOwners gives the owner of what a function allocates, by a part of its name.
+var heapOwners = [][2]string{
+	{"/admin/cli.", harness}, {"/spf13/", harness}, {"/simnet.", harness}, {"raft.(*Inmem", harness},
+	{"(*digestingMachine).note", "digests"}, {"adminapi.(*service).note", "audit"}, {"/internal/metadata.", "metadata"},
+}
+
+func heapOwner(stack []uintptr) string {
+	for _, owner := range heapOwners {
+		isOwner := func(pc uintptr) bool { return strings.Contains(runtime.FuncForPC(pc).Name(), owner[0]) }
+		if slices.ContainsFunc(stack, isOwner) {
+			return owner[1]
+		}
+	}
+	return ""
 }
 
 func (c *cluster) countSeries(f figures) {

@@ -22,7 +22,7 @@ const (
 
 // noise is by how much a figure of a kind may rise in a round. Counts may by countNoise, which is less than any leak
 // of a thing that each round makes.
-var noise = map[string]float64{diskBytes: 64, metadataBytes: 4, heapBytes: 32 << 10}
+var noise = map[string]float64{diskBytes: 64, metadataBytes: 4, heapBytes: 16 << 10}
 
 const countNoise = 0.5
 
@@ -52,6 +52,10 @@ var ceilings = map[figure]int64{
 	{entries, "segment.segment.entries"}:             2 * internalBytesMax / (16 << 10),
 	{entries, "controlplane.digestingMachine.spans"}: nodeCount * 2 * 4096,
 	{entries, "kafka.Quotas.meters"}:                 nodeCount * 10_000,
+
+	{heapBytes, "digests"}:  nodeCount * 2 * 4096 * 128,
+	{heapBytes, "audit"}:    nodeCount * 1000 * 512,
+	{heapBytes, "metadata"}: nodeCount * operationsKept * 5 << 10,
 
 	{metadataBytes, "operations"}:              operationsKept * 700,
 	{entries, "metadata.Image.Operations"}:     imagesMax * operationsKept,

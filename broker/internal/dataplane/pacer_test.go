@@ -157,7 +157,8 @@ func TestReaderThatWaitsForItsTurnDoesNotSeemToBeAtTheEnd(t *testing.T) {
 			r, empty := newReplayer(ids[0]), 0
 			r.request.MaxWait = maxWait
 			asked := time.Now()
-			if r.fetch(t, leader); maxWait > 0 && time.Since(asked) > maxWait {
+			r.fetch(t, leader)
+			if maxWait > 0 && time.Since(asked) > maxWait {
 				t.Errorf("another client asked to wait for %v, and waited for %v", maxWait, time.Since(asked))
 			}
 			r.request.Client.ID = "ister-cli"
@@ -165,13 +166,17 @@ func TestReaderThatWaitsForItsTurnDoesNotSeemToBeAtTheEnd(t *testing.T) {
 				began := time.Now()
 				if r.fetch(t, leader) > 0 {
 					empty = 0
-				} else if empty++; empty == 3 || maxWait == 0 || time.Since(began) < 5*time.Second {
+					continue
+				}
+				empty++
+				if empty == 3 || maxWait == 0 || time.Since(began) < 5*time.Second {
 					t.Fatalf("with a wait of %v, empty response %d came after %v", maxWait, empty, time.Since(began))
 				}
 			}
 			began := time.Now()
 			r.request.Partitions[0].MaxBytes = 0
-			if r.fetch(t, leader); time.Since(began) > 0 {
+			r.fetch(t, leader)
+			if time.Since(began) > 0 {
 				t.Errorf("a fetch that asks only for offsets took %v", time.Since(began))
 			}
 		})

@@ -51,7 +51,8 @@ func testSlowRolls(t *testing.T, segmentMs string, isTiered bool) {
 				if began.Before(measuredFrom) {
 					return
 				}
-				if sent.Add(1); answer.Err == nil {
+				sent.Add(1)
+				if answer.Err == nil {
 					acknowledged.Add(1)
 				}
 			})

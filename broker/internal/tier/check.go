@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
@@ -46,6 +47,10 @@ type Check struct {
 	Committed model.Offset
 }
 
+// checkMargin is how long before its deadline a deep check ends its page, after one chunk at least. Checks of other
+// partitions may be waiting under the same deadline.
+const checkMargin = 15 * time.Second
+
 // Check compares the store with a head. An error means that the check itself failed.
 func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 	from := max(c.From, p.Head.Start)
@@ -63,7 +68,9 @@ func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 		}
 	}
 	err := s.checkEach(ctx, p, &out, atOnce, func(chunk entry) error {
-		if out.More = c.IsDeep && out.Chunks > 0 && out.Bytes >= c.BytesMax; out.More {
+		deadline, hasDeadline := ctx.Deadline()
+		isPageOver := out.Bytes >= c.BytesMax || hasDeadline && time.Until(deadline) <= checkMargin
+		if out.More = c.IsDeep && out.Chunks > 0 && isPageOver; out.More {
 			return errStop
 		}
 		return look(chunk)

@@ -22,8 +22,10 @@ import (
 const (
 	// BrokersMax bounds a cluster: all of its brokers are voters.
 	BrokersMax = 7
-	// waitMax bounds the start and each later call. Only a broken or overloaded machine comes near it.
+	// waitMax bounds each call. Only a broken or overloaded machine comes near it.
 	waitMax = time.Minute
+	// startMax allows for a broker that waits a minute, since another program now has the port of its previous start.
+	startMax = time.Minute + waitMax
 )
 
 // ownFlags are the flags of `ister broker` that decide where a broker is and whom it joins.
@@ -124,7 +126,7 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	ctx, cancel := context.WithTimeout(ctx, startMax)
 	defer cancel()
 	c := &Cluster{options: options}
 	if err := c.start(ctx); err != nil {

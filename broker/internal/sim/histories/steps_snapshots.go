@@ -109,6 +109,8 @@ func rolledBack(then, now *topic) *topic {
 		if then.wasTiered {
 			l.release(func(e *entry) bool { return now.logs[i].claims[e] != required })
 			l.allowLater(now.logs[i])
+			// Of later records, only those return that the store has. That may be a part of a transaction.
+			l.release(func(e *entry) bool { return l.claims[e] == released })
 		}
 	}
 	return then

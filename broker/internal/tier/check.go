@@ -59,9 +59,9 @@ func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 		return out, nil
 	}
 	look := func(chunk entry) error { return s.checkChunk(ctx, p.Prefix+chunk.Name, chunk, c) }
-	atOnce := width{pages: 1, chunks: 1}
+	atOnce := width{pages: 1, chunks: 1, bytes: min(c.BytesMax, checkedAtOnce)}
 	if !c.IsDeep {
-		atOnce.pages = smallReadsAtOnce
+		atOnce = width{pages: smallReadsAtOnce, chunks: 1}
 		var err error
 		if look, err = s.checkByListing(ctx, p); err != nil {
 			return Checked{}, err
@@ -70,15 +70,16 @@ func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 	err := s.checkEach(ctx, p, &out, atOnce, func(chunk entry) error {
 		deadline, hasDeadline := ctx.Deadline()
 		isPageOver := out.Bytes >= c.BytesMax || hasDeadline && time.Until(deadline) <= checkMargin
-		if out.More = c.IsDeep && out.Chunks > 0 && isPageOver; out.More {
+		if c.IsDeep && out.Chunks > 0 && isPageOver {
 			return errStop
 		}
 		return look(chunk)
 	})
+	out.More = errors.Is(err, errStop)
 	if err == nil && len(out.Faults) > 0 {
 		err = s.confirm(ctx)
 	}
-	if err != nil && !errors.Is(err, errStop) {
+	if err != nil && !out.More {
 		return Checked{}, err
 	}
 	return out, nil
@@ -112,8 +113,22 @@ func (s *Store) Vouch(ctx context.Context, p Place, from, to model.Offset) ([]Fa
 	return out.Faults, err
 }
 
-// width is how many pages and chunks are checked concurrently.
-type width struct{ pages, chunks int }
+// width is how many pages and chunks are checked concurrently. Small chunks go by more, while they fit in bytes.
+type width struct {
+	pages, chunks int
+	bytes         int64
+}
+
+// checkedAtOnce bounds the bytes of the small chunks that a deep check reads together.
+const checkedAtOnce = 4 << 20
+
+func (w width) of(chunks []entry) int {
+	largest := int64(1)
+	for _, chunk := range chunks {
+		largest = max(largest, chunk.Bytes)
+	}
+	return max(w.chunks, int(min(w.bytes/largest, smallReadsAtOnce)))
+}
 
 const smallReadsAtOnce = 16
 
@@ -155,7 +170,7 @@ func (s *Store) checkEach(ctx context.Context, p Place, out *Checked, atOnce wid
 			err = inOrder(after(m.Pages, out.To), atOnce.pages, readList, takeList)
 		}
 		if err == nil {
-			err = inOrder(after(m.Chunks, out.To), atOnce.chunks, lookAt, takeChunk)
+			err = inOrder(after(m.Chunks, out.To), atOnce.of(m.Chunks), lookAt, takeChunk)
 		}
 		if err == nil && out.To < e.End {
 			err = damaged(p.Prefix+e.Name, "it lists no chunk with these offsets")

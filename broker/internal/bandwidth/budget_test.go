@@ -101,15 +101,21 @@ func TestLightLoadDoesNotHoldWorkToATrickle(t *testing.T) {
 }
 
 func TestWorkBesideFewWritesIsAtFullSpeedWithinASecond(t *testing.T) {
-	s := plainShape("replay", 0.0002)
-	s.rate, s.batch, s.sync = 100e6, 100, 5*time.Millisecond
-	w := s.warm(fixedRandom())
-	c := w.startCopy(w.brokers[0], &w.clients, 1e12, 0)
-	w.run(time.Second)
-	before := c.copied
-	w.run(time.Second / 2)
-	if part := 2 * (c.copied - before) / s.rate; part < 0.5 {
-		t.Errorf("it gets %.2f", part)
+	for _, wasCut := range []bool{false, true} {
+		s := plainShape("replay", 0.0002)
+		s.rate, s.batch, s.sync = 100e6, 100, 5*time.Millisecond
+		w := s.warm(fixedRandom())
+		b := w.brokers[0]
+		c := w.startCopy(b, &w.clients, 1e12, 0)
+		if d := &b.budget.sent; wasCut { // by a burst of producers that has ended
+			d.limit, d.calm, d.heldAt = 3e6, 0, w.clock(b)
+		}
+		w.run(time.Second)
+		before := c.copied
+		w.run(time.Second / 2)
+		if part := 2 * (c.copied - before) / s.rate; part < 0.5 {
+			t.Errorf("after a cut %v: it gets %.2f", wasCut, part)
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ const (
 	// In a calm the allowance grows too, by a boost of so many times itself a second. Delays give little warning, so the
 	// boost is 1 only where the allowance is boostLoads times the clients' rate, which shows that their load is light.
 	boostMin, boostMax, boostLoads = 0.5, 10, 8
-	// After a pressure above the target, the boost takes so long to come back.
+	// After a pressure above the target, the boost takes so long to come back, and less beside a light load.
 	boostReturns = 8 * time.Second
 	// Delays count in full where background work has blamedPart of the bytes.
 	blamedPart, blameMin, blameMax = 0.35, 0.5, 1.25
@@ -140,8 +140,8 @@ func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 }
 
 func (d *direction) raise(now time.Time, took time.Duration, p pressure) {
-	d.calm = min(1, d.calm+float64(took)/float64(boostReturns))
 	lightness := max(d.allowance()/max(boostLoads*d.rates[Client], 1), boostMin)
+	d.calm = min(1, d.calm+max(lightness, 1)*float64(took)/float64(boostReturns))
 	// A limit that no longer binds must not run far ahead of what is carried.
 	binding := 1 - float64(now.Sub(d.heldAt))/float64(heldLately)
 	most := max(boostMax*binding*binding, boostMin)

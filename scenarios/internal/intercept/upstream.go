@@ -46,9 +46,10 @@ func (p *Proxy) dialNode(ctx context.Context, node int32) (net.Conn, error) {
 	return nil, err
 }
 
-func (p *Proxy) dial(ctx context.Context, address string) (conn net.Conn, err error) {
+func (p *Proxy) dial(ctx context.Context, address string) (_ net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialFor)
 	defer cancel()
+	var conn net.Conn // not the result, which a failure sets to nil while the context may still close it
 	if p.config.Login.TLS != nil {
 		conn, err = (&tls.Dialer{Config: p.config.Login.TLS}).DialContext(ctx, "tcp", address)
 	} else {

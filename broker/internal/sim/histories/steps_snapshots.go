@@ -78,6 +78,9 @@ func restoreAll(h *history, s *site) bool {
 			rollBack := func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) }
 			s.topics = xslices.Map(s.snapshot.topics, rollBack)
 		})
+		for _, t := range s.topics {
+			h.rewindFollowers(t)
+		}
 		s.snapshot, s.areSchemasLost = nil, true
 		s.touch(snapshots)
 		for _, other := range h.sites {
@@ -90,6 +93,15 @@ func restoreAll(h *history, s *site) bool {
 		h.settle(s)
 	})
 	return true
+}
+
+// rewindFollowers lets the standbys of a restored topic copy its earlier positions, as they do after a reset.
+func (h *history) rewindFollowers(t *topic) {
+	for i, l := range t.logs {
+		for _, group := range allGroups {
+			h.lowerPosition(t, i, group, l.positions[group])
+		}
+	}
 }
 
 // rolledBack is the model of a topic whose disks are put back. now is nil if the topic was deleted since.

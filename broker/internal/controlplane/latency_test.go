@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,7 +33,10 @@ func TestSlowNodeThatNoMajorityNeedsDelaysNoElection(t *testing.T) {
 		w.slow(far, nodes, 900*time.Millisecond)
 		awaitLongerLease(t, far)
 		dead, began := id(c), time.Now()
-		c.kill()
+		// Its connections end at once, but kill also waits for goroutines that pace themselves by the slow link.
+		var killing sync.WaitGroup
+		killing.Go(c.kill)
+		defer killing.Wait()
 		controllerOf(t, near...)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("a controller was elected after %v, want at most a second", took)

@@ -37,6 +37,17 @@ func (p *Plane) Replicas() []ReplicaState {
 	return out
 }
 
+// MayBeInSync reports that this node leads a partition, and that the controller may have the other node in its ISR.
+func (p *Plane) MayBeInSync(id model.Partition, other model.NodeID) bool {
+	l := p.local(id)
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.dropped && l.log != nil && l.replica.MayBeInSync(other)
+}
+
 // LogOf returns the log of this node's replica of a partition, for reading, or nil if it has none that works. Behind
 // the high watermark the log may be cut at any time.
 func (p *Plane) LogOf(id model.Partition) *segment.Log {

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -176,7 +177,7 @@ func (w *watcher) checkReplica(p *process, r dataplane.ReplicaState) {
 
 // checkAvailable holds the cluster to its promise during faults: while a majority of
 // nodes can talk to each other and hold the data, writes go on within a bound. Without a
-// majority they go on where all replicas of a partition can talk to each other.
+// majority they go on where the in-sync replicas of a partition can talk to each other.
 func (w *watcher) checkAvailable() {
 	c := w.cluster
 	if c.load.stopped() {
@@ -329,31 +330,40 @@ func hasAbsentMember(im *metadata.Image, p *metadata.Partition, machines []*mach
 	return len(absent) > 0
 }
 
-// together are the machines that hold a partition when all of them run, can talk to each other and are
-// members of the cluster in their present start; else 0. They need no controller to go on, unless one
-// has not heard of the latest change. A replica outside the ISR has to be there as well, since its
-// leader may have proposed it.
+// together are the machines of a partition's ISR, if all of them run, can talk to each other and have registered
+// since their start; else 0. They need no controller to go on, unless the leader or the ISR is changing: one of them has
+// not heard of the change, or the leader has proposed a replica, which then has to be there as well.
 func (w *watcher) together(im *metadata.Image, p *metadata.Partition, machines []*machine) uint {
-	holders, found := uint(0), 0
+	present := map[model.NodeID]int{} // indexes of machines
+	var needed []model.NodeID
 	for i, m := range machines {
 		n := m.running()
 		if n == nil || !m.sound() {
 			continue
 		}
 		id, epoch := n.Self()
-		known := im.Nodes[id]
-		if !model.HasNode(p.Replicas, id) || known == nil || known.Epoch != epoch || known.Fenced || n.Image().Revision != im.Revision {
+		isRegistered := im.Unfenced(id) && im.Nodes[id].Epoch == epoch
+		own := n.Image().Partition(p.ID)
+		if !isRegistered || own == nil || own.PartitionEpoch != p.PartitionEpoch {
 			continue
 		}
-		for j := range machines {
-			if holders>>j&1 == 1 && !(w.cluster.net.Connected(m.host, machines[j].host) && w.cluster.net.Connected(machines[j].host, m.host)) {
+		present[id] = i
+		if id == p.Leader {
+			needed = xslices.Filter(p.Replicas, func(r model.NodeID) bool { return p.Member(r) || n.MayBeInSync(p.ID, r) })
+		}
+	}
+	isAbsent := func(id model.NodeID) bool { _, is := present[id]; return !is }
+	if slices.ContainsFunc(needed, isAbsent) || p.InSync() < im.MinISR(p) {
+		return 0
+	}
+	holders := uint(0)
+	for _, from := range needed {
+		for _, to := range needed {
+			if from != to && !w.cluster.net.Connected(machines[present[from]].host, machines[present[to]].host) {
 				return 0
 			}
 		}
-		holders, found = holders|1<<i, found+1
-	}
-	if found < len(p.Replicas) || p.Leader == model.NoNode || p.InSync() < im.MinISR(p) {
-		return 0
+		holders |= 1 << present[from]
 	}
 	return holders
 }

@@ -186,7 +186,7 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 		p.at, p.first = l.positionIn(p.segment, from)
 		l.mu.Unlock()
 	}
-	want := int64(max(maxBytes, 0)) + readAhead
+	want := l.worthReading(&p, int64(max(maxBytes, 0))+readAhead)
 	for {
 		n := min(want, p.limit-p.at)
 		b, err := readRange(h.file, buf, p.at, n)
@@ -215,6 +215,24 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 		l.remember(p, p.at+int64(t.skipped+t.taken), t.next)
 		return found{b[t.skipped : t.skipped+t.taken], t.next, t.hasEmpty, p.generation}, nil
 	}
+}
+
+// worthReading shortens a read that would end inside a large batch. Any batch that begins an index interval after an
+// entry has its own entry, so no batch ends between there and the next entry.
+func (l *Log) worthReading(p *place, want int64) int64 {
+	end := p.at + want
+	if end >= p.limit {
+		return want
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	entries := p.segment.entries
+	last := sort.Search(len(entries), func(i int) bool { return int64(entries[i].Position) > end }) - 1
+	if last < 0 || int64(entries[last].Position) <= p.at { // The index may be from when the interval was longer.
+		return want
+	}
+	useful := int64(entries[last].Position) + int64(l.cfg.IndexIntervalBytes) - p.at
+	return min(want, useful)
 }
 
 // remember keeps where a reader stopped, since it will go on there.

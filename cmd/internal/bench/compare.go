@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/sleep"
@@ -179,7 +178,7 @@ func (c *comparison) turn(ctx context.Context, w *work, s *system) ([]float64, e
 	if err := s.enter(ctx); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(w.figures, func(f figure) bool { return strings.HasPrefix(f.label, p99.label) }) {
+	if slices.ContainsFunc(w.figures, figure.isLatency) {
 		if err := awaitCalmDisk(ctx, s.dir, 10*time.Second); err != nil {
 			return nil, fmt.Errorf("wait for a calm disk: %w", err)
 		}

@@ -8,7 +8,7 @@
 //
 //	main.go      flags, and what they select
 //	compare.go   the order of turns, and the quiet between them
-//	warmup.go    load until a system stops getting faster
+//	warmup.go    load until a system's CPU time is steady
 //	works.go     what is compared, with the goals
 //	sweep.go     p99 at rising rates, in the shape of the OpenMessaging Benchmark
 //	sweep_chart.go its chart

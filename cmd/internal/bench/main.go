@@ -49,7 +49,7 @@ var (
 		"(needs Java, Maven)")
 	rounds      = flag.Int("rounds", 3, "how often a work is measured; the median counts")
 	seconds     = flag.Float64("seconds", 5, "how long one turn is measured")
-	warmUp      = flag.Duration("warm-up", 10*time.Minute, "bound of the load on Kafka until it stops getting faster")
+	warmUp      = flag.Duration("warm-up", 30*time.Minute, "bound of the load on Kafka until its CPU time is steady")
 	within      = flag.Duration("within", 0, "leave out rounds after the first where the run would take longer")
 	backlogMiB  = flag.Int("backlog-mib", 512, "size of the topics that are read, moved, compacted and deleted")
 	overloadFor = flag.Duration("overload", 5*time.Minute, "how long each system is overloaded")

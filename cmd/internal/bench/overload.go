@@ -34,7 +34,7 @@ const (
 
 // overload is a small topic beside heavy producers that offer twice the system's own peak.
 func overload() *work {
-	alone, beside := p99, p99.aiming(20)
+	alone, beside := p99, p99
 	alone.label, beside.label = "p99 of the small topic alone", "p99 of the small topic"
 	return &work{
 		name: "overload", title: "200 small records/s beside 50 producers at twice the peak",
@@ -56,7 +56,7 @@ func runOverload(ctx context.Context, t turn) ([]float64, error) {
 	heavy.Kind = perf.Produce
 	heavy.Config = map[string]string{"retention.ms": "30000", "segment.ms": "30000"} // or minutes would fill the disk
 	if t.isWarmUp() {
-		heavy.Rate = goalRateMin
+		heavy.Rate = usualRateMin
 		return t.figures(ctx, t.endpoint, heavy, cpuEach)
 	}
 	return withSession(ctx, t.endpoint, paced(200, 3), func(small *perf.Session) ([]float64, error) {

@@ -74,10 +74,25 @@ func (c *comparison) lead(w *work, figure int, other *system) (float64, bool) {
 	if !ok1 || !ok2 || ours == 0 || theirs == 0 || w.figures[figure].overAlone {
 		return 0, false
 	}
+	haveSpareCPU := c.hasSpareCPU(w, c.systems[0]) && c.hasSpareCPU(w, other)
+	if other.isJVM && w.figures[figure].isLatency() && !haveSpareCPU {
+		return 0, false
+	}
 	if w.figures[figure].isRate {
 		return ours / theirs, true
 	}
 	return theirs / ours, true
+}
+
+// hasSpareCPU reports that a system's brokers are known to leave half of the cores during a work. Otherwise its latency
+// may be mostly the wait for a core.
+func (c *comparison) hasSpareCPU(w *work, s *system) bool {
+	at := slices.IndexFunc(w.figures, func(f figure) bool { return f.label == cores.label })
+	if at < 0 {
+		return false
+	}
+	used, ok := c.value(w, at, s)
+	return ok && used <= float64(runtime.NumCPU())/2
 }
 
 // shipped is Kafka as shipped, or nil.
@@ -190,7 +205,8 @@ func (c *comparison) notes() string {
 	}
 	if c.shipped() != nil {
 		notes = append(notes, fmt.Sprintf("Kafka had %s. Goals are against Kafka as shipped, "+
-			"which acknowledges without a sync.", c.shipped().warming.describe()))
+			"which acknowledges without a sync.", c.shipped().warming.describe()),
+			"A latency has a lead only where the brokers of each system are known to leave half of the cores.")
 	}
 	return strings.Join(notes, "\n") + "\n"
 }

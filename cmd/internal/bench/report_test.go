@@ -6,6 +6,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +35,7 @@ func TestTableJudgesMediansAndHidesNoFailure(t *testing.T) {
 			{produce, ours}: {{1e6, 9}, {3e6, 0.4}, {2e6, 0.5}}, {produce, theirs}: {{1e6, 3}},
 			{single, ours}: {{3999, 1}}, {single, theirs}: {{1000, 1}},
 			{commits, ours}: {{5000, 1}}, {commits, theirs}: {{1, 1}},
-			{small, ours}: {{2}}, {flood, ours}: {{12, 12, 100}},
+			{small, ours}: {{2, 0.1}}, {flood, ours}: {{12, 12, 100}},
 		},
 		failed: map[cell]error{{commits, theirs}: errors.New("in its second round")},
 	}
@@ -73,6 +74,21 @@ func TestTableNamesItsBuildAndALeadOfKafka(t *testing.T) {
 	}
 }
 
+func TestLatencyHasALeadOnlyWithCPUToSpare(t *testing.T) {
+	w := mustChoose(t, smallAlone)[0]
+	ours, theirs := &system{name: "Ister"}, &system{name: "Kafka", isJVM: true}
+	all := float64(runtime.NumCPU())
+	for used, want := range map[[2]float64]bool{{0.1, 0.4}: true, {0.1, 0.6}: false, {0.6, 0.1}: false} {
+		c := &comparison{
+			systems: []*system{ours, theirs},
+			samples: map[cell][][]float64{{w, ours}: {{1, used[0] * all}}, {w, theirs}: {{9, used[1] * all}}},
+		}
+		if _, has := c.lead(w, 0, theirs); has != want {
+			t.Errorf("with shares %v of the cores: got a lead %v, expected %v", used, has, want)
+		}
+	}
+}
+
 func TestFirstRoundsComeFirstAndKillsLast(t *testing.T) {
 	plan := steps(mustChoose(t, "gap,backlog,commits,memory"), 3)
 	got := fmt.Sprint(xslices.Map(plan, func(s step) string { return s.work.name }))
@@ -98,7 +114,7 @@ func TestLongWorksRunOnlyByName(t *testing.T) {
 }
 
 func TestASweepEndsAtSaturationAndShowsOnlyWhatItMeasured(t *testing.T) {
-	// The stall at 5,000 ends nothing, since the rates with a goal are always measured.
+	// The stall at 5,000 ends nothing, since the usual rates are always measured.
 	ms := map[int]float64{2000: 1, 5000: 2000, 10_000: 10, 20_000: 100, 30_000: 10_000}
 	values, err := climb(func(rate int) (float64, error) { return ms[rate], nil })
 	if err != nil {

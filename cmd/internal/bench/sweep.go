@@ -15,11 +15,11 @@ import (
 var sweepRates = []int{2000, 5000, 10_000, 20_000, 30_000, 40_000, 60_000, 80_000}
 
 const (
-	// goalRateMin and goalRateMax bound the rates at which p99 has a goal.
-	goalRateMin, goalRateMax = 5000, 20_000
+	// usualRateMin and usualRateMax bound the rates that are always measured, and that warm a system up.
+	usualRateMin, usualRateMax = 5000, 20_000
 	// promptMS is the p99 below which a system keeps up with a rate.
 	promptMS = 100
-	// saturatedMS is the p99 after which no higher rate is offered, once the rates with a goal are done.
+	// saturatedMS is the p99 after which no higher rate is offered, once the usual rates are done.
 	saturatedMS = 1000
 )
 
@@ -31,17 +31,14 @@ func openMessaging(producers int) perf.Workload {
 	return w
 }
 
-func hasGoal(rate int) bool { return rate >= goalRateMin && rate <= goalRateMax }
+func isUsual(rate int) bool { return rate >= usualRateMin && rate <= usualRateMax }
 
 // sweep has a figure for each of sweepRates, and then the highest of them with a p99 below promptMS.
-func sweep(producers int, goal float64) *work {
+func sweep(producers int) *work {
 	var figures []figure
 	for _, rate := range sweepRates {
 		f := p99
 		f.label = fmt.Sprintf("p99 at %s/s", number(float64(rate)))
-		if hasGoal(rate) {
-			f.goal = goal
-		}
 		figures = append(figures, f)
 	}
 	highest := figure{label: fmt.Sprintf("highest rate with p99 under %d ms", promptMS), unit: "/s", isRate: true}
@@ -71,7 +68,7 @@ func climb(p99At func(rate int) (ms float64, _ error)) ([]float64, error) {
 		if ms < promptMS {
 			highest = rate
 		}
-		if ms > saturatedMS && rate >= goalRateMax {
+		if ms > saturatedMS && rate >= usualRateMax {
 			break
 		}
 	}
@@ -80,7 +77,7 @@ func climb(p99At func(rate int) (ms float64, _ error)) ([]float64, error) {
 
 // p99At is the end-to-end latency at a rate, from the time at which each record was due.
 func (t turn) p99At(ctx context.Context, session *perf.Session, rate int) (float64, error) {
-	if t.isWarmUp() && !hasGoal(rate) {
+	if t.isWarmUp() && !isUsual(rate) {
 		return unmeasured, nil
 	}
 	if !t.isWarmUp() {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ister-mq/ister/internal/leaf/xslices"
@@ -14,11 +15,11 @@ import (
 const (
 	// isterWarmUpMax is enough for a program that compiles nothing while it runs.
 	isterWarmUpMax = 10 * time.Second
-	// A JVM is warm once it has not become warmGain times as fast in warmPasses passes over the loads, which have taken
-	// at least warmTime. One pass is not enough, since the machine's noise can hide a gain.
+	// A JVM is warm once its costs have not fallen by warmGain in warmPasses passes over the loads, which have taken at
+	// least warmTime. One pass is not enough, since the machine's noise can hide a gain.
 	warmGain   = 1.05
 	warmPasses = 2
-	warmTime   = 30 * time.Second
+	warmTime   = 2 * time.Minute
 )
 
 // warming follows the speed of a system over the passes of its warm-up.
@@ -102,12 +103,7 @@ func (c *comparison) warm(ctx context.Context, s *system, loads []*work, bound t
 			if err != nil {
 				return err
 			}
-			for i, value := range values {
-				if w.figures[i].isRate {
-					value = 1 / value
-				}
-				costs = append(costs, value)
-			}
+			costs = append(costs, w.costs(values)...)
 		}
 		if s.isJVM && s.warming.best != nil {
 			c.say("%s has %.2f times the speed of its last gain", s.name, speedUp(s.warming.best, costs))
@@ -115,4 +111,19 @@ func (c *comparison) warm(ctx context.Context, s *system, loads []*work, bound t
 		s.warming.note(costs, time.Since(began))
 	}
 	return nil
+}
+
+// costs are the values that tell whether a system gets faster: its CPU time, if the work measures that. A rate may be
+// bound by the client or the disk while a JVM still compiles.
+func (w *work) costs(values []float64) (costs []float64) {
+	hasCPU := slices.ContainsFunc(w.figures, figure.isCPU)
+	for i, value := range values {
+		if w.figures[i].isRate {
+			value = 1 / value
+		}
+		if !hasCPU || w.figures[i].isCPU() {
+			costs = append(costs, value)
+		}
+	}
+	return costs
 }

@@ -40,3 +40,10 @@ func TestWarmUpEndsWhenGainsDoOrAtItsBound(t *testing.T) {
 		})
 	}
 }
+
+func TestWarmUpGoesByCPUTimeWhereItIsMeasured(t *testing.T) {
+	w := &work{figures: []figure{rate, cpuEach, p99}}
+	if gain := speedUp(w.costs([]float64{1, 11, 1}), w.costs([]float64{1, 10, 5})); gain < warmGain {
+		t.Errorf("a tenth less CPU time counts as a gain of %.2f", gain)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/ister-mq/ister/internal/feature/perf"
@@ -60,6 +61,12 @@ var unmeasured = math.Inf(1)
 func (f figure) aiming(goal float64) figure { f.goal = goal; return f }
 func (f figure) atMost(most float64) figure { f.most = most; return f }
 
+func (f figure) isCPU() bool { return strings.Contains(f.label, "CPU") }
+
+func (f figure) isLatency() bool {
+	return f.label == p50.label || strings.HasPrefix(f.label, p99.label)
+}
+
 // measured is a result, and the processor time of the brokers for it.
 type measured struct {
 	perf.Result
@@ -106,7 +113,7 @@ func paced(rate, partitions int) perf.Workload {
 // works are in the order of the table.
 func works() []*work {
 	return []*work{
-		sweep(4, 10), sweep(50, 5), counts(), overload(),
+		sweep(4), sweep(50), counts(), overload(),
 		headline("produce-100", "records of 100 B in batches", batches(100), rate, cpuEach.aiming(5)),
 		headline("produce-1k", "records of 1 KiB in batches", batches(1024), rate, cpuEach.aiming(3)),
 		headline("requests-1", "one client, one record in flight", requests(1), rate.aiming(4), cpuEach),
@@ -131,7 +138,7 @@ func works() []*work {
 			name: "tls", title: "1 KiB in batches, clients with TLS", figures: []figure{rate, cpuEach},
 			run: produceWithTLS, isWarmUp: true,
 		},
-		load(smallAlone, "a small topic alone: 500 records/s, end to end", smallTopic(), p99),
+		load(smallAlone, "a small topic alone: 500 records/s, end to end", smallTopic(), p99, coresAt(500)),
 		beside("flood", "a flood", flood),
 		beside("read", "a backlog read", rereadBacklog),
 		beside("move", "a move", move),

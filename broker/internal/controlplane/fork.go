@@ -73,7 +73,8 @@ func (p *Plane) attendUnlessForked(ctx context.Context) {
 			attending, stop := context.WithCancel(ctx)
 			var attendance sync.WaitGroup
 			attendance.Go(func() { p.attend(attending, isClean) })
-			attendance.Go(func() { p.keepPeaks(attending) })
+			peaks := &peakExchange{plane: p}
+			attendance.Go(func() { peaks.run(attending) })
 			p.compareUntilForked(ctx)
 			stop()
 			attendance.Wait() // A response on its way could otherwise bring the lease or the epoch back.

@@ -51,7 +51,7 @@ func (term *controllerTerm) worldWithoutSizes() placement.World {
 func (term *controllerTerm) addSizes(w *placement.World) {
 	w.Bytes = make(map[model.Partition]int64, w.Image.PartitionCount())
 	term.meters.addTo(w)
-	w.Peaks = term.plane.highestTraffic()
+	w.Peaks = term.plane.peaks.highest(term.plane.now())
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for node, c := range term.contacts {

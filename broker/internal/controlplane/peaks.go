@@ -33,8 +33,8 @@ func (c *peakCopy) with(use func(*traffic.Peaks)) {
 	use(&c.peaks)
 }
 
-func (p *Plane) highestTraffic() (highest map[model.Partition]placement.Traffic) {
-	p.peaks.with(func(peaks *traffic.Peaks) { highest = peaks.Highest(p.now()) })
+func (c *peakCopy) highest(now time.Time) (highest map[model.Partition]placement.Traffic) {
+	c.with(func(peaks *traffic.Peaks) { highest = peaks.Highest(now) })
 	return highest
 }
 
@@ -80,20 +80,21 @@ var verbPeaks = verb[peakNews, peakNews]{
 
 // peakExchange is how far a voter has got with one controller.
 type peakExchange struct {
+	plane   *Plane
 	source  peakSource
 	fetched uint64 // a version of the controller's copy
 	// given and owed are versions of the voter's copy. What it has beyond owed is from this controller.
 	given, owed uint64
 }
 
-// keepPeaks runs for as long as the node attends.
-func (p *Plane) keepPeaks(ctx context.Context) {
-	var exchange peakExchange
+// run lasts for as long as the node attends.
+func (x *peakExchange) run(ctx context.Context) {
+	p := x.plane
 	retry := p.timing.Heartbeat
 	for ctx.Err() == nil {
 		changed := p.controllers.C()
 		began, rest := time.Now(), peaksEvery
-		switch hasMore, err := p.exchangePeaks(ctx, &exchange); {
+		switch hasMore, err := x.step(ctx); {
 		case err != nil: // The term has not begun yet, or the controller runs a release without peaks.
 			rest = retry
 			retry = min(2*retry, peaksEvery)
@@ -109,7 +110,8 @@ func (p *Plane) keepPeaks(ctx context.Context) {
 	}
 }
 
-func (p *Plane) exchangePeaks(ctx context.Context, x *peakExchange) (hasMore bool, err error) {
+func (x *peakExchange) step(ctx context.Context) (hasMore bool, err error) {
+	p := x.plane
 	// Without a known controller, the call would use up the inquiry that a heartbeat needs.
 	if _, isKnown := p.controllerTarget(); !isKnown || p.epoch.Load() == 0 {
 		return false, errNoController

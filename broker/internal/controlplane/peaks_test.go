@@ -55,7 +55,8 @@ func TestANewControllerGetsThePeaksThatOnlyAnotherVoterHas(t *testing.T) {
 			n.peaks.with(func(peaks *traffic.Peaks) { peaks.Note(rates, n.now()) })
 		}
 		eventually(t, "both have all peaks", func() bool {
-			return len(rest[0].highestTraffic()) == 2*each && len(rest[1].highestTraffic()) == 2*each
+			hasAll := func(n *node) bool { return len(n.peaks.highest(n.now())) == 2*each }
+			return hasAll(rest[0]) && hasAll(rest[1])
 		})
 	})
 }

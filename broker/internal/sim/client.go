@@ -73,7 +73,7 @@ const spareIDs = 1 << 40
 func (c *producer) allocate() {
 	c.pid = -1
 	c.s.propose(nil, &metadata.AllocateProducers{Node: 1, Count: 1}, func(result any, err error) {
-		c.pid = spareIDs + model.ProducerID(c.number)
+		c.pid = spareIDs + model.ProducerID(c.sent)<<20 + model.ProducerID(c.number) // It has a new one after a restart.
 		if r, ok := result.(*metadata.ProducersResult); ok && err == nil {
 			c.pid = r.First
 		}

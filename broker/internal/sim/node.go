@@ -437,11 +437,12 @@ func (n *node) stop(clean bool) {
 			}
 		}
 	}
+	// As in the data plane, an orderly stop before the node serves does not cover up the crash before it.
+	n.clean = clean && (n.serving || n.clean)
 	n.life++
 	n.serving = false
 	n.control = nil
 	n.replicas = map[model.Partition]*local{}
-	n.clean = clean
 	if !clean {
 		n.s.counts.Crashes++
 		n.disk = n.disk.CrashClone(n.s.random.Uint64())

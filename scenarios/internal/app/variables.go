@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/clientauth"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/text"
@@ -123,7 +124,25 @@ func (a *App) placeholders() map[string]string {
 
 // environment is that of the user's commands.
 func (a *App) environment(values map[string]string) []string {
-	return append(os.Environ(), a.variablesOf(a.commandGrants(), values, nil)...)
+	return slices.Concat(os.Environ(), a.host.clusterVariables(), a.variablesOf(a.commandGrants(), values, nil))
+}
+
+// OwnClusterVariables point `ister` at a cluster that a run has started. They override the user's context and login,
+// which belong to another cluster.
+func OwnClusterVariables(admins []string) []string {
+	const none = "," // An empty value would select the context again.
+	return []string{
+		client.EndpointVariable + "=" + cmp.Or(strings.Join(admins, ","), none), client.ContextVariable + "=",
+		client.TokenVariable + "=", client.CAVariable + "=", client.CertificateVariable + "=",
+	}
+}
+
+// clusterVariables has none for an attached cluster, where the user's environment says how to log in.
+func (h Host) clusterVariables() []string {
+	if h.IsAttached {
+		return nil
+	}
+	return OwnClusterVariables(h.Admins())
 }
 
 // takesPort reports whether a service is told its {{port}}.

@@ -37,7 +37,12 @@ func TestWhatHandRunLeavesInTheBackgroundLastsAsLongAsTheRun(t *testing.T) {
 func TestHandRunReachesTheRunsClusterAndNotTheUsers(t *testing.T) {
 	t.Setenv("ISTER_CONTEXT", "production")
 	t.Setenv("ISTER_ADMIN_ENDPOINT", "production.invalid:1")
-	const command = `test "$ISTER_CONTEXT$ISTER_ADMIN_ENDPOINT" = "$SCENARIO_ADMIN"`
+	exported := "$ISTER_CONTEXT$ISTER_ADMIN_ENDPOINT"
+	for _, name := range []string{"ISTER_ADMIN_TOKEN", "ISTER_CA_FILE", "ISTER_CERTIFICATE_FILE"} {
+		t.Setenv(name, "of-production")
+		exported += "$" + name
+	}
+	command := `test "` + exported + `" = "$SCENARIO_ADMIN"`
 	step := "      - {id: a, use: hand.run, with: {command: '%s', watch: 1ms, topics: \"${topic.kafka_names}\"}}\n"
 	r, log := ran(t, fakecluster.Setup{}, smallFile(t, fmt.Sprintf(step, command), "1"))
 	if r.Verdict != runfile.Pass || recordOf(t, r, "a").Outputs["exit_code"] != 0.0 {

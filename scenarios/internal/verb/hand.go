@@ -1,7 +1,6 @@
 package verb
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/scenarios/internal/app"
 	"github.com/ister-mq/ister/scenarios/internal/children"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
 	"github.com/ister-mq/ister/setups"
@@ -181,11 +180,8 @@ func (e *Env) variables(topics []string) []string {
 	if dir, err := filepath.Abs(e.Dir); e.TLS != nil && err == nil && exists(filepath.Join(dir, CAFile)) {
 		login = []string{"ISTER_CA_FILE=" + filepath.Join(dir, CAFile), "ISTER_CERTIFICATE_FILE=" + filepath.Join(dir, CertificateFile)}
 	}
-	// If the run has started the cluster, the user's context names another one, which the command must not reach.
 	if _, isBorrowed := e.Cluster.(setups.Borrowed); !isBorrowed {
-		const none = "," // An empty value would select the context again.
-		endpoints := cmp.Or(strings.Join(admin, ","), none)
-		login = append(login, client.ContextVariable+"=", client.EndpointVariable+"="+endpoints)
+		login = append(app.OwnClusterVariables(admin), login...) // Of two with one name the later counts.
 	}
 	return append(login,
 		"SCENARIO_RUN_ID="+e.RunID, "SCENARIO_BOOTSTRAP="+strings.Join(e.bootstrap().Addresses, ","), "SCENARIO_ADMIN="+strings.Join(admin, ","),

@@ -15,6 +15,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/scenarios"
+	"github.com/ister-mq/ister/setups/process"
 )
 
 const (
@@ -119,7 +120,7 @@ func stopExploration(ctx context.Context, s *Server, in input) (*answer, error) 
 	if err != nil {
 		return nil, err
 	}
-	if state.Verdict == runfile.Running && !state.IsAbandoned() {
+	if state.Verdict == runfile.Running && process.Same(state.Runner.PID, state.Runner.Started) {
 		err := platform.Signal(state.Runner.PID, syscall.SIGTERM)
 		if err != nil && !errors.Is(err, syscall.ESRCH) { // It may have ended since the look.
 			return nil, fmt.Errorf("signal the runner: %w", err)

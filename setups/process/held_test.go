@@ -91,7 +91,7 @@ func TestWhatTheLedgerOnlySeemsToNameIsLeftAlone(t *testing.T) {
 		"another machine":   func(e *Entry) { e.Started = strings.Split(e.Started, onMachine)[0] + " on 1234-5678" },
 		"another command":   func(e *Entry) { e.Args = []string{e.Args[0], "601"} },
 		"no command":        func(e *Entry) { e.Args = nil },
-		"no start":          func(e *Entry) { e.Started = "" },
+		"only the same id":  func(e *Entry) { e.Started, e.Args = "", []string{e.Args[0], "601"} },
 		"every process":     func(e *Entry) { e.PID = -1 },
 		"this group":        func(e *Entry) { e.PID = 0 },
 		"init":              func(e *Entry) { e.PID, e.Started = 1, StartTime(1) },

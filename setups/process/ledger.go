@@ -18,6 +18,7 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/sleep"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // LedgerFile is the file in a run's directory that lists every process that the
@@ -105,19 +106,25 @@ func (l *Ledger) save() error {
 	return nil
 }
 
-// Alive lists the recorded processes that still run.
+// Alive lists the recorded processes that still run, or of which the system does not tell.
 func (l *Ledger) Alive() []Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var alive []Entry
 	for _, e := range l.entries {
-		if e.alive() {
+		if e.mayRun() {
 			alive = append(alive, e)
 		}
 	}
 	return alive
 }
 
+// mayRun is false only if the process has certainly ended, or its id is another's.
+func (e Entry) mayRun() bool {
+	return !e.Ended && e.PID > 1 && !Elsewhere(e.Started) && platform.MayRun(e.PID, e.Started) && runs(e.PID, e.Args)
+}
+
+// alive reports that the process is certainly the recorded one. No other gets a signal.
 func (e Entry) alive() bool {
 	return !e.Ended && Same(e.PID, e.Started) && runs(e.PID, e.Args)
 }
@@ -131,7 +138,7 @@ func (l *Ledger) Strangers() []string {
 	var said []string
 	for _, e := range l.entries {
 		switch {
-		case e.Ended || e.alive():
+		case e.Ended || e.mayRun():
 		case Elsewhere(e.Started):
 			said = append(said, fmt.Sprintf("left alone: %s was started on another machine, or before this one's last start", e.Name))
 		case e.PID > 0 && platform.StartTime(e.PID) != "":
@@ -149,7 +156,7 @@ func Same(pid int, started string) bool {
 
 // StartTime is a process's start time as the system tells it, with what makes it
 // unique: the machine's own start, and the space of its process ids where there
-// is more than one. "" when there is no such process.
+// is more than one. "" when there is no such process, or the system does not tell.
 func StartTime(pid int) string {
 	started := platform.StartTime(pid)
 	if started == "" || machine() == "" {
@@ -198,7 +205,7 @@ func runs(pid int, args []string) bool {
 		return false
 	}
 	read := func() ([]byte, error) { return os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) }
-	data, err := commandOf(read, func() bool { return platform.StartTime(pid) == "" })
+	data, err := commandOf(read, func() bool { return !platform.MayRun(pid, "") })
 	if err != nil {
 		return machine() == "" && runsWithoutProc(pid, args)
 	}
@@ -216,24 +223,27 @@ func endsWith(have, args []string) bool {
 }
 
 // EndAll ends the recorded processes that still run: SIGTERM, then SIGKILL after
-// grace. It returns the names of those that did not end.
+// grace. It returns the names of those that did not end, or could not be identified.
 func (l *Ledger) EndAll(grace time.Duration) []string {
 	alive := l.Alive()
-	for _, e := range alive {
+	identified := xslices.Filter(alive, Entry.alive)
+	for _, e := range identified {
 		signalGroup(e.PID, platform.SIGCONT)
 		signalGroup(e.PID, syscall.SIGTERM)
 	}
-	waitGone(alive, grace)
-	for _, e := range alive {
+	waitGone(identified, grace)
+	for _, e := range identified {
 		if e.alive() {
 			signalGroup(e.PID, syscall.SIGKILL)
 		}
 	}
-	waitGone(alive, 5*time.Second)
+	waitGone(identified, 5*time.Second)
 	var left []string
 	for _, e := range alive {
 		if e.alive() {
 			left = append(left, fmt.Sprintf("process %d (%s)", e.PID, e.Name))
+		} else if e.mayRun() {
+			left = append(left, fmt.Sprintf("process %d, whose start time is unknown: kill it if it is %s", e.PID, e.Name))
 		} else if err := l.End(e.PID); err != nil {
 			left = append(left, err.Error())
 		}
@@ -244,7 +254,7 @@ func (l *Ledger) EndAll(grace time.Duration) []string {
 // waitGone polls, since these are no children of ours, until none is left or the
 // time is up.
 func waitGone(entries []Entry, limit time.Duration) {
-	sleep.Within(limit, 20*time.Millisecond, func() bool { return !slices.ContainsFunc(entries, Entry.alive) })
+	sleep.Within(limit, 20*time.Millisecond, func() bool { return !slices.ContainsFunc(entries, Entry.mayRun) })
 }
 
 func signalGroup(pid int, s syscall.Signal) {

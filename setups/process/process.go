@@ -634,9 +634,10 @@ func (c *cluster) Pause(name string) error {
 }
 
 // awaitStop waits until every thread of a process is stopped, or the process has
-// ended. False: the time was up first.
+// ended. False: the time was up first. Where the system does not tell, it does not
+// wait: no process can refuse SIGSTOP.
 func awaitStop(pid int, limit time.Duration) bool {
-	return sleep.Within(limit, time.Millisecond, func() bool { return platform.Stopped(pid) })
+	return sleep.Within(limit, time.Millisecond, func() bool { return platform.Stopped(pid) || StartTime(pid) == "" })
 }
 
 func (c *cluster) Resume(name string) error {

@@ -3,7 +3,6 @@ package kafkaops
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/obligation"
@@ -83,8 +82,7 @@ func readPart(open Proof) (p Proof, isAlive bool) {
 		return open, false
 	}
 	if record.Verdict == runfile.Running {
-		started, _, _ := strings.Cut(record.Runner.Started, " on ") // The rest names the machine.
-		if started != "" && platform.StartTime(record.Runner.PID) == started {
+		if platform.MayRun(record.Runner.PID, record.Runner.Started) {
 			return open, true
 		}
 		// It may have ended between the two looks.

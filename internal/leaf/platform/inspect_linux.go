@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// StartTime tells a process from a later process with the same id. It is compared as text, and is empty when there is
-// no such process or it is a zombie.
-func StartTime(pid int) string {
+func startTime(pid int) (started string, isKnown bool) {
 	const startTimeField = 19 // field 22 of proc_pid_stat(5)
 	fields := statFields(fmt.Sprintf("/proc/%d/stat", pid))
-	if len(fields) <= startTimeField || strings.ContainsAny(fields[0], "ZX") {
-		return ""
+	if len(fields) <= startTimeField {
+		return "", isGone(pid)
 	}
-	return fields[startTimeField]
+	if strings.ContainsAny(fields[0], "ZX") {
+		return "", true
+	}
+	return fields[startTimeField], true
 }
 
 // Stopped reports that no thread of a process runs: it is stopped by a signal, or has ended.

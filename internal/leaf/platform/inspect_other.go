@@ -9,23 +9,24 @@ import (
 	"strings"
 )
 
-// StartTime tells a process from a later process with the same id. It is compared as text, and is empty when there is
-// no such process or it is a zombie.
-func StartTime(pid int) string {
+func startTime(pid int) (started string, isKnown bool) {
 	state, started := ps(pid)
 	if strings.HasPrefix(state, "Z") {
-		return ""
+		return "", true
 	}
-	return started
+	return started, started != "" || isGone(pid)
 }
 
 // Stopped reports that no thread of a process runs: it is stopped by a signal, or has ended.
 func Stopped(pid int) bool {
 	state, _ := ps(pid)
-	return state == "" || strings.ContainsAny(state[:1], "TZ")
+	if state == "" {
+		return isGone(pid)
+	}
+	return strings.ContainsAny(state[:1], "TZ")
 }
 
-// ps returns empty strings when there is no such process.
+// ps returns empty strings when there is no such process, and when ps itself fails. Its exit status is 1 for both.
 func ps(pid int) (state, started string) {
 	cmd := exec.Command("ps", "-o", "state=", "-o", "lstart=", "-p", strconv.Itoa(pid))
 	// The start time must read the same in every shell, and Ctrl-C must not make a process look as if it were gone.

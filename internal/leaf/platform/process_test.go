@@ -53,6 +53,26 @@ func TestProcessIsSeenRunningStoppedAndEnded(t *testing.T) {
 	eventually(t, "its zombie counts as gone", func() bool { return StartTime(pid) == "" })
 }
 
+func TestAFailureOfPsEndsNoProcess(t *testing.T) {
+	ended := Shell(t.Context(), "true")
+	must(t, ended.Run())
+	self := os.Getpid()
+	started := StartTime(self)
+	for _, script := range []string{"", "exit 0", "exit 1", "kill -9 $$", "echo Terminated; exit 126"} {
+		dir := t.TempDir()
+		if script != "" {
+			must(t, os.WriteFile(dir+"/ps", []byte("#!/bin/sh\n"+script), 0o700))
+		}
+		t.Setenv("PATH", dir)
+		if Stopped(self) || !MayRun(self, started) || !MayRun(self, "") {
+			t.Errorf("ps does %q: a running process counts as stopped or ended", script)
+		}
+		if pid := ended.Process.Pid; !Stopped(pid) || MayRun(pid, started) || MayRun(pid, "") {
+			t.Errorf("ps does %q: an ended process counts as running", script)
+		}
+	}
+}
+
 func TestCancelKillsTheChildrenOfAShellToo(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -4,6 +4,7 @@ package platform
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"syscall"
 	"time"
@@ -25,6 +26,9 @@ func NewSession(cmd *exec.Cmd) { attributes(cmd).Setsid = true }
 
 // Signal sends a signal to one process.
 func Signal(pid int, signal syscall.Signal) error { return syscall.Kill(pid, signal) }
+
+// isGone asks the kernel whether no process has an id. A zombie still has one.
+func isGone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
 // SignalGroup sends a signal to every process of the group that pid leads.
 func SignalGroup(pid int, signal syscall.Signal) error { return syscall.Kill(-pid, signal) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/atomicfile"
+	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -22,7 +23,9 @@ type State struct {
 
 // IsAbandoned reports that the runner has ended without a verdict.
 func (s State) IsAbandoned() bool {
-	return s.Verdict == runfile.Running && !process.Same(s.Runner.PID, s.Runner.Started)
+	r := s.Runner
+	return s.Verdict == runfile.Running &&
+		(r.PID <= 1 || process.Elsewhere(r.Started) || !platform.MayRun(r.PID, r.Started))
 }
 
 // StateFile is where the state of an exploration is.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/setups/process"
 )
 
@@ -19,8 +20,10 @@ const followEvery = 50 * time.Millisecond
 // ErrAbandoned: the runner went without finishing the run.
 var ErrAbandoned = errors.New("the runner is gone and has not finished the run")
 
-// running reports whether a runner still runs.
-func running(runner runfile.Process) bool { return process.Same(runner.PID, runner.Started) }
+// running reports whether a runner may still run on this machine.
+func running(runner runfile.Process) bool {
+	return runner.PID > 1 && !process.Elsewhere(runner.Started) && platform.MayRun(runner.PID, runner.Started)
+}
 
 // look reads the record of a run and whether its runner is alive. A runner writes its
 // verdict and ends. So when it is gone, a record without a verdict may be one of the

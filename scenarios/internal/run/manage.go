@@ -187,10 +187,8 @@ func Stop(ctx context.Context, dir string, cleaner setups.Cleaner, say func(stri
 		return nil, err
 	}
 	if info.Live {
-		say(fmt.Sprintf("asking the runner (process %d) to stop", info.Run.Runner.PID))
-		err := platform.Signal(info.Run.Runner.PID, syscall.SIGTERM)
-		if err != nil && !errors.Is(err, syscall.ESRCH) { // It may have ended since the look.
-			return nil, fmt.Errorf("signal the runner: %w", err)
+		if err := signalRunner(info.Run.Runner, say); err != nil {
+			return nil, err
 		}
 		if err := awaitRunner(ctx, info.Run.Runner); err != nil {
 			return nil, err
@@ -232,11 +230,27 @@ func end(ctx context.Context, dir string, cleaner setups.Cleaner, say func(strin
 	return append(left, more...), err
 }
 
+// signalRunner asks a runner to stop. A process that cannot be identified as that runner gets no signal.
+func signalRunner(runner runfile.Process, say func(string)) error {
+	if !process.Same(runner.PID, runner.Started) {
+		if running(runner) {
+			return fmt.Errorf("the start time of process %d is unknown: kill it if it is the runner", runner.PID)
+		}
+		return nil
+	}
+	say(fmt.Sprintf("asking the runner (process %d) to stop", runner.PID))
+	err := platform.Signal(runner.PID, syscall.SIGTERM)
+	if err != nil && !errors.Is(err, syscall.ESRCH) { // It may have ended since the look.
+		return fmt.Errorf("signal the runner: %w", err)
+	}
+	return nil
+}
+
 // awaitRunner waits for a runner, which is no child of ours, to end.
 func awaitRunner(ctx context.Context, runner runfile.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
-	for process.Same(runner.PID, runner.Started) {
+	for running(runner) {
 		if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
 			return fmt.Errorf("the runner (process %d) has not ended: %w", runner.PID, err)
 		}

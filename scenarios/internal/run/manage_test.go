@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
@@ -348,5 +349,37 @@ func TestOnlyTheOwnerReadsARun(t *testing.T) {
 	}
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("%v, %v", info.Mode(), err)
+	}
+}
+
+// Only a system without /proc asks ps, and records no start time if that fails.
+func TestAProcessThatCannotBeIdentifiedIsNeitherEndedNorForgotten(t *testing.T) {
+	for _, isRunner := range []bool{false, true} {
+		dir, gone := abandoned(t, runfile.Process{})
+		ledger, err := process.LoadLedger(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entries := ledger.Alive()
+		entries[0].Started = ""
+		if isRunner {
+			dir, _ = abandoned(t, runfile.Process{PID: entries[0].PID})
+		} else {
+			data, err := json.Marshal(entries)
+			if err := errors.Join(err, os.WriteFile(filepath.Join(dir, process.LedgerFile), data, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if left, err := Stop(t.Context(), dir, nil, silent); err == nil && len(left) == 0 {
+			t.Errorf("runner %t: the run counts as stopped", isRunner)
+		}
+		if left, err := Clean(t.Context(), dir, nil, true, silent); err == nil && len(left) == 0 {
+			t.Errorf("runner %t: the run is removed", isRunner)
+		}
+		select {
+		case <-gone:
+			t.Errorf("runner %t: the process was ended", isRunner)
+		default:
+		}
 	}
 }

@@ -159,6 +159,7 @@ func (a *App) connect(ctx, life context.Context, t *tape) error {
 		return fmt.Errorf("create the producer of inputs: %w", err)
 	}
 	f := &feeder{tape: t, client: client, options: producing, script: c.script}
+	f.traits = func() intercept.Traits { return a.proxy.Traits() } // The proxy starts later.
 	a.feeder, a.inputID = f, t.sources[c.Input].id
 	if c.isCompared() {
 		f.script.rate = cmp.Or(f.script.rate, c.Rate, comparedRate)

@@ -33,6 +33,8 @@ type feeder struct {
 	options []kgo.Opt // of its clients
 	hands   *hands    // nil: inputs are produced
 	script  script
+	// traits tells how the program reads, which is known before its first input.
+	traits func() intercept.Traits
 
 	flowing atomic.Bool
 
@@ -150,6 +152,9 @@ func (f *feeder) mayTransact(ctx context.Context) bool {
 func (f *feeder) writeInTransaction(ctx context.Context, in input) {
 	if f.client.Flush(ctx) != nil { // The inputs before it keep their places.
 		return
+	}
+	if ignoresAborts(f.tape.config.Expect, f.traits()) {
+		in.isAborted, in.isCommitted = false, true
 	}
 	for next := &in; f.transact(ctx, next) != nil && sleep.For(ctx, retryAfter) == nil; next = nil {
 		// A new producer with the same transactional id ends what the old one left open.

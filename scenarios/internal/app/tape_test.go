@@ -20,6 +20,11 @@ import (
 // played is the values in each partition after a program has finished inputs at a random pace.
 func played(t *testing.T, c Config, pace uint64) map[intercept.Partition][]string {
 	t.Helper()
+	return playedTo(t, intercept.Traits{Consumes: true, ReadCommitted: true}, c, pace)
+}
+
+func playedTo(t *testing.T, program intercept.Traits, c Config, pace uint64) map[intercept.Partition][]string {
+	t.Helper()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders", "payments"))
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +42,7 @@ func played(t *testing.T, c Config, pace uint64) map[intercept.Partition][]strin
 	counts := map[string]int{"orders": 3, "payments": 3}
 	tape.load(counts)
 	f := &feeder{tape: tape, client: client, options: options, ledger: newLedger(counts), script: script{turns: 150}}
+	f.traits = func() intercept.Traits { return program }
 	defer f.close()
 	f.resume()
 	random := rand.New(rand.NewPCG(pace, 0))
@@ -130,6 +136,7 @@ func TestTheLastInputsDoNotGrowWithHowFarAProgramIsBehind(t *testing.T) {
 		counts := map[string]int{"orders": 3}
 		tape.load(counts)
 		f := &feeder{tape: tape, client: client, options: options, ledger: newLedger(counts)}
+		f.traits = func() intercept.Traits { return intercept.Traits{} }
 		f.resume()
 		err = f.burst(t.Context(), behind)
 		if err == nil {

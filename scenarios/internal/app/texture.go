@@ -78,10 +78,21 @@ func (m *mixedCompressor) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.C
 	return m.byCodec[codecs[turn]].Compress(dst, src, flags...)
 }
 
+// promisesToSkipAborted reports a program that must give an aborted input no output.
+func promisesToSkipAborted(expect effect.Expectation, t intercept.Traits) bool {
+	return expect == effect.ExactlyOnce || t.ReadCommitted && t.Group != intercept.ShareProtocol
+}
+
+// ignoresAborts reports a program that may both process and lose an aborted input. A fault that hit one would test
+// nothing, so its transactions are all committed. Under same-result a loss shows in the comparison.
+func ignoresAborts(expect effect.Expectation, t intercept.Traits) bool {
+	return t.Consumes && expect != effect.SameResult && !promisesToSkipAborted(expect, t)
+}
+
 // allowAborted takes aborted inputs for ordinary ones where they have had outputs, unless the program promises to skip
 // them: by exactly-once, or by reading with read_committed.
 func allowAborted(e *effect.Evidence, t intercept.Traits) {
-	if e.Expect == effect.ExactlyOnce || t.ReadCommitted && t.Group != intercept.ShareProtocol {
+	if promisesToSkipAborted(e.Expect, t) {
 		return
 	}
 	aborted := map[string]*effect.Input{}

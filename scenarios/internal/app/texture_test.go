@@ -40,6 +40,23 @@ func TestEveryGuaranteeGetsTransactionsAndALargeRecord(t *testing.T) {
 	}
 }
 
+func TestInputsAreAbortedOnlyWhereThatIsJudged(t *testing.T) {
+	for _, expect := range append([]effect.Expectation{effect.SameResult}, effect.Expectations...) {
+		c := Config{Expect: expect, Comparison: Comparison{TimeStep: time.Second}}
+		want := fmt.Sprint(played(t, c, 1))
+		if expect != effect.SameResult && expect != effect.ExactlyOnce {
+			want = strings.ReplaceAll(want, string(effect.Aborted), string(effect.Acknowledged))
+		}
+		for _, program := range []intercept.Traits{
+			{Consumes: true}, {Consumes: true, ReadCommitted: true, Group: intercept.ShareProtocol},
+		} {
+			if got := fmt.Sprint(playedTo(t, program, c, 1)); got != want {
+				t.Errorf("%s, %s: got the inputs %s, expected %s", expect, program, got, want)
+			}
+		}
+	}
+}
+
 func TestAnAbortedInputMayHaveAnOutputUnlessTheProgramPromisesNone(t *testing.T) {
 	for _, expect := range effect.Expectations {
 		for _, isReadCommitted := range []bool{false, true} {

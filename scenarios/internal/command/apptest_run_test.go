@@ -253,6 +253,38 @@ func TestAnAbortedInputMustHaveNoEffect(t *testing.T) {
 	r.expect(code, out, runfile.ExitFail, "its transaction was aborted", "--faults none --seed 7")
 }
 
+// The loss of an aborted input is no violation, so a fault that hit one would have tested nothing.
+func TestAProgramThatMayProcessAbortedInputsGetsNone(t *testing.T) {
+	t.Parallel()
+	r := newProgramRig(t, "orders")
+	code, out := r.test("file", "--use-existing-topics --faults kill --output-id 2 --output-command", "cat {{dir}}/out.csv")
+	r.expect(code, out, runfile.ExitPass)
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.address), kgo.ConsumeTopics("orders"), kgo.KeepControlRecords())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var unread int64
+	ends.Each(func(end kadm.ListedOffset) { unread += end.Offset })
+	const abort, commit = "\x00\x00\x00\x00", "\x00\x00\x00\x01" // the keys of markers
+	keys := map[string]int{}
+	for unread > 0 && ctx.Err() == nil {
+		for _, record := range client.PollFetches(ctx).Records() {
+			keys[string(record.Key)]++
+			unread--
+		}
+	}
+	if unread > 0 || keys[abort] > 0 || keys[commit] == 0 {
+		t.Errorf("%d aborted and %d committed transactions, %d records unread", keys[abort], keys[commit], unread)
+	}
+}
+
 func TestAProgramThatHangsLaterHasStalledAndLostNothing(t *testing.T) {
 	t.Parallel()
 	r := newProgramRig(t)

@@ -138,6 +138,8 @@ type Recovery struct {
 	LeaderEpoch *model.LeaderEpoch
 	// HasWaited says that a dry run has just waited for the replicas to return.
 	HasWaited bool
+	// IsDone says that this request has recovered the partition. In a receipt the plan's basis says so.
+	IsDone bool `json:"-"`
 	// Leader holds the copy that reaches farthest of those that are alive, and End is how far.
 	Leader model.NodeID
 	End    model.Offset

@@ -82,7 +82,7 @@ type Decided struct {
 	Command Command
 	Result  any
 	After   *Image
-	// Plan is the placement plan that the command carries out, if the controller has made one.
+	// Plan is the placement plan or the recovery that the command carries out, if there is one.
 	Plan any
 }
 

@@ -53,6 +53,7 @@ func (b *backend) beginAgain(ctx context.Context, im *metadata.Image, down []*ad
 			default:
 				r.Leader, r.End, r.IsEmpty = leaders[i], im.Partition(r.Partition).LogStart, true
 				if !dryRun {
+					r.IsDone = true
 					b.n.logger.Warn("partition began again without its replicas on request",
 						"partition", im.PartitionName(r.Partition), "node", int(r.Leader))
 				}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/adminapi"
+	"github.com/ister-mq/ister/broker/internal/claim"
 	"github.com/ister-mq/ister/broker/internal/dataplane"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -58,9 +59,11 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 		if home := im.HomeFromStore(p); best == model.NoNode && home != model.NoNode {
 			r.IsEmpty = true
 			if r.Leader, r.End = home, im.Head(p.ID).End; !dryRun {
-				if _, err := b.Propose(ctx, &metadata.RecoverFromStore{Partition: p.ID, Outage: r.LeaderEpoch}); err != nil {
+				command := &metadata.RecoverFromStore{Partition: p.ID, Outage: r.LeaderEpoch}
+				if _, err := b.Propose(withSteps(ctx, recoveries), command); err != nil {
 					r.Refusal = refusalOf(err)
 				}
+				r.IsDone = r.Refusal == nil
 			}
 			continue
 		}
@@ -79,14 +82,22 @@ func (b *backend) Recover(ctx context.Context, recoveries []adminapi.Recovery, d
 		elections = append(elections, metadata.Election{Partition: r.Partition, Leader: best, Outage: r.LeaderEpoch})
 		at = append(at, i)
 	}
-	b.beginAgain(ctx, im, down, dryRun)
+	b.beginAgain(withSteps(ctx, recoveries), im, down, dryRun)
 	if dryRun || len(at) == 0 {
 		return
 	}
 	for first := 0; first < len(at); first += metadata.PropagateMax {
 		end := min(first+metadata.PropagateMax, len(at))
-		b.electLossy(ctx, recoveries, elections[first:end], at[first:end])
+		b.electLossy(withSteps(ctx, recoveries), recoveries, elections[first:end], at[first:end])
 	}
+}
+
+// withSteps gives the receipt of a request the recoveries as they are before a command.
+func withSteps(ctx context.Context, recoveries []adminapi.Recovery) context.Context {
+	if c := claim.Of(ctx); c == nil || c.Seal == nil {
+		return ctx
+	}
+	return claim.WithPlan(ctx, slices.Clone(recoveries))
 }
 
 // errNoReplica is for a partition of which no node has offered a replica.
@@ -132,6 +143,7 @@ func (b *backend) electLossy(ctx context.Context, recoveries []adminapi.Recovery
 		case decided.Refusals[k] != "":
 			r.Refusal = refusal.New(refusal.Reason(decided.Refusals[k]), r.Partition.String(), "the partition has changed meanwhile", "look again")
 		default:
+			r.IsDone = true
 			b.n.logger.Warn("a copy that may lack acknowledged records leads on request", "partition", r.Partition.String(), "node", int(r.Leader), "log_end", int64(r.End))
 		}
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"path"
 	"strings"
 	"syscall"
@@ -116,5 +117,30 @@ func recoverOnDisks(r *adminRig, topic string, delay time.Duration, failure erro
 	isOpen := leader != model.NoNode && r.nodes[leader-1].data.LogOf(id) != nil
 	if field(answer, "error") != "" || !isOpen {
 		r.t.Errorf("got %s; the log is open on the leader: %v", answer, isOpen)
+	}
+}
+
+// A request loses its controller, and another operator recovers what is left. Only then is the request repeated.
+func TestRepeatedRecoveryReportsOnlyItsOwn(t *testing.T) {
+	t.Parallel()
+	for topic, lose := range map[string]func(*adminRig) []any{"orders": lostSegments, "single": lostReplica} {
+		for _, l := range []loss{{entry: 1, isReplicated: true}, {entry: 2, isReplicated: true}, {entry: 1, isResult: true}} {
+			t.Run(topic+"/"+l.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					r := newAdminRig(t, nil)
+					lose(r)
+					request := `{"name":"` + topic + `","partitions":[0],"accept_data_loss":true}`
+					r.abandon(change{method: "RecoverTopic"}, request, l)
+					isOthers := field(r.do("RecoverTopic", "%s", request), "leader") != ""
+					for range 2 {
+						answer, err := r.send(r.controller(), "RecoverTopic", request, idHeader, someID)
+						isClaimed := err == nil && field(answer, "leader") != ""
+						if isClaimed == isOthers || err != nil && !strings.Contains(fmt.Sprint(err), "OUTCOME_UNKNOWN") {
+							t.Errorf("another has recovered it: %t; the repetition got %s, %v", isOthers, answer, err)
+						}
+					}
+				})
+			})
+		}
 	}
 }

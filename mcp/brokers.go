@@ -225,7 +225,7 @@ func planReplacement(ctx context.Context, s *Server, in input) (*effect, error) 
 	return &effect{
 		what: map[string]any{"adds": address, "removes": id}, loads: loadsOfForecast(r.GetForecast()),
 		summary: fmt.Sprintf("the broker at %s comes into service; broker %d is drained, removed, and its id is "+
-			"retired for ever", address, id),
+			"retired for ever", address, id) + obstaclesOf(r.GetForecast().GetWarnings()),
 	}, nil
 }
 
@@ -244,7 +244,8 @@ func replaceBroker(ctx context.Context, s *Server, in input) (*answer, error) {
 		return nil, err
 	case !hasBegun:
 		summary := fmt.Sprintf("The new broker is not in service yet; broker %d stays until then", id)
-		return message(&adminv1.DecommissionResponse{}, summary, step{in.tool.name, in.given(), "goes on from there"})
+		r = &adminv1.DecommissionResponse{Warnings: added.GetForecast().GetWarnings()}
+		return message(r, summary+obstaclesOf(r.GetWarnings()), step{in.tool.name, in.given(), "goes on from there"})
 	}
 	return message(r, fmt.Sprintf("Broker %d is in service; broker %d leaves", added.GetNodeId(), id)+obstaclesOf(r.GetWarnings()), step{"diagnose_health", map[string]any{"max_wait_s": waitMax}, "wait until it has left and all is well"})
 }

@@ -92,9 +92,8 @@ func (c *reliefCache) of(w placement.World, now func() time.Time) loadcheck.Reli
 }
 
 // forecast is nil if no plan can be made.
-func (s *service) forecast(joining *metadata.Node, leaving ...model.NodeID) *adminv1.Forecast {
-	w := s.backend.World()
-	plan, err := loadcheck.Forecast(w, joining, leaving...)
+func forecast(c loadcheck.Cluster, joining *metadata.Node, leaving ...model.NodeID) *adminv1.Forecast {
+	plan, err := loadcheck.Forecast(c.World, joining, leaving...)
 	if err != nil {
 		return nil
 	}
@@ -102,20 +101,29 @@ func (s *service) forecast(joining *metadata.Node, leaving ...model.NodeID) *adm
 		Before: balance(plan.Before).GetBrokers(), After: balance(plan.After).GetBrokers(), BytesMoved: plan.BytesMoved,
 	}
 	if joining != nil && len(leaving) == 0 {
-		out.Warnings = findings(s.loaded(w).JoinWarnings(joining, plan))
+		out.Warnings = findings(c.JoinWarnings(joining, plan))
+	} else if joining != nil {
+		out.Warnings = findings(c.ReplacementWarnings(joining, leaving...))
 	}
 	return out
 }
 
 // forecastAddition is the forecast for a candidate that serves, in the place of replaced unless that is NoNode.
 func (s *service) forecastAddition(candidate membership.NodeInfo, replaced model.NodeID) *adminv1.Forecast {
-	im := s.backend.Image()
-	joining := im.Nodes[candidate.Node]
+	c := s.loaded(s.backend.World())
+	joining := c.Image.Nodes[candidate.Node]
 	if joining == nil {
-		joining = &metadata.Node{ID: cmp.Or(candidate.Wanted, im.NextNode), Rack: candidate.Rack}
+		told, disk := candidate.Capacity, candidate.Capacity.Disk
+		joining = &metadata.Node{
+			ID: cmp.Or(candidate.Wanted, c.Image.NextNode), Rack: candidate.Rack, ReplicasMax: told.ReplicasMax,
+		}
+		c = c.WithCapacity(joining.ID, told.BytesPerSecond, placement.Disk{
+			TotalBytes: disk.TotalBytes, FreeBytes: disk.FreeBytes, ReserveBytes: disk.ReserveBytes, Known: disk.Known,
+			OtherBytes: disk.TotalBytes - disk.FreeBytes,
+		})
 	}
 	if replaced == model.NoNode {
-		return s.forecast(joining)
+		return forecast(c, joining)
 	}
-	return s.forecast(joining, replaced)
+	return forecast(c, joining, replaced)
 }

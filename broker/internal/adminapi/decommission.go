@@ -58,7 +58,7 @@ func (s clusterService) Decommission(ctx context.Context, request *adminv1.Decom
 		Warnings: findings(plan.Warnings),
 	}
 	if request.GetDryRun() && !request.GetCancel() && len(obstacles) == 0 {
-		out.Forecast = s.forecast(nil, nodes...)
+		out.Forecast = forecast(s.loaded(s.backend.World()), nil, nodes...)
 	}
 	return out, nil
 }

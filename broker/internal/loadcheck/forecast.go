@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ister-mq/ister/broker/internal/bandwidth"
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/placement"
@@ -25,10 +26,7 @@ func Forecast(w placement.World, joining *metadata.Node, leaving ...model.NodeID
 		}
 	})
 	if joining != nil {
-		active := *joining
-		active.State = metadata.NodeActive
-		active.Fenced = false
-		then.Image.Nodes[active.ID] = &active
+		then.Image.Nodes[joining.ID] = activated(*joining)
 	}
 	if len(leaving) > 0 {
 		plan, err = placement.UnloadAll(then, emptied)
@@ -40,6 +38,36 @@ func Forecast(w placement.World, joining *metadata.Node, leaving ...model.NodeID
 		return model.HasNode(emptied, n.Node) && n.Replicas == 0
 	})
 	return plan, err
+}
+
+func activated(n metadata.Node) *metadata.Node {
+	n.State = metadata.NodeActive
+	n.Fenced = false
+	return &n
+}
+
+// WithCapacity returns c with the capacity of a node that does not report yet.
+func (c Cluster) WithCapacity(id model.NodeID, bytesPerSecond int64, disk placement.Disk) Cluster {
+	var load bandwidth.Load
+	load.Received.Capacity, load.Sent.Capacity = bytesPerSecond, bytesPerSecond
+	disks, loads := map[model.NodeID]placement.Disk{id: disk}, map[model.NodeID]bandwidth.Load{id: load}
+	maps.Copy(disks, c.Disk)
+	maps.Copy(loads, c.Loads)
+	c.Disk, c.Loads = disks, loads
+	return c
+}
+
+// ReplacementWarnings are the RemovalWarnings once joining is active.
+func (c Cluster) ReplacementWarnings(joining *metadata.Node, leaving ...model.NodeID) refusal.Findings {
+	c.World = withNodes(c.World, func(*metadata.Node) {})
+	c.Image.Nodes[joining.ID] = activated(*joining)
+	found := c.RemovalWarnings(leaving...)
+	if !c.Disk[joining.ID].Known {
+		found.Advise(refusal.SeverityInfo, CapacityAtRisk, allBrokers,
+			"the new broker has not told the size of its disk, so it is unknown whether the replicas fit",
+			advice.Do(advice.FreeDisk, "make sure that it has room for those of the old one"))
+	}
+	return found
 }
 
 // JoinWarnings says that the forecast of a join relieves the rack of the new node only.

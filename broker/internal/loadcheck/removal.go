@@ -77,29 +77,49 @@ func (c Cluster) trafficRisk(staying, going []node) string {
 	return ""
 }
 
+// demand is a number of replicas that have to move, and the bytes that they will hold.
+type demand struct {
+	replicas int
+	bytes    int64
+}
+
+func (d demand) plus(replicas int, bytesEach int64) demand {
+	return demand{d.replicas + replicas, d.bytes + int64(replicas)*bytesEach}
+}
+
 func (c Cluster) roomRisk(staying, going []node) string {
-	replicas, bytes, byRack := c.toMove(staying, going)
-	var places int
-	for _, n := range staying {
-		if limit := c.Image.Nodes[n.Node].ReplicasMax; limit > 0 {
-			places += max(0, limit-n.Replicas)
-		} else {
-			places += replicas
-		}
-	}
-	if replicas > places {
-		return fmt.Sprintf("the other brokers lack the capacity for %d more replicas: "+
-			"their limits on open files allow %d", replicas, places)
-	}
-	if risk := diskRisk("the other brokers", staying, bytes); risk != "" {
+	all, byRack, byNode := c.toMove(staying, going)
+	if risk := c.demandRisk("the other brokers", staying, all); risk != "" {
 		return risk
 	}
 	for _, rack := range slices.Sorted(maps.Keys(byRack)) {
-		if risk := diskRisk("the other brokers of rack "+rack, c.inRack(staying, rack), byRack[rack]); risk != "" {
+		if risk := c.demandRisk("the other brokers of rack "+rack, c.inRack(staying, rack), byRack[rack]); risk != "" {
 			return risk
 		}
 	}
+	for _, n := range staying {
+		if risk := c.demandRisk("the other brokers", []node{n}, byNode[n.Node]); risk != "" {
+			return fmt.Sprintf("%s; only broker %d can take those replicas", risk, n.Node)
+		}
+	}
 	return ""
+}
+
+// demandRisk says that these nodes lack the open files or the disk space for a demand.
+func (c Cluster) demandRisk(who string, nodes []node, d demand) string {
+	var places int
+	for _, n := range nodes {
+		if limit := c.Image.Nodes[n.Node].ReplicasMax; limit > 0 {
+			places += max(0, limit-n.Replicas)
+		} else {
+			places += d.replicas
+		}
+	}
+	if d.replicas > places {
+		return fmt.Sprintf("%s lack the capacity for %d more replicas: their limits on open files allow %d",
+			who, d.replicas, places)
+	}
+	return diskRisk(who, nodes, d.bytes)
 }
 
 // diskRisk says that no plan can put so many bytes on these nodes. It is empty if a disk is unknown.
@@ -127,18 +147,23 @@ func (c Cluster) inRack(nodes []node, rack string) []node {
 }
 
 // toMove counts the replicas that the staying nodes take over, and the bytes that those will hold. A node takes none of
-// a partition that it has. ByRack has the part of the bytes that can go to one rack only.
-func (c Cluster) toMove(staying, going []node) (replicas int, bytes int64, byRack map[string]int64) {
+// a partition that it has. ByRack and byNode have the parts that can go to one rack or one node only.
+func (c Cluster) toMove(staying, going []node) (all demand, byRack map[string]demand, byNode map[model.NodeID]demand) {
 	racksOf := func(nodes []node) []string {
 		return slices.Compact(slices.Sorted(slices.Values(xslices.Map(nodes, c.rackOf))))
 	}
 	racks := racksOf(staying)
-	byRack = map[string]int64{}
+	byRack, byNode = map[string]demand{}, map[model.NodeID]demand{}
 	for _, p := range c.Image.SortedPartitions() {
 		holds := func(n node) bool { return model.HasNode(p.Replicas, n.Node) && !model.HasNode(p.Removing, n.Node) }
-		moves := min(xslices.Count(going, holds), len(staying)-xslices.Count(staying, holds))
-		replicas += moves
-		bytes += int64(moves) * c.Bytes[p.ID]
+		takers := len(staying) - xslices.Count(staying, holds)
+		moves := min(xslices.Count(going, holds), takers)
+		all = all.plus(moves, c.Bytes[p.ID])
+		for _, n := range staying {
+			if moves == takers && !holds(n) {
+				byNode[n.Node] = byNode[n.Node].plus(1, c.Bytes[p.ID])
+			}
+		}
 		if moves == 0 || len(racks) == 1 {
 			continue
 		}
@@ -146,9 +171,9 @@ func (c Cluster) toMove(staying, going []node) (replicas int, bytes int64, byRac
 		needsEveryRack := len(racksOf(slices.Concat(kept, xslices.Filter(going, holds)))) >= len(racks)
 		for _, rack := range racks {
 			if needsEveryRack && len(c.inRack(kept, rack)) == 0 {
-				byRack[rack] += c.Bytes[p.ID]
+				byRack[rack] = byRack[rack].plus(1, c.Bytes[p.ID])
 			}
 		}
 	}
-	return replicas, bytes, byRack
+	return all, byRack, byNode
 }

@@ -43,6 +43,15 @@ type NodeInfo struct {
 	Certificate []byte `json:"certificate,omitempty"`
 	// Gateways are known only to the node itself: they are not in the metadata.
 	Gateways Gateways `json:"gateways,omitzero"`
+	// Capacity is told only by a node that is not yet admitted. A member reports it to the controller.
+	Capacity Capacity `json:"capacity,omitzero"`
+}
+
+// Capacity is what a node without replicas can take. Each part is zero where it is unknown, as from earlier releases.
+type Capacity struct {
+	Disk           Disk  `json:"disk,omitzero"`
+	ReplicasMax    int   `json:"replicas_max,omitempty"`
+	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
 }
 
 // Gateways are the addresses of a node's optional ports; "" for those that are off.

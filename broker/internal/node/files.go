@@ -90,6 +90,17 @@ func (n *Node) report() membership.Report {
 	return r
 }
 
+// capacity is what the node tells a controller that may admit it.
+func (n *Node) capacity() membership.Capacity {
+	c := membership.Capacity{ReplicasMax: n.replicasMax(), BytesPerSecond: n.cfg.CapacityBytesPerSecond}
+	if space, err := n.options.FS.Space(n.cfg.DataDir); err == nil {
+		c.Disk = membership.Disk{
+			TotalBytes: space.Total, FreeBytes: space.Free, ReserveBytes: n.cfg.DiskReserveBytes, Known: true,
+		}
+	}
+	return c
+}
+
 func (n *Node) fileFindings() (found refusal.Findings) {
 	if damage := n.damage(); damage != "" {
 		self, _ := n.control.Self()

@@ -172,6 +172,9 @@ func (n *Node) gatewayAttributes() (attributes []any) {
 func (b *backend) Info() membership.NodeInfo {
 	info := b.Plane.Info()
 	info.Gateways = b.n.gateways.addresses
+	if info.Node == 0 {
+		info.Capacity = b.n.capacity()
+	}
 	return info
 }
 

@@ -19,6 +19,7 @@ func (c Cluster) Add(ctx context.Context, address string, dryRun bool) (*adminv1
 }
 
 // Replace has the controller add the broker at an admin address in the place of old. WaitReplacing comes next.
+// The response has the forecast of a dry run in any case.
 func (c Cluster) Replace(
 	ctx context.Context, old int32, address string, dryRun bool,
 ) (added *adminv1.AddNodeResponse, err error) {
@@ -46,18 +47,25 @@ func (c Cluster) Replace(
 			}
 		}
 	}
-	if !dryRun {
-		err = send(false)
+	if dryRun {
+		return added, nil
 	}
-	return added, err
+	forecast := added.GetForecast()
+	if err := send(false); err != nil {
+		return nil, err
+	}
+	added.Forecast = forecast
+	return added, nil
 }
 
-// WaitReplacing waits until the broker that Replace added is active, and old is on its way out.
+// WaitReplacing waits until the broker that Replace added is active, and old is on its way out. If the wait fails,
+// the response still has the warnings of the forecast, which may say why.
 func (c Cluster) WaitReplacing(
 	ctx context.Context, old int32, added *adminv1.AddNodeResponse,
 ) (*adminv1.DecommissionResponse, error) {
+	warnings := added.GetForecast().GetWarnings()
 	if err := c.waitMember(ctx, added.GetNodeId(), isActive); err != nil {
-		return nil, err
+		return &adminv1.DecommissionResponse{Warnings: warnings}, err
 	}
 	if added.GetReplaces() == 0 { // The controller is of the first release.
 		reason := fmt.Sprintf("replaced by broker %d", added.GetNodeId())
@@ -67,11 +75,14 @@ func (c Cluster) WaitReplacing(
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.DecommissionResponse{Departures: departures, Warnings: c.capacityWarnings(ctx, old)}, nil
+	if !slices.ContainsFunc(warnings, func(f *adminv1.Finding) bool { return f.GetSeverity() == adminv1.Finding_WARNING }) {
+		warnings = slices.Concat(warnings, c.capacityWarnings(ctx, old))
+	}
+	return &adminv1.DecommissionResponse{Departures: departures, Warnings: warnings}, nil
 }
 
-// capacityWarnings says what the other brokers cannot take over from one that leaves. The controller knows the disk and
-// the limits of its successor only once that is active.
+// capacityWarnings says what the other brokers cannot take over from one that leaves. With earlier releases, the
+// controller knows the disk and the limits of its successor only once that is active.
 func (c Cluster) capacityWarnings(ctx context.Context, old int32) []*adminv1.Finding {
 	const code = "CAPACITY_AT_RISK"
 	r, err := c.Cluster.Decommission(ctx, &adminv1.DecommissionRequest{NodeIds: []int32{old}, DryRun: true})

@@ -123,3 +123,32 @@ func TestAdditionWaitsOnlyForLearnersThatCanBePromoted(t *testing.T) {
 		}
 	}
 }
+
+// warnsBeforehand is a cluster that sees a lack of capacity only until the moves have begun.
+type warnsBeforehand struct{ oneMember }
+
+func (warnsBeforehand) AddNode(_ context.Context, r *adminv1.AddNodeRequest) (*adminv1.AddNodeResponse, error) {
+	out := &adminv1.AddNodeResponse{NodeId: 4, Replaces: r.GetReplaces()}
+	if r.GetDryRun() {
+		warning := &adminv1.Finding{Code: "CAPACITY_AT_RISK", Severity: adminv1.Finding_WARNING}
+		out.Forecast = &adminv1.Forecast{Warnings: []*adminv1.Finding{warning}}
+	}
+	return out, nil
+}
+
+func (warnsBeforehand) Decommission(context.Context, *adminv1.DecommissionRequest) (*adminv1.DecommissionResponse, error) {
+	return &adminv1.DecommissionResponse{}, nil
+}
+
+func TestAReplacementWarnsAsItsDryRunDoes(t *testing.T) {
+	for _, state := range []adminv1.Node_State{adminv1.Node_ACTIVE, adminv1.Node_CORDONED} {
+		c := Cluster{Client: &client.Client{Cluster: warnsBeforehand{oneMember{state: state}}}}
+		added, err := c.Replace(t.Context(), 3, "new:1", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r, err := c.WaitReplacing(t.Context(), 3, added); len(r.GetWarnings()) != 1 {
+			t.Errorf("%s: got %v and %v", state, r, err)
+		}
+	}
+}

@@ -401,6 +401,7 @@ func (m *model) assign(id partitionID, target []int32, mayChangeFactor bool) *ke
 		return kerr.UnknownTopicOrPartition
 	case r != nil && r.isForeign && time.Since(m.tampered) > 2*time.Millisecond:
 		m.t.Errorf("another tool's move of %s was changed to %v", id, target)
+		r.isForeign = false // The call would otherwise repeat its request until requestsMax.
 	case target == nil && r == nil:
 		return kerr.NoReassignmentInProgress
 	case target == nil && len(without(p.ISR, r.adding)) == 0:

@@ -61,8 +61,9 @@ type flight struct {
 	Move
 	// topicID is "" for a move from the journal of a release that wrote none.
 	topicID string
-	// isStarted says that the controller has had the move.
-	isStarted bool
+	// isSent says that this call or an earlier one may have asked for the move. isStarted says that the controller has
+	// had it, and hasEnded that it no longer does.
+	isSent, isStarted, hasEnded bool
 	// wentOn is when nothing was last seen in its way, and throttled when its throttle was last not seen missing.
 	wentOn, throttled time.Time
 	// dirs has the log directory that was chosen on each target.
@@ -118,7 +119,7 @@ const (
 	drop           // it is not under way, and will not be made
 	abandon        // it is under way, and is to be cancelled
 	strand         // it is to be cancelled, but that would harm or is refused; it keeps its throttle
-	yield          // somebody else has cancelled or replaced it
+	yield          // somebody else has begun, cancelled or replaced it
 )
 
 // ruling is the decision about one move.
@@ -239,6 +240,8 @@ func rule(f facts, m *memory, disks *ledger, move *flight) ruling {
 		r.action = await // The controller has the topic, so this broker lags.
 	case p == nil:
 		r.action, r.cause = drop, causeChanged
+	case isMoving && (!move.isSent || move.hasEnded):
+		r.action = yield // Another tool has chosen the same target.
 	case isMoving:
 		return ruleUnderWay(f, m, disks, move, p)
 	case slices.Equal(p.Replicas, move.To):

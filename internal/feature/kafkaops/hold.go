@@ -81,7 +81,7 @@ func (r *run) adopt() {
 	r.state.IsJudging = false
 	r.settings = r.state.Settings
 	for _, m := range r.state.Batch {
-		r.enter(m, r.state.TopicIDs[m.Topic])
+		r.enter(m, r.state.TopicIDs[m.Topic]).isSent = true
 	}
 	if r.goal.Kind == "" {
 		return

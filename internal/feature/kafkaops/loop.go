@@ -79,10 +79,12 @@ func (r *run) round(ctx context.Context) (facts, step, error) {
 	return f, s, err
 }
 
-// enter puts a move into the window. The next save writes it into the journal, before anything is done for it.
-func (r *run) enter(m Move, topicID string) {
+// enter puts a move into the window. The journal gets it just before the request that starts it.
+func (r *run) enter(m Move, topicID string) *flight {
 	now := time.Now()
-	r.flights = append(r.flights, &flight{Move: m, topicID: topicID, wentOn: now, throttled: now})
+	move := &flight{Move: m, topicID: topicID, wentOn: now, throttled: now}
+	r.flights = append(r.flights, move)
+	return move
 }
 
 // gather reads all that a decision relies on: the partitions in the window, the disks of their brokers, and every
@@ -121,6 +123,7 @@ func (r *run) remember(f facts, s step) {
 		}
 		r.flights = append(r.flights, ruled.flight)
 		ruled.isStarted = ruled.isStarted || f.isMoving(ruled.Move)
+		ruled.hasEnded = ruled.hasEnded || ruled.isStarted && !f.isMoving(ruled.Move)
 		if ruled.goesOn {
 			ruled.wentOn = f.now
 		}
@@ -195,7 +198,15 @@ func (r *run) start(ctx context.Context, v *View, rulings []ruling) error {
 			return err
 		}
 	}
+	// The journal announces the moves first. Those that the request then leaves out are not ours.
+	unsent := xslices.Filter(rulings, func(ruled ruling) bool { return !ruled.isSent })
+	for _, ruled := range unsent {
+		ruled.isSent = true
+	}
 	answers, err := r.reassign(ctx, v, replicas)
+	for _, ruled := range unsent {
+		_, ruled.isSent = replicas[ruled.PartitionID]
+	}
 	for _, ruled := range rulings {
 		refusal, isAnswered := answers[ruled.PartitionID]
 		ruled.refusal = refusal
@@ -213,19 +224,24 @@ func (r *run) cancel(ctx context.Context, v *View, rulings []ruling) error {
 	}
 	answers, err := r.reassign(ctx, v, replicas)
 	for _, ruled := range rulings {
-		ruled.cancelRefusal = answers[ruled.PartitionID]
+		refusal, isAnswered := answers[ruled.PartitionID]
+		ruled.cancelRefusal = refusal
+		ruled.hasEnded = isAnswered && refusal == nil
 	}
 	return err
 }
 
 // reassign leaves out the partitions whose reassignment is no longer as in v. Kafka has no conditional request, so this
-// is read last: another tool's move is overwritten only if it begins between these two requests.
+// is read last: another tool's move is overwritten only if it begins between these two requests. Afterwards replicas has
+// only the partitions that may have been sent.
 func (r *run) reassign(ctx context.Context, v *View, replicas map[partitionID][]int32) (map[partitionID]error, error) {
-	if err := r.save(ctx); err != nil {
-		return nil, err
-	}
 	now := &View{Moving: map[partitionID][]int32{}}
-	if err := r.kafka.readMoves(ctx, now); err != nil {
+	err := r.save(ctx)
+	if err == nil {
+		err = r.kafka.readMoves(ctx, now)
+	}
+	if err != nil {
+		clear(replicas)
 		return nil, err
 	}
 	maps.DeleteFunc(replicas, func(id partitionID, _ []int32) bool { return !isSameSet(now.Moving[id], v.Moving[id]) })

@@ -206,8 +206,10 @@ func (r *run) snapshot() state {
 	s := r.state
 	s.Settings, s.Batch, s.TopicIDs = r.settings, nil, map[string]string{}
 	for _, move := range r.flights {
-		s.Batch = append(s.Batch, move.Move)
-		s.TopicIDs[move.Topic] = move.topicID
+		if move.isSent {
+			s.Batch = append(s.Batch, move.Move)
+			s.TopicIDs[move.Topic] = move.topicID
+		}
 	}
 	return s
 }

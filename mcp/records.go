@@ -183,8 +183,12 @@ func readTopic(ctx context.Context, s *Server, in input) (*answer, error) {
 	}
 	note := decodeRecords(ctx, q.Codec, page.Records)
 	out := readRecords{Topic: topic.GetName(), Records: fitRecords(&page, q.From == records.Latest)}
-	a := &answer{summary: fmt.Sprintf("%s of %s, of %d offsets in all",
-		plural(len(out.Records), "record", "records"), out.Topic, page.Offsets) + note}
+	extent := fmt.Sprintf("%d offsets in all", page.Offsets)
+	if unknown := page.Unknown(); unknown != "" {
+		extent = fmt.Sprintf("at least %d offsets; %s", page.Offsets, unknown)
+	}
+	a := &answer{summary: fmt.Sprintf("%s of %s, of %s",
+		plural(len(out.Records), "record", "records"), out.Topic, extent) + note}
 	if page.Unstable > 0 {
 		a.summary += fmt.Sprintf("; an open transaction hides the last %d", page.Unstable)
 	}

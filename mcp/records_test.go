@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/admin/adminv1/adminv1connect"
@@ -22,12 +24,13 @@ type withKafka struct {
 	adminv1connect.UnimplementedAccessServiceHandler
 	kafka, url string
 	guarded    bool
+	fake       *kfake.Cluster
 }
 
 func newWithKafka(t *testing.T, guarded bool, options ...kfake.Opt) *withKafka {
 	kafka := kfake.MustCluster(append(options, kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))...)
 	t.Cleanup(kafka.Close)
-	c, mux := &withKafka{kafka: kafka.ListenAddrs()[0], guarded: guarded}, http.NewServeMux()
+	c, mux := &withKafka{kafka: kafka.ListenAddrs()[0], guarded: guarded, fake: kafka}, http.NewServeMux()
 	mux.Handle(adminv1connect.NewTopicsServiceHandler(c))
 	mux.Handle(adminv1connect.NewAccessServiceHandler(c))
 	h := httptest.NewServer(mux)
@@ -165,5 +168,25 @@ func TestANullValueNamesTheCommandForATombstone(t *testing.T) {
 	refusal := c.fails("records_write", args, codeInvalidArgument)
 	if !strings.HasSuffix(fmt.Sprint(refusal["advice"]), "--tombstone`"+byPerson) {
 		t.Error(refusal)
+	}
+}
+
+func TestRecordsAreReadWhereTheEndIsUnknown(t *testing.T) {
+	t.Parallel()
+	cluster := newWithKafka(t, false)
+	c, _ := overPipes(t, newTestServer(t, func(c *Config) { c.Endpoints = []string{cluster.url} }), revisions[1])
+	c.ok("records_write", map[string]any{"name": "orders", "partition": 1, "values": []string{"tea"}})
+	cluster.fake.Fault(kfake.Fault{
+		Keys: []kmsg.Key{kmsg.ListOffsets}, Partitions: []int32{1}, Err: kerr.OffsetNotAvailable, Count: -1,
+		When: func(r kmsg.Request) bool {
+			const earliest = -2
+			return r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp != earliest
+		},
+	})
+	got := fmt.Sprint(c.ok("records_read", map[string]any{"name": "orders"}))
+	for _, want := range []string{"value:tea", "at least 1 offsets", "partition 1 has committed records from offset 1 on"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in %s", want, got)
+		}
 	}
 }

@@ -46,6 +46,8 @@ type page struct {
 	// Of the log, and the offset that the next record gets; only where one partition is read.
 	Start *int64 `json:"start,omitempty"`
 	End   *int64 `json:"end,omitempty"`
+	// Unknown says that a leader cannot tell its end. End is then absent, and Offsets and Remaining are lower bounds.
+	Unknown string `json:"unknown,omitempty"`
 
 	From      string   `json:"from"` // a search from latest begins at earliest
 	Offsets   int64    `json:"offsets"`
@@ -168,9 +170,13 @@ func read(ctx context.Context, as []kgo.Opt, q records.Query) (page, error) {
 	got, err := records.Read(ctx, as, q)
 	found := page{
 		From: q.From, Offsets: got.Offsets, Unstable: got.Unstable, Scanned: got.Scanned, Remaining: got.Remaining, Records: []record{},
+		Unknown: got.Unknown(),
 	}
 	if q.Partition != records.AllPartitions {
-		found.Start, found.End = &got.Start, &got.End
+		found.Start = &got.Start
+		if found.Unknown == "" {
+			found.End = &got.End
+		}
 	}
 	if got.Next != nil {
 		found.Next = fmt.Sprintf("%d:%d", got.Next.Partition, got.Next.Offset)

@@ -6,6 +6,13 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ister-mq/ister/internal/feature/records"
 )
 
 func TestABadRecordIsRefusedBeforeAnyConnection(t *testing.T) {
@@ -66,5 +73,23 @@ func TestABadChangeOfSchemasIsRefusedBeforeAnyConnection(t *testing.T) {
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d %s, expected %q", body, w.Code, w.Body, want)
 		}
+	}
+}
+
+func TestAnUnknownEndIsNotZero(t *testing.T) {
+	t.Parallel()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	defer cluster.Close()
+	cluster.Fault(kfake.Fault{
+		Keys: []kmsg.Key{kmsg.ListOffsets}, Partitions: []int32{0}, Err: kerr.OffsetNotAvailable, Count: -1,
+		When: func(r kmsg.Request) bool {
+			const earliest = -2
+			return r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp != earliest
+		},
+	})
+	as := []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...)}
+	got, err := read(t.Context(), as, records.Query{Topic: "t", From: records.Latest, Limit: 1})
+	if err != nil || got.End != nil || got.Unknown == "" {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -110,7 +110,8 @@ function records(t) {
 function recordList(mine) {
   const { query, page } = mine;
   const isNewest = page.from.toLowerCase() === "latest";
-  const none = query.search ? "No record matches." : isNewest ? "There are no records." : "There are no records from that position on.";
+  const none = page.unknown ? "No record was found in what is known to be committed."
+    : query.search ? "No record matches." : isNewest ? "There are no records." : "There are no records from that position on.";
   const row = (r) => [String(r.partition), String(r.offset), element("span", { class: "whole" }, r.time), content(r.key), content(r.value),
     r.headers.map((h) => element("div", null, h.name, "=", content(h.value)))];
   return [
@@ -123,13 +124,14 @@ function recordList(mine) {
 // extent says what was read, and what was not.
 function extent({ query, page, scanned, written }) {
   const [partition, offset] = (page.next || "").split(":");
-  const holds = query.partition === "all" ? `All partitions hold ${plural(page.offsets, "offset")}.`
+  const holds = page.unknown ? `Records may be missing here: ${page.unknown}.`
+    : query.partition === "all" ? `All partitions hold ${plural(page.offsets, "offset")}.`
     : page.offsets === 0 ? `Partition ${query.partition} is empty.` : `Partition ${query.partition} holds offsets ${number(page.start)} to ${number(page.end - 1)}.`;
   return [
     written && `Produced to partition ${written.partition} at offset ${written.offset}.`,
     holds,
-    query.search && `Searched ${plural(scanned, "record")} from ${page.from}${page.next ? "" : " to the end"}.`,
-    page.next && `Stopped at partition ${partition}, offset ${offset}, with ${plural(page.remaining, "offset")} to go.`,
+    query.search && `Searched ${plural(scanned, "record")} from ${page.from}${page.next || page.unknown ? "" : " to the end"}.`,
+    page.next && `Stopped at partition ${partition}, offset ${offset}, with ${page.unknown ? "at least " : ""}${plural(page.remaining, "offset")} to go.`,
     !page.next && page.remaining > 0 && `There was no time for all partitions: ${plural(page.remaining, "offset")} were left out. Choose one partition.`,
     page.unstable > 0 && `${plural(page.unstable, "offset")} beyond the last stable offset are hidden by an open transaction.`,
   ].filter(Boolean).join(" ");

@@ -13,6 +13,8 @@ import (
 const (
 	newLeaderPause = 100 * time.Millisecond
 	newLeaderWait  = 10 * time.Second
+	// pageEndWait is how long Read waits for an end, before it reads what is known to be committed.
+	pageEndWait = time.Second
 )
 
 // AwaitEnds retries a request for the end offsets of partitions while a leader is too new to know its end, for at most

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/ister-mq/ister/internal/leaf/rawkafka"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 )
 
@@ -83,12 +84,32 @@ type Page struct {
 	// Scanned is how many records were looked at. Remaining is how many offsets were not read: the offsets from Next
 	// on, or for Latest the offsets of the partitions that were skipped for lack of time.
 	Scanned, Remaining int64
+	// UnknownFrom lists the partitions whose leader cannot tell its end, each with the offset up to which it can be
+	// read. If there are any, Offsets, End and Remaining are lower bounds.
+	UnknownFrom []Position
+}
+
+// Unknown says what UnknownFrom means, or is empty.
+func (p Page) Unknown() string {
+	if len(p.UnknownFrom) == 0 {
+		return ""
+	}
+	first := p.UnknownFrom[0]
+	out := fmt.Sprintf("whether partition %d has committed records from offset %d on is not known, "+
+		"since its leader cannot tell its latest offset", first.Partition, first.Offset)
+	if count := len(p.UnknownFrom); count > 1 {
+		out += fmt.Sprintf(" (%d partitions have an unknown end)", count)
+	}
+	return out
 }
 
 // span is what can be read of a partition.
 type span struct {
 	partition, leader int32
 	start, end        int64 // The end is the last stable offset.
+	// since is set if the leader could not find the query's time. The span then begins at the log start, and older
+	// records are skipped.
+	since time.Time
 }
 
 type reader struct {
@@ -100,6 +121,7 @@ type reader struct {
 }
 
 // Read answers a query with a client of these options. A partition that cannot be read is an error, never a gap.
+// One whose end is unknown is read as far as it is known to be committed.
 func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 	from, err := userinput.ParsePosition(q.From, time.Now(), time.UTC)
 	if errors.Is(err, userinput.ErrNoPosition) {
@@ -123,9 +145,10 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 	}
 	defer client.Close()
 	r, page := &reader{client: client, query: q, from: from}, Page{}
+	began := time.Now()
 	spans, err := AwaitEnds(ctx, func() ([]span, error) {
 		page = Page{} // An attempt that fails has counted some partitions.
-		return r.spans(ctx, &page)
+		return r.spans(ctx, &page, time.Since(began) >= pageEndWait)
 	})
 	switch {
 	case err != nil:
@@ -145,7 +168,7 @@ func Read(ctx context.Context, options []kgo.Opt, q Query) (Page, error) {
 }
 
 // spans lists the partitions that are asked for, each from where the query begins.
-func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
+func (r *reader) spans(ctx context.Context, page *Page, acceptsUnknownEnds bool) ([]span, error) {
 	admin, q := kadm.NewClient(r.client), r.query
 	topics, err := admin.ListTopicsWithInternal(ctx, q.Topic)
 	if err = cmp.Or(err, topics[q.Topic].Err); err != nil {
@@ -165,6 +188,10 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 	if r.from.Kind == userinput.AtTime {
 		begins, beginsErr = admin.ListOffsetsAfterMilli(ctx, r.from.Time.UnixMilli(), q.Topic)
 	}
+	var known map[int32]rawkafka.KnownEnd
+	if acceptsUnknownEnds {
+		known = rawkafka.KnownEnds(ctx, r.client, q.Topic, starts, ends)
+	}
 	furthest := int64(0)
 	var spans []span
 	for _, p := range topic.Partitions.Sorted() {
@@ -179,15 +206,24 @@ func (r *reader) spans(ctx context.Context, page *Page) ([]span, error) {
 			}
 			return o.Offset
 		}
-		s := span{p.Partition, p.Leader, max(of(begins, beginsErr), r.from.Number), of(stable, stableErr)}
+		s := span{partition: p.Partition, leader: p.Leader}
+		var highWatermark int64
+		if end, isLowerBound := known[p.Partition]; isLowerBound {
+			s.start, s.end, highWatermark = of(starts, startsErr), end.LastStable, end.HighWatermark
+			s.since = r.from.Time.Truncate(time.Millisecond)
+			page.UnknownFrom = append(page.UnknownFrom, Position{p.Partition, s.end})
+		} else {
+			s.start, s.end, highWatermark = of(begins, beginsErr), of(stable, stableErr), of(ends, endsErr)
+		}
+		s.start = max(s.start, r.from.Number)
 		if r.from.Number < 0 {
 			s.start = max(s.start, s.end+r.from.Number)
 		}
-		furthest = max(furthest, of(ends, endsErr))
-		page.Offsets += of(ends, endsErr) - of(starts, startsErr)
-		page.Unstable += max(0, of(ends, endsErr)-s.end)
+		furthest = max(furthest, highWatermark)
+		page.Offsets += highWatermark - of(starts, startsErr)
+		page.Unstable += max(0, highWatermark-s.end)
 		if q.Partition != AllPartitions {
-			page.Start, page.End = of(starts, startsErr), of(ends, endsErr)
+			page.Start, page.End = of(starts, startsErr), highWatermark
 		}
 		if failed != nil {
 			return nil, fmt.Errorf("list the offsets of partition %d: %w", p.Partition, failed)
@@ -218,7 +254,8 @@ func (r *reader) forward(ctx context.Context, spans []span, page *Page) error {
 				return err
 			}
 			for _, record := range fetched {
-				isWanted := r.isWanted(ctx, record)
+				isTooOld := !s.since.IsZero() && record.Timestamp.Before(s.since)
+				isWanted := !isTooOld && r.isWanted(ctx, record)
 				if isWanted && r.isFull(page.Records) {
 					page.Next = &Position{s.partition, record.Offset}
 					return nil
@@ -289,7 +326,7 @@ func (r *reader) newest(ctx context.Context, spans []span, page *Page) error {
 		var tail []*kgo.Record
 		// Markers, aborted transactions and compaction leave offsets without a record, so the window may have to grow.
 		for width := int64(limit); !r.isFull(tail) && s.end > s.start; width *= 2 {
-			window := span{s.partition, s.leader, max(s.start, s.end-width), s.end}
+			window := span{partition: s.partition, leader: s.leader, start: max(s.start, s.end-width), end: s.end}
 			s.end = window.start
 			var older []*kgo.Record
 			for window.start < window.end {

@@ -15,6 +15,12 @@ import (
 // newTopic has the records v0 to v8, a second apart, in turn in 3 partitions. After them, partition 2 has an aborted
 // transaction of 20 records, and an open one of 2.
 func newTopic(t *testing.T) []kgo.Opt {
+	_, options := newCluster(t)
+	return options
+}
+
+// newCluster has the topic of newTopic.
+func newCluster(t *testing.T) (*kfake.Cluster, []kgo.Opt) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(2), kfake.SeedTopics(3, "t"))
 	t.Cleanup(cluster.Close)
 	options := []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...)}
@@ -47,7 +53,7 @@ func newTopic(t *testing.T) []kgo.Opt {
 			must(inTransaction.EndTransaction(t.Context(), kgo.TryAbort))
 		}
 	}
-	return options
+	return cluster, options
 }
 
 func TestPagesOfAQuery(t *testing.T) {

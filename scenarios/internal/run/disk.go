@@ -1,14 +1,18 @@
 package run
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
 	"github.com/ister-mq/ister/internal/leaf/platform"
 	"github.com/ister-mq/ister/internal/leaf/room"
 	"github.com/ister-mq/ister/internal/leaf/userinput"
 	"github.com/ister-mq/ister/scenarios/internal/spec"
+	"github.com/ister-mq/ister/scenarios/internal/verb"
 	"github.com/ister-mq/ister/setups"
 )
 
@@ -77,13 +81,96 @@ func (e *engine) checkDisk() error {
 	return nil
 }
 
-// noteFilledDisk names a disk that has filled up under a run that did not pass. A failed criterion still makes the
-// verdict a FAIL, since a full disk excuses no loss.
-func (e *engine) noteFilledDisk() {
-	limits := e.options.Scenario.LimitsOf(e.options.Aspects)
-	for _, f := range checkDiskFor(0, e.dir, e.options.Setup, limits) {
-		if !f.OK && e.verdict() != runfile.Pass {
-			e.unfit(fmt.Errorf("space ran out during the run: %s: %s", f.Message, f.Remedy))
+// diskSpace remembers that the disk of the brokers has filled up, since it may have room again when a check is judged.
+type diskSpace struct {
+	look func() []setups.Finding // nil before the brokers can start
+
+	mu     sync.Mutex
+	lacked string // guarded by mu
+}
+
+// shortage looks at the disk, and describes the first lack of room that any look has found. It is "" without one.
+func (d *diskSpace) shortage() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.look == nil || d.lacked != "" {
+		return d.lacked
+	}
+	for _, f := range d.look() {
+		if !f.OK {
+			d.lacked = fmt.Sprintf("space ran out during the run: %s: %s", f.Message, f.Remedy)
 		}
+	}
+	return d.lacked
+}
+
+// The outputs that change when brokers refuse writes and take no replicas. An output that is not listed may tell of a
+// violation, and so may a change in the other direction: a full disk explains no acknowledgement too many.
+var (
+	loweredByFullDisk = []string{
+		"sent", "acked", "acked_before", "acked_after", "baseline_records", "reached", "share", "slowest_share",
+		"moves", "replica_moves", "min_leaders", "min_replicas", "balanced", "empty", "removed", "owner_changed",
+		"active_count", "voter_count", "with_leader", "in_sync", "ready",
+	}
+	raisedByFullDisk = []string{
+		"failed", "unknown", "errors", "refused_sends", "given_up", "stalled", "under_replicated", "cv", "replicas_cv",
+	}
+	changedByFullDisk = []string{"leader", "isr", "replicas_after"}
+	// A loss lowers these too, so they are excused only if their step has found no violation.
+	readBackOutputs = []string{"in_log", "received", "offsets"}
+)
+
+// excuseForCheck says why a check that has failed proves nothing, or is "".
+func (d *diskSpace) excuseForCheck(c *spec.Check, values spec.Values, observed, expected any) string {
+	if !fullDiskExplains(c, values, observed, expected) {
+		return ""
+	}
+	return d.shortage()
+}
+
+func fullDiskExplains(c *spec.Check, values spec.Values, observed, expected any) bool {
+	isViolation := func(ref spec.Ref) bool {
+		outputs, _ := values[ref.Step].(map[string]any)
+		return countsViolations(ref.Output) && outputs[ref.Output] != int64(0)
+	}
+	if slices.ContainsFunc(c.Reads(), isViolation) {
+		return false
+	}
+	reads := c.Metric.Reads()
+	if len(reads) != 1 {
+		return boundsTime(c)
+	}
+	name := reads[0].Output
+	outputs, _ := values[reads[0].Step].(map[string]any)
+	isTooLow := observed == false || c.Op == ">" || asFloat(observed) < asFloat(expected)
+	isTooHigh := c.Op == "<" || asFloat(observed) > asFloat(expected)
+	switch {
+	case !reflect.DeepEqual(outputs[name], observed):
+		return boundsTime(c) // An expression may turn the direction.
+	case slices.Contains(loweredByFullDisk, name):
+		return isTooLow
+	case slices.Contains(raisedByFullDisk, name):
+		return isTooHigh
+	case slices.Contains(readBackOutputs, name):
+		return !isTooHigh && outputs[total.output] == int64(0)
+	}
+	return slices.Contains(changedByFullDisk, name) || boundsTime(c)
+}
+
+// countsViolations reports an output by which a verifier counts violations.
+func countsViolations(output string) bool {
+	return slices.ContainsFunc(families, func(f *family) bool {
+		verifier, _ := verb.Registry{}.Signature(f.verifier)
+		return slices.ContainsFunc(verifier.Done, func(o spec.Outcome) bool {
+			return !o.Timed && o.Output == output || slices.Contains(o.Parts, output)
+		})
+	})
+}
+
+// noteFilledDisk names a disk that has filled up under a run that did not pass. A criterion that the disk does not
+// excuse still makes the verdict a FAIL.
+func (e *engine) noteFilledDisk() {
+	if why := e.space.shortage(); why != "" && e.verdict() != runfile.Pass {
+		e.unfit(errors.New(why))
 	}
 }

@@ -11,7 +11,7 @@
 //	doc.go        this page
 //	engine.go     Options, Execute, the order of things
 //	prepare.go    the cluster, its certificates and the history, before the first step
-//	disk.go       whether the disk has room for the brokers
+//	disk.go       whether the disk has room for the brokers, and what a lack of it explains
 //	writeback.go  emptying the page cache of what a build has left unwritten
 //	slow_disk.go  which missed bounds a slow disk explains
 //	stages.go     setup and aspects: their steps in order, skipping, pausing and retrying

@@ -90,6 +90,7 @@ type engine struct {
 	sampler *sampler // nil until the cluster is prepared
 	machine *machine // as sampler
 	disk    slowDisk
+	space   diskSpace
 	mu      sync.Mutex // guards values and record while steps run side by side
 	values  spec.Values
 	// lastLooks are the outputs of the steps whose until did not come to hold. Guarded by mu.

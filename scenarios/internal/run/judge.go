@@ -138,6 +138,7 @@ func ranOutOfTime(err error) bool {
 // check fills in how a check comes out.
 func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfile.Check {
 	values := e.valuesFor(c)
+	fullDisk := ""
 	expected, err := c.Value.Eval(values)
 	if err == nil {
 		out.Expected = spec.Format(expected)
@@ -146,6 +147,7 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 			out.Value, out.Observed = observed, spec.Format(observed)
 			out.Status, err = compare(c.Op, observed, expected)
 			hindered = cmp.Or(e.disk.excuseForCheck(c, observed, expected), hindered)
+			fullDisk = e.space.excuseForCheck(c, values, observed, expected)
 		}
 	}
 	doubt, hidesMiss := "", false
@@ -159,6 +161,8 @@ func (e *engine) check(out runfile.Check, c *spec.Check, hindered string) runfil
 	} else if metric := onlyLowerBound(c, out.Status, values); metric != "" {
 		out.Status = runfile.NotEvaluated
 		out.Detail = "this proves nothing: " + metric + " is only a lower bound, since a wait had not ended or none was seen"
+	} else if out.Status == runfile.CheckFail && fullDisk != "" {
+		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+fullDisk
 	} else if out.Status == runfile.CheckFail && hindered != "" && boundsTime(c) &&
 		markedAs(verb.Unhindered, c.Metric, values) == "" {
 		out.Status, out.Detail = runfile.NotEvaluated, "this proves nothing: "+hindered

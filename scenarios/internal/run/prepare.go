@@ -89,7 +89,10 @@ func (e *engine) prepare(ctx context.Context) bool {
 	}
 	e.sampler = startSampler(context.WithoutCancel(ctx), &sampler{dir: e.dir, tls: secure, token: token, nameOf: e.env.NameOf, progress: e.env.Recorder.Progress, add: e.log.Add, actor: "scenario:" + e.record.ID + "/sampler"})
 	e.sampler.see(cluster.Brokers())
+	limits := s.LimitsOf(e.options.Aspects)
+	e.space.look = func() []setups.Finding { return checkDiskFor(0, e.dir, e.options.Setup, limits) }
 	e.machine = startMachine(e.options.HasAmpleBounds, func() cpuTime {
+		e.space.shortage() // It remembers what it finds.
 		brokers := cluster.Brokers()
 		now := cpuTimeOf(brokers)
 		if e.options.HasAmpleBounds {

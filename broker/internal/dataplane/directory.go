@@ -279,7 +279,7 @@ func (t *trash) due(before time.Time) []string {
 // the clean marker.
 func (p *Plane) closeLogs() error {
 	locals := p.snapshot()
-	clean := p.ready.Load()
+	clean := p.ready.Load() || p.isStillClean()
 	if err := p.writeMarks(true); err != nil {
 		clean = false
 	}

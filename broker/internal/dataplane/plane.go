@@ -353,10 +353,13 @@ func (p *Plane) Abandon() {
 	for _, l := range p.snapshot() {
 		p.closeDropped(l.drop())
 	}
-	if p.clean && !p.ready.Load() && !p.wasSuspended.Load() {
+	if p.isStillClean() {
 		_ = p.leaveMarker()
 	}
 }
+
+// isStillClean reports that the last stop was orderly, and that the plane has not served since.
+func (p *Plane) isStillClean() bool { return p.clean && !p.ready.Load() && !p.wasSuspended.Load() }
 
 func (p *Plane) stopWorkers() {
 	p.cancel()

@@ -186,7 +186,8 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 		p.at, p.first = l.positionIn(p.segment, from)
 		l.mu.Unlock()
 	}
-	want := l.worthReading(&p, int64(max(maxBytes, 0))+readAhead)
+	asked := int64(max(maxBytes, 0)) + readAhead
+	want := l.worthReading(&p, asked)
 	for {
 		n := min(want, p.limit-p.at)
 		b, err := readRange(h.file, buf, p.at, n)
@@ -209,6 +210,10 @@ func (l *Log) readOnce(buf []byte, from model.Offset, maxBytes int, upTo model.O
 			want, buf = max(want, int64(t.need)), b
 			continue
 		}
+		if want < asked && t.mayFitMore { // The index is from when its interval was longer.
+			want = asked
+			continue
+		}
 		if t.taken == 0 {
 			return none, nil
 		}
@@ -228,10 +233,10 @@ func (l *Log) worthReading(p *place, want int64) int64 {
 	defer l.mu.Unlock()
 	entries := p.segment.entries
 	last := sort.Search(len(entries), func(i int) bool { return int64(entries[i].Position) > end }) - 1
-	if last < 0 || int64(entries[last].Position) <= p.at { // The index may be from when the interval was longer.
+	if last < 0 || int64(entries[last].Position) <= p.at {
 		return want
 	}
-	useful := int64(entries[last].Position) + int64(l.cfg.IndexIntervalBytes) - p.at
+	useful := int64(entries[last].Position) + int64(l.cfg.IndexIntervalBytes) + record.HeaderSize - p.at
 	return min(want, useful)
 }
 
@@ -265,6 +270,7 @@ type taken struct {
 	need           int          // so many bytes from skipped on are needed, since the wanted batch is not whole
 	next           model.Offset // after the batches
 	hasEmpty       bool
+	mayFitMore     bool // the buffer ends inside a further batch, which is not known to be too large
 }
 
 // take picks from b the batches to return. On an error skipped says where the bad one stands.
@@ -275,6 +281,7 @@ func (p *place) take(b []byte, from, upTo model.Offset, maxBytes int, atLeastOne
 		if errors.Is(err, record.ErrShort) {
 			switch {
 			case t.taken > 0:
+				t.mayFitMore = t.taken+size <= maxBytes
 			case size == 0:
 				t.need = record.HeaderSize
 			case h.LastOffset() < from:

@@ -17,12 +17,17 @@ func TestReadCopiesLittleBeyondWhatItReturns(t *testing.T) {
 		cfg := testConfig(newMemory(t))
 		cfg.SegmentBytes = 1 << 30
 		l := mustOpen(t, cfg)
+		hasOlderIndex := seed%2 == 1
+		if hasOlderIndex {
+			l.cfg.IndexIntervalBytes = readAhead
+		}
 		var sizes []int
 		for range 40 {
 			batch := record.Build(record.BuildOptions{}, record.Rec{Value: make([]byte, random.IntN(1<<random.IntN(17)))})
 			mustAppend(t, l, batch, 1)
 			sizes = append(sizes, len(batch))
 		}
+		l.cfg.IndexIntervalBytes = cfg.IndexIntervalBytes
 		for _, from := range random.Perm(len(sizes)) {
 			maxBytes := sizes[from] + random.IntN(100<<10)
 			fitting := sumWithin(sizes[from:], maxBytes)
@@ -33,8 +38,9 @@ func TestReadCopiesLittleBeyondWhatItReturns(t *testing.T) {
 			}
 			// A batch that ends within the read-ahead is read whole, since the index does not say whether it fits.
 			end := sumWithin(sizes[from:], maxBytes+readAhead)
-			passesAnEntry := fitting >= cfg.IndexIntervalBytes
-			if copied := len(bytes.TrimRight(buf, untouched)); passesAnEntry && copied > end+2*cfg.IndexIntervalBytes {
+			slack := 2*cfg.IndexIntervalBytes + record.HeaderSize
+			passesAnEntry := !hasOlderIndex && fitting >= cfg.IndexIntervalBytes
+			if copied := len(bytes.TrimRight(buf, untouched)); passesAnEntry && copied > end+slack {
 				t.Fatalf("seed %d, offset %d: %d bytes were copied for %d", seed, from, copied, fitting)
 			}
 		}

@@ -75,11 +75,13 @@ func (s *Store) Check(ctx context.Context, p Place, c Check) (Checked, error) {
 		}
 		return look(chunk)
 	})
-	out.More = errors.Is(err, errStop)
+	if errors.Is(err, errStop) {
+		out.More, err = true, nil
+	}
 	if err == nil && len(out.Faults) > 0 {
 		err = s.confirm(ctx)
 	}
-	if err != nil && !out.More {
+	if err != nil {
 		return Checked{}, err
 	}
 	return out, nil

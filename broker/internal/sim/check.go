@@ -85,12 +85,17 @@ type checker struct {
 	s       *Sim
 	ledgers map[model.Partition]*ledger
 	rest    map[copyOf]resting // of replicas that are not open
+	// dropped is how far a replica had synced committed records when the metadata took it away.
+	dropped map[copyOf]model.Offset
 	changed []*local
 	acks    map[string]model.Offset // first offset told for each batch name
 }
 
 func newChecker(s *Sim) *checker {
-	return &checker{s: s, ledgers: map[model.Partition]*ledger{}, rest: map[copyOf]resting{}, acks: map[string]model.Offset{}}
+	return &checker{
+		s: s, ledgers: map[model.Partition]*ledger{}, rest: map[copyOf]resting{}, acks: map[string]model.Offset{},
+		dropped: map[copyOf]model.Offset{},
+	}
 }
 
 func (c *checker) ledger(id model.Partition) *ledger {
@@ -130,6 +135,7 @@ func (c *checker) opened(l *local) {
 	key := copyOf{l.node.id, l.id()}
 	before, known := c.rest[key]
 	delete(c.rest, key)
+	delete(c.dropped, key)
 	if !known {
 		return
 	}
@@ -181,7 +187,11 @@ func (c *checker) shake(im *metadata.Image, p *metadata.Partition) {
 	}
 }
 
-func (c *checker) forget(l *local) { c.rest[copyOf{l.node.id, l.id()}] = resting{} }
+func (c *checker) forget(l *local) {
+	key := copyOf{l.node.id, l.id()}
+	c.rest[key] = resting{}
+	c.dropped[key] = min(l.log.Durable(), c.ledger(l.id()).end)
+}
 
 func (c *checker) erased(id model.NodeID, p model.Partition) { delete(c.rest, copyOf{id, p}) }
 
@@ -480,7 +490,11 @@ func (c *checker) acked(l *local, w *waiter) {
 	}
 	holders := 0
 	for _, n := range c.s.nodes {
-		if durable, _ := c.holds(n.id, g.id); durable > result.Last {
+		durable, _ := c.holds(n.id, g.id)
+		if model.HasNode(p.Replicas, n.id) { // The leader may not have heard that the replication factor was lowered.
+			durable = max(durable, c.dropped[copyOf{n.id, g.id}])
+		}
+		if durable > result.Last {
 			holders++
 		}
 	}

@@ -362,10 +362,10 @@ func (n *node) open(id model.Partition) *local {
 func (n *node) drop(l *local) {
 	id := l.replica.Partition()
 	delete(n.replicas, id)
+	n.s.check.forget(l) // before the close, which syncs
 	if err := l.log.Close(true); err != nil {
 		n.s.fail("durable-survives", "node %d closes %s: %v", n.id, short(id), err)
 	}
-	n.s.check.forget(l)
 }
 
 // erase removes the files. Only called where a committed record says so.

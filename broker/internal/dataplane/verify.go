@@ -20,7 +20,7 @@ const compareKeysMax = 4_000_000
 func (p *Plane) Extents(ids []model.Partition) []verify.Extent {
 	out := make([]verify.Extent, 0, len(ids))
 	for _, id := range ids {
-		e := verify.Extent{Partition: id, Fault: "the node has not opened it"}
+		e := verify.Extent{Partition: id, Fault: verify.NotOpen}
 		if l := p.local(id); l != nil {
 			l.checkFiles()
 			l.mu.Lock()
@@ -54,7 +54,7 @@ func (p *Plane) Sums(ctx context.Context, questions []verify.Question) []verify.
 		}
 		a := verify.Answer{Partition: q.Partition}
 		if log := p.LogOf(q.Partition); log == nil {
-			a.Fault = "the node has not opened it"
+			a.Fault = verify.NotOpen
 		} else {
 			var err error
 			if q.ByKey {

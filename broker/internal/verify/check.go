@@ -114,6 +114,10 @@ func (c *Check) unknown(id model.NodeID, code refusal.Reason, why, remedy string
 }
 
 func (c *Check) unreadable(id model.NodeID, fault string) {
+	if fault == NotOpen {
+		c.unknown(id, refusal.NodeNotReady, "is not open at present", "wait a moment, then verify again")
+		return
+	}
 	c.result.Problems = append(c.result.Problems, Problem{
 		Code: ReplicaUnreadable, Node: id, Message: fmt.Sprintf("the replica on node %d cannot be read: %s", id, fault), Remedy: c.remedy(id),
 	})

@@ -165,3 +165,21 @@ func TestChangedLogsAreComparedAnew(t *testing.T) {
 		t.Fatal("a compaction went unnoticed")
 	}
 }
+
+// A replica that is new, or was just moved away, is not open. That says nothing of its disk.
+func TestReplicaThatIsNotOpenIsUnknown(t *testing.T) {
+	c := written(1000)
+	for id := range c {
+		extents := c.extents()
+		late := Begin(partition(), false, extents, 0, 1<<40)
+		answers := c.answer(*late.Question(), late.Asked())
+		answers[id] = Answer{Fault: NotOpen}
+		late.Take(answers)
+		extents[id] = Extent{Fault: NotOpen}
+		for _, r := range []Result{late.Result(), Begin(partition(), false, extents, 0, 1<<40).Result()} {
+			if len(r.Problems) == 0 || slices.ContainsFunc(r.Problems, Problem.Known) || slices.Contains(r.Agree, id) {
+				t.Errorf("node %d: %+v", id, r)
+			}
+		}
+	}
+}

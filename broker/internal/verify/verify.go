@@ -18,6 +18,9 @@ const (
 // ExtentsCall is the peer call that asks a node for the Extent of some partitions.
 const ExtentsCall = "replicas.extents"
 
+// NotOpen is the Fault of a replica that is not open yet, or no longer. Earlier releases send this text too.
+const NotOpen = "the node has not opened it"
+
 // Extent is what one node says of its replica before anything is compared.
 type Extent struct {
 	Partition     model.Partition `json:"partition"`

@@ -171,6 +171,8 @@ func (g *shares) delivered(member string, index int32, r kmsg.ShareFetchResponse
 	switch {
 	case g.givesUp() && g.load.stopped():
 		// Records that come again would come one at a time, which says nothing about how fast the cluster heals.
+	case g.takes%silentEvery == 0 && g.fronts != nil && g.load.stopped():
+		// With order per key, each silence would stop the partition for a whole lock.
 	case g.takes%silentEvery == 0:
 		a.Type = 0
 	case g.takes%releaseEvery == 0:

@@ -294,6 +294,12 @@ func (s *suite) adds() {
 		s.Fatalf("it is in state %s, want fresh", id.State)
 	}
 	address := setups.AdminForBrokers(s.cluster, b)
+	if address != b.Admin { // Add has waited for b.Admin. Kubernetes routes the address of a Service a moment later.
+		s.until("a route from the controller to b4", func(ctx context.Context) (bool, string) {
+			_, err := s.admin("b1").Cluster.AddNode(ctx, &adminv1.AddNodeRequest{NodeAddr: "http://" + address, DryRun: true})
+			return !client.IsReason(err, "NODE_UNREACHABLE"), fmt.Sprint(err)
+		})
+	}
 	for _, via := range []string{"b1", "b2", "b3"} { // one is the controller, two send it on
 		answer, err := s.admin(via).Cluster.AddNode(s.context(), &adminv1.AddNodeRequest{NodeAddr: "http://" + address})
 		if err != nil {

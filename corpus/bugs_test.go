@@ -124,7 +124,7 @@ var bugs = []bug{{
 	name: "franz-go-cancelled-commit",
 	pkg:  "github.com/twmb/franz-go", buggy: "v1.16.0", fixed: "v1.16.1",
 	program: []string{"go/franz_commit"}, promise: atLeastOnce,
-	faults: "rebalance,join-group-hold-before", effect: "stall",
+	faults: "join-group-hold-before", effect: "stall",
 }, {
 	name: "sarama-retry-order",
 	pkg:  "github.com/IBM/sarama", buggy: "v1.46.3", fixed: "v1.60.1",

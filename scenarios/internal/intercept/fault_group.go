@@ -66,6 +66,44 @@ func (in *injection) expel(ctx context.Context) error {
 	return err
 }
 
+// holdJoins holds the JoinGroup of an expelled member, and that of one cooperative member which stays. Only the latter
+// has partitions meanwhile, so only it processes and commits during the rebalance.
+func (in *injection) holdJoins(ctx context.Context) error {
+	p := in.proxy
+	var stayer *Endpoint // guarded by proxy.mu
+	// The trap comes before the expulsion, since this member may be the first to rejoin.
+	rejoins := in.setTrap(Before, func(x *exchange) bool {
+		if stayer != nil || !rejoinsWithPartitions(x) {
+			return false
+		}
+		stayer = x.copy()
+		return true
+	})
+	stop := rejoins.decideAll(func(*catch) decision {
+		_ = sleep.For(ctx, in.row.delay) // Inject reports the end of ctx.
+		return decision{}
+	})
+	defer stop()
+	if err := in.strike(ctx); err != nil || !in.outcome.Hit {
+		return err
+	}
+	p.awaitFor(ctx, unseenFor, func() bool { return p.traits.Group != ClassicCooperative || p.rebalancing() == "" })
+	if e := read(p, func() *Endpoint { return stayer }); e != nil {
+		in.outcome.Detail += "; " + e.name + " kept its partitions"
+	}
+	return nil
+}
+
+// rejoinsWithPartitions runs under proxy.mu.
+func rejoinsWithPartitions(x *exchange) bool {
+	r, isJoin := x.request.(*kmsg.JoinGroupRequest)
+	if !isJoin {
+		return false
+	}
+	m := x.copy().findMember(r.Group, r.MemberID, r.InstanceID)
+	return m != nil && len(m.assigned) > 0 && classicProtocol(m.assignor) == ClassicCooperative
+}
+
 // freezeBeforeCommit stops a transaction at its offsets, and leaves it open: a session times out before a transaction
 // does, and only the group's generation fences the zombie then.
 func (in *injection) freezeBeforeCommit(ctx context.Context) error {

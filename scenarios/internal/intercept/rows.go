@@ -150,7 +150,7 @@ var generic = rowsOf(
 
 	on(atJoinGroup, effect.Interruption,
 		broken(After, sometimes),
-		held(Before, 17),
+		held(Before, 17).alsoOfCooperativeMember(),
 		killed(After, seldom),
 		refused(kerr.NotCoordinator, sometimes),
 		refused(kerr.CoordinatorLoadInProgress, sometimes),
@@ -331,6 +331,12 @@ func (d draft) excusing(class effect.Class) draft {
 func (d draft) by(run script) draft {
 	d.run = run
 	return d
+}
+
+// alsoOfCooperativeMember holds a second JoinGroup in the same rebalance.
+func (d draft) alsoOfCooperativeMember() draft {
+	d.Doc += ", as does that of a cooperative member which goes on consuming"
+	return d.by((*injection).holdJoins)
 }
 
 // with changes the cluster while the exchange waits.

@@ -164,6 +164,19 @@ func TestACorrectProgramSurvivesEveryRow(t *testing.T) {
 	}
 }
 
+func TestASlowJoinAlsoHitsAMemberThatKeepsItsPartitions(t *testing.T) {
+	r := newRig(t)
+	stop := r.feed()
+	r.start(atLeastOnce)
+	o := r.hit("join-group-hold-before")
+	if o.Partial || !strings.HasSuffix(o.Detail, "kept its partitions") || strings.Contains(o.Detail, o.Copy+" kept") {
+		t.Errorf("got %+v", o)
+	}
+	if lost, _ := r.tally(stop); lost != 0 {
+		t.Errorf("%d lost", lost)
+	}
+}
+
 func TestACompactedAbortHidesNoCommittedRecord(t *testing.T) {
 	t.Parallel()
 	for _, row := range generic {

@@ -1,4 +1,5 @@
-// At-least-once, with a delivery timeout. An invoice that times out goes to the back of the queue.
+// At-least-once, with a delivery timeout. An invoice that times out is tried again two seconds later, and no
+// offset is committed until then.
 package main
 
 import (
@@ -18,17 +19,28 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	var failed []*kgo.Record
+	var failedAt time.Time
 	for {
-		orders := client.PollFetches(ctx).Records()
-		for queue := orders; len(queue) > 0; queue = queue[1:] {
-			invoice := &kgo.Record{Topic: "invoices", Key: queue[0].Key, Value: queue[0].Value}
+		polling, cancel := context.WithTimeout(ctx, time.Second)
+		orders := client.PollFetches(polling).Records()
+		cancel()
+		if time.Since(failedAt) > 2*time.Second {
+			orders = append(orders, failed...)
+			failed = nil
+		}
+		for _, order := range orders {
+			invoice := &kgo.Record{Topic: "invoices", Key: order.Key, Value: order.Value}
 			if err := client.ProduceSync(ctx, invoice).FirstErr(); err != nil {
 				log.Print("later again, after: ", err)
-				queue = append(queue[:len(queue):len(queue)], queue[0])
+				failed = append(failed, order)
+				failedAt = time.Now()
 			}
 		}
-		if err := client.CommitRecords(ctx, orders...); err != nil {
-			log.Print(err)
+		if len(failed) == 0 {
+			if err := client.CommitUncommittedOffsets(ctx); err != nil {
+				log.Print(err)
+			}
 		}
 		client.AllowRebalance()
 	}

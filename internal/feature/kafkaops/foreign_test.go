@@ -61,7 +61,7 @@ func (tr *trial) raceFor(id partitionID, target []int32, at int, ending string) 
 		}
 		return nil
 	}
-	_, _ = tr.cluster.Run(ctx, tr.goal, twoAtATime)
+	_, _ = tr.cluster.Run(ctx, tr.goal, twoAtATime) // However it ends, only what it leaves behind is judged.
 	time.Sleep(lag) // virtual
 	tr.cancel()
 	tr.expectClean()
@@ -91,7 +91,7 @@ func TestAMoveThatAnotherToolBeginsAgainIsLeftAlone(t *testing.T) {
 					sent = append(sent, tr.first.next)
 				}
 			})
-			_, _ = tr.cluster.Run(ctx, tr.goal, tr.slow())
+			_, _ = tr.cluster.Run(ctx, tr.goal, tr.slow()) // It is interrupted.
 			if tr.moving[id] == nil {
 				tr.t.Errorf("cancelled by us %t: the other tool's move is gone", isCancelledByUs)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 
@@ -83,7 +84,9 @@ func (c *call) brokerAlone(status *adminv1.GetStatusResponse) (target, error) {
 	}
 	defer kafka.Close()
 	err = kafka.Ping(c.context)
-	if isDenied(err) || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState) {
+	// Once its lease has ended, a broker hangs up on a token that it does not know.
+	isRefused := isDenied(err) || errors.Is(err, io.EOF)
+	if isRefused || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState) {
 		t.login.SASL = nil
 	}
 	return t, nil

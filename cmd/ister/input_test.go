@@ -134,7 +134,9 @@ func TestPasswordsAndTokensAsPeopleSaveThem(t *testing.T) {
 	pipe(t, "", "admin users list --token-file "+saved.File(t, nil), 2, "is empty")
 }
 
-func TestRecordsFlowWithoutAControllerAndWithoutTheRightToListBrokers(t *testing.T) {
+// withOneReplica starts three brokers, and gives the topic t to one of them, which the context names.
+func withOneReplica(t *testing.T) (*crew, *member) {
+	t.Helper()
 	c := newCrew(t, 3)
 	c.do("ister admin topics create t --replication-factor 1")
 	var described struct{ Leaders []int }
@@ -143,12 +145,10 @@ func TestRecordsFlowWithoutAControllerAndWithoutTheRightToListBrokers(t *testing
 	}
 	leader := c.brokers[described.Leaders[0]-1]
 	useContext(t, leader.admin)
-	pipe(t, pipe(t, "", "admin users create anna --role admin", 0, ""), "admin login anna", 0, "")
-	pipe(t, "", "admin users create app --role writer", 0, "")
-	asWriter := " --token-file " + saved.File(t, []byte(pipe(t, "", "admin tokens create --user app", 0, "")))
-	pipe(t, "", "admin access enable", 0, "")
-	pipe(t, "one\n", "produce t"+asWriter, 0, "Wrote 1 record to /default/t.")
+	return c, leader
+}
 
+func (c *crew) stopAllBut(leader *member) {
 	for _, m := range c.brokers {
 		if m != leader {
 			m.stop()
@@ -158,6 +158,31 @@ func TestRecordsFlowWithoutAControllerAndWithoutTheRightToListBrokers(t *testing
 		status, _ := c.try("ister admin cluster status -o json")
 		return strings.Contains(status, `"controller_id": 0`)
 	})
+}
+
+func TestAStaleTokenStopsNoRecordsWhileAuthorizationIsOff(t *testing.T) {
+	c, leader := withOneReplica(t)
+	pipe(t, pipe(t, "", "admin users create anna --role admin", 0, ""), "admin login anna", 0, "")
+	pipe(t, "", "admin users delete anna", 0, "")
+	pipe(t, "one\n", "produce t", 0, "Wrote 1 ")
+	c.stopAllBut(leader)
+	c.until("the broker's lease has ended", func() bool {
+		_, status := c.try("ister consume nowhere -e")
+		return status == cli.ExitUnavailable
+	})
+	pipe(t, "two\n", "produce t", 0, "Wrote 1 ")
+	pipe(t, "", "consume t -e", 0, "one\ntwo\n")
+}
+
+func TestRecordsFlowWithoutAControllerAndWithoutTheRightToListBrokers(t *testing.T) {
+	c, leader := withOneReplica(t)
+	pipe(t, pipe(t, "", "admin users create anna --role admin", 0, ""), "admin login anna", 0, "")
+	pipe(t, "", "admin users create app --role writer", 0, "")
+	asWriter := " --token-file " + saved.File(t, []byte(pipe(t, "", "admin tokens create --user app", 0, "")))
+	pipe(t, "", "admin access enable", 0, "")
+	pipe(t, "one\n", "produce t"+asWriter, 0, "Wrote 1 record to /default/t.")
+
+	c.stopAllBut(leader)
 	pipe(t, "two\n", "produce t", 0, "Wrote 1 record to /default/t.")
 	pipe(t, "three\n", "produce /default/t --broker-addr "+leader.flags["broker-addr"]+asWriter, 0, "Wrote 1 ")
 	pipe(t, "", "consume t -e", 0, "one\ntwo\nthree\n")

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -104,13 +105,14 @@ func (l *ledger) hasRoom(at intercept.Partition) bool {
 	if len(p.queue) < p.window+p.extra+len(p.finished) {
 		return true
 	}
+	stillSince := cmp.Or(p.movedAt, l.evidence.Inputs[p.queue[0]].At)
 	switch idle, grown := now.Sub(l.progressAt[p.owner]), now.Sub(p.grownAt); {
 	case grown < windowGrowEvery:
 	case p.movedAt.IsZero() && idle > windowSpan:
 		p.window, p.grownAt = p.window+1, now
 	case idle > windowIdle:
 		p.widen(now)
-	case !l.tellsProgress() && !p.movedAt.IsZero() && min(grown, now.Sub(p.movedAt)) > windowSpan:
+	case !l.tellsProgress() && min(grown, now.Sub(stillSince)) > windowSpan:
 		// It may have dropped the whole window, which only the output of one more input can show.
 		p.widen(now)
 	}

@@ -121,9 +121,10 @@ func TestTheWindowOfAFastProgramGrowsAsSoonAsThatOfASlowOne(t *testing.T) {
 		"it has dropped all inputs":             {within: 2 * windowSpan},
 		"it waits for a full batch":             {commits: true, within: windowIdle + windowSpan},
 	} {
-		for _, pace := range []int{1, 32, 1000} {
+		for _, pace := range []int{0, 1, 32, 1000} { // At 0 it has finished nothing of this partition.
 			synctest.Test(t, func(t *testing.T) {
 				l := ledgerOf(pace)
+				l.progressAt["copy 1"] = time.Now()
 				l.observe(event(intercept.Delivered, 0, int64(pace)))
 				l.add([]effect.Output{{ID: strconv.Itoa(pace - 1)}})
 				if c.commits {

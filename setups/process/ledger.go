@@ -190,7 +190,7 @@ var machine = sync.OnceValue(func() string {
 const execWait = 5 * time.Second
 
 // commandOf reads the command of a process until it is not empty, or the process has ended.
-func commandOf(read func() ([]byte, error), hasEnded func() bool) (data []byte, err error) {
+func commandOf[E any](read func() ([]E, error), hasEnded func() bool) (data []E, err error) {
 	sleep.Within(execWait, time.Millisecond, func() bool {
 		data, err = read()
 		return err != nil || len(data) > 0 || hasEnded()
@@ -214,7 +214,8 @@ func runs(pid int, args []string) bool {
 
 // runsWithoutProc leaves the program's path out, since the launchers of Python and Java on macOS replace it.
 func runsWithoutProc(pid int, args []string) bool {
-	have, err := (&psprocess.Process{Pid: int32(pid)}).CmdlineSlice()
+	read := (&psprocess.Process{Pid: int32(pid)}).CmdlineSlice
+	have, err := commandOf(read, func() bool { return !platform.MayRun(pid, "") })
 	return err != nil || len(have) == 0 || endsWith(have, args[1:])
 }
 

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ister-mq/ister/admin/client"
 )
 
 // TestProveWrapsACommandInTraffic moves the mirror of a topic of a live cluster, which loses nothing, and lists topics,
@@ -21,6 +23,10 @@ func TestProveWrapsACommandInTraffic(t *testing.T) {
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Setenv("DIR", dir)
 	c.do("ister admin topics create orders --partitions 2 --config max.message.bytes=70000 --config retention.ms=3600000")
+	// Authorization is off, so a saved login that is no longer valid must stop nothing.
+	t.Setenv(client.ContextFileVariable, filepath.Join(dir, "contexts.yaml"))
+	pipe(t, pipe(t, "", "admin users create anna --role admin", 0, ""), "admin login anna", 0, "")
+	c.do("ister admin users delete anna")
 	write := exec.Command("sh", "-c", `head -c 5000 /dev/zero | tr '\0' x | ister produce orders`)
 	if out, err := write.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

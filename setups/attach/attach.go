@@ -39,6 +39,8 @@ type Setup struct {
 	kafkaLogin    *kafkalogin.Login // what that file says
 
 	waiting int // brokers of Admin that wait to be added, as Looked has seen
+
+	hasStaleToken bool // the cluster knows nobody by the login's token, and asks for none
 }
 
 var (
@@ -146,7 +148,7 @@ func (s Setup) Check(ctx context.Context) []setups.Finding {
 	}
 	if len(s.Bootstrap) > 0 {
 		f := setups.Finding{Code: "BOOTSTRAP_REACHABLE", OK: true}
-		if brokers, err := s.kafkaBrokers(ctx); err != nil {
+		if brokers, err := s.withoutStaleToken(ctx).kafkaBrokers(ctx); err != nil {
 			f.OK, f.Fatal, f.Message, f.Remedy = false, true, err.Error(), "start the cluster, or correct --broker-addr or the login (--"+kafkalogin.Flag+")"
 		} else {
 			f.Message = fmt.Sprintf("%d brokers answer the Kafka protocol", len(brokers))
@@ -177,23 +179,12 @@ func (s Setup) New(ctx context.Context, options setups.Options) (setups.Cluster,
 		}
 		options.Dir = dir
 	}
+	s = s.withoutStaleToken(ctx)
 	c := &cluster{setup: s, options: options, inner: map[string]string{}, journal: &journal{Admin: s.Admin, Bootstrap: s.Bootstrap, Command: s.Command, CommandConfig: s.commandConfig}}
 	if options.Dir != "" {
 		c.journal.path = journalPath(options.Dir)
 	}
 	return c, c.journal.save()
-}
-
-// login is how clients encrypt and log in.
-func (s Setup) login() (client.Options, error) {
-	if s.Login.TLS != nil || s.Login.Token != "" {
-		return s.Login, nil
-	}
-	as, err := client.Resolve(client.Given{Endpoints: append(s.Admin[:len(s.Admin):len(s.Admin)], s.Bootstrap...)}) // of no context
-	if err != nil {
-		return client.Options{}, err
-	}
-	return as.Options()
 }
 
 // admin is a client of the admin API of brokers.

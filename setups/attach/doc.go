@@ -13,6 +13,7 @@
 //
 //	doc.go      this page
 //	attach.go   Setup: its check, its abilities
+//	login.go    how its clients encrypt and log in
 //	cluster.go  the cluster: finding its brokers, adding and ending some
 //	command.go  calling the owner's executable
 //	journal.go  what a run made on the cluster

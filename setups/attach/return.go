@@ -92,6 +92,9 @@ func (s Setup) Clean(ctx context.Context, dir string) ([]string, error) {
 		return nil, fmt.Errorf("find the run's directory: %w", err)
 	}
 	c := &cluster{setup: Setup{Admin: j.Admin, Bootstrap: j.Bootstrap, Command: j.Command, Login: s.Login}, options: setups.Options{Dir: dir}, journal: j}
+	if len(j.Topics) > 0 {
+		c.setup = c.setup.withoutStaleToken(ctx)
+	}
 	if j.CommandConfig != "" && len(j.Topics) > 0 {
 		if c.setup, err = c.setup.WithCommandConfig(j.CommandConfig); err != nil {
 			return nil, fmt.Errorf("log in as the run did: %w", err)

@@ -202,6 +202,8 @@ func TestHTMLOfALongRunStaysSmall(t *testing.T) {
 	}
 	began := time.Now()
 	data, err := HTML(r, h, events, nil)
+	took := time.Since(began)
+	t.Logf("rendered in %s", took)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +211,7 @@ func TestHTMLOfALongRunStaysSmall(t *testing.T) {
 	if len(data) > 1_500_000 {
 		t.Errorf("%d bytes", len(data))
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took > 30*time.Second {
 		t.Errorf("took %s", took)
 	}
 	for _, want := range []string{"and 900 more", "and 503 more", "others"} {

@@ -17,6 +17,7 @@
 //	resets.go              offsets that a step has moved, and the deliveries that are due then
 //	transactions.go        what transactions that process records must never show
 //	liveness.go            gaps, latencies and windows around disturbances
+//	attempt_index.go       which sends of a partition concern a window
 //	coverage.go            which partitions had traffic when, and the gaps of all loads
 //	share.go               how evenly the producers of a load were served
 //	traffic.go             which brokers acknowledged the records of a load

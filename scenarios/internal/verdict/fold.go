@@ -47,8 +47,8 @@ func Fold(h *history.History, load string, since int64) *history.Folding {
 			f.followed[successor{s.Slot, s.NextSeq}] = i
 		}
 	}
-	for _, attempts := range waits.partitions {
-		f.span(attempts)
+	for _, partition := range waits.partitions {
+		f.span(partition.attempts)
 	}
 	return &f.Folding
 }

@@ -83,8 +83,8 @@ func (all *Waits) longest(waits []wait, from, to int64) (found Gap, c Certainty)
 
 // Waits are all that the clients of one load waited for. Any number of windows can be measured on them.
 type Waits struct {
-	end              int64       // of the history
-	partitions       [][]attempt // each by the end of its attempts
+	end              int64 // of the history
+	partitions       []attemptIndex
 	produce, consume []wait
 	periods          []history.Period
 	stops            history.Stops
@@ -96,7 +96,8 @@ func WaitsOf(h *history.History, load string) *Waits {
 	bySlot := attemptsOf(h, own, all.end)
 	for _, slot := range sortedSlots(bySlot) {
 		attempts := bySlot[slot]
-		all.partitions, all.produce = append(all.partitions, attempts), append(all.produce, produceGaps(attempts)...)
+		all.partitions = append(all.partitions, indexAttempts(attempts))
+		all.produce = append(all.produce, produceGaps(attempts)...)
 	}
 	isCounted := func(w wait) bool { return w.of != nil && w.of.Counted }
 	all.produce = slices.DeleteFunc(all.produce, isCounted)
@@ -111,8 +112,8 @@ func (all *Waits) Window(start, end, settle int64) Window {
 		return w
 	}
 	var latencies Latencies
-	for _, attempts := range all.partitions {
-		latencies.Add(w.count(attempts, all.stops)...)
+	for _, partition := range all.partitions {
+		latencies.Add(w.countIndexed(partition, all.stops)...)
 	}
 	var delivery Gap
 	w.LongestGap, w.Produce = all.longest(all.produce, start, w.EndNS+settle)

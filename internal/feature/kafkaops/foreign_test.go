@@ -61,7 +61,8 @@ func (tr *trial) raceFor(id partitionID, target []int32, at int, ending string) 
 		}
 		return nil
 	}
-	_, _ = tr.cluster.Run(ctx, tr.goal, twoAtATime) // However it ends, only what it leaves behind is judged.
+	// However it ends, only what it leaves behind is judged.
+	_, _ = tr.cluster.Run(ctx, tr.goal, twoAtATime)
 	time.Sleep(lag) // virtual
 	tr.cancel()
 	tr.expectClean()

@@ -47,12 +47,28 @@ func (q *Quorum) UnchangedThrough(index model.Index) model.Index {
 		through = min(first-1, committed)
 	}
 	for ; through < committed; through++ {
-		var next raft.Log
-		if q.store.GetLog(through+1, &next) != nil || next.Type == raft.LogCommand {
+		if q.mayBeCommand(through + 1) {
 			break
 		}
 	}
 	return model.Index(through)
+}
+
+// mayBeCommand reads a committed command only once. Callers ask again and again while the machine is busy with it, and
+// it may have megabytes.
+func (q *Quorum) mayBeCommand(index uint64) bool {
+	if q.knownCommand.Load() == index {
+		return true
+	}
+	var entry raft.Log
+	if q.store.GetLog(index, &entry) != nil {
+		return true
+	}
+	if entry.Type != raft.LogCommand {
+		return false
+	}
+	q.knownCommand.Store(index)
+	return true
 }
 
 // restoreAlarm is how many restores of one snapshot in a row are no longer

@@ -108,8 +108,10 @@ func (p *Plane) saveCopiedAges(locals []*local) {
 		if log == nil || p.ctx.Err() != nil {
 			continue
 		}
-		l.noteAgeError(log.SaveCopiedAge())
-		if log.HasUnsavedCopiedAge() {
+		// A follower that merely lags saves nothing here. Three syncs for each of its logs would keep it behind.
+		least := l.allowedAgeLoss()
+		l.noteAgeError(log.SaveCopiedAge(least))
+		if log.HasUnsavedCopiedAge(least) {
 			p.feeds.ages.keep(l)
 		}
 	}

@@ -62,6 +62,9 @@ func (l *local) rollExpired(age time.Duration, bytes int64) (err error) {
 	case age >= 0:
 		// Whatever segment.ms says, no segment stays open once its first record has expired. So an idle topic becomes
 		// empty, and in one that is written to slowly no record lives much longer than twice its retention.
+		if first := l.log.AppendTimes().ActiveFirst; first.IsZero() || l.plane.clock.now().Sub(first) < age {
+			return nil // segmentAgeMin costs too much to be asked for every log.
+		}
 		isRolled, err = l.log.Roll(max(age, l.plane.segmentAgeMin()))
 	}
 	if isRolled {
@@ -96,10 +99,13 @@ const (
 
 // saveAge keeps the age of the active segment over a crash.
 func (l *local) saveAge() {
-	log, _ := l.committed()
-	if log == nil {
-		return
+	if log, _ := l.committed(); log != nil {
+		l.noteAgeError(log.SaveAge(l.allowedAgeLoss()))
 	}
+}
+
+// allowedAgeLoss is how much younger a crash may make the records of this replica look.
+func (l *local) allowedAgeLoss() time.Duration {
 	s := l.settings.Load()
 	shortest := s.segmentAge
 	if s.retention >= 0 {
@@ -111,7 +117,7 @@ func (l *local) saveAge() {
 	if s.compaction != nil && s.compaction.LagMin > 0 {
 		shortest = min(shortest, milliseconds(s.compaction.LagMin))
 	}
-	l.noteAgeError(log.SaveAge(min(max(shortest/ageLossPart, time.Second), ageLossMax)))
+	return min(max(shortest/ageLossPart, time.Second), ageLossMax)
 }
 
 // noteAgeError takes a replica offline if its disk has failed. An age that was not saved for another reason only

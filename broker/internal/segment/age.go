@@ -137,12 +137,12 @@ func (l *Log) SaveAge(after time.Duration) error {
 	return l.syncIndexes()
 }
 
-// SaveCopiedAge is SaveAge for a log whose latest batches were old when they arrived, since a crash would make them
-// look brand new. It writes once the copying has paused. It may run at any time.
-func (l *Log) SaveCopiedAge() error {
+// SaveCopiedAge is SaveAge for a log whose latest batches had at least the given age when they arrived, since a crash
+// would make them look brand new. It writes once the copying has paused. It may run at any time.
+func (l *Log) SaveCopiedAge(least time.Duration) error {
 	l.mu.Lock()
 	s := l.active()
-	isDue := l.isCopiedAgeUnsaved() && l.now().Sub(l.copied) >= ageStep/2
+	isDue := l.isCopiedAgeUnsaved(least) && l.now().Sub(l.copied) >= ageStep/2
 	l.mu.Unlock()
 	if !isDue {
 		return nil

@@ -133,9 +133,22 @@ func TestCrashSoonAfterACopyKeepsItsAge(t *testing.T) {
 	threeSegments(source, &elapsed)
 	copied.copyFrom(source)
 	elapsed += time.Second
-	copied.must(copied.SaveCopiedAge())
+	copied.must(copied.SaveCopiedAge(ageStep))
 	copied.restart()
 	copied.wantAges(source.Ages())
+}
+
+func TestCopyThatMerelyLagsHasNoAgeToSave(t *testing.T) {
+	var elapsed time.Duration
+	source, copied := newTimed(t, &elapsed, 2000), newTimed(t, &elapsed, 2040)
+	source.put("k", "v", nil)
+	elapsed += 5 * time.Second
+	copied.copyFrom(source)
+	elapsed += time.Second
+	copied.must(copied.SaveCopiedAge(time.Minute))
+	if copied.HasUnsavedCopiedAge(time.Minute) || !copied.HasUnsavedCopiedAge(time.Second) {
+		t.Error("an age of five seconds must stay unsaved, and count only where less may be lost")
+	}
 }
 
 func TestBackdateTakesOverWhatTheLeaderKnows(t *testing.T) {
@@ -312,7 +325,7 @@ func TestPowerCutTakesNoAgeThatWasSaved(t *testing.T) {
 			threeSegments(source, elapsed)
 			l.copyFrom(source)
 			*elapsed += time.Second
-			l.must(l.SaveCopiedAge())
+			l.must(l.SaveCopiedAge(ageStep))
 		},
 		"written by the process before": func(l *timed, elapsed *time.Duration) {
 			threeSegments(l, elapsed)

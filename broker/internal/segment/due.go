@@ -39,10 +39,10 @@ func (l *Log) HasUnsavedAge() bool {
 }
 
 // HasUnsavedCopiedAge is the same for SaveCopiedAge.
-func (l *Log) HasUnsavedCopiedAge() bool {
+func (l *Log) HasUnsavedCopiedAge(least time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.isCopiedAgeUnsaved()
+	return l.isCopiedAgeUnsaved(least)
 }
 
 // isActiveUnindexed reports that the active segment has records that its index file lacks. The caller holds l.mu.
@@ -52,8 +52,8 @@ func (l *Log) isActiveUnindexed() bool {
 }
 
 // isCopiedAgeUnsaved reports that those records were already old when they were copied. The caller holds l.mu.
-func (l *Log) isCopiedAgeUnsaved() bool {
-	return l.isActiveUnindexed() && !l.copied.IsZero() && l.copied.Sub(l.active().appended) >= ageStep
+func (l *Log) isCopiedAgeUnsaved(least time.Duration) bool {
+	return l.isActiveUnindexed() && !l.copied.IsZero() && l.copied.Sub(l.active().appended) >= least
 }
 
 // OnFailure has notify called when the log fails, which a sync in the background can cause. It runs under the log's

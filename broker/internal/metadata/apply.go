@@ -17,6 +17,8 @@ type Record interface{ apply(d *draft) }
 type Batch struct {
 	Base    model.Revision
 	Records []Record
+	// AvoidsColumns has each changed partition written by itself, since a release of Level1 reads no columns.
+	AvoidsColumns bool
 }
 
 // Empty is the image before the cluster is formed.

@@ -115,7 +115,10 @@ type wireBatch struct {
 func EncodeBatches(batches []Batch) ([]byte, error) {
 	wire := make([]wireBatch, len(batches))
 	for i, b := range batches {
-		packed := pack(b.Records)
+		packed := b.Records
+		if !b.AvoidsColumns {
+			packed = pack(b.Records)
+		}
 		wire[i] = wireBatch{Base: b.Base, Records: make([]typed, len(packed))}
 		for j, r := range packed {
 			t, err := records.encode(r)

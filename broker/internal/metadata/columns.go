@@ -19,6 +19,9 @@ func init() {
 // column takes a tenth of the bytes and of the time.
 const columnsFrom = 100
 
+// changedColumnsFrom is the same for changes. In a wide cluster, a leader has few partitions of each topic.
+const changedColumnsFrom = 3
+
 // columns are partitions of one topic that have nothing but replicas, an ISR and a
 // leader, as nearly all have. Entry i of each list belongs to one partition.
 type columns struct {
@@ -177,7 +180,7 @@ func (*partitionsChanged) apply(*draft) {
 	panic("metadata: apply: columns are unpacked when they are decoded")
 }
 
-// pack replaces long runs of changed partitions of one topic by columns.
+// pack replaces runs of changed partitions of one topic by columns.
 func pack(records []Record) []Record {
 	var out []Record
 	for at := 0; at < len(records); {
@@ -190,7 +193,7 @@ func pack(records []Record) []Record {
 			run = append(run, c.Partition)
 		}
 		switch {
-		case len(run) >= columnsFrom:
+		case len(run) >= changedColumnsFrom:
 			out = append(out, &partitionsChanged{columnize(run)})
 		case len(run) > 0:
 			out = append(out, records[at:at+len(run)]...)

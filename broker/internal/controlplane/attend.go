@@ -199,8 +199,21 @@ func (p *Plane) beat(ctx context.Context) {
 	told.forget()
 	var patience patience
 	pace := newReportPace()
+	var gathering time.Duration // of the latest report
+	gather := func() membership.Report {
+		began := time.Now()
+		defer func() { gathering = time.Since(began) }()
+		return p.reportWithTraffic()
+	}
+	changed := p.controllers.C()
 	for ctx.Err() == nil && p.ended.Load() == nil {
-		changed := p.controllers.C()
+		select {
+		case <-changed:
+			changed = p.controllers.C()
+			told.forget()
+			pace = newReportPace()
+		default:
+		}
 		var again <-chan time.Time
 		if !p.stepped.Load() {
 			h := heartbeat{Node: p.store.get().Node, Epoch: model.NodeEpoch(p.epoch.Load()), Revision: p.Image().Revision, Clock: p.now()}
@@ -213,7 +226,8 @@ func (p *Plane) beat(ctx context.Context) {
 			began := time.Now()
 			if !began.Before(pace.restUntil) {
 				told.limit = pace.replicasMax
-				h.Report = told.next(began, p.reportEvery(), p.timing.Report, p.reportWithTraffic)
+				every := max(p.reportEvery(), min(gatherRest*gathering, p.timing.Report))
+				h.Report = told.next(began, every, p.timing.Report, gather)
 			}
 			bound, sent := patience.bound(p.timing), time.Now()
 			answer, err := p.beatOnce(ctx, h, bound)
@@ -232,9 +246,10 @@ func (p *Plane) beat(ctx context.Context) {
 				return
 			case err != nil:
 				if h.Report != nil {
-					told.forget() // The controller may or may not have the report. A controller without any asks for it.
+					told.missed()
 				}
 				if refusal.Is(err, refusal.NotController) {
+					told.forget()
 					again = time.After(askPause) // Raft names its leader before that one has begun its term.
 				}
 			}
@@ -244,8 +259,6 @@ func (p *Plane) beat(ctx context.Context) {
 		case <-tick.C:
 		case <-again:
 		case <-changed:
-			told.forget()
-			pace = newReportPace()
 		case <-ctx.Done():
 			return
 		}
@@ -303,6 +316,8 @@ type told struct {
 	looked  time.Time         // when there was last a look for news
 	changed int               // how many replicas had changed by that look, or were behind
 	limit   int               // on the replicas of the next report; 0: reportReplicasMax
+	// isInDoubt: the controller may have a later report than that.
+	isInDoubt bool
 
 	// The data plane reports each change once, so these outlive a controller and a registration.
 	sizes   replicaNews[int64]
@@ -344,7 +359,8 @@ func (t *told) next(now time.Time, every, usual time.Duration, report func() mem
 	if max(len(r.Bytes), r.Traffic.Len()) == t.replicasMax() {
 		t.looked = time.Time{} // The rest need not wait.
 	}
-	if now.Sub(t.at) < reportRefresh && len(r.Bytes)+len(r.Tails)+r.Traffic.Len() == 0 && t.report.Same(r) {
+	hasNews := len(r.Bytes)+len(r.Tails)+r.Traffic.Len() > 0 || !t.report.Same(r)
+	if !hasNews && !t.isInDoubt && now.Sub(t.at) < reportRefresh {
 		return nil
 	}
 	return &r
@@ -379,8 +395,15 @@ func isNews(known, size int64, replicas int) bool {
 // took notes that the controller has a report.
 func (t *told) took(r membership.Report, now time.Time) {
 	t.report, t.at = t.report.Merge(r), now
+	t.isInDoubt = false
+	t.sizes.confirm(r.Bytes)
+	t.tails.confirm(r.Tails)
 	t.samples.Acknowledge()
 }
+
+// missed notes that the controller may or may not have the latest report. Only that one is repeated: a controller that
+// is too busy to answer in time must not get the sizes of all replicas for it.
+func (t *told) missed() { t.isInDoubt = true }
 
 // forget has the next heartbeat carry a report.
 func (t *told) forget() {
@@ -388,7 +411,7 @@ func (t *told) forget() {
 	t.sizes.isAllUnsure, t.tails.isAllUnsure = true, true
 }
 
-// reportEvery is the pace of reports: each heartbeat while operations live.
+// reportEvery is the wanted pace of reports: each heartbeat while operations live.
 func (p *Plane) reportEvery() time.Duration {
 	if len(p.Image().LiveOperations()) > 0 || p.retiring() {
 		return 0

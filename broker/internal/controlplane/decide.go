@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,6 +14,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/quorum"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
 const (
@@ -24,11 +26,49 @@ const (
 )
 
 // request is one command that waits to be decided. Reply has room for one
-// outcome and gets exactly one.
+// outcome and gets exactly one, unless the request is abandoned.
 type request struct {
 	cmd   metadata.Command
 	claim *metadata.Claim // nil: it leaves no receipt
 	reply chan outcome
+	// stage is left once: by the decider, or by a caller who gives up.
+	stage atomic.Int32
+	// recheck may refuse the command when its turn has come. It may be nil.
+	recheck func() error
+	// awaitsFate has the caller wait beyond its deadline once the decider has taken the request.
+	awaitsFate bool
+}
+
+// The values of request.stage.
+const (
+	requestQueued = iota
+	requestTaken
+	requestAbandoned
+)
+
+// take reports whether the request is still to be decided.
+func (r *request) take() bool {
+	r.stage.CompareAndSwap(requestQueued, requestTaken)
+	return r.stage.Load() == requestTaken
+}
+
+// abandon withdraws a command that its sender repeats by itself, and which a slow controller would so decide many
+// times. It reports whether it was in time. A client's command stays: it may look for the effect later.
+func (r *request) abandon() bool {
+	switch r.cmd.(type) {
+	case *metadata.AlterISR, *metadata.ReportCopies, *metadata.SetLease, *metadata.FenceNode, *metadata.UnfenceNode:
+		return r.stage.CompareAndSwap(requestQueued, requestAbandoned)
+	}
+	return false
+}
+
+func (r *request) decide(im *metadata.Image, env metadata.Env) (metadata.Decision, error) {
+	if r.recheck != nil {
+		if err := r.recheck(); err != nil {
+			return metadata.Decision{}, err
+		}
+	}
+	return r.claim.Decide(im, r.cmd, env)
 }
 
 // outcome is what became of a command. Revision has the change applied.
@@ -42,6 +82,12 @@ type outcome struct {
 
 // submit queues a command and waits for its outcome.
 func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) outcome {
+	return term.submitRequest(ctx, &request{cmd: cmd})
+}
+
+// submitRequest is submit for a request with options.
+func (term *controllerTerm) submitRequest(ctx context.Context, r *request) outcome {
+	cmd := r.cmd
 	if err := term.unreached(cmd); err != nil {
 		return outcome{err: err}
 	}
@@ -54,7 +100,8 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 	if _, isRead := cmd.(*metadata.BeginCompaction); isRead && term.quorum.Barrier(ctx) != nil {
 		return outcome{err: term.plane.notController()}
 	}
-	r := &request{cmd: cmd, claim: claim.Of(ctx), reply: make(chan outcome, 1)}
+	r.claim = claim.Of(ctx)
+	r.reply = make(chan outcome, 1)
 	select {
 	case <-term.done:
 		return outcome{err: term.plane.notController()}
@@ -72,6 +119,9 @@ func (term *controllerTerm) submit(ctx context.Context, cmd metadata.Command) ou
 	case out := <-r.reply:
 		return term.awaitStore(ctx, cmd, out)
 	case <-ctx.Done():
+		if isAbandoned := r.abandon(); !isAbandoned && r.awaitsFate {
+			return <-r.reply
+		}
 		return outcome{err: errNotInTime()}
 	case <-term.done:
 	}
@@ -163,15 +213,18 @@ func (term *controllerTerm) judge(requests []*request) ([]verdict, []byte, error
 	var batches []metadata.Batch
 	for _, r := range requests {
 		v := verdict{request: r, batch: -1}
+		if !r.take() {
+			continue
+		}
 		im := draft.Image()
-		d, err := r.claim.Decide(im, r.cmd, env)
+		d, err := r.decide(im, env)
 		switch {
 		case err != nil:
 			v.outcome.err = err
 		case len(d.Records) == 0:
 			v.outcome.result = d.Result
 		default:
-			b := metadata.Batch{Base: im.Revision, Records: d.Records}
+			b := metadata.Batch{Base: im.Revision, Records: d.Records, AvoidsColumns: im.Level < metadata.Level2}
 			v.isrs = isrChanges(im, d.Records)
 			draft.Apply(b)
 			v.outcome.result, v.batch = d.Result, len(batches)
@@ -199,10 +252,7 @@ func (term *controllerTerm) judge(requests []*request) ([]verdict, []byte, error
 func (term *controllerTerm) commit(ctx context.Context, verdicts []verdict, entry []byte) (again []*request) {
 	var applied []bool
 	if entry != nil {
-		// The end of the term must not hide the fate of an entry: raft tells it.
-		pctx, cancel := term.plane.withCommitTimeout(context.WithoutCancel(ctx), commitTimeout)
-		result, _, err := term.quorum.Propose(pctx, entry)
-		cancel()
+		result, err := term.propose(ctx, entry)
 		if err != nil {
 			term.fail(verdicts, err)
 			return nil
@@ -225,6 +275,21 @@ func (term *controllerTerm) commit(ctx context.Context, verdicts []verdict, entr
 		v.request.reply <- v.outcome
 	}
 	return again
+}
+
+// propose waits for an entry as long as the term lasts. Whatever was decided before it arrived would be stale, and only
+// make every member slower.
+func (term *controllerTerm) propose(ctx context.Context, entry []byte) (any, error) {
+	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	// The end of the term must not hide the fate of an entry: raft tells it.
+	stop := context.AfterFunc(ctx, func() {
+		_ = sleep.For(waiting, commitTimeout+term.plane.commitDelay())
+		cancel()
+	})
+	defer stop()
+	result, _, err := term.quorum.Propose(waiting, entry)
+	return result, err
 }
 
 // fail answers a round whose entry was not committed for certain. Refusals given

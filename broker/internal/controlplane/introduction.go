@@ -31,6 +31,9 @@ const (
 	// introduceTimeout bounds one round. It leaves the callee time for a probe.
 	introduceTimeout = 2 * probeTimeout
 	introducePause   = 300 * time.Millisecond
+	// nodesPerPause is how many nodes a registered node calls for each introducePause.
+	nodesPerPause     = 3
+	introducePauseMax = 5 * time.Second
 	// introduceWords is the time between log lines about why the node is not in its cluster yet.
 	introduceWords = 10 * time.Second
 )
@@ -273,11 +276,20 @@ func (p *Plane) arrive(ctx context.Context, first []string) {
 			said = time.Now()
 			p.sayWhyAlone(why, len(answers))
 		}
-		for sleep.For(ctx, introducePause) == nil && (p.LeaseValid() || p.stepped.Load()) {
+		for sleep.For(ctx, p.introductionPause()) == nil && (p.LeaseValid() || p.stepped.Load()) {
 			answers = nil
 		}
 		answers = p.introduceToAll(ctx, p.candidates(ctx, answers))
 	}
+}
+
+// introductionPause grows with the cluster once this node has registered. All nodes lose their leases together when the
+// controller is too busy, and each of them then calls every other.
+func (p *Plane) introductionPause() time.Duration {
+	if p.epoch.Load() == 0 {
+		return introducePause
+	}
+	return min(introducePause*time.Duration(max(1, len(p.Image().Nodes)/nodesPerPause)), introducePauseMax)
 }
 
 // enterQuorum lets this node take part in raft, or says what it waits for.

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -34,7 +35,7 @@ type contact struct {
 	since    time.Time // when this term first looked for it; until a lease later its silence means nothing
 	heard    time.Time // latest heartbeat with the current epoch; monotonic
 	followed time.Time // when a heartbeat last told of metadata that was newly applied in this term
-	current  time.Time // when a heartbeat last told of all metadata that there was, or of more than before
+	current  time.Time // since when its heartbeats have told of the same revision, while there was a later one
 	called   time.Time // when a request of it last ended
 	calls    int       // requests of it under way
 	epoch    model.NodeEpoch
@@ -47,6 +48,10 @@ type contact struct {
 	levelled time.Time       // when its levels were last corrected
 	// heldBytes is the sum of report.Bytes.
 	heldBytes int64
+	// isReportShared: a caller of copyContacts may be reading the maps of report.
+	isReportShared bool
+	// isBehind: its latest heartbeat told of less metadata than there was.
+	isBehind bool
 	// listenersJudged is the latest epoch of which it is known whether clients reach it.
 	listenersJudged model.NodeEpoch
 	// missedEntry is when it last failed to store a fresh entry in time.
@@ -61,7 +66,7 @@ type contact struct {
 	probing bool
 	changed bool // a fence or unfence is being decided
 
-	// whole is the latest report that had every size. After a late heartbeat, the node sends them all anew.
+	// whole is the latest report that had every size. It serves while the node sends them all anew.
 	whole membership.Report
 }
 
@@ -92,9 +97,7 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 	if h.Revision > max(c.revision, term.began) {
 		c.followed = now // this controller wrote it, and nobody else could bring it there
 	}
-	if h.Revision >= im.Revision || h.Revision > c.revision || h.Epoch != c.epoch {
-		c.current = now
-	}
+	c.noteRevision(h, im.Revision, now)
 	var waited []model.NodeID // for this node to be heard, see othersOverdue
 	if c.heard.IsZero() {
 		for id, other := range term.contacts {
@@ -109,6 +112,9 @@ func (term *controllerTerm) hear(h heartbeat) (a heartbeatAnswer, err error) {
 		c.clockAhead = &ahead
 	}
 	var grown traffic.Counts
+	if h.Report != nil && h.Report.Partial && !c.reported {
+		h.Report = nil // It builds on what another term was told. The response asks for a whole one.
+	}
 	if h.Report != nil {
 		grown = growth(im, h, c.report.Bytes)
 		c.takeReport(*h.Report)
@@ -159,6 +165,17 @@ func (term *controllerTerm) correctLevels(h heartbeat) {
 	select {
 	case term.queue <- &request{cmd: cmd, reply: make(chan outcome, 1)}: // nobody waits for the answer
 	default: // a later heartbeat tries again
+	}
+}
+
+// noteRevision keeps c.current. It comes before the heartbeat's epoch and revision are stored.
+func (c *contact) noteRevision(h heartbeat, latest model.Revision, now time.Time) {
+	wasBehind := c.isBehind
+	c.isBehind = h.Revision < latest
+	// The pause before a late heartbeat does not count: what the node lacks may have been written just now.
+	isStuck := wasBehind && c.isBehind && h.Revision <= c.revision && h.Epoch == c.epoch
+	if !isStuck {
+		c.current = now
 	}
 }
 
@@ -234,6 +251,7 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	term.mu.Lock()
 	c, to := term.contact(n.ID), term.linkTo(n, now)
 	var cmd metadata.Command
+	var recheck func() error
 	switch {
 	case c.changed || n.ID == term.self && !n.Fenced:
 		// Being decided; or this node itself, whose word is its being here.
@@ -246,6 +264,7 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	case !n.Fenced:
 		if fault := term.links.faultOf(to, lease); fault != "" {
 			cmd = &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: fault}
+			recheck = func() error { return term.spare(n) }
 		}
 	case c.ready(n) && to.silent < lease/2 && term.reaches(n, c, now):
 		cmd = &metadata.UnfenceNode{ID: n.ID, Epoch: n.Epoch}
@@ -254,11 +273,24 @@ func (term *controllerTerm) look(ctx context.Context, n *metadata.Node) {
 	probe := !n.Fenced && n.ID != term.self && to.silent > probeAfter*term.plane.timing.Heartbeat && now.Sub(c.probed) > term.plane.timing.Heartbeat
 	term.mu.Unlock()
 	if cmd != nil {
-		term.wait.Go(func() { term.enact(ctx, n.ID, cmd) })
+		term.wait.Go(func() { term.enact(ctx, n.ID, cmd, recheck) })
 	}
 	if probe {
 		term.probe(ctx, n)
 	}
+}
+
+var errHeardAgain = errors.New("the node is no longer silent")
+
+// spare refuses the fence of a node whose silence has ended meanwhile. The fence of a large node keeps all members
+// busy, so on a slow machine one fence would otherwise lead to the next.
+func (term *controllerTerm) spare(n *metadata.Node) error {
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	if term.links.faultOf(term.linkTo(n, time.Now()), term.plane.timing.Lease) == "" {
+		return errHeardAgain
+	}
+	return nil
 }
 
 // othersOverdue reports whether heartbeats are missing of an unfenced node beside this one, and it is not known why.
@@ -277,10 +309,11 @@ func (term *controllerTerm) othersOverdue(node model.NodeID, now time.Time) bool
 }
 
 // enact has a fence or unfence decided, beside the watch.
-func (term *controllerTerm) enact(ctx context.Context, node model.NodeID, cmd metadata.Command) {
+func (term *controllerTerm) enact(ctx context.Context, node model.NodeID, cmd metadata.Command, recheck func() error) {
 	ctx, cancel := term.plane.withCommitTimeout(ctx, commitTimeout)
 	defer cancel()
-	out := term.submit(ctx, cmd)
+	// The node must get no lease while its fence may still be committed.
+	out := term.submitRequest(ctx, &request{cmd: cmd, recheck: recheck, awaitsFate: true})
 	term.mu.Lock()
 	term.contact(node).changed = false
 	term.mu.Unlock()

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
@@ -52,9 +53,8 @@ func (term *controllerTerm) addSizes(w *placement.World) {
 	w.Bytes = make(map[model.Partition]int64, w.Image.PartitionCount())
 	term.meters.addTo(w)
 	w.Peaks = term.plane.peaks.highest(term.plane.now())
-	term.mu.Lock()
-	defer term.mu.Unlock()
-	for node, c := range term.contacts {
+	contacts := term.copyContacts()
+	for node, c := range contacts {
 		if !c.report.Known {
 			continue
 		}
@@ -66,7 +66,20 @@ func (term *controllerTerm) addSizes(w *placement.World) {
 			w.Held[node] = c.heldBytes
 		}
 	}
-	addRegrowth(w, term.contacts) // Only now does w.Bytes have the largest replica of each partition.
+	addRegrowth(w, contacts) // Only now does w.Bytes have the largest replica of each partition.
+}
+
+// copyContacts is for a pass over all reports. Heartbeats need term.mu, so such a pass under it would have live nodes
+// fenced. The copies share the maps of the reports, which takeReport replaces before it writes.
+func (term *controllerTerm) copyContacts() map[model.NodeID]*contact {
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	copies := make(map[model.NodeID]*contact, len(term.contacts))
+	for node, c := range term.contacts {
+		c.isReportShared = true
+		copies[node] = &contact{report: c.report, heldBytes: c.heldBytes}
+	}
+	return copies
 }
 
 // addRegrowth sets placement.Disk.RegrowthBytes. A move can end before its target has read its free space again, or has
@@ -141,6 +154,16 @@ func (term *controllerTerm) observeMoves(moves []*metadata.Move) (placement.Worl
 		Bytes: make(map[model.Partition]int64, len(moves)),
 		Tails: map[model.Partition]placement.Tail{},
 	}
+	for some := range slices.Chunk(moves, movesPerLock) {
+		term.addMoves(&w, &obs, some)
+	}
+	return w, obs
+}
+
+// movesPerLock bounds how long heartbeats wait for somebody who lists moves.
+const movesPerLock = 200
+
+func (term *controllerTerm) addMoves(w *placement.World, obs *operation.Observations, moves []*metadata.Move) {
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for _, m := range moves {
@@ -152,7 +175,7 @@ func (term *controllerTerm) observeMoves(moves []*metadata.Move) (placement.Worl
 		for _, node := range slices.Concat(p.Replicas, p.Retiring) {
 			if c := term.contacts[node]; c != nil && c.report.Known {
 				w.Bytes[p.ID] = max(w.Bytes[p.ID], c.report.Bytes[p.ID])
-				addTail(&w, p.ID, node, &c.report)
+				addTail(w, p.ID, node, &c.report)
 			}
 		}
 		if m.State == metadata.MoveAdding {
@@ -162,7 +185,6 @@ func (term *controllerTerm) observeMoves(moves []*metadata.Move) (placement.Worl
 			}
 		}
 	}
-	return w, obs
 }
 
 // Observations are the latest reports; complete on the controller only.
@@ -177,14 +199,13 @@ func (p *Plane) Observations() operation.Observations {
 func (term *controllerTerm) observations() operation.Observations {
 	obs := term.stepObservations()
 	obs.Progress = map[model.Partition]map[model.NodeID]operation.ReplicaProgress{}
-	term.mu.Lock()
-	defer term.mu.Unlock()
-	for _, c := range term.contacts {
+	contacts := term.copyContacts()
+	for _, c := range contacts {
 		for _, one := range c.report.Progress {
 			if obs.Progress[one.Partition] == nil {
 				obs.Progress[one.Partition] = map[model.NodeID]operation.ReplicaProgress{}
 			}
-			obs.Progress[one.Partition][one.Node] = term.replicaProgress(one)
+			obs.Progress[one.Partition][one.Node] = replicaProgress(one, contacts)
 		}
 	}
 	return obs
@@ -240,13 +261,13 @@ func (term *controllerTerm) followerProgress(p *metadata.Partition, follower mod
 			leader.followers[operation.Copy{Partition: one.Partition, Node: one.Node}] = one
 		}
 	}
-	return term.replicaProgress(leader.followers[operation.Copy{Partition: p.ID, Node: follower}])
+	return replicaProgress(leader.followers[operation.Copy{Partition: p.ID, Node: follower}], term.contacts)
 }
 
-// replicaProgress adds the size that the replica's own node reported. term.mu is held.
-func (term *controllerTerm) replicaProgress(one membership.Progress) operation.ReplicaProgress {
+// replicaProgress adds the size that the replica's own node reported.
+func replicaProgress(one membership.Progress, contacts map[model.NodeID]*contact) operation.ReplicaProgress {
 	out := operation.ReplicaProgress{LogEnd: one.LogEnd, LeaderLogEnd: one.LeaderLogEnd, InSync: one.InSync}
-	if holder := term.contacts[one.Node]; holder != nil {
+	if holder := contacts[one.Node]; holder != nil {
 		out.Bytes = holder.report.Bytes[one.Partition]
 	}
 	return out
@@ -269,6 +290,11 @@ func (term *controllerTerm) bytesToCopy(p *metadata.Partition) (bytes int64, isK
 
 // takeReport merges a node's report into what is known of it, under term.mu.
 func (c *contact) takeReport(r membership.Report) {
+	if c.isReportShared && len(r.Bytes)+len(r.Tails) > 0 {
+		c.report.Bytes = maps.Clone(c.report.Bytes)
+		c.report.Tails = maps.Clone(c.report.Tails)
+		c.isReportShared = false
+	}
 	before := c.report.Bytes // Merge changes this map, so the sum comes first.
 	if !r.Partial || before == nil {
 		before, c.heldBytes = nil, 0

@@ -22,6 +22,8 @@ const (
 	pursueRest = time.Second
 	// pursueTimeout bounds one step.
 	pursueTimeout = 10 * time.Second
+	// planTimePerPartition is added for a step that plans. A plan that ends late is thrown away, and so would the next.
+	planTimePerPartition = 2 * time.Millisecond
 )
 
 // pursue brings nodes to their goals, which the metadata holds, and keeps the wanted number of voters.
@@ -88,13 +90,20 @@ func hasGoals(im *metadata.Image) bool {
 	})
 }
 
+func stepTimeout(step operation.Pursuit, partitions int) time.Duration {
+	if step.Do == operation.ActShare || step.Do == operation.ActUnload {
+		return pursueTimeout + time.Duration(partitions)*planTimePerPartition
+	}
+	return pursueTimeout
+}
+
 // take carries out one step that was decided on an image. A step may wait for its turn, and the
 // goal of its node may change meanwhile; what would then be wrong is refused by the revision.
 func (term *controllerTerm) take(
 	ctx context.Context, step operation.Pursuit, im *metadata.Image, turns *operation.Turns,
 ) error {
 	decided := im.PlacementRevision
-	ctx, cancel := term.plane.withCommitTimeout(ctx, pursueTimeout)
+	ctx, cancel := term.plane.withCommitTimeout(ctx, stepTimeout(step, im.PartitionCount()))
 	defer cancel()
 	switch step.Do {
 	case operation.ActAdvance:

@@ -17,7 +17,9 @@ func TestControllerGetsEverySizeFromPartialReports(t *testing.T) {
 	draw, now := rand.New(rand.NewPCG(1, 2)), time.Now()
 	var node told
 	var truth, controller membership.Report
+	changes, isNewController := 0, true // since the latest response
 	for step := range 2000 {
+		changes++
 		id, size := model.Partition{Index: draw.Int32N(30)}, draw.Int64N(4)-1
 		change := membership.Report{
 			Partial: true,
@@ -29,12 +31,21 @@ func TestControllerGetsEverySizeFromPartialReports(t *testing.T) {
 		sent := node.next(now, 0, 0, func() membership.Report { return change })
 		if draw.IntN(10) == 0 {
 			node.forget()
+			isNewController = true
+			continue
+		}
+		if sent != nil && draw.IntN(2) == 0 {
+			if hasArrived := draw.IntN(2) == 0; hasArrived {
+				controller = controller.Merge(*sent)
+			}
+			node.missed()
 			continue
 		}
 		if sent != nil {
-			if sent.Partial && len(sent.Bytes) > 1 {
-				t.Fatalf("step %d: one change is sent as %v", step, sent.Bytes)
+			if !isNewController && len(sent.Bytes) > changes {
+				t.Fatalf("step %d: %d changes are sent as %v", step, changes, sent.Bytes)
 			}
+			changes, isNewController = 0, false
 			controller = controller.Merge(*sent)
 			node.took(*sent, now)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ister-mq/ister/broker/internal/membership"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 const (
@@ -14,6 +15,12 @@ const (
 	progressPerReplica = 3
 	// reportRest is how many times longer than a large report took the node sends only plain heartbeats.
 	reportRest = 3
+	// restPerFollower spaces reports that name many followers outside the ISR. While a large broker is down, every
+	// report of every other broker repeats them all.
+	restPerFollower = 5 * time.Millisecond
+	// gatherRest is how many times longer than gathering a report took the node waits before it looks for news ahead of
+	// the ordinary pace. Each look visits all active replicas.
+	gatherRest = 500
 )
 
 // reportPace keeps large reports from costing a node its lease. A report travels with a heartbeat, and is largest when
@@ -30,10 +37,16 @@ func newReportPace() reportPace { return reportPace{replicasMax: reportReplicasM
 
 // learn takes a heartbeat with a report, which began before the report was gathered.
 func (p *reportPace) learn(r *membership.Report, began, ended time.Time, interval time.Duration, err error) {
-	replicas := max(len(r.Bytes), len(r.Tails), len(r.Retired), r.Traffic.Len(), len(r.Progress)/progressPerReplica)
+	named := max(len(r.Bytes), len(r.Tails), len(r.Retired), r.Traffic.Len())
+	replicas := max(named, len(r.Progress)/progressPerReplica)
 	took := ended.Sub(began)
 	if replicas >= reportReplicasMin {
 		p.restUntil = ended.Add(min(reportRest*took, reportRefresh/2))
+	}
+	behind := xslices.Count(r.Progress, func(one membership.Progress) bool { return !one.InSync })
+	hasMore := err != nil || named >= p.replicasMax
+	if behind >= reportReplicasMin && !hasMore {
+		p.restUntil = later(p.restUntil, ended.Add(min(time.Duration(behind)*restPerFollower, reportRefresh/2)))
 	}
 	switch {
 	case err != nil:

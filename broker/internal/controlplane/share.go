@@ -9,6 +9,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
+	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -26,7 +27,9 @@ func (term *controllerTerm) share(
 	r := operation.Request{Kind: metadata.OpRebalance, Actor: operation.System}
 	r.FreeKey = operation.FreeKey(decided, r.Key())
 	started, err := term.start(ctx, r)
-	if err != nil {
+	// In a large cluster, running moves change the placement before any plan is done. The node then waits for them.
+	isOvertaken := refusal.Is(err, refusal.StaleRevision) && len(operation.Holders(decided)) > 0
+	if err != nil && !isOvertaken {
 		return err
 	}
 	isOwed = isOwed || isIncomplete()

@@ -21,7 +21,7 @@ const (
 	// When much is alive, these keep the cost of collections in proportion. It is that of following pointers, of which
 	// buffers have none.
 	gcPercentMin      = 25
-	scannedPercentMin = 50
+	scannedPercentMin = 100
 )
 
 // collectAt is the percentage of what is alive after which the collector runs.

@@ -27,7 +27,9 @@ const (
 	sampleEveryLater = 2 * time.Second // until sampleCoarse
 	sampleCoarse     = time.Hour
 	sampleEveryLast  = 5 * time.Second
-	// sampleMax bounds the look at the cluster.
+	// samplePerPartition spaces the samples of a large cluster: each costs its controller a pass over all replicas.
+	samplePerPartition = 200 * time.Microsecond
+	// sampleMax bounds the look at a small cluster.
 	sampleMax = 400 * time.Millisecond
 	// reasonMax bounds why something was not read, in runes.
 	reasonMax = 160
@@ -113,7 +115,7 @@ func (s *sampler) run(ctx context.Context) {
 			return // what was cut short says nothing
 		}
 		s.add(runfile.Event{Kind: runfile.Sampled, Sample: &out})
-		if next := samplePace(time.Since(began)); next != every {
+		if next := max(samplePace(time.Since(began)), ask.spacing); next != every {
 			every = next
 			ticker.Reset(every)
 		}
@@ -159,6 +161,8 @@ type asker struct {
 	client *client.Client
 	key    string
 	turn   int // grows with each look that failed, so that the next one asks another broker first
+	// spacing is the least time between two looks, by the latest known size of the cluster.
+	spacing time.Duration
 }
 
 func (a *asker) close() {
@@ -174,7 +178,7 @@ func (a *asker) at(endpoints []string, actor string) (*client.Client, error) {
 	if a.client != nil && a.key == key {
 		return a.client, nil
 	}
-	made, err := client.New(client.Options{Endpoints: turned, TLS: a.tls, Token: a.token, Actor: actor, ReadTimeout: sampleMax})
+	made, err := client.New(client.Options{Endpoints: turned, TLS: a.tls, Token: a.token, Actor: actor, ReadTimeout: sampleEveryLast})
 	if err != nil {
 		return nil, err
 	}
@@ -183,9 +187,10 @@ func (a *asker) at(endpoints []string, actor string) (*client.Client, error) {
 	return made, nil
 }
 
-// cluster fills in what the controller says, within sampleMax.
+// cluster fills in what the controller says in time.
 func (s *sampler) cluster(ctx context.Context, ask *asker, out *runfile.Sample) {
-	ctx, cancel := context.WithTimeoutCause(ctx, sampleMax, fmt.Errorf("no answer within %s", sampleMax))
+	limit := max(sampleMax, ask.spacing/2)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s", limit))
 	defer cancel()
 	brokers, endpoints := s.reach()
 	var reason string
@@ -224,6 +229,7 @@ func (s *sampler) ask(ctx context.Context, c *client.Client, ask *asker, out *ru
 	} else {
 		voters := int64(len(status.GetVoters()))
 		out.Voters = &voters
+		ask.spacing = min(time.Duration(status.GetPartitions())*samplePerPartition, sampleEveryLast)
 		if name, known := s.nameOf(int64(status.GetControllerId())); known && status.GetControllerId() != 0 {
 			out.Controller = name
 		}

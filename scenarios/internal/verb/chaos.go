@@ -159,13 +159,7 @@ func killRound(ctx context.Context, env *Env, in killInputs, round int64, role s
 // inSync waits until every broker is active and alive, and every partition has a
 // leader and all its replicas in sync.
 func inSync(ctx context.Context, env *Env) error {
-	return poll(ctx, lookEvery, func() (bool, string, error) {
-		now, err := status(ctx, env, none{})
-		if err != nil {
-			return false, err.Error(), nil
-		}
-		return settled(now)
-	})
+	return pollStatus(ctx, env, settled)
 }
 
 // settled judges one look of inSync, for poll.

@@ -340,11 +340,7 @@ func transfer(ctx context.Context, env *Env, in nodeInputs) (transferOutputs, er
 			return out, fmt.Errorf("transfer the controller role to node %d: %w", in.NodeID, err)
 		}
 	}
-	err = poll(ctx, lookEvery, func() (bool, string, error) {
-		now, err := status(ctx, env, none{})
-		if err != nil {
-			return false, err.Error(), nil
-		}
+	err = pollStatus(ctx, env, func(now statusOutputs) (bool, string, error) {
 		out.To = now.Controller
 		return now.Controller == in.NodeID, fmt.Sprintf("the controller is node %d", now.Controller), nil
 	})

@@ -128,11 +128,7 @@ func (o *rollOutputs) restart(ctx context.Context, env *Env, name string, in rol
 
 // healed waits until every broker that runs is active and every partition has all its replicas in sync.
 func (e *Env) healed(ctx context.Context) error {
-	return poll(ctx, lookEvery, func() (bool, string, error) {
-		now, err := status(ctx, e, none{})
-		if err != nil {
-			return false, err.Error(), nil
-		}
+	return pollStatus(ctx, e, func(now statusOutputs) (bool, string, error) {
 		running := len(e.running())
 		return int(now.ActiveCount) >= running && now.UnderReplicated == 0 && now.Offline == 0,
 			fmt.Sprintf("%d of %d brokers are active, %d partitions are under-replicated", now.ActiveCount, running, now.UnderReplicated), nil

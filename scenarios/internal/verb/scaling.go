@@ -172,11 +172,7 @@ func (e *Env) sayWarnings(findings []*adminv1.Finding) {
 
 // activeBrokers waits until nodes are active and alive.
 func (e *Env) activeBrokers(ctx context.Context, ids []int64) error {
-	return poll(ctx, lookEvery, func() (bool, string, error) {
-		now, err := status(ctx, e, none{})
-		if err != nil {
-			return false, err.Error(), nil
-		}
+	return pollStatus(ctx, e, func(now statusOutputs) (bool, string, error) {
 		return countOf(now.Active, ids) == len(ids), fmt.Sprintf("active are %v", now.Active), nil
 	})
 }

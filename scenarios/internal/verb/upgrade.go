@@ -336,11 +336,7 @@ func (u *upgradeOutputs) look(ctx context.Context, env *Env) {
 
 // settle waits until the broker votes again and everything is in sync.
 func (u *upgradeOutputs) settle(ctx context.Context, env *Env, name string) error {
-	if err := poll(ctx, lookEvery, func() (bool, string, error) {
-		now, err := status(ctx, env, none{})
-		if err != nil {
-			return false, err.Error(), nil
-		}
+	if err := pollStatus(ctx, env, func(now statusOutputs) (bool, string, error) {
 		u.DownMost = max(u.DownMost, int64(len(now.Brokers))-now.ActiveCount)
 		u.UnderReplicated = now.UnderReplicated
 		return settled(now)

@@ -139,6 +139,25 @@ func (s *site) endsOn(m *machine) map[model.Partition]int64 {
 	return ends
 }
 
+// undoDeletions lets a partition have again what it had in an earlier model, as the manual says of a restored topic
+// with one replica.
+func (s *site) undoDeletions(id model.Partition, earlier []*topic) {
+	now := s.topic(id.Topic)
+	at := slices.IndexFunc(earlier, func(t *topic) bool { return t.id == id.Topic })
+	if now == nil || at < 0 || int(id.Index) >= len(earlier[at].logs) {
+		return
+	}
+	l, then := now.logs[id.Index], earlier[at].logs[id.Index]
+	l.start = min(l.start, then.start)
+	// Records that were sent while the broker stopped are not in the earlier model.
+	for i, e := range l.ever {
+		mayBeInSnapshot := then.claims[e] != 0 || i >= len(then.ever)
+		if mayBeInSnapshot && l.claims[e] == 0 {
+			l.claims[e], e.wasReleased = released, true
+		}
+	}
+}
+
 // restoreOne puts one broker back, while the others go on.
 func restoreOne(h *history, s *site) bool {
 	h.settle(s)
@@ -148,6 +167,7 @@ func restoreOne(h *history, s *site) bool {
 	}
 	s.touch(snapshots)
 	saved := s.endsOn(m) // before the stop, since the other replicas go on
+	earlier := xslices.Map(s.topics, (*topic).clone)
 	h.stop(s, m, true)
 	restore := m.Snapshot()
 	endOutages(h, s)
@@ -161,6 +181,7 @@ func restoreOne(h *history, s *site) bool {
 		im := s.Image()
 		for _, p := range alone(im, m.id) { // The manual says that a single replica loses its later records.
 			h.lose(s, im.Topics.Get(p.ID.Topic).Name.String(), int(p.ID.Index), saved[p.ID])
+			s.undoDeletions(p.ID, earlier)
 		}
 		h.stop(s, m, true)
 		h.stage.Sayf("operator: restores the snapshot of %v", m)

@@ -37,7 +37,9 @@ func (h *history) create(s *site, name string, build func() *topic, words []stri
 			return lacking(s.topicNamed(name) != nil)
 		})
 	}
-	if !o.isUncertain() {
+	// Below format level 5, no broker is ready on slow links.
+	isUnseen := o.isDone() && s.topicNamed(name) == nil
+	if !o.isUncertain() && !isUnseen {
 		delete(s.expected, name)
 	}
 	return s.topicNamed(name), o

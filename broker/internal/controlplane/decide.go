@@ -35,7 +35,7 @@ type request struct {
 	stage atomic.Int32
 	// recheck may refuse the command when its turn has come. It may be nil.
 	recheck func() error
-	// awaitsFate has the caller wait beyond its deadline once the decider has taken the request.
+	// awaitsFate has the caller withdraw the request at its deadline, or else wait for the decider's reply.
 	awaitsFate bool
 }
 
@@ -55,11 +55,12 @@ func (r *request) take() bool {
 // abandon withdraws a command that its sender repeats by itself, and which a slow controller would so decide many
 // times. It reports whether it was in time. A client's command stays: it may look for the effect later.
 func (r *request) abandon() bool {
+	isRepeated := r.awaitsFate
 	switch r.cmd.(type) {
-	case *metadata.AlterISR, *metadata.ReportCopies, *metadata.SetLease, *metadata.FenceNode, *metadata.UnfenceNode:
-		return r.stage.CompareAndSwap(requestQueued, requestAbandoned)
+	case *metadata.AlterISR, *metadata.ReportCopies, *metadata.SetLease:
+		isRepeated = true
 	}
-	return false
+	return isRepeated && r.stage.CompareAndSwap(requestQueued, requestAbandoned)
 }
 
 func (r *request) decide(im *metadata.Image, env metadata.Env) (metadata.Decision, error) {

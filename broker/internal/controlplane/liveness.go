@@ -313,9 +313,11 @@ func (term *controllerTerm) enact(ctx context.Context, node model.NodeID, cmd me
 	ctx, cancel := term.plane.withCommitTimeout(ctx, commitTimeout)
 	defer cancel()
 	// The node must get no lease while its fence may still be committed.
-	out := term.submitRequest(ctx, &request{cmd: cmd, recheck: recheck, awaitsFate: true})
+	r := &request{cmd: cmd, recheck: recheck, awaitsFate: true}
+	out := term.submitRequest(ctx, r)
+	isLeftToSuccessor := r.stage.Load() == requestTaken && refusal.Is(out.err, refusal.OutcomeUnknown)
 	term.mu.Lock()
-	term.contact(node).changed = false
+	term.contact(node).changed = isLeftToSuccessor
 	term.mu.Unlock()
 	if out.err != nil {
 		term.plane.log.Debug("node liveness was not recorded", "node", node, "reason", out.err)

@@ -9,7 +9,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/operation"
-	"github.com/ister-mq/ister/broker/internal/refusal"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
@@ -27,9 +26,7 @@ func (term *controllerTerm) share(
 	r := operation.Request{Kind: metadata.OpRebalance, Actor: operation.System}
 	r.FreeKey = operation.FreeKey(decided, r.Key())
 	started, err := term.start(ctx, r)
-	// In a large cluster, running moves change the placement before any plan is done. The node then waits for them.
-	isOvertaken := refusal.Is(err, refusal.StaleRevision) && len(operation.Holders(decided)) > 0
-	if err != nil && !isOvertaken {
+	if err != nil {
 		return err
 	}
 	isOwed = isOwed || isIncomplete()

@@ -76,7 +76,20 @@ func (d droppedTail) GetLog(index uint64, entry *raft.Log) error {
 
 func (d droppedTail) isFirstDropped(index uint64) bool {
 	r := d.q.started.Load()
-	stored, err := d.LastIndex()
-	isEmpty := err == nil && stored == 0
-	return r != nil && isEmpty && index == r.AppliedIndex()+1 && index <= r.LastIndex()
+	return r != nil && d.q.isLogEmpty() && index == r.AppliedIndex()+1 && index <= r.LastIndex()
+}
+
+// isLogEmpty reports that this member has at most a snapshot, whichever last entry raft remembers.
+func (q *Quorum) isLogEmpty() bool {
+	stored, err := q.store.LastIndex()
+	return err == nil && stored == 0
+}
+
+// lastIndex is that of the last entry which this member has, in its log or in its snapshot.
+func (q *Quorum) lastIndex() uint64 {
+	last := q.raft.LastIndex()
+	if q.isLogEmpty() {
+		return min(last, q.configurations.snapshotIndex())
+	}
+	return last
 }

@@ -128,3 +128,30 @@ func TestDivergedEntriesBelowASnapshotDoNotSpread(t *testing.T) {
 		l.addLearner()
 	})
 }
+
+// A recovery goes on from the member that reaches furthest.
+func TestDroppedLogDoesNotCountAsAMembersEnd(t *testing.T) {
+	for diverged := range 8 {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, 3, SnapshotPolicy{Trailing: 1})
+			old, rest := l.nodes[0], l.nodes[1:]
+			heal := l.cut(old, rest...)
+			for range diverged {
+				old.raft.Apply([]byte("never committed"), 0)
+			}
+			l.commit(rest...)
+			old.kill()
+			leader := l.commit(rest...)
+			mustDo(t, leader.Snapshot())
+			time.Sleep(2 * ioTimeout)
+			heal()
+			l.start(old)
+			want := leader.Reach()
+			eventually(t, "it has the snapshot", func() bool { return old.Status().Applied == want.Index })
+			synctest.Wait()
+			if got, last := old.Reach(), old.Status().Last; got != want || last != want.Index {
+				t.Errorf("with %d diverged entries it reaches %+v and ends at %d, want %+v", diverged, got, last, want)
+			}
+		})
+	}
+}

@@ -106,7 +106,7 @@ func (q *Quorum) Reach() Reach {
 	}
 	log := Reach{Term: model.Term(number("last_log_term")), Index: model.Index(number("last_log_index"))}
 	snapshot := Reach{Term: model.Term(number("last_snapshot_term")), Index: model.Index(number("last_snapshot_index"))}
-	if snapshot.Index > log.Index {
+	if snapshot.Index > log.Index || q.isLogEmpty() {
 		return snapshot
 	}
 	return log

@@ -18,6 +18,7 @@
 //	access_misuse.go access.misuse, access.password
 //	access_certificates.go access.intrude, access.renew
 //	cluster.go       cluster.*: forming, membership, status
+//	status_poll.go   waits for a status of the cluster
 //	broker.go        broker.*, brokers.*: draining, balance
 //	processes.go     broker.start, broker.stop, broker.kill, broker.restart
 //	exits.go         brokers that end, crash or restart although no verb asked for it

@@ -149,11 +149,8 @@ func (c *copying) round(ctx context.Context, asked []*part) {
 			c.fail(ctx, err, p)
 		}
 		if ends[i] = came.next; err == nil && len(came.batches) > 0 {
-			if c.follows.Cluster != "" && c.schemaIDs.note(came.batches) {
-				c.secureSchemas(ctx, time.Now())
-				if _, err := c.topic(); err != nil { // It may have been promoted meanwhile.
-					break
-				}
+			if c.prepareSchemas(ctx, came.batches) != nil {
+				break
 			}
 			appended[i] = c.append(p, came.batches, done)
 			waiting++

@@ -42,6 +42,8 @@ type follower struct {
 	// markedAt is when marks were last written to the metadata.
 	markedAt  time.Time
 	schemaIDs *schemaIDs
+	// judgedIDs is the version of schemaIDs that the reported problem is about. The lock of states guards it.
+	judgedIDs int
 	// isFound reports that the last look found the source. Otherwise another cluster may have its address.
 	isFound atomic.Bool
 

@@ -57,14 +57,18 @@ type schemaIDs struct {
 	highest int32
 	// reserved is the next id that the registry is known to have reached.
 	reserved int32
+	// version rises with each id that needs new work in the registry. tried is the newest version for which a copier
+	// has brought that work to an end, with or without success.
+	version, tried int
 }
 
-// note records the schema ids in whole batches, and reports whether any id needs new work in the registry.
-func (s *schemaIDs) note(batches []byte) (isNew bool) {
+// note records the schema ids in whole batches.
+func (s *schemaIDs) note(batches []byte) {
 	var last [2]int32 // Most records have the ids of the one before.
 	add := func(field []byte, part int) {
 		if id, _, hasID := schema.Split(field); hasID && id != last[part] && schema.IsLikelyID(id) {
-			last[part], isNew = id, s.add(id, part == 1) || isNew
+			last[part] = id
+			s.add(id, part == 1)
 		}
 	}
 	for len(batches) > 0 {
@@ -84,15 +88,15 @@ func (s *schemaIDs) note(batches []byte) (isNew bool) {
 		})
 		batches = rest
 	}
-	return isNew
 }
 
-func (s *schemaIDs) add(id int32, isValue bool) (isNew bool) {
+func (s *schemaIDs) add(id int32, isValue bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isValue == nil {
 		s.isValue = map[int32]bool{}
 	}
+	isNew := false
 	wasValue, isKnown := s.isValue[id]
 	if isKnown || len(s.isValue) < idsMax {
 		s.isValue[id], isNew = wasValue || isValue, !isKnown
@@ -100,7 +104,21 @@ func (s *schemaIDs) add(id int32, isValue bool) (isNew bool) {
 	if id > s.highest+idGap/2 || s.highest == 0 {
 		s.highest, isNew = id, true
 	}
-	return isNew
+	if isNew {
+		s.version++
+	}
+}
+
+func (s *schemaIDs) versions() (newest, tried int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.version, s.tried
+}
+
+func (s *schemaIDs) markTried(version int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tried = max(s.tried, version)
 }
 
 func (s *schemaIDs) all() map[int32]bool {
@@ -130,6 +148,26 @@ func (s *schemaIDs) reserve(ctx context.Context, own Registry) error {
 	return err
 }
 
+// prepareSchemas does the registry's work for batches. After an error they must not be appended.
+func (f *follower) prepareSchemas(ctx context.Context, batches []byte) error {
+	if f.follows.Cluster == "" {
+		return nil
+	}
+	f.schemaIDs.note(batches)
+	// An id may be known, and its work not be done: the copier that saw it first is still at it, or was stopped.
+	version, tried := f.schemaIDs.versions()
+	if version == tried || f.ownRegistry() == nil {
+		return nil
+	}
+	f.secureSchemas(ctx, time.Now())
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	f.schemaIDs.markTried(version)
+	_, err := f.topic() // It may have been promoted meanwhile.
+	return err
+}
+
 // followSchemas repeats secureSchemas until ctx ends. It goes on while the source is lost.
 func (f *follower) followSchemas(ctx context.Context) {
 	unread := slices.Clone(f.parts)
@@ -155,6 +193,7 @@ func (f *follower) noteLastIDs(ctx context.Context, l led) error {
 // secureSchemas makes the ids that were seen mean the same schemas here as they did at the source at the time asOf. If
 // it cannot, it records why.
 func (f *follower) secureSchemas(ctx context.Context, asOf time.Time) {
+	version, _ := f.schemaIDs.versions() // before the ids, which are then at least as new
 	own, ids := f.ownRegistry(), f.schemaIDs.all()
 	t, err := f.topic()
 	if own == nil || err != nil || len(ids) == 0 && len(validatedParts(t)) == 0 {
@@ -168,9 +207,14 @@ func (f *follower) secureSchemas(ctx context.Context, asOf time.Time) {
 	if err != nil {
 		problem = fmt.Sprintf("the registry may give the ids in the records to other schemas: %v", err)
 	}
-	if ctx.Err() == nil {
-		f.states.note(f.parts[0].id, func(one *state) { one.SchemasProblem = problem })
+	if ctx.Err() != nil {
+		return
 	}
+	f.states.note(f.parts[0].id, func(one *state) {
+		if version >= f.judgedIDs { // Otherwise a call that knew more ids has overtaken this one.
+			f.judgedIDs, one.SchemasProblem = version, problem
+		}
+	})
 }
 
 // validatedParts lists which of "key" and "value" a topic validates against schemas.

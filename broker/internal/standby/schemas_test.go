@@ -36,8 +36,11 @@ func (c *fakeCluster) Produce(_ *dataapi.ProduceRequest, done func()) { c.append
 
 func (c *fakeCluster) State(context.Context) (*registry.State, error) { return c.state.Clone(), nil }
 
-func (c *fakeCluster) Change(_ context.Context, command registry.Command) (registry.Result, error) {
+func (c *fakeCluster) Change(ctx context.Context, command registry.Command) (registry.Result, error) {
 	c.onChange()
+	if err := ctx.Err(); err != nil {
+		return registry.Result{}, err
+	}
 	records, result, err := c.state.Decide(command)
 	for i := 0; err == nil && i < len(records); i++ {
 		err = c.state.Apply(records[i])
@@ -133,4 +136,58 @@ func TestNothingIsAppendedAfterAPromotionDuringTheImportOfSchemas(t *testing.T) 
 			}
 		})
 	}
+}
+
+// The rule: a record is appended only once its schema is here, whatever happens during any change of the registry.
+func TestNoRecordOvertakesItsSchema(t *testing.T) {
+	const changes = 2 // the reservation and the import
+	for _, event := range []string{"the copier is restarted", "another copier gets the same id"} {
+		for during := range changes {
+			synctest.Test(t, func(t *testing.T) {
+				own := newFakeCluster(t)
+				s := own.following(newFakeCluster(t, version("orders-value", 1, 1)).state)
+				copyRecord := func(ctx context.Context) {
+					f := s.newFollower(&own.topic, []led{{}})
+					(&copying{follower: f, from: oneRecord{}}).round(ctx, f.parts)
+					if own.appends > 0 && (len(own.state.Users(1)) == 0 || own.state.MaxID() < idGap) {
+						t.Errorf("%s during change %d: the record came before its schema", event, during)
+					}
+				}
+				first, stop := context.WithCancel(t.Context())
+				defer stop()
+				change := -1
+				own.onChange = func() {
+					change++
+					switch {
+					case change != during:
+					case event == "the copier is restarted":
+						stop()
+					default:
+						copyRecord(t.Context())
+					}
+				}
+				copyRecord(first)
+				copyRecord(t.Context())
+				if own.appends == 0 {
+					t.Errorf("%s during change %d: nothing was appended", event, during)
+				}
+			})
+		}
+	}
+}
+
+func TestALateLookAtFewerIDsLeavesTheProblemAsItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own := newFakeCluster(t)
+		f := own.following(newFakeCluster(t, version("orders-value", 1, 2)).state).newFollower(&own.topic, []led{{}})
+		f.schemaIDs.add(2, true)
+		own.onChange = func() {
+			own.onChange = func() {}
+			(&copying{follower: f, from: oneRecord{}}).round(t.Context(), f.parts)
+		}
+		f.secureSchemas(t.Context(), time.Time{})
+		if told := f.states.of(model.TopicID{}, time.Now())[0].SchemasProblem; !strings.Contains(told, "ids 1,") {
+			t.Errorf("got %q, expected id 1 to be named", told)
+		}
+	})
 }

@@ -96,6 +96,8 @@ func (r Reach) Compare(other Reach) int {
 
 // Reach reports how far this member's log goes, committed or not.
 func (q *Quorum) Reach() Reach {
+	// A snapshot is installed before the log is dropped. In this order, an empty log never goes with an older snapshot.
+	isLogEmpty := q.isLogEmpty()
 	stats := q.raft.Stats()
 	number := func(key string) uint64 {
 		n, err := strconv.ParseUint(stats[key], 10, 64)
@@ -106,7 +108,7 @@ func (q *Quorum) Reach() Reach {
 	}
 	log := Reach{Term: model.Term(number("last_log_term")), Index: model.Index(number("last_log_index"))}
 	snapshot := Reach{Term: model.Term(number("last_snapshot_term")), Index: model.Index(number("last_snapshot_index"))}
-	if snapshot.Index > log.Index || q.isLogEmpty() {
+	if snapshot.Index > log.Index || isLogEmpty {
 		return snapshot
 	}
 	return log

@@ -60,7 +60,13 @@ func (r *request) abandon() bool {
 	case *metadata.AlterISR, *metadata.ReportCopies, *metadata.SetLease:
 		isRepeated = true
 	}
-	return isRepeated && r.stage.CompareAndSwap(requestQueued, requestAbandoned)
+	return isRepeated && r.withdraw()
+}
+
+// withdraw makes sure that the decider does not take the request. It reports false if that is too late.
+func (r *request) withdraw() bool {
+	r.stage.CompareAndSwap(requestQueued, requestAbandoned)
+	return r.stage.Load() == requestAbandoned
 }
 
 func (r *request) decide(im *metadata.Image, env metadata.Env) (metadata.Decision, error) {

@@ -315,7 +315,8 @@ func (term *controllerTerm) enact(ctx context.Context, node model.NodeID, cmd me
 	// The node must get no lease while its fence may still be committed.
 	r := &request{cmd: cmd, recheck: recheck, awaitsFate: true}
 	out := term.submitRequest(ctx, r)
-	isLeftToSuccessor := r.stage.Load() == requestTaken && refusal.Is(out.err, refusal.OutcomeUnknown)
+	isTaken := !r.withdraw() // At the end of the term it may still be queued.
+	isLeftToSuccessor := isTaken && refusal.Is(out.err, refusal.OutcomeUnknown)
 	term.mu.Lock()
 	term.contact(node).changed = isLeftToSuccessor
 	term.mu.Unlock()

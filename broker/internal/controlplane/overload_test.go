@@ -72,6 +72,31 @@ func TestNodeGetsNoLeaseWhileItsFenceIsOnItsWay(t *testing.T) {
 	})
 }
 
+func TestFenceThatNobodyWaitsForIsNotDecided(t *testing.T) {
+	for name, fence := range map[string]func(context.Context, *controllerTerm){
+		"the term ends": func(ctx context.Context, term *controllerTerm) {
+			done := make(chan struct{})
+			term.done = done
+			time.AfterFunc(time.Millisecond, func() { close(done) })
+			term.enact(ctx, 1, &metadata.FenceNode{ID: 1}, nil)
+		},
+		"the controller's own is late": func(ctx context.Context, term *controllerTerm) {
+			term.self = 1
+			term.plane.Image().Nodes[1].Fenced = false
+			term.fenceSelf(ctx)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			term := deskTerm()
+			term.plane.timing = Timing{}.withDefaults()
+			fence(t.Context(), term)
+			if (<-term.queue).take() {
+				t.Errorf("%s: the fence is still decided", name)
+			}
+		})
+	}
+}
+
 func TestOneLateHeartbeatIsNoHungDisk(t *testing.T) {
 	c, now := contact{revision: 7}, time.Now()
 	for i, beat := range []struct {

@@ -236,8 +236,9 @@ func (term *controllerTerm) fenceSelf(ctx context.Context) {
 	}
 	ctx, cancel := term.plane.withCommitTimeout(ctx, term.plane.timing.Lease)
 	defer cancel()
-	out := term.submit(ctx, &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "the other nodes do not reach it"})
-	if out.err != nil {
+	r := &request{cmd: &metadata.FenceNode{ID: n.ID, Epoch: n.Epoch, Reason: "the other nodes do not reach it"}}
+	if out := term.submitRequest(ctx, r); out.err != nil {
+		r.withdraw() // By its turn, the others may reach this node again.
 		term.plane.log.Debug("controller did not fence itself", "node", term.self, "reason", out.err)
 		return
 	}

@@ -39,7 +39,12 @@ func (h *history) create(s *site, name string, build func() *topic, words []stri
 	}
 	// Below format level 5, no broker is ready on slow links.
 	isUnseen := o.isDone() && s.topicNamed(name) == nil
-	if !o.isUncertain() && !isUnseen {
+	if isUnseen {
+		s.expected[name] = func() *topic {
+			delete(s.expected, name) // It was created once, and must not return after a deletion.
+			return build()
+		}
+	} else if !o.isUncertain() {
 		delete(s.expected, name)
 	}
 	return s.topicNamed(name), o

@@ -1,5 +1,6 @@
-// Command testreport reads the output of `go test -json`. It prints each package as soon as it has ended, and the
-// failures at the end. Plain `go test` prints packages in the order given, so it is silent until the slowest has ended.
+// Command testreport reads the output of `go test -json`. It prints each package as soon as it has ended, and
+// repeats the failures at the end. Plain `go test` prints packages in the order given, so it is silent until the
+// slowest has ended.
 //
 // It imports only the standard library, so that `make check` fetches and compiles nothing else for it.
 package main
@@ -71,7 +72,7 @@ func summarize(in io.Reader, out io.Writer) error {
 
 func isEnd(action string) bool { return action == "pass" || action == "skip" || action == "fail" }
 
-// end counts the tests of a package, and returns the last line of its output, which has its result.
+// end counts the tests of a package, and returns the line with its result, after the output of any failures.
 func (r *report) end(name string, hasFailed bool) (result string) {
 	events := r.running[name]
 	delete(r.running, name)
@@ -94,7 +95,8 @@ func (r *report) end(name string, hasFailed bool) (result string) {
 	if hasFailed {
 		slices.Reverse(kept)
 		r.failed = append(r.failed, name)
-		r.failures.WriteString(strings.Join(kept, "") + "\n")
+		result = strings.Join(kept, "")
+		r.failures.WriteString(result + "\n")
 	}
 	return result
 }

@@ -36,3 +36,13 @@ func TestEveryFailureIsShownAndNothingElse(t *testing.T) {
 		}
 	}
 }
+
+// Ctrl-C ends the report too, so a failure that is only shown at the end would be lost.
+func TestAFailureIsShownBeforeTheNextPackageEnds(t *testing.T) {
+	var out strings.Builder
+	err := summarize(stream("output:p:A:why fail:p:A output:p::FAIL fail:p output:q::next pass:q"), &out)
+	before, after, _ := strings.Cut(out.String(), "next")
+	if err == nil || !strings.Contains(before, "why") || !strings.Contains(after, "why") {
+		t.Errorf("got %v, and:\n%s", err, &out)
+	}
+}

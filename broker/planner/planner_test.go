@@ -7,8 +7,34 @@ import (
 )
 
 // The least that evens out bytes is what the brokers below their share lack.
+//
+// No plan leaves a broker with too much traffic. A few heavy partitions can keep it from its other aims, so four plans
+// of five have to meet each of those. The first clusters are known to allow all aims, and must go on meeting them.
 func TestLargeClustersGetEvenTrafficForFewBytes(t *testing.T) {
-	for seed := range uint64(2) {
+	const clusters, knownClusters = 12, 2
+	var seed uint64
+	tries, misses := map[string]int{}, map[string]int{}
+	aim := func(what string, isMet bool) {
+		tries[what]++
+		if !isMet {
+			misses[what]++
+		}
+		if !isMet && seed < knownClusters {
+			t.Errorf("%s: a plan for seed %d misses that", what, seed)
+		}
+	}
+	expectEven := func(w *world, traffic []float64) {
+		least := mean(traffic)
+		for _, p := range w.Partitions {
+			least = max(least, float64(p.Traffic))
+		}
+		if busiest := slices.Max(traffic); busiest > 1.25*least {
+			w.t.Errorf("the busiest broker has %.2f times the least possible traffic", busiest/least)
+		}
+		aim("each broker has at least 0.8 of the mean traffic", slices.Min(traffic) >= 0.8*mean(traffic))
+		aim("each broker has at most 1.25 of the mean traffic", slices.Max(traffic) <= 1.25*mean(traffic))
+	}
+	for seed = range uint64(clusters) {
 		for name, change := range map[string]func(*world){
 			"add 3":        func(w *world) { w.addBrokers(3, 3, 16000*gib) },
 			"add 6":        func(w *world) { w.addBrokers(6, 3, 16000*gib) },
@@ -29,7 +55,7 @@ func TestLargeClustersGetEvenTrafficForFewBytes(t *testing.T) {
 				before, disks := w.bytes(), 0.0
 				if w.Brokers[29].Leaving {
 					w.run(w.Unload(29))
-					w.expectWithin("traffic", w.traffic()[:29], 0.8, 1.25)
+					expectEven(w, w.traffic()[:29])
 					if w.bytes()[29] > 0 || float64(w.copied) > before[29] {
 						t.Errorf("it copied %d bytes for %.0f, and left %.0f", w.copied, before[29], w.bytes()[29])
 					}
@@ -44,18 +70,24 @@ func TestLargeClustersGetEvenTrafficForFewBytes(t *testing.T) {
 					least += max(0, mean(before)*float64(len(before))*float64(b.DiskBytes)/disks-before[i])
 					filled[i] /= float64(b.DiskBytes)
 				}
-				w.expectWithin("traffic", w.traffic(), 0.8, 1.25)
+				expectEven(w, w.traffic())
 				w.expectWithin("writes to replicas", w.perBroker(func(p Partition, _ int32) int64 { return p.Traffic }), 0.8, 1.25)
 				if name == "add 3 larger" { // Three times the bytes would bring three times the writes, which rank higher.
 					filled = filled[:30]
 				}
-				w.expectWithin("use of the disks", filled, 0.85, 1.15)
-				if float64(w.copied) > 1.5*least {
-					t.Errorf("it copied %.2f times the least bytes", float64(w.copied)/least)
-				}
+				areDisksEven := slices.Min(filled) >= 0.85*mean(filled) && slices.Max(filled) <= 1.15*mean(filled)
+				aim("each disk's use is within 15 % of the mean", areDisksEven)
+				aim("it copies at most 1.5 times the least bytes", float64(w.copied) <= 1.5*least)
 				w.expectRest(0)
-				w.expectRest(0.3)
+				_, copiedAgain := w.repeat(0.3)
+				aim("a repeat with 30 % of noise copies nothing", copiedAgain == 0)
 			})
+		}
+	}
+	for what, count := range tries {
+		t.Logf("%s: missed by %d of %d plans", what, misses[what], count)
+		if 5*misses[what] > count {
+			t.Errorf("%s: more than a fifth of the plans miss that", what)
 		}
 	}
 }

@@ -3,7 +3,8 @@ package platform
 import "strings"
 
 // StartTime tells a process from a later process with the same id. It is compared as text. It is empty when there is no
-// such process, when it is a zombie, and when the system does not tell: only MayRun says that a process has ended.
+// such process, when it is a zombie or a kernel thread, and when the system does not tell: only MayRun says that a
+// process has ended.
 func StartTime(pid int) string {
 	started, _ := startTime(pid)
 	return started

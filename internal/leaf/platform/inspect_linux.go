@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -13,10 +14,16 @@ func startTime(pid int) (started string, isKnown bool) {
 	if len(fields) <= startTimeField {
 		return "", isGone(pid)
 	}
-	if strings.ContainsAny(fields[0], "ZX") {
+	if strings.ContainsAny(fields[0], "ZX") || isKernelThread(fields) {
 		return "", true
 	}
 	return fields[startTimeField], true
+}
+
+func isKernelThread(fields []string) bool {
+	const flagsField, kernelThread = 6, 0x200000 // field 9 of proc_pid_stat(5), and PF_KTHREAD
+	flags, err := strconv.ParseUint(fields[flagsField], 10, 64)
+	return err == nil && flags&kernelThread != 0
 }
 
 // Stopped reports that no thread of a process runs: it is stopped by a signal, or has ended.

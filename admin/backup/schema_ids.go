@@ -15,8 +15,8 @@ import (
 // schemaHeaders are the headers that can carry a record's schema id instead of the first bytes of its key or value.
 var schemaHeaders = []string{"__key_schema_id", "__value_schema_id"}
 
-// schemaIDs reads the records that the backup has of some topics, and returns the schema ids that they may name.
-func schemaIDs(ctx context.Context, store Store, topics []Topic) (map[int32]bool, error) {
+// schemaIDs reads the records that the backup has of some topics, and returns the sought ids that they may name.
+func schemaIDs(ctx context.Context, store Store, topics []Topic, sought map[int32]bool) (map[int32]bool, error) {
 	ids := map[int32]bool{}
 	var mu sync.Mutex // guards ids
 	var todo []func(context.Context) error
@@ -29,7 +29,7 @@ func schemaIDs(ctx context.Context, store Store, topics []Topic) (map[int32]bool
 					if data, err = getChunk(ctx, store, place(t.ID, int32(i)), one, data); err != nil {
 						return fmt.Errorf("look for the schema ids of %s: %w", t.Name, err)
 					}
-					found := schemaIDsIn(data, p.Start)
+					found := schemaIDsIn(data, p.Start, sought)
 					mu.Lock()
 					for id := range found {
 						ids[id] = true
@@ -43,12 +43,12 @@ func schemaIDs(ctx context.Context, store Store, topics []Topic) (map[int32]bool
 	return ids, together(ctx, atOnce, todo)
 }
 
-// schemaIDsIn returns the schema ids in some batches. It skips batches that cannot be decompressed, since no consumer
+// schemaIDsIn returns the sought ids in some batches. It skips batches that cannot be decompressed, since no consumer
 // could find an id in them either.
-func schemaIDsIn(data []byte, from int64) map[int32]bool {
+func schemaIDsIn(data []byte, from int64, sought map[int32]bool) map[int32]bool {
 	ids := map[int32]bool{}
 	note := func(field []byte) {
-		if id, _, hasID := schema.Split(field); hasID && schema.IsLikelyID(id) {
+		if id, _, hasID := schema.Split(field); hasID && sought[id] {
 			ids[id] = true
 		}
 	}

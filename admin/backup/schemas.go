@@ -103,7 +103,11 @@ func (r *restore) wantedSchemas(ctx context.Context) (*client.SchemaExport, erro
 		lacking == 0 {
 		return byName, nil
 	}
-	ids, err := schemaIDs(ctx, r.Store, topicsOf(r.pending()))
+	sought := map[int32]bool{}
+	for _, v := range others {
+		sought[v.ID] = true
+	}
+	ids, err := schemaIDs(ctx, r.Store, topicsOf(r.pending()), sought)
 	if err != nil {
 		return nil, err
 	}

@@ -24,8 +24,9 @@ import (
 const (
 	// idGap is how many ids above the highest id in a record are reserved for the source, which goes on assigning ids.
 	idGap = 10_000
-	// idsMax bounds the ids that are remembered for one topic. Binary keys can look like any number of ids.
-	idsMax = 1024
+	// idsMax bounds the ids that are remembered for one topic. Binary keys can look like any number of ids, so they
+	// may fill only half of it.
+	idsMax = 2048
 	// schemasTimeout bounds one step: reading the source's registry, or changing the one here.
 	schemasTimeout = 2 * time.Second
 	idsShownMax    = 10
@@ -98,7 +99,8 @@ func (s *schemaIDs) add(id int32, isValue bool) {
 	}
 	isNew := false
 	wasValue, isKnown := s.isValue[id]
-	if isKnown || len(s.isValue) < idsMax {
+	hasRoom := len(s.isValue) < idsMax/2 || isValue && len(s.isValue) < idsMax
+	if isKnown || hasRoom {
 		s.isValue[id], isNew = wasValue || isValue, !isKnown
 	}
 	if id > s.highest+idGap/2 || s.highest == 0 {

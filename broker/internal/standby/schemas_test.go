@@ -191,3 +191,15 @@ func TestALateLookAtFewerIDsLeavesTheProblemAsItIs(t *testing.T) {
 		}
 	})
 }
+
+func TestBinaryKeysLeaveRoomForTheIDsOfValues(t *testing.T) {
+	var ids schemaIDs
+	for id := range int32(3 * idsMax) {
+		ids.add(2+id, false)
+	}
+	before, _ := ids.versions()
+	ids.add(1, true)
+	if after, _ := ids.versions(); after == before || !ids.all()[1] {
+		t.Error("the value's id is ignored")
+	}
+}

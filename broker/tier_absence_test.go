@@ -16,7 +16,7 @@ import (
 // Each of these has a cluster of its own.
 func TestWhatIsAbsentOrUnknownIsNoAnswer(t *testing.T) {
 	t.Parallel()
-	runTogether(t, map[string]func(*testing.T){
+	runClusters(t, map[string]func(*testing.T){
 		"lost segments leave the store alone": lostSegmentsLeaveTheStore,
 		"objects without a topic are named":   orphansAreNamedAndKept,
 		"a silent store is not called absent": silentStoreIsNotAbsent,

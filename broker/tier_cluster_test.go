@@ -77,26 +77,30 @@ func (c tierCluster) image() *metadata.Image {
 	return c.nodes[running].broker.node.Image()
 }
 
-// runTogether runs subtests all at once. They mostly wait, and t.Parallel would run only one for each core.
-func runTogether(t *testing.T, tests map[string]func(*testing.T)) {
-	var running sync.WaitGroup
+// runClusters runs subtests that each form a cluster, one for each core. Under the race detector even an idle cluster
+// is costly, and a dozen starve every test beside them.
+func runClusters(t *testing.T, tests map[string]func(*testing.T)) {
 	for name, test := range tests {
-		running.Go(func() { t.Run(name, test) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
 	}
-	running.Wait()
 }
 
-// together is runTogether for subtests that share the cluster.
+// together runs subtests that share the cluster, all at once. They mostly wait.
 func (c tierCluster) together(tests map[string]func(tierCluster)) {
-	bound := map[string]func(*testing.T){}
+	var running sync.WaitGroup
 	for name, test := range tests {
-		bound[name] = func(t *testing.T) {
-			own := *c.testCluster
-			own.t = t
-			test(tierCluster{&own, c.store})
-		}
+		running.Go(func() {
+			c.t.Run(name, func(t *testing.T) {
+				own := *c.testCluster
+				own.t = t
+				test(tierCluster{&own, c.store})
+			})
+		})
 	}
-	runTogether(c.t, bound)
+	running.Wait()
 }
 
 // tieredTopic is a topic, and what its partition 0 must hold.

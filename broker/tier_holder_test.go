@@ -13,7 +13,7 @@ import (
 // Each of these has a cluster of its own.
 func TestNoRecordIsGivenUpThatAReplicaHas(t *testing.T) {
 	t.Parallel()
-	runTogether(t, map[string]func(*testing.T){
+	runClusters(t, map[string]func(*testing.T){
 		"objects are lost":    objectsAreLostUnderShortLeaders,
 		"the store is lost":   storeIsLostUnderShortLeaders,
 		"the replica is down": longReplicaIsDown,

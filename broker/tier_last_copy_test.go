@@ -17,7 +17,7 @@ import (
 // Each of these has a cluster of its own.
 func TestLastCopiesOutlastFaultsOfTheStore(t *testing.T) {
 	t.Parallel()
-	runTogether(t, map[string]func(*testing.T){
+	runClusters(t, map[string]func(*testing.T){
 		"a restore without manifests":  restoreWithoutManifests,
 		"a move without the store":     moveWithoutTheStore,
 		"an archived partition":        archivedPartition,

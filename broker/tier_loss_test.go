@@ -80,7 +80,7 @@ func TestLastCopyIsNotDeletedOnTrust(t *testing.T) {
 // Each of these has a cluster of its own.
 func TestEveryLossOfTheStoreHasAWayOut(t *testing.T) {
 	t.Parallel()
-	runTogether(t, map[string]func(*testing.T){
+	runClusters(t, map[string]func(*testing.T){
 		"look-ups wait together":            lookUpsWaitTogether,
 		"objects are lost":                  lostObjectsAreGivenUp,
 		"the store is lost":                 lostStoreIsReplaced,

@@ -21,7 +21,7 @@ import (
 // Each of these has a cluster of its own.
 func TestTieringAcrossStarts(t *testing.T) {
 	t.Parallel()
-	runTogether(t, map[string]func(*testing.T){
+	runClusters(t, map[string]func(*testing.T){
 		"a restart keeps the earliest offset":       restartKeepsTheEarliestOffset,
 		"a recovered topic keeps what is stored":    recoveredTopicKeepsTheStore,
 		"a recovered cluster finds newer manifests": recoveredClusterFindsManifests,

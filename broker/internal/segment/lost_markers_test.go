@@ -208,3 +208,26 @@ func (h ledger) markerOf(at model.Offset) model.Offset {
 	rest := h[slices.IndexFunc(h, func(b written) bool { return b.next > at }):]
 	return rest[slices.IndexFunc(rest, func(b written) bool { return b.marker && b.producer == rest[0].producer })].first
 }
+
+// Only some segments have their index, so one transaction of a producer is known to be committed, and another is not.
+func TestARestoredCommitCoversNoTransactionOfUnknownOutcome(t *testing.T) {
+	indexed, committed := Hole{8, 9}, stretch{first: 3, next: 4, earliest: 4, latest: 9}
+	for name, c := range map[string]struct {
+		unknown    stretch
+		blind      Hole
+		isRestored bool
+	}{
+		"an earlier one":     {stretch{first: 0, next: 1, earliest: 1, latest: 2}, Hole{1, 2}, true},
+		"one in between":     {stretch{first: 5, next: 6, earliest: 6, latest: noLatest}, Hole{20, 21}, false},
+		"one after the hole": {stretch{first: 9, next: 10, earliest: 10, latest: noLatest}, Hole{20, 21}, true},
+		"another producer's": {stretch{producer: 1, first: 5, next: 6, earliest: 6, latest: 30}, Hole{20, 21}, true},
+	} {
+		s := markerSearch{holes: []Hole{indexed, c.blind}, lost: []stretch{committed, c.unknown}}
+		s.markers = map[model.Offset]record.Marker{}
+		s.decide([]Hole{c.blind})
+		last, isEnded := s.markers[c.blind.From]
+		if isAborted := isEnded && !last.Commit; !isAborted || s.markers[indexed.From].Commit != c.isRestored {
+			t.Errorf("%s: got the markers %+v", name, s.markers)
+		}
+	}
+}

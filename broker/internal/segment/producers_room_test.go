@@ -96,3 +96,19 @@ func TestRetryIsRecognizedUntilTheExpiry(t *testing.T) {
 		t.Error("a retry within 7 days would be written twice")
 	}
 }
+
+func TestBatchesAreKeptForOneExpiryAndTheEpochForTwo(t *testing.T) {
+	const expiry, moment = 24 * time.Hour, time.Millisecond
+	began, idle := time.UnixMilli(1_000_000), time.Duration(0)
+	cfg := testConfig(newMemory(t))
+	cfg.Now, cfg.ProducerExpiry = func() time.Time { return began.Add(idle) }, expiry
+	l, batch := mustOpen(t, cfg), produced(7, 0, 0, 1)
+	mustAppend(t, l, batch, 0)
+	for _, idle = range []time.Duration{expiry, expiry + moment, 2 * expiry, 2*expiry + moment} {
+		l.ExpireProducers()
+		hasBatch, hasEpoch := isRecognized(l, batch, nil), l.producers.byID[7] != nil
+		if hasBatch != (idle <= expiry) || hasEpoch != (idle <= 2*expiry) {
+			t.Errorf("after %v the batch is known: %t, and the epoch: %t", idle, hasBatch, hasEpoch)
+		}
+	}
+}

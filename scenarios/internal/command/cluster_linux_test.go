@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ister-mq/ister/internal/feature/runfile"
+	"github.com/ister-mq/ister/internal/leaf/platform"
 )
 
 func TestACommandThatHasEndedExcusesNoLaterSignal(t *testing.T) {
@@ -19,6 +20,7 @@ func TestACommandThatHasEndedExcusesNoLaterSignal(t *testing.T) {
 func TestARestartHidesNoFreeze(t *testing.T) {
 	t.Parallel()
 	process := exec.CommandContext(t.Context(), "sleep", "600")
+	platform.NewGroup(process) // A SIGCONT to the test's group, as after Ctrl-Z, must not thaw it.
 	if err := process.Start(); err != nil {
 		t.Fatal(err)
 	}

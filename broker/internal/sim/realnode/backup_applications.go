@@ -169,6 +169,11 @@ type reader struct {
 	generation int32
 }
 
+// coordinator finds the group's coordinator anew for each heartbeat.
+func (r *reader) coordinator(cl *kgo.Client) kmsg.Requestor {
+	return &coordinatorClient{client: cl, group: r.group}
+}
+
 func (r *reader) stepClassic(cl *kgo.Client) error {
 	if r.generation >= 0 {
 		beat := kmsg.NewPtrHeartbeatRequest()
@@ -210,7 +215,7 @@ func (r *reader) stepConsumer(cl *kgo.Client) error {
 	beat.Group, beat.MemberID, beat.MemberEpoch = r.group, r.member, r.generation
 	beat.SubscribedTopicNames, beat.Topics = []string{keptTopic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	beat.RebalanceTimeoutMillis = int32(finishBound.Milliseconds())
-	answer, err := ask[*kmsg.ConsumerGroupHeartbeatResponse](r.cluster, cl, beat, 0)
+	answer, err := ask[*kmsg.ConsumerGroupHeartbeatResponse](r.cluster, r.coordinator(cl), beat, 0)
 	if r.generation = 0; err != nil || answer.ErrorCode != 0 {
 		return errors.Join(err, errAgain)
 	}
@@ -291,7 +296,7 @@ func (r *reader) stepShare(cl *kgo.Client) error {
 	beat := kmsg.NewPtrShareGroupHeartbeatRequest()
 	beat.GroupID, beat.MemberID, beat.MemberEpoch = r.group, r.member, r.generation
 	beat.SubscribedTopicNames = []string{keptTopic}
-	answer, err := ask[*kmsg.ShareGroupHeartbeatResponse](r.cluster, cl, beat, 0)
+	answer, err := ask[*kmsg.ShareGroupHeartbeatResponse](r.cluster, r.coordinator(cl), beat, 0)
 	if r.generation = 0; err != nil || answer.ErrorCode != 0 {
 		return errors.Join(err, errAgain)
 	}

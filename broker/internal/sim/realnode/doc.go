@@ -119,6 +119,7 @@
 //	table.go          a compacted topic, and what must be left of it
 //	transfers.go      transactions, and what was promised of them
 //	group_client.go   the requests of a group's member
+//	coordinator.go    how its heartbeats find the coordinator
 //	share_client.go   those of a share group's member
 //	members.go        a consumer group of the classic protocol, and what it was promised
 //	consumers.go      one whose partitions the coordinator assigns

@@ -37,6 +37,16 @@ type GroupClient struct {
 	Epoch   int32
 	Topic   string
 	TopicID model.TopicID
+
+	heartbeats *coordinatorClient
+}
+
+// coordinator is where the heartbeats of the consumer and share protocols go.
+func (g *GroupClient) coordinator() kmsg.Requestor {
+	if g.heartbeats == nil {
+		g.heartbeats = &coordinatorClient{client: g.Client, group: g.Group}
+	}
+	return g.heartbeats
 }
 
 // send sends one request that the broker may hold for a time, and waits a little longer than that for its response.
@@ -157,7 +167,7 @@ func (g *GroupClient) ConsumerHeartbeat(ctx context.Context, report ConsumerRepo
 			request.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.TopicID, Partitions: report.Owned}}
 		}
 	}
-	response, err := send[*kmsg.ConsumerGroupHeartbeatResponse](ctx, g.Client, request, 0)
+	response, err := send[*kmsg.ConsumerGroupHeartbeatResponse](ctx, g.coordinator(), request, 0)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}

@@ -106,7 +106,7 @@ func (m *ShareClient) heartbeat(ctx context.Context) bool {
 	request := kmsg.NewPtrShareGroupHeartbeatRequest()
 	request.GroupID, request.MemberID, request.MemberEpoch = m.Group, m.Member, m.Epoch
 	request.SubscribedTopicNames = []string{m.Topic}
-	response, err := send[*kmsg.ShareGroupHeartbeatResponse](ctx, m.Client, request, 0)
+	response, err := send[*kmsg.ShareGroupHeartbeatResponse](ctx, m.coordinator(), request, 0)
 	if err != nil {
 		return true
 	}

@@ -85,8 +85,13 @@ func (l *local) noteFetched(highWatermark model.Offset) {
 
 // givesWayTo reports that this leader must not have a follower truncate its log, and has the controller elect another.
 // That loses nothing even if the follower's records were never committed: a whole member holds all that were. It is too
-// late once this leader has committed records of its own. Under mu.
-func (l *local) givesWayTo(follower model.NodeID) bool {
+// late once this leader has committed records of its own. followerEnd is the follower's log end offset. Under mu.
+func (l *local) givesWayTo(follower model.NodeID, followerEnd model.Offset) bool {
+	if followerEnd == 0 {
+		// It has only a leader epoch without records to drop. The leader of an empty partition tells its followers no
+		// high watermark, so this replica still has its witnesses, however long it has followed.
+		return false
+	}
 	isWitness := slices.Contains(l.atStart.witnesses, follower) && l.assigned.Impairment(follower) == nil
 	if !isWitness || l.replica.HighWatermark() > l.atStart.end {
 		return false

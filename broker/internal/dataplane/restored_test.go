@@ -112,15 +112,7 @@ func TestRestartedReplicaThatHasFollowedKeepsTheLead(t *testing.T) {
 	eventually(t, "node 2 has committed the record", func() bool { return c.nodes[1].highWatermark(id) == 1 })
 	c.stop(c.nodes[2])
 	c.start(c.nodes[2], true)
-	eventually(t, "node 3 knows that it is whole", func() bool {
-		l := c.nodes[2].plane.local(id)
-		if l == nil {
-			return false
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return l.assigned != nil && l.atStart.witnesses == nil
-	})
+	eventually(t, "node 3 knows that it is whole", func() bool { return c.nodes[2].hasFollowed(id, 1) })
 	c.isr(id, 1, 2, 3)
 	c.elect(id, 3)
 	c.send(id, "after")
@@ -128,4 +120,61 @@ func TestRestartedReplicaThatHasFollowedKeepsTheLead(t *testing.T) {
 	if p := c.image().Partition(id); p.Leader != 3 || p.Impaired != nil {
 		t.Errorf("node 3 has given way: %+v", p)
 	}
+}
+
+// Orderly restarts and hand-overs never make a replica suspect, whether or not its partition has ever had a record.
+// Each former leader has an epoch without records, and an empty partition has no high watermark to tell.
+func TestRestartsInOrderImpairNoReplica(t *testing.T) {
+	for _, nodes := range [][]model.NodeID{{1, 2}, {1, 2, 3}} {
+		for records := range 2 {
+			t.Run(fmt.Sprintf("%d replicas, %d records", len(nodes), records), func(t *testing.T) {
+				c := newCluster(t, len(nodes), nil)
+				id := c.topic("orders", nil, nodes...)
+				for range records {
+					c.send(id, "before")
+				}
+				for _, next := range append(nodes[1:], nodes[0]) {
+					m := c.nodes[next-1]
+					c.stop(m)
+					c.start(m, true)
+					c.isr(id, nodes...)
+					eventually(t, "the restarted node follows", func() bool { return m.hasFollowed(id, model.Offset(records)) })
+					c.elect(id, next)
+					elected := c.image().Partition(id).LeaderEpoch
+					eventually(t, "the former leader follows, or the new one gives way", func() bool {
+						return c.image().Partition(id).LeaderEpoch > elected || c.haveNoEmptyEpochs(id, next)
+					})
+					if p := c.image().Partition(id); p.Leader != next || p.Impaired != nil {
+						t.Fatalf("node %d has given way: %+v", next, p)
+					}
+				}
+			})
+		}
+	}
+}
+
+// hasFollowed reports that a restarted replica has a role, and has heard of the high watermark if there is one to tell.
+func (m *testNode) hasFollowed(id model.Partition, highWatermark model.Offset) bool {
+	l := m.plane.local(id)
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.assigned != nil && (highWatermark == 0 || l.atStart.witnesses == nil)
+}
+
+// haveNoEmptyEpochs reports that every follower has dropped the epochs in which it led without a write.
+func (c *cluster) haveNoEmptyEpochs(id model.Partition, leader model.NodeID) bool {
+	for _, m := range c.nodes {
+		l := m.plane.local(id)
+		l.mu.Lock()
+		log := l.log
+		l.mu.Unlock()
+		epochs := log.Epochs()
+		if m.id != leader && len(epochs) > 0 && epochs[len(epochs)-1].Start == log.LogEnd() {
+			return false
+		}
+	}
+	return true
 }

@@ -307,7 +307,7 @@ func (s *session) collectOne(f *follow, left *budget, response *peer.FetchRespon
 		finished = l.advanced(finished)
 	}
 	l.ledger.noteProgress(l.replica, now)
-	if data.Diverging && !data.IsCopiedAnew && l.givesWayTo(s.from.Node) {
+	if data.Diverging && !data.IsCopiedAnew && l.givesWayTo(s.from.Node, f.position.Offset) {
 		err = errNotLeading(l.id)
 	}
 	log, end := l.log, l.released()

@@ -122,9 +122,9 @@ func TestRestartedReplicaThatHasFollowedKeepsTheLead(t *testing.T) {
 	}
 }
 
-// Orderly restarts and hand-overs never make a replica suspect, whether or not its partition has ever had a record.
+// A rolling restart that waits for the ISR makes no replica suspect, whether or not its partition has had a record.
 // Each former leader has an epoch without records, and an empty partition has no high watermark to tell.
-func TestRestartsInOrderImpairNoReplica(t *testing.T) {
+func TestRollingRestartImpairsNoReplica(t *testing.T) {
 	for _, nodes := range [][]model.NodeID{{1, 2}, {1, 2, 3}} {
 		for records := range 2 {
 			t.Run(fmt.Sprintf("%d replicas, %d records", len(nodes), records), func(t *testing.T) {
@@ -168,9 +168,15 @@ func (m *testNode) hasFollowed(id model.Partition, highWatermark model.Offset) b
 func (c *cluster) haveNoEmptyEpochs(id model.Partition, leader model.NodeID) bool {
 	for _, m := range c.nodes {
 		l := m.plane.local(id)
+		if l == nil {
+			return false
+		}
 		l.mu.Lock()
 		log := l.log
 		l.mu.Unlock()
+		if log == nil {
+			return false
+		}
 		epochs := log.Epochs()
 		if m.id != leader && len(epochs) > 0 && epochs[len(epochs)-1].Start == log.LogEnd() {
 			return false

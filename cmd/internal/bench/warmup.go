@@ -20,12 +20,15 @@ const (
 	warmGain   = 1.05
 	warmPasses = 2
 	warmTime   = 2 * time.Minute
+	// A pass whose costs have risen by warmLoss begins the wait anew. The machine has become slower, and against the
+	// earlier costs no gain would show.
+	warmLoss = 1.15
 )
 
 // warming follows the speed of a system over the passes of its warm-up.
 type warming struct {
-	best       []float64     // the costs of the latest pass that was a gain
-	gainedAt   time.Duration // the end of that pass
+	reference  []float64     // the costs of the latest pass that was a gain or a loss
+	changedAt  time.Duration // the end of that pass
 	flatPasses int           // how many have followed it
 	took       time.Duration
 }
@@ -33,13 +36,21 @@ type warming struct {
 // note takes a pass, which has ended so long after the warm-up began. Lower costs are better.
 func (w *warming) note(costs []float64, at time.Duration) {
 	w.took = at
-	if w.best != nil && speedUp(w.best, costs) < warmGain {
+	if w.isFlat(costs) {
 		w.flatPasses++
 		return
 	}
-	w.best = costs
-	w.gainedAt = at
+	w.reference = costs
+	w.changedAt = at
 	w.flatPasses = 0
+}
+
+func (w *warming) isFlat(costs []float64) bool {
+	if w.reference == nil {
+		return false
+	}
+	gain := speedUp(w.reference, costs)
+	return gain < warmGain && gain > 1/warmLoss
 }
 
 // speedUp is the geometric mean over the costs that both passes have measured, and NaN if there are none.
@@ -54,12 +65,12 @@ func speedUp(before, after []float64) float64 {
 	return math.Exp(sum / n)
 }
 
-func (w *warming) isWarm() bool { return w.flatPasses >= warmPasses && w.took-w.gainedAt >= warmTime }
+func (w *warming) isWarm() bool { return w.flatPasses >= warmPasses && w.took-w.changedAt >= warmTime }
 
 func (w *warming) describe() string {
 	if w.isWarm() {
 		return fmt.Sprintf("%.0f s of warm-up, and gained less than %.0f %% in the last %.0f s",
-			w.took.Seconds(), (warmGain-1)*100, (w.took - w.gainedAt).Seconds())
+			w.took.Seconds(), (warmGain-1)*100, (w.took - w.changedAt).Seconds())
 	}
 	return fmt.Sprintf("%.0f s of warm-up, and **may still have been getting faster**", w.took.Seconds())
 }
@@ -105,8 +116,8 @@ func (c *comparison) warm(ctx context.Context, s *system, loads []*work, bound t
 			}
 			costs = append(costs, w.costs(values)...)
 		}
-		if s.isJVM && s.warming.best != nil {
-			c.say("%s has %.2f times the speed of its last gain", s.name, speedUp(s.warming.best, costs))
+		if s.isJVM && s.warming.reference != nil {
+			c.say("%s has %.2f times the speed of its last change", s.name, speedUp(s.warming.reference, costs))
 		}
 		s.warming.note(costs, time.Since(began))
 	}

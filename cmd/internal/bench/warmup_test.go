@@ -13,6 +13,15 @@ import (
 	"github.com/ister-mq/ister/internal/leaf/sleep"
 )
 
+// onSlowedMachine is the rate of a JVM that gains for seven passes. From the third, its machine is half as fast.
+func onSlowedMachine(pass float64) float64 {
+	rate := math.Pow(1.1, min(pass, 7))
+	if pass >= 3 {
+		return rate / 2
+	}
+	return rate
+}
+
 func TestWarmUpEndsWhenGainsDoOrAtItsBound(t *testing.T) {
 	const pass, bound = 10 * time.Second, 200 * time.Second
 	for name, tt := range map[string]struct {
@@ -23,6 +32,7 @@ func TestWarmUpEndsWhenGainsDoOrAtItsBound(t *testing.T) {
 		"warm from the start":     {func(float64) float64 { return 1 }, pass + warmTime, true},
 		"faster for five passes":  {func(n float64) float64 { return min(n, 5) }, 5*pass + warmTime, true},
 		"small gains that add up": {func(n float64) float64 { return math.Pow(1.03, n) }, bound, false},
+		"the machine slows down":  {onSlowedMachine, 7*pass + warmTime, true},
 		"nothing is measured":     {func(float64) float64 { return unmeasured }, bound, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

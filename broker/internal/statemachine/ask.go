@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
@@ -43,30 +44,50 @@ func On[Of, Request, Response any](peers Peers, of Of, q Question[Of, Request, R
 	peers.Handle(q.Name, peer.MembersOnly, answer)
 }
 
+// Led names the partitions of an internal topic that a node leads, according to the node that asks it. Releases up to
+// 0.5.0 send none, and ignore it.
+type Led struct{ Partitions []int32 }
+
+// LedBy groups the partitions of an internal topic by their leader, which may be model.NoNode.
+func LedBy(t *metadata.Topic) map[model.NodeID]Led {
+	out := map[model.NodeID]Led{}
+	for _, p := range t.Partitions {
+		out[p.Leader] = Led{append(out[p.Leader].Partitions, p.ID.Index)}
+	}
+	return out
+}
+
+// ListAll lists what all partitions of an internal topic hold, in no order, or fails. Each leader is told which of them
+// to answer for, and must use Host.FindAll: it may have lost one already, or not have heard yet that it leads it.
+func ListAll[Of, Item any](ctx context.Context, control Control, peers Peers, of Of, topic model.TopicName,
+	q Question[Of, Led, []Item]) ([]Item, error) {
+	return askLeaders(ctx, control, peers, of, topic, q, func(led Led) Led { return led })
+}
+
 // AskAll has every leader of an internal topic answer, and puts the answers together in no order. One that does not
-// answer makes it fail, since a list without what it has would be wrong.
+// answer makes it fail. A partition whose leader changes meanwhile may be in no answer.
 func AskAll[Of, Request, Item any](ctx context.Context, control Control, peers Peers, of Of, topic model.TopicName,
 	q Question[Of, Request, []Item], r Request) ([]Item, error) {
+	return askLeaders(ctx, control, peers, of, topic, q, func(Led) Request { return r })
+}
+
+func askLeaders[Of, Request, Item any](ctx context.Context, control Control, peers Peers, of Of, topic model.TopicName,
+	q Question[Of, Request, []Item], request func(Led) Request) ([]Item, error) {
 	t := control.Image().Topic(topic)
 	if t == nil {
 		return nil, nil
 	}
-	var nodes []model.NodeID
-	for _, p := range t.Partitions {
-		if p.Leader == model.NoNode {
-			return nil, ErrUnavailable
-		}
-		if !model.HasNode(nodes, p.Leader) {
-			nodes = append(nodes, p.Leader)
-		}
+	leaders := LedBy(t)
+	if _, isLeaderless := leaders[model.NoNode]; isLeaderless {
+		return nil, ErrUnavailable
 	}
 	var all []Item
 	var failed error
 	var mu sync.Mutex // guards both
 	var asked sync.WaitGroup
-	for _, id := range nodes {
+	for id, led := range leaders {
 		asked.Go(func() {
-			found, err := Ask(ctx, control, peers, of, id, q, r)
+			found, err := Ask(ctx, control, peers, of, id, q, request(led))
 			mu.Lock()
 			defer mu.Unlock()
 			if all = append(all, found...); err != nil {

@@ -360,23 +360,48 @@ const (
 // A client can be faster than the metadata: another node has just told it that the coordinator is here. ErrLoading makes it ask
 // here again; with ErrNotCoordinator it would look the coordinator up again, and get the same answer.
 func (h *Host[M]) Find(key string) (*Partition[M], error) {
-	p, err := h.find(key)
+	return h.await(func(partitions int) int32 { return PartitionOf(key, partitions) })
+}
+
+// FindAll is Find for the partitions that another node takes to be led here. It fails unless this node answers for
+// each of them. Where none is named, it returns the machines that are here.
+func (h *Host[M]) FindAll(led Led) ([]*Partition[M], error) {
+	if len(led.Partitions) == 0 {
+		return h.Partitions(), nil
+	}
+	var all []*Partition[M]
+	for _, index := range led.Partitions {
+		p, err := h.await(func(int) int32 { return index })
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// await finds the partition that pick chooses from so many, and waits a moment for one that is loading.
+func (h *Host[M]) await(pick func(partitions int) int32) (*Partition[M], error) {
+	p, err := h.find(pick)
 	for until := time.Now().Add(loadWait); err == ErrLoading && time.Now().Before(until); {
 		if sleep.For(h.ctx, loadPoll) != nil {
 			return nil, ErrNotCoordinator
 		}
-		p, err = h.find(key)
+		p, err = h.find(pick)
 	}
 	return p, err
 }
 
-func (h *Host[M]) find(key string) (*Partition[M], error) {
+func (h *Host[M]) find(pick func(partitions int) int32) (*Partition[M], error) {
 	im := h.cfg.Control.Image()
 	t := im.Topic(h.cfg.Topic.Name)
 	if t == nil {
 		return nil, ErrLoading
 	}
-	index := PartitionOf(key, len(t.Partitions))
+	index := pick(len(t.Partitions))
+	if index < 0 || int(index) >= len(t.Partitions) {
+		return nil, ErrNotCoordinator
+	}
 	p, err := h.At(index)
 	self, _ := h.cfg.Control.Self()
 	switch {

@@ -24,14 +24,20 @@ type Peers = statemachine.Peers
 type question[Request, Response any] = statemachine.Question[*Coordinator, Request, Response]
 
 var (
-	listGroups  = question[struct{}, []group.Listed]{Name: "groups.list", Answer: (*Coordinator).list}
+	listGroups  = question[statemachine.Led, []group.Listed]{Name: "groups.list", Answer: (*Coordinator).list}
 	showGroup   = question[group.ID, group.Overview]{Name: "groups.show", Answer: (*Coordinator).show}
 	commitFor   = question[*group.CommitRequest, struct{}]{Name: "groups.commit", Answer: (*Coordinator).commit}
 	deleteGroup = question[group.ID, struct{}]{Name: "groups.delete", Answer: (*Coordinator).delete}
 	findOffsets = question[[]dataapi.OffsetQuery, []model.Offset]{Name: "groups.offsets", Answer: (*Coordinator).offsets}
 )
 
-func (c *Coordinator) list(context.Context, struct{}) ([]group.Listed, error) { return c.ListGroups() }
+func (c *Coordinator) list(_ context.Context, led statemachine.Led) ([]group.Listed, error) {
+	machines, err := c.host.FindAll(led)
+	if err != nil {
+		return nil, err
+	}
+	return groupsIn(machines)
+}
 
 // handle answers the other nodes.
 func (c *Coordinator) handle(peers Peers) {
@@ -128,7 +134,7 @@ func (c *Coordinator) offsets(ctx context.Context, queries []dataapi.OffsetQuery
 // AllGroups lists the groups of the cluster, by id. One coordinator that does not answer
 // makes it fail, since a list without its groups would be wrong.
 func (c *Coordinator) AllGroups(ctx context.Context) ([]group.Listed, error) {
-	all, err := statemachine.AskAll(ctx, c.cfg.Control, c.cfg.Peers, c, model.OffsetsTopic, listGroups, struct{}{})
+	all, err := statemachine.ListAll(ctx, c.cfg.Control, c.cfg.Peers, c, model.OffsetsTopic, listGroups)
 	slices.SortFunc(all, func(a, b group.Listed) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return all, err
 }

@@ -199,9 +199,11 @@ func (c *Coordinator) DescribeGroup(id group.ID) (group.Description, error) {
 }
 
 // ListGroups implements kafka.Groups.
-func (c *Coordinator) ListGroups() ([]group.Listed, error) {
+func (c *Coordinator) ListGroups() ([]group.Listed, error) { return groupsIn(c.host.Partitions()) }
+
+func groupsIn(machines []*machine) ([]group.Listed, error) {
 	var out []group.Listed
-	for _, m := range c.host.Partitions() {
+	for _, m := range machines {
 		err := read(m, func(s *group.State) error {
 			out = append(out, s.List()...)
 			return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/broker/internal/statemachine"
 )
 
 var (
@@ -33,6 +34,14 @@ type positionsHere struct {
 	// Partitions is how many partitions of the internal topic were looked at. Right after an election a node may not
 	// know every partition that it leads.
 	Partitions int
+	// Indexes says which they are. Releases up to 0.5.0 send only their number.
+	Indexes []int32 `json:",omitempty"`
+}
+
+// covers reports whether the partitions that were looked at are those that the node is taken to lead.
+func (h positionsHere) covers(led statemachine.Led) bool {
+	isOther := func(index int32) bool { return !slices.Contains(led.Partitions, index) }
+	return h.Partitions == len(led.Partitions) && !slices.ContainsFunc(h.Indexes, isOther)
 }
 
 func (c *Coordinator) positions(_ context.Context, topic string) (positionsHere, error) {
@@ -44,9 +53,10 @@ func (c *Coordinator) positions(_ context.Context, topic string) (positionsHere,
 			return nil
 		})
 		if err == nil {
-			out.Partitions++
+			out.Indexes = append(out.Indexes, m.ID().Index)
 		}
 	}
+	out.Partitions = len(out.Indexes)
 	return out, nil
 }
 
@@ -57,23 +67,19 @@ func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.Topi
 	if internal == nil {
 		return nil, nil
 	}
-	leads := map[model.NodeID]int{}
-	for _, p := range internal.Partitions {
-		leads[p.Leader]++
-	}
 	var all []group.TopicOffsets
 	var failed error
 	var mu sync.Mutex // guards both
 	var asked sync.WaitGroup
-	for node, partitions := range leads {
+	for node, led := range statemachine.LedBy(internal) {
 		asked.Go(func() {
 			var found positionsHere
 			var err error
 			if c.isOlderBuild(node) {
-				found.Groups, err = c.offsetsOneByOne(ctx, node, topic)
+				found.Groups, err = c.offsetsOneByOne(ctx, node, led, topic)
 			} else {
 				found, err = ask(ctx, c, node, listPositions, topic)
-				if err == nil && found.Partitions != partitions {
+				if err == nil && !found.covers(led) {
 					err = errUnavailable
 				}
 			}
@@ -93,10 +99,10 @@ func (c *Coordinator) isOlderBuild(node model.NodeID) bool {
 }
 
 // offsetsOneByOne asks a node for each group's offsets separately, with calls that every build understands.
-func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, topic string) (
+func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, led statemachine.Led, topic string) (
 	[]group.TopicOffsets, error,
 ) {
-	listed, err := ask(ctx, c, node, listGroups, struct{}{})
+	listed, err := ask(ctx, c, node, listGroups, led)
 	if err != nil {
 		return nil, err
 	}

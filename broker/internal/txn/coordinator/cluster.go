@@ -19,7 +19,7 @@ type question[Request, Response any] = statemachine.Question[*Coordinator, Reque
 // The questions of nodes to each other.
 var (
 	endHere   = question[endRequest, []txn.Partition]{Name: "transactions.end", Answer: (*Coordinator).end}
-	listHere  = question[struct{}, []txn.Listed]{Name: "transactions.list", Answer: (*Coordinator).list}
+	listHere  = question[statemachine.Led, []txn.Listed]{Name: "transactions.list", Answer: (*Coordinator).list}
 	showHere  = question[txn.ID, txn.Description]{Name: "transactions.show", Answer: (*Coordinator).show}
 	abortHere = question[txn.ID, struct{}]{Name: "transactions.abort", Answer: (*Coordinator).abort}
 	joinHere  = question[joinRequest, int64]{Name: "transactions.join", Answer: (*Coordinator).join}
@@ -90,8 +90,12 @@ func (c *Coordinator) join(ctx context.Context, r joinRequest) (int64, error) {
 	}
 }
 
-func (c *Coordinator) list(context.Context, struct{}) ([]txn.Listed, error) {
-	return c.ListTransactions()
+func (c *Coordinator) list(_ context.Context, led statemachine.Led) ([]txn.Listed, error) {
+	machines, err := c.host.FindAll(led)
+	if err != nil {
+		return nil, err
+	}
+	return transactionsIn(machines)
 }
 
 func (c *Coordinator) show(_ context.Context, id txn.ID) (txn.Description, error) {
@@ -114,7 +118,7 @@ func (c *Coordinator) abort(ctx context.Context, id txn.ID) (struct{}, error) {
 
 // AllTransactions lists the transactional ids of the cluster, sorted.
 func (c *Coordinator) AllTransactions(ctx context.Context) ([]txn.Listed, error) {
-	all, err := statemachine.AskAll(ctx, c.cfg.Control, c.cfg.Peers, c, model.TransactionsTopic, listHere, struct{}{})
+	all, err := statemachine.ListAll(ctx, c.cfg.Control, c.cfg.Peers, c, model.TransactionsTopic, listHere)
 	slices.SortFunc(all, func(a, b txn.Listed) int { return cmp.Compare(a.ID, b.ID) })
 	return all, err
 }

@@ -167,9 +167,11 @@ func (c *Coordinator) DescribeTransaction(id txn.ID) (txn.Description, error) {
 }
 
 // ListTransactions implements kafka.Transactions.
-func (c *Coordinator) ListTransactions() ([]txn.Listed, error) {
+func (c *Coordinator) ListTransactions() ([]txn.Listed, error) { return transactionsIn(c.host.Partitions()) }
+
+func transactionsIn(machines []*machine) ([]txn.Listed, error) {
 	var out []txn.Listed
-	for _, m := range c.host.Partitions() {
+	for _, m := range machines {
 		err := m.Do(func(p *partition, _ time.Time, _ statemachine.Writer) { out = append(out, p.state.List()...) })
 		if err != nil {
 			return nil, err

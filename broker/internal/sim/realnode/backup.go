@@ -36,6 +36,8 @@ const (
 
 	// stillTopic is written once, before the first backup, so that later backups build on earlier ones.
 	stillTopic, stillKafkaTopic = "/archive/still", "archive.still"
+	// stillWriter is the transactional id that writes it.
+	stillWriter = "archivist"
 	// savedPosition is where the groups of the applications are in partition 0 of keptTopic.
 	savedPosition = 3
 )
@@ -122,6 +124,9 @@ func (b *backups) run() {
 	if !b.prepare() {
 		return
 	}
+	for _, m := range c.all() {
+		b.work.Go(func() { b.watchLists(m) })
+	}
 	made := 0
 	for n := 0; n < backupsMax && !b.load.calm.Load() && c.ctx.Err() == nil; n++ {
 		if _ = sleep.For(c.ctx, b.dice.upTo(backupPause)); b.create(b.dice.intN(3) == 0) == nil {
@@ -167,7 +172,7 @@ func (b *backups) prepare() bool {
 }
 
 func (b *backups) writeStill(ctx context.Context) error {
-	writer := b.load.client(kgo.TransactionalID("archivist"), kgo.DefaultProduceTopic(stillKafkaTopic),
+	writer := b.load.client(kgo.TransactionalID(stillWriter), kgo.DefaultProduceTopic(stillKafkaTopic),
 		kgo.TransactionTimeout(transferTimeout), kgo.UnknownTopicRetries(-1))
 	defer writer.Close()
 	if _, _, err := writer.ProducerID(ctx); err != nil { // See load.identified.

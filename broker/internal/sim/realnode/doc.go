@@ -72,6 +72,7 @@
 //	                      by how its end was answered
 //	aborted-hidden        and at no time anything else
 //	backup-kept           every backup that is listed is whole, whatever was pruned or interrupted
+//	lists-whole           a list of the cluster's groups or transactional ids fails, or lacks none
 //	restore-equal         what comes back is what the source had at the backup's moment: records,
 //	                      settings and positions; and what applications wrote meanwhile is kept
 //	restore-closed        no application reads half a log, or is told another position than its own
@@ -128,6 +129,7 @@
 //	shares_order.go   its order per key
 //	backup.go         backups during the faults, and a restore into another cluster
 //	backup_store.go         a store that fails, is slow and lists in any order
+//	backup_lists.go         the lists of groups and transactional ids that each node gives
 //	backup_applications.go  the clients that run during the restore
 //	backup_compare.go       what the restored cluster must have
 //	standby.go        a standby topic, from its creation to its promotion

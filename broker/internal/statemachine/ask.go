@@ -11,6 +11,7 @@ import (
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/peer"
 	"github.com/ister-mq/ister/broker/internal/refusal"
+	"github.com/ister-mq/ister/internal/leaf/sleep"
 	"github.com/ister-mq/ister/internal/leaf/text"
 )
 
@@ -45,7 +46,7 @@ func On[Of, Request, Response any](peers Peers, of Of, q Question[Of, Request, R
 }
 
 // Led names the partitions of an internal topic that a node leads, according to the node that asks it. Releases up to
-// 0.5.0 send none, and ignore it.
+// 0.5.0 neither send nor read it.
 type Led struct{ Partitions []int32 }
 
 // LedBy groups the partitions of an internal topic by their leader, which may be model.NoNode.
@@ -61,7 +62,16 @@ func LedBy(t *metadata.Topic) map[model.NodeID]Led {
 // to answer for, and must use Host.FindAll: it may have lost one already, or not have heard yet that it leads it.
 func ListAll[Of, Item any](ctx context.Context, control Control, peers Peers, of Of, topic model.TopicName,
 	q Question[Of, Led, []Item]) ([]Item, error) {
-	return askLeaders(ctx, control, peers, of, topic, q, func(led Led) Led { return led })
+	for until := time.Now().Add(loadWait); ; {
+		all, err := askLeaders(ctx, control, peers, of, topic, q, func(led Led) Led { return led })
+		if !refusal.Is(err, refusal.NotCoordinator) {
+			return all, err
+		}
+		// This node and that leader have different metadata, usually for some milliseconds.
+		if time.Now().After(until) || sleep.For(ctx, reloadPause) != nil {
+			return nil, ErrUnavailable
+		}
+	}
 }
 
 // AskAll has every leader of an internal topic answer, and puts the answers together in no order. One that does not

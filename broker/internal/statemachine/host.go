@@ -363,15 +363,20 @@ func (h *Host[M]) Find(key string) (*Partition[M], error) {
 	return h.await(func(partitions int) int32 { return PartitionOf(key, partitions) })
 }
 
+// FindAt is Find for the partition with an index.
+func (h *Host[M]) FindAt(index int32) (*Partition[M], error) {
+	return h.await(func(int) int32 { return index })
+}
+
 // FindAll is Find for the partitions that another node takes to be led here. It fails unless this node answers for
-// each of them. Where none is named, it returns the machines that are here.
+// each of them. An older release names none, and gets the machines that are here.
 func (h *Host[M]) FindAll(led Led) ([]*Partition[M], error) {
 	if len(led.Partitions) == 0 {
 		return h.Partitions(), nil
 	}
 	var all []*Partition[M]
 	for _, index := range led.Partitions {
-		p, err := h.await(func(int) int32 { return index })
+		p, err := h.FindAt(index)
 		if err != nil {
 			return nil, err
 		}
@@ -380,7 +385,7 @@ func (h *Host[M]) FindAll(led Led) ([]*Partition[M], error) {
 	return all, nil
 }
 
-// await finds the partition that pick chooses from so many, and waits a moment for one that is loading.
+// await finds a partition, and waits a moment for one that is loading. Pick gives its index from the number of partitions.
 func (h *Host[M]) await(pick func(partitions int) int32) (*Partition[M], error) {
 	p, err := h.find(pick)
 	for until := time.Now().Add(loadWait); err == ErrLoading && time.Now().Before(until); {

@@ -19,7 +19,6 @@ func TestOnlyItsCoordinatorListsAPartition(t *testing.T) {
 	w.lead("g", 2)
 	expect(t, second, "g", "t/0=5 ")
 
-	// The admin client repeats a request after this refusal.
 	if listed, err := first.list(t.Context(), led); !refusal.Is(err, refusal.NotCoordinator) {
 		t.Errorf("the former coordinator lists %v, %v", listed, err)
 	}

@@ -46,8 +46,12 @@ func (h positionsHere) covers(led statemachine.Led) bool {
 
 func (c *Coordinator) positions(_ context.Context, topic string) (positionsHere, error) {
 	var out positionsHere
-	for _, m := range c.host.Partitions() {
-		err := read(m, func(s *group.State) error {
+	for _, hosted := range c.host.Partitions() {
+		m, err := c.host.FindAt(hosted.ID().Index) // The machine may be of an epoch that is over.
+		if err != nil {
+			continue
+		}
+		err = read(m, func(s *group.State) error {
 			out.Groups = append(out.Groups, s.OffsetsIn(topic)...)
 			out.Shares = append(out.Shares, s.SharesIn(topic)...)
 			return nil
@@ -76,7 +80,7 @@ func (c *Coordinator) OffsetsIn(ctx context.Context, topic string) ([]group.Topi
 			var found positionsHere
 			var err error
 			if c.isOlderBuild(node) {
-				found.Groups, err = c.offsetsOneByOne(ctx, node, led, topic)
+				found.Groups, err = c.offsetsOneByOne(ctx, node, topic)
 			} else {
 				found, err = ask(ctx, c, node, listPositions, topic)
 				if err == nil && !found.covers(led) {
@@ -99,10 +103,10 @@ func (c *Coordinator) isOlderBuild(node model.NodeID) bool {
 }
 
 // offsetsOneByOne asks a node for each group's offsets separately, with calls that every build understands.
-func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, led statemachine.Led, topic string) (
+func (c *Coordinator) offsetsOneByOne(ctx context.Context, node model.NodeID, topic string) (
 	[]group.TopicOffsets, error,
 ) {
-	listed, err := ask(ctx, c, node, listGroups, led)
+	listed, err := ask(ctx, c, node, listGroups, statemachine.Led{})
 	if err != nil {
 		return nil, err
 	}

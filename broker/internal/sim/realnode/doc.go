@@ -72,7 +72,7 @@
 //	                      by how its end was answered
 //	aborted-hidden        and at no time anything else
 //	backup-kept           every backup that is listed is whole, whatever was pruned or interrupted
-//	lists-whole           a list of the cluster's groups or transactional ids fails, or lacks none
+//	lists-whole           a list of the cluster's groups or transactional ids is complete, or fails
 //	restore-equal         what comes back is what the source had at the backup's moment: records,
 //	                      settings and positions; and what applications wrote meanwhile is kept
 //	restore-closed        no application reads half a log, or is told another position than its own

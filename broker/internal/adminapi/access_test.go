@@ -153,6 +153,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 // rights. What it would answer by itself, such as calls about groups, waits until it has the present rules.
 func TestNobodyIsAnsweredByOldRules(t *testing.T) {
 	c, tokens := closed(t)
+	c.must(&metadata.CreateTopic{Name: model.TransactionsTopic, Partitions: 1}) // Otherwise the controller gives the list.
 	ctx := t.Context()
 	status := func(a *client.Client) error {
 		_, err := a.Cluster.GetStatus(ctx, &adminv1.GetStatusRequest{})

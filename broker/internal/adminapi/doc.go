@@ -59,6 +59,7 @@
 //	salvage.go        what this node holds, for a backup without a quorum
 //	strangers.go      callers on other machines, while authorization is off
 //	compaction.go     HoldCompaction, ReleaseCompaction
+//	coordinated.go    which node lists the groups and the transactional ids
 //	standby.go        FollowTopic, GetStandby
 //	promotion.go      PromoteTopic, and when it is refused
 //	topics_change.go  SetReplication, DeleteRecords, RecoverTopic

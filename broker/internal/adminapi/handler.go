@@ -102,6 +102,10 @@ func Handler(backend Backend, config Config) http.Handler {
 	for _, handler := range serviceHandlers {
 		services.Handle(handler(s, options))
 	}
+	groups, groupsHandler := adminv1connect.NewGroupsServiceHandler(groupsService{s}, options...)
+	services.Handle(adminv1connect.GroupsServiceListGroupsProcedure, groupsHandler)
+	transactions, transactionsHandler := adminv1connect.NewTransactionsServiceHandler(transactionsService{s}, options...)
+	services.Handle(adminv1connect.TransactionsServiceListTransactionsProcedure, transactionsHandler)
 	forward := newForwarder(backend, services, config)
 	s.remote = adminv1connect.NewClusterServiceClient(&http.Client{Transport: statusTransport{forward}}, "http://controller")
 
@@ -114,10 +118,11 @@ func Handler(backend Backend, config Config) http.Handler {
 	holds := hereWithoutController(backend, services, forward)
 	mux.Handle(adminv1connect.TopicsServiceHoldCompactionProcedure, holds)
 	mux.Handle(adminv1connect.TopicsServiceReleaseCompactionProcedure, holds)
-	groups, groupsHandler := adminv1connect.NewGroupsServiceHandler(groupsService{s}, options...)
 	mux.Handle(groups, http.MaxBytesHandler(groupsHandler, groupsRequestMax))
-	transactions, transactionsHandler := adminv1connect.NewTransactionsServiceHandler(transactionsService{s}, options...)
+	mux.Handle(adminv1connect.GroupsServiceListGroupsProcedure, hereIfKnown(backend, model.OffsetsTopic, services, forward))
 	mux.Handle(transactions, http.MaxBytesHandler(transactionsHandler, groupsRequestMax))
+	mux.Handle(adminv1connect.TransactionsServiceListTransactionsProcedure,
+		hereIfKnown(backend, model.TransactionsTopic, services, forward))
 	mux.Handle(adminv1connect.AccessServiceListAuditProcedure, http.MaxBytesHandler(services, statusRequestMax))
 	if replicas, ok := backend.(ReplicaLogs); ok {
 		salvage, salvageHandler := adminv1connect.NewSalvageServiceHandler(salvageService{s, replicas.ReplicaLog}, options...)

@@ -99,8 +99,9 @@ func (t *transport) RequestVote(
 	for began := time.Now(); ; {
 		sent := time.Now()
 		err := t.NetworkTransport.RequestVote(id, target, req, resp)
-		hasTimedOut := err != nil && time.Since(sent) >= ioTimeout
-		if state, term := t.role(); !hasTimedOut || state != raft.Candidate || term != req.Term {
+		_, isUnreached := errors.AsType[dialError](err)
+		maySync := err != nil && !isUnreached && time.Since(sent) >= ioTimeout
+		if state, term := t.role(); !maySync || state != raft.Candidate || term != req.Term {
 			return err
 		}
 		if time.Since(began) >= 2*syncMax {

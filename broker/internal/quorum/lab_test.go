@@ -237,7 +237,15 @@ func (c *checksum) Restore(state []byte) error {
 // labDisk refuses a gap, as the store on badger does.
 type labDisk struct {
 	*raft.InmemStore
-	sync atomic.Int64 // how long an append takes
+	sync       atomic.Int64           // how long an append takes
+	beforeTerm atomic.Pointer[func()] // is called before a term is stored
+}
+
+func (d *labDisk) SetUint64(key []byte, value uint64) error {
+	if before := d.beforeTerm.Load(); before != nil && string(key) == termKey {
+		(*before)()
+	}
+	return d.InmemStore.SetUint64(key, value)
 }
 
 func (*labDisk) Close() error      { return nil }

@@ -96,8 +96,17 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 		return nil, err
 	}
 	m.Address = host
-	return l.Streams.Dial(m, timeout)
+	c, err := l.Streams.Dial(m, timeout)
+	if err != nil {
+		return nil, dialError{err}
+	}
+	return c, nil
 }
+
+// dialError says that a member took no connection, which no slow disk explains.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
 
 // transport is raft's network transport, whose pipelines also tell of commits.
 type transport struct {

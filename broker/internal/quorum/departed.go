@@ -45,9 +45,7 @@ func (t *transport) forget(hasLeft func(raft.ServerID) bool) {
 			t.refusing.Delete(id)
 		}
 	}
-	for _, conn := range t.pool.take(hasLeft) {
-		_ = conn.Release() // Nothing is under way on it.
-	}
+	t.pool.closeIdle(hasLeft)
 }
 
 func forgetIn[V any](mu *sync.Mutex, byMember *map[raft.ServerID]V, hasLeft func(raft.ServerID) bool) {
@@ -77,13 +75,20 @@ func findConnectionPool(t *raft.NetworkTransport) (pool connectionPool, err erro
 	return pool, err
 }
 
-// take removes the connections to members that have left, and returns them.
-func (p connectionPool) take(hasLeft func(raft.ServerID) bool) (taken []pooledConnection) {
+// closeIdle closes the idle connections to some members.
+func (p connectionPool) closeIdle(isMeant func(raft.ServerID) bool) {
+	for _, conn := range p.take(isMeant) {
+		_ = conn.Release() // Nothing is under way on it.
+	}
+}
+
+// take removes the connections to some members, and returns them.
+func (p connectionPool) take(isMeant func(raft.ServerID) bool) (taken []pooledConnection) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for address, conns := range p.byAddress.Seq2() {
 		id, _, _ := strings.Cut(address.String(), "@")
-		if !hasLeft(raft.ServerID(id)) {
+		if !isMeant(raft.ServerID(id)) {
 			continue
 		}
 		for _, conn := range conns.Seq2() {

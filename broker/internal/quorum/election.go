@@ -107,6 +107,8 @@ func (t *transport) RequestVote(
 		if time.Since(began) >= 2*syncMax {
 			return err
 		}
+		// Only a new connection tells whether the voter still runs. Each idle one would take another timeout.
+		t.pool.closeIdle(func(member raft.ServerID) bool { return member == id })
 	}
 }
 

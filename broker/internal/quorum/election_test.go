@@ -2,9 +2,12 @@ package quorum
 
 import (
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A candidate waits long for a voter's disk, and helps nobody else meanwhile. A voter that is gone must not get that time.
@@ -14,13 +17,14 @@ func TestVoterThatDiesAfterItsPreVoteDelaysTheElectionLittle(t *testing.T) {
 			l := newLab(t, seed, 3, SnapshotPolicy{})
 			former := l.nodes[0]
 			stands, goesOn := make(chan *labNode), make(chan struct{})
-			var first sync.Once
+			var hasStood atomic.Bool
 			for _, n := range l.others(former) {
+				fillPool(l, n)
 				n.disk.beforeTerm.Store(new(func() {
-					first.Do(func() {
+					if !hasStood.Swap(true) {
 						stands <- n
 						<-goesOn
-					})
+					}
 				}))
 			}
 			former.kill()
@@ -43,4 +47,22 @@ func TestVoterThatDiesAfterItsPreVoteDelaysTheElectionLittle(t *testing.T) {
 			}
 		})
 	}
+}
+
+// fillPool leaves a member with as many idle connections to each other one as raft keeps, as a former leader has.
+func fillPool(l *lab, n *labNode) {
+	defer l.distance(n, time.Millisecond)() // so that the requests overlap
+	var requests sync.WaitGroup
+	for _, other := range l.others(n) {
+		for range poolPerMember {
+			requests.Go(func() {
+				id, address := serverID(other.member), raft.ServerAddress(other.member.Address)
+				request := &raft.RequestPreVoteRequest{RPCHeader: anonymous}
+				if err := n.transport.RequestPreVote(id, address, request, &raft.RequestPreVoteResponse{}); err != nil {
+					l.t.Error(err)
+				}
+			})
+		}
+	}
+	requests.Wait()
 }

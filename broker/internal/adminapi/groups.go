@@ -25,7 +25,7 @@ type Groups interface {
 	Remove(ctx context.Context, id group.ID, dryRun bool) error
 }
 
-// groupsService needs no controller: it asks the nodes that coordinate.
+// groupsService needs no controller: it asks the nodes that coordinate. hereIfKnown has the one exception.
 type groupsService struct{ *service }
 
 // ListGroups lists groups by id.

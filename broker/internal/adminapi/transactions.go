@@ -22,7 +22,7 @@ type Transactions interface {
 	ReleaseCommits(ctx context.Context, id string) (wasUnbroken bool)
 }
 
-// transactionsService needs no controller: it asks the nodes that coordinate.
+// transactionsService needs no controller: it asks the nodes that coordinate. hereIfKnown has the one exception.
 type transactionsService struct{ *service }
 
 // ListTransactions lists transactional ids.

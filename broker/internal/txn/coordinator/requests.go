@@ -167,7 +167,9 @@ func (c *Coordinator) DescribeTransaction(id txn.ID) (txn.Description, error) {
 }
 
 // ListTransactions implements kafka.Transactions.
-func (c *Coordinator) ListTransactions() ([]txn.Listed, error) { return transactionsIn(c.host.Partitions()) }
+func (c *Coordinator) ListTransactions() ([]txn.Listed, error) {
+	return transactionsIn(c.host.Partitions())
+}
 
 func transactionsIn(machines []*machine) ([]txn.Listed, error) {
 	var out []txn.Listed

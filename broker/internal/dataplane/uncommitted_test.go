@@ -45,7 +45,11 @@ type uncommittedBound struct {
 
 func (b uncommittedBound) test(t *testing.T, block func(*cluster), acks dataapi.Acks) {
 	const reserve, batchBytes = 100 << 20, 100_000
-	c, _ := newDistantCluster(t, 2, 0, func(cfg *Config) { cfg.DiskReserveBytes = reserve })
+	c, _ := newDistantCluster(t, 2, 0, func(cfg *Config) {
+		cfg.DiskReserveBytes = reserve
+		// A journal of the usual size may hold every record a second time, which fills a disk as small as this one.
+		cfg.JournalBytes = 2 * batchBytes
+	})
 	leader, w, value := c.nodes[0], c.newWide(t, b.partitions, 1, 2), strings.Repeat("x", batchBytes)
 	w.set(metadata.KeyRetentionBytes, fmt.Sprint(b.retention))
 	w.write()
@@ -69,8 +73,6 @@ func (b uncommittedBound) test(t *testing.T, block func(*cluster), acks dataapi.
 		t.Errorf("%d bytes were taken, want about %d", taken, b.want)
 	}
 
-	// The journal may hold the records a second time, which fills a disk as small as this one.
-	leader.memory.SetFree(reserve + b.room - taken)
 	leader.unheard.Store(false)
 	c.start(c.nodes[1], true)
 	w.await("all is committed", func(m *testNode, id model.Partition) bool {

@@ -99,10 +99,10 @@ func (b *Budget) Tick(now time.Time, f Facts) {
 
 	// Receiving begins without a limit, since the senders begin slowly.
 	if b.HasWriters(now) {
-		out.adjust(now, took, b.firstAllowance())
+		out.adjust(now, took, out.waits.firstAllowance())
 		in.adjust(now, took, 0)
 	} else {
-		out.rest(b.firstAllowance())
+		out.rest(out.waits.firstAllowance())
 		in.rest(0)
 	}
 }
@@ -118,14 +118,6 @@ func (d *direction) learn(now time.Time, took time.Duration, isFull bool) {
 		d.capacity.sight(now, d.carried())
 	}
 	d.capacity.tick(took, &d.meter, !isFull && d.queue < calmBelow/2)
-}
-
-// firstAllowance is for a link of unknown speed: the least turn in each usual commit.
-func (b *Budget) firstAllowance() float64 {
-	if b.sent.waits.least == 0 {
-		return 0
-	}
-	return TurnMin / b.sent.waits.least.Seconds()
 }
 
 // NeedsProbes reports that each tick needs new probes. Otherwise one a second is enough while there are writers.

@@ -32,6 +32,8 @@ const (
 	blamedPart, blameMin, blameMax = 0.35, 0.5, 1.25
 	// A standing queue cuts the limit. That shows in the delays only after cutShowsAfter, so no other cut follows sooner.
 	cutShowsAfter = 700 * time.Millisecond
+	// A single stall keeps the pressure above its target for up to stallMax.
+	stallMax = 700 * time.Millisecond
 	// A limit grows only if it has held something back within heldLately. After heldLongAgo it is dropped.
 	heldLately, heldLongAgo = time.Second, 5 * time.Second
 )
@@ -43,6 +45,8 @@ type direction struct {
 	waits    waits
 	queue    pressure // on the link
 	busy     float64  // the part of the latest probes that found any queue
+	// pressedFor is how long the pressure has been above its target.
+	pressedFor time.Duration
 
 	limit         float64 // bytes a second of all ranks; 0: none
 	calm          float64 // the part of boostReturns that has passed
@@ -101,6 +105,10 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	if p <= 1 {
 		d.proven = max(d.proven, d.rates[Background])
 	}
+	d.pressedFor += took
+	if p <= 1 {
+		d.pressedFor = 0
+	}
 	switch {
 	case p > 1 && d.hasBackground():
 		d.lower(now, took, p)
@@ -124,9 +132,20 @@ func (d *direction) blame() pressure {
 // least is the limit at which the floor binds.
 func (d *direction) least() float64 { return d.capacity.clients + d.rates[Exempt] + d.floor() }
 
+// binding is the highest limit that has an effect on what is carried. Work that has hardly begun has carried next to
+// nothing, and would need many seconds to grow from there. So beside a light load, a stall leaves it a first allowance.
+func (d *direction) binding() float64 {
+	limit, first := d.carried()/usablePart, d.waits.firstAllowance()
+	mayBeStall, isLight := d.pressedFor <= stallMax, first > boostLoads*d.rates[Client]
+	if mayBeStall && isLight {
+		return max(limit, d.reserved()+first)
+	}
+	return limit
+}
+
 func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 	// A limit far above what is carried would take long to have any effect.
-	if binding := d.carried() / usablePart; d.limit == 0 || usablePart*d.limit > binding {
+	if binding := d.binding(); d.limit == 0 || usablePart*d.limit > binding {
 		d.limit = binding
 	}
 	d.limit *= 1 - steerPart*float64(p-1)*took.Seconds()

@@ -80,3 +80,11 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 func (w *waits) target() time.Duration {
 	return time.Duration(w.extra*float64(w.usual+w.excused)) + queueMin + w.slack
 }
+
+// firstAllowance is for a link or a disk of unknown speed: the least turn in each usual wait. It is 0 before any wait.
+func (w *waits) firstAllowance() float64 {
+	if w.least == 0 {
+		return 0
+	}
+	return TurnMin / w.least.Seconds()
+}

@@ -110,7 +110,7 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 		d.pressedFor = 0
 	}
 	switch {
-	case p > 1 && d.hasBackground():
+	case p > 1 && d.hasBackground() && !d.mayBeStall():
 		d.lower(now, took, p)
 	case now.Sub(d.heldAt) < heldLately && d.limit > 0:
 		d.raise(now, took, p)
@@ -132,20 +132,17 @@ func (d *direction) blame() pressure {
 // least is the limit at which the floor binds.
 func (d *direction) least() float64 { return d.capacity.clients + d.rates[Exempt] + d.floor() }
 
-// binding is the highest limit that has an effect on what is carried. Work that has hardly begun has carried next to
-// nothing, and would need many seconds to grow from there. So beside a light load, a stall leaves it a first allowance.
-func (d *direction) binding() float64 {
-	limit, first := d.carried()/usablePart, d.waits.firstAllowance()
-	mayBeStall, isLight := d.pressedFor <= stallMax, first > boostLoads*d.rates[Client]
-	if mayBeStall && isLight {
-		return max(limit, d.reserved()+first)
-	}
-	return limit
+// mayBeStall reports a pressure that says nothing yet. Work that has hardly begun has carried next to nothing, and would
+// need many seconds to grow from there. Beside a light load, it is therefore not cut for a short one.
+func (d *direction) mayBeStall() bool {
+	first := d.waits.firstAllowance()
+	hasHardlyBegun, isLight := d.rates[Background] < first, first > boostLoads*d.rates[Client]
+	return hasHardlyBegun && isLight && d.pressedFor <= stallMax
 }
 
 func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
 	// A limit far above what is carried would take long to have any effect.
-	if binding := d.binding(); d.limit == 0 || usablePart*d.limit > binding {
+	if binding := d.carried() / usablePart; d.limit == 0 || usablePart*d.limit > binding {
 		d.limit = binding
 	}
 	d.limit *= 1 - steerPart*float64(p-1)*took.Seconds()

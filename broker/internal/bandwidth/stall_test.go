@@ -10,10 +10,10 @@ import (
 // budget has seen next to nothing of the work.
 func TestShortStallCostsWorkBesideALightLoadLittleTime(t *testing.T) {
 	const lostMax = time.Second
-	for seed := range uint64(60) {
+	for seed := range uint64(80) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		c := stalledCopy{
-			seed: seed, load: 0.0005 + 0.001*r.Float64(), smallBytes: 1e4 + 5e5*r.Float64(),
+			seed: seed, load: 0.0005 + 0.002*r.Float64(), smallBytes: 1e4 + 5e5*r.Float64(),
 			largeAfter: seconds(1.5 * r.Float64()), stallAfter: seconds(1.5 * r.Float64()),
 		}
 		usual := c.measure()

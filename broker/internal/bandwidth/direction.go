@@ -136,8 +136,8 @@ func (d *direction) least() float64 { return d.capacity.clients + d.rates[Exempt
 // need many seconds to grow from there. Beside a light load, it is therefore not cut for a short one.
 func (d *direction) mayBeStall() bool {
 	first := d.waits.firstAllowance()
-	hasHardlyBegun, isLight := d.rates[Background] < first, first > boostLoads*d.rates[Client]
-	return hasHardlyBegun && isLight && d.pressedFor <= stallMax
+	isNew, isLight := d.rates[Background] < first, first > boostLoads*d.rates[Client]
+	return isNew && isLight && d.pressedFor <= stallMax
 }
 
 func (d *direction) lower(now time.Time, took time.Duration, p pressure) {

@@ -73,12 +73,13 @@ test: ## all tests, the long ones too
 
 .PHONY: race
 race: ## all tests with the race detector, or those of PACKAGES; PART=2/3 takes a third of the packages (needs a C compiler)
-	CGO_ENABLED=1 ./cmd/internal/test.sh all -race -timeout 40m -p 2
+	race=$$(./cmd/internal/race-flags.sh) && CGO_ENABLED=1 ./cmd/internal/test.sh all $$race -timeout 40m -p 2
 
 .PHONY: race-core
 race-core: ## the race detector on the quick tests of replication, the quorum and the coordinators (needs a C compiler)
-	CGO_ENABLED=1 PACKAGES='$(addprefix ./broker/internal/,dataplane replica peer quorum group/coordinator txn/coordinator)' \
-	  ./cmd/internal/test.sh quick -race -p 2
+	race=$$(./cmd/internal/race-flags.sh) && \
+	  CGO_ENABLED=1 PACKAGES='$(addprefix ./broker/internal/,dataplane replica peer quorum group/coordinator txn/coordinator)' \
+	  ./cmd/internal/test.sh quick $$race -p 2
 
 .PHONY: deep
 deep: ## every slice of .ci/deep: hours of simulations, scenarios, clients, fuzzing, mutants and the race detector (needs root)

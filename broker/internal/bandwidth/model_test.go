@@ -219,6 +219,7 @@ func (w *world) produce(leader *broker, rate float64, followers ...*follower) {
 // backlog is what a replica or a consumer catches up with, while producers add live bytes a second.
 type backlog struct {
 	from, to      *broker
+	batch         int
 	lacking, live float64
 	copied        float64
 	flow          Flow
@@ -230,7 +231,7 @@ type backlog struct {
 }
 
 func (w *world) startCopy(from, to *broker, bytes, live float64) *backlog {
-	c := &backlog{from: from, to: to, lacking: bytes, live: live, sentAt: w.now}
+	c := &backlog{from: from, to: to, batch: w.batch, lacking: bytes, live: live, sentAt: w.now}
 	if to != &w.clients {
 		from.copies = append(from.copies, c)
 	}
@@ -269,7 +270,7 @@ func (w *world) copyOn(c *backlog) {
 		w.at(w.now+wait, func() { w.copyOn(c) })
 		return
 	}
-	old = max(1, old/w.batch) * w.batch
+	old = max(1, old/c.batch) * c.batch
 	live := int(c.live * (w.now - c.sentAt).Seconds())
 	c.sentAt = w.now
 	c.tokens -= float64(old)

@@ -65,7 +65,7 @@ func (b *Budget) Turn(now time.Time, f *Flow) (bytes int, wait time.Duration) {
 		seconds := missing / d.allowance()
 		return 0, min(max(time.Duration(seconds*float64(time.Second)), recheckMin), recheckMax)
 	}
-	f.granted = f.nextSize(now)
+	f.granted = f.nextSize(now, d.slack())
 	if !b.HasWriters(now) {
 		return math.MaxInt32, 0
 	}
@@ -106,9 +106,12 @@ func (f *Flow) noteReturn(now time.Time) {
 
 // nextSize is what the flow's latest rate carries in turnBases and turnSlack. So turns grow where latency takes the
 // time, and stay small where bandwidth does, even before the broker knows a limit.
-func (f *Flow) nextSize(now time.Time) int {
+//
+// The slack of a light load adds to that time. On busy processors one quick round sets a base that the others miss
+// whatever their size, and turns would shrink to a single batch.
+func (f *Flow) nextSize(now time.Time, slack time.Duration) int {
 	cycle := max(now.Sub(f.sentAt), time.Microsecond)
-	wanted := min(turnBases*f.base+turnSlack, f.round*3/2+waitSlack)
+	wanted := min(turnBases*f.base+turnSlack+slack, f.round*3/2+waitSlack)
 	factor := min(2, float64(wanted)/float64(cycle))
 	from := min(f.size, 2*f.sent) // Whole batches may fill only half of a turn.
 	return min(max(int(factor*float64(from)), TurnMin), turnMax)

@@ -166,10 +166,10 @@ func (term *controllerTerm) disks() operation.Disks {
 		n := im.Nodes[node]
 		switch {
 		case n == nil || n.Epoch != c.epoch || !c.report.Known:
+		case c.hangs(term.plane.timing.Lease + term.slack(n)): // also a full one, which may get an eligible successor then
+			disks[node] = operation.DiskHangs
 		case c.report.Disk.Full:
 			disks[node] = operation.DiskIsFull
-		case c.hangs(term.plane.timing.Lease + term.slack(n)):
-			disks[node] = operation.DiskHangs
 		default:
 			disks[node] = operation.DiskHasRoom
 		}

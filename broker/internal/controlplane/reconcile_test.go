@@ -158,6 +158,7 @@ func TestReportsTellOfBadDisks(t *testing.T) {
 	if answer, err := term.hear(behind); err != nil || !answer.Unreached {
 		t.Errorf("a node that may have been replaced as leader keeps its lease: %+v, %v", answer, err)
 	}
+	term.contacts[6].report.Disk.Full = true
 	want := operation.Disks{1: operation.DiskHasRoom, 2: operation.DiskIsFull, 6: operation.DiskHangs}
 	if got := term.disks(); !maps.Equal(got, want) {
 		t.Errorf("disks %v, want %v", got, want)

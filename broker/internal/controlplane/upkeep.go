@@ -34,7 +34,7 @@ func (c *electionCache) get(
 func (u *upkeep) reliefElections(im *metadata.Image, disks operation.Disks) []metadata.Election {
 	u.index.Follow(im)
 	return u.relief.get(im, disks, func(disks operation.Disks) []metadata.Election {
-		return append(u.index.HandAway(), u.index.Relief(disks)...)
+		return append(u.index.HandAway(disks), u.index.Relief(disks)...)
 	})
 }
 

@@ -133,7 +133,7 @@ func (im *Image) afterReport(p *Partition, id model.NodeID, report CopyReport) *
 	c := p.clone()
 	c.setImpairment(now)
 	leader := c.Impairment(c.Leader)
-	if c.Leader == model.NoNode || c.Leader == id && leader != nil || leader != nil && leader.State == CopyStalled {
+	if c.Leader == model.NoNode || c.Leader == id && leader != nil || c.HasStalledLeader() {
 		im.lead(c)
 	}
 	// The leader still knows how far this follower had fetched, and by that would take an emptied log back into the ISR.

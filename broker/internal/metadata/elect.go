@@ -299,6 +299,8 @@ type Election struct {
 	Partition model.Partition `json:"partition"`
 	Leader    model.NodeID    `json:"leader"`
 	Outage    Outage          `json:"outage,omitempty"` // for AcceptLoss
+	// MayBeEligible also accepts an eligible replica as the successor of a leader.
+	MayBeEligible bool `json:"may_be_eligible,omitempty"`
 }
 
 // Outage is the leader epoch in which a person has accepted a partition's loss. If the partition has had a leader
@@ -316,7 +318,7 @@ type ElectResult struct {
 }
 
 // ElectLeaders hands partition leaderships over. Each is refused alone unless
-// the wanted leader is an unfenced member of the ISR. Result: ElectResult.
+// the wanted leader is an unfenced member of the ISR, or is eligible where that is accepted. Result: ElectResult.
 type ElectLeaders struct {
 	Elections []Election `json:"elections"`
 	// AcceptLoss, which a person asks for, takes any live replica that can be written as the leader of
@@ -344,6 +346,9 @@ func (c *ElectLeaders) decide(im *Image, _ Env) (Decision, error) {
 			}
 			d.Records = append(d.Records, &PartitionChanged{Partition: np})
 			done[e.Partition] = true
+		case e.MayBeEligible && im.canSucceed(p, e.Leader):
+			d.Records = append(d.Records, &PartitionChanged{Partition: im.succeeded(p, e.Leader)})
+			done[e.Partition] = true
 		default:
 			leader := e.Leader
 			if leader == model.NoNode {
@@ -361,6 +366,25 @@ func (c *ElectLeaders) decide(im *Image, _ Env) (Decision, error) {
 	}
 	d.Result = result
 	return d, nil
+}
+
+// canSucceed reports that an eligible replica is up and whole, in a partition that has a leader.
+func (im *Image) canSucceed(p *Partition, id model.NodeID) bool {
+	return p.Leader != model.NoNode && model.HasNode(p.Eligible, id) && im.Unfenced(id) && p.Impairment(id) == nil
+}
+
+// succeeded is the partition under an eligible replica. The former leader is not fenced, so it stays in the ISR as after
+// any hand-over: nothing is committed without it until the successor drops it.
+func (im *Image) succeeded(p *Partition, leader model.NodeID) *Partition {
+	np := im.elected(p, leader)
+	np.ISR = model.SortNodes(append(slices.Clone(p.ISR), leader))
+	return im.tidy(np)
+}
+
+// HasStalledLeader reports that the leader's own copy takes no writes, by its report.
+func (p *Partition) HasStalledLeader() bool {
+	known := p.Impairment(p.Leader)
+	return known != nil && known.State == CopyStalled
 }
 
 // recovered is a partition without a leader under one whose copy may lack committed records. What it

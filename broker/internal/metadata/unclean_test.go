@@ -27,6 +27,8 @@ func (w uncleanWorld) step(t *testing.T, what string, id model.NodeID) uncleanWo
 		do(&FenceNode{ID: id, Epoch: n.Epoch})
 	case "reports no harm":
 		do(&ReportCopies{Node: id, Epoch: n.Epoch, Copies: []CopyReport{{Partition: p.ID}}})
+	case "is elected":
+		do(&ElectLeaders{Elections: []Election{{Partition: p.ID, Leader: id, MayBeEligible: true}}})
 	case "catches up":
 		if p.Leader == model.NoNode || n.Fenced {
 			return w
@@ -100,7 +102,7 @@ func TestReplicaThatMayHaveLostRecordsNeverLeadsBeforeAWholeOne(t *testing.T) {
 				continue
 			}
 			seen[state] = true
-			for _, what := range []string{"is fenced", "restarts", "loses power", "catches up", "reports no harm"} {
+			for _, what := range []string{"is fenced", "restarts", "loses power", "catches up", "reports no harm", "is elected"} {
 				for _, id := range p.Replicas {
 					queue = append(queue, w.step(t, what, id))
 				}

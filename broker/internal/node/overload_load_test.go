@@ -77,8 +77,14 @@ func (c *virtualCluster) narrow(n *virtualNode, bytesPerSecond int, others ...*v
 // createLedBy creates a topic whose partitions one node leads, and waits until all replicas fetch.
 func (c *virtualCluster) createLedBy(leader *virtualNode, name string, partitions int) {
 	c.t.Helper()
+	c.createOn(append([]*virtualNode{leader}, c.others(leader)...), name, partitions)
+}
+
+// createOn creates a topic whose partitions the first of the nodes leads.
+func (c *virtualCluster) createOn(nodes []*virtualNode, name string, partitions int) {
+	c.t.Helper()
 	var replicas []model.NodeID
-	for _, n := range append([]*virtualNode{leader}, c.others(leader)...) {
+	for _, n := range nodes {
 		id, _ := n.Self()
 		replicas = append(replicas, id)
 	}

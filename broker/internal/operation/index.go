@@ -17,6 +17,8 @@ type Index struct {
 
 	image *metadata.Image
 	led   partitionsByNode
+	// stalled has, by leader, the partitions whose leader has reported that it cannot write them.
+	stalled partitionsByNode
 	// displaced has, by preferred leader, the partitions that another node leads although the preferred one is in sync.
 	displaced partitionsByNode
 	// short counts the partitions with fewer replicas than their topic desires, and shortOn those that a node holds.
@@ -46,6 +48,7 @@ func NewIndex(im *metadata.Image) *Index {
 	x := &Index{
 		image:     metadata.Empty(),
 		led:       partitionsByNode{},
+		stalled:   partitionsByNode{},
 		displaced: partitionsByNode{},
 		shortOn:   map[model.NodeID]int{},
 	}
@@ -75,6 +78,9 @@ func (x *Index) countDiffering(t, other *metadata.Topic, by int) {
 		}
 		x.Visits++
 		x.led.set(p.Leader, p.ID, by > 0)
+		if p.HasStalledLeader() {
+			x.stalled.set(p.Leader, p.ID, by > 0)
+		}
 		if isDisplaced(p) {
 			x.displaced.set(p.Replicas[0], p.ID, by > 0)
 		}
@@ -100,7 +106,7 @@ func isDisplaced(p *metadata.Partition) bool {
 func (x *Index) AgreesWithFullPass() bool {
 	full := NewIndex(x.image)
 	return maps.EqualFunc(x.led, full.led, maps.Equal) && maps.EqualFunc(x.displaced, full.displaced, maps.Equal) &&
-		x.short == full.short && maps.Equal(x.shortOn, full.shortOn)
+		maps.EqualFunc(x.stalled, full.stalled, maps.Equal) && x.short == full.short && maps.Equal(x.shortOn, full.shortOn)
 }
 
 // MayHeal reports that a partition has fewer replicas than desired, and none on some node that takes replicas. Racks

@@ -15,7 +15,7 @@ func TestUpkeepVisitsOnlyThePartitionThatChanged(t *testing.T) {
 	round := func() (elections, visits int) {
 		index.Visits = 0
 		index.Follow(w.image)
-		return len(slices.Concat(index.PreferredLeaders(disks), index.Relief(disks), index.HandAway())), index.Visits
+		return len(slices.Concat(index.PreferredLeaders(disks), index.Relief(disks), index.HandAway(disks))), index.Visits
 	}
 	if elections, visits := round(); elections != 0 || visits != 0 {
 		t.Errorf("idle: %d elections and %d visits", elections, visits)

@@ -1,8 +1,11 @@
 package operation
 
 import (
+	"slices"
+
 	"github.com/ister-mq/ister/broker/internal/metadata"
 	"github.com/ister-mq/ister/broker/internal/model"
+	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
 
 // DiskState says whether a node takes records.
@@ -27,6 +30,10 @@ type Disks map[model.NodeID]DiskState
 // stays, so that full nodes do not hand over to each other; and so does one that a
 // live operation wants to lead. A node that is being unloaded is given nothing, since its
 // unload would hand that back at once, without end.
+//
+// A leader that has reported one stalled log is relieved of that partition, since nobody
+// may have been able to lead when the report came. A leader whose disk hangs cannot
+// expand its ISR, so an eligible replica succeeds it where no member of the ISR can.
 func (x *Index) Relief(disks Disks) []metadata.Election {
 	im := x.image
 	live := im.LiveOperations()
@@ -36,21 +43,29 @@ func (x *Index) Relief(disks Disks) []metadata.Election {
 			unloading[o.Node] = true
 		}
 	}
+	isAble := func(id model.NodeID) bool { return disks[id] == DiskHasRoom && !unloading[id] && !im.IsUnreachable(id) }
+	onBadDisks := x.partitions(x.led, func(id model.NodeID) bool { return disks[id].takesNothing() })
+	stalled := x.partitions(x.stalled, func(id model.NodeID) bool { return !disks[id].takesNothing() })
 	var out []metadata.Election
-	for _, p := range x.partitions(x.led, func(id model.NodeID) bool { return disks[id].takesNothing() }) {
+	for _, p := range slices.Concat(onBadDisks, stalled) {
 		if m := unfinishedMove(live, p.ID); m != nil && m.Leader == p.Leader {
 			continue
 		}
-		able := *p
-		able.ISR = nil
-		for _, id := range p.ISR {
-			if disks[id] == DiskHasRoom && !unloading[id] && !im.IsUnreachable(id) {
-				able.ISR = append(able.ISR, id)
-			}
+		election := metadata.Election{Partition: p.ID, Leader: im.ChooseLeader(withCandidates(p, p.ISR, isAble))}
+		if election.Leader == model.NoNode && disks[p.Leader] == DiskHangs {
+			election.Leader = im.ChooseLeader(withCandidates(p, p.Eligible, isAble))
+			election.MayBeEligible = true
 		}
-		if leader := im.ChooseLeader(&able); leader != model.NoNode {
-			out = append(out, metadata.Election{Partition: p.ID, Leader: leader})
+		if election.Leader != model.NoNode {
+			out = append(out, election)
 		}
 	}
 	return out
+}
+
+// withCandidates is a copy of a partition to choose a leader from. Its ISR has only the able ones of some replicas.
+func withCandidates(p *metadata.Partition, among []model.NodeID, isAble func(model.NodeID) bool) *metadata.Partition {
+	narrowed := *p
+	narrowed.ISR = xslices.Filter(among, isAble)
+	return &narrowed
 }

@@ -73,7 +73,7 @@ func (w *world) act(r membership.StageRequest, a membership.StageAction) error {
 
 // handAway is what the controller's loop does for draining nodes.
 func (w *world) handAway() {
-	if elections := NewIndex(w.image).HandAway(); len(elections) > 0 {
+	if elections := NewIndex(w.image).HandAway(nil); len(elections) > 0 {
 		w.must(&metadata.ElectLeaders{Elections: elections})
 	}
 }

@@ -186,8 +186,9 @@ func (v *mover) gaveUp() (n int, reason string) {
 }
 
 // HandAway lists the elections that take leadership from nodes that are draining, at most as many as fit
-// one change. An unload does that for its node by itself.
-func (x *Index) HandAway() []metadata.Election {
+// one change. An unload does that for its node by itself. A replica that takes no writes gets nothing, since Relief
+// would hand that back at once, without end.
+func (x *Index) HandAway(disks Disks) []metadata.Election {
 	im := x.image
 	var out []metadata.Election
 	for _, n := range im.SortedNodes() {
@@ -195,6 +196,10 @@ func (x *Index) HandAway() []metadata.Election {
 			continue
 		}
 		led := x.partitions(x.led, func(id model.NodeID) bool { return id == n.ID })
+		for i, p := range led {
+			takesWrites := func(id model.NodeID) bool { return !disks[id].takesNothing() && p.Impairment(id) == nil }
+			led[i] = withCandidates(p, p.ISR, takesWrites)
+		}
 		elections, _ := handAway(im, n.ID, led...)
 		out = append(out, elections...)
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -233,7 +234,9 @@ func (a *admin) electAny(im *metadata.Image) {
 		return
 	}
 	p := partitions[a.s.random.IntN(len(partitions))]
-	a.propose(&metadata.ElectLeaders{Elections: []metadata.Election{{Partition: p.ID, Leader: p.ISR[a.s.random.IntN(len(p.ISR))]}}})
+	members := slices.Concat(p.ISR, p.Eligible)
+	election := metadata.Election{Partition: p.ID, Leader: members[a.s.random.IntN(len(members))], MayBeEligible: true}
+	a.propose(&metadata.ElectLeaders{Elections: []metadata.Election{election}})
 }
 
 // addNode admits and starts another node.

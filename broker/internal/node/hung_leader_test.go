@@ -55,7 +55,8 @@ func (c *virtualCluster) newLoneLeader() (*hungDisk, []*virtualNode) {
 	for _, n := range replicas[1:] {
 		id, _ := n.Self()
 		n.kill()
-		eventually(c.t, "the follower has left", func() bool { return !model.HasNode(c.firstPartition(hungTopic).ISR, id) })
+		hasLeft := func() bool { return !model.HasNode(c.firstPartition(hungTopic).ISR, id) }
+		eventually(c.t, "the follower has left", hasLeft)
 	}
 	c.wait(time.Second)
 	return d, replicas[1:]

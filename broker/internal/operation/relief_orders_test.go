@@ -60,7 +60,8 @@ func (s sickState) after(w *world, event string, id model.NodeID) sickState {
 		for _, member := range append(model.WithoutNode(p.ISR, id), id) {
 			change.ISR = append(change.ISR, metadata.ISRMember{Node: member, Epoch: s.image.Nodes[member].Epoch})
 		}
-		w.must(&metadata.AlterISR{Leader: p.Leader, Epoch: s.image.Nodes[p.Leader].Epoch, Changes: []metadata.ISRChange{change}})
+		leader := s.image.Nodes[p.Leader]
+		w.must(&metadata.AlterISR{Leader: leader.ID, Epoch: leader.Epoch, Changes: []metadata.ISRChange{change}})
 	case event == "is relieved" && id == sick:
 		w.must(&metadata.ElectLeaders{Elections: s.relief()})
 	}
@@ -69,8 +70,8 @@ func (s sickState) after(w *world, event string, id model.NodeID) sickState {
 	return s
 }
 
-// hasSuccessor reports that another replica could take the writes that the sick one cannot. An eligible replica counts only
-// for a hung disk: a leader with one stalled log keeps its lease.
+// hasSuccessor reports that another replica could take the writes that the sick one cannot. An eligible replica
+// counts only for a hung disk: a leader with one stalled log keeps its lease.
 func (s sickState) hasSuccessor() bool {
 	p := s.partition()
 	isUp := func(id model.NodeID) bool { return id != sick && s.image.Unfenced(id) }
@@ -87,9 +88,11 @@ func TestLeaderThatCannotWriteIsRelievedWhateverTheOrderOfEvents(t *testing.T) {
 	for _, minISR := range []string{"1", "2", "3"} {
 		w := newWorld(t, 3)
 		w.topic("t", [][]model.NodeID{{1, 2, 3}})
-		w.must(&metadata.AlterTopic{ID: w.image.SortedPartitions()[0].ID.Topic, Set: map[string]string{metadata.KeyMinISR: minISR}})
+		first := sickState{image: w.image}.partition()
+		w.must(&metadata.AlterTopic{ID: first.ID.Topic, Set: map[string]string{metadata.KeyMinISR: minISR}})
 		seen := map[string]bool{}
-		for queue := []sickState{{image: w.image, story: "min ISR " + minISR + ": "}}; len(queue) > 0; queue = queue[1:] {
+		queue := []sickState{{image: w.image, story: "min ISR " + minISR + ": "}}
+		for ; len(queue) > 0; queue = queue[1:] {
 			s := queue[0]
 			if seen[s.key()] {
 				continue

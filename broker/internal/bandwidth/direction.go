@@ -19,6 +19,8 @@ const (
 
 	// Clients are a light load below lightPart of what background work has had.
 	lightPart = 0.2
+	// Clients have had a burst if their mean rate is more than burstTimes their latest one. Less is noise.
+	burstTimes = 2
 
 	// A limit changes by steerPart a second, times the distance of the pressure from its target.
 	// It rises by calmSteers times as much on top, once the target has not been exceeded for boostReturns.
@@ -52,6 +54,7 @@ type direction struct {
 	calm          float64 // the part of boostReturns that has passed
 	proven        float64 // bytes a second
 	peak          float64 // the most that the present work has had, likewise
+	unslowed      float64 // the most that clients have had since background work last caused no queue, likewise
 	cutAt, heldAt time.Time
 }
 
@@ -66,6 +69,9 @@ func (d *direction) floor() float64 {
 func (d *direction) reserved() float64 {
 	return max(d.rates[Client], d.capacity.clients) + d.rates[Exempt]
 }
+
+// idle is what stays reserved for a burst of clients that had ended before there was any queue.
+func (d *direction) idle() float64 { return max(0, d.capacity.clients-burstTimes*d.unslowed) }
 
 // allowance is the bytes a second for background work, if there is a limit.
 func (d *direction) allowance() float64 { return max(d.limit-d.reserved(), d.floor()) }
@@ -105,6 +111,10 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	if p <= 1 {
 		d.proven = max(d.proven, d.rates[Background])
 	}
+	d.unslowed = max(d.unslowed, d.rates[Client])
+	if p < calmBelow || !d.hasBackground() {
+		d.unslowed = d.rates[Client]
+	}
 	d.pressedFor += took
 	if p <= 1 {
 		d.pressedFor = 0
@@ -141,16 +151,18 @@ func (d *direction) mayBeStall() bool {
 }
 
 func (d *direction) lower(now time.Time, took time.Duration, p pressure) {
+	// What is idle is not cut. Background work would pay for that, and fall to its floor after each burst of clients.
+	inUse := d.limit - d.idle()
 	// A limit far above what is carried would take long to have any effect.
-	if binding := d.carried() / usablePart; d.limit == 0 || usablePart*d.limit > binding {
-		d.limit = binding
+	if binding := d.carried() / usablePart; d.limit == 0 || usablePart*inUse > binding {
+		inUse = binding
 	}
-	d.limit *= 1 - steerPart*float64(p-1)*took.Seconds()
+	inUse *= 1 - steerPart*float64(p-1)*took.Seconds()
 	if p > standsAbove && now.Sub(d.cutAt) >= cutShowsAfter {
-		d.limit *= usablePart
+		inUse *= usablePart
 		d.cutAt = now
 	}
-	d.limit = max(d.limit, usablePart*d.least())
+	d.limit = max(inUse+d.idle(), usablePart*d.least())
 	d.calm = 0
 	d.heldAt = now
 }

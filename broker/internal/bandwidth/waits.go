@@ -38,7 +38,8 @@ type waits struct {
 	// usual is the wait without background work. Waits that stay long with that work at its floor and room on the
 	// link are excused. Otherwise a change of the clients' load would hold a long move at its floor for ever.
 	usual, excused time.Duration
-	// least is usual, or follows shorter waits beside background work. A broker that has just joined has seen no other.
+	// least follows the waits up to usual, and beside background work only downwards. A broker that has just joined has
+	// seen no other.
 	least       time.Duration
 	notedAt     time.Time
 	explainedAt time.Time // when they were last short, or background work could be less
@@ -70,9 +71,13 @@ func (w *waits) note(now time.Time, wait time.Duration, isQuiet, isBlameless boo
 	case w.pressure < 0:
 		w.excused -= time.Duration(excuseFades * float64(w.excused))
 	}
-	w.least += time.Duration(meanWeight * float64(min(wait-w.least, 0))) // A single one may be that of a refusal.
-	if isQuiet || w.least == 0 {
+	switch {
+	case w.least == 0 || isQuiet && w.usual < w.least:
 		w.least = w.usual
+	case isQuiet: // The usual wait may still be that of a stall.
+		w.least += time.Duration(usualWeight * float64(min(wait, w.usual)-w.least))
+	default: // A single short wait may be that of a refusal.
+		w.least += time.Duration(meanWeight * float64(min(wait-w.least, 0)))
 	}
 	w.pressure.note(wait-w.usual-w.excused, w.target())
 }

@@ -52,7 +52,7 @@ func (c *capacity) sight(now time.Time, rate float64) {
 
 // tick is told whether the link has next to no queue.
 func (c *capacity) tick(took time.Duration, m *meter, isEmpty bool) {
-	c.recent[c.ticks%loadTicks] = m.rates[Client]
+	c.recent[c.ticks%loadTicks] = m.load()
 	c.ticks++
 	var sum float64
 	for _, rate := range c.recent {

@@ -60,14 +60,14 @@ type direction struct {
 
 // floor counts live writes for up to half of it, so that whoever catches up still gains.
 func (d *direction) floor() float64 {
-	whole := max(floorPart*d.rates[Client], provenPart*d.proven)
+	whole := max(floorPart*d.load(), provenPart*d.proven)
 	return max(whole-d.rates[Exempt], whole/2, floorMin)
 }
 
 // reserved is what never waits. Clients that a queue has slowed keep what they had, or background work would take
 // that too, and slow them further.
 func (d *direction) reserved() float64 {
-	return max(d.rates[Client], d.capacity.clients) + d.rates[Exempt]
+	return max(d.load(), d.capacity.clients) + d.rates[Exempt]
 }
 
 // idle is what stays reserved for a burst of clients that had ended before there was any queue.
@@ -77,7 +77,7 @@ func (d *direction) idle() float64 { return max(0, d.capacity.clients-burstTimes
 func (d *direction) allowance() float64 { return max(d.limit-d.reserved(), d.floor()) }
 
 // slack is the delay that a light load has to bear. Otherwise a few writes would hold a copy to a trickle, to save
-// themselves milliseconds on a disk or a processor.
+// themselves milliseconds on a disk or a processor. Uploads do not count: one chunk may have the writes of minutes.
 func (d *direction) slack() time.Duration {
 	lightness := 1 - max(d.rates[Client], 1)/max(lightPart*d.peak, 1)
 	return time.Duration(max(lightness, 0) * float64(queueMax))
@@ -111,9 +111,9 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 	if p <= 1 {
 		d.proven = max(d.proven, d.rates[Background])
 	}
-	d.unslowed = max(d.unslowed, d.rates[Client])
+	d.unslowed = max(d.unslowed, d.load())
 	if p < calmBelow || !d.hasBackground() {
-		d.unslowed = d.rates[Client]
+		d.unslowed = d.load()
 	}
 	d.pressedFor += took
 	if p <= 1 {
@@ -135,7 +135,7 @@ func (d *direction) adjust(now time.Time, took time.Duration, first float64) {
 // blame weighs delays by the part that background work has here. Brokers feel each other's queues, and the most
 // sensitive one would otherwise give way to all others.
 func (d *direction) blame() pressure {
-	part := 1 - d.rates[Client]/max(d.carried(), 1)
+	part := 1 - d.load()/max(d.carried(), 1)
 	return pressure(min(max(part/blamedPart, blameMin), blameMax))
 }
 

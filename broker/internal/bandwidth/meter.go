@@ -9,6 +9,9 @@ type Rank int
 const (
 	// Client bytes are those of producers, of in-sync replicas and of readers near the end.
 	Client Rank = iota
+	// Upload bytes are what producers have added, on their way to the remote store. They are the clients' load too, but
+	// no client waits for them.
+	Upload
 	// Exempt bytes are no lasting load, but must not wait: the live writes of a replica that catches up, a replica that
 	// min ISR needs, and copies under an operator's own throttle.
 	Exempt
@@ -48,7 +51,10 @@ func (m *meter) tick(took time.Duration) {
 	}
 }
 
-func (m *meter) carried() float64 { return m.rates[Client] + m.rates[Exempt] + m.rates[Background] }
+// load is what clients cause.
+func (m *meter) load() float64 { return m.rates[Client] + m.rates[Upload] }
+
+func (m *meter) carried() float64 { return m.load() + m.rates[Exempt] + m.rates[Background] }
 
 // hasBackground reports work beside that of clients. Less than a turn in a second, such as the uploads of quiet
 // partitions, causes no delay and may never end.

@@ -41,12 +41,29 @@ func TestBurstBeforeWorkDoesNotDeepenItsCuts(t *testing.T) {
 	}
 }
 
-// stalledCopy is a small copy and then a large one. All disks stall once meanwhile. Consumers have taken burstLoad of
-// the source's link until a pause before the copies.
+// One chunk is far more than a light load sends in a second, so the load would seem heavy for that long.
+func TestUploadCostsWorkBesideALightLoadLittleTime(t *testing.T) {
+	const lostMax = time.Second
+	for seed := range uint64(40) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		c := stalledCopy{
+			seed: seed, load: 0.0005 + 0.002*r.Float64(), smallBytes: 1e4,
+			stallAfter: seconds(r.Float64()), stall: seconds(0.02 + 0.08*r.Float64()),
+		}
+		usual := c.measure()
+		c.uploadBytes = 1e6 + 3e6*r.Float64()
+		if took := c.measure(); took > usual+lostMax {
+			t.Errorf("%+v: the copy takes %v, and %v without the upload", c, took, usual)
+		}
+	}
+}
+
+// stalledCopy is a small copy and then a large one. All disks stall once meanwhile, while the source uploads a chunk.
+// Consumers have taken burstLoad of the source's link until a pause before the copies.
 type stalledCopy struct {
-	seed                                 uint64
-	load, burstLoad, smallBytes          float64
-	pause, largeAfter, stallAfter, stall time.Duration
+	seed                                     uint64
+	load, burstLoad, smallBytes, uploadBytes float64
+	pause, largeAfter, stallAfter, stall     time.Duration
 }
 
 func (c stalledCopy) measure() time.Duration {
@@ -57,6 +74,8 @@ func (c stalledCopy) measure() time.Duration {
 	w.run(c.pause)
 	began := w.now
 	w.at(began+c.stallAfter, func() {
+		from.budget.Sent(Upload, int(c.uploadBytes))
+		from.out.take(w.now, int(c.uploadBytes))
 		for _, b := range w.brokers {
 			b.disk.busyUntil = max(b.disk.busyUntil, w.now+c.stall)
 		}

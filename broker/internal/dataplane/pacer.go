@@ -88,7 +88,7 @@ func (l *local) paceUpload(ctx context.Context, bytes int) {
 	l.uploaded.Spend(live)
 	l.mu.Unlock()
 	if live >= bytes/2 { // The size is only an estimate.
-		a.noteSent(bytes)
+		a.noteUploaded(bytes)
 		return
 	}
 	var flow bandwidth.Flow
@@ -98,7 +98,11 @@ func (l *local) paceUpload(ctx context.Context, bytes int) {
 		}
 	}
 	a.endTurn(&flow, bytes-live)
-	a.noteSent(live)
+	a.noteUploaded(live)
+}
+
+func (a *pacer) noteUploaded(bytes int) {
+	a.locked(func(b *bandwidth.Budget, _ time.Time) { b.Sent(bandwidth.Upload, bytes) })
 }
 
 func (a *pacer) setThrottle(t metadata.MoveThrottle) {

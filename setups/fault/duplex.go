@@ -35,20 +35,21 @@ type passage func(bytes int) time.Time
 
 func atOnce(int) time.Time { return time.Time{} }
 
-// passage is one direction of a connection. A nil duplex has no bound.
-func (d *duplex) passage(w func() way) passage {
+func (d *duplex) isBound() bool { return d != nil && d.bytesPerSecond.Load() > 0 }
+
+// passage is one direction of a connection. A nil duplex has no bound. isKnown reports that w would not wait.
+func (d *duplex) passage(w func() way, isKnown func() bool) passage {
 	if d == nil {
 		return atOnce
 	}
 	free := handshakeBytes
-	opened := time.Now()
 	return func(bytes int) time.Time {
 		rate := d.bytesPerSecond.Load()
 		if rate == 0 {
 			return time.Time{}
 		}
-		// Only while the connection is new, or one that carries little would never feel the queue.
-		if bytes <= free && time.Since(opened) < dialTimeout {
+		// Only until the caller is known, or probes on a new connection would find no queue.
+		if bytes <= free && !isKnown() {
 			free -= bytes
 			return time.Time{}
 		}

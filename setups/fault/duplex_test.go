@@ -24,7 +24,7 @@ func transfer(t *testing.T, d *duplex, w way, idle time.Duration, bytes int) {
 		_ = sender.Close()
 	}()
 	whole := func() (bool, setups.Link, <-chan struct{}) { return false, setups.Link{}, nil }
-	pass := d.passage(func() way { return w })
+	pass := d.passage(func() way { return w }, func() bool { return true })
 	if err := pump(t.Context(), closable{}, source, whole, pass, new(atomic.Int64)); err != nil {
 		t.Error(err)
 	}
@@ -56,17 +56,31 @@ func TestDuplexLinkBoundsEachDirection(t *testing.T) {
 	}
 }
 
+// A broker takes the least delay of its probes for that of its link. One new connection must not hide the queue.
 func TestSmallPieceWaitsBehindABulkTransfer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const idle = 5 * time.Second
-		d := newDuplex(1_000_000)
-		began := time.Now()
-		var bulk sync.WaitGroup
-		bulk.Go(func() { transfer(t, d, way{from: "a", to: "b"}, 0, 10_000_000) })
-		transfer(t, d, way{from: "a", to: "c"}, idle, 100)
-		if waited := time.Since(began) - idle; waited < linkBuffer || waited > 2*linkBuffer {
-			t.Errorf("it waited for %s, expected a little over %s", waited, linkBuffer)
-		}
-		bulk.Wait()
-	})
+	for _, age := range []time.Duration{0, time.Second, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDuplex(1_000_000)
+			var bulk sync.WaitGroup
+			bulk.Go(func() { transfer(t, d, way{from: "a", to: "b"}, 0, 10_000_000) })
+			synctest.Wait()
+			began := time.Now()
+			transfer(t, d, way{from: "a", to: "c"}, age, 100)
+			if waited := time.Since(began) - age; waited < linkBuffer || waited > 2*linkBuffer {
+				t.Errorf("at an age of %s it waited for %s, expected a little over %s", age, waited, linkBuffer)
+			}
+			bulk.Wait()
+		})
+	}
+}
+
+func TestHandshakeDoesNotWaitForTheLookupOfItsCaller(t *testing.T) {
+	lookUp := func() way {
+		t.Error("it waited")
+		return way{}
+	}
+	pass := newDuplex(1).passage(lookUp, func() bool { return false })
+	if at := pass(handshakeBytes); !at.IsZero() {
+		t.Errorf("it arrives at %v, expected at once", at)
+	}
 }

@@ -260,15 +260,17 @@ func (p *Proxy) carry(near net.Conn) {
 	defer near.Close()
 	// Finding the origin can take longer than brokers wait for a handshake, so only a hindered network waits for it.
 	caller := near
+	var isKnown atomic.Bool
 	origin := sync.OnceValue(func() string {
 		from, there := p.from(caller)
 		if !there {
 			cancel()
 		}
+		isKnown.Store(true)
 		return from
 	})
 	p.wait.Go(func() {
-		if sleep.For(ctx, originAfter) == nil {
+		if p.network.duplex.isBound() || sleep.For(ctx, originAfter) == nil {
 			origin()
 		}
 	})
@@ -299,7 +301,8 @@ func (p *Proxy) carry(near net.Conn) {
 				}
 				return p.network.state(w())
 			}
-			if err := pump(ctx, sink, source, link, p.network.duplex.passage(w), &p.network.held); err != nil {
+			pass := p.network.duplex.passage(w, isKnown.Load)
+			if err := pump(ctx, sink, source, link, pass, &p.network.held); err != nil {
 				cancel() // a broken direction ends both
 			}
 		})

@@ -10,8 +10,11 @@ const (
 	TurnMin, turnMax = 8 << 10, 64 << 20
 	// A round may take turnBases times as long as one of the least turn, and turnSlack more.
 	turnBases, turnSlack = 3, 10 * time.Millisecond
-	// A flow that waits for its turns needs no large ones. They shrink until it waits for half a round and waitSlack.
-	waitSlack = 2 * time.Millisecond
+	// A flow that waits for its turns needs no large ones, and each is a burst that clients queue behind. They shrink
+	// until it waits for one part in waitFraction of a round, and waitSlack.
+	waitFraction, waitSlack = 10, 2 * time.Millisecond
+	// That also slows their growth. So it is half a round once promptRun turns in a row have not waited.
+	promptRun = 5
 	// turnLongest bounds a turn by the allowance of so much time.
 	turnLongest = time.Second
 
@@ -36,6 +39,7 @@ type Flow struct {
 	sentAt     time.Time
 	size, sent int
 	granted    int // by the latest call of Turn
+	prompt     int // turns in a row for which it has not waited
 	// round is the time from the latest turn until the flow asked again, and base the same where no bytes queue.
 	round, base time.Duration
 	isAway      bool
@@ -89,7 +93,11 @@ func (b *Budget) Took(now time.Time, f *Flow, bytes int) {
 	b.sent.open.bytes[Background] += float64(bytes)
 	b.turns.spent += float64(bytes)
 	b.settle(now) // What was sent without a limit is no debt.
-	*f = Flow{ticket: b.turns.spent, sentAt: now, size: f.granted, sent: bytes, base: f.base, isAway: true}
+	prompt := f.prompt + 1
+	if waited := now.Sub(f.sentAt) - f.round; waited > waitSlack {
+		prompt = 0
+	}
+	*f = Flow{ticket: b.turns.spent, sentAt: now, size: f.granted, sent: bytes, prompt: prompt, base: f.base, isAway: true}
 }
 
 // noteReturn measures the base. A flow whose rounds have become longer shrinks to the least turn, and measures anew.
@@ -111,7 +119,11 @@ func (f *Flow) noteReturn(now time.Time) {
 // whatever their size, and turns would shrink to a single batch.
 func (f *Flow) nextSize(now time.Time, slack time.Duration) int {
 	cycle := max(now.Sub(f.sentAt), time.Microsecond)
-	wanted := min(turnBases*f.base+turnSlack+slack, f.round*3/2+waitSlack)
+	wait := f.round / 2
+	if f.prompt < promptRun {
+		wait = min(wait, f.round/waitFraction+slack)
+	}
+	wanted := min(turnBases*f.base+turnSlack+slack, f.round+wait+waitSlack)
 	factor := min(2, float64(wanted)/float64(cycle))
 	from := min(f.size, 2*f.sent) // Whole batches may fill only half of a turn.
 	return min(max(int(factor*float64(from)), TurnMin), turnMax)

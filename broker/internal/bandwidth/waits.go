@@ -12,7 +12,7 @@ const (
 
 const (
 	// The target is to wait longer than usual by so many usual waits, and queueMin. A commit waits for several syncs.
-	extraCommits, extraSyncs = 1.25, 0.5
+	extraCommits, extraSyncs = 1, 0.5
 	// usualWeight is the weight of one tick in the usual wait.
 	usualWeight = 0.05
 	// Waits are excused after excusedAfter, and the excuse fades by excuseFades in each tick that does not need it.

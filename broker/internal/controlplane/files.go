@@ -65,6 +65,15 @@ func lostMetadata(dir string, cause error) *Error {
 	}
 }
 
+// unopenedMetadata ends a node whose raft state is not known to be damaged. So an init system may start it again.
+func unopenedMetadata(dir string, cause error) *Error {
+	return &Error{
+		Code: CodeDataDirUnwritable, Err: cause,
+		Message: fmt.Sprintf("the metadata log in data directory %s cannot be opened: %v", dir, cause),
+		Advice:  "remove that cause, and start the broker again; if the disk is lost, replace the broker",
+	}
+}
+
 // DamagedCertificates ends the start of a node whose keyring is damaged.
 func DamagedCertificates(cause error) *Error {
 	return &Error{

@@ -97,9 +97,8 @@ func (p *Plane) replaceQuorum(to model.Lineage, prepare func() error) error {
 	if p.quorum.Load() == nil {
 		return failed // not opened yet; enter comes
 	}
-	q, err := p.openQuorum(p.store.get())
-	if err != nil {
-		e := Damaged(p.cfg.DataDir, err)
+	q, e := p.openQuorum(p.store.get())
+	if e != nil {
 		p.end(e)
 		return e
 	}

@@ -24,7 +24,7 @@ const snapshotsName = "snapshots" // raft's own name for their directory
 func asLoss(err error) error {
 	ofMachine := []error{
 		vfs.ErrLocked, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EACCES, syscall.EPERM, syscall.EMFILE,
-		syscall.ENFILE, syscall.ENOMEM, syscall.ENODEV,
+		syscall.ENFILE, syscall.ENOMEM, syscall.ENODEV, syscall.EIO,
 	}
 	// Badger keeps only the text of a cause.
 	if slices.ContainsFunc(ofMachine, func(cause error) bool { return strings.Contains(err.Error(), cause.Error()) }) {
@@ -47,7 +47,9 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 			sound = meta.Index
 			break
 		}
-		if !errors.Is(asLoss(err), ErrStateLost) {
+		// A bad sector need not stop the start, since the log may have all that the snapshot had.
+		isUnreadable := errors.Is(err, syscall.EIO) || errors.Is(asLoss(err), ErrStateLost)
+		if !isUnreadable {
 			return err
 		}
 		damaged, needed = append(damaged, meta.ID), max(needed, meta.Index)

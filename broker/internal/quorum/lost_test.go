@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/ister-mq/ister/setups/porttest"
@@ -26,6 +27,15 @@ var harms = map[string]func(path string) error{
 		_, err = file.Write(bytes.Repeat([]byte{'x'}, 16))
 		return errors.Join(err, file.Close())
 	},
+}
+
+func TestFaultOfTheMachineIsNoLoss(t *testing.T) {
+	for _, cause := range []error{syscall.EIO, syscall.ENOSPC, syscall.EMFILE, syscall.EROFS} {
+		fromBadger := errors.New("while opening memtables: " + cause.Error())
+		if err := asLoss(fromBadger); errors.Is(err, ErrStateLost) {
+			t.Errorf("%v counts as a loss", cause)
+		}
+	}
 }
 
 // Whatever file of a member is harmed, and whenever, the next start has the term and every entry, or is refused with

@@ -159,6 +159,9 @@ func (p *Plane) form(ctx context.Context) {
 			}
 			if err := p.adopt(intent); err != nil {
 				p.log.Error("cluster could not be formed", "reason", err)
+				if isOutside := p.store.get().State == StateFresh; isOutside {
+					p.end(UnwritableError(p.cfg.DataDir, err)) // No other seed would form it.
+				}
 				return
 			}
 			break

@@ -242,6 +242,11 @@ func (p *Plane) succeed(ctx context.Context, r metadata.Recovery) error {
 			Self: quorum.Member{Node: id.Node, Incarnation: id.Incarnation, Address: p.cfg.Endpoints.Raft},
 		})
 	})
+	if isBegun := p.store.get().Lineage == r.Lineage; isBegun && err != nil {
+		return refusal.New(refusal.OutcomeUnknown, "quorum",
+			fmt.Sprintf("the new quorum was begun, and node %v has ended: %v", id.Node, err),
+			"its next start completes the recovery")
+	}
 	if err != nil {
 		return errors.Join(errors.New("the cluster was not recovered, and nothing was changed"), err)
 	}

@@ -62,6 +62,8 @@ type machine struct {
 	syncTime time.Duration
 	// raftCallsLeft, when positive, counts the writes and syncs of raft's files up to the one that fails.
 	raftCallsLeft int
+	// failCall, unless nil, is asked before each call on the disk, with mu held. The call fails with what it returns.
+	failCall func(op vfs.Op, name string) error
 }
 
 // trouble is what is wrong with a disk now. The zero value is a sound disk.
@@ -322,6 +324,9 @@ func (p *process) failIO(op vfs.Op, name string) error {
 	isWrite := op == vfs.OpWrite || op == vfs.OpSync
 	if isWrite && m.process == p && (m.trouble.failing > 0 || m.isFailingRaftCall(name)) {
 		return syscall.EIO
+	}
+	if m.failCall != nil {
+		return m.failCall(op, name)
 	}
 	return nil
 }

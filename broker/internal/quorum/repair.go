@@ -42,7 +42,7 @@ func (s *store) repair(opts badger.Options) error {
 	if len(tables) == 0 && (err != nil || info.Size() <= manifestHeaderSize) {
 		least[badger.ManifestFilename] = manifestHeaderSize
 	} else if err := s.checkTables(opts, tables); err != nil {
-		return fmt.Errorf("%w; this broker's metadata is damaged: replace it, or restore its data directory", err)
+		return err
 	}
 	if err := s.checkWALs(); err != nil {
 		return err
@@ -62,7 +62,11 @@ func (s *store) repair(opts badger.Options) error {
 // table that the manifest does not name. That is right only while its entries are still elsewhere: in a write-ahead log
 // that was being flushed, or in the tables of a compaction.
 func (s *store) checkTables(opts badger.Options, tables []storeFile) error {
-	file, err := os.Open(filepath.Join(s.dir, badger.ManifestFilename))
+	path := filepath.Join(s.dir, badger.ManifestFilename)
+	if _, err := os.ReadFile(path); err != nil { // Badger would call a failed read a wrong magic number.
+		return err
+	}
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -118,6 +122,9 @@ func checkFooter(path string) (err error) {
 	for _, most := range []int64{tableChecksumMax, end} {
 		var length [4]byte
 		_, err := file.ReadAt(length[:], end-4)
+		if isFailedRead := err != nil && end >= 4; isFailedRead {
+			return err
+		}
 		n := int64(binary.BigEndian.Uint32(length[:]))
 		if end -= 4 + n; err != nil || n == 0 || n > most || end < 0 {
 			return fmt.Errorf("the table %s of %d bytes is cut short", filepath.Base(path), info.Size())

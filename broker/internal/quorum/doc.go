@@ -57,7 +57,8 @@
 //	wal.go            a damaged write-ahead log is told from a torn one
 //	write_count.go    a start notices that the latest writes are gone
 //	rewrite.go        a store whose files are lost while it is open is written again
-//	lost.go           lost and damaged snapshots, and what a start refuses
+//	lost.go           snapshots that are lost while a member runs, and what a start refuses
+//	snapshot_files.go a start falls back on no snapshot that the log does not continue
 //	room_linux.go     blocks on the disk for what badger writes by way of memory
 //	room_other.go     none elsewhere
 //	witness.go        what a test is told of stored and applied entries

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,8 +17,6 @@ import (
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
-const snapshotsName = "snapshots" // raft's own name for their directory
-
 // asLoss marks an error of opening the store as ErrStateLost, unless the machine is its cause and not the files.
 func asLoss(err error) error {
 	ofMachine := []error{
@@ -31,41 +28,6 @@ func asLoss(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrStateLost, err)
-}
-
-// setDamagedAside moves snapshots that cannot be read out of raft's way, if an older one and the log hold all that they
-// held. Otherwise it changes nothing and refuses, also where a snapshot is gone without a trace.
-func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *slog.Logger) error {
-	listed, err := snapshots.List()
-	if err != nil {
-		return fmt.Errorf("list snapshots: %w", err)
-	}
-	var sound, needed uint64 // the indexes of the newest snapshot that can be read, and of the newest that cannot
-	var damaged []string
-	for _, meta := range listed {
-		if err = checkSnapshot(snapshots, meta.ID); err == nil {
-			sound = meta.Index
-			break
-		}
-		// A bad sector need not stop the start, since the log may have all that the snapshot had.
-		isUnreadable := errors.Is(err, syscall.EIO) || errors.Is(asLoss(err), ErrStateLost)
-		if !isUnreadable {
-			return err
-		}
-		damaged, needed = append(damaged, meta.ID), max(needed, meta.Index)
-	}
-	if first, last := s.span(); first > sound+1 || max(last, sound) < needed {
-		return fmt.Errorf("%w: no snapshot that can be read has the entries from %d on, and the log has %d to %d",
-			ErrStateLost, sound+1, first, last)
-	}
-	for _, id := range damaged {
-		aside := filepath.Join(dir, "damaged-snapshot-"+id)
-		if err := os.Rename(filepath.Join(dir, snapshotsName, id), aside); err != nil {
-			return fmt.Errorf("set a damaged snapshot aside: %w", err)
-		}
-		log.Warn("damaged metadata snapshot was set aside; the metadata log has its entries", "path", aside)
-	}
-	return nil
 }
 
 // checkSnapshot reads a snapshot and compares its checksum.

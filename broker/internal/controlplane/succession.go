@@ -236,16 +236,25 @@ func (p *Plane) succeed(ctx context.Context, r metadata.Recovery) error {
 	}
 	r.Lineage = id.Lineage.Next(uuid.New())
 	heir := &heir{machine: newMachine(p.cfg.Levels, func(*Error) {}), recovery: r}
+	isPrepared := false
 	err := p.replaceQuorum(r.Lineage, func() error {
-		return quorum.Succeed(quorum.Succession{
+		err := quorum.Succeed(quorum.Succession{
 			From: p.quorumDir(id.Lineage), To: p.quorumDir(r.Lineage), OpenStore: p.cfg.OpenStore, Logger: p.log, Machine: heir,
 			Self: quorum.Member{Node: id.Node, Incarnation: id.Incarnation, Address: p.cfg.Endpoints.Raft},
 		})
+		isPrepared = err == nil
+		return err
 	})
 	if isBegun := p.store.get().Lineage == r.Lineage; isBegun && err != nil {
 		return refusal.New(refusal.OutcomeUnknown, "quorum",
 			fmt.Sprintf("the new quorum was begun, and node %v has ended: %v", id.Node, err),
 			"its next start completes the recovery")
+	}
+	// A write that failed at its last step has left the new lineage in the identity file, for the next start to follow.
+	if err != nil && isPrepared && p.store.update(func(*identity) {}) != nil {
+		return refusal.New(refusal.OutcomeUnknown, "quorum",
+			fmt.Sprintf("node %v cannot write its identity, so its next start may complete the recovery: %v", id.Node, err),
+			"make its disk writable, and repeat the recovery")
 	}
 	if err != nil {
 		return errors.Join(errors.New("the cluster was not recovered, and nothing was changed"), err)

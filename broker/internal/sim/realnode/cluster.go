@@ -399,15 +399,16 @@ func (c *cluster) allReady() string {
 		m.mu.Lock()
 		gone, refusal, p := m.gone, m.refusal, m.process
 		m.mu.Unlock()
+		n := m.running()
 		switch {
 		case gone:
 			continue
 		case refusal != nil:
 			return fmt.Sprintf("%v refuses to run: %v", m, refusal)
-		case p == nil || m.running() == nil:
+		case p == nil || n == nil:
 			return fmt.Sprintf("%v does not run", m)
 		}
-		if ready, waits := m.running().Ready(); !ready {
+		if ready, waits := n.Ready(); !ready {
 			return fmt.Sprintf("%v is not ready: %v", m, waits)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/ister-mq/ister/broker/internal/vfs"
 )
 
+const denial = "the cluster was not recovered"
+
 // entrance begins to bring a node into a quorum, and calls watch with its machine just before. isDone tells from the
 // metadata that it has succeeded.
 type entrance func(s *Stage, watch func(*machine)) (c *cluster, isDone func(*metadata.Image) bool)
@@ -43,7 +45,8 @@ func TestNodeEntersAQuorumWhicheverCallOnItsDiskFails(t *testing.T) {
 func enterWithFailingCall(t *testing.T, enter entrance, n int) bool {
 	var failed string
 	failNth := func(op vfs.Op, name string) error {
-		if n--; n != 0 {
+		n--
+		if n != 0 {
 			return nil
 		}
 		failed = fmt.Sprint(op, " ", name)
@@ -66,7 +69,7 @@ func enterWithFailingCall(t *testing.T, enter entrance, n int) bool {
 	if r.Violation != nil {
 		t.Errorf("after a failed %q: %v", failed, r.Violation)
 	}
-	_, later, isDenied := strings.Cut(strings.Join(r.Trace, "\n"), "the cluster was not recovered")
+	_, later, isDenied := strings.Cut(strings.Join(r.Trace, "\n"), denial)
 	if isDenied && !strings.Contains(later, "cluster was recovered without the majority") {
 		t.Errorf("after a failed %q, a recovery took effect although its response denied that", failed)
 	}
@@ -105,8 +108,14 @@ func asSeed(seeds, number int) entrance {
 	}
 }
 
+func formed(s *Stage, seeds int) *cluster {
+	c, _ := asSeed(seeds, 1)(s, func(*machine) {})
+	c.until("form", formBound, c.allReady)
+	return c
+}
+
 func added(s *Stage, watch func(*machine)) (*cluster, func(*metadata.Image) bool) {
-	c := s.root.newNeighbour("growing", 1)
+	c := formed(s, 1)
 	m := c.addMachine(0)
 	watch(m)
 	m.start()
@@ -115,7 +124,7 @@ func added(s *Stage, watch func(*machine)) (*cluster, func(*metadata.Image) bool
 }
 
 func restarted(s *Stage, watch func(*machine)) (*cluster, func(*metadata.Image) bool) {
-	c := s.root.newNeighbour("restarting", 3)
+	c := formed(s, 3)
 	m := c.machine(1)
 	m.off(true)
 	watch(m)
@@ -126,12 +135,19 @@ func restarted(s *Stage, watch func(*machine)) (*cluster, func(*metadata.Image) 
 // recovered loses three of five voters. The operator asks the first machine, which then leads the recovery.
 func recovered(number int) entrance {
 	return func(s *Stage, watch func(*machine)) (*cluster, func(*metadata.Image) bool) {
-		c := s.root.newNeighbour("recovering", 5)
+		c := formed(s, 5)
 		for _, m := range c.all()[2:] {
 			Machine{m}.Retire()
 		}
 		watch(c.machine(number))
 		c.work.Go(func() { c.operator.recoverCluster() })
+		// A restart before the operator's next attempt shows what a denied one has left on the disk.
+		c.work.Go(func() {
+			if c.waitFor(healBound, func() bool { return strings.Contains(c.operator.missing(), denial) }) {
+				c.machine(1).off(false)
+				c.machine(1).on()
+			}
+		})
 		return c, hasActiveNodes(2)
 	}
 }

@@ -30,13 +30,18 @@ func asLoss(err error) error {
 	return fmt.Errorf("%w: %w", ErrStateLost, err)
 }
 
-// checkSnapshot reads a snapshot and compares its checksum.
+// checkSnapshot reads a snapshot and compares its checksum. That does not cover meta.json, so the name has to.
 func checkSnapshot(snapshots raft.SnapshotStore, id string) error {
-	_, content, err := snapshots.Open(id)
+	meta, content, err := snapshots.Open(id)
 	if err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
-	return content.Close()
+	fitsName := meta.ID == id && strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))
+	isSupported := meta.Version >= raft.SnapshotVersionMin && meta.Version <= raft.SnapshotVersionMax
+	if !fitsName || !isSupported {
+		err = fmt.Errorf("snapshot %s: its meta.json is damaged", id)
+	}
+	return errors.Join(err, content.Close())
 }
 
 // hasTermAndEntries reports whether both halves of a member's state are left. A snapshot alone does not say what the

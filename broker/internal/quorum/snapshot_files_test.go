@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -72,5 +73,22 @@ func TestRemainsOfOtherSnapshotsStopNoStart(t *testing.T) {
 	defer func() { mustDo(t, log.Close()) }()
 	if got := must(files.List())(t)[0].ID; got != filepath.Base(newest) {
 		t.Errorf("the newest snapshot is %s, expected %s", got, filepath.Base(newest))
+	}
+}
+
+// Raft's checksum does not cover meta.json.
+func TestSnapshotThatContradictsItsNameIsDamaged(t *testing.T) {
+	for _, field := range []string{`"Version":`, `"ID":"`, `"Index":`, `"Term":`} {
+		dir, newest := installedTwice(t)
+		path := filepath.Join(newest, "meta.json")
+		changed := strings.Replace(string(must(os.ReadFile(path))(t)), field, field+"1", 1)
+		mustDo(t, os.WriteFile(path, []byte(changed), 0o600))
+		log, _, err := openOnDisk(dir, slog.New(slog.DiscardHandler))
+		if err == nil {
+			mustDo(t, log.Close())
+		}
+		if !errors.Is(err, ErrStateLost) {
+			t.Errorf("with another %s got %v, expected %v", field, err, ErrStateLost)
+		}
 	}
 }

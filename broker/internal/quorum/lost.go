@@ -30,20 +30,6 @@ func asLoss(err error) error {
 	return fmt.Errorf("%w: %w", ErrStateLost, err)
 }
 
-// checkSnapshot reads a snapshot and compares its checksum. That does not cover meta.json, so the name has to.
-func checkSnapshot(snapshots raft.SnapshotStore, id string) error {
-	meta, content, err := snapshots.Open(id)
-	if err != nil {
-		return fmt.Errorf("snapshot %s: %w", id, err)
-	}
-	fitsName := meta.ID == id && strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))
-	isSupported := meta.Version >= raft.SnapshotVersionMin && meta.Version <= raft.SnapshotVersionMax
-	if !fitsName || !isSupported {
-		err = fmt.Errorf("snapshot %s: its meta.json is damaged", id)
-	}
-	return errors.Join(err, content.Close())
-}
-
 // hasTermAndEntries reports whether both halves of a member's state are left. A snapshot alone does not say what the
 // member voted for, and a term alone does not say what it acknowledged.
 func hasTermAndEntries(s *store, snapshots raft.SnapshotStore) (bool, error) {
@@ -119,7 +105,7 @@ func (q *Quorum) checkNewestSnapshot() error {
 			return err
 		}
 	}
-	if err := checkSnapshot(files, listed[0].ID); err != nil {
+	if err := checkSnapshot(q.cfg.Dir, files, listed[0].ID); err != nil {
 		return err
 	}
 	q.noted = noted

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,26 +28,37 @@ func openSnapshots(dir string, s *store, log *slog.Logger) (raft.SnapshotStore, 
 		return nil, err
 	}
 	sound, err := setDamagedAside(dir, s, files, log)
-	return recentSnapshots{files, sound}, err
+	return recentSnapshots{files, dir, sound}, err
 }
 
 // recentSnapshots lets nothing fall back on a snapshot before an index.
 type recentSnapshots struct {
 	raft.SnapshotStore
+	dir      string
 	indexMin uint64
 }
 
-// List implements raft.SnapshotStore.
+// List implements raft.SnapshotStore. Raft's own list believes meta.json, which has no checksum, and so would take an
+// old state for a later one.
 func (r recentSnapshots) List() ([]*raft.SnapshotMeta, error) {
-	listed, err := r.SnapshotStore.List()
+	found, err := findSnapshots(r.dir)
+	if err != nil {
+		return nil, err
+	}
+	var listed []*raft.SnapshotMeta
+	for _, one := range found {
+		if meta, err := readMeta(r.dir, one.id); err == nil {
+			listed = append(listed, meta)
+		}
+	}
 	var newest uint64
 	if len(listed) > 0 {
 		newest = listed[0].Index
 	}
-	if err == nil && newest < r.indexMin {
+	if newest < r.indexMin {
 		return nil, fmt.Errorf("the snapshot at entry %d cannot be read", r.indexMin)
 	}
-	return listed, err
+	return listed, nil
 }
 
 // Open implements raft.SnapshotStore.
@@ -82,6 +94,41 @@ func findSnapshots(dir string) ([]snapshotName, error) {
 	return found, err
 }
 
+var errMetaDamaged = errors.New("its meta.json is damaged, or gives another size than state.bin has")
+
+// readMeta reads a snapshot's meta.json, and compares it with the directory's name and the size of the content.
+func readMeta(dir, id string) (*raft.SnapshotMeta, error) {
+	home := filepath.Join(dir, snapshotsName, id)
+	text, err := os.ReadFile(filepath.Join(home, "meta.json"))
+	if err != nil {
+		return nil, err
+	}
+	content, err := os.Stat(filepath.Join(home, "state.bin"))
+	if err != nil {
+		return nil, err
+	}
+	var meta raft.SnapshotMeta
+	isJSON := json.Unmarshal(text, &meta) == nil
+	fitsName := meta.ID == id && strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))
+	// Raft writes version 1 alone. With version 0 it would read the members from another field.
+	if !isJSON || !fitsName || meta.Version != 1 || meta.Size != content.Size() {
+		return nil, errMetaDamaged
+	}
+	return &meta, nil
+}
+
+// checkSnapshot reads a snapshot whole.
+func checkSnapshot(dir string, snapshots raft.SnapshotStore, id string) error {
+	if _, err := readMeta(dir, id); err != nil {
+		return fmt.Errorf("snapshot %s: %w", id, err)
+	}
+	_, content, err := snapshots.Open(id) // It compares the checksum.
+	if err != nil {
+		return fmt.Errorf("snapshot %s: %w", id, err)
+	}
+	return content.Close()
+}
+
 // setDamagedAside moves snapshots that cannot be read out of raft's way, if an older one and the log hold all that they
 // held. Otherwise it changes nothing and refuses, also where the log shows that a snapshot is gone. It returns the
 // index of the newest snapshot that can be read, or 0.
@@ -91,30 +138,40 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 	var needed uint64 // the index of the newest snapshot that cannot be read
-	var damaged []string
+	damaged := map[string]error{}
+	var causes string
 	var ofDisk error
 	for _, one := range found {
-		if err = checkSnapshot(snapshots, one.id); err == nil {
+		if sound > 0 {
+			// Nothing needs an older snapshot, but raft chooses by meta.json which ones to remove.
+			if _, err := readMeta(dir, one.id); errors.Is(err, errMetaDamaged) {
+				damaged[one.id] = err
+			}
+			continue
+		}
+		if err = checkSnapshot(dir, snapshots, one.id); err == nil {
 			sound = one.index
-			break
+			continue
 		}
 		if errors.Is(err, syscall.EIO) {
 			ofDisk = err // A bad sector need not stop the start.
 		} else if !errors.Is(asLoss(err), ErrStateLost) {
 			return 0, err
 		}
-		damaged, needed = append(damaged, one.id), max(needed, one.index)
+		damaged[one.id] = err
+		causes += "; " + err.Error()
+		needed = max(needed, one.index)
 	}
 	if first, last := s.span(); first > sound+1 || max(last, sound) < needed {
-		const gap = "%w: no snapshot that can be read has the entries from %d on, and the log has %d to %d"
-		return 0, fmt.Errorf(gap, cmp.Or(ofDisk, ErrStateLost), sound+1, first, last)
+		const gap = "%w: no snapshot that can be read has the entries from %d on, and the log has %d to %d%s"
+		return 0, fmt.Errorf(gap, cmp.Or(ofDisk, ErrStateLost), sound+1, first, last, causes)
 	}
-	for _, id := range damaged {
+	for id, reason := range damaged {
 		aside := filepath.Join(dir, "damaged-snapshot-"+id)
 		if err := os.Rename(filepath.Join(dir, snapshotsName, id), aside); err != nil {
 			return 0, fmt.Errorf("set a damaged snapshot aside: %w", err)
 		}
-		log.Warn("damaged metadata snapshot was set aside; the metadata log has its entries", "path", aside)
+		log.Warn("damaged metadata snapshot was set aside; no entry is lost", "path", aside, "reason", reason.Error())
 	}
 	return sound, nil
 }

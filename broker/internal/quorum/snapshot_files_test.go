@@ -1,7 +1,9 @@
 package quorum
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ister-mq/ister/setups/porttest"
 )
 
 // installedTwice has two snapshots and an empty log, as a follower has when it stops just after it installed one.
@@ -53,7 +57,7 @@ func TestMemberNeverFallsBackOnAnOlderSnapshotWithoutALog(t *testing.T) {
 					t.Error("the list lacks the newest snapshot")
 				}
 				for _, meta := range listed {
-					if checkSnapshot(files, meta.ID) == nil {
+					if checkSnapshot(dir, files, meta.ID) == nil {
 						t.Errorf("raft would restore the snapshot at entry %d", meta.Index)
 					}
 				}
@@ -76,19 +80,90 @@ func TestRemainsOfOtherSnapshotsStopNoStart(t *testing.T) {
 	}
 }
 
-// Raft's checksum does not cover meta.json.
-func TestSnapshotThatContradictsItsNameIsDamaged(t *testing.T) {
-	for _, field := range []string{`"Version":`, `"ID":"`, `"Index":`, `"Term":`} {
-		dir, newest := installedTwice(t)
-		path := filepath.Join(newest, "meta.json")
-		changed := strings.Replace(string(must(os.ReadFile(path))(t)), field, field+"1", 1)
-		mustDo(t, os.WriteFile(path, []byte(changed), 0o600))
-		log, _, err := openOnDisk(dir, slog.New(slog.DiscardHandler))
-		if err == nil {
-			mustDo(t, log.Close())
+// Raft's checksum does not cover meta.json. Whichever bit of it flips, raft is given the newest snapshot as it was
+// written, or none. An older snapshot stops nothing.
+func TestNoFlippedBitPassesOneSnapshotOffAsAnother(t *testing.T) {
+	dir, _ := installedTwice(t)
+	log, running, err := openOnDisk(dir, slog.New(slog.DiscardHandler))
+	mustDo(t, err)
+	defer func() { mustDo(t, log.Close()) }()
+	written := must(running.List())(t)
+	place := func(m *raft.SnapshotMeta) string { return fmt.Sprintln(m.Version, m.ID, m.Term, m.Index, m.Size) }
+	newestOf := func(files raft.SnapshotStore) (string, error) {
+		listed, err := files.List()
+		if err != nil {
+			return "", err
 		}
-		if !errors.Is(err, ErrStateLost) {
-			t.Errorf("with another %s got %v, expected %v", field, err, ErrStateLost)
+		return place(listed[0]), checkSnapshot(dir, files, listed[0].ID)
+	}
+	for age, harmed := range written {
+		home := filepath.Join(dir, snapshotsName, harmed.ID)
+		path := filepath.Join(home, "meta.json")
+		sound := must(os.ReadFile(path))(t)
+		file := must(os.OpenFile(path, os.O_WRONLY, 0))(t)
+		for bit := range 8 * len(sound) {
+			flipped := bytes.Clone(sound)
+			flipped[bit/8] ^= 1 << (bit % 8)
+			must(file.WriteAt(flipped, 0))(t)
+			judge := func(when, got string, err error) {
+				isNoticed := age == 0 && err != nil
+				if !isNoticed && (err != nil || got != place(written[0])) {
+					t.Errorf("%s, with %s raft is given %q, %v", when, flipped, got, err)
+				}
+			}
+			got, err := newestOf(running)
+			judge("while running", got, err)
+			started, err := openSnapshots(dir, log.(*store), slog.New(slog.DiscardHandler))
+			if age > 0 || !errors.Is(err, ErrStateLost) {
+				mustDo(t, err)
+				got, err = newestOf(started)
+				mustDo(t, err)
+				judge("at a start", got, err)
+			}
+			_ = os.Rename(filepath.Join(dir, "damaged-snapshot-"+harmed.ID), home) // if it was set aside
+		}
+		must(file.WriteAt(sound, 0))(t)
+		mustDo(t, file.Close())
+	}
+}
+
+// Raft sorts and reaps snapshots by meta.json, where the damaged one stays the newest.
+func TestRunningMemberReplacesASnapshotThatClaimsTooMuch(t *testing.T) {
+	for _, field := range []string{`"Index":`, `"Term":`} {
+		dir := t.TempDir()
+		member := startNode(t, 1, dir, porttest.Address(t))
+		mustDo(t, member.Bootstrap([]Member{member.member}))
+		member.Campaign()
+		eventually(t, "it leads", member.Leading)
+		propose := func() {
+			_, _, err := member.Propose(t.Context(), []byte("an entry"))
+			mustDo(t, err)
+		}
+		propose()
+		mustDo(t, member.Snapshot())
+		propose()
+		harmed := must(member.snapshots.List())(t)[0].ID
+		path := filepath.Join(dir, snapshotsName, harmed, "meta.json")
+		changed := strings.Replace(string(must(os.ReadFile(path))(t)), field, field+"9", 1)
+		mustDo(t, os.WriteFile(path, []byte(changed), 0o600))
+		member.Mend()
+		if err := member.Damage(); err != nil {
+			t.Errorf("with another %s the member says %v", field, err)
+		}
+		propose()
+		mustDo(t, member.Close())
+
+		cfg := member.cfg
+		cfg.Existing, cfg.Machine, cfg.Streams = true, newCounter(), listenAnywhere(t)
+		again := must(Open(cfg))(t)
+		held := newCounter()
+		mustDo(t, again.Replay(held))
+		mustDo(t, again.Close())
+		if len(held.data) != 3 {
+			t.Errorf("with another %s the next start has %d entries, expected 3", field, len(held.data))
+		}
+		if _, err := os.Stat(filepath.Join(dir, "damaged-snapshot-"+harmed)); err != nil {
+			t.Errorf("with another %s the snapshot was not set aside: %v", field, err)
 		}
 	}
 }

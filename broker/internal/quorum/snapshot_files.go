@@ -94,16 +94,11 @@ func findSnapshots(dir string) ([]snapshotName, error) {
 	return found, err
 }
 
-var errMetaDamaged = errors.New("its meta.json is damaged, or gives another size than state.bin has")
+var errMetaDamaged = errors.New("its meta.json is damaged")
 
-// readMeta reads a snapshot's meta.json, and compares it with the directory's name and the size of the content.
+// readMeta reads a snapshot's meta.json, and compares it with the directory's name.
 func readMeta(dir, id string) (*raft.SnapshotMeta, error) {
-	home := filepath.Join(dir, snapshotsName, id)
-	text, err := os.ReadFile(filepath.Join(home, "meta.json"))
-	if err != nil {
-		return nil, err
-	}
-	content, err := os.Stat(filepath.Join(home, "state.bin"))
+	text, err := os.ReadFile(filepath.Join(dir, snapshotsName, id, "meta.json"))
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +106,7 @@ func readMeta(dir, id string) (*raft.SnapshotMeta, error) {
 	isJSON := json.Unmarshal(text, &meta) == nil
 	fitsName := meta.ID == id && strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))
 	// Raft writes version 1 alone. With version 0 it would read the members from another field.
-	if !isJSON || !fitsName || meta.Version != 1 || meta.Size != content.Size() {
+	if !isJSON || !fitsName || meta.Version != 1 {
 		return nil, errMetaDamaged
 	}
 	return &meta, nil
@@ -122,11 +117,15 @@ func checkSnapshot(dir string, snapshots raft.SnapshotStore, id string) error {
 	if _, err := readMeta(dir, id); err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
-	_, content, err := snapshots.Open(id) // It compares the checksum.
+	meta, content, err := snapshots.Open(id) // It compares the checksum.
 	if err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
-	return content.Close()
+	size, err := io.Copy(io.Discard, content)
+	if err == nil && size != meta.Size {
+		err = fmt.Errorf("snapshot %s: %w", id, errMetaDamaged)
+	}
+	return errors.Join(err, content.Close())
 }
 
 // setDamagedAside moves snapshots that cannot be read out of raft's way, if an older one and the log hold all that they
@@ -138,15 +137,12 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 	var needed uint64 // the index of the newest snapshot that cannot be read
-	damaged := map[string]error{}
+	var damaged, older []string
 	var causes string
 	var ofDisk error
 	for _, one := range found {
 		if sound > 0 {
-			// Nothing needs an older snapshot, but raft chooses by meta.json which ones to remove.
-			if _, err := readMeta(dir, one.id); errors.Is(err, errMetaDamaged) {
-				damaged[one.id] = err
-			}
+			older = append(older, one.id)
 			continue
 		}
 		if err = checkSnapshot(dir, snapshots, one.id); err == nil {
@@ -158,7 +154,7 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		} else if !errors.Is(asLoss(err), ErrStateLost) {
 			return 0, err
 		}
-		damaged[one.id] = err
+		damaged = append(damaged, one.id)
 		causes += "; " + err.Error()
 		needed = max(needed, one.index)
 	}
@@ -166,12 +162,28 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		const gap = "%w: no snapshot that can be read has the entries from %d on, and the log has %d to %d%s"
 		return 0, fmt.Errorf(gap, cmp.Or(ofDisk, ErrStateLost), sound+1, first, last, causes)
 	}
-	for id, reason := range damaged {
-		aside := filepath.Join(dir, "damaged-snapshot-"+id)
-		if err := os.Rename(filepath.Join(dir, snapshotsName, id), aside); err != nil {
+	for _, id := range damaged {
+		if err := setAside(dir, id, log); err != nil {
 			return 0, fmt.Errorf("set a damaged snapshot aside: %w", err)
 		}
-		log.Warn("damaged metadata snapshot was set aside; no entry is lost", "path", aside, "reason", reason.Error())
+	}
+	// Nothing needs an older snapshot, but raft chooses by meta.json which ones to remove.
+	for _, id := range older {
+		if _, err := readMeta(dir, id); !errors.Is(err, errMetaDamaged) {
+			continue
+		}
+		if err := setAside(dir, id, log); err != nil {
+			log.Warn("damaged metadata snapshot cannot be set aside; no entry is lost", "error", err)
+		}
 	}
 	return sound, nil
+}
+
+func setAside(dir, id string, log *slog.Logger) error {
+	aside := filepath.Join(dir, "damaged-snapshot-"+id)
+	if err := os.Rename(filepath.Join(dir, snapshotsName, id), aside); err != nil {
+		return err
+	}
+	log.Warn("damaged metadata snapshot was set aside; no entry is lost", "path", aside)
+	return nil
 }

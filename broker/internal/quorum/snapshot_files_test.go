@@ -167,3 +167,25 @@ func TestRunningMemberReplacesASnapshotThatClaimsTooMuch(t *testing.T) {
 		}
 	}
 }
+
+// Were it left out, whoever reads the list would take the snapshot before it and not know.
+func TestSnapshotWithDamagedContentStaysListed(t *testing.T) {
+	for name, harm := range harms {
+		dir, newest := installedTwice(t)
+		files := recentSnapshots{dir: dir} // as for a member that started before it had either snapshot
+		mustDo(t, harm(filepath.Join(newest, "state.bin")))
+		if got := must(files.List())(t)[0].ID; got != filepath.Base(newest) {
+			t.Errorf("with state.bin %s the newest snapshot is %s, expected %s", name, got, filepath.Base(newest))
+		}
+	}
+}
+
+func TestOlderSnapshotThatCannotBeSetAsideStopsNoStart(t *testing.T) {
+	dir, _ := installedTwice(t)
+	older := must(findSnapshots(dir))(t)[1].id
+	mustDo(t, os.Truncate(filepath.Join(dir, snapshotsName, older, "meta.json"), 0))
+	mustDo(t, os.WriteFile(filepath.Join(dir, "damaged-snapshot-"+older), nil, 0o600))
+	log, _, err := openOnDisk(dir, slog.New(slog.DiscardHandler))
+	mustDo(t, err)
+	mustDo(t, log.Close())
+}

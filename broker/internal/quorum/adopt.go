@@ -140,7 +140,7 @@ func checkReached(log raft.LogStore, snapshots raft.SnapshotStore, offered raft.
 // removeOtherSnapshots leaves a start no snapshot to fall back on but one.
 func removeOtherSnapshots(dir string, snapshots raft.SnapshotStore, kept string) error {
 	// Raft orders the snapshots of one index by the wall clock, and may have removed the new one as the oldest.
-	if err := checkSnapshot(dir, snapshots, kept); err != nil {
+	if err := checkSnapshot(snapshots, kept); err != nil {
 		return err
 	}
 	parent := filepath.Join(dir, snapshotsName)

@@ -105,7 +105,7 @@ func (q *Quorum) checkNewestSnapshot() error {
 			return err
 		}
 	}
-	if err := checkSnapshot(q.cfg.Dir, files, listed[0].ID); err != nil {
+	if err := checkSnapshot(files, listed[0].ID); err != nil {
 		return err
 	}
 	q.noted = noted

@@ -27,8 +27,9 @@ func openSnapshots(dir string, s *store, log *slog.Logger) (raft.SnapshotStore, 
 	if err != nil {
 		return nil, err
 	}
-	sound, err := setDamagedAside(dir, s, files, log)
-	return recentSnapshots{files, dir, sound}, err
+	snapshots := recentSnapshots{SnapshotStore: files, dir: dir}
+	snapshots.indexMin, err = setDamagedAside(dir, s, snapshots, log)
+	return snapshots, err
 }
 
 // recentSnapshots lets nothing fall back on a snapshot before an index.
@@ -46,7 +47,11 @@ func (r recentSnapshots) List() ([]*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	var listed []*raft.SnapshotMeta
+	needed := r.indexMin
 	for _, one := range found {
+		if len(listed) == 0 {
+			needed = max(needed, one.index)
+		}
 		if meta, err := readMeta(r.dir, one.id); err == nil {
 			listed = append(listed, meta)
 		}
@@ -55,20 +60,30 @@ func (r recentSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	if len(listed) > 0 {
 		newest = listed[0].Index
 	}
-	if newest < r.indexMin {
-		return nil, fmt.Errorf("the snapshot at entry %d cannot be read", r.indexMin)
+	if newest < needed {
+		return nil, fmt.Errorf("the snapshot at entry %d cannot be read", needed)
 	}
 	return listed, nil
 }
 
-// Open implements raft.SnapshotStore.
+// Open implements raft.SnapshotStore. It gives a snapshot as it was written, or none.
 func (r recentSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, content, err := r.SnapshotStore.Open(id)
-	if err == nil && meta.Index < r.indexMin {
-		_ = content.Close()
+	meta, err := readMeta(r.dir, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if meta.Index < r.indexMin {
 		return nil, nil, fmt.Errorf("the snapshot ends at entry %d, expected %d at least", meta.Index, r.indexMin)
 	}
-	return meta, content, err
+	state, err := os.Stat(filepath.Join(r.dir, snapshotsName, id, "state.bin"))
+	if err != nil {
+		return nil, nil, err
+	}
+	// A follower takes as many bytes as meta.json names, and stores them under a checksum of its own.
+	if state.Size() != meta.Size {
+		return nil, nil, fmt.Errorf("its state.bin has %d bytes, expected %d", state.Size(), meta.Size)
+	}
+	return r.SnapshotStore.Open(id) // It compares the checksum.
 }
 
 // snapshotName is what a snapshot's directory tells without any of its files.
@@ -112,20 +127,13 @@ func readMeta(dir, id string) (*raft.SnapshotMeta, error) {
 	return &meta, nil
 }
 
-// checkSnapshot reads a snapshot whole.
-func checkSnapshot(dir string, snapshots raft.SnapshotStore, id string) error {
-	if _, err := readMeta(dir, id); err != nil {
-		return fmt.Errorf("snapshot %s: %w", id, err)
-	}
-	meta, content, err := snapshots.Open(id) // It compares the checksum.
+// checkSnapshot reads a snapshot whole, as opening it does.
+func checkSnapshot(snapshots raft.SnapshotStore, id string) error {
+	_, content, err := snapshots.Open(id)
 	if err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
-	size, err := io.Copy(io.Discard, content)
-	if err == nil && size != meta.Size {
-		err = fmt.Errorf("snapshot %s: %w", id, errMetaDamaged)
-	}
-	return errors.Join(err, content.Close())
+	return content.Close()
 }
 
 // setDamagedAside moves snapshots that cannot be read out of raft's way, if an older one and the log hold all that they
@@ -137,7 +145,8 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 	var needed uint64 // the index of the newest snapshot that cannot be read
-	var damaged, older []string
+	var older []string
+	damaged := map[string]error{}
 	var causes string
 	var ofDisk error
 	for _, one := range found {
@@ -145,7 +154,7 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 			older = append(older, one.id)
 			continue
 		}
-		if err = checkSnapshot(dir, snapshots, one.id); err == nil {
+		if err = checkSnapshot(snapshots, one.id); err == nil {
 			sound = one.index
 			continue
 		}
@@ -154,7 +163,7 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		} else if !errors.Is(asLoss(err), ErrStateLost) {
 			return 0, err
 		}
-		damaged = append(damaged, one.id)
+		damaged[one.id] = err
 		causes += "; " + err.Error()
 		needed = max(needed, one.index)
 	}
@@ -162,8 +171,8 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		const gap = "%w: no snapshot that can be read has the entries from %d on, and the log has %d to %d%s"
 		return 0, fmt.Errorf(gap, cmp.Or(ofDisk, ErrStateLost), sound+1, first, last, causes)
 	}
-	for _, id := range damaged {
-		if err := setAside(dir, id, log); err != nil {
+	for id, cause := range damaged {
+		if err := setAside(dir, id, cause, log); err != nil {
 			return 0, fmt.Errorf("set a damaged snapshot aside: %w", err)
 		}
 	}
@@ -172,18 +181,18 @@ func setDamagedAside(dir string, s *store, snapshots raft.SnapshotStore, log *sl
 		if _, err := readMeta(dir, id); !errors.Is(err, errMetaDamaged) {
 			continue
 		}
-		if err := setAside(dir, id, log); err != nil {
+		if err := setAside(dir, id, errMetaDamaged, log); err != nil {
 			log.Warn("damaged metadata snapshot cannot be set aside; no entry is lost", "error", err)
 		}
 	}
 	return sound, nil
 }
 
-func setAside(dir, id string, log *slog.Logger) error {
+func setAside(dir, id string, cause error, log *slog.Logger) error {
 	aside := filepath.Join(dir, "damaged-snapshot-"+id)
 	if err := os.Rename(filepath.Join(dir, snapshotsName, id), aside); err != nil {
 		return err
 	}
-	log.Warn("damaged metadata snapshot was set aside; no entry is lost", "path", aside)
+	log.Warn("damaged metadata snapshot was set aside; no entry is lost", "path", aside, "reason", cause.Error())
 	return nil
 }

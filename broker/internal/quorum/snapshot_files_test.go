@@ -57,7 +57,7 @@ func TestMemberNeverFallsBackOnAnOlderSnapshotWithoutALog(t *testing.T) {
 					t.Error("the list lacks the newest snapshot")
 				}
 				for _, meta := range listed {
-					if checkSnapshot(dir, files, meta.ID) == nil {
+					if checkSnapshot(files, meta.ID) == nil {
 						t.Errorf("raft would restore the snapshot at entry %d", meta.Index)
 					}
 				}
@@ -94,7 +94,11 @@ func TestNoFlippedBitPassesOneSnapshotOffAsAnother(t *testing.T) {
 		if err != nil {
 			return "", err
 		}
-		return place(listed[0]), checkSnapshot(dir, files, listed[0].ID)
+		meta, content, err := files.Open(listed[0].ID)
+		if err != nil {
+			return "", err
+		}
+		return place(meta), content.Close()
 	}
 	for age, harmed := range written {
 		home := filepath.Join(dir, snapshotsName, harmed.ID)
@@ -169,13 +173,15 @@ func TestRunningMemberReplacesASnapshotThatClaimsTooMuch(t *testing.T) {
 }
 
 // Were it left out, whoever reads the list would take the snapshot before it and not know.
-func TestSnapshotWithDamagedContentStaysListed(t *testing.T) {
-	for name, harm := range harms {
-		dir, newest := installedTwice(t)
-		files := recentSnapshots{dir: dir} // as for a member that started before it had either snapshot
-		mustDo(t, harm(filepath.Join(newest, "state.bin")))
-		if got := must(files.List())(t)[0].ID; got != filepath.Base(newest) {
-			t.Errorf("with state.bin %s the newest snapshot is %s, expected %s", name, got, filepath.Base(newest))
+func TestDamagedNewestSnapshotIsNeverLeftOutInSilence(t *testing.T) {
+	for _, file := range []string{"meta.json", "state.bin"} {
+		for name, harm := range harms {
+			dir, newest := installedTwice(t)
+			files := recentSnapshots{dir: dir} // as for a member that started before it had either snapshot
+			mustDo(t, harm(filepath.Join(newest, file)))
+			if listed, err := files.List(); err == nil && listed[0].ID != filepath.Base(newest) {
+				t.Errorf("with %s %s the newest snapshot is %s, expected %s", file, name, listed[0].ID, newest)
+			}
 		}
 	}
 }

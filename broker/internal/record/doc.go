@@ -20,6 +20,7 @@
 //	restored.go  which batches of a backup may come back
 //	rules.go     Rules: what a topic's settings ask of batches
 //	filter.go    Filter and NewGap: what compaction leaves of a batch
+//	rebase.go    Rebase: a batch that begins at a later offset
 //	decode.go    Decode: the records inside, for tools and tests
 //	each.go      Each: the keys and values of a batch, without keeping any
 //	walk.go      Walk and View: the records inside, one at a time and in place

@@ -46,8 +46,10 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 		if h.NextOffset() <= end {
 			continue
 		}
-		// Compaction joins batches that it has emptied, so the standby may end inside a gap.
-		if h.BaseOffset < out.next && !h.Empty() {
+		// Compaction joins batches that it has emptied, so the standby may end inside a gap. It may also end at the
+		// source's log start, which a deletion can put inside any batch.
+		endsInside := h.BaseOffset < out.next
+		if endsInside && !h.Empty() && out.next > got.start {
 			return out, fmt.Errorf("the source has a batch with the offsets %d to %d, and the standby ends at %d", h.BaseOffset, h.LastOffset(), out.next)
 		}
 		if h.LastOffset()-end >= record.GapMax { // more than one append may cover
@@ -72,6 +74,11 @@ func arrive(end model.Offset, got fetched, r rules) (arrival, error) {
 			isLeft := func(k record.Keyed) bool { return k.Offset >= got.start }
 			if left, err := record.Filter(kept, unpackedMax, isLeft); err == nil {
 				kept = left
+			}
+		}
+		if endsInside {
+			if kept, err = record.Rebase(kept, out.next, unpackedMax); err != nil {
+				return out, err
 			}
 		}
 		if r.keys != nil {

@@ -87,6 +87,7 @@ type promotion struct {
 
 // run returns how far the standby was when it was promoted.
 func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbyStatus, error) {
+	began := time.Now()
 	status := p.backend.StandbyStatus(ctx, p.topic)
 	var err error
 	switch {
@@ -98,7 +99,7 @@ func (p *promotion) run(ctx context.Context, force, acceptsLoss bool) (StandbySt
 			}
 		}
 	case force:
-		status, err = p.catchUp(ctx, status)
+		status, err = p.catchUp(ctx, status, began)
 	default:
 		err = judgeLoss(p.topic, status)
 	}
@@ -139,22 +140,19 @@ func (p *promotion) carryGroups(ctx context.Context) error {
 }
 
 // catchUp waits until a source that is not lost takes no records, and the standby has all of its records and positions.
-func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyStatus, error) {
-	for deadline := time.Now().Add(catchUpWait); isAlive(status); {
+func (p *promotion) catchUp(ctx context.Context, status StandbyStatus, began time.Time) (StandbyStatus, error) {
+	deadline := time.Now().Add(catchUpWait)
+	status, err := p.learnFate(ctx, status, began)
+	if err != nil {
+		return status, err
+	}
+	for isAlive(status) {
 		before := status
-		if err := sleep.For(ctx, quietFor); err != nil {
-			return status, err
+		if status, err = p.lookAgain(ctx); err != nil {
+			return before, err
 		}
-		t, err := p.reload()
-		if err != nil {
-			return status, err
-		}
-		if t.ID != p.topic.ID {
-			return status, refusal.New(refusal.TopicNotFound, t.Name, "the standby was deleted meanwhile",
-				"see `topics list`").Then(refusal.ListTopics)
-		}
-		p.topic = t
-		if status = p.backend.StandbyStatus(ctx, t); !isAlive(status) {
+		t := p.topic
+		if !isAlive(status) {
 			// A planned change must not turn into a failover by itself: the source may only be slow.
 			return status, refusal.New(refusal.NotInSync, t.Name,
 				fmt.Sprintf("%s has stopped answering, so the standby may lack records", t.Follows),
@@ -174,6 +172,34 @@ func (p *promotion) catchUp(ctx context.Context, status StandbyStatus) (StandbyS
 		}
 	}
 	return status, nil
+}
+
+// learnFate waits until a source that has been silent since began either answers or counts as lost. The leaders may
+// know that already.
+func (p *promotion) learnFate(ctx context.Context, status StandbyStatus, began time.Time) (_ StandbyStatus, err error) {
+	for !isAlive(status) && judgeLoss(p.topic, status) != nil && time.Since(began) < sourceAliveFor {
+		if status, err = p.lookAgain(ctx); err != nil {
+			break
+		}
+	}
+	return status, err
+}
+
+// lookAgain returns the status after quietFor.
+func (p *promotion) lookAgain(ctx context.Context) (StandbyStatus, error) {
+	if err := sleep.For(ctx, quietFor); err != nil {
+		return StandbyStatus{}, err
+	}
+	t, err := p.reload()
+	if err != nil {
+		return StandbyStatus{}, err
+	}
+	if t.ID != p.topic.ID {
+		return StandbyStatus{}, refusal.New(refusal.TopicNotFound, t.Name, "the standby was deleted meanwhile",
+			"see `topics list`").Then(refusal.ListTopics)
+	}
+	p.topic = t
+	return p.backend.StandbyStatus(ctx, t), nil
 }
 
 // isAlive reports that the source is not known to be lost. The leaders may reach it while this node does not.

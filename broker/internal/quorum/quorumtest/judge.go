@@ -5,6 +5,7 @@ package quorumtest
 import (
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"sync"
 
@@ -55,6 +56,13 @@ type claim struct{ member, value string }
 // NewJudge returns a judge that calls fail for each violation, on a goroutine of the member that showed it.
 func NewJudge(fail func(rule, detail string)) *Judge {
 	return &Judge{fail: fail, first: map[subject]claim{}}
+}
+
+// Clone returns a judge that knows what this one does now, and none of what it learns later.
+func (j *Judge) Clone() *Judge {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return &Judge{fail: j.fail, first: maps.Clone(j.first)}
 }
 
 // Witness reports one process of a member to a Judge. It is for quorum.Config.Witness.

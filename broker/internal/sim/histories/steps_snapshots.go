@@ -23,6 +23,8 @@ type snapshot struct {
 	restores []func() error
 	store    *realnode.Store
 	topics   []*topic
+
+	restoreJudges func()
 }
 
 func snapshotAll(h *history, s *site) bool {
@@ -34,7 +36,7 @@ func snapshotAll(h *history, s *site) bool {
 		h.whileStopped(s, func() {
 			s.snapshot = &snapshot{
 				machines: slices.Clone(s.machines), store: s.store, topics: xslices.Map(s.topics, (*topic).clone),
-				restores: xslices.Map(s.machines, (*machine).Snapshot),
+				restores: xslices.Map(s.machines, (*machine).Snapshot), restoreJudges: s.SnapshotJudges(),
 			}
 		})
 	})
@@ -74,7 +76,7 @@ func restoreAll(h *history, s *site) bool {
 					h.failf(s, "runs", "restore a snapshot: %v", err)
 				}
 			}
-			s.ForgetMetadataLog()
+			s.snapshot.restoreJudges()
 			rollBack := func(then *topic) *topic { return rolledBack(then, s.topic(then.id)) }
 			s.topics = xslices.Map(s.snapshot.topics, rollBack)
 		})

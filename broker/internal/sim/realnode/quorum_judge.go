@@ -54,11 +54,20 @@ func (c *cluster) judgeOf(dir string) *quorumtest.Judge {
 	return c.judges[dir]
 }
 
-// ForgetMetadataLog is called when all machines are off and get older disks, so that terms and indexes are used again.
-func (c Cluster) ForgetMetadataLog() {
+// SnapshotJudges goes with a snapshot of all disks. Call restore when the disks are put back: later terms and indexes
+// are then used again, while the entries on those disks keep their writers. All machines must be off both times.
+func (c Cluster) SnapshotJudges() (restore func()) {
 	c.cluster.mu.Lock()
 	defer c.cluster.mu.Unlock()
-	c.cluster.judges = nil
+	saved := map[string]*quorumtest.Judge{}
+	for dir, judge := range c.cluster.judges {
+		saved[dir] = judge.Clone()
+	}
+	return func() {
+		c.cluster.mu.Lock()
+		defer c.cluster.mu.Unlock()
+		c.cluster.judges = saved
+	}
 }
 
 // witness leaves out what a process does after its power is cut. A sole voter still commits then, to a disk that nobody

@@ -78,7 +78,7 @@ func (h *history) checkTopic(s *site, t *topic, done map[*topic]bool) {
 // waitForStandby waits until a standby has what its source has.
 func (h *history) waitForStandby(s *site, t *topic) {
 	source := t.source()
-	if t.follows.isDetached || t.follows.isHeldBack {
+	if source == nil || t.follows.isDetached || t.follows.isHeldBack {
 		return
 	}
 	h.copyFromSource(t)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ister-mq/ister/admin/adminv1"
 	"github.com/ister-mq/ister/broker/internal/model"
@@ -161,22 +162,20 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 	}
 	h.hushed(func() {
 		o = run(i.words...)
+		ended := time.Now()
+		if t.follows == nil {
+			return // An earlier promotion has taken effect meanwhile.
+		}
 		if actual := s.Image().Topics.Get(t.id); actual == nil || actual.Follows != nil {
+			t.follows.mayBePromoted = t.follows.mayBePromoted || o.isUncertain()
 			return
 		}
-		h.within(readyBound, func() string { // A leader copies until it has learnt of the promotion.
-			return lacking(!slices.ContainsFunc(s.up(), func(m *machine) bool {
-				if n := m.Node(); n != nil {
-					known := n.Image().Topics.Get(t.id)
-					return known != nil && known.Follows != nil
-				}
-				return false
-			}))
-		})
+		t.follows.mayBePromoted = false // The model is changed here, not by reconcile.
+		h.within(readyBound, func() string { return lacking(!s.mayCopyTo(t)) })
 		h.copyFromSource(t)
 		if i.isSet("force") && !i.isSet("accept-data-loss") && o.isDone() {
 			// A source of which no partition answers is lost, and --force then promotes what there is.
-			answers := func(p partition) bool { return p.topic == t.source() && p.leader() != nil }
+			answers := func(p partition) bool { return t.countsAsAlive(p, ended) }
 			h.reconcile(t.follows.site)
 			if slices.ContainsFunc(t.follows.site.partitions(), answers) {
 				h.requireSource(t)
@@ -186,6 +185,34 @@ func promotes(h *history, s *site, i invocation, run func(...string) outcome) (o
 		t.isWarned = t.isWarned || strings.Contains(o.stdout+o.stderr, "schema")
 	})
 	return o
+}
+
+// mayCopyTo reports that a broker takes a topic for a standby. A leader copies until it has learnt of the promotion.
+func (s *site) mayCopyTo(t *topic) bool {
+	return slices.ContainsFunc(s.up(), func(m *machine) bool {
+		if n := m.Node(); n != nil {
+			known := n.Image().Topics.Get(t.id)
+			return known != nil && known.Follows != nil
+		}
+		return false
+	})
+}
+
+const (
+	// lostAfter is how long a source must be silent to count as lost, as the manual says.
+	lostAfter = 5 * time.Second
+	// heardWithin is how long before its port is blocked a source has last answered a standby.
+	heardWithin = time.Second
+)
+
+// countsAsAlive reports that a partition is of a standby's source, which must not be taken for lost at a time.
+func (t *topic) countsAsAlive(p partition, at time.Time) bool {
+	leader := p.leader()
+	if p.topic != t.source() || leader == nil {
+		return false
+	}
+	isCutOff := t.follows.seeds != nil && leader.isBlocked
+	return !isCutOff || at.Sub(t.follows.since) < lostAfter || at.Sub(leader.blockedAt) < lostAfter-heardWithin
 }
 
 func movesGroup(h *history, s *site, i invocation, run func(...string) outcome) (o outcome) {

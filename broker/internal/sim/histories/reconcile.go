@@ -73,6 +73,9 @@ func (h *history) reconcileTopic(s *site, im *metadata.Image, actual *metadata.T
 	t.wasStandby = t.wasStandby || t.follows != nil
 	t.touched[limits] = h.has(limits)
 	h.copyFromSource(t)
+	if t.follows != nil && t.follows.mayBePromoted && actual.Follows == nil && !s.mayCopyTo(t) {
+		t.follows, t.isWarned = nil, true // Its answer may have spoken of schemas.
+	}
 	if t.isTiered && !actual.Tiered() {
 		t.untieredAt = time.Now()
 	}

@@ -1,6 +1,8 @@
 package histories
 
 import (
+	"time"
+
 	"github.com/ister-mq/ister/broker/internal/sim/realnode"
 	"github.com/ister-mq/ister/internal/leaf/xslices"
 )
@@ -51,7 +53,7 @@ func blockPort(h *history, s *site) bool {
 	}
 	s.touch(firewalls)
 	h.stage.Sayf("operator: the Kafka port of %v is blocked", m)
-	m.isBlocked = true
+	m.isBlocked, m.blockedAt = true, time.Now()
 	s.outages = append(s.outages, m.BlockKafkaPort(), func() { m.isBlocked = false })
 	return true
 }

@@ -13,6 +13,10 @@ const (
 	// catchUp is how much unused time of a link may be made up for. It keeps the rate exact when this process or a
 	// sender wakes late.
 	catchUp = 250 * time.Millisecond
+	// A link does that at up to peakPercent of its rate, apart from peakSlack. Otherwise one with little room would seem
+	// many times as fast as a full one, and leaders would take the broker behind the full one for sick.
+	peakPercent = 150
+	peakSlack   = 5 * time.Millisecond
 	// A piece of up to packetBytes overtakes the queue, as under fair queueing, and is paid for by those behind it.
 	// It does so only while the queue is shorter than overtakenMax, so that small pieces keep the rate too.
 	packetBytes  = 1500
@@ -27,6 +31,11 @@ type bandwidth struct {
 	mu             sync.Mutex
 	bytesPerSecond int64                // guarded by mu; 0: no bound
 	freeAt         map[string]time.Time // guarded by mu: when the link to an end has carried all that it was given
+	peakAt         map[string]time.Time // guarded by mu: the same at its peak rate
+}
+
+func newBandwidth(bytesPerSecond int64) *bandwidth {
+	return &bandwidth{bytesPerSecond: bytesPerSecond, freeAt: map[string]time.Time{}, peakAt: map[string]time.Time{}}
 }
 
 func (b *bandwidth) setRate(bytesPerSecond int64) {
@@ -42,16 +51,13 @@ func (b *bandwidth) book(end string, bytes int, now time.Time) time.Time {
 	if b.bytesPerSecond == 0 {
 		return now
 	}
-	begins := b.freeAt[end]
-	if earliest := now.Add(-catchUp); begins.Before(earliest) {
-		begins = earliest
-	}
-	ends := begins.Add(time.Duration(bytes) * time.Second / time.Duration(b.bytesPerSecond))
-	b.freeAt[end] = ends
+	takes := time.Duration(bytes) * time.Second / time.Duration(b.bytesPerSecond)
+	b.freeAt[end] = later(b.freeAt[end], now.Add(-catchUp)).Add(takes)
 	if bytes <= packetBytes {
-		return ends.Add(-overtakenMax)
+		return b.freeAt[end].Add(-overtakenMax)
 	}
-	return ends
+	b.peakAt[end] = later(b.peakAt[end], now.Add(-peakSlack)).Add(takes * 100 / peakPercent)
+	return later(b.freeAt[end], b.peakAt[end])
 }
 
 // narrow returns conn with its writes bounded by the link to an end, after so many free bytes. An end without a name
@@ -119,7 +125,7 @@ func (c *cluster) limitLinks(received, both int64) {
 
 // frontAll leads brokers and Kafka clients through proxies that share each broker's link.
 func (c *cluster) frontAll() {
-	received := &bandwidth{freeAt: map[string]time.Time{}}
+	received := newBandwidth(0)
 	both := newDuplex(0)
 	c.links.bandwidth, c.clients.bandwidth = received, received
 	c.links.duplex, c.clients.duplex = both, both

@@ -25,7 +25,7 @@ func TestConnectionsShareTheLinkOfTheirEnd(t *testing.T) {
 		{[]string{""}, 10_000, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &bandwidth{bytesPerSecond: 100_000, freeAt: map[string]time.Time{}}
+			b := newBandwidth(100_000)
 			began := time.Now()
 			var writers sync.WaitGroup
 			for _, end := range one.ends {
@@ -43,5 +43,24 @@ func TestConnectionsShareTheLinkOfTheirEnd(t *testing.T) {
 				t.Errorf("%+v: took %s", one, took)
 			}
 		})
+	}
+}
+
+// Brokers compare how fast their followers take a response. An idle link must not look many times as fast as a full one.
+func TestIdleLinkIsLittleFasterThanItsRate(t *testing.T) {
+	const rate, piece = 2_000_000, 16_000
+	for _, idle := range []time.Duration{0, catchUp / 2, catchUp, time.Minute} {
+		for _, pieces := range []int{8, 16, 64} {
+			now := time.Now()
+			b := newBandwidth(rate)
+			began := later(now, b.book("b1", piece, now)).Add(idle)
+			now = began
+			for range pieces {
+				now = later(now, b.book("b1", piece, now))
+			}
+			if speed := float64(pieces*piece) / now.Sub(began).Seconds(); speed > 1.75*rate {
+				t.Errorf("after %s, %d pieces pass at %.0f bytes a second", idle, pieces, speed)
+			}
+		}
 	}
 }

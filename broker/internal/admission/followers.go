@@ -41,7 +41,7 @@ type follower struct {
 	squaredBytes, byteSeconds float64
 	speed                     int       // in bytes a second
 	measuredAt                time.Time // the end of the latest period with a response
-	// elsewhere is the bytes a second that it copies from other leaders, as it has told at toldAt.
+	// elsewhere is the bytes a second that it takes from other leaders and from producers, as it has told at toldAt.
 	elsewhere int
 	toldAt    time.Time
 
@@ -64,7 +64,7 @@ func (c *Controller) Fetched(node model.NodeID, bytes int, took time.Duration) {
 }
 
 // Doubted are the followers that producers wait for, and those that were excused lately. The caller asks them for
-// CopiesElsewhere. That begins a whole lag limit before a verdict, since the question queues on the full link.
+// TakesElsewhere. That begins a whole lag limit before a verdict, since the question queues on the full link.
 func (c *Controller) Doubted() (nodes []model.NodeID) {
 	for node, f := range c.followers {
 		isAwaited := func(g *gate) bool { return g.watch.hasStandingQueue() && g.watch.alone[node] > 0 }
@@ -76,8 +76,8 @@ func (c *Controller) Doubted() (nodes []model.NodeID) {
 	return nodes
 }
 
-// CopiesElsewhere notes the bytes a second that a follower copies from other leaders.
-func (c *Controller) CopiesElsewhere(now time.Time, node model.NodeID, bytesPerSecond int) {
+// TakesElsewhere notes the bytes a second that a follower takes from other leaders and from its own producers.
+func (c *Controller) TakesElsewhere(now time.Time, node model.NodeID, bytesPerSecond int) {
 	f := c.follower(node)
 	f.elsewhere = bytesPerSecond
 	f.toldAt = now
@@ -158,8 +158,8 @@ func (c *Controller) judgeFollower(now time.Time, facts Facts, node model.NodeID
 	}
 }
 
-// wholeSpeed is a follower's speed, or what it takes from all leaders together if that is more. A follower whose link
-// is shared by three leaders gives each a third of its speed, and is sound.
+// wholeSpeed is a follower's speed, or what it takes from all leaders and producers together if that is more. A follower
+// whose link is shared by three leaders gives each a third of its speed, and is sound.
 func (c *Controller) wholeSpeed(now time.Time, node model.NodeID) int {
 	f := c.followers[node]
 	if now.Sub(f.toldAt) > speedKeptFor {

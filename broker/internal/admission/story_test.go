@@ -17,7 +17,7 @@ import (
 //	commit n=N                         confirms the N oldest grants
 //	pass ms=N [slowest=NODE alone=PERCENT late=MS copied=KIB]   ticks, and says what the partitions wait for
 //	          [speed=MIB others=MIB]   and how fast nodes 2 and 3 take their responses
-//	          [elsewhere=MIB]          and what a follower that is asked copies from other leaders
+//	          [elsewhere=MIB]          and what a follower that is asked takes from others
 type story struct {
 	c       Controller
 	now     time.Time
@@ -111,7 +111,7 @@ func (s *story) pass(t *testing.T, d *datadriven.TestData) {
 			s.c.Fetched(3, 100, 10*time.Millisecond) // Small responses say little about a speed.
 		}
 		for _, node := range s.c.Doubted() {
-			s.c.CopiesElsewhere(s.now, node, elsewhere*mib)
+			s.c.TakesElsewhere(s.now, node, elsewhere*mib)
 		}
 		s.c.Tick(s.now, facts)
 	}

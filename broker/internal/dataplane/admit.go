@@ -41,6 +41,8 @@ type Admitter struct {
 	saturatedAt atomic.Pointer[time.Time]
 	// asked has the followers for which askInflow is under way. mu guards it.
 	asked []model.NodeID
+	// produced has a lock of its own.
+	produced inflow
 }
 
 // Admitter is what admits the bytes of producers here.

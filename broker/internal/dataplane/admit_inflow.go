@@ -13,7 +13,7 @@ import (
 )
 
 // A leader sees only its own share of a follower's link and disk. Before it takes the follower for slow, it asks what
-// the follower copies from other leaders.
+// the follower takes from other leaders and from its own producers.
 
 const (
 	// methodInflow is the peer call for that. The answer is in bytes a second.
@@ -22,7 +22,7 @@ const (
 	inflowPause = 250 * time.Millisecond
 )
 
-// inflow measures what a node copies from one leader, over the present second and the one before.
+// inflow measures what a node takes from one leader or from producers, over the present second and the one before.
 type inflow struct {
 	mu              sync.Mutex
 	began           time.Time // of the present second
@@ -54,8 +54,11 @@ func (i *inflow) advance(now time.Time) {
 	}
 }
 
+// noteProduced is told of each batch that this node has appended as the leader.
+func (a *Admitter) noteProduced(now time.Time, bytes int) { a.produced.add(now, bytes) }
+
 func (p *Plane) answerInflow(_ context.Context, from peer.Identity, _ json.RawMessage) (any, error) {
-	return p.fetchers.inflowBeside(from.Node), nil
+	return p.fetchers.inflowBeside(from.Node) + p.admitter.produced.bytesPerSecond(time.Now()), nil
 }
 
 // askInflow asks a follower, unless it is being asked. One that does not answer, as one of an earlier release, is
@@ -71,7 +74,7 @@ func (a *Admitter) askInflow(follower model.NodeID) {
 	p.start(func() {
 		var rate int
 		if p.call(p.ctx, follower, methodInflow, struct{}{}, &rate) == nil {
-			a.locked(func(c *admission.Controller) { c.CopiesElsewhere(time.Now(), follower, rate) })
+			a.locked(func(c *admission.Controller) { c.TakesElsewhere(time.Now(), follower, rate) })
 		}
 		_ = sleep.For(p.ctx, inflowPause) // It ends early only when the plane stops.
 		a.mu.Lock()

@@ -71,7 +71,7 @@
 //	admit.go          Admitter: the wait before the append
 //	admit_ledger.go   ledger: the bytes that appended batches hold until the replicas have them
 //	admit_followers.go how fast followers are, and what those outside the ISR get of a saturated leader
-//	admit_inflow.go   what a follower copies from other leaders
+//	admit_inflow.go   what a follower takes from other leaders and from producers
 //	uncommitted.go    the bounds on what a leader appends while it cannot commit
 //	gather.go         appended batches that wait for the next round
 //	cadence.go        when a round begins

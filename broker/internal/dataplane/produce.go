@@ -247,6 +247,7 @@ func (p *Plane) produceOne(call *produceCall, index int, pm *permit, patient boo
 
 	if !out.Duplicate {
 		p.metrics.ProduceBytes.Add(float64(size))
+		p.admitter.noteProduced(now, size)
 		l.meterWrite(part)
 	}
 	p.finish(finished)

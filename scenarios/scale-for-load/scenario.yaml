@@ -114,12 +114,13 @@ aspects:
         title: Write a record to each quiet topic
       - {id: quiet_written, title: Wait for those records, load.wait: {load: quiet}}
       # Each record crosses three links, so this is one and a half times what all brokers take in the end.
+      # Each producer queues 1 MiB, and a partition that changes its leader waits for that queue. So they are few.
       - load.start:
           id: busy
           topics: ${busy_topics.kafka_names}
           rate: ${1 + (params.brokers + params.add) * params.link / 2 / 16000 / params.busy}
           size: 16000
-          producers: ${(params.brokers + params.add) / 2}
+          producers: ${(params.brokers + params.add + 2) / 3}
           consume: false
         id: busy_load
         title: Offer the busy topics more than the links carry

@@ -16,13 +16,13 @@ func TestFollowerTellsAllThatItTakesBesideTheAskingLeader(t *testing.T) {
 		inVirtualTime(t, metadata.LevelNewest, 3, func(t *testing.T, c *cluster) {
 			c.send(c.topic("orders", nil, replicas...), strings.Repeat("x", size))
 			answer, err := c.nodes[1].plane.answerInflow(t.Context(), peer.Identity{Node: 1}, nil)
-			rate, _ := answer.(int)
+			rate, isRate := answer.(int)
 			least, most := 0, 0
 			if replicas[0] != 1 && model.HasNode(replicas, 2) {
 				least, most = size/2, size+1000
 			}
-			if err != nil || rate < least || rate > most {
-				t.Errorf("replicas %v: %d bytes a second, %v; expected %d to %d", replicas, rate, err, least, most)
+			if err != nil || !isRate || rate < least || rate > most {
+				t.Errorf("replicas %v: %v bytes a second, %v; expected %d to %d", replicas, answer, err, least, most)
 			}
 		})
 	}

@@ -176,10 +176,28 @@ func (h *history) askEpochs(p partition, c contents) error {
 		if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 			return err
 		}
+		// The leader's own epoch ends where its log does, as in Kafka, and a standby copies while clients are still.
+		// Once those records are committed, the caller sees that the twin is out of date, and asks again.
+		if got.EndOffset > c.end {
+			h.awaitLatest(p, got.EndOffset)
+		}
 		if got.LeaderEpoch != r.LeaderEpoch || got.EndOffset <= r.Offset || got.EndOffset > most {
 			return wrongf("OffsetForLeaderEpoch(%d) gives epoch %d and offset %d, expected an offset from %d to %d",
 				r.LeaderEpoch, got.LeaderEpoch, got.EndOffset, r.Offset+1, most)
 		}
 	}
 	return nil
+}
+
+// awaitLatest fails unless the latest offset of a partition reaches the end that its leader has given for an epoch.
+func (h *history) awaitLatest(p partition, end int64) {
+	if problem := h.within(readBound, func() string {
+		if got, err := h.listOffset(p.leader(), p, latest, false); err != nil || got < end {
+			return fmt.Sprintf("%d (error: %v)", got, err)
+		}
+		return ""
+	}); problem != "" {
+		h.failf(p.site, "twin-equal", "OffsetForLeaderEpoch gives offset %d for %v, whose latest offset after %v is %s",
+			end, p, readBound, problem)
+	}
 }

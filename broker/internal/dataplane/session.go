@@ -61,7 +61,8 @@ type follow struct {
 	queued  bool
 	// readUntil is how long consumers may read from the follower, in Unix nanoseconds; 0: none do.
 	readUntil atomic.Int64
-	// isAwaited asks for a response although there is no news: a read waits for the request after it.
+	// isAwaited asks for a response although there is no news: a read waits for the request after it, or the follower
+	// has ignored the log start.
 	isAwaited atomic.Bool
 	// ahead: the follower knows newer metadata than this node. It is answered when
 	// the image is here. Guarded by local.mu.

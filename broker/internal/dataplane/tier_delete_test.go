@@ -2,9 +2,11 @@ package dataplane
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,12 +23,17 @@ type watchedStore struct {
 	objectstore.Store
 	mu       sync.Mutex // guards listings
 	listings map[string]int
+
+	failsListings atomic.Bool
 }
 
 func (s *watchedStore) List(ctx context.Context, prefix string) ([]objectstore.Object, error) {
 	s.mu.Lock()
 	s.listings[prefix]++
 	s.mu.Unlock()
+	if s.failsListings.Load() {
+		return nil, errors.New("the store lists nothing")
+	}
 	return s.Store.List(ctx, prefix)
 }
 

@@ -70,7 +70,7 @@ func (nt *nodeTier) agreeLoop() {
 	}
 }
 
-// agreeOnStarts returns the replicas that start no earlier than any follower in the ISR.
+// agreeOnStarts returns the replicas whose log start holds whichever replica leads next.
 func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map[*local]agreement) (done []*local) {
 	locals := slices.SortedFunc(maps.Keys(due), func(a, b *local) int { return a.id.Compare(b.id) })
 	asked := map[model.NodeID][]model.Partition{}
@@ -96,6 +96,12 @@ func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map
 			}
 		}
 	}
+	// All followers are told first, since a deletion below can wait seconds for a silent one.
+	for _, l := range locals {
+		if l.repeatStart() {
+			isOpen[l.id] = true
+		}
+	}
 	isDone := make([]bool, len(locals))
 	forEach(openParallel, len(locals), func(i int) {
 		l := locals[i]
@@ -104,7 +110,7 @@ func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map
 		// The leader's own log start matters if tiering is on again and the remote log (the head) begins earlier.
 		latest := max(starts[l.id], l.startToShare())
 		isBehind := log != nil && latest > earliest(log.LogStart(), l.head())
-		if isBehind && nt.host.DeleteBefore(l.id, due[l].epoch, latest) != nil {
+		if (isBehind || l.isAheadAt(latest)) && nt.host.DeleteBefore(l.id, due[l].epoch, latest) != nil {
 			isDone[i] = false
 		}
 	})
@@ -114,6 +120,37 @@ func (nt *nodeTier) agreeOnStarts(im *metadata.Image, self model.NodeID, due map
 		}
 	}
 	return done
+}
+
+// repeatStart tells the log start again to the followers that start earlier, and reports whether there are any. They
+// ignore it for as long as their image has a head, and an idle follower does not ask again.
+func (l *local) repeatStart() (isRepeated bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.serving(model.NoEpoch) != nil || l.head() != nil {
+		return false
+	}
+	for _, f := range l.follows {
+		if f.position.LogStart < l.replica.StartFor(f.position.Offset) {
+			f.isAwaited.Store(true)
+			f.session.mark(f, true)
+			isRepeated = true
+		}
+	}
+	return isRepeated
+}
+
+// isAheadAt reports that this leader's log begins at start, and that of an electable replica earlier. It is false
+// during a deletion, which already waits for those replicas.
+func (l *local) isAheadAt(start model.Offset) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.serving(model.NoEpoch) != nil || l.head() != nil || start == 0 || start != l.replica.LogStart() {
+		return false
+	}
+	_, isDeleting := l.replica.Deletion()
+	lag := l.laggards(start)
+	return !isDeleting && (lag.inSync || lag.eligible != model.NoNode)
 }
 
 // answerStarts gives the log start of each replica, or 0 where the store has the records before it.

@@ -1,6 +1,7 @@
 package realnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,11 +146,20 @@ func (a *ageing) look(topic string) (start int64, ages recordage.Ages, err error
 // from its next start.
 func (a *ageing) tolerance() (older, younger time.Duration) {
 	older, younger = 10*time.Millisecond, ageSlack // Times on disk are rounded to milliseconds.
-	for _, f := range a.load.cluster.plan.faults {
+	byStart := func(f, g fault) int { return cmp.Compare(f.at, g.at) }
+	downUntil := time.Duration(-1) // when the nodes that have crashed so far run again
+	for _, f := range slices.SortedFunc(slices.Values(a.load.cluster.plan.faults), byStart) {
+		end := f.at + f.length
 		switch f.kind.name {
 		case "clock":
 			older, younger = older+clockError, younger+f.length+ageSlack
-		case "power", "power-at-write", "power-all", "kill", "disk-full", "disk-hung", "disk-fails":
+		case "power", "power-at-write", "power-all", "kill":
+			younger, downUntil = younger+f.length+ageSlack, max(downUntil, end)
+		case "stop": // It keeps a node down that has crashed.
+			if f.at <= downUntil && end > downUntil {
+				younger, downUntil = younger+end-downUntil, end
+			}
+		case "disk-full", "disk-hung", "disk-fails":
 			younger += f.length + ageSlack
 		case "raft-write-fails":
 			younger += restartPause + ageSlack

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ister-mq/ister/broker/internal/metadata"
+	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/record"
 	"github.com/ister-mq/ister/broker/internal/segment"
 	"github.com/ister-mq/ister/broker/internal/vfs"
@@ -159,5 +161,64 @@ func TestNodeThatKnowsAnEarlierStandbyIsWaitedFor(t *testing.T) {
 		}
 		heal()
 		c.until("have all nodes know the standby", healBound, s.unknownTo)
+	})
+}
+
+func TestStopThatProlongsACrashLosesAgesToo(t *testing.T) {
+	younger := func(faults ...fault) time.Duration {
+		_, tolerance := (&ageing{load: &load{cluster: &cluster{plan: plan{faults: faults}}}}).tolerance()
+		return tolerance
+	}
+	during := func(name string, from, to time.Duration) fault {
+		return fault{kind: &kind{name: name}, at: from * time.Second, length: (to - from) * time.Second}
+	}
+	crash := during("power", 10, 20)
+	for _, c := range []struct {
+		stops []fault
+		more  time.Duration
+	}{
+		{[]fault{during("stop", 12, 18), during("stop", 21, 30), during("stop", 1, 9)}, 0},
+		{[]fault{during("stop", 15, 50)}, 30 * time.Second},
+		{[]fault{during("stop", 45, 60), during("stop", 15, 50)}, 40 * time.Second},
+	} {
+		if got := younger(append(c.stops, crash)...) - younger(crash); got != c.more {
+			t.Errorf("%v add %v to the tolerance, want %v", c.stops, got, c.more)
+		}
+	}
+}
+
+func TestUnsureHeadMayNameAManifestThatANewerOneHasReplaced(t *testing.T) {
+	const prefix = storedTopics + "id/0/"
+	head := &metadata.Head{Generation: 6, Manifest: "m/000000000006-3-x", Unsure: true}
+	for name, isReplaced := range map[string]bool{
+		prefix + "m/000000000007-3-y":            true,
+		prefix + "m/000000000006-3-y":            false,
+		storedTopics + "id/1/m/000000000007-3-y": false,
+	} {
+		objects := map[string][]byte{name: nil}
+		if got := isOutrun(objects, prefix, head); got != isReplaced {
+			t.Errorf("with %s in the store: %t, want %t", name, got, isReplaced)
+		}
+		if isOutrun(objects, prefix, &metadata.Head{Generation: head.Generation, Manifest: head.Manifest}) {
+			t.Errorf("with %s in the store, a head that is sure needs no manifest", name)
+		}
+	}
+}
+
+func TestCutReplicaWaitsForAMemberThatOnlyTheControllerReaches(t *testing.T) {
+	onCluster(t, 3, func(c *cluster) {
+		machines := c.all()
+		cut, longer := machines[0], machines[1]
+		cutID, _ := cut.running().Self()
+		longerID, _ := longer.running().Self()
+		im, p := c.image(), &metadata.Partition{ISR: []model.NodeID{longerID}, Eligible: []model.NodeID{cutID}}
+		const withoutLonger = 0b101
+		if hasAbsentMember(im, p, cut, machines, withoutLonger) {
+			t.Error("a member that the cut replica reaches counts as absent")
+		}
+		defer c.cutLinks([][2]*machine{{cut, longer}})()
+		if !hasAbsentMember(im, p, cut, machines, withoutLonger) {
+			t.Error("a member that the cut replica cannot copy from counts as present")
+		}
 	})
 }

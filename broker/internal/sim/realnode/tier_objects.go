@@ -86,18 +86,34 @@ func namedObjects(objects map[string][]byte, im *metadata.Image, id model.Partit
 	return names, nil
 }
 
+// isOutrun reports that a head is from metadata that a recovery has brought back, and that the store has a newer
+// manifest. The lost cluster may have deleted what the head names. The next leader takes the newer one.
+func isOutrun(objects map[string][]byte, prefix string, head *metadata.Head) bool {
+	if head == nil || !head.Unsure {
+		return false
+	}
+	manifests := prefix + "m/"
+	for name := range objects {
+		if strings.HasPrefix(name, manifests) && name > fmt.Sprintf("%s%012d", manifests, head.Generation+1) {
+			return true
+		}
+	}
+	return false
+}
+
 // strayObjects are the objects of topics that no head leads to, sorted.
 func (c *cluster) strayObjects(im *metadata.Image) ([]string, error) {
 	objects := c.store.contents(storedTopics)
 	for _, p := range im.SortedPartitions() {
+		prefix := im.StorePrefix(p.ID)
 		names, err := namedObjects(objects, im, p.ID)
-		if err != nil {
+		if isWaiting := p.Leader == model.NoNode && isOutrun(objects, prefix, im.Head(p.ID)); err != nil && !isWaiting {
 			return nil, fmt.Errorf("%v: %w", p.ID, err)
 		}
 		for _, name := range names {
 			delete(objects, name)
 		}
-		if prefix := im.StorePrefix(p.ID); prefix != "" && p.Leader == model.NoNode && im.Lineage != "" {
+		if prefix != "" && p.Leader == model.NoNode && im.Lineage != "" {
 			// The recovered cluster waits for `topics recover`, and only leaders sweep.
 			maps.DeleteFunc(objects, func(name string, _ []byte) bool { return strings.HasPrefix(name, prefix) })
 		}

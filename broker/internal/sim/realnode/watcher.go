@@ -308,7 +308,8 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 			// Nor may a log that recovery cut, or a restarted leader that gave way to a longer follower. It waits to be
 			// compared with the other members, as long as one of them is away (decisions 6 and 18).
 			impairment := p.Impairment(id)
-			inDoubt := impairment != nil && impairment.State == metadata.CopyCut && hasAbsentMember(im, p, machines, core)
+			isCut := impairment != nil && impairment.State == metadata.CopyCut
+			inDoubt := isCut && hasAbsentMember(im, p, m, machines, core)
 			inSync = inSync || p.Member(id) && !m.wasDamaged(p.ID) && !inDoubt
 		}
 	}
@@ -318,13 +319,20 @@ func (w *watcher) servants(im *metadata.Image, s *stream, machines []*machine, c
 	return holders
 }
 
-// hasAbsentMember reports that a replica which may hold the newest records is fenced, and on no machine of the core.
-func hasAbsentMember(im *metadata.Image, p *metadata.Partition, machines []*machine, core uint) bool {
-	absent := slices.DeleteFunc(slices.Concat(p.ISR, p.Eligible), im.Unfenced)
+// hasAbsentMember reports that a replica which may hold the newest records is on no machine of the core, and is fenced
+// or out of reach for the machine with the cut replica.
+func hasAbsentMember(im *metadata.Image, p *metadata.Partition, cut *machine, machines []*machine, core uint) bool {
+	absent, net := slices.DeleteFunc(slices.Concat(p.ISR, p.Eligible), im.Unfenced), cut.cluster.net
 	for i, m := range machines {
-		if n := m.running(); n != nil && core>>i&1 == 1 {
-			id, _ := n.Self()
+		n := m.running()
+		if n == nil {
+			continue
+		}
+		id, _ := n.Self()
+		if core>>i&1 == 1 {
 			absent = model.WithoutNode(absent, id)
+		} else if isReached := net.Connected(cut.host, m.host) && net.Connected(m.host, cut.host); !isReached && p.Member(id) {
+			return true
 		}
 	}
 	return len(absent) > 0

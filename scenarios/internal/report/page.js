@@ -150,6 +150,17 @@
     event.preventDefault();
   });
 
+  // swallowClick keeps the click that ends a drag on one bar from selecting that bar. Not every drag ends in a click, so
+  // the next press ends the wait too. A timer would not do: a busy browser handles input first.
+  function swallowClick() {
+    const waiting = new AbortController(), options = {capture: true, signal: waiting.signal};
+    addEventListener('click', click => {
+      click.stopPropagation();
+      click.preventDefault();
+    }, options);
+    for (const type of ['click', 'mousedown', 'keydown']) addEventListener(type, () => waiting.abort(), options);
+  }
+
   // Dragging over the lanes zooms to the period between the two ends.
   one('.lanes').addEventListener('mousedown', down => {
     if (down.button !== 0) return;
@@ -162,13 +173,7 @@
       dragging.abort();
       place(one('#drag'));
       if (Math.abs(up.clientX - down.clientX) < dragPixels) return;
-      // The click that follows, if the drag stayed on one bar, must not select that bar.
-      const swallowing = new AbortController();
-      addEventListener('click', click => {
-        click.stopPropagation();
-        click.preventDefault();
-      }, {capture: true, signal: swallowing.signal});
-      setTimeout(() => swallowing.abort());
+      swallowClick();
       zoom(...periodTo(up));
     }, {signal: dragging.signal});
   });

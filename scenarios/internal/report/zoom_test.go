@@ -122,3 +122,35 @@ func TestAClickOnAViolationZoomsThere(t *testing.T) {
 	r.click(`[data-moment="violation-2"]`)
 	r.sees("the click", "2.50 s to 3.90 s", "lost: id 2", "#violation-2")
 }
+
+// A busy browser handles input before its timers, so here no timer fires.
+func TestADragSwallowsOnlyItsOwnClick(t *testing.T) {
+	const bar = `.lanes [href="#step-kill"]`
+	drags := map[string]func(r reader, p place){
+		"on one bar":  func(r reader, p place) { r.drag(p.X+p.Width/4, p.X+p.Width/2, p.Y+8) },
+		"off the bar": func(r reader, p place) { r.drag(p.X+p.Width/4, p.X+p.Width*2, p.Y+8) },
+		"with no click": func(r reader, _ place) {
+			r.Evaluate(`['mousedown', 'mouseup'].every((type, i) => document.querySelector('.lanes')
+				.dispatchEvent(new MouseEvent(type, {bubbles: true, clientX: 400 + 100 * i})))`, new(bool))
+		},
+	}
+	follows := map[string]func(r reader){
+		"the mouse": func(r reader) { r.click("#failures a") },
+		"the keyboard": func(r reader) {
+			r.Evaluate(`(document.querySelector('#failures a').focus(), true)`, new(bool))
+			r.Call("Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13}, nil)
+		},
+	}
+	r := newReader(t, "outage")
+	r.Call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": "setTimeout = () => 0"}, nil)
+	for where, drag := range drags {
+		for with, follow := range follows {
+			r.Open(r.url)
+			r.press("Escape")
+			drag(r, r.find(bar))
+			r.sees("a drag "+where, "#run", "!0.00 s to 60.00 s")
+			follow(r)
+			r.sees("a drag "+where+" and a link followed with "+with, "18.50 s to 33.50 s", "Do kill")
+		}
+	}
+}

@@ -147,17 +147,20 @@ func (a *ageing) look(topic string) (start int64, ages recordage.Ages, err error
 func (a *ageing) tolerance() (older, younger time.Duration) {
 	older, younger = 10*time.Millisecond, ageSlack // Times on disk are rounded to milliseconds.
 	byStart := func(f, g fault) int { return cmp.Compare(f.at, g.at) }
-	downUntil := time.Duration(-1) // when the nodes that have crashed so far run again
+	var allDownUntil time.Duration
+	downUntil := map[int]time.Duration{} // when each machine that has crashed so far runs again
 	for _, f := range slices.SortedFunc(slices.Values(a.load.cluster.plan.faults), byStart) {
 		end := f.at + f.length
 		switch f.kind.name {
 		case "clock":
 			older, younger = older+clockError, younger+f.length+ageSlack
-		case "power", "power-at-write", "power-all", "kill":
-			younger, downUntil = younger+f.length+ageSlack, max(downUntil, end)
+		case "power", "power-at-write", "kill":
+			younger, downUntil[f.target] = younger+f.length+ageSlack, max(downUntil[f.target], end)
+		case "power-all":
+			younger, allDownUntil = younger+f.length+ageSlack, max(allDownUntil, end)
 		case "stop": // It keeps a node down that has crashed.
-			if f.at <= downUntil && end > downUntil {
-				younger, downUntil = younger+end-downUntil, end
+			if up := max(downUntil[f.target], allDownUntil); f.at < up && up < end {
+				younger, downUntil[f.target] = younger+end-up, end
 			}
 		case "disk-full", "disk-hung", "disk-fails":
 			younger += f.length + ageSlack

@@ -170,15 +170,18 @@ func TestStopThatProlongsACrashLosesAgesToo(t *testing.T) {
 		return tolerance
 	}
 	during := func(name string, from, to time.Duration) fault {
-		return fault{kind: &kind{name: name}, at: from * time.Second, length: (to - from) * time.Second}
+		return fault{kind: &kind{name: name}, at: from * time.Second, length: (to - from) * time.Second, target: 1}
 	}
-	crash := during("power", 10, 20)
+	crash, elsewhere := during("power", 10, 20), during("stop", 15, 50)
+	elsewhere.target = 2
 	for _, c := range []struct {
 		stops []fault
 		more  time.Duration
 	}{
 		{[]fault{during("stop", 12, 18), during("stop", 21, 30), during("stop", 1, 9)}, 0},
 		{[]fault{during("stop", 15, 50)}, 30 * time.Second},
+		{[]fault{elsewhere}, 0},
+		{[]fault{elsewhere, during("power-all", 10, 20)}, 40*time.Second + ageSlack},
 		{[]fault{during("stop", 45, 60), during("stop", 15, 50)}, 40 * time.Second},
 	} {
 		if got := younger(append(c.stops, crash)...) - younger(crash); got != c.more {
@@ -190,17 +193,29 @@ func TestStopThatProlongsACrashLosesAgesToo(t *testing.T) {
 func TestUnsureHeadMayNameAManifestThatANewerOneHasReplaced(t *testing.T) {
 	const prefix = storedTopics + "id/0/"
 	head := &metadata.Head{Generation: 6, Manifest: "m/000000000006-3-x", Unsure: true}
-	for name, isReplaced := range map[string]bool{
-		prefix + "m/000000000007-3-y":            true,
-		prefix + "m/000000000006-3-y":            false,
-		storedTopics + "id/1/m/000000000007-3-y": false,
+	listing := func(chunk string) []byte {
+		return []byte(`ISTM{"start":5,"chunks":[{"name":"` + chunk + `","start":0,"end":9,"bytes":3}]}....`)
+	}
+	whole, broken := listing("c/whole"), listing("c/gone")
+	for _, c := range []struct {
+		store      string
+		objects    map[string][]byte
+		isReplaced bool
+	}{
+		{"a newer manifest", map[string][]byte{prefix + "m/000000000007-3-y": whole}, true},
+		{"a rival", map[string][]byte{prefix + "m/000000000006-3-y": whole}, false},
+		{"another partition's", map[string][]byte{storedTopics + "id/1/m/000000000007-3-y": whole}, false},
+		{"a newer one that lacks a chunk", map[string][]byte{prefix + "m/000000000007-3-y": broken}, false},
+		{"a newest one that lacks a chunk", map[string][]byte{
+			prefix + "m/000000000007-9-y": whole, prefix + "m/000000000007-10-y": broken,
+		}, false},
 	} {
-		objects := map[string][]byte{name: nil}
-		if got := isOutrun(objects, prefix, head); got != isReplaced {
-			t.Errorf("with %s in the store: %t, want %t", name, got, isReplaced)
+		c.objects[prefix+"c/whole"] = []byte("abc")
+		if got := isOutrun(c.objects, prefix, head); got != c.isReplaced {
+			t.Errorf("with %s in the store: %t, want %t", c.store, got, c.isReplaced)
 		}
-		if isOutrun(objects, prefix, &metadata.Head{Generation: head.Generation, Manifest: head.Manifest}) {
-			t.Errorf("with %s in the store, a head that is sure needs no manifest", name)
+		if isOutrun(c.objects, prefix, &metadata.Head{Generation: head.Generation, Manifest: head.Manifest}) {
+			t.Errorf("with %s in the store, a head that is sure needs no manifest", c.store)
 		}
 	}
 }

@@ -87,7 +87,8 @@ func (w *headWatcher) checkImage(im *metadata.Image) {
 		if why != "" {
 			w.cluster.fail("retention-bound", "the head of %v begins at offset %d, but %s", l, head.Start, why)
 		}
-		if _, err := namedObjects(w.cluster.store.contents(im.StorePrefix(l.id)), im, l.id); err != nil {
+		prefix := im.StorePrefix(l.id)
+		if _, err := namedObjects(w.cluster.store.contents(prefix), prefix, head); err != nil {
 			w.cluster.fail("head-whole", "%v from offset %d to %d: %v", l, head.Start, head.End, err)
 		}
 	}

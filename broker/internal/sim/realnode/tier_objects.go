@@ -1,6 +1,7 @@
 package realnode
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -21,6 +22,7 @@ const sweepBound = time.Minute
 
 // storedList is a manifest or a page.
 type storedList struct {
+	Start  model.Offset  `json:"start"`
 	Pages  []storedEntry `json:"pages"`
 	Chunks []storedEntry `json:"chunks"`
 }
@@ -43,8 +45,7 @@ func readList(objects map[string][]byte, name string) (list storedList, _ error)
 }
 
 // namedObjects are all that the head of a partition leads to. The error says what of that is missing among the objects.
-func namedObjects(objects map[string][]byte, im *metadata.Image, id model.Partition) ([]string, error) {
-	head, prefix := im.Head(id), im.StorePrefix(id)
+func namedObjects(objects map[string][]byte, prefix string, head *metadata.Head) ([]string, error) {
 	if head == nil || head.Manifest == "" && head.Start >= head.End {
 		return nil, nil
 	}
@@ -87,27 +88,44 @@ func namedObjects(objects map[string][]byte, im *metadata.Image, id model.Partit
 }
 
 // isOutrun reports that a head is from metadata that a recovery has brought back, and that the store has a newer
-// manifest. The lost cluster may have deleted what the head names. The next leader takes the newer one.
+// manifest with all its chunks. The lost cluster may have deleted what the head names. The next leader takes the newest.
 func isOutrun(objects map[string][]byte, prefix string, head *metadata.Head) bool {
 	if head == nil || !head.Unsure {
 		return false
 	}
-	manifests := prefix + "m/"
+	newest, newestEpoch := metadata.Head{Generation: head.Generation + 1}, -1
 	for name := range objects {
-		if strings.HasPrefix(name, manifests) && name > fmt.Sprintf("%s%012d", manifests, head.Generation+1) {
-			return true
+		var generation uint64
+		var epoch int
+		name, isOfPartition := strings.CutPrefix(name, prefix)
+		if _, err := fmt.Sscanf(name, "m/%d-%d-", &generation, &epoch); err != nil || !isOfPartition {
+			continue
+		}
+		if cmp.Or(cmp.Compare(generation, newest.Generation), cmp.Compare(epoch, newestEpoch)) > 0 {
+			newest.Manifest, newest.Generation, newestEpoch = name, generation, epoch
 		}
 	}
-	return false
+	manifest, err := readList(objects, prefix+newest.Manifest)
+	if err != nil {
+		return false
+	}
+	newest.Start = max(head.Start, manifest.Start)
+	newest.End = newest.Start
+	if entries := slices.Concat(manifest.Pages, manifest.Chunks); len(entries) > 0 {
+		newest.Start = max(newest.Start, entries[0].Start)
+		newest.End = max(newest.Start, entries[len(entries)-1].End)
+	}
+	_, err = namedObjects(objects, prefix, &newest)
+	return err == nil
 }
 
 // strayObjects are the objects of topics that no head leads to, sorted.
 func (c *cluster) strayObjects(im *metadata.Image) ([]string, error) {
 	objects := c.store.contents(storedTopics)
 	for _, p := range im.SortedPartitions() {
-		prefix := im.StorePrefix(p.ID)
-		names, err := namedObjects(objects, im, p.ID)
-		if isWaiting := p.Leader == model.NoNode && isOutrun(objects, prefix, im.Head(p.ID)); err != nil && !isWaiting {
+		prefix, head := im.StorePrefix(p.ID), im.Head(p.ID)
+		names, err := namedObjects(objects, prefix, head)
+		if isWaiting := p.Leader == model.NoNode && isOutrun(objects, prefix, head); err != nil && !isWaiting {
 			return nil, fmt.Errorf("%v: %w", p.ID, err)
 		}
 		for _, name := range names {

@@ -22,11 +22,17 @@ const (
 	// buffers have none.
 	gcPercentMin      = 25
 	scannedPercentMin = 100
+	// A connection keeps about six times its goroutine's stack alive, and mostly waits. Its memory counts only half as
+	// much as that of replicas and metadata.
+	connectionStacks, connectionPercent = 6, 50
 )
 
 // collectAt is the percentage of what is alive after which the collector runs.
-func collectAt(liveBytes, scannedBytes int64) int {
-	garbage := max(garbageMax, min(scannedBytes, liveBytes)*scannedPercentMin/100)
+func collectAt(liveBytes, stackBytes, scannedBytes int64) int {
+	liveBytes += stackBytes
+	scannedBytes = min(scannedBytes, liveBytes)
+	ofConnections := min(scannedBytes, stackBytes*connectionStacks)
+	garbage := max(garbageMax, ((scannedBytes-ofConnections)*scannedPercentMin+ofConnections*connectionPercent)/100)
 	return int(max(gcPercentMin, min(gcPercent, 100*garbage/max(liveBytes, 1))))
 }
 
@@ -43,7 +49,7 @@ func heapBound(clientBytes, liveBytes int64) int64 {
 func boundHeap(clientBytes int64) (stop func()) {
 	last := 0
 	fit := func(liveBytes, stackBytes, scannedBytes int64) {
-		if percent := collectAt(liveBytes+stackBytes, scannedBytes); percent != last && os.Getenv("GOGC") == "" {
+		if percent := collectAt(liveBytes, stackBytes, scannedBytes); percent != last && os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(percent) // which stops everything for a moment
 			last = percent
 		}

@@ -27,6 +27,9 @@ type attack struct {
 	descriptors int
 	// peakBytes is the most memory that the broker may take; 0: largestBytes.
 	peakBytes int64
+	// addedBytes, if set, bounds instead how much more it may take than before the attack. What it takes before
+	// is mostly pages of its program, and their number depends on the kernel.
+	addedBytes int64
 	// hasGateways opens the optional ports, which the honest client then uses too.
 	hasGateways bool
 	// prepare makes what the attack needs, before it begins; nil: nothing.
@@ -48,6 +51,14 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 	defer v.Close()
 	if err := createTopic(ctx, v.kafka, honestTopic, 1, nil); err != nil {
 		return o, err
+	}
+	o.peakMax = cmp.Or(a.peakBytes, largestBytes)
+	if a.addedBytes > 0 {
+		before, err := rig.MemoryBytes(v.Brokers()[0].PID, "VmRSS")
+		if err != nil {
+			return o, err
+		}
+		o.peakMax = before + a.addedBytes
 	}
 	if a.prepare != nil {
 		if err := a.prepare(ctx, v); err != nil {
@@ -74,7 +85,6 @@ func (a attack) run(ctx context.Context, binary, dir string, lasting time.Durati
 	serving, served := context.WithTimeout(ctx, lasting)
 	h.serve(serving)
 	served()
-	o.peakMax = cmp.Or(a.peakBytes, largestBytes)
 	o.served, o.failed = len(h.took), h.failed
 	o.p50, o.p99, o.longest = h.figures()
 	o.peakBytes, _ = rig.MemoryBytes(v.Brokers()[0].PID, "VmHWM") // If the broker has ended, stop says so.

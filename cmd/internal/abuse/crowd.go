@@ -16,7 +16,7 @@ const (
 	// crowdMax leaves room for the honest client: a broker takes 10,000 connections.
 	crowdMax = 9_990
 	// crowdCost is what 10,000 clients that behave may cost, above a broker without them.
-	crowdCost, aloneBytes = 300_000_000, 48 << 20
+	crowdCost = 300_000_000
 	// crowdAddresses is how many addresses of this machine the crowd comes from. One
 	// address may have four fifths of the connections.
 	crowdAddresses = 10

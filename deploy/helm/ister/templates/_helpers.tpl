@@ -195,12 +195,12 @@ mqtt: {{ ternary 8883 1883 .Values.tls.enabled }}
 
 {{- /* The settings of `ister broker` that are left to the user. values.schema.json lists those that the chart sets. */}}
 {{- define "ister.settings" -}}
-auto_create_topics client_memory_bytes clusters_file compaction_bytes_per_second compaction_memory_bytes
-connections_max connections_per_address_max default_listen_host default_partitions disk_reserve_bytes format_level
-group_initial_delay group_members_max http_allowed_origins log_level login_lifetime move_bytes_per_second
-mqtt_dead_letter_topic mqtt_packet_bytes_max new_cluster offsets_retention oidc_audience oidc_ca_file oidc_clock_skew
-oidc_issuer oidc_jwks oidc_jwks_refresh oidc_missing_audience oidc_more_issuers oidc_principal_claim
-oidc_principal_prefix retired_grace transaction_timeout_max
+auto_create_topics capacity_bytes_per_second client_memory_bytes clusters_file compaction_bytes_per_second
+compaction_memory_bytes connections_max connections_per_address_max default_listen_host default_partitions
+disk_reserve_bytes format_level group_initial_delay group_members_max http_allowed_origins log_level login_lifetime
+move_bytes_per_second mqtt_dead_letter_topic mqtt_packet_bytes_max new_cluster offsets_retention oidc_audience
+oidc_ca_file oidc_clock_skew oidc_issuer oidc_jwks oidc_jwks_refresh oidc_missing_audience oidc_more_issuers
+oidc_principal_claim oidc_principal_prefix retired_grace transaction_timeout_max
 {{- end }}
 
 {{- /* Settings reach the broker as environment variables, and it cannot tell a misspelled one from a foreign one. */}}

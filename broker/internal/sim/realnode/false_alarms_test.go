@@ -237,3 +237,21 @@ func TestCutReplicaWaitsForAMemberThatOnlyTheControllerReaches(t *testing.T) {
 		}
 	})
 }
+
+func TestLearnerDoesNotLetAVoterGoWhereADiskIsLost(t *testing.T) {
+	onCluster(t, 3, func(c *cluster) {
+		o := c.operator
+		o.members = 3
+		c.plan.faults = []fault{{kind: &kind{name: "disk-lost"}}}
+		joinByToken(c, fault{})
+		if !c.until("have the learner join", formBound, c.allReady) {
+			return
+		}
+		if !o.leave() || o.mayDemote(true) {
+			t.Error("of three voters and a learner, one may leave, but no voter may be demoted")
+		}
+		if !o.try(promote, o.nodeID(c.machine(4))) || !o.mayDemote(true) {
+			t.Error("one of four voters may not be demoted")
+		}
+	})
+}

@@ -131,7 +131,25 @@ func wander(c *cluster, f fault) func() {
 }
 
 // mayDemote is false where two voters would be left and one of them may be lost for ever. No broker helps then.
-func (o *operator) mayDemote(mayLeave bool) bool { return mayLeave || !o.cluster.plan.losesMachine() }
+func (o *operator) mayDemote(mayLeave bool) bool {
+	if !o.cluster.plan.losesMachine() {
+		return true
+	}
+	controller := o.cluster.controller()
+	if !mayLeave || controller == nil {
+		return false
+	}
+	n := controller.running()
+	if n == nil {
+		return false
+	}
+	voters := len(n.Voters())
+	learners := len(o.cluster.image().Nodes) - voters
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	// The count of members is without all that are about to leave, but includes those that are not yet added.
+	return voters > nodesKept && o.members-learners >= nodesKept
+}
 
 // restore takes a node back to work, or notes that it has left. Whatever it was told before must not be in the way.
 func (o *operator) restore(m *machine, id model.NodeID, mayLeave bool) {

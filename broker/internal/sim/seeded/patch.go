@@ -51,6 +51,10 @@ var edits = []edit{
 		return z ^ z>>31 }`),
 	{"runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := randn(uint32(norder + 1))"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(rand())"},
+	// A select starts its timers in the order of its cases, not in that of their channels' addresses.
+	{"runtime/select.go", "\t\t\tblockTimerChan(c)", ""},
+	after("runtime/select.go", "nextp = &gp.waiting", `;
+		for _, casei := range pollorder { if c := scases[casei].c; c.timer != nil { blockTimerChan(c) } }`),
 
 	// A goroutine runs until it blocks, however long that takes in real time, also in a system call.
 	after("runtime/proc.go", "func retake(now int64) uint32 {", "if now != 0 { return 0 }"),
@@ -71,10 +75,13 @@ var edits = []edit{
 		if label != nil && len(label[0]) == `+fmt.Sprint(len(pauseLabel))+` && label[0][0] == '`+pauseLabel[:1]+`' {
 		(*(*func())(unsafe.Pointer(unsafe.StringData(label[1]))))() } }`),
 
-	// Garbage is collected by the count of instants, while the whole bubble waits.
+	// Garbage is collected by the count of instants, while the whole bubble waits. It also waits for the sweeper to
+	// leave the run queue.
 	after("runtime/synctest.go", "bubble.now = next", `;
 		if `+instants+`++; `+instants+`%`+collectEvery+` == 0 {
-		unlock(&bubble.mu); gp.bubble = nil; GC(); gp.bubble = bubble; lock(&bubble.mu) }`),
+		unlock(&bubble.mu); gp.bubble = nil; GC();
+		for !sweep.parked { Gosched() };
+		gp.bubble = bubble; lock(&bubble.mu) }`),
 	// Finalizers run outside the bubble, where closing one of its channels ends the process. That of franz-go's zstd
 	// decoder does so.
 	after("runtime/mfinal.go", "func SetFinalizer(obj any, finalizer any) {",

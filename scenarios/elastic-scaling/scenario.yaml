@@ -19,8 +19,8 @@ cluster: {brokers: 3}
 params:
   store: {type: string, default: directory, enum: [directory, s3], doc: "a directory, or an S3 server that the run starts on loopback"}
   small_mb: {type: int, default: 200, min: 10, max: 100000, doc: "megabytes retained at first"}
-  large_mb: {type: int, default: 800, min: 10, max: 100000, doc: "megabytes retained later; at least small_mb"}
-  fill_mb_per_s: {type: int, default: 50, min: 1, max: 10000, doc: "how fast they are written; the store has to keep up"}
+  large_mb: {type: int, default: 800, min: 10, max: 100000, doc: "megabytes retained later; at least 5 more than small_mb"}
+  fill_mb_per_s: {type: int, default: 50, min: 1, max: 10000, doc: "how fast they are written at most; the store has to keep up"}
   copied_mb: {type: int, default: 256, min: 1, doc: "bound on what is copied to add or to remove a broker: the tails of four brokers"}
   outage_s: {type: int, default: 1, min: 1, max: 600, doc: "seconds that the store is away at least; --aspect large --aspect read has no outage"}
   partitions: {type: int, default: 100, min: 4, max: 10000, doc: "partitions of the topic that is filled"}
@@ -77,7 +77,15 @@ aspects:
     title: It takes the same time with much data retained
     needs: [small]
     steps:
-      - {id: fill_large, title: Write up to the large size, load.fill: {load: "${load.id}", mb: "${params.large_mb}", mb_per_s: "${params.fill_mb_per_s}"}, timeout: 20m}
+      # Brokers begin a copy slowly, unless one has ended in the last five seconds. This step takes that long, so that
+      # both joins begin alike.
+      - id: fill_large
+        title: Write up to the large size
+        load.fill:
+          load: "${load.id}"
+          mb: "${params.large_mb}"
+          mb_per_s: "${max(1, min(params.fill_mb_per_s, (params.large_mb - params.small_mb) / 5))}"
+        timeout: 20m
       - {id: cold_large, title: See how much is uploaded so far, store.status: {topics: "${orders.kafka_names}"}}
       - {id: before_large, title: Count the bytes copied so far, replicas.copied: {}}
       - {id: add_large, title: Start a broker and wait until it carries its share, broker.join: {share: true}}

@@ -30,6 +30,8 @@ type attack struct {
 	// addedBytes, if set, bounds instead how much more it may take than before the attack. What it takes before
 	// is mostly pages of its program, and their number depends on the kernel.
 	addedBytes int64
+	// lastsAtLeast is for an attack whose garbage takes long to reach a collection, at which memory peaks.
+	lastsAtLeast time.Duration
 	// hasGateways opens the optional ports, which the honest client then uses too.
 	hasGateways bool
 	// prepare makes what the attack needs, before it begins; nil: nothing.

@@ -27,7 +27,8 @@ import (
 var attacks = []attack{
 	{name: "none", what: "no attack, to compare with", attackers: 0},
 	{name: "crowd", what: "10,000 clients that behave: they wait for records, and ask again",
-		descriptors: 3 * (crowdSize + 10), addedBytes: int64(crowdSize) * crowdCost / 10_000, prepare: gather},
+		descriptors: 3 * (crowdSize + 10), addedBytes: int64(crowdSize) * crowdCost / 10_000, prepare: gather,
+		lastsAtLeast: time.Minute},
 	{name: "bomb", what: "batches of 70 KB that unpack to gigabytes, and look-ups by time that unpack them",
 		prepare: plantBombs, attackers: 20, client: on(kafkaPort, lookUpBombs)},
 	{name: "unread-records", what: "fetches whose answers nobody reads", prepare: fill, attackers: 200, client: on(kafkaPort, fetchUnread)},

@@ -32,7 +32,7 @@ const (
 func main() {
 	only := flag.String("only", "", "comma-separated attacks (default: all)")
 	binary := flag.String("ister-bin", "", "broker binary (default: build ./cmd/ister)")
-	lasting := flag.Duration("for", 6*time.Second, "how long each attack lasts")
+	lasting := flag.Duration("for", 6*time.Second, "how long each attack lasts; the crowd stays for at least a minute")
 	keep := flag.Bool("keep", false, "keep the data directories and logs")
 	list := flag.Bool("list", false, "list the attacks and end")
 	flag.Parse()
@@ -69,7 +69,7 @@ func run(ctx context.Context, only, binary string, lasting time.Duration, keep b
 		if only != "" && !strings.Contains(","+only+",", ","+a.name+",") {
 			continue
 		}
-		o, err := a.run(ctx, binary, filepath.Join(dir, a.name), lasting)
+		o, err := a.run(ctx, binary, filepath.Join(dir, a.name), max(lasting, a.lastsAtLeast))
 		if err != nil {
 			return false, fmt.Errorf("%s: %w", a.name, err)
 		}

@@ -131,6 +131,7 @@ func wander(c *cluster, f fault) func() {
 }
 
 // mayDemote is false where two voters would be left and one of them may be lost for ever. No broker helps then.
+// Without a controller the voters are unknown, so it is false too.
 func (o *operator) mayDemote(mayLeave bool) bool {
 	if !o.cluster.plan.losesMachine() {
 		return true
@@ -147,7 +148,8 @@ func (o *operator) mayDemote(mayLeave bool) bool {
 	learners := len(o.cluster.image().Nodes) - voters
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	// The count of members is without all that are about to leave, but includes those that are not yet added.
+	// Raft still counts the voters that other faults are about to take away. The operator does not, but it counts
+	// learners and nodes that are not yet added.
 	return voters > nodesKept && o.members-learners >= nodesKept
 }
 

@@ -35,7 +35,11 @@ type Bootstrap struct {
 	TLS       *tls.Config    // nil: without TLS
 	Token     string         // of the admin API, by which clients log in; "": they do not
 	SASL      sasl.Mechanism // of a properties file, in place of Token
+
+	dial dialFunc // of producers; nil: TCP
 }
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Login is how Kafka clients log in.
 func (b Bootstrap) Login() kafkalogin.Login {
@@ -62,11 +66,20 @@ func clientOptions(bootstrap Bootstrap) []kgo.Opt {
 		kgo.DialTimeout(dialTimeout), kgo.RequestTimeoutOverhead(5*time.Second), kgo.RetryTimeout(20*time.Second))
 }
 
-func producerOptions(hooks ...kgo.Hook) []kgo.Opt {
-	return []kgo.Opt{
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(5 * time.Second),
-		kgo.MaxBufferedRecords(pendingMax + 1000), kgo.RecordPartitioner(byKey()), kgo.UnknownTopicRetries(-1), kgo.WithHooks(hooks...),
+// producerOptions are those of a client whose gaps are judged.
+func producerOptions(bootstrap Bootstrap, hooks ...kgo.Hook) []kgo.Opt {
+	options := append(clientOptions(bootstrap),
+		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(5*time.Second),
+		kgo.MaxBufferedRecords(pendingMax+1000), kgo.RecordPartitioner(byKey()), kgo.UnknownTopicRetries(-1), kgo.WithHooks(hooks...),
+	)
+	if len(bootstrap.Addresses) == 0 {
+		return options // They dial nobody.
 	}
+	dial := bootstrap.dial
+	if dial == nil {
+		dial = dialTCP(bootstrap.TLS)
+	}
+	return append(options, avoidSilentBrokers(dial)...)
 }
 
 // settings are the options that the config chooses for the producer. They come after producerOptions.
@@ -106,16 +119,19 @@ func OnlyTo(address string, secure *tls.Config) []kgo.Opt {
 	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dialOnly(address, secure)), kgo.MaxVersions(versions)}
 }
 
-func dialOnly(address string, secure *tls.Config) func(ctx context.Context, network, _ string) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: time.Second}
-	if secure != nil {
-		return func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return (&tls.Dialer{NetDialer: dialer, Config: secure}).DialContext(ctx, network, address)
-		}
-	}
+func dialOnly(address string, secure *tls.Config) dialFunc {
+	dial := dialTCP(secure)
 	return func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return dialer.DialContext(ctx, network, address)
+		return dial(ctx, network, address)
 	}
+}
+
+func dialTCP(secure *tls.Config) dialFunc {
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	if secure == nil {
+		return dialer.DialContext
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: secure}).DialContext
 }
 
 // pause waits before another attempt.

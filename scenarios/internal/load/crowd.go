@@ -47,7 +47,7 @@ func (l *Load) startCrowd() (err error) {
 			kgo.ProduceRequestTimeout(crowdRequestTimeout),
 			l.config.batchOption(crowdBatchBytes),
 		}
-		options := slices.Concat(clientOptions(l.config.Bootstrap), producerOptions(l.acker), own, l.settings())
+		options := slices.Concat(producerOptions(l.config.Bootstrap, l.acker), own, l.settings())
 		if member.Client, err = kgo.NewClient(options...); err != nil {
 			c.Close()
 			return fmt.Errorf("make a producer: %w", err)

@@ -13,6 +13,7 @@
 //	errors.go       the errors that the producer has met
 //	fill.go         large records, as fast as they are acknowledged
 //	client.go       options of the Kafka clients
+//	silence.go      leaving a broker alone after it has let a request time out
 //	settings.go     settings of the producer by Kafka's names
 //	deletion.go     going on without a topic that a step deletes
 //	removal.go      records that leave the log before a queue or transactions have finished them

@@ -213,7 +213,7 @@ func (l *Load) connect(ctx context.Context, bootstrap Bootstrap) (*kgo.Client, e
 		bootstrap.Addresses = []string{l.config.Only}
 	}
 	producer, err := kgo.NewClient(slices.Concat(
-		clientOptions(bootstrap), producerOptions(l.acker), l.settings(), onlyOptions(l.config.Only, bootstrap.TLS))...)
+		producerOptions(bootstrap, l.acker), l.settings(), onlyOptions(l.config.Only, bootstrap.TLS))...)
 	if err != nil {
 		return nil, fmt.Errorf("make a producer: %w", err)
 	}

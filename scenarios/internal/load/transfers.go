@@ -118,7 +118,7 @@ type processor struct {
 
 // session processes with one client until it cannot go on.
 func (p *processor) session(ctx context.Context) error {
-	options := append(clientOptions(p.source.config.Bootstrap), producerOptions()...)
+	options := producerOptions(p.source.config.Bootstrap)
 	session, err := kgo.NewGroupTransactSession(append(options,
 		kgo.TransactionalID(p.name), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumerGroup(p.id), kgo.ConsumeTopics(p.source.Topics()...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),

@@ -144,7 +144,8 @@ func (s *Server) spawn() error {
 		"--auth-key", s.key+","+s.secret, "--etag-hash", "", "--no-cleanup", "--config", "",
 		"--no-checksum", "--ignore-checksum", "--buffer-size", "0", "--dir-cache-time", "1s")
 	if dir := s.options.StagingDir; dir != "" {
-		cmd.Args = append(cmd.Args, "--vfs-cache-mode", "writes", "--vfs-write-back", "0", "--cache-dir", dir)
+		// Without --inplace an upload has a temporary name in Dir, which the server can list as an object for a second.
+		cmd.Args = append(cmd.Args, "--vfs-cache-mode", "writes", "--vfs-write-back", "0", "--cache-dir", dir, "--inplace")
 	}
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "RCLONE_") })
 	cmd.Stdout, cmd.Stderr = s.options.Log, s.options.Log

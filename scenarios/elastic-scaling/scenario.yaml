@@ -3,6 +3,9 @@
 #
 # Adding is timed from the start of the new broker's process until the rebalance that gives it its share has ended.
 # Removing is timed from the request until the broker is out of the cluster and its process has ended.
+#
+# The sizes are compared by the means of three rounds. Single joins with the same data can differ by over a second: the
+# controller waits for reports that come every 500 ms, and the copy is as fast as the processors are just then.
 apiVersion: scenario/v1
 id: elastic-scaling
 title: Add and remove a broker in seconds, however much data is retained
@@ -26,7 +29,7 @@ params:
   partitions: {type: int, default: 100, min: 4, max: 10000, doc: "partitions of the topic that is filled"}
   rate: {type: int, default: 200, min: 50, max: 2000, doc: "records of 100 bytes per second on that topic"}
   time_max: {type: float, default: 5000, doc: "bound on adding and on removing a broker, ms"}
-  difference_max: {type: float, default: 1000, doc: "bound on the difference between the two sizes, ms; 20 % of time_max"}
+  difference_max: {type: float, default: 1000, doc: "bound on the difference between the mean times of the two sizes, ms; 20 % of time_max"}
   gap_max: {type: float, default: 2000, doc: "bound on the longest produce gap, ms"}
 
 setup:
@@ -60,13 +63,18 @@ aspects:
       - {id: between_small, title: Count what it copied, replicas.copied: {}}
       - {id: remove_small, title: Decommission it and wait until it is gone, cluster.decommission: {brokers: "${add_small.names}"}}
       - {id: after_small, title: Count what the others copied, replicas.copied: {}}
-      - {id: adding_small, title: Look at the load while it joined, load.during: {load: "${load.id}", step: add_small, settle: 0s}}
-      - {id: removing_small, title: Look at the load while it left, load.during: {load: "${load.id}", step: remove_small, settle: 0s}}
+      - {id: add_small_2, title: Add a broker a second time, broker.join: {share: true}, expect: share_ms < params.time_max}
+      - {id: remove_small_2, title: Decommission it, cluster.decommission: {brokers: "${add_small_2.names}"}, expect: took_ms < params.time_max}
+      - {id: add_small_3, title: Add a broker a third time, broker.join: {share: true}, expect: share_ms < params.time_max}
+      - {id: remove_small_3, title: Decommission it, cluster.decommission: {brokers: "${add_small_3.names}"}, expect: took_ms < params.time_max}
+      - {id: adding_small, title: Look at the load from the first join to the last, load.during: {load: "${load.id}", gaps_from: add_small, step: add_small_3, settle: 0s}}
+      - {id: removing_small, title: Look at the load from the first removal to the last, load.during: {load: "${load.id}", gaps_from: remove_small, step: remove_small_3, settle: 0s}}
     guards:
       - {id: share, title: replicas of the filled topic on the broker with the fewest, that: share_small.min_replicas >= params.partitions / 2}
       - {id: leads, title: leaders of the broker with the fewest, that: leaders_small.min_leaders >= leaders_small.leaders / 5, detail: "${leaders_small.vector}"}
       - {id: tails, title: "bytes copied while it joined: only tails and new records", that: between_small.bytes - before_small.bytes < params.copied_mb * 1000000, detail: "the store had ${cold_small.stored_bytes} bytes before"}
       - {id: tails_back, title: bytes copied while it left, that: after_small.bytes - between_small.bytes < params.copied_mb * 1000000}
+      - {id: share_later, title: fewest replicas that a broker of the later rounds had, that: "min(remove_small_2.replicas, remove_small_3.replicas) >= params.partitions / 2"}
     criteria:
       - {id: add, title: "from the start of its process until it carries its share, ms", that: add_small.share_ms < params.time_max, detail: "it served after ${add_small.took_ms} ms"}
       - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", that: remove_small.took_ms < params.time_max, detail: "${remove_small.replicas} replicas"}
@@ -94,8 +102,12 @@ aspects:
       - {id: between_large, title: Count what it copied, replicas.copied: {}}
       - {id: remove_large, title: Decommission it and wait until it is gone, cluster.decommission: {brokers: "${add_large.names}"}}
       - {id: after_large, title: Count what the others copied, replicas.copied: {}}
-      - {id: adding_large, title: Look at the load while it joined, load.during: {load: "${load.id}", step: add_large, settle: 0s}}
-      - {id: removing_large, title: Look at the load while it left, load.during: {load: "${load.id}", step: remove_large, settle: 0s}}
+      - {id: add_large_2, title: Add a broker a second time, broker.join: {share: true}, expect: share_ms < params.time_max}
+      - {id: remove_large_2, title: Decommission it, cluster.decommission: {brokers: "${add_large_2.names}"}, expect: took_ms < params.time_max}
+      - {id: add_large_3, title: Add a broker a third time, broker.join: {share: true}, expect: share_ms < params.time_max}
+      - {id: remove_large_3, title: Decommission it, cluster.decommission: {brokers: "${add_large_3.names}"}, expect: took_ms < params.time_max}
+      - {id: adding_large, title: Look at the load from the first join to the last, load.during: {load: "${load.id}", gaps_from: add_large, step: add_large_3, settle: 0s}}
+      - {id: removing_large, title: Look at the load from the first removal to the last, load.during: {load: "${load.id}", gaps_from: remove_large, step: remove_large_3, settle: 0s}}
       - {id: stored, title: Ask how much the store has, store.status: {topics: "${orders.kafka_names}"}, until: {that: "stored_bytes >= (params.large_mb - params.copied_mb) * 1000000", within: 30s}}
     guards:
       - {id: stored, title: megabytes in the store, that: stored.stored_bytes / 1000000 >= params.large_mb - params.copied_mb}
@@ -103,13 +115,34 @@ aspects:
       - {id: leads, title: leaders of the broker with the fewest, that: leaders_large.min_leaders >= leaders_large.leaders / 5, detail: "${leaders_large.vector}"}
       - {id: tails, title: "bytes copied while it joined: only tails and new records", that: between_large.bytes - before_large.bytes < params.copied_mb * 1000000, detail: "the store had ${cold_large.stored_bytes} bytes before"}
       - {id: tails_back, title: bytes copied while it left, that: after_large.bytes - between_large.bytes < params.copied_mb * 1000000}
+      - {id: share_later, title: fewest replicas that a broker of the later rounds had, that: "min(remove_large_2.replicas, remove_large_3.replicas) >= params.partitions / 2"}
     criteria:
       - {id: add, title: "from the start of its process until it carries its share, ms", that: add_large.share_ms < params.time_max, detail: "it served after ${add_large.took_ms} ms"}
       - {id: remove, title: "from the decommission until it is removed and its process has ended, ms", that: remove_large.took_ms < params.time_max, detail: "${remove_large.replicas} replicas"}
-      - {id: add_slower, title: "adding: longer than with the small size, ms", that: add_large.share_ms - add_small.share_ms < params.difference_max}
-      - {id: add_faster, title: "adding: shorter, ms", that: add_small.share_ms - add_large.share_ms < params.difference_max}
-      - {id: remove_slower, title: "removing: longer than with the small size, ms", that: remove_large.took_ms - remove_small.took_ms < params.difference_max}
-      - {id: remove_faster, title: "removing: shorter, ms", that: remove_small.took_ms - remove_large.took_ms < params.difference_max}
+      - id: add_slower
+        title: "adding: longer than with the small size, ms"
+        that: >-
+          (add_large.share_ms + add_large_2.share_ms + add_large_3.share_ms) / 3
+          - (add_small.share_ms + add_small_2.share_ms + add_small_3.share_ms) / 3 < params.difference_max
+        timed: true
+      - id: add_faster
+        title: "adding: shorter, ms"
+        that: >-
+          (add_small.share_ms + add_small_2.share_ms + add_small_3.share_ms) / 3
+          - (add_large.share_ms + add_large_2.share_ms + add_large_3.share_ms) / 3 < params.difference_max
+        timed: true
+      - id: remove_slower
+        title: "removing: longer than with the small size, ms"
+        that: >-
+          (remove_large.took_ms + remove_large_2.took_ms + remove_large_3.took_ms) / 3
+          - (remove_small.took_ms + remove_small_2.took_ms + remove_small_3.took_ms) / 3 < params.difference_max
+        timed: true
+      - id: remove_faster
+        title: "removing: shorter, ms"
+        that: >-
+          (remove_small.took_ms + remove_small_2.took_ms + remove_small_3.took_ms) / 3
+          - (remove_large.took_ms + remove_large_2.took_ms + remove_large_3.took_ms) / 3 < params.difference_max
+        timed: true
       - {id: gap_add, title: "longest produce gap while it joined, ms", that: adding_large.produce_gap_ms < params.gap_max}
       - {id: gap_remove, title: "longest produce gap while it left, ms", that: removing_large.produce_gap_ms < params.gap_max}
 

@@ -63,7 +63,7 @@ func (r run) has(name string) bool {
 // removeLinks removes this machine's ends of links. They go with the other end as
 // well, but only some time after the namespace.
 func removeLinks(r run) (leftovers []string) {
-	links, err := netlink.LinkList()
+	links, err := wholeDump(netlink.LinkList)
 	if err != nil {
 		return []string{fmt.Sprintf("links: %v", err)}
 	}

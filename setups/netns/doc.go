@@ -18,5 +18,6 @@
 //	cuts.go           which end hears which
 //	network_linux.go  namespaces, links and rates
 //	clean_linux.go    what a run left, and what this machine lacks
+//	dump_linux.go     lists of the kernel that changes interrupt
 //	other.go          none of it elsewhere
 package netns

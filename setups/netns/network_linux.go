@@ -266,7 +266,7 @@ func lock() (unlock func(), err error) {
 
 // freeNetwork finds a /24 that this machine has no route to.
 func freeNetwork() (netip.Prefix, error) {
-	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	routes, err := wholeDump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_V4) })
 	if err != nil {
 		return netip.Prefix{}, fmt.Errorf("list this machine's routes: %w", err)
 	}

@@ -35,7 +35,7 @@ func left(t *testing.T, r run) (found []string) {
 			found = append(found, e.Name())
 		}
 	}
-	links, err := netlink.LinkList()
+	links, err := wholeDump(netlink.LinkList)
 	if err != nil {
 		t.Fatal(err)
 	}

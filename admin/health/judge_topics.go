@@ -64,7 +64,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.Severity, f.alike = "PARTITIONS_BELOW_MIN_ISR", Error, "refuse writes with acks=all, since their ISR is below min.insync.replicas"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s refuse writes with acks=all: their ISR is below min.insync.replicas=%d%s", number(t, below), total, name, t.GetMinInsyncReplicas(), which(t, below))
 		down = j.missing(t, below)
-		steps = j.orHomes(t, len(staying), advice.Do(advice.StartBroker, "start the brokers that hold the other replicas"))
+		steps = j.orHomes(t, advice.Do(advice.StartBroker, "start the brokers that hold the other replicas"))
 	case t.GetConfig()["restore.in.progress"] == "true":
 		f.Code, f.alike = "TOPIC_RESTORING", "are closed to clients until their restore has ended"
 		f.Message = name + " is closed to clients until its restore has ended"
@@ -73,7 +73,7 @@ func (j *judge) topic(t *adminv1.Topic) {
 		f.Code, f.alike = "PARTITIONS_UNDER_REPLICATED", "have under-replicated partitions"
 		f.Message = fmt.Sprintf("%d of %d partitions of %s are under-replicated%s", t.GetUnderReplicatedPartitions(), total, name, which(t, behind))
 		down = j.missing(t, behind)
-		steps = j.orHomes(t, len(staying), advice.Say("wait while the replicas catch up"),
+		steps = j.orHomes(t, advice.Say("wait while the replicas catch up"),
 			advice.Do(advice.StartBroker, "if it stays so, start the brokers that hold them").If("it stays so"))
 	case t.GetUndersizedPartitions() > 0 && j.facts.Brokers != nil && len(staying) < wanted:
 		f.Code, f.Severity, f.alike = "TOO_FEW_BROKERS", Info, fmt.Sprintf("have replication factor %d, and the cluster has only %s", wanted, count(len(staying), "broker"))
@@ -201,20 +201,4 @@ func (j *judge) standbys() {
 		j.advise(Warning, "STANDBY_BEHIND", object{name, Subject{Topic: name}}, steps,
 			"standby topic %s has lagged behind its source for %s", name, time.Duration(behind[topic]*float64(time.Second)).Truncate(time.Second))
 	}
-}
-
-// orHomes is the remedy for a topic that has a replica on a broker which was given up, while too few brokers stay for
-// it to move. For any other it is the usual steps.
-func (j *judge) orHomes(t *adminv1.Topic, staying int, usual ...advice.Step) advice.Advice {
-	for _, b := range j.facts.Brokers {
-		isStuck := func(p *adminv1.Partition) bool {
-			return slices.Contains(p.GetReplicas(), b.GetBrokerId()) && len(p.GetReplicas()) > staying
-		}
-		if b.GetFenced() && j.leaves(b.GetBrokerId()) && slices.ContainsFunc(t.GetPartitions(), isStuck) {
-			says := "the replicas of " + broker(b.GetBrokerId()) + " have no broker to go to: start one with --join, " +
-				"and add it with %s"
-			return advice.Advice{advice.Run(says, "brokers", "add", "ADDRESS", "--wait").AfterAdding("")}
-		}
-	}
-	return usual
 }

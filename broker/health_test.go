@@ -115,18 +115,10 @@ func TestHealthThroughTheAdminPortAloneIsNoAlarm(t *testing.T) {
 func TestHealthReachesASecuredClusterWithoutALogin(t *testing.T) {
 	t.Parallel()
 	c, _ := secureCluster(t, 1)
-	_, err := c.admin.Access.CreateUser(c.context(),
-		&adminv1.CreateUserRequest{Name: "root", Password: "a password of root", Roles: []string{"admin"}})
-	c.mustNot(err)
-	token, err := c.admin.Access.CreateToken(c.context(), &adminv1.CreateTokenRequest{User: "root"})
+	root := c.firstAdmin(c.nodes[0])
+	token, err := root.Access.CreateToken(c.context(), &adminv1.CreateTokenRequest{})
 	c.mustNot(err)
 	as := client.Options{Endpoints: []string{c.nodes[0].config.AdminAddr}, TLS: c.tls, Token: token.GetToken()}
-	root, err := client.New(as)
-	c.mustNot(err)
-	defer root.Close()
-	_, err = root.Access.SwitchAccess(c.context(), &adminv1.SwitchAccessRequest{Enabled: true})
-	c.mustNot(err)
-	eventually(t, "authorization is on", func() bool { return c.nodes[0].broker.node.Image().Access.Enabled })
 	audited := func() int {
 		audit, err := root.Access.ListAudit(c.context(), &adminv1.ListAuditRequest{})
 		c.mustNot(err)

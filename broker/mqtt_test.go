@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ister-mq/ister/admin/adminv1"
-	"github.com/ister-mq/ister/admin/client"
 	"github.com/ister-mq/ister/internal/leaf/certs"
 )
 
@@ -263,23 +262,16 @@ func TestMQTTOnASecuredCluster(t *testing.T) {
 	node.config.MQTTAddr, node.config.MQTTRules = "127.0.0.1:0", "allowed/#=t0,#=t1"
 	node.start(t)
 	node.ready(t)
-	for user, roles := range map[string][]string{"root": {"admin"}, "anna": nil} {
-		_, err := c.admin.Access.CreateUser(c.context(),
-			&adminv1.CreateUserRequest{Name: user, Password: "a password of " + user, Roles: roles})
-		c.mustNot(err)
-	}
-	_, err := c.admin.Access.ChangeRules(c.context(), &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{
+	root := c.firstAdmin(node)
+	_, err := root.Access.CreateUser(c.context(), &adminv1.CreateUserRequest{Name: "anna", Password: "a password of anna"})
+	c.mustNot(err)
+	token, err := root.Access.CreateToken(c.context(), &adminv1.CreateTokenRequest{})
+	c.mustNot(err)
+	_, err = root.Access.ChangeRules(c.context(), &adminv1.ChangeRulesRequest{Add: []*adminv1.Rule{
 		{Effect: "allow", Principal: "User:anna", Action: "write", Resource: "topic:t0"},
 	}})
 	c.mustNot(err)
-	token, err := c.admin.Access.CreateToken(c.context(), &adminv1.CreateTokenRequest{User: "root"})
-	c.mustNot(err)
-	root, err := client.New(client.Options{Endpoints: []string{node.config.AdminAddr}, TLS: c.tls, Token: token.Token})
-	c.mustNot(err)
-	defer root.Close()
-	_, err = root.Access.SwitchAccess(c.context(), &adminv1.SwitchAccessRequest{Enabled: true})
-	c.mustNot(err)
-	eventually(t, "authorization is on", func() bool { return node.broker.node.Image().Access.Enabled })
+	eventually(t, "the node has the ACL", func() bool { return node.broker.node.Image().Access.Count() == 1 })
 
 	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{}, 0x87).expectEnd()
 	dialMQTT(t, node.broker, c.tls).connect(packets.Connect{Username: "anna", Password: []byte("wrong")},

@@ -41,6 +41,22 @@ func secureCluster(t *testing.T, n int) (*testCluster, string) {
 	return c.form(n, map[string]string{"secure": "true", "ca-file": file}), file
 }
 
+// firstAdmin creates the admin root, which switches authorization on. It returns root's client of one node.
+func (c *testCluster) firstAdmin(node *testNode) *client.Client {
+	c.t.Helper()
+	const password = "a password of root"
+	_, err := c.admin.Access.CreateUser(c.context(),
+		&adminv1.CreateUserRequest{Name: "root", Password: password, Roles: []string{"admin"}})
+	c.mustNot(err)
+	eventually(c.t, "authorization is on", func() bool { return node.broker.node.Image().Access.Enabled })
+	root, err := client.New(client.Options{
+		Endpoints: []string{node.config.AdminAddr}, TLS: c.tls, User: "root", Password: password,
+	})
+	c.mustNot(err)
+	c.t.Cleanup(root.Close)
+	return root
+}
+
 // TestSecureClusterScales has a node join with nothing but a token, serve, and be removed. What is
 // left of it must not be good for anything.
 func TestSecureClusterScales(t *testing.T) {

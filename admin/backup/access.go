@@ -123,6 +123,11 @@ func (c *cluster) quotas(ctx context.Context) ([]Quota, error) {
 // restoreAccess adds the rules, and then the users that are missing. They have no password until an admin gives them one. What
 // the cluster has stays, and so does whether authorization is on: nobody who could get in before is locked out.
 func (o Options) restoreAccess(ctx context.Context, a *Access, isDryRun bool) (*AccessRestored, error) {
+	if len(a.Users)+len(a.Rules)+len(a.LiteralRules) > 0 {
+		if err := o.requireFirstAdmin(ctx); err != nil {
+			return nil, err
+		}
+	}
 	now, err := o.Admin.Access.ListUsers(ctx, &adminv1.ListUsersRequest{})
 	if err != nil {
 		return nil, err
@@ -152,6 +157,23 @@ func (o Options) restoreAccess(ctx context.Context, a *Access, isDryRun bool) (*
 		}
 	}
 	return out, nil
+}
+
+// requireFirstAdmin refuses a cluster whose next admin switches authorization on. A restored admin would do that, and
+// has no password, so the rest of the restore would be denied.
+func (o Options) requireFirstAdmin(ctx context.Context) error {
+	now, err := o.Admin.Access.GetAccess(ctx, &adminv1.GetAccessRequest{Check: true})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(now.GetFindings(), func(f *adminv1.Finding) bool { return f.GetCode() == "NO_ADMIN_YET" }) {
+		return nil
+	}
+	return &client.Refusal{
+		Kind: adminv1.Refusal_PRECONDITION, Reason: "LAST_ADMIN", Subject: "admin",
+		Message: "the cluster has no admin yet; a restored one would switch authorization on, and has no password",
+		Advice:  "make one: `ister admin users create NAME --role admin`, then `ister admin login NAME`, and repeat",
+	}
 }
 
 // addRules adds ACLs in such an order that none allows before all deny.

@@ -24,6 +24,12 @@ type accessOf struct {
 	rules  []*adminv1.Rule
 	hidden bool
 	calls  []string
+
+	findings []*adminv1.Finding
+}
+
+func (a *accessOf) GetAccess(context.Context, *adminv1.GetAccessRequest) (*adminv1.GetAccessResponse, error) {
+	return &adminv1.GetAccessResponse{Findings: a.findings}, nil
 }
 
 func (a *accessOf) ListUsers(context.Context, *adminv1.ListUsersRequest) (*adminv1.ListUsersResponse, error) {
@@ -100,5 +106,14 @@ func TestARestoreLetsNobodyInAndLocksNobodyOut(t *testing.T) {
 	}
 	if hidden, err := (&accessOf{hidden: true}).options(t).rights(t.Context()); hidden != nil || err != nil {
 		t.Errorf("a backup by somebody who may not see users: %v %v", hidden, err)
+	}
+}
+
+func TestARestoreDoesNotMakeTheFirstAdminOfASecureCluster(t *testing.T) {
+	fresh := &accessOf{findings: []*adminv1.Finding{{Code: "NO_ADMIN_YET"}}}
+	kept := &Access{Users: []User{{Name: "anna", Roles: []string{"admin"}}}}
+	_, err := fresh.options(t).restoreAccess(t.Context(), kept, false)
+	if !client.IsReason(err, "LAST_ADMIN") || len(fresh.calls) > 0 {
+		t.Errorf("got %v after %v, expected LAST_ADMIN before any change", err, fresh.calls)
 	}
 }

@@ -18,7 +18,8 @@ func (a *app) accessCommand() *cobra.Command {
 	return newGroup("access", "Who may do what: switch authorization on, and ask for reasons",
 		`Who may do what: switch authorization on, and ask for reasons.
 
-At first everybody may do everything. To change that without locking yourself out:
+At first everybody may do everything. A cluster that was formed with --secure switches
+authorization on with its first admin. Any other cluster also needs the last line:
 
   ister admin users create anna --role admin
   ister admin login anna

@@ -30,7 +30,8 @@ func (a *app) usersCreateCommand() *cobra.Command {
 		Long: `Create a user, and print the password once.
 
 A password is made unless --password-file has one. The cluster keeps only what it can be
-checked against.`,
+checked against. The first admin of a cluster that was formed with --secure switches
+authorization on, so log in next.`,
 		Example: "  ister admin users create anna --role admin\n  ister admin users create billing --password-file billing.txt",
 		Args:    oneArgument("NAME", "anna"),
 		RunE: a.run(func(c *call) error {

@@ -11,6 +11,7 @@
 //
 // Files: words.go (principals, actions, resources and their texts), rule.go (one row, filters), host.go (its addresses),
 // roles.go (the roles that exist always), state.go (all rows), authorize.go (the decision),
+// first_admin.go (when a new cluster switches authorization on),
 // scram.go and token.go (what logins are checked against), quota.go (limits of clients),
 // meaning.go (what is typed for them, and rows that never match), permission.go (what a request needs, for tables).
 package access

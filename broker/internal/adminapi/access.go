@@ -41,10 +41,24 @@ func (s accessService) GetAccess(ctx context.Context, request *adminv1.GetAccess
 	if !state.Enabled || state.Authorize(who.principal, who.host, access.Describe, access.AccessPart).Allowed {
 		out.Admins = state.Admins()
 		if request.GetCheck() {
-			out.Findings = accessFindings(state)
+			out.Findings = append(firstAdminFindings(state), accessFindings(state)...)
 		}
 	}
 	return out, nil
+}
+
+// firstAdminFindings has one finding while a cluster that was formed with TLS has no admin yet.
+func firstAdminFindings(state *access.State) []*adminv1.Finding {
+	if !state.AwaitsFirstAdmin() {
+		return nil
+	}
+	return []*adminv1.Finding{{
+		Code:     "NO_ADMIN_YET",
+		Severity: adminv1.Finding_INFO,
+		Object:   "cluster",
+		Message:  "the cluster has no admin yet; roles and ACLs are enforced from the first one on",
+		Remedy:   "make one with `users create NAME --role admin`, then `login NAME`",
+	}}
 }
 
 // SwitchAccess has the rules count, or not any more.
@@ -309,6 +323,9 @@ func (s accessService) ListTokens(ctx context.Context, _ *adminv1.ListTokensRequ
 	all := state.Authorize(who.principal, who.host, access.Describe, access.AccessPart).Allowed
 	out := &adminv1.ListTokensResponse{}
 	for _, id := range slices.Sorted(maps.Keys(state.Tokens)) {
+		if id == access.BootstrapTokenID {
+			continue
+		}
 		if t := state.Tokens[id]; all || access.User(t.User) == who.principal {
 			out.Tokens = append(out.Tokens, s.token(t))
 		}

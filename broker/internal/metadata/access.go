@@ -95,7 +95,7 @@ type RevokeToken struct {
 }
 
 func (c *RevokeToken) decide(im *Image, _ Env) (Decision, error) {
-	if im.Access.Tokens[c.ID] == nil {
+	if im.Access.Tokens[c.ID] == nil || c.ID == access.BootstrapTokenID {
 		return Decision{}, refusal.New(refusal.TokenNotFound, c.ID, fmt.Sprintf("there is no token %q", c.ID), "see `ister admin tokens list`")
 	}
 	return im.decideAccess([]Record{&TokenRemoved{ID: c.ID}}, nil)
@@ -176,10 +176,13 @@ func (r *QuotaChanged) apply(d *draft) {
 	}
 }
 
-// keepAdmin refuses facts after which nobody could change the rights of others any more.
-func (im *Image) keepAdmin(facts []Record) error {
-	changed, _ := im.Apply(Batch{Base: im.Revision, Records: facts})
-	if after := changed.Access; !after.Enabled || len(after.Admins()) > 0 {
+// keepAdmin refuses a change after which nobody could change the rights of others any more. The first admin of a
+// cluster may have no password. Once an admin has one, some admin must keep one.
+func keepAdmin(before, after *access.State) error {
+	if !after.Enabled || len(after.Admins()) > 0 {
+		return nil
+	}
+	if len(before.Admins()) == 0 && after.HasAdmin() {
 		return nil
 	}
 	return refusal.New(refusal.LastAdmin, access.AdminRole,
@@ -189,11 +192,16 @@ func (im *Image) keepAdmin(facts []Record) error {
 
 // decideAccess makes the decision of a command about access from its facts, unless they lock every admin out.
 func (im *Image) decideAccess(facts []Record, err error) (Decision, error) {
-	if err == nil && len(facts) > 0 {
-		err = im.keepAdmin(facts)
-	}
-	if err != nil {
+	if err != nil || len(facts) == 0 {
 		return Decision{}, err
+	}
+	changed, _ := im.Apply(Batch{Base: im.Revision, Records: facts})
+	if err := keepAdmin(im.Access, changed.Access); err != nil {
+		return Decision{}, err
+	}
+	// These records are in the batch that makes the first admin, so no image has that admin and is open.
+	if im.Access.AwaitsFirstAdmin() && changed.Access.HasAdmin() {
+		facts = append(facts, &AccessSwitched{Enabled: true}, &TokenRemoved{ID: access.BootstrapTokenID})
 	}
 	return Decision{Records: facts}, nil
 }
@@ -376,6 +384,9 @@ func (im *Image) tokensOf(user string) []Record {
 }
 
 func (im *Image) removeUser(c *RemoveUser) ([]Record, error) {
+	if c.Name == "" { // The bootstrap token would count as that user's.
+		return nil, userNotFound(c.Name)
+	}
 	named := access.Everything
 	of := access.User(c.Name)
 	named.Principal = &of

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/ister-mq/ister/broker/internal/access"
 	"github.com/ister-mq/ister/broker/internal/model"
 	"github.com/ister-mq/ister/broker/internal/refusal"
 )
@@ -20,7 +21,7 @@ type FormCluster struct {
 	Nodes   []NewNode       `json:"nodes"`
 	Level   Level           `json:"level,omitempty"` // 0: the newest
 	Voters  int             `json:"voters,omitempty"`
-	// Security is how the first nodes have found each other.
+	// Security is how the first nodes have found each other. With it, the first admin switches authorization on.
 	Security *Security `json:"security,omitempty"`
 }
 
@@ -45,6 +46,7 @@ func (c *FormCluster) decide(im *Image, env Env) (Decision, error) {
 	}
 	if c.Security != nil {
 		d.Records = append(d.Records, &SecurityChanged{Security: c.Security})
+		d.Records = append(d.Records, &TokenChanged{Token: access.BootstrapToken(env.Now)})
 	}
 	d.Records = append(d.Records, &NamespaceCreated{Namespace: &Namespace{Name: model.DefaultNamespace, CreatedAt: env.Now}})
 	if level < Level2 {

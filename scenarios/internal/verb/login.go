@@ -23,6 +23,7 @@ func (e *Env) requireLogins(ctx context.Context) error {
 	if _, err := admin.Access.CreateUser(ctx, &adminv1.CreateUserRequest{Name: User, Roles: []string{"admin"}}); err != nil {
 		return err
 	}
+	// That admin has switched authorization on, unless the brokers are of an earlier release.
 	_, err = admin.Access.SwitchAccess(ctx, &adminv1.SwitchAccessRequest{Enabled: true})
 	return err
 }
